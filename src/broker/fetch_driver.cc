@@ -185,7 +185,7 @@ void FetchDriver::hold_throttled(Link& link, Instant now) {
 }
 
 void FetchDriver::pump(Link& link) {
-    if (stopped_ || link.fetch != 0) return;
+    if (stopped_ || link.fetch != 0 || link.writing > 0) return;
     const Instant now = shard_.env().clock.now();
     const auto address = address_of(link.leader, env::PeerPurpose::Replication);
     // Without an endpoint there is nobody to ask; the image that brings one comes back here.
@@ -274,15 +274,12 @@ void FetchDriver::take(Link& link, const FetchKey& key,
                                      Offset(answer.diverging_epoch.end_offset)};
             }
             const FollowResult result = here->on_fetched(*asked, std::move(fetched));
-            // The partition may have changed its role over what it was given.
-            if (const auto known = followed_.find(key); known != followed_.end()) {
-                known->second.caught_up =
-                    answer.high_watermark <= here->follow_position().fetch_offset.value;
-            }
+            note_position(link, key, Offset(answer.high_watermark));
+            if (here->is_writing()) wait_for_write(link, key, Offset(answer.high_watermark));
             if (result == FollowResult::Pause) link.machine.pause(now, key);
             if (result == FollowResult::Full) link.machine.hold(key, now + kFullPause);
             if (result == FollowResult::Failed) link.machine.suspend(key);
-            break;
+            return;
         }
         case replication::FetchVerdict::BackOff:
             if (refusals[error].count++ == 0) refusals[error].first = here->name().to_string();
@@ -292,6 +289,34 @@ void FetchDriver::take(Link& link, const FetchKey& key,
         case replication::FetchVerdict::WaitForImage: link.machine.suspend(key); break;
     }
     link.machine.on_position(key, here->follow_position());
+}
+
+void FetchDriver::note_position(Link& link, const FetchKey& key, Offset leader_mark) {
+    // The partition may have changed its role over what it was given.
+    const auto known = followed_.find(key);
+    const Partition* here = partition(key);
+    if (known == followed_.end() || here == nullptr || known->second.leader != link.leader) return;
+    const replication::FetchPosition position = here->follow_position();
+    known->second.caught_up = leader_mark <= position.fetch_offset;
+    link.machine.on_position(key, position);
+}
+
+/// The next fetch says what this replica has, and brings more: it waits, as Kafka's thread does. A partition
+/// that stayed out of it instead could come back only when a long poll of the others ends.
+void FetchDriver::wait_for_write(Link& link, const FetchKey& key, Offset leader_mark) {
+    link.writing += 1;
+    const replication::FetchPosition before = partition(key)->follow_position();
+    auto go_on = [this, alive = alive_.watch(), &link, key, leader_mark, before] {
+        if (!alive || stopped_) return;
+        link.writing -= 1;
+        note_position(link, key, leader_mark);
+        const Partition* here = partition(key);
+        const bool dropped = here != nullptr && here->leader_epoch() == before.leader_epoch &&
+                             here->follow_position().fetch_offset == before.fetch_offset;
+        if (dropped) link.machine.hold(key, shard_.env().clock.now() + kFullPause);
+        pump(link);
+    };
+    partition(key)->when_written([&timers = shard_.env().timers, go_on] { timers.post(go_on); });
 }
 
 void FetchDriver::ask_offsets(Link& link, const FetchKey& key) {

@@ -44,6 +44,7 @@ class FetchDriver {
         replication::Fetcher machine;
         env::TimerId timer = env::kNoTimer;
         uint64_t fetch = 0;      // of the request in flight
+        size_t writing = 0;      // partitions whose batches of the last answer are not in their files yet
         bool reachable = true;   // the last one was answered; the log says only changes
     };
     struct Followed {
@@ -71,6 +72,8 @@ class FetchDriver {
     void on_answer(NodeId leader, uint64_t fetch, Result<wire::FetchResponse> response);
     void take(Link& link, const replication::FetchKey& key,
               wire::FetchResponsePartitionData& answer, Refusals& refusals);
+    void note_position(Link& link, const replication::FetchKey& key, Offset leader_mark);
+    void wait_for_write(Link& link, const replication::FetchKey& key, Offset leader_mark);
     void ask_offsets(Link& link, const replication::FetchKey& key);
     void ask_offset(NodeId leader, const std::shared_ptr<Offsets>& offsets, bool latest);
     void on_offsets(NodeId leader, const Offsets& offsets);

@@ -4,10 +4,16 @@
 #include <utility>
 
 namespace millrace::net {
+namespace {
+
+constexpr size_t kSmallWriteBytesMax = 8U << 10;
+
+}  // namespace
 
 SyncThreads::SyncThreads(uint32_t threads, EventLoop& fallback)
     : fallback_(fallback), threads_("sync", threads),
-      readers_("read", threads, TaskThreads::Precedence::BehindShards) {}
+      readers_("read", threads, TaskThreads::Precedence::BehindShards),
+      large_writers_("write", threads, TaskThreads::Precedence::BehindShards), small_writers_("write", threads) {}
 
 EventLoop& SyncThreads::caller() const {
     EventLoop* const loop = EventLoop::current();
@@ -30,7 +36,15 @@ void SyncThreads::run(std::shared_ptr<void> file, Status (*sync)(void*),
 }
 
 void SyncThreads::read(MoveFunction<Status()> read, MoveFunction<void(Status)> done) {
-    readers_.run([loop = &caller(), job = std::move(read), after = std::move(done)]() mutable {
+    run_on(readers_, std::move(read), std::move(done));
+}
+
+void SyncThreads::write(size_t bytes, MoveFunction<Status()> write, MoveFunction<void(Status)> done) {
+    run_on(bytes <= kSmallWriteBytesMax ? small_writers_ : large_writers_, std::move(write), std::move(done));
+}
+
+void SyncThreads::run_on(TaskThreads& threads, MoveFunction<Status()> work, MoveFunction<void(Status)> done) {
+    threads.run([loop = &caller(), job = std::move(work), after = std::move(done)]() mutable {
         Status status = job();
         job = nullptr;
         if (!after) return;

@@ -1,5 +1,5 @@
 // src/net/sync_threads.h: threads that wait for the device: fdatasync, one run for all that wait for
-// one file, and reads of what is not in memory.
+// one file; reads of what is not in memory; writes that the kernel may hold back.
 #pragma once
 
 #include <map>
@@ -22,7 +22,10 @@ class SyncThreads final : public SyncPool {
     void run(std::shared_ptr<void> file, Status (*sync)(void*),
              MoveFunction<void(Status)> done) override;
     void read(MoveFunction<Status()> read, MoveFunction<void(Status)> done) override;
+    void write(size_t bytes, MoveFunction<Status()> write, MoveFunction<void(Status)> done) override;
     void stop() {
+        large_writers_.stop();
+        small_writers_.stop();
         threads_.stop();
         readers_.stop();
     }
@@ -37,6 +40,7 @@ class SyncThreads final : public SyncPool {
         Status (*sync)(void*) = nullptr;
         std::vector<Waiter> waiters;
     };
+    void run_on(TaskThreads& threads, MoveFunction<Status()> work, MoveFunction<void(Status)> done);
     void run_job(const void* key);
     static void complete(Job job, const Status& status);
     EventLoop& caller() const;
@@ -46,6 +50,9 @@ class SyncThreads final : public SyncPool {
     std::map<const void*, Job> waiting_;  // by file; not started yet
     TaskThreads threads_;
     TaskThreads readers_;
+    // The kernel holds each thread back by how much it writes: who writes little does not queue behind the others.
+    TaskThreads large_writers_;
+    TaskThreads small_writers_;
 };
 
 }  // namespace millrace::net

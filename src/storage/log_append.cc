@@ -6,7 +6,6 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <array>
 #include <limits>
 #include <utility>
 
@@ -18,7 +17,10 @@
 namespace millrace::storage {
 namespace {
 
-constexpr size_t kDeferredMax = 32;  // appends of one write
+constexpr size_t kDeferredMax = 32;  // appends of one write that does not wait
+/// Where it would: of one write, and how many times as much may be appended by those who do not ask first.
+constexpr size_t kUnwrittenBytesMax = 4U << 20;
+constexpr size_t kWaitedForTimes = 4;
 
 std::optional<record::EndTxnMarker> marker_of(const record::BatchView& batch) {
     if (!batch.is_control() || !batch.has_producer_id()) return std::nullopt;
@@ -53,7 +55,11 @@ Result<AppendOutcome> Log::State::append_as_leader(AppendInput& input) {
     record::stamp_leader_epoch(bytes, input.leader_epoch);
     MILLRACE_TRY(assign_epoch(input.leader_epoch, log_end));
     MILLRACE_TRY_ASSIGN(const bool full, active().should_roll(batch, {}, input.now, *config));
-    if (full || deferred.size() == kDeferredMax) MILLRACE_TRY(write_deferred());
+    const UnwrittenBatches& unwritten = home.unwritten;
+    if ((unwritten.count() >= kDeferredMax && !unwritten.is_being_written() && !active().write_may_wait()) ||
+        unwritten.bytes() >= kUnwrittenBytesMax * kWaitedForTimes) {
+        MILLRACE_TRY(write_deferred());
+    }
     if (full) MILLRACE_TRY(roll_to(base_for(batch), input.now));
 
     outcome.log_start_offset = log_start;
@@ -82,10 +88,8 @@ Result<AppendOutcome> Log::State::append_as_leader(AppendInput& input) {
         outcome.log_append_time = batch.max_timestamp();
     }
     const uint64_t position = active().size_bytes();
-    if (input.may_defer && active().may_reserve()) {
-        active().reserve(input.batch.size());
-        deferred_bytes += input.batch.size();
-        deferred.push_back(input.batch);  // shares the bytes that `batch` views
+    if (input.may_defer && active().may_defer()) {
+        active().defer(std::move(input.batch), log_end);  // keeps the bytes that `batch` views
     } else {
         MILLRACE_TRY(write_deferred());
         MILLRACE_TRY_ASSIGN(const bool room, active().write(input.batch.view()));
@@ -122,21 +126,72 @@ Status Log::State::finish_batch(const record::BatchView& batch, uint64_t positio
 }
 
 Status Log::State::write_deferred() {
-    if (deferred.empty()) return {};
-    MILLRACE_ASSERT(deferred.size() <= kDeferredMax, "appends are written out in time");
-    std::array<ByteView, kDeferredMax> parts;
-    for (size_t i = 0; i < deferred.size(); ++i) parts[i] = deferred[i].view();
-    Status status = active().write_reserved({parts.data(), deferred.size()}, deferred_bytes);
-    deferred.clear();
-    deferred_bytes = 0;
-    return status;
+    if (home.unwritten.is_being_written()) MILLRACE_TRY(finish_write());
+    if (home.unwritten.empty()) return {};
+    MILLRACE_TRY_ASSIGN(const auto file, active().log_file_to_write());
+    out_of_space = false;
+    return home.unwritten.write(*file);
 }
 
-Result<bool> Log::State::write_run(ByteView run) {
+Status Log::State::finish_write() {
+    // The file may have been synced, and closed, while the bytes were on their way.
+    MILLRACE_TRY(active().log_file_to_write().status());
+    Status status = home.unwritten.finish_write();
+    out_of_space = status.errc() == Errc::NoSpace;
+    return out_of_space ? Status{} : status;
+}
+
+Status Log::State::drop_deferred(WallMs now) {
+    if (home.unwritten.is_being_written()) MILLRACE_TRY(finish_write());
+    out_of_space = false;
+    return home.unwritten.empty() ? Status{} : truncate(written_end(), now).status();
+}
+
+Status Log::drop_deferred(WallMs now) {
+    MILLRACE_TRY(state_->alive());
+    Status status = state_->drop_deferred(now);
+    return status.ok() ? status : state_->fail(std::move(status));
+}
+
+bool Log::is_out_of_space() const { return state_->out_of_space; }
+bool Log::write_may_wait() const { return is_writing() || is_out_of_space() || state_->active().write_may_wait(); }
+bool Log::is_writing() const { return state_->home.unwritten.is_being_written(); }
+
+bool Log::append_would_wait(size_t bytes) const {
+    State& s = *state_;
+    if (s.home.unwritten.empty() || s.out_of_space) return false;
+    if (is_writing()) return true;
+    const bool rolls = s.active().size_bytes() + bytes > static_cast<uint64_t>(s.config->segment_bytes);
+    return (rolls || s.home.unwritten.bytes() >= kUnwrittenBytesMax) && s.active().write_may_wait();
+}
+
+void Log::write_out_async(MoveFunction<void(Status)> done) {
+    State& s = *state_;
+    if (s.failed) return done(s.dead());
+    const auto file = s.active().log_file_to_write();
+    if (!file.ok()) return done(s.fail(file.status()));
+    auto written = [token = s.share_token(), write = ++s.writes_begun, done = std::move(done)]() mutable {
+        State* state = *token;
+        if (state == nullptr) return done({Errc::Cancelled, "the log is closed"});
+        // Somebody may have waited for it, and begun the next.
+        if (state->failed || write != state->writes_begun || !state->home.unwritten.is_being_written()) {
+            return done(state->alive());
+        }
+        Status status = state->finish_write();
+        done(status.ok() ? std::move(status) : state->fail(std::move(status)));
+    };
+    s.home.unwritten.begin_write(**file, s.log_end, std::move(written));
+}
+
+Result<bool> Log::State::write_run(ByteView run, const Buffer* to_defer) {
     if (run.empty()) return true;
     uint64_t position = active().size_bytes();
-    MILLRACE_TRY_ASSIGN(const bool room, active().write(run));
-    if (!room) return false;
+    if (to_defer != nullptr && active().may_defer()) {
+        active().defer(to_defer->slice(static_cast<size_t>(run.data - to_defer->data()), run.size), log_end);
+    } else {
+        MILLRACE_TRY_ASSIGN(const bool room, active().write(run));
+        if (!room) return false;
+    }
     record::BatchIterator walk(run);
     while (walk.next()) {
         const record::BatchView batch = walk.header();
@@ -153,7 +208,7 @@ Result<bool> Log::State::write_run(ByteView run) {
 }
 
 Result<FollowerAppendOutcome> Log::State::append_verbatim(ByteView bytes, LeaderEpoch leader_epoch,
-                                                          WallMs now) {
+                                                          WallMs now, const Buffer* to_defer) {
     FollowerAppendOutcome outcome;
     outcome.end_offset = log_end;
     Offset expected = log_end;
@@ -196,9 +251,11 @@ Result<FollowerAppendOutcome> Log::State::append_verbatim(ByteView bytes, Leader
         if (run_start == run_end) run.first_timestamp = batch.max_timestamp();
         run.bytes = run_end - run_start;
         MILLRACE_TRY_ASSIGN(const bool full, active().should_roll(batch, run, now, *config));
+        // A segment ends when it is written; the rest is fetched again.
+        if (full && to_defer != nullptr && run_end > run_start) break;
         if (full) {
             MILLRACE_TRY_ASSIGN(const bool room,
-                                write_run(bytes.sub(run_start, run_end - run_start)));
+                                write_run(bytes.sub(run_start, run_end - run_start), nullptr));
             if (!room) return refuse_run();
             run_start = run_end;
             run_batches = 0;
@@ -215,7 +272,7 @@ Result<FollowerAppendOutcome> Log::State::append_verbatim(ByteView bytes, Leader
         refuse(ErrorCode::CorruptMessage,
                fmt::format("no batch at byte {} of the fetched bytes", walk.valid_bytes()));
     }
-    MILLRACE_TRY_ASSIGN(const bool room, write_run(bytes.sub(run_start, run_end - run_start)));
+    MILLRACE_TRY_ASSIGN(const bool room, write_run(bytes.sub(run_start, run_end - run_start), to_defer));
     if (!room) return refuse_run();
     outcome.bytes = run_end;
     outcome.end_offset = log_end;
@@ -267,6 +324,7 @@ Status Log::State::roll_to(Offset base, WallMs now) {
     MILLRACE_ASSERT(base >= batches_end, "a roll goes forward");
     // An empty active segment serves its own base as well as a new one would.
     if (active().base() == base) return {};
+    MILLRACE_TRY(write_deferred());
     MILLRACE_TRY(active().seal(*config));
     active().synced = false;
     MILLRACE_TRY(base > batches_end ? give_up_gaps(base) : begin_gaps());

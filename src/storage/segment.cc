@@ -50,6 +50,8 @@ Result<bool> Segment::indexes_below(Offset end) {
 }
 
 Status Segment::seal(const LogConfig& config) {
+    MILLRACE_ASSERT(!deferred_ || home_.unwritten.empty(), "a segment ends in its file");
+    deferred_ = false;
     MILLRACE_TRY_ASSIGN(const TimeIndexEntry largest, largest_timestamp());
     MILLRACE_TRY(times_.maybe_append(largest, config.segment_index_bytes));
     MILLRACE_TRY(offsets_.file().trim());
@@ -140,12 +142,6 @@ Result<bool> Segment::write(ByteView batches) {
     MILLRACE_TRY(written);
     size_bytes_ += batches.size;
     return true;
-}
-
-Status Segment::write_reserved(std::span<const ByteView> parts, uint64_t bytes) {
-    MILLRACE_ASSERT(bytes <= size_bytes_, "room was reserved");
-    MILLRACE_TRY_ASSIGN(auto file, log_.open_to_write());
-    return file->write_parts_at(size_bytes_ - bytes, parts);
 }
 
 Status Segment::note_batch(const record::BatchView& header, uint64_t position,
@@ -253,6 +249,7 @@ Status Segment::truncate_bytes(uint64_t bytes) {
     MILLRACE_TRY(file->truncate(bytes));
     // Synced at once: bytes that were cut must not come back behind what is appended next.
     MILLRACE_TRY(file->sync());
+    if (deferred_) home_.unwritten.drop(bytes);
     size_bytes_ = bytes;
     return {};
 }

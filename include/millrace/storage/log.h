@@ -56,6 +56,7 @@ class Log {
     // --- offsets
     Offset log_start_offset() const;
     Offset log_end_offset() const;  // exclusive: offset of the next record
+    Offset written_end_offset() const;  // the same without what is deferred
     Offset recovery_point() const;  // everything below is on stable storage
     Offset high_watermark() const;
     /// The partition's replication machine tells its watermark; it bounds LSO, retention and
@@ -76,13 +77,28 @@ class Log {
     /// Leader: checks producer state, rolls, stamps, writes (api/KAFKA.md B.2, rows 11-19).
     /// REQUIRES: the batch passed record validation (length, CRC, magic).
     Result<AppendOutcome> append(AppendInput input);
-    /// Writes the appends that were deferred (AppendInput::may_defer), in one call.
+    /// Writes the appends that were deferred (AppendInput::may_defer), in one call; waits for one under way.
     Status write_out();
     size_t deferred_bytes() const;
+    /// Whether write_out(), or an append that is not deferred, is likely to wait for the device now.
+    bool write_may_wait() const;
+    /// write_out() beside the shard; `done` runs on it, inside this call only with a failure. Cancelled: the log
+    /// was closed meanwhile. REQUIRES: deferred bytes, and not is_writing().
+    void write_out_async(MoveFunction<void(Status)> done);
+    bool is_writing() const;
+    /// The last write_out_async found no space, which is no failure: the appends are still deferred, for another
+    /// one or for drop_deferred(). Nothing may be appended meanwhile.
+    bool is_out_of_space() const;
+    /// Cuts the log back to its written end.
+    Status drop_deferred(WallMs now);
+    /// True: a batch of that size had better come when what is deferred is written.
+    bool append_would_wait(size_t bytes) const;
     /// Follower: whole batches verbatim, in order, checked (length, CRC, offsets). Stops at a batch
     /// cut short or of an epoch above `leader_epoch` (pass the fetch's epoch; -1: no limit).
     Result<FollowerAppendOutcome> append_as_follower(ByteView batches, LeaderEpoch leader_epoch,
                                                      WallMs now);
+    /// The same, deferred; of batches that belong into several segments it takes those of the first.
+    Result<FollowerAppendOutcome> defer_as_follower(const Buffer& batches, LeaderEpoch leader_epoch, WallMs now);
     /// Leader start: (epoch, log end) enters the epoch cache; its file, with the first batch.
     Status assign_leader_epoch(LeaderEpoch epoch, Offset start);
     /// Starts a new segment at the log end; nothing happens when the active one is empty.
@@ -131,12 +147,12 @@ class Log {
     Result<size_t> delete_old_segments(WallMs now, MissingBytes* missing = nullptr);
 
     // --- durability
-    /// Syncs up to the present log end; `done` runs on this shard with the recovery point moved,
+    /// Syncs up to the present written end; `done` runs on this shard with the recovery point moved,
     /// inside this call when nothing is to be done. Cancelled: the log was closed meanwhile.
     void flush_async(MoveFunction<void(Status)> done);
     /// The same, waiting for the device. For stop and tools.
     Status flush_blocking();
-    /// True when flush.messages or flush.ms ask for a flush now.
+    /// True when flush.messages or flush.ms ask for a flush of what is written now.
     bool flush_due(WallMs now);
     /// Clean stop: flushes all, trims indexes, writes the producer snapshot, closes the files. No
     /// call but the destructor may follow.
