@@ -119,8 +119,9 @@ void TransactionCoordinator::on_completed(const std::string& id, const Transacti
     if (error == ErrorCode::None) return;
     // Still pending: nothing else may happen to the id before it is complete (KAFKA-5351).
     entry.pending = next.state;
-    // With the leadership gone the next coordinator repeats markers and completion.
-    if (error == ErrorCode::NotCoordinator || error == ErrorCode::CoordinatorLoadInProgress) return;
+    // With the leadership gone the next coordinator repeats markers and completion. The error does not
+    // tell: a full disk is NOT_COORDINATOR too.
+    if (!core_.active()) return;
     log_warn(kLog, "{}: the completion of the transaction is not written yet: {}", id,
              error_code_name(error));
     entry.completion_retry = true;
