@@ -257,7 +257,8 @@ void Verifier::verify_folders(World& world, Model& model, const std::vector<std:
         if (!allowed.contains(name.substr(0, name.find('.')))) return false;
         const std::string text = world.disk().contents(folder + "/partition.metadata");
         return std::ranges::none_of(model.topics(), [&](const auto& topic) {
-            return !topic->live() && text.ends_with(topic->id.to_string());
+            const bool unnamed = text.find("topic_id") == std::string::npos && name.starts_with(topic->name + "-");
+            return !topic->live() && (unnamed || text.ends_with(topic->id.to_string()));  // a crash may take its id
         });
     };
     std::set<std::string> seen;

@@ -144,17 +144,17 @@ class SimFile final : public env::File, public std::enable_shared_from_this<SimF
     }
     Status write_at(uint64_t offset, ByteView bytes) override {
         note_wait();
-        return write_now(offset, bytes);
+        return write_now(offset, bytes, true);
     }
     void note_wait() {
         if (disk_.waits_ && write_may_wait()) ++*disk_.waits_;
     }
-    Status write_now(uint64_t offset, ByteView bytes) {
+    Status write_now(uint64_t offset, ByteView bytes, bool with_reserve) {
         bool partial = false;
         const auto status = trouble(DiskOp::Write, true, &partial);
         if (status && !partial) return *status;
         if (partial) bytes = bytes.sub(0, bytes.size / 2);
-        if (!write(offset, bytes)) return failure(Errc::NoSpace, "write", path_);
+        if (!write(offset, bytes, with_reserve)) return failure(Errc::NoSpace, "write", path_);
         return status.value_or(Status{});
     }
     Status write_parts_at(uint64_t offset, std::span<const ByteView> parts) override {
@@ -234,8 +234,8 @@ class SimFile final : public env::File, public std::enable_shared_from_this<SimF
         }
         return missing <= disk_.pages_left() + *reserve ? reserve : nullptr;
     }
-    bool write(uint64_t offset, ByteView bytes) {
-        uint64_t* const reserve = reserve_for(offset, bytes.size);
+    bool write(uint64_t offset, ByteView bytes, bool with_reserve) {
+        uint64_t* const reserve = with_reserve ? reserve_for(offset, bytes.size) : nullptr;
         for (size_t done = 0; done < bytes.size;) {
             const uint64_t at = offset + done;
             const size_t in_page = static_cast<size_t>(at % SimDisk::kPageBytes);
@@ -303,7 +303,7 @@ class SimWrite final : public env::PendingWrite {
     }
 
   private:
-    void happen() { outcome_ = file_->write_now(offset_, ByteView(bytes_)); }
+    void happen() { outcome_ = file_->write_now(offset_, ByteView(bytes_), false); }
 
     std::shared_ptr<SimFile> file_;
     uint64_t offset_;
@@ -313,6 +313,7 @@ class SimWrite final : public env::PendingWrite {
 
 std::shared_ptr<env::PendingWrite> SimFile::write_async(uint64_t offset, std::vector<Buffer> parts,
                                                         MoveFunction<void()> done) {
+    ++disk_.writes_beside_;
     auto write = std::make_shared<SimWrite>(shared_from_this(), offset, parts);
     disk_.post([write, disk = &disk_, incarnation = incarnation_, done = std::move(done)]() mutable {
         if (disk->incarnation_ != incarnation) return;

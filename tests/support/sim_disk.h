@@ -90,6 +90,8 @@ class SimDisk final : public env::FileSystem {
     /// Writes that somebody made, or waited for, on the spot although they may wait. Counted by asking.
     void count_waits() { waits_ = 0; }
     uint64_t waits() const { return waits_.value_or(0); }
+    /// Calls of write_async so far.
+    uint64_t writes_beside() const { return writes_beside_; }
     /// Open files get descriptors, as if a sendfile of the world's knew them by open_file().
     void give_descriptors() { has_descriptors_ = true; }
     static env::File* open_file(int descriptor);
@@ -176,6 +178,7 @@ class SimDisk final : public env::FileSystem {
     MoveFunction<bool()> cold_;
     MoveFunction<bool(const std::string&)> slow_;
     std::optional<uint64_t> waits_;
+    uint64_t writes_beside_ = 0;
     bool write_lie_ = false;
     bool has_descriptors_ = false;
     std::vector<MoveFunction<void()>> posted_;
