@@ -189,11 +189,7 @@ bool LogDirMoves::advance(const FetchKey& key, Move& move) {
         case replication::DirectoryMove::Step::Flush: flush(key, move); return false;
         case replication::DirectoryMove::Step::Assign: assign(key, move); return false;
         case replication::DirectoryMove::Step::Finish:
-            if (partition->log().is_out_of_space()) {
-                without_room_ = true;  // its last batches are in no file
-            } else if (!finish(key, *partition, move)) {
-                schedule();
-            }
+            if (!finish(key, *partition, move)) schedule();
             return false;
     }
     return false;
@@ -325,7 +321,7 @@ void LogDirMoves::write(const FetchKey& key, Move& move) {
         const Move* written = find(key, id);
         if (written == nullptr) return;
         if (status.ok() && written->future->is_out_of_space()) {
-            status = written->future->drop_deferred(shard_.env().clock.wall());
+            status = written->future->write_out_or_drop(shard_.env().clock.wall());
             shard_.log_dirs().measure(*written->to);
         }
         if (!status.ok()) fail(*written->to, status);
@@ -410,7 +406,7 @@ void LogDirMoves::assign(const FetchKey& key, Move& move) {
 Status LogDirMoves::copy_rest(Partition& partition, Move& move) {
     storage::Log& log = partition.log();
     for (int i = 0; i < kLastChunksMax; ++i) {
-        if (move.future->log_end_offset() >= log.log_end_offset()) break;
+        if (move.future->log_end_offset() >= log.written_end_offset()) break;
         storage::ReadInput input;
         input.start_offset = move.future->log_end_offset();
         input.max_bytes = kChunkBytes;
@@ -419,6 +415,11 @@ Status LogDirMoves::copy_rest(Partition& partition, Move& move) {
         MILLRACE_TRY_ASSIGN(const storage::ReadOutcome read, log.read(input));
         MILLRACE_TRY_ASSIGN(const Buffer bytes, read.records.flatten());
         if (!append(move, partition, bytes, false)) break;
+    }
+    // What waits for a slow or full device is taken from memory: that may be why the log leaves.
+    if (move.future->log_end_offset() != log.written_end_offset()) return {};
+    for (const Buffer& batches : log.deferred_batches()) {
+        if (!append(move, partition, batches, false)) break;
     }
     return {};
 }
@@ -430,7 +431,14 @@ bool LogDirMoves::finish(const FetchKey& key, Partition& partition, Move& move) 
         fail(*from, status);
         return true;
     }
-    if (move.future->log_end_offset() != log.log_end_offset()) return false;
+    if (move.future->log_end_offset() != log.log_end_offset()) {
+        // The copy must not stay ahead of the log's file: the next try begins there.
+        const Offset written = std::max(log.written_end_offset(), move.future->log_start_offset());
+        if (move.future->log_end_offset() <= written) return false;
+        const Status cut = move.future->truncate_to(written, shard_.env().clock.wall()).status();
+        if (!cut.ok()) fail(*move.to, cut);
+        return !cut.ok();
+    }
     // What acknowledgements promised about the device holds for the new one, too.
     const bool promised = partition.settings().topic.flush_messages != INT64_MAX;
     Status status = take_marks(partition, *move.future);

@@ -189,10 +189,6 @@ void Partition::produce(AppendRecords::Part& part, int16_t acks) {
     traffic_.records_in += records;
 }
 
-void Partition::check_contents(AppendRecords::Part& part) {
-    if (!part.checked) AppendRecords::check(part, settings_->produce, name_, host_.clock.wall(), host_.scratch);
-}
-
 void Partition::append_of_client(AppendRecords::Part& part, int16_t acks) {
     ProduceOutcome& outcome = part.outcome;
     ErrorCode closed = check_epoch(-1, true);
@@ -252,7 +248,7 @@ void Partition::append(storage::AppendInput input, ProduceOutcome& outcome) {
     };
     const auto key = RefusedBatches::key_of(record::BatchView(input.batch.view()));
     const storage::Room room = host_.room_for(directory_id_, use, input.batch.size());
-    if (room == storage::Room::None || log_->is_out_of_space()) return refused(key);
+    if (room == storage::Room::None) return refused(key);
     if (refused_ && refused_->overtakes(host_.clock.now(), key)) return refuse_for_space(outcome);
     if (of_client && overtakes_first(key.producer, key.sequence)) {
         outcome.error = ErrorCode::NotLeaderOrFollower;

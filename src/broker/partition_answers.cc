@@ -46,9 +46,8 @@ void append_part(Shard& owner, const AppendRequest& request, AppendRecords::Part
 }
 
 void append_in_turn(Shard& owner, const AppendRequest& request, AppendRecords::Part& part, Partition& partition) {
-    partition.check_contents(part);
     request->hold();
-    partition.when_its_turn(part.batch.size(), [&owner, request, &part, &partition](ErrorCode error) {
+    partition.when_its_turn(part, [&owner, request, &part, &partition](ErrorCode error) {
         if (error == ErrorCode::None) {
             append_part(owner, request, part, partition);
         } else {
@@ -70,7 +69,7 @@ void AppendRecords::serve(Shard& owner, const AppendRequest& request) {
             part.outcome.error = hosted.error;
             continue;
         }
-        if (hosted.partition->takes_now(part.batch.size())) {
+        if (hosted.partition->takes_now(part)) {
             append_part(owner, request, part, *hosted.partition);
         } else {
             append_in_turn(owner, request, part, *hosted.partition);

@@ -21,18 +21,28 @@ constexpr size_t kWaitingBytesMax = 256U << 20;
 constexpr Duration kOutOfSpacePause = seconds(1);
 }  // namespace
 
-void Partition::when_its_turn(size_t bytes, MoveFunction<void(ErrorCode)> done) {
-    host_.waiting_bytes += bytes;
-    turns_.push_back({bytes, std::move(done)});
+/// The check gives the batch its time, which may end a segment. One that fails it needs no turn.
+bool Partition::has_to_wait(AppendRecords::Part& part) {
+    if (!part.checked) AppendRecords::check(part, settings_->produce, name_, host_.clock.wall(), host_.scratch);
+    return part.outcome.error == ErrorCode::None && (!turns_.empty() || would_wait(part.batch));
+}
+
+bool Partition::would_wait(const Buffer& batch) const {
+    return log_->append_would_wait(record::BatchView(batch.view()), host_.clock.wall());
+}
+
+void Partition::when_its_turn(const AppendRecords::Part& part, MoveFunction<void(ErrorCode)> done) {
+    host_.waiting_bytes += part.batch.size();
+    turns_.push_back({&part.batch, std::move(done)});
     if (host_.waiting_bytes <= kWaitingBytesMax || giving_turns_ || log_->is_out_of_space()) return;
     if (const Status status = log_->write_out(); !status.ok()) return fail(status);
-    on_written();
+    on_written();  // of a lack of space the end of the write that was under way, or due, tells
 }
 
 void Partition::give_turns() {
     if (turns_.empty() || std::exchange(giving_turns_, true)) return;
     const Lifetime::Watch alive = alive_.watch();
-    while (!turns_.empty() && !log_->append_would_wait(turns_.front().bytes)) {
+    while (!turns_.empty() && !would_wait(*turns_.front().batch)) {
         end_first_turn(ErrorCode::None);
         if (!alive) return;
     }
@@ -42,7 +52,7 @@ void Partition::give_turns() {
 void Partition::end_first_turn(ErrorCode error) {
     Turn turn = std::move(turns_.front());
     turns_.pop_front();
-    host_.waiting_bytes -= turn.bytes;
+    host_.waiting_bytes -= turn.batch->size();
     turn.done(error);
 }
 
@@ -79,6 +89,8 @@ bool Partition::write_deferred() {
         });
     } else if (const Status status = log_->write_out(); !status.ok()) {
         fail(status);
+    } else if (log_->is_out_of_space()) {
+        on_out_of_space();
     }
     return !offline_;
 }
@@ -94,7 +106,7 @@ void Partition::on_write_ended(const Status& status) {
 /// A follower fetches the batches again. A leader has given them offsets, for which requests wait.
 void Partition::on_out_of_space() {
     if (!leader_) {
-        if (const Status status = log_->drop_deferred(host_.clock.wall()); !status.ok()) return fail(status);
+        if (const Status status = log_->write_out_or_drop(host_.clock.wall()); !status.ok()) return fail(status);
     } else if (!std::exchange(write_paused_, true)) {
         host_.timers.arm(host_.clock.now() + kOutOfSpacePause, [this, alive = alive_.watch()] {
             if (!alive) return;

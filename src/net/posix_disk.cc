@@ -13,6 +13,7 @@
 #include <array>
 #include <cerrno>
 #include <cstring>
+#include <map>
 #include <mutex>
 #include <optional>
 #include <utility>
@@ -90,32 +91,31 @@ long sleeps_of_thread() {
 /// Made by whoever asks for its end first: a thread of the pool, or the shard that cannot go on without it.
 class PosixWrite final : public env::PendingWrite {
   public:
-    PosixWrite(std::shared_ptr<env::File> file, uint64_t offset, std::vector<Buffer> parts)
-        : file_(std::move(file)), offset_(offset), parts_(std::move(parts)) {}
+    explicit PosixWrite(MoveFunction<Status()> write) : write_(std::move(write)) {}
 
     Status finish() override {
         const std::lock_guard<std::mutex> lock(mutex_);
-        if (!outcome_) {
-            const std::vector<ByteView> views(parts_.begin(), parts_.end());
-            outcome_ = file_->write_parts_at(offset_, views);
-        }
+        if (!outcome_) outcome_ = write_();
         return *outcome_;
     }
 
   private:
-    std::shared_ptr<env::File> file_;
-    uint64_t offset_;
-    std::vector<Buffer> parts_;
+    MoveFunction<Status()> write_;
     std::mutex mutex_;
     std::optional<Status> outcome_;
+};
+
+struct Device {
+    uint64_t number = 0;
+    WriteStalls stalls;
 };
 
 class PosixFile final : public env::File {
   public:
     PosixFile(int fd, std::string path, SyncPool* syncs, std::shared_ptr<SpaceReserves> reserves,
-              std::shared_ptr<PageKeeper> keeper, std::shared_ptr<WriteStalls> stalls)
+              std::shared_ptr<PageKeeper> keeper, std::shared_ptr<Device> device)
         : fd_(fd), path_(std::move(path)), syncs_(syncs), reserves_(std::move(reserves)),
-          keeper_(std::move(keeper)), stalls_(std::move(stalls)) {}
+          keeper_(std::move(keeper)), device_(std::move(device)) {}
 
     Result<uint64_t> size() override {
         struct stat info {};
@@ -145,13 +145,17 @@ class PosixFile final : public env::File {
     }
 
     Status write_parts_at(uint64_t offset, std::span<const ByteView> parts) override {
+        return write_with(offset, parts, kReserveTriesMax);
+    }
+
+    /// `reserve_tries`: how often it may take from the reserve.
+    Status write_with(uint64_t offset, std::span<const ByteView> parts, int reserve_tries) {
         const uint64_t from = offset;
         const int64_t began_ms = coarse_ms();
-        const long sleeps = stalls_->are_suspected(began_ms) ? sleeps_of_thread() : -1;
+        const long sleeps = device_->stalls.are_suspected(began_ms) ? sleeps_of_thread() : -1;
         std::array<iovec, kPartsMax> vectors;
         size_t part = 0;
         size_t skip = 0;  // bytes of parts[part] that are written
-        int reserve_tries = 0;
         while (part < parts.size()) {
             size_t count = 0;
             for (size_t i = part; i < parts.size() && count < kPartsMax; ++i) {
@@ -167,7 +171,7 @@ class PosixFile final : public env::File {
                 // What was written stands, and nothing is lost: the rest goes on from there.
                 const int error = errno;
                 const bool full = error == ENOSPC || error == EDQUOT;
-                if (full && reserve_tries++ < kReserveTriesMax &&
+                if (full && reserve_tries-- > 0 &&
                     reserves_->give(path_, bytes_of(parts.subspan(part)) - skip)) {
                     continue;
                 }
@@ -181,15 +185,17 @@ class PosixFile final : public env::File {
         return {};
     }
 
-    bool write_may_wait() override { return pages_->is_written_out() || stalls_->are_likely(); }
+    bool write_may_wait() override { return pages_->is_written_out() || device_->stalls.are_likely(); }
 
     std::shared_ptr<env::PendingWrite> write_async(uint64_t offset, std::vector<Buffer> parts,
                                                    MoveFunction<void()> done) override {
         MILLRACE_ASSERT(syncs_ != nullptr, "a thread to write");
         size_t bytes = 0;
         for (const Buffer& part : parts) bytes += part.size();
-        auto write = std::make_shared<PosixWrite>(weak_self_.lock(), offset, std::move(parts));
-        syncs_->write(bytes, [write] { return write->finish(); },
+        auto write = std::make_shared<PosixWrite>([file = weak_self_.lock(), offset, kept = std::move(parts)] {
+            return file->write_with(offset, std::vector<ByteView>(kept.begin(), kept.end()), 0);
+        });
+        syncs_->write(device_->number, bytes, [write] { return write->finish(); },
                       [after = std::move(done)](const Status&) mutable { after(); });
         return write;
     }
@@ -279,7 +285,8 @@ class PosixFile final : public env::File {
     void note_written(ByteRange written, int64_t began_ms, long sleeps) {
         if (syncs_ == nullptr) return;
         const int64_t now_ms = coarse_ms();
-        stalls_->on_written(began_ms, now_ms, sleeps >= 0 && now_ms > began_ms && sleeps_of_thread() > sleeps);
+        const bool slept = sleeps >= 0 && now_ms > began_ms && sleeps_of_thread() > sleeps;
+        device_->stalls.on_written(began_ms, now_ms, slept);
         const ByteRange full = pages_->on_written(written, keeper_->stretch_bytes(), now_ms);
         if (full.size() > 0) keeper_->on_written({path_, pages_, full});
     }
@@ -292,7 +299,7 @@ class PosixFile final : public env::File {
     std::mutex sync_mutex_;
     bool sync_failed_ = false;
     std::shared_ptr<PageKeeper> keeper_;  // null without threads to wait for the device
-    std::shared_ptr<WriteStalls> stalls_;
+    std::shared_ptr<Device> device_;
     std::shared_ptr<FilePages> pages_ = std::make_shared<FilePages>();
 };
 
@@ -324,7 +331,7 @@ class PosixFileSystem final : public env::FileSystem {
         }
         const int fd = reserves_->with_room(path, [&] { return open_retrying(path, flags); });
         if (fd < 0) return failure("open", path, errno);
-        auto file = std::make_shared<PosixFile>(fd, path, syncs_, reserves_, keeper_, stalls_);
+        auto file = std::make_shared<PosixFile>(fd, path, syncs_, reserves_, keeper_, device_of(fd));
         file->set_self(file);
         return std::shared_ptr<env::File>(std::move(file));
     }
@@ -456,10 +463,24 @@ class PosixFileSystem final : public env::FileSystem {
     }
 
   private:
+    /// Those that do not tell count as one.
+    std::shared_ptr<Device> device_of(int fd) {
+        struct stat info {};
+        const uint64_t number = syncs_ != nullptr && ::fstat(fd, &info) == 0 ? info.st_dev : 0;
+        const std::lock_guard<std::mutex> lock(mutex_);
+        std::shared_ptr<Device>& device = devices_[number];
+        if (device == nullptr) {
+            device = std::make_shared<Device>();
+            device->number = number;
+        }
+        return device;
+    }
+
     SyncPool* syncs_;
     std::shared_ptr<SpaceReserves> reserves_ = std::make_shared<SpaceReserves>();
     std::shared_ptr<PageKeeper> keeper_;
-    std::shared_ptr<WriteStalls> stalls_ = std::make_shared<WriteStalls>();
+    std::mutex mutex_;
+    std::map<uint64_t, std::shared_ptr<Device>> devices_;
 };
 
 }  // namespace

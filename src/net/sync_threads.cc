@@ -11,9 +11,17 @@ constexpr size_t kSmallWriteBytesMax = 8U << 10;
 }  // namespace
 
 SyncThreads::SyncThreads(uint32_t threads, EventLoop& fallback)
-    : fallback_(fallback), threads_("sync", threads),
-      readers_("read", threads, TaskThreads::Precedence::BehindShards),
-      large_writers_("write", threads, TaskThreads::Precedence::BehindShards), small_writers_("write", threads) {}
+    : fallback_(fallback), threads_max_(threads), threads_("sync", threads),
+      readers_("read", threads, TaskThreads::Precedence::BehindShards) {}
+
+void SyncThreads::stop() {
+    for (auto& [device, writers] : writers_) {
+        writers.large.stop();
+        writers.small.stop();
+    }
+    threads_.stop();
+    readers_.stop();
+}
 
 EventLoop& SyncThreads::caller() const {
     EventLoop* const loop = EventLoop::current();
@@ -39,8 +47,12 @@ void SyncThreads::read(MoveFunction<Status()> read, MoveFunction<void(Status)> d
     run_on(readers_, std::move(read), std::move(done));
 }
 
-void SyncThreads::write(size_t bytes, MoveFunction<Status()> write, MoveFunction<void(Status)> done) {
-    run_on(bytes <= kSmallWriteBytesMax ? small_writers_ : large_writers_, std::move(write), std::move(done));
+void SyncThreads::write(uint64_t device, size_t bytes, MoveFunction<Status()> write,
+                        MoveFunction<void(Status)> done) {
+    std::unique_lock<std::mutex> lock(mutex_);
+    Writers& writers = writers_.try_emplace(device, threads_max_).first->second;
+    lock.unlock();
+    run_on(bytes <= kSmallWriteBytesMax ? writers.small : writers.large, std::move(write), std::move(done));
 }
 
 void SyncThreads::run_on(TaskThreads& threads, MoveFunction<Status()> work, MoveFunction<void(Status)> done) {

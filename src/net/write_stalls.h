@@ -1,4 +1,4 @@
-// src/net/write_stalls.h: whether the kernel makes writers wait these days.
+// src/net/write_stalls.h: whether the kernel makes those wait who write to one device.
 //
 // A buffered write sleeps when more is dirty than the device takes, or when a memory limit leaves no page
 // for it; no call asks beforehand. So writes are timed. A long one may only have lost its core: for a

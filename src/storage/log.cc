@@ -56,7 +56,7 @@ Status Log::State::ready() {
     if (failed) return dead();
     if (home.unwritten.empty()) return {};
     if (Status status = write_deferred(); !status.ok()) return fail(std::move(status));
-    return {};
+    return out_of_space ? fail({Errc::NoSpace, home.directory + ": no space for its last batches"}) : Status{};
 }
 
 Offset Log::State::stable_offset() const {
@@ -137,7 +137,13 @@ Result<AppendOutcome> Log::append(AppendInput input) {
     return state_->settle(state_->append_as_leader(input));
 }
 
-Status Log::write_out() { return state_->ready(); }
+Status Log::write_out() {
+    State& s = *state_;
+    if (s.failed) return s.dead();
+    if (Status status = s.write_deferred(); !status.ok()) return s.fail(std::move(status));
+    return {};
+}
+
 size_t Log::deferred_bytes() const { return state_->home.unwritten.bytes(); }
 Offset Log::written_end_offset() const { return state_->written_end(); }
 
@@ -172,7 +178,7 @@ Status Log::roll(WallMs now) {
 
 Result<ReadOutcome> Log::read(const ReadInput& input) {
     State& s = *state_;
-    MILLRACE_TRY(input.may_wait && !s.out_of_space ? s.ready() : s.alive());
+    MILLRACE_TRY(s.alive());
     Result<ReadOutcome> outcome = s.read(input);
     if (outcome.ok() || outcome.status().errc() != Errc::Corrupt) {
         return s.settle(std::move(outcome));
@@ -260,14 +266,12 @@ void Log::expire_producers(WallMs now) {
 }
 
 Result<bool> Log::truncate_to(Offset offset, WallMs now) {
-    if (state_->out_of_space) MILLRACE_TRY(drop_deferred(now));
-    MILLRACE_TRY(state_->ready());
+    MILLRACE_TRY(state_->write_or_drop(now));
     return state_->settle(state_->truncate(offset, now));
 }
 
 Status Log::truncate_fully_and_start_at(Offset offset, WallMs now) {
-    if (state_->out_of_space) MILLRACE_TRY(drop_deferred(now));
-    MILLRACE_TRY(state_->ready());
+    MILLRACE_TRY(state_->write_or_drop(now));
     Status status = state_->truncate_fully(offset, now);
     return status.ok() ? status : state_->fail(std::move(status));
 }

@@ -17,8 +17,10 @@
 namespace millrace::storage {
 namespace {
 
-constexpr size_t kDeferredMax = 32;  // appends of one write that does not wait
-/// Where it would: of one write, and how many times as much may be appended by those who do not ask first.
+// Of a write on the shard, which small appends share.
+constexpr size_t kDeferredMax = 32;
+constexpr size_t kSharedWriteBytesMax = 512U << 10;
+/// Of a write beside it, and how many times as much may be appended by those who do not ask first.
 constexpr size_t kUnwrittenBytesMax = 4U << 20;
 constexpr size_t kWaitedForTimes = 4;
 
@@ -56,9 +58,16 @@ Result<AppendOutcome> Log::State::append_as_leader(AppendInput& input) {
     MILLRACE_TRY(assign_epoch(input.leader_epoch, log_end));
     MILLRACE_TRY_ASSIGN(const bool full, active().should_roll(batch, {}, input.now, *config));
     const UnwrittenBatches& unwritten = home.unwritten;
-    if ((unwritten.count() >= kDeferredMax && !unwritten.is_being_written() && !active().write_may_wait()) ||
-        unwritten.bytes() >= kUnwrittenBytesMax * kWaitedForTimes) {
-        MILLRACE_TRY(write_deferred());
+    const bool defers = input.may_defer && active().may_defer();
+    if (!unwritten.empty()) {
+        const bool many = unwritten.count() >= kDeferredMax && !write_may_wait();
+        if (full || !defers || many || unwritten.bytes() >= kUnwrittenBytesMax * kWaitedForTimes) {
+            MILLRACE_TRY(write_deferred());
+        }
+        if (out_of_space) {
+            outcome.error = ErrorCode::KafkaStorageError;
+            return outcome;
+        }
     }
     if (full) MILLRACE_TRY(roll_to(base_for(batch), input.now));
 
@@ -88,10 +97,9 @@ Result<AppendOutcome> Log::State::append_as_leader(AppendInput& input) {
         outcome.log_append_time = batch.max_timestamp();
     }
     const uint64_t position = active().size_bytes();
-    if (input.may_defer && active().may_defer()) {
+    if (defers) {
         active().defer(std::move(input.batch), log_end);  // keeps the bytes that `batch` views
     } else {
-        MILLRACE_TRY(write_deferred());
         MILLRACE_TRY_ASSIGN(const bool room, active().write(input.batch.view()));
         if (!room) {
             // The log is as it was: the epoch was assigned, and a new segment may have begun.
@@ -127,43 +135,54 @@ Status Log::State::finish_batch(const record::BatchView& batch, uint64_t positio
 
 Status Log::State::write_deferred() {
     if (home.unwritten.is_being_written()) MILLRACE_TRY(finish_write());
-    if (home.unwritten.empty()) return {};
+    if (home.unwritten.empty() || out_of_space) return {};
     MILLRACE_TRY_ASSIGN(const auto file, active().log_file_to_write());
-    out_of_space = false;
-    return home.unwritten.write(*file);
+    if (Status written = home.unwritten.write(*file); !written.ok()) return note_space(std::move(written));
+    return {};
+}
+
+Status Log::State::note_space(Status written) {
+    out_of_space = written.errc() == Errc::NoSpace;
+    if (out_of_space) return {};
+    return written;
+}
+
+/// Also when the device has caught up since much was deferred: on the shard it would take from the reserve.
+bool Log::State::write_may_wait() {
+    return home.unwritten.is_being_written() || out_of_space || home.unwritten.bytes() > kSharedWriteBytesMax ||
+           active().write_may_wait();
 }
 
 Status Log::State::finish_write() {
     // The file may have been synced, and closed, while the bytes were on their way.
     MILLRACE_TRY(active().log_file_to_write().status());
-    Status status = home.unwritten.finish_write();
-    out_of_space = status.errc() == Errc::NoSpace;
-    return out_of_space ? Status{} : status;
+    return note_space(home.unwritten.finish_write());
 }
 
-Status Log::State::drop_deferred(WallMs now) {
-    if (home.unwritten.is_being_written()) MILLRACE_TRY(finish_write());
-    out_of_space = false;
-    return home.unwritten.empty() ? Status{} : truncate(written_end(), now).status();
+Status Log::State::write_or_drop(WallMs now) {
+    MILLRACE_TRY(alive());
+    Status status = write_deferred();
+    if (status.ok() && std::exchange(out_of_space, false)) status = truncate(written_end(), now).status();
+    return status.ok() ? status : fail(std::move(status));
 }
 
-Status Log::drop_deferred(WallMs now) {
-    MILLRACE_TRY(state_->alive());
-    Status status = state_->drop_deferred(now);
-    return status.ok() ? status : state_->fail(std::move(status));
-}
+Status Log::write_out_or_drop(WallMs now) { return state_->write_or_drop(now); }
 
 bool Log::is_out_of_space() const { return state_->out_of_space; }
-bool Log::write_may_wait() const { return is_writing() || is_out_of_space() || state_->active().write_may_wait(); }
+bool Log::write_may_wait() const { return state_->write_may_wait(); }
 bool Log::is_writing() const { return state_->home.unwritten.is_being_written(); }
 
-bool Log::append_would_wait(size_t bytes) const {
+bool Log::append_would_wait(const record::BatchView& batch, WallMs now) const {
     State& s = *state_;
     if (s.home.unwritten.empty() || s.out_of_space) return false;
     if (is_writing()) return true;
-    const bool rolls = s.active().size_bytes() + bytes > static_cast<uint64_t>(s.config->segment_bytes);
-    return (rolls || s.home.unwritten.bytes() >= kUnwrittenBytesMax) && s.active().write_may_wait();
+    if (!s.write_may_wait()) return false;
+    if (s.home.unwritten.bytes() >= kUnwrittenBytesMax) return true;
+    const Result<bool> rolls = s.active().is_full_for(batch, {}, now, *s.config);
+    return rolls.ok() && *rolls;  // a failure is the append's
 }
+
+std::span<const Buffer> Log::deferred_batches() const { return state_->home.unwritten.parts(); }
 
 void Log::write_out_async(MoveFunction<void(Status)> done) {
     State& s = *state_;
@@ -324,7 +343,6 @@ Status Log::State::roll_to(Offset base, WallMs now) {
     MILLRACE_ASSERT(base >= batches_end, "a roll goes forward");
     // An empty active segment serves its own base as well as a new one would.
     if (active().base() == base) return {};
-    MILLRACE_TRY(write_deferred());
     MILLRACE_TRY(active().seal(*config));
     active().synced = false;
     MILLRACE_TRY(base > batches_end ? give_up_gaps(base) : begin_gaps());

@@ -156,8 +156,7 @@ bool Log::flush_due(WallMs now) {
 
 Result<std::optional<FlushWork>> Log::State::begin_close(WallMs now) {
     if (damaged) return std::optional<FlushWork>{};
-    if (out_of_space) MILLRACE_TRY(drop_deferred(now));
-    MILLRACE_TRY(ready());
+    MILLRACE_TRY(write_or_drop(now));
     check_invariants();
     last_flush = now;
     const bool never_used = folder_new && log_end == Offset(0);

@@ -77,7 +77,7 @@ struct Log::State {
     uint8_t next_hint = 0;
 
     uint32_t writes_begun = 0;  // beside the shard
-    bool out_of_space = false;  // the last of them found none
+    bool out_of_space = false;  // the last write of what is deferred found none
     bool failed = false;
     bool damaged = false;  // and failed: see LogStore::adopt_damaged
     std::string told_damage;  // by reads: a reader comes again and again, one line is enough
@@ -125,9 +125,12 @@ struct Log::State {
                                                   WallMs now, const Buffer* to_defer = nullptr);
     /// False: no space, and nothing of the run is in the log.
     Result<bool> write_run(ByteView run, const Buffer* to_defer);
+    /// Without space they stay deferred, and out_of_space says so.
     Status write_deferred();
+    Status note_space(Status written);
+    bool write_may_wait();
     Status finish_write();
-    Status drop_deferred(WallMs now);
+    Status write_or_drop(WallMs now);
     Status finish_batch(const record::BatchView& batch, uint64_t position,
                         const ProducerChange* change);
     Status assign_epoch(LeaderEpoch epoch, Offset start);

@@ -3,8 +3,6 @@
 
 #include <fmt/core.h>
 
-#include <limits>
-
 #include "storage/index_trust.h"
 #include "storage/retention.h"
 
@@ -93,7 +91,7 @@ Result<std::vector<std::string>> Segment::rename_deleted() {
     return paths;
 }
 
-Result<bool> Segment::should_roll(const record::BatchView& batch, const Pending& pending,
+Result<bool> Segment::is_full_for(const record::BatchView& batch, const Pending& pending,
                                   WallMs now, const LogConfig& config) {
     const uint64_t size = size_bytes_ + pending.bytes;
     // By its length: of an old message `batch` is a header that stands for it.
@@ -103,8 +101,6 @@ Result<bool> Segment::should_roll(const record::BatchView& batch, const Pending&
     if (offsets_.full(config.segment_index_bytes) || times_.full(config.segment_index_bytes)) {
         return true;
     }
-    const int64_t relative = batch.last_offset() - base_;
-    if (relative < 0 || relative > std::numeric_limits<int32_t>::max()) return true;
     if (size == 0) return false;
     int64_t age_max = config.segment_ms;
     if (config.cleanup_compact && config.max_compaction_lag_ms > 0) {

@@ -65,6 +65,13 @@ class Segment {
         WallMs first_timestamp = kNoTimestamp;
     };
     Result<bool> should_roll(const record::BatchView& batch, const Pending& pending, WallMs now,
+                             const LogConfig& config) {
+        const int64_t relative = batch.last_offset() - base_;
+        if (relative < 0 || relative > INT32_MAX) return true;
+        return is_full_for(batch, pending, now, config);
+    }
+    /// The same but for its offsets, which it need not have yet.
+    Result<bool> is_full_for(const record::BatchView& batch, const Pending& pending, WallMs now,
                              const LogConfig& config);
     /// One write at the end. REQUIRES: whole batches; note_batch for each afterwards. False: the
     /// device is full, and the file as it was.

@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <span>
 #include <vector>
 
 #include "millrace/base/bytes.h"
@@ -25,6 +26,7 @@ class UnwrittenBatches {
     bool empty() const { return parts_.empty(); }
     size_t count() const { return parts_.size(); }
     size_t bytes() const { return bytes_; }
+    std::span<const Buffer> parts() const { return parts_; }
     /// Where the file ends. REQUIRES: not empty.
     const Place& begin() const { return begin_; }
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# tests/interop/0091_slow_device.py: a device that makes writes wait holds up their partitions, and nobody else.
+# tests/interop/0091_slow_device.py: a device that makes writes wait holds up their partitions, not the shard.
 """Nodes of one shard whose writes to the topics `slow...` sleep, or stand still (slow_writes.c)."""
 import collections.abc
 import contextlib
@@ -123,17 +123,18 @@ def test_producers_are_held_back_and_not_their_records(world: World) -> None:
 def test_a_follower_claims_only_what_it_has_written(world: World) -> None:
     with slow_devices(world):
         cluster = clusters.Cluster(world, shards=1)
-    cluster.create("slow", partitions=1)
-    cluster.wait_for_isr("slow", 3)
-    leader = cluster.node(cluster.partitions("slow")[0]["leader"])
-    follower = next(node for node in cluster.nodes if node is not leader)
+    for topic in ("slow", "quick"):
+        cluster.tool("topics", "--create", "--topic", topic, "--replica-assignment", "1:2:3")
+        cluster.wait_for_isr(topic, 3)
+    leader, follower = cluster.node(1), cluster.node(2)
     with wire.Connection(leader.port) as writer, wire.Connection(leader.port) as reader:
-        wait_for(lambda: writer.led("slow"), "a leader")
+        wait_for(lambda: writer.led("slow") and writer.led("quick"), "a leader")
         end = let_it_show(writer)
         with standing_still(follower) as a_write_waits, wire.Connection(follower.port) as other:
             writer.request(wire.PRODUCE, 8, produce_body(wire.batch([b"waits"]), -1))
             wait_for(a_write_waits, "the follower's write")
             check_equal(len(other.metadata([])["brokers"]), 3, "the follower answers")
+            check_equal(reader.produce("quick", wire.batch([b"meanwhile"]), acks=-1)[0], 0, "and copies other topics")
             check_equal(reader.fetch("slow", end)[:2], (0, end), "the high watermark, after a long poll")
             check(not has_answer(writer), "no answer to acks=all")
         check_equal(offset_of_answer(writer), end, "offset")

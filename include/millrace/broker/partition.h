@@ -157,12 +157,12 @@ class Partition {
     /// Deleted or no longer assigned here.
     void stop(ErrorCode error);
 
-    /// False: the device is behind, and a producer's batch of that size has to wait for when_its_turn().
-    bool takes_now(size_t bytes) const { return !leader_ || (turns_.empty() && !log_->append_would_wait(bytes)); }
-    /// Calls `done` once, in the order of these calls: with None it is to produce() at once.
-    void when_its_turn(size_t bytes, MoveFunction<void(ErrorCode)> done);
-    /// What produce() would do first; it needs no turn.
-    void check_contents(AppendRecords::Part& part);
+    /// False: the device is behind, and the part has to wait for when_its_turn(). May check its contents.
+    bool takes_now(AppendRecords::Part& part) {
+        return !leader_ || (turns_.empty() && log_->deferred_bytes() == 0) || !has_to_wait(part);
+    }
+    /// Calls `done` once, in the order of these calls: with None it is to produce() at once. `part` lives till then.
+    void when_its_turn(const AppendRecords::Part& part, MoveFunction<void(ErrorCode)> done);
     /// Appends the part's batch and fills in its outcome. `acks` is -1, 0 or 1.
     void produce(AppendRecords::Part& part, int16_t acks);
     /// A coordinator's own records, built by this node, with the checks of acks=all.
@@ -217,9 +217,10 @@ class Partition {
     replication::FetchPosition follow_position() const;
     /// What the leader answered to a fetch at `asked`; stale answers change nothing.
     FollowResult on_fetched(const replication::FetchPosition& asked, FetchedRecords fetched);
-    /// What was fetched is not in the file yet; follow_position() is before it.
+    /// The log's last batches are not in its file yet; follow_position() is before them.
     bool is_writing() const { return !offline_ && log_->deferred_bytes() > 0; }
-    /// Calls `done` once, when that is over or the partition stops; it may only take a note. REQUIRES: is_writing().
+    /// Calls `done` once, when that is over, or the partition stops, or leads and has written; it may only take
+    /// a note. REQUIRES: is_writing().
     void when_written(MoveFunction<void()> done);
     /// The position lies outside the leader's log, which spans these offsets.
     FollowResult reposition(Offset leader_start, Offset leader_end);
@@ -245,7 +246,7 @@ class Partition {
     };
 
     struct Turn {
-        size_t bytes;
+        const Buffer* batch;
         MoveFunction<void(ErrorCode)> done;
     };
 
@@ -267,6 +268,8 @@ class Partition {
     bool overtakes_first(ProducerId producer, int32_t sequence) const;
     void carry_out(replication::LeaderOutput& output);
     // partition_write.cc
+    bool has_to_wait(AppendRecords::Part& part);
+    bool would_wait(const Buffer& batch) const;
     void give_turns();
     void end_first_turn(ErrorCode error);
     void on_appended();

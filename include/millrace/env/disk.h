@@ -52,7 +52,7 @@ class File : public FileSource {
     /// Whether a write is likely to wait for the device now. A few loads: may be asked for each append.
     virtual bool write_may_wait() = 0;
     /// write_parts_at without blocking; `done` runs on the calling shard, after this call. Until it is finished
-    /// nothing else may change the file.
+    /// nothing else may change the file. It takes nothing of a SpaceReserve: many may be under way.
     virtual std::shared_ptr<PendingWrite> write_async(uint64_t offset, std::vector<Buffer> parts,
                                                       MoveFunction<void()> done) = 0;
     virtual Status truncate(uint64_t size) = 0;

@@ -21,8 +21,9 @@ class SyncPool {
     /// Runs `read` away from the shard, many at a time, and `done` (if any) with its result on the
     /// calling shard.
     virtual void read(MoveFunction<Status()> read, MoveFunction<void(Status)> done) = 0;
-    /// The same for a write of so many bytes.
-    virtual void write(size_t bytes, MoveFunction<Status()> write, MoveFunction<void(Status)> done) = 0;
+    /// The same for a write of so many bytes; those to one device do not wait for those to another.
+    virtual void write(uint64_t device, size_t bytes, MoveFunction<Status()> write,
+                       MoveFunction<void(Status)> done) = 0;
 };
 
 /// Files are opened with O_CLOEXEC. A sync that failed once fails for ever on that File. `syncs`

@@ -3,6 +3,7 @@
 
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -12,6 +13,10 @@
 #include "millrace/storage/leader_epochs.h"
 #include "millrace/storage/log_config.h"
 #include "millrace/storage/log_types.h"
+
+namespace millrace::record {
+class BatchView;
+}
 
 namespace millrace::storage {
 
@@ -86,13 +91,15 @@ class Log {
     /// was closed meanwhile. REQUIRES: deferred bytes, and not is_writing().
     void write_out_async(MoveFunction<void(Status)> done);
     bool is_writing() const;
-    /// The last write_out_async found no space, which is no failure: the appends are still deferred, for another
-    /// one or for drop_deferred(). Nothing may be appended meanwhile.
+    /// The last of these writes found no space, which is no failure: the appends are still deferred, and others
+    /// are refused. Only write_out_async() tries again.
     bool is_out_of_space() const;
-    /// Cuts the log back to its written end.
-    Status drop_deferred(WallMs now);
-    /// True: a batch of that size had better come when what is deferred is written.
-    bool append_would_wait(size_t bytes) const;
+    /// write_out(); out of space it cuts the log back to its written end. Truncations and close() do so first.
+    Status write_out_or_drop(WallMs now);
+    /// True: this batch had better come when what is deferred is written.
+    bool append_would_wait(const record::BatchView& batch, WallMs now) const;
+    /// Whole batches from the written end on; until the next call that changes the log.
+    std::span<const Buffer> deferred_batches() const;
     /// Follower: whole batches verbatim, in order, checked (length, CRC, offsets). Stops at a batch
     /// cut short or of an epoch above `leader_epoch` (pass the fetch's epoch; -1: no limit).
     Result<FollowerAppendOutcome> append_as_follower(ByteView batches, LeaderEpoch leader_epoch,
@@ -105,7 +112,7 @@ class Log {
     Status roll(WallMs now);
 
     // --- read
-    /// A zero-copy slice of one segment; sequential readers cost no index lookup.
+    /// A zero-copy slice of one segment, below the written end; sequential readers cost no index lookup.
     Result<ReadOutcome> read(const ReadInput& input);
     /// What reading whole batches from there on would wait for the device for; without a file: nothing.
     MissingBytes missing_from(Offset offset, size_t bytes_max);

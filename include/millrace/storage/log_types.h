@@ -41,7 +41,7 @@ struct AppendInput {
     VerificationGuard guard;
     int transaction_version = 0;  // of a transaction marker (WriteTxnMarkers v2)
     /// The bytes may wait in memory for write_out(), which must come before anybody is told of the
-    /// append. Every other call that changes the data files, or may wait, writes them out first.
+    /// append. Every other call that changes the data files writes them out first.
     bool may_defer = false;
 };
 
@@ -94,8 +94,7 @@ struct ReadInput {
     Offset upper_bound;             // exclusive: high watermark, last stable offset or log end
     bool min_one_message = false;   // the first batch whole, whatever max_bytes says (KIP-74)
     bool aborted_transactions = false;
-    /// False: where the look-up would wait for the device, nothing is read, and `missing` says for what;
-    /// nor is anything read that is deferred.
+    /// False: where the look-up would wait for the device, nothing is read, and `missing` says for what.
     bool may_wait = true;
 };
 

@@ -14,9 +14,10 @@ class SlowDevice : public ::testing::Test {
 
     SlowDevice() {
         node_.create_topic("t", 2, {{"segment.bytes", "1048576"}});
+        node_.create_topic("aging", 1, {{"segment.ms", "100"}});
         node_.create_topic("synced", 1, {{"flush.messages", "1"}});
         node_.disk.set_slow([](const std::string& path) {
-            return path.ends_with(".log") && (path.starts_with("/data/t-0/") || path.starts_with("/data/synced-0/"));
+            return path.ends_with(".log") && path.find("-0/") != std::string::npos && !path.starts_with("/data/__");
         });
         node_.disk.count_waits();
         node_.disk.set_post([this](MoveFunction<void()> done) { under_way_.push_back(std::move(done)); });
@@ -89,6 +90,16 @@ TEST_F(SlowDevice, BatchesKeepTheirOrderOverTheEndsOfSegments) {
         EXPECT_EQ(answer().base_offset, i);
     }
     EXPECT_GE(slow().log().segment_count(), 4U);
+    EXPECT_EQ(node_.disk.waits(), 0U);
+}
+
+TEST_F(SlowDevice, NorDoesTheShardWaitWhereASegmentEndsByItsAge) {
+    for (int i = 0; i < 5; ++i) {
+        send("a", 1, "aging");
+        node_.run(milliseconds(200));
+    }
+    for (int i = 0; i < 5; ++i) EXPECT_EQ(answer().base_offset, i);
+    EXPECT_EQ(node_.partition("aging", 0)->log().segment_count(), 5U);
     EXPECT_EQ(node_.disk.waits(), 0U);
 }
 

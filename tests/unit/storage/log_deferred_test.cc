@@ -49,6 +49,7 @@ TEST_F(Deferred, TheFileIsAsIfEachHadBeenWrittenAtOnce) {
             ASSERT_TRUE(w.append(spec).ok() && plain.append(spec).ok());
         }
     }
+    ASSERT_TRUE(w.log->write_out().ok());
     EXPECT_EQ(w.read_all(), plain.read_all());
     ASSERT_TRUE(w.log->close(w.world.clock.wall()).ok());
     ASSERT_TRUE(plain.log->close(plain.world.clock.wall()).ok());
@@ -64,12 +65,12 @@ TEST_F(Deferred, TheFileIsAsIfEachHadBeenWrittenAtOnce) {
     }
 }
 
-TEST_F(Deferred, WhoeverLooksAtTheDiskFindsThem) {
+TEST_F(Deferred, WhoeverChangesTheFilesWritesThemFirst) {
     w.config->segment_bytes = 400;
     for (int i = 0; i < 20; ++i) defer({.value_bytes = 50});  // rolls several times
     EXPECT_GT(w.log->segment_count(), 3U);
-    EXPECT_FALSE(w.read_all().empty());
-    EXPECT_EQ(w.log->deferred_bytes(), 0U);
+    const uint64_t written = w.log->size_bytes() - w.log->deferred_bytes();
+    EXPECT_EQ(w.read_all().size(), written) << "a reader does not";
     defer();
     ASSERT_TRUE(w.log->flush_blocking().ok());
     EXPECT_EQ(w.log->deferred_bytes(), 0U);
@@ -85,8 +86,8 @@ TEST_F(Deferred, WhoeverLooksAtTheDiskFindsThem) {
 
 TEST_F(Deferred, AWriteThatFailsKillsTheLog) {
     defer();
-    w.world.disk.fail_at(w.world.disk.steps() + 1, Errc::NoSpace);
-    EXPECT_EQ(w.log->write_out().errc(), Errc::NoSpace);
+    w.world.disk.fail_at(w.world.disk.steps() + 1, Errc::IoError);
+    EXPECT_EQ(w.log->write_out().errc(), Errc::IoError);
     EXPECT_TRUE(w.log->failed());
     EXPECT_FALSE(w.append_deferred({}).ok());
     EXPECT_FALSE(w.log->write_out().ok()) << "nothing is retried";
@@ -124,6 +125,7 @@ TEST_F(Deferred, LookUpsSeeThemAndReadersOnlyWhatIsWritten) {
     }
     EXPECT_EQ(ended, 2);
     EXPECT_EQ(w.world.disk.waits(), 0U);
+    ASSERT_TRUE(w.log->write_out().ok());
     EXPECT_EQ(w.read_all(), plain.read_all());
 }
 
@@ -160,12 +162,26 @@ TEST_F(Deferred, WithoutSpaceTheyCanBeDropped) {
     w.world.disk.run_posted();
     ASSERT_TRUE(w.log->is_out_of_space());
     EXPECT_GT(file_bytes(), bytes) << "a part stands there";
-    ASSERT_TRUE(w.log->drop_deferred(w.world.clock.wall()).ok());
+    ASSERT_TRUE(w.log->write_out_or_drop(w.world.clock.wall()).ok());
     EXPECT_EQ(file_bytes(), bytes);
     EXPECT_FALSE(w.log->is_out_of_space());
     const auto again = w.append({.producer_id = 7, .producer_epoch = 0, .sequence = 1});
     EXPECT_FALSE(again->duplicate);
     EXPECT_EQ(again->base_offset, Offset(1));
+}
+
+TEST_F(Deferred, WhoWaitsForAWriteWithoutSpaceDoesNotKillTheLog) {
+    ASSERT_TRUE(w.append({}).ok());
+    defer();
+    w.log->write_out_async([](const Status&) {});
+    w.world.disk.fail_at(w.world.disk.steps() + 1, Errc::NoSpace);
+    EXPECT_EQ(w.append({})->error, ErrorCode::KafkaStorageError);
+    w.world.disk.run_posted();
+    w.log->write_out_async([](const Status&) {});
+    w.world.disk.fail_at(w.world.disk.steps() + 1, Errc::NoSpace);
+    ASSERT_TRUE(w.log->close(w.world.clock.wall()).ok());
+    ASSERT_TRUE(w.load({.clean = true, .recovery_point = 1}).ok());
+    EXPECT_EQ(w.log->log_end_offset(), Offset(1));
 }
 
 TEST_F(Deferred, AFollowerTakesWhatFitsItsSegment) {
