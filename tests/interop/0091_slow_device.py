@@ -99,7 +99,8 @@ def test_others_are_served_while_a_write_waits(world: World) -> None:
 def test_producers_are_held_back_and_not_their_records(world: World) -> None:
     """With acks=0 nothing else would stop them."""
     node = one_node(world)
-    body = struct.pack(">hhi", wire.PRODUCE, 8, 0) + wire.string("flood") + produce_body(wire.batch([b"x" * 900_000]), 0)
+    head = struct.pack(">hhi", wire.PRODUCE, 8, 0) + wire.string("flood")
+    body = head + produce_body(wire.batch([b"x" * 900_000]), 0)
     frame = struct.pack(">i", len(body)) + body
     with wire.Connection(node.port) as writer, wire.Connection(node.port) as other:
         end = let_it_show(writer)

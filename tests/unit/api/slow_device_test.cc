@@ -22,7 +22,7 @@ class SlowDevice : public ::testing::Test {
         node_.disk.count_waits();
         node_.disk.set_post([this](MoveFunction<void()> done) { under_way_.push_back(std::move(done)); });
     }
-    ~SlowDevice() override { node_.disk.set_post(nullptr); }
+    void TearDown() override { node_.disk.set_post(nullptr); }
 
     void send(const std::string& value, int16_t acks = 1, const std::string& topic_name = "t") {
         wire::ProduceRequest request;
