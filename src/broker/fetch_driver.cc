@@ -29,7 +29,7 @@ constexpr int64_t kEarliest = -2;
 /// A replica without room asks so seldom: for what was deleted, and whether it can go on.
 constexpr Duration kFullPause = seconds(5);
 /// So long a link waits for the writes of its last answer; then it goes on without those partitions.
-constexpr Duration kWritePatience = milliseconds(50);
+constexpr Duration kWritePatience = milliseconds(200);
 }  // namespace
 
 struct FetchDriver::Offsets {
@@ -87,6 +87,8 @@ void FetchDriver::update(Partition& partition) {
     if (leader.has_value()) {
         link_to(*leader).machine.follow(key, partition.follow_position());
         followed_[key] = {*leader, partition.leader_epoch(), caught_up};
+        // An answer that comes meanwhile is of no use, and a session would not say its watermark again.
+        if (partition.is_writing()) wait_for_write(link_to(*leader), key, caught_up ? kNoOffset : Offset(INT64_MAX));
     }
     schedule();
 }

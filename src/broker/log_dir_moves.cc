@@ -188,9 +188,16 @@ bool LogDirMoves::advance(const FetchKey& key, Move& move) {
         case replication::DirectoryMove::Step::Copy: copy(key, *partition, move); return copying_;
         case replication::DirectoryMove::Step::Flush: flush(key, move); return false;
         case replication::DirectoryMove::Step::Assign: assign(key, move); return false;
-        case replication::DirectoryMove::Step::Finish:
-            if (!finish(key, *partition, move)) schedule();
+        case replication::DirectoryMove::Step::Finish: {
+            const Offset copied = move.future->log_end_offset();
+            if (finish(key, *partition, move)) return false;
+            if (move.future->log_end_offset() > copied) {
+                schedule();
+            } else {
+                without_room_ = true;  // although the file system says that it has some: a quota
+            }
             return false;
+        }
     }
     return false;
 }

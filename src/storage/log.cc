@@ -144,6 +144,12 @@ Status Log::write_out() {
     return {};
 }
 
+Status Log::write_out_again() {
+    MILLRACE_TRY(write_out());
+    state_->out_of_space = false;
+    return write_out();
+}
+
 size_t Log::deferred_bytes() const { return state_->home.unwritten.bytes(); }
 Offset Log::written_end_offset() const { return state_->written_end(); }
 

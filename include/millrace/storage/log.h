@@ -92,8 +92,9 @@ class Log {
     void write_out_async(MoveFunction<void(Status)> done);
     bool is_writing() const;
     /// The last of these writes found no space, which is no failure: the appends are still deferred, and others
-    /// are refused. Only write_out_async() tries again.
+    /// are refused. write_out_async() tries again; so does write_out_again(), here, and with the reserve.
     bool is_out_of_space() const;
+    Status write_out_again();
     /// write_out(); out of space it cuts the log back to its written end. Truncations and close() do so first.
     Status write_out_or_drop(WallMs now);
     /// True: this batch had better come when what is deferred is written.

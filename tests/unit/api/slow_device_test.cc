@@ -145,6 +145,20 @@ TEST_F(SlowDevice, AWriteWithoutSpaceIsMadeWhenThereIsSome) {
     node_.disk.set_hook(nullptr);
 }
 
+TEST_F(SlowDevice, DeletingRecordsMakesThatWriteSoThatTheSegmentCanGo) {
+    send("a");
+    node_.disk.set_hook([](support::DiskOp op, const std::string& path) -> std::optional<Status> {
+        if (op != support::DiskOp::Write || !path.starts_with("/data/t-0/")) return std::nullopt;
+        return Status{Errc::NoSpace, "full"};
+    });
+    end_what_is_under_way();
+    ASSERT_TRUE(slow().log().is_out_of_space());
+    node_.disk.set_hook(nullptr);
+    EXPECT_EQ(slow().delete_records(-1).low_watermark, 1);
+    EXPECT_EQ(slow().log().log_end_offset(), Offset(1));
+    EXPECT_EQ(answer_now().value_or(Answer{}).base_offset, 0);
+}
+
 TEST_F(SlowDevice, WhatClosedConnectionsLeaveBehindIsBounded) {
     const std::string value(1'000'000, 'x');
     for (int i = 0; i < 300; ++i) {
