@@ -101,7 +101,9 @@ bool Session::may_serve() const {
     return !closing_ && !next_held_ && !waiting_for_budget_ && !login_failed() &&
            unanswered_ < limits.in_flight_max && in_flight() < limits.slots_max &&
            unsent_bytes_ < limits.unsent_answer_bytes_max && now_ >= muted_until_ &&
-           throttle_.nanos == 0;
+           throttle_.nanos == 0 &&
+           (unanswered_bytes_ < kPipelinedBytesOfSessionMin ||
+            host_.queued_bytes_ < host_.options_.pipelined_bytes_max);
 }
 
 uint32_t Session::frame_limit() const {
@@ -339,6 +341,7 @@ void Session::serve(Buffer frame, uint32_t large_bytes) {
     slot.version = head.version;
     host_.queued_bytes_ += bytes;
     unanswered_ += 1;
+    unanswered_bytes_ += bytes;
     const uint64_t sequence = first_sequence_ + (slots_.size() - slots_head_ - 1);
     AnswerSlot place(link_, sequence);
     if (login_ != nullptr && serve_login(place, frame, head)) return;
@@ -411,6 +414,7 @@ void Session::settle(Slot& slot) {
     slot.done = true;
     slot.pending = false;
     unanswered_ -= 1;
+    unanswered_bytes_ -= slot.request_bytes;
     host_.queued_bytes_ -= slot.request_bytes;
     host_.large_bytes_ -= slot.large_bytes;
     host_.wake_waiting();

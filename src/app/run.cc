@@ -228,6 +228,7 @@ api::SessionHost::Options session_options(const config::BrokerConfig& config, co
             options.queued_request_bytes_max / shards, 1);
     }
     options.large_frame_bytes_max /= shards;
+    options.pipelined_bytes_max = std::max(options.pipelined_bytes_max / shards, api::kPipelinedBytesOfShardMin);
     options.pool_free_bytes_max =
         std::max(options.pool_free_bytes_max / static_cast<size_t>(shards), api::kPoolFreeBytesMin);
     options.fetch = transport::fetch_document;

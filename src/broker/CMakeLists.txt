@@ -2,6 +2,7 @@ millrace_floor(broker
     SOURCES client_quotas.cc coordinator_host.cc coordinator_log.cc coordinator_requests.cc fetch_driver.cc
             fetch_wait.cc log_cleaner.cc log_maintenance.cc long_poll.cc partition.cc partition_answers.cc
             partition_delete.cc partition_follow.cc partition_logs.cc partition_read.cc partition_request.cc
+            partition_write.cc
             quota_counters.cc replication_quotas.cc request_times.cc shard.cc txn_markers.cc txn_remote.cc
     SELDOM broker_lifecycle.cc cluster_quotas.cc controller_absence.cc controller_forward.cc controller_host.cc
            controller_link.cc controller_proxy.cc controller_registration.cc coordinator_settings.cc

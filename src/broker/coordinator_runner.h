@@ -225,6 +225,12 @@ class CoordinatorRunner {
         Partition* partition = shard_.partition(led->topic_id, led->index);
         if (partition == nullptr || !partition->is_leader()) return;
         storage::Log& log = partition->log();
+        // Reads end where the file does; what an earlier epoch appended may still be on its way there.
+        if (partition->is_writing()) {
+            return partition->when_written([this, alive = alive_.watch(), led] {
+                if (alive) post_slice(led);
+            });
+        }
         if (!may_wait && wait_for_slice(led, log)) return;
         const Status status = load_part(*led, *partition);
         if (!status.ok()) {

@@ -28,6 +28,8 @@ constexpr int64_t kLatest = -1;
 constexpr int64_t kEarliest = -2;
 /// A replica without room asks so seldom: for what was deleted, and whether it can go on.
 constexpr Duration kFullPause = seconds(5);
+/// So long a link waits for the writes of its last answer; then it goes on without those partitions.
+constexpr Duration kWritePatience = milliseconds(200);
 }  // namespace
 
 struct FetchDriver::Offsets {
@@ -85,6 +87,8 @@ void FetchDriver::update(Partition& partition) {
     if (leader.has_value()) {
         link_to(*leader).machine.follow(key, partition.follow_position());
         followed_[key] = {*leader, partition.leader_epoch(), caught_up};
+        // An answer that comes meanwhile is of no use, and a session would not say its watermark again.
+        if (partition.is_writing()) wait_for_write(link_to(*leader), key, caught_up ? kNoOffset : Offset(INT64_MAX));
     }
     schedule();
 }
@@ -187,22 +191,14 @@ void FetchDriver::hold_throttled(Link& link, Instant now) {
 void FetchDriver::pump(Link& link) {
     if (stopped_ || link.fetch != 0) return;
     const Instant now = shard_.env().clock.now();
+    if (waits_for_writes(link, now)) return;
     const auto address = address_of(link.leader, env::PeerPurpose::Replication);
     // Without an endpoint there is nobody to ask; the image that brings one comes back here.
     if (!address.has_value()) return;
     hold_throttled(link, now);
     const std::optional<FetchPlan> plan = link.machine.next(now);
-    shard_.env().timers.cancel(link.timer);
-    link.timer = env::kNoTimer;
-    if (!plan.has_value()) {
-        const Instant wake_at = link.machine.wake_at(now);
-        if (wake_at == Instant::never()) return;
-        link.timer = shard_.env().timers.arm(wake_at, [this, &link] {
-            link.timer = env::kNoTimer;
-            pump(link);
-        });
-        return;
-    }
+    wake_link_at(link, plan.has_value() ? Instant::never() : link.machine.wake_at(now));
+    if (!plan.has_value()) return;
     link.fetch = next_fetch_++;
     const quorum::PeerCallHead head{
         fetch_version(shard_.image().features.metadata_version()), next_correlation_++,
@@ -274,15 +270,12 @@ void FetchDriver::take(Link& link, const FetchKey& key,
                                      Offset(answer.diverging_epoch.end_offset)};
             }
             const FollowResult result = here->on_fetched(*asked, std::move(fetched));
-            // The partition may have changed its role over what it was given.
-            if (const auto known = followed_.find(key); known != followed_.end()) {
-                known->second.caught_up =
-                    answer.high_watermark <= here->follow_position().fetch_offset.value;
-            }
+            note_position(link, key, Offset(answer.high_watermark));
+            if (here->is_writing()) wait_for_write(link, key, Offset(answer.high_watermark));
             if (result == FollowResult::Pause) link.machine.pause(now, key);
             if (result == FollowResult::Full) link.machine.hold(key, now + kFullPause);
             if (result == FollowResult::Failed) link.machine.suspend(key);
-            break;
+            return;
         }
         case replication::FetchVerdict::BackOff:
             if (refusals[error].count++ == 0) refusals[error].first = here->name().to_string();
@@ -292,6 +285,61 @@ void FetchDriver::take(Link& link, const FetchKey& key,
         case replication::FetchVerdict::WaitForImage: link.machine.suspend(key); break;
     }
     link.machine.on_position(key, here->follow_position());
+}
+
+void FetchDriver::note_position(Link& link, const FetchKey& key, Offset leader_mark) {
+    // The partition may have changed its role over what it was given.
+    const auto known = followed_.find(key);
+    const Partition* here = partition(key);
+    if (known == followed_.end() || here == nullptr || known->second.leader != link.leader) return;
+    const replication::FetchPosition position = here->follow_position();
+    known->second.caught_up = leader_mark <= position.fetch_offset;
+    link.machine.on_position(key, position);
+}
+
+/// The next fetch says what this replica has, and brings more. A partition that stays out of it can come back
+/// only when a long poll of the others ends; so they wait for it, a little.
+void FetchDriver::wait_for_write(Link& link, const FetchKey& key, Offset leader_mark) {
+    link.writing.insert(key);
+    link.writing_until = shard_.env().clock.now() + kWritePatience;
+    const replication::FetchPosition before = partition(key)->follow_position();
+    auto go_on = [this, alive = alive_.watch(), &link, key, leader_mark, before] {
+        if (!alive || stopped_) return;
+        const bool stayed_out = link.writing.erase(key) == 0;
+        const Partition* here = partition(key);
+        const auto known = followed_.find(key);
+        if (here != nullptr && known != followed_.end() && known->second.leader == link.leader) {
+            const replication::FetchPosition position = here->follow_position();
+            const bool same_epoch = position.leader_epoch == before.leader_epoch;
+            if (stayed_out) link.machine.follow(key, position);
+            note_position(link, key, leader_mark);
+            // They found no space, and were dropped.
+            if (same_epoch && position.fetch_offset == before.fetch_offset) {
+                link.machine.hold(key, shard_.env().clock.now() + kFullPause);
+            }
+        }
+        pump(link);
+    };
+    partition(key)->when_written([&timers = shard_.env().timers, go_on] { timers.post(go_on); });
+}
+
+bool FetchDriver::waits_for_writes(Link& link, Instant now) {
+    if (link.writing.empty()) return false;
+    if (now < link.writing_until) {
+        wake_link_at(link, link.writing_until);
+        return true;
+    }
+    for (const FetchKey& key : std::exchange(link.writing, {})) link.machine.suspend(key);
+    return false;
+}
+
+void FetchDriver::wake_link_at(Link& link, Instant when) {
+    shard_.env().timers.cancel(std::exchange(link.timer, env::kNoTimer));
+    if (when == Instant::never()) return;
+    link.timer = shard_.env().timers.arm(when, [this, &link] {
+        link.timer = env::kNoTimer;
+        pump(link);
+    });
 }
 
 void FetchDriver::ask_offsets(Link& link, const FetchKey& key) {

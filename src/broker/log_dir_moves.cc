@@ -188,9 +188,16 @@ bool LogDirMoves::advance(const FetchKey& key, Move& move) {
         case replication::DirectoryMove::Step::Copy: copy(key, *partition, move); return copying_;
         case replication::DirectoryMove::Step::Flush: flush(key, move); return false;
         case replication::DirectoryMove::Step::Assign: assign(key, move); return false;
-        case replication::DirectoryMove::Step::Finish:
-            if (!finish(key, *partition, move)) schedule();
+        case replication::DirectoryMove::Step::Finish: {
+            const Offset copied = move.future->log_end_offset();
+            if (finish(key, *partition, move)) return false;
+            if (move.future->log_end_offset() > copied) {
+                schedule();
+            } else {
+                without_room_ = true;  // although the file system says that it has some: a quota
+            }
             return false;
+        }
     }
     return false;
 }
@@ -203,7 +210,7 @@ bool LogDirMoves::has_room(const LogDir& to, size_t bytes) {
 int64_t LogDirMoves::behind(Partition& partition, const Move& move) const {
     storage::Log& log = partition.log();
     const Offset at = move.future->log_end_offset();
-    if (at >= log.log_end_offset()) return 0;
+    if (at >= log.written_end_offset()) return 0;
     storage::MissingBytes missing;  // then it is far behind, or soon will be there
     const Result<storage::OffsetPosition> from = log.position_of(at, &missing);
     const storage::OffsetPosition end = log.end_position();
@@ -306,16 +313,33 @@ void LogDirMoves::on_chunk(const std::shared_ptr<Chunk>& chunk) {
         if (chunk->status.errc() != Errc::Corrupt && from != nullptr) fail(*from, chunk->status);
         return;
     }
-    if (chunk->from == move->future->log_end_offset()) {
-        static_cast<void>(append(*move, *partition, chunk->bytes.view()));
-    }
+    if (chunk->from != move->future->log_end_offset()) return;
+    static_cast<void>(append(*move, *partition, chunk->bytes, true));
+    if (!move->future->failed() && move->future->deferred_bytes() > 0) write(chunk->key, *move);
+}
+
+/// The copy's device is behind: the chunk goes into its file beside the shard.
+void LogDirMoves::write(const FetchKey& key, Move& move) {
+    copying_ = true;
+    move.future->write_out_async([this, alive = alive_.watch(), key, id = move.id](Status status) {
+        if (!alive) return;
+        copying_ = false;
+        schedule();
+        const Move* written = find(key, id);
+        if (written == nullptr) return;
+        if (status.ok() && written->future->is_out_of_space()) {
+            status = written->future->write_out_or_drop(shard_.env().clock.wall());
+            shard_.log_dirs().measure(*written->to);
+        }
+        if (!status.ok()) fail(*written->to, status);
+    });
 }
 
 /// False: nothing was taken.
-bool LogDirMoves::append(Move& move, const Partition& partition, ByteView bytes) {
+bool LogDirMoves::append(Move& move, const Partition& partition, const Buffer& bytes, bool may_defer) {
     const Instant now = shard_.env().clock.now();
-    shard_.replication_quotas().log_dirs.record(now, static_cast<int64_t>(bytes.size));
-    if (!has_room(*move.to, bytes.size)) return false;
+    shard_.replication_quotas().log_dirs.record(now, static_cast<int64_t>(bytes.size()));
+    if (!has_room(*move.to, bytes.size())) return false;
     if (const auto base = begins_within(bytes, move.future->log_start_offset(),
                                         move.future->log_end_offset())) {
         const Status status =
@@ -325,8 +349,10 @@ bool LogDirMoves::append(Move& move, const Partition& partition, ByteView bytes)
             return false;
         }
     }
-    const auto done = move.future->append_as_follower(bytes, LeaderEpoch(-1),
-                                                      shard_.env().clock.wall());
+    const WallMs wall = shard_.env().clock.wall();
+    const auto done = may_defer && move.future->write_may_wait()
+                          ? move.future->defer_as_follower(bytes, kNoLeaderEpoch, wall)
+                          : move.future->append_as_follower(bytes, kNoLeaderEpoch, wall);
     if (!done.ok()) {
         fail(*move.to, done.status());
         return false;
@@ -387,7 +413,7 @@ void LogDirMoves::assign(const FetchKey& key, Move& move) {
 Status LogDirMoves::copy_rest(Partition& partition, Move& move) {
     storage::Log& log = partition.log();
     for (int i = 0; i < kLastChunksMax; ++i) {
-        if (move.future->log_end_offset() >= log.log_end_offset()) break;
+        if (move.future->log_end_offset() >= log.written_end_offset()) break;
         storage::ReadInput input;
         input.start_offset = move.future->log_end_offset();
         input.max_bytes = kChunkBytes;
@@ -395,7 +421,12 @@ Status LogDirMoves::copy_rest(Partition& partition, Move& move) {
         input.min_one_message = true;
         MILLRACE_TRY_ASSIGN(const storage::ReadOutcome read, log.read(input));
         MILLRACE_TRY_ASSIGN(const Buffer bytes, read.records.flatten());
-        if (!append(move, partition, bytes.view())) break;
+        if (!append(move, partition, bytes, false)) break;
+    }
+    // What waits for a slow or full device is taken from memory: that may be why the log leaves.
+    if (move.future->log_end_offset() != log.written_end_offset()) return {};
+    for (const Buffer& batches : log.deferred_batches()) {
+        if (!append(move, partition, batches, false)) break;
     }
     return {};
 }
@@ -407,7 +438,14 @@ bool LogDirMoves::finish(const FetchKey& key, Partition& partition, Move& move) 
         fail(*from, status);
         return true;
     }
-    if (move.future->log_end_offset() != log.log_end_offset()) return false;
+    if (move.future->log_end_offset() != log.log_end_offset()) {
+        // The copy must not stay ahead of the log's file: the next try begins there.
+        const Offset written = std::max(log.written_end_offset(), move.future->log_start_offset());
+        if (move.future->log_end_offset() <= written) return false;
+        const Status cut = move.future->truncate_to(written, shard_.env().clock.wall()).status();
+        if (!cut.ok()) fail(*move.to, cut);
+        return !cut.ok();
+    }
     // What acknowledgements promised about the device holds for the new one, too.
     const bool promised = partition.settings().topic.flush_messages != INT64_MAX;
     Status status = take_marks(partition, *move.future);

@@ -59,7 +59,8 @@ class LogDirMoves {
     void copy(const replication::FetchKey& key, Partition& partition, Move& move);
     void load(const replication::FetchKey& key, uint64_t id, const storage::MissingBytes& missing);
     void on_chunk(const std::shared_ptr<Chunk>& chunk);
-    bool append(Move& move, const Partition& partition, ByteView bytes);
+    bool append(Move& move, const Partition& partition, const Buffer& bytes, bool may_defer);
+    void write(const replication::FetchKey& key, Move& move);
     void flush(const replication::FetchKey& key, Move& move);
     void assign(const replication::FetchKey& key, Move& move);
     bool finish(const replication::FetchKey& key, Partition& partition, Move& move);

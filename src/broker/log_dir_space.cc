@@ -16,7 +16,7 @@ namespace millrace::broker {
 namespace {
 constexpr LogChannel kLog{"log_dirs"};
 constexpr size_t kTopicsNamedMax = 3;
-/// Of appends that wait in memory there is never more at a time, over all partitions.
+/// Of appends that wait in memory for a write on the shard there is seldom more at a time, over all partitions.
 constexpr uint64_t kCoveringReserveBytes = 4U << 20;
 
 std::string mebibytes(uint64_t bytes) { return fmt::format("{} MiB", bytes >> 20); }

@@ -14,9 +14,8 @@ namespace millrace::broker {
 
 namespace {
 constexpr LogChannel kLog{"partition"};
-// Larger batches gain nothing from sharing a write; more bytes than this are not held back.
+// Larger batches gain nothing from sharing a write.
 constexpr size_t kDeferredBatchBytesMax = 32U << 10;
-constexpr size_t kDeferredBytesMax = 256U << 10;
 // So long a producer waits for the answer of a leader that is gone: request.timeout.ms of Java's.
 constexpr Duration kFirstBatchPatience = seconds(30);
 }
@@ -56,7 +55,7 @@ void Partition::switch_log(storage::Log& log, Uuid directory_id) {
     // bytes were copied. Those who wait are told by a new one.
     alive_.renew();
     retention_waits_ = false;
-    write_posted_ = false;
+    write_posted_ = write_paused_ = false;
     if (std::exchange(flushing_, false)) {
         start_flush();
     } else {
@@ -100,13 +99,13 @@ Status Partition::become_leader(const metadata::PartitionImage& image) {
     start.replicas = image.replicas;
     start.isr = image.isr;
     start.min_insync_replicas = settings_->topic.min_insync_replicas;
-    start.log_end = log_->log_end_offset();
+    start.log_end = log_->written_end_offset();  // nobody was told of more, so no more is committed
     start.high_watermark = std::min(log_->high_watermark(), start.log_end);
     start.replica_lag_time_max = host_.replica_lag_time_max;
     start.now = host_.clock.now();
     led_since_ = start.now;
     leader_ = std::make_unique<replication::Leader>(std::move(start));
-    told_end_ = follower_told_end_ = log_->log_end_offset();
+    told_end_ = follower_told_end_ = log_->written_end_offset();
     bytes_told_ = log_->size_bytes();
     log_->set_high_watermark(leader_->high_watermark());
     host_.high_watermarks_moved = true;
@@ -127,6 +126,8 @@ void Partition::stop(ErrorCode error) {
     std::vector<PendingFlush> flushes = std::move(flushes_);
     flushes_.clear();
     for (PendingFlush& pending : flushes) pending.done(error);
+    while (!turns_.empty()) end_first_turn(error);
+    for (MoveFunction<void()>& done : std::exchange(after_write_, {})) done();
     std::vector<PendingDeletion> deletions = std::exchange(deletions_, {});
     for (PendingDeletion& pending : deletions) pending.done(error, -1);
     watches_.notify(kWakeEveryFetch);
@@ -213,7 +214,7 @@ void Partition::append_of_client(AppendRecords::Part& part, int16_t acks) {
     input.batch = std::move(part.batch);
     input.guard = part.guard;
     input.now = now;
-    // With acks=0 nobody waits for the write, and its failure has to close the connection now.
+    // With acks=0 nobody waits for a shared write, and its failure has to close the connection now.
     input.may_defer = acks != 0 && input.batch.size() <= kDeferredBatchBytesMax;
     append(std::move(input), outcome);
 }
@@ -254,7 +255,7 @@ void Partition::append(storage::AppendInput input, ProduceOutcome& outcome) {
         outcome.log_start_offset = log_->log_start_offset().value;
         return;
     }
-    input.may_defer = input.may_defer && room == storage::Room::Plenty;
+    input.may_defer = (input.may_defer || log_->write_may_wait()) && room == storage::Room::Plenty;
     input.leader_epoch = leader_epoch_;
     Result<storage::AppendOutcome> appended = log_->append(std::move(input));
     if (!appended.ok()) {
@@ -313,104 +314,9 @@ ProduceOutcome Partition::append_marker(const MarkerAppend& marker) {
     return outcome;
 }
 
-void Partition::on_appended() {
-    // With flush.messages the watermark may pass a record only once it is on the device.
-    if (flushing_ || log_->flush_due(host_.clock.wall())) {
-        start_flush();
-    } else if (log_->deferred_bytes() > kDeferredBytesMax) {
-        on_write_due();
-    } else if (log_->deferred_bytes() > 0) {
-        write_later();
-    } else {
-        advance_to(log_->log_end_offset());
-    }
-}
-
-// Batches of several connections that arrive together are one write.
-void Partition::write_later() {
-    if (write_posted_) return;
-    write_posted_ = true;
-    host_.timers.post([this, alive = alive_.watch()] {
-        if (!alive) return;
-        write_posted_ = false;
-        on_write_due();
-    });
-}
-
-void Partition::on_write_due() {
-    if (offline_) return;
-    if (const Status status = log_->write_out(); !status.ok()) return fail(status);
-    if (!leader_ || flushing_) return;  // the end of the flush tells
-    const Lifetime::Watch alive = alive_.watch();
-    advance_to(log_->log_end_offset());
-    if (alive) release_written();
-}
-
-void Partition::release_written() {
-    const auto waits = [this](const PendingFlush& pending) { return pending.required > told_end_; };
-    if (flushes_.size() == 1 && !waits(flushes_.front())) {  // mostly; the vector keeps its memory
-        PendingFlush only = std::move(flushes_.front());
-        flushes_.clear();
-        return only.done(ErrorCode::None);
-    }
-    std::vector<PendingFlush> ready;
-    if (std::none_of(flushes_.begin(), flushes_.end(), waits)) {
-        ready.swap(flushes_);
-    } else {
-        std::erase_if(flushes_, [&](PendingFlush& pending) {
-            if (waits(pending)) return false;
-            ready.push_back(std::move(pending));
-            return true;
-        });
-    }
-    for (PendingFlush& pending : ready) pending.done(ErrorCode::None);
-}
-
-void Partition::advance_to(Offset end) {
-    told_end_ = end;
-    if (leader_) {
-        leader_->on_appended(host_.clock.now(), end, output_);
-        if (leader_->awaits_first_fetch()) host_.call_followers();
-        carry_out(output_);
-    }
-    if (!follower_watches_.empty() && end > follower_told_end_) {
-        // At least one byte per record: followers ask for one byte, not for so many.
-        follower_watches_.notify(end - follower_told_end_);
-    }
-    follower_told_end_ = end;
-}
-
-void Partition::start_flush() {
-    if (flushing_) return;  // the running flush is followed by another where one is due
-    flushing_ = true;
-    flush_target_ = log_->log_end_offset();
-    flush_epoch_ = leader_epoch_;
-    log_->flush_async([this, alive = alive_.watch()](const Status& status) {
-        if (alive) on_flushed(status);
-    });
-}
-
-void Partition::on_flushed(const Status& status) {
-    flushing_ = false;
-    if (!status.ok()) {
-        fail(status);
-        return;
-    }
-    if (offline_ || !leader_) return;
-    if (const Status written = log_->write_out(); !written.ok()) return fail(written);
-    // In another epoch the log may have been cut below the target and written anew.
-    const bool stale = flush_epoch_ != leader_epoch_;
-    const bool again = log_->flush_due(host_.clock.wall()) || stale;
-    const Lifetime::Watch alive = alive_.watch();
-    const Offset durable = stale ? told_end_ : std::max(told_end_, flush_target_);
-    advance_to(again ? durable : log_->log_end_offset());
-    if (!alive) return;
-    if (again) start_flush();
-    if (alive) release_written();
-}
-
 bool Partition::must_wait(Offset required, int16_t acks) const {
     if (offline_ || !leader_) return true;  // when_acked says why it failed
+    if (acks == 0) return log_->written_end_offset() < required;
     return (acks == -1 ? leader_->high_watermark() : told_end_) < required;
 }
 
@@ -479,10 +385,6 @@ void Partition::arm_timer(Instant wake_at) {
         carry_out(output_);
         settle_deletions();
     });
-}
-
-void Partition::flush_if_due() {
-    if (!offline_ && !flushing_ && log_->flush_due(host_.clock.wall())) start_flush();
 }
 
 }  // namespace millrace::broker

@@ -29,9 +29,38 @@ void AppendRecords::check(Part& part, const record::ProduceRules& rules, const T
     part.outcome.record_errors = std::move(verdict.record_errors);
 }
 
-void AppendRecords::serve(Shard& owner,
-                          const std::shared_ptr<PartitionRequest<AppendRecords>>& request) {
+namespace {
+
+using AppendRequest = std::shared_ptr<PartitionRequest<AppendRecords>>;
+
+void append_part(Shard& owner, const AppendRequest& request, AppendRecords::Part& part, Partition& partition) {
     const int16_t acks = request->terms.acks;
+    partition.produce(part, acks);
+    if (part.outcome.error != ErrorCode::None || !partition.must_wait(part.outcome.required, acks)) return;
+    request->hold();
+    partition.when_acked(part.outcome.required, acks, owner.env().clock.now() + request->terms.timeout,
+                         [request, &part](ErrorCode error) {
+                             part.outcome.error = error;  // 7 and 20 keep the offset
+                             request->release();
+                         });
+}
+
+void append_in_turn(Shard& owner, const AppendRequest& request, AppendRecords::Part& part, Partition& partition) {
+    request->hold();
+    partition.when_its_turn(part, [&owner, request, &part, &partition](ErrorCode error) {
+        if (error == ErrorCode::None) {
+            append_part(owner, request, part, partition);
+        } else {
+            part.outcome = {};
+            part.outcome.error = error;
+        }
+        request->release();
+    });
+}
+
+}  // namespace
+
+void AppendRecords::serve(Shard& owner, const AppendRequest& request) {
     for (Part& part : request->parts) {
         if (part.answered) continue;
         const HostedPartition hosted = find_hosted(owner, part);
@@ -40,17 +69,11 @@ void AppendRecords::serve(Shard& owner,
             part.outcome.error = hosted.error;
             continue;
         }
-        Partition& partition = *hosted.partition;
-        partition.produce(part, acks);
-        if (part.outcome.error != ErrorCode::None || acks == 0) continue;
-        if (!partition.must_wait(part.outcome.required, acks)) continue;
-        request->hold();
-        partition.when_acked(part.outcome.required, acks,
-                             owner.env().clock.now() + request->terms.timeout,
-                             [request, &part](ErrorCode error) {
-                                 part.outcome.error = error;  // 7 and 20 keep the offset
-                                 request->release();
-                             });
+        if (hosted.partition->takes_now(part)) {
+            append_part(owner, request, part, *hosted.partition);
+        } else {
+            append_in_turn(owner, request, part, *hosted.partition);
+        }
     }
 }
 

@@ -32,6 +32,13 @@ DeletionOutcome Partition::delete_records(int64_t offset) {
         outcome.error = ErrorCode::PolicyViolation;
         return outcome;
     }
+    if (log_->is_out_of_space()) {
+        // A segment cannot go before its last batches are in it: that is worth the reserve.
+        if (const Status status = log_->write_out_again(); !status.ok()) fail(status);
+        if (!offline_) on_written();
+        outcome.error = check_epoch(-1, true);
+        if (outcome.error != ErrorCode::None) return outcome;
+    }
     if (offset == -1) offset = high_watermark().value;
     if (offset < 0 || offset > high_watermark().value) {
         outcome.error = ErrorCode::OffsetOutOfRange;

@@ -41,7 +41,7 @@ std::optional<NodeId> Partition::followed_leader() const {
 }
 
 replication::FetchPosition Partition::follow_position() const {
-    return {leader_epoch_, log_->log_end_offset(), log_->latest_epoch(), log_->log_start_offset()};
+    return {leader_epoch_, log_->written_end_offset(), log_->latest_epoch(), log_->log_start_offset()};
 }
 
 FollowResult Partition::cut_to(Offset offset, const char* why) {
@@ -68,7 +68,7 @@ FollowResult Partition::cut_to(Offset offset, const char* why) {
 
 FollowResult Partition::on_fetched(const replication::FetchPosition& asked,
                                    FetchedRecords fetched) {
-    if (!followed_leader().has_value() || !continues(asked, follow_position())) {
+    if (!followed_leader().has_value() || is_writing() || !continues(asked, follow_position())) {
         return FollowResult::Done;
     }
     if (fetched.diverging.has_value()) {
@@ -79,9 +79,10 @@ FollowResult Partition::on_fetched(const replication::FetchPosition& asked,
     }
     FollowResult result = FollowResult::Done;
     if (!fetched.records.empty()) {
-        const bool full = host_.room_for(directory_id_, copied_use(), fetched.records.size()) ==
-                          storage::Room::None;
-        result = full ? FollowResult::Full : append_fetched(fetched);
+        const storage::Room room = host_.room_for(directory_id_, copied_use(), fetched.records.size());
+        const bool defers = room == storage::Room::Plenty && log_->write_may_wait();
+        result = room == storage::Room::None ? FollowResult::Full : append_fetched(fetched, defers);
+        if (is_writing()) write_later();
         if (result != FollowResult::Done && result != FollowResult::Full) return result;
     }
     // Also without room: what was deleted at the leader is deleted here.
@@ -96,7 +97,7 @@ storage::SpaceUse Partition::copied_use() const {
     return internal ? storage::SpaceUse::Coordination : storage::SpaceUse::Records;
 }
 
-FollowResult Partition::append_fetched(const FetchedRecords& fetched) {
+FollowResult Partition::append_fetched(const FetchedRecords& fetched, bool defers) {
     const Result<Buffer> bytes = fetched.records.flatten();
     if (!bytes.ok()) return FollowResult::Pause;
     const Offset start = std::max(log_->log_start_offset(), fetched.log_start);
@@ -110,8 +111,9 @@ FollowResult Partition::append_fetched(const FetchedRecords& fetched) {
         }
         host_.high_watermarks_moved = true;
     }
-    const auto appended =
-        log_->append_as_follower(bytes->view(), leader_epoch_, host_.clock.wall());
+    const WallMs now = host_.clock.wall();
+    const auto appended = defers ? log_->defer_as_follower(*bytes, leader_epoch_, now)
+                                 : log_->append_as_follower(bytes->view(), leader_epoch_, now);
     if (!appended.ok()) {
         fail(appended.status());
         return FollowResult::Failed;
@@ -129,17 +131,20 @@ FollowResult Partition::append_fetched(const FetchedRecords& fetched) {
     return FollowResult::Pause;
 }
 
+void Partition::follow_watermark() {
+    const Offset mark = std::min(leader_mark_, log_->written_end_offset());
+    if (mark <= log_->high_watermark()) return;
+    log_->set_high_watermark(mark);
+    host_.high_watermarks_moved = true;
+    const uint64_t size = log_->size_bytes();
+    if (!watches_.empty()) watches_.notify(kWakeEveryFetch);
+    bytes_told_ = size;
+}
+
 /// The leader's high watermark and log start, as far as this log reaches.
 void Partition::follow_marks(const FetchedRecords& fetched) {
     leader_mark_ = fetched.high_watermark;
-    const Offset mark = std::min(fetched.high_watermark, log_->log_end_offset());
-    if (mark > log_->high_watermark()) {
-        log_->set_high_watermark(mark);
-        host_.high_watermarks_moved = true;
-        const uint64_t size = log_->size_bytes();
-        if (!watches_.empty()) watches_.notify(kWakeEveryFetch);
-        bytes_told_ = size;
-    }
+    follow_watermark();
     const Offset start = std::min(fetched.log_start, log_->high_watermark());
     if (start <= log_->log_start_offset()) return;
     const Result<ErrorCode> moved = log_->advance_start(start);

@@ -61,13 +61,13 @@ bool has_byte(int fd, uint64_t offset) {
     return ::preadv2(fd, &room, 1, static_cast<off_t>(offset), RWF_NOWAIT) >= 0 || errno != EAGAIN;
 }
 
+}  // namespace
+
 int64_t coarse_ms() {
     timespec now{};
     ::clock_gettime(CLOCK_MONOTONIC_COARSE, &now);
     return int64_t{now.tv_sec} * 1000 + now.tv_nsec / 1'000'000;
 }
-
-}  // namespace
 
 bool are_in_memory(int fd, ByteRange range) {
     if (range.size() == 0) return true;
@@ -112,9 +112,9 @@ int wait_for_pages(int fd, ByteRange range) {
     return 0;
 }
 
-ByteRange FilePages::on_written(ByteRange written, uint64_t stretch_bytes) {
+ByteRange FilePages::on_written(ByteRange written, uint64_t stretch_bytes, int64_t now_ms) {
     written_end_.store(written.end, std::memory_order_relaxed);
-    written_ms_.store(coarse_ms(), std::memory_order_relaxed);
+    written_ms_.store(now_ms, std::memory_order_relaxed);
     if (written.from < stretch_from_) stretch_from_ = written.from;  // the first, or after a cut
     if (written.end - stretch_from_ < stretch_bytes) return {};
     const ByteRange full{stretch_from_, written.end / kStretchAlignBytes * kStretchAlignBytes};

@@ -22,6 +22,8 @@ struct ByteRange {
     uint64_t size() const { return end - from; }
 };
 
+/// Monotonic, in ticks of up to 4 ms; cheaper than any other clock.
+int64_t coarse_ms();
 /// Whether readers would find them without waiting. True where the file system cannot tell.
 bool are_in_memory(int fd, ByteRange range);
 /// Whether nothing of them is left to be written. True where the kernel cannot tell.
@@ -39,9 +41,14 @@ class FilePages {
     /// Stretches end at multiples of it: a folio of the page cache leaves as a whole or not at all.
     static constexpr uint64_t kStretchAlignBytes = 1U << 20;
 
-    /// By the one thread that writes. Returns the bytes since the last time when they fill a stretch,
+    /// By one writer at a time. Returns the bytes since the last time when they fill a stretch,
     /// else an empty range.
-    ByteRange on_written(ByteRange written, uint64_t stretch_bytes);
+    ByteRange on_written(ByteRange written, uint64_t stretch_bytes, int64_t now_ms);
+    /// Pages are to be handed to the device, and have been. Meanwhile the file system finds blocks for them,
+    /// with the file locked against its writer (ext4: i_data_sem), which lasts where the device is behind.
+    void on_write_out_due() { write_outs_.fetch_add(1, std::memory_order_relaxed); }
+    void on_write_out_over() { write_outs_.fetch_sub(1, std::memory_order_relaxed); }
+    bool is_written_out() const { return write_outs_.load(std::memory_order_relaxed) > 0; }
     /// A reader comes. True: the bytes were written, or found in memory, a moment ago.
     bool on_wanted(ByteRange wanted);
     /// The reader found them in memory. What he uses up of what was read ahead is to be read next; mostly
@@ -58,6 +65,7 @@ class FilePages {
     static constexpr uint64_t kNowhere = UINT64_MAX;
 
     uint64_t stretch_from_ = kNowhere;
+    std::atomic<int> write_outs_{0};
     std::atomic<uint64_t> written_end_{0};
     std::atomic<int64_t> written_ms_{0};
     std::atomic<uint64_t> found_from_{0};

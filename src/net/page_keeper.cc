@@ -57,20 +57,24 @@ PageKeeper::PageKeeper(uint64_t bytes_max)
       thread_("pages", 1, TaskThreads::Precedence::BehindShards) {}
 
 void PageKeeper::on_written(Stretch stretch) {
-    run([this, written = std::move(stretch)]() mutable {
+    std::shared_ptr<FilePages> pages = stretch.pages.lock();
+    if (pages == nullptr || is_far_behind()) return;
+    pages->on_write_out_due();
+    run([this, pages = std::move(pages), written = std::move(stretch)]() mutable {
         begin_writing(written);
+        pages->on_write_out_over();
         keep(std::move(written));
     });
 }
 
 void PageKeeper::on_loaded(Stretch stretch) {
-    if (bytes_max_ == 0) return;
+    if (bytes_max_ == 0 || is_far_behind()) return;
     run([this, loaded = std::move(stretch)]() mutable { keep(std::move(loaded)); });
 }
 
+bool PageKeeper::is_far_behind() const { return waiting_.load(std::memory_order_relaxed) >= kWaitingMax; }
+
 void PageKeeper::run(MoveFunction<void()> work) {
-    // A device that far behind has the kernel's own pace.
-    if (waiting_.load(std::memory_order_relaxed) >= kWaitingMax) return;
     waiting_.fetch_add(1, std::memory_order_relaxed);
     thread_.run([this, job = std::move(work)]() mutable {
         job();

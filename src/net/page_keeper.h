@@ -30,9 +30,10 @@ class PageKeeper {
     uint64_t stretch_bytes() const { return stretch_bytes_; }
     struct Stretch {
         std::string path;
-        std::weak_ptr<const FilePages> pages;
+        std::weak_ptr<FilePages> pages;
         ByteRange range;
     };
+    /// Until the device has been given them, the file's pages say is_written_out().
     void on_written(Stretch stretch);
     /// Bytes came from the device.
     void on_loaded(Stretch stretch);
@@ -40,6 +41,8 @@ class PageKeeper {
     void stop() { thread_.stop(); }
 
   private:
+    /// A device that far behind has the kernel's own pace.
+    bool is_far_behind() const;
     void run(MoveFunction<void()> work);
     void keep(Stretch stretch);
     bool is_read(const Stretch& stretch) const;

@@ -3,6 +3,7 @@
 
 #include <dirent.h>
 #include <fcntl.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/uio.h>
@@ -10,14 +11,17 @@
 
 #include <algorithm>
 #include <array>
-#include <atomic>
 #include <cerrno>
 #include <cstring>
+#include <map>
+#include <mutex>
+#include <optional>
 #include <utility>
 
 #include "net/file_pages.h"
 #include "net/page_keeper.h"
 #include "net/space_reserves.h"
+#include "net/write_stalls.h"
 
 namespace millrace::net {
 namespace {
@@ -78,12 +82,40 @@ int open_retrying(const std::string& path, int flags) {
     return fd;
 }
 
+/// Times that this thread gave its core away by itself.
+long sleeps_of_thread() {
+    rusage usage{};
+    return ::getrusage(RUSAGE_THREAD, &usage) == 0 ? usage.ru_nvcsw : 0;
+}
+
+/// Made by whoever asks for its end first: a thread of the pool, or the shard that cannot go on without it.
+class PosixWrite final : public env::PendingWrite {
+  public:
+    explicit PosixWrite(MoveFunction<Status()> write) : write_(std::move(write)) {}
+
+    Status finish() override {
+        const std::lock_guard<std::mutex> lock(mutex_);
+        if (!outcome_) outcome_ = write_();
+        return *outcome_;
+    }
+
+  private:
+    MoveFunction<Status()> write_;
+    std::mutex mutex_;
+    std::optional<Status> outcome_;
+};
+
+struct Device {
+    uint64_t number = 0;
+    WriteStalls stalls;
+};
+
 class PosixFile final : public env::File {
   public:
     PosixFile(int fd, std::string path, SyncPool* syncs, std::shared_ptr<SpaceReserves> reserves,
-              std::shared_ptr<PageKeeper> keeper)
+              std::shared_ptr<PageKeeper> keeper, std::shared_ptr<Device> device)
         : fd_(fd), path_(std::move(path)), syncs_(syncs), reserves_(std::move(reserves)),
-          keeper_(std::move(keeper)) {}
+          keeper_(std::move(keeper)), device_(std::move(device)) {}
 
     Result<uint64_t> size() override {
         struct stat info {};
@@ -113,11 +145,17 @@ class PosixFile final : public env::File {
     }
 
     Status write_parts_at(uint64_t offset, std::span<const ByteView> parts) override {
+        return write_with(offset, parts, kReserveTriesMax);
+    }
+
+    /// `reserve_tries`: how often it may take from the reserve.
+    Status write_with(uint64_t offset, std::span<const ByteView> parts, int reserve_tries) {
         const uint64_t from = offset;
+        const int64_t began_ms = coarse_ms();
+        const long sleeps = device_->stalls.are_suspected(began_ms) ? sleeps_of_thread() : -1;
         std::array<iovec, kPartsMax> vectors;
         size_t part = 0;
         size_t skip = 0;  // bytes of parts[part] that are written
-        int reserve_tries = 0;
         while (part < parts.size()) {
             size_t count = 0;
             for (size_t i = part; i < parts.size() && count < kPartsMax; ++i) {
@@ -133,7 +171,7 @@ class PosixFile final : public env::File {
                 // What was written stands, and nothing is lost: the rest goes on from there.
                 const int error = errno;
                 const bool full = error == ENOSPC || error == EDQUOT;
-                if (full && reserve_tries++ < kReserveTriesMax &&
+                if (full && reserve_tries-- > 0 &&
                     reserves_->give(path_, bytes_of(parts.subspan(part)) - skip)) {
                     continue;
                 }
@@ -143,8 +181,23 @@ class PosixFile final : public env::File {
             skip += static_cast<size_t>(n);
             while (part < parts.size() && skip >= parts[part].size) skip -= parts[part++].size;
         }
-        note_written({from, offset});
+        note_written({from, offset}, began_ms, sleeps);
         return {};
+    }
+
+    bool write_may_wait() override { return pages_->is_written_out() || device_->stalls.are_likely(); }
+
+    std::shared_ptr<env::PendingWrite> write_async(uint64_t offset, std::vector<Buffer> parts,
+                                                   MoveFunction<void()> done) override {
+        MILLRACE_ASSERT(syncs_ != nullptr, "a thread to write");
+        size_t bytes = 0;
+        for (const Buffer& part : parts) bytes += part.size();
+        auto write = std::make_shared<PosixWrite>([file = weak_self_.lock(), offset, kept = std::move(parts)] {
+            return file->write_with(offset, std::vector<ByteView>(kept.begin(), kept.end()), 0);
+        });
+        syncs_->write(device_->number, bytes, [write] { return write->finish(); },
+                      [after = std::move(done)](const Status&) mutable { after(); });
+        return write;
     }
 
     Status truncate(uint64_t size) override {
@@ -158,8 +211,9 @@ class PosixFile final : public env::File {
 
     Status sync() override {
         // The kernel reports a lost write once and then forgets it; a later sync would lie. So the
-        // first failure stays.
-        if (sync_failed_.load(std::memory_order_acquire)) {
+        // first failure stays, and no other sync runs beside the one that hears of it.
+        const std::lock_guard<std::mutex> lock(sync_mutex_);
+        if (sync_failed_) {
             return {Errc::IoError, "sync " + path_ + ": an earlier sync failed"};
         }
         int result = 0;
@@ -168,7 +222,7 @@ class PosixFile final : public env::File {
         } while (result != 0 && errno == EINTR);
         if (result == 0) return {};
         const int error = errno;
-        sync_failed_.store(true, std::memory_order_release);
+        sync_failed_ = true;
         return failure("sync", path_, error);
     }
 
@@ -178,7 +232,11 @@ class PosixFile final : public env::File {
             return;
         }
         syncs_->run(weak_self_.lock(), [](void* file) {
-            return static_cast<PosixFile*>(file)->sync();
+            FilePages& pages = *static_cast<PosixFile*>(file)->pages_;
+            pages.on_write_out_due();
+            Status synced = static_cast<PosixFile*>(file)->sync();
+            pages.on_write_out_over();
+            return synced;
         }, std::move(done));
     }
 
@@ -223,9 +281,13 @@ class PosixFile final : public env::File {
         }, nullptr);
     }
 
-    void note_written(ByteRange written) {
+    /// `sleeps`: of the thread before the write; -1: not counted.
+    void note_written(ByteRange written, int64_t began_ms, long sleeps) {
         if (syncs_ == nullptr) return;
-        const ByteRange full = pages_->on_written(written, keeper_->stretch_bytes());
+        const int64_t now_ms = coarse_ms();
+        const bool slept = sleeps >= 0 && now_ms > began_ms && sleeps_of_thread() > sleeps;
+        device_->stalls.on_written(began_ms, now_ms, slept);
+        const ByteRange full = pages_->on_written(written, keeper_->stretch_bytes(), now_ms);
         if (full.size() > 0) keeper_->on_written({path_, pages_, full});
     }
 
@@ -234,8 +296,10 @@ class PosixFile final : public env::File {
     SyncPool* syncs_;
     std::shared_ptr<SpaceReserves> reserves_;
     std::weak_ptr<PosixFile> weak_self_;
-    std::atomic<bool> sync_failed_{false};
+    std::mutex sync_mutex_;
+    bool sync_failed_ = false;
     std::shared_ptr<PageKeeper> keeper_;  // null without threads to wait for the device
+    std::shared_ptr<Device> device_;
     std::shared_ptr<FilePages> pages_ = std::make_shared<FilePages>();
 };
 
@@ -267,7 +331,7 @@ class PosixFileSystem final : public env::FileSystem {
         }
         const int fd = reserves_->with_room(path, [&] { return open_retrying(path, flags); });
         if (fd < 0) return failure("open", path, errno);
-        auto file = std::make_shared<PosixFile>(fd, path, syncs_, reserves_, keeper_);
+        auto file = std::make_shared<PosixFile>(fd, path, syncs_, reserves_, keeper_, device_of(fd));
         file->set_self(file);
         return std::shared_ptr<env::File>(std::move(file));
     }
@@ -399,9 +463,24 @@ class PosixFileSystem final : public env::FileSystem {
     }
 
   private:
+    /// Those that do not tell count as one.
+    std::shared_ptr<Device> device_of(int fd) {
+        struct stat info {};
+        const uint64_t number = syncs_ != nullptr && ::fstat(fd, &info) == 0 ? info.st_dev : 0;
+        const std::lock_guard<std::mutex> lock(mutex_);
+        std::shared_ptr<Device>& device = devices_[number];
+        if (device == nullptr) {
+            device = std::make_shared<Device>();
+            device->number = number;
+        }
+        return device;
+    }
+
     SyncPool* syncs_;
     std::shared_ptr<SpaceReserves> reserves_ = std::make_shared<SpaceReserves>();
     std::shared_ptr<PageKeeper> keeper_;
+    std::mutex mutex_;
+    std::map<uint64_t, std::shared_ptr<Device>> devices_;
 };
 
 }  // namespace

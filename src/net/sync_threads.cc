@@ -4,10 +4,24 @@
 #include <utility>
 
 namespace millrace::net {
+namespace {
+
+constexpr size_t kSmallWriteBytesMax = 8U << 10;
+
+}  // namespace
 
 SyncThreads::SyncThreads(uint32_t threads, EventLoop& fallback)
-    : fallback_(fallback), threads_("sync", threads),
+    : fallback_(fallback), threads_max_(threads), threads_("sync", threads),
       readers_("read", threads, TaskThreads::Precedence::BehindShards) {}
+
+void SyncThreads::stop() {
+    for (auto& [device, writers] : writers_) {
+        writers.large.stop();
+        writers.small.stop();
+    }
+    threads_.stop();
+    readers_.stop();
+}
 
 EventLoop& SyncThreads::caller() const {
     EventLoop* const loop = EventLoop::current();
@@ -30,7 +44,19 @@ void SyncThreads::run(std::shared_ptr<void> file, Status (*sync)(void*),
 }
 
 void SyncThreads::read(MoveFunction<Status()> read, MoveFunction<void(Status)> done) {
-    readers_.run([loop = &caller(), job = std::move(read), after = std::move(done)]() mutable {
+    run_on(readers_, std::move(read), std::move(done));
+}
+
+void SyncThreads::write(uint64_t device, size_t bytes, MoveFunction<Status()> write,
+                        MoveFunction<void(Status)> done) {
+    std::unique_lock<std::mutex> lock(mutex_);
+    Writers& writers = writers_.try_emplace(device, threads_max_).first->second;
+    lock.unlock();
+    run_on(bytes <= kSmallWriteBytesMax ? writers.small : writers.large, std::move(write), std::move(done));
+}
+
+void SyncThreads::run_on(TaskThreads& threads, MoveFunction<Status()> work, MoveFunction<void(Status)> done) {
+    threads.run([loop = &caller(), job = std::move(work), after = std::move(done)]() mutable {
         Status status = job();
         job = nullptr;
         if (!after) return;

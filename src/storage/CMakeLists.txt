@@ -8,5 +8,5 @@ millrace_floor(storage
             log_read.cc log_store.cc log_truncate.cc meta_properties.cc metadata_snapshot.cc
             offset_index.cc offset_map.cc producer_snapshot.cc producer_state.cc segment.cc
             segment_recovery.cc
-            segment_time.cc time_index.cc txn_index.cc
+            segment_time.cc time_index.cc txn_index.cc unwritten_batches.cc
     DEPS base env record)

@@ -26,7 +26,7 @@ CleanerSegment describe(Segment& segment) {
 Result<CleaningPlan> plan_cleaning(Log& log, std::optional<Offset> checkpoint, WallMs now,
                                    MissingBytes* missing) {
     Log::State& s = log.state();
-    MILLRACE_TRY(s.ready());
+    MILLRACE_TRY(s.alive());
     const LookUp look_up(s.home, missing);
     CleanerFacts facts;
     facts.log_start = s.log_start;

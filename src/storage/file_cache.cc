@@ -16,6 +16,16 @@ Status not_in_memory() { return {Errc::Busy, "not in memory"}; }
 }  // namespace
 
 Result<size_t> LookUpFile::read_at(uint64_t offset, MutableByteView out) {
+    if (!goes_on_ || offset + out.size <= end_) return read_file_at(offset, out);
+    const size_t in_file = offset < end_ ? static_cast<size_t>(end_ - offset) : 0;
+    if (in_file > 0) {
+        MILLRACE_TRY_ASSIGN(const size_t got, read_file_at(offset, {out.data, in_file}));
+        if (got < in_file) return got;
+    }
+    return in_file + home_->unwritten.read_at(offset + in_file, {out.data + in_file, out.size - in_file});
+}
+
+Result<size_t> LookUpFile::read_file_at(uint64_t offset, MutableByteView out) {
     if (home_->missing == nullptr || offset >= end_) return file_->read_at(offset, out);
     const auto from_here = [&](size_t bytes) {
         return static_cast<size_t>(std::min<uint64_t>(end_ - offset, std::max(out.size, bytes)));
@@ -34,7 +44,11 @@ Status SegmentFileHandle::expect_in_memory(const std::shared_ptr<env::File>& fil
 
 void FileSlot::close() {
     if (cache_ == nullptr) return;
-    cache_->unlink(*this);
+    if (leaving_) {
+        cache_->stop_leaving(*this);
+    } else {
+        cache_->unlink(*this);
+    }
     cache_ = nullptr;
     file_ = nullptr;
     unsynced_ = false;
@@ -42,12 +56,19 @@ void FileSlot::close() {
 
 FileCache::~FileCache() {
     while (oldest_ != nullptr) oldest_->close();
+    for (const Leaving& one : leaving_) {
+        if (one.slot != nullptr) one.slot->close();
+    }
 }
 
 std::shared_ptr<env::File> FileCache::use(FileSlot& slot) {
     if (slot.file_ == nullptr) return nullptr;
     MILLRACE_ASSERT(slot.cache_ == this, "a slot is open in one cache");
-    if (newest_ != &slot) {
+    if (slot.leaving_) {
+        // Still unsynced, and the file that hears of a failure: its next sync fails too.
+        stop_leaving(slot);
+        link_newest(slot);
+    } else if (newest_ != &slot) {
         unlink(slot);
         link_newest(slot);
     }
@@ -78,7 +99,36 @@ void FileCache::close_one() {
     for (int looks = 0; looks < kLooksMax && slot != newest_; ++looks, slot = slot->newer_) {
         if (!slot->unsynced_) return slot->close();
     }
+    if (on_lost_ && leaving_.size() < kLeavingMax) return begin_leaving(*oldest_);
     sync_and_close(*oldest_);
+}
+
+void FileCache::begin_leaving(FileSlot& slot) {
+    unlink(slot);
+    slot.leaving_ = true;
+    leaving_.push_back({++next_id_, &slot});
+    const std::shared_ptr<env::File> file = slot.file_;  // the answer may come, and close it, inside the call
+    file->sync_async([this, alive = alive_.watch(), id = next_id_](const Status& synced) {
+        if (alive) on_synced(id, synced);
+    });
+}
+
+void FileCache::stop_leaving(FileSlot& slot) {
+    slot.leaving_ = false;
+    for (Leaving& one : leaving_) {
+        if (one.slot == &slot) one.slot = nullptr;
+    }
+}
+
+void FileCache::on_synced(uint64_t id, const Status& synced) {
+    const auto at = std::find_if(leaving_.begin(), leaving_.end(), [id](const Leaving& one) { return one.id == id; });
+    FileSlot* const slot = at->slot;
+    leaving_.erase(at);
+    if (slot != nullptr) {
+        slot->close();
+        if (!synced.ok()) slot->lost_ = std::make_unique<Status>(synced);
+    }
+    if (!synced.ok()) on_lost_(synced);
 }
 
 bool FileCache::close_half() {

@@ -5,17 +5,21 @@
 // the slice goes.
 //
 // The kernel tells of a lost write at the next sync of an open file, and forgets it with the file's
-// inode. So a file with unsynced bytes stays open while others can go, and is synced before that.
+// inode. So a file with unsynced bytes stays open while others can go, and is synced before that:
+// beside the shard, where the cache has one.
 #pragma once
 
 #include <memory>
 #include <string>
 #include <utility>
+#include <vector>
 
+#include "millrace/base/lifetime.h"
 #include "millrace/base/move_function.h"
 #include "millrace/env/disk.h"
 #include "millrace/storage/log_types.h"
 #include "storage/file_names.h"
+#include "storage/unwritten_batches.h"
 
 namespace millrace::storage {
 
@@ -40,14 +44,16 @@ class FileSlot {
     FileSlot* newer_ = nullptr;
     FileSlot* older_ = nullptr;
     bool unsynced_ = false;
+    bool leaving_ = false;          // open until its sync has answered, and not in the list
     std::unique_ptr<Status> lost_;  // the sync before its closing failed
 };
 
 /// REQUIRES: outlives its slots' open times (every slot closed before it goes).
 class FileCache {
   public:
-    /// `on_lost` hears of a sync before a closing that failed, inside the call that wanted room: its
-    /// owner may not be the one who finds out, or never look again.
+    /// `on_lost` hears of a sync before a closing that failed, perhaps inside the call that wanted room: its
+    /// owner may not be the one who finds out, or never look again. Without it the cache is no shard's, and waits
+    /// for such syncs.
     explicit FileCache(size_t open_max, MoveFunction<void(const Status&)> on_lost = nullptr)
         : open_max_(open_max), on_lost_(std::move(on_lost)) {}
     FileCache(const FileCache&) = delete;
@@ -57,6 +63,7 @@ class FileCache {
     std::shared_ptr<env::File> use(FileSlot& slot);
     /// Puts a file just opened into its slot and closes the least recently used beyond the limit.
     void put(FileSlot& slot, std::shared_ptr<env::File> file);
+    /// Without those that only wait for their sync.
     size_t open_count() const { return open_count_; }
     /// Closes the less recently used half, at least one; false when nothing is open. For a process
     /// that ran out of descriptors. Of files that have to be synced first kSyncedMax go at most.
@@ -67,7 +74,16 @@ class FileCache {
     /// Files looked at for one that needs no sync.
     static constexpr int kLooksMax = 16;
     static constexpr size_t kSyncedMax = 16;
+    /// Open beyond the limit, until they are synced. Who needs more room waits for the device.
+    static constexpr size_t kLeavingMax = 32;
+    struct Leaving {
+        uint64_t id;
+        FileSlot* slot;  // null: it was used again, or closed
+    };
     void close_one();
+    void begin_leaving(FileSlot& slot);
+    void stop_leaving(FileSlot& slot);
+    void on_synced(uint64_t id, const Status& synced);
     void sync_and_close(FileSlot& slot);
     void unlink(FileSlot& slot);
     void link_newest(FileSlot& slot);
@@ -76,6 +92,9 @@ class FileCache {
     size_t open_count_ = 0;
     FileSlot* newest_ = nullptr;
     FileSlot* oldest_ = nullptr;
+    std::vector<Leaving> leaving_;
+    uint64_t next_id_ = 0;
+    Lifetime alive_;
 };
 
 /// Where a log's files are and who helps with them; one per log, shared by its segments.
@@ -85,6 +104,7 @@ struct FileHome {
     std::string directory;
     FileStage stage = FileStage::Live;  // Cleaned while compaction writes a segment
     MissingBytes* missing = nullptr;    // of the look-up under way; see LookUp
+    UnwrittenBatches unwritten = {};    // of the last segment
 };
 
 /// While it lives, what looks into the log's files does not wait for the device: it fails with Busy, and
@@ -102,18 +122,21 @@ class LookUp {
     MissingBytes* before_;
 };
 
-/// A data file as look-ups read it, up to `end`.
+/// A data file as look-ups read it: its bytes up to `end`, and with `goes_on` the log's unwritten ones behind them.
 class LookUpFile final : public FileSource {
   public:
-    LookUpFile(const FileHome& home, std::shared_ptr<env::File> file, uint64_t end)
-        : home_(&home), file_(std::move(file)), end_(end) {}
+    LookUpFile(const FileHome& home, std::shared_ptr<env::File> file, uint64_t end, bool goes_on)
+        : home_(&home), file_(std::move(file)), end_(end), goes_on_(goes_on) {}
     Result<size_t> read_at(uint64_t offset, MutableByteView out) override;
     int descriptor() const override { return file_->descriptor(); }
 
   private:
+    Result<size_t> read_file_at(uint64_t offset, MutableByteView out);
+
     const FileHome* home_;
     std::shared_ptr<env::File> file_;
     uint64_t end_;
+    bool goes_on_;
 };
 
 /// One file of a segment, opened on demand.
@@ -136,6 +159,8 @@ class SegmentFileHandle {
         if (file.ok()) slot_.unsynced_ = true;
         return file;
     }
+    /// As env::File. False where it cannot be opened: the write says why.
+    bool write_may_wait() { return (slot_.is_open() || open().ok()) && slot_.file_->write_may_wait(); }
     /// All that was written is on stable storage.
     void note_synced() { slot_.unsynced_ = false; }
     void close() { slot_.close(); }

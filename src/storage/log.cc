@@ -54,9 +54,9 @@ Status Log::State::dead() const {
 
 Status Log::State::ready() {
     if (failed) return dead();
-    if (deferred.empty()) return {};
-    Status status = write_deferred();
-    return status.ok() ? status : fail(std::move(status));
+    if (home.unwritten.empty()) return {};
+    if (Status status = write_deferred(); !status.ok()) return fail(std::move(status));
+    return out_of_space ? fail({Errc::NoSpace, home.directory + ": no space for its last batches"}) : Status{};
 }
 
 Offset Log::State::stable_offset() const {
@@ -137,13 +137,32 @@ Result<AppendOutcome> Log::append(AppendInput input) {
     return state_->settle(state_->append_as_leader(input));
 }
 
-Status Log::write_out() { return state_->ready(); }
-size_t Log::deferred_bytes() const { return state_->deferred_bytes; }
+Status Log::write_out() {
+    State& s = *state_;
+    if (s.failed) return s.dead();
+    if (Status status = s.write_deferred(); !status.ok()) return s.fail(std::move(status));
+    return {};
+}
+
+Status Log::write_out_again() {
+    MILLRACE_TRY(write_out());
+    state_->out_of_space = false;
+    return write_out();
+}
+
+size_t Log::deferred_bytes() const { return state_->home.unwritten.bytes(); }
+Offset Log::written_end_offset() const { return state_->written_end(); }
 
 Result<FollowerAppendOutcome> Log::append_as_follower(ByteView batches, LeaderEpoch leader_epoch,
                                                       WallMs now) {
     MILLRACE_TRY(state_->ready());
     return state_->settle(state_->append_verbatim(batches, leader_epoch, now));
+}
+
+Result<FollowerAppendOutcome> Log::defer_as_follower(const Buffer& batches, LeaderEpoch leader_epoch,
+                                                     WallMs now) {
+    MILLRACE_TRY(state_->ready());
+    return state_->settle(state_->append_verbatim(batches.view(), leader_epoch, now, &batches));
 }
 
 Status Log::assign_leader_epoch(LeaderEpoch epoch, Offset start) {
@@ -165,7 +184,7 @@ Status Log::roll(WallMs now) {
 
 Result<ReadOutcome> Log::read(const ReadInput& input) {
     State& s = *state_;
-    MILLRACE_TRY(s.ready());
+    MILLRACE_TRY(s.alive());
     Result<ReadOutcome> outcome = s.read(input);
     if (outcome.ok() || outcome.status().errc() != Errc::Corrupt) {
         return s.settle(std::move(outcome));
@@ -200,7 +219,7 @@ MissingBytes Log::missing_from(Offset offset, size_t bytes_max) {
 
 Result<OffsetPosition> Log::position_of(Offset offset, MissingBytes* missing) {
     State& s = *state_;
-    MILLRACE_TRY(s.ready());
+    MILLRACE_TRY(s.alive());
     MILLRACE_ASSERT(offset <= s.log_end, "a position inside the log");
     const LookUp look_up(s.home, missing);
     const auto at = s.locate(offset);
@@ -253,19 +272,19 @@ void Log::expire_producers(WallMs now) {
 }
 
 Result<bool> Log::truncate_to(Offset offset, WallMs now) {
-    MILLRACE_TRY(state_->ready());
+    MILLRACE_TRY(state_->write_or_drop(now));
     return state_->settle(state_->truncate(offset, now));
 }
 
 Status Log::truncate_fully_and_start_at(Offset offset, WallMs now) {
-    MILLRACE_TRY(state_->ready());
+    MILLRACE_TRY(state_->write_or_drop(now));
     Status status = state_->truncate_fully(offset, now);
     return status.ok() ? status : state_->fail(std::move(status));
 }
 
 Result<ErrorCode> Log::advance_start(Offset offset) {
     State& s = *state_;
-    MILLRACE_TRY(s.ready());
+    MILLRACE_TRY(s.alive());
     if (offset > s.high_watermark) return ErrorCode::OffsetOutOfRange;
     if (offset <= s.log_start) return ErrorCode::None;
     Status status = s.raise_log_start(offset);
@@ -274,7 +293,7 @@ Result<ErrorCode> Log::advance_start(Offset offset) {
 }
 
 Result<size_t> Log::delete_old_segments(WallMs now, MissingBytes* missing) {
-    MILLRACE_TRY(state_->ready());
+    MILLRACE_TRY(state_->alive());
     Result<size_t> gone = state_->apply_retention(now, missing);
     if (is_missing(missing)) return gone;
     return state_->settle(std::move(gone));

@@ -6,7 +6,6 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <array>
 #include <limits>
 #include <utility>
 
@@ -18,7 +17,12 @@
 namespace millrace::storage {
 namespace {
 
-constexpr size_t kDeferredMax = 32;  // appends of one write
+// Of a write on the shard, which small appends share.
+constexpr size_t kDeferredMax = 32;
+constexpr size_t kSharedWriteBytesMax = 512U << 10;
+/// Of a write beside it, and how many times as much may be appended by those who do not ask first.
+constexpr size_t kUnwrittenBytesMax = 4U << 20;
+constexpr size_t kWaitedForTimes = 4;
 
 std::optional<record::EndTxnMarker> marker_of(const record::BatchView& batch) {
     if (!batch.is_control() || !batch.has_producer_id()) return std::nullopt;
@@ -53,7 +57,18 @@ Result<AppendOutcome> Log::State::append_as_leader(AppendInput& input) {
     record::stamp_leader_epoch(bytes, input.leader_epoch);
     MILLRACE_TRY(assign_epoch(input.leader_epoch, log_end));
     MILLRACE_TRY_ASSIGN(const bool full, active().should_roll(batch, {}, input.now, *config));
-    if (full || deferred.size() == kDeferredMax) MILLRACE_TRY(write_deferred());
+    const UnwrittenBatches& unwritten = home.unwritten;
+    const bool defers = input.may_defer && active().may_defer();
+    if (!unwritten.empty()) {
+        const bool many = unwritten.count() >= kDeferredMax && !write_may_wait();
+        if (full || !defers || many || unwritten.bytes() >= kUnwrittenBytesMax * kWaitedForTimes) {
+            MILLRACE_TRY(write_deferred());
+        }
+        if (out_of_space) {
+            outcome.error = ErrorCode::KafkaStorageError;
+            return outcome;
+        }
+    }
     if (full) MILLRACE_TRY(roll_to(base_for(batch), input.now));
 
     outcome.log_start_offset = log_start;
@@ -82,12 +97,9 @@ Result<AppendOutcome> Log::State::append_as_leader(AppendInput& input) {
         outcome.log_append_time = batch.max_timestamp();
     }
     const uint64_t position = active().size_bytes();
-    if (input.may_defer && active().may_reserve()) {
-        active().reserve(input.batch.size());
-        deferred_bytes += input.batch.size();
-        deferred.push_back(input.batch);  // shares the bytes that `batch` views
+    if (defers) {
+        active().defer(std::move(input.batch), log_end);  // keeps the bytes that `batch` views
     } else {
-        MILLRACE_TRY(write_deferred());
         MILLRACE_TRY_ASSIGN(const bool room, active().write(input.batch.view()));
         if (!room) {
             // The log is as it was: the epoch was assigned, and a new segment may have begun.
@@ -122,21 +134,83 @@ Status Log::State::finish_batch(const record::BatchView& batch, uint64_t positio
 }
 
 Status Log::State::write_deferred() {
-    if (deferred.empty()) return {};
-    MILLRACE_ASSERT(deferred.size() <= kDeferredMax, "appends are written out in time");
-    std::array<ByteView, kDeferredMax> parts;
-    for (size_t i = 0; i < deferred.size(); ++i) parts[i] = deferred[i].view();
-    Status status = active().write_reserved({parts.data(), deferred.size()}, deferred_bytes);
-    deferred.clear();
-    deferred_bytes = 0;
-    return status;
+    if (home.unwritten.is_being_written()) MILLRACE_TRY(finish_write());
+    if (home.unwritten.empty() || out_of_space) return {};
+    MILLRACE_TRY_ASSIGN(const auto file, active().log_file_to_write());
+    if (Status written = home.unwritten.write(*file); !written.ok()) return note_space(std::move(written));
+    return {};
 }
 
-Result<bool> Log::State::write_run(ByteView run) {
+Status Log::State::note_space(Status written) {
+    out_of_space = written.errc() == Errc::NoSpace;
+    if (out_of_space) return {};
+    return written;
+}
+
+/// Also when the device has caught up since much was deferred: on the shard it would take from the reserve.
+bool Log::State::write_may_wait() {
+    return home.unwritten.is_being_written() || out_of_space || home.unwritten.bytes() > kSharedWriteBytesMax ||
+           active().write_may_wait();
+}
+
+Status Log::State::finish_write() {
+    // The file may have been synced, and closed, while the bytes were on their way.
+    MILLRACE_TRY(active().log_file_to_write().status());
+    return note_space(home.unwritten.finish_write());
+}
+
+Status Log::State::write_or_drop(WallMs now) {
+    MILLRACE_TRY(alive());
+    Status status = write_deferred();
+    if (status.ok() && std::exchange(out_of_space, false)) status = truncate(written_end(), now).status();
+    return status.ok() ? status : fail(std::move(status));
+}
+
+Status Log::write_out_or_drop(WallMs now) { return state_->write_or_drop(now); }
+
+bool Log::is_out_of_space() const { return state_->out_of_space; }
+bool Log::write_may_wait() const { return state_->write_may_wait(); }
+bool Log::is_writing() const { return state_->home.unwritten.is_being_written(); }
+
+bool Log::append_would_wait(const record::BatchView& batch, WallMs now) const {
+    State& s = *state_;
+    if (s.home.unwritten.empty() || s.out_of_space) return false;
+    if (is_writing()) return true;
+    if (!s.write_may_wait()) return false;
+    if (s.home.unwritten.bytes() >= kUnwrittenBytesMax) return true;
+    const Result<bool> rolls = s.active().is_full_for(batch, {}, now, *s.config);
+    return rolls.ok() && *rolls;  // a failure is the append's
+}
+
+std::span<const Buffer> Log::deferred_batches() const { return state_->home.unwritten.parts(); }
+
+void Log::write_out_async(MoveFunction<void(Status)> done) {
+    State& s = *state_;
+    if (s.failed) return done(s.dead());
+    const auto file = s.active().log_file_to_write();
+    if (!file.ok()) return done(s.fail(file.status()));
+    auto written = [token = s.share_token(), write = ++s.writes_begun, done = std::move(done)]() mutable {
+        State* state = *token;
+        if (state == nullptr) return done({Errc::Cancelled, "the log is closed"});
+        // Somebody may have waited for it, and begun the next.
+        if (state->failed || write != state->writes_begun || !state->home.unwritten.is_being_written()) {
+            return done(state->alive());
+        }
+        Status status = state->finish_write();
+        done(status.ok() ? std::move(status) : state->fail(std::move(status)));
+    };
+    s.home.unwritten.begin_write(**file, s.log_end, std::move(written));
+}
+
+Result<bool> Log::State::write_run(ByteView run, const Buffer* to_defer) {
     if (run.empty()) return true;
     uint64_t position = active().size_bytes();
-    MILLRACE_TRY_ASSIGN(const bool room, active().write(run));
-    if (!room) return false;
+    if (to_defer != nullptr && active().may_defer()) {
+        active().defer(to_defer->slice(static_cast<size_t>(run.data - to_defer->data()), run.size), log_end);
+    } else {
+        MILLRACE_TRY_ASSIGN(const bool room, active().write(run));
+        if (!room) return false;
+    }
     record::BatchIterator walk(run);
     while (walk.next()) {
         const record::BatchView batch = walk.header();
@@ -153,7 +227,7 @@ Result<bool> Log::State::write_run(ByteView run) {
 }
 
 Result<FollowerAppendOutcome> Log::State::append_verbatim(ByteView bytes, LeaderEpoch leader_epoch,
-                                                          WallMs now) {
+                                                          WallMs now, const Buffer* to_defer) {
     FollowerAppendOutcome outcome;
     outcome.end_offset = log_end;
     Offset expected = log_end;
@@ -196,9 +270,11 @@ Result<FollowerAppendOutcome> Log::State::append_verbatim(ByteView bytes, Leader
         if (run_start == run_end) run.first_timestamp = batch.max_timestamp();
         run.bytes = run_end - run_start;
         MILLRACE_TRY_ASSIGN(const bool full, active().should_roll(batch, run, now, *config));
+        // A segment ends when it is written; the rest is fetched again.
+        if (full && to_defer != nullptr && run_end > run_start) break;
         if (full) {
             MILLRACE_TRY_ASSIGN(const bool room,
-                                write_run(bytes.sub(run_start, run_end - run_start)));
+                                write_run(bytes.sub(run_start, run_end - run_start), nullptr));
             if (!room) return refuse_run();
             run_start = run_end;
             run_batches = 0;
@@ -215,7 +291,7 @@ Result<FollowerAppendOutcome> Log::State::append_verbatim(ByteView bytes, Leader
         refuse(ErrorCode::CorruptMessage,
                fmt::format("no batch at byte {} of the fetched bytes", walk.valid_bytes()));
     }
-    MILLRACE_TRY_ASSIGN(const bool room, write_run(bytes.sub(run_start, run_end - run_start)));
+    MILLRACE_TRY_ASSIGN(const bool room, write_run(bytes.sub(run_start, run_end - run_start), to_defer));
     if (!room) return refuse_run();
     outcome.bytes = run_end;
     outcome.end_offset = log_end;

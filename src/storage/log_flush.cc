@@ -35,7 +35,7 @@ std::shared_ptr<Log::State*> Log::State::share_token() {
 Result<FlushWork> Log::State::plan_flush(bool closing) {
     FlushWork work;
     work.files = home.files;
-    work.target = log_end;
+    work.target = written_end();
     work.generation = generation;
     work.dirty_serial = dirty_serial;
     size_t first = segments.size() - 1;
@@ -43,7 +43,7 @@ Result<FlushWork> Log::State::plan_flush(bool closing) {
     for (size_t i = first; i < segments.size(); ++i) {
         Segment& segment = *segments[i];
         const bool sealed = i + 1 < segments.size();
-        if (sealed || closing || recovery_point < log_end) {
+        if (sealed || closing || recovery_point < work.target) {
             MILLRACE_TRY_ASSIGN(auto file, segment.log_file());
             work.open_files.push_back(std::move(file));
             // Recovery rebuilds it only above the recovery point.
@@ -96,7 +96,7 @@ Status Log::State::flushed(const FlushWork& work) {
 
 void Log::flush_async(MoveFunction<void(Status)> done) {
     State& s = *state_;
-    if (Status status = s.ready(); !status.ok()) return done(std::move(status));
+    if (s.failed) return done(s.dead());
     Result<FlushWork> plan = s.plan_flush(false);
     if (!plan.ok()) return done(s.fail(plan.status()));
     auto work = std::make_shared<FlushWork>(std::move(plan).value());
@@ -145,7 +145,7 @@ Status Log::flush_blocking() {
 
 bool Log::flush_due(WallMs now) {
     State& s = *state_;
-    const int64_t unflushed = s.log_end - s.recovery_point;
+    const int64_t unflushed = s.written_end() - s.recovery_point;
     if (unflushed <= 0) return false;
     const bool due = unflushed >= s.config->flush_messages ||
                      (s.config->flush_ms < LogConfig::kForever &&
@@ -156,7 +156,7 @@ bool Log::flush_due(WallMs now) {
 
 Result<std::optional<FlushWork>> Log::State::begin_close(WallMs now) {
     if (damaged) return std::optional<FlushWork>{};
-    MILLRACE_TRY(ready());
+    MILLRACE_TRY(write_or_drop(now));
     check_invariants();
     last_flush = now;
     const bool never_used = folder_new && log_end == Offset(0);

@@ -20,6 +20,7 @@ void Log::State::forget_positions() { hints.fill({}); }
 
 Result<Log::State::Located> Log::State::locate(Offset offset) {
     if (offset == log_end) return Located{segments.size() - 1, active().size_bytes()};
+    if (offset == written_end()) return Located{segments.size() - 1, home.unwritten.begin().position};
     size_t index = segment_index(offset);
     const Segment& first = *segments[index];
     if (offset <= first.base() && first.size_bytes() > 0) return Located{index, 0};
@@ -55,7 +56,7 @@ Status Log::State::read_into(ReadOutcome& outcome, const ReadInput& input) {
         outcome.error = ErrorCode::OffsetOutOfRange;
         return {};
     }
-    const Offset bound = std::min(input.upper_bound, log_end);
+    const Offset bound = std::min(input.upper_bound, written_end());
     if (start >= bound) {
         outcome.start.offset = start;
         if (start == log_end) {
@@ -120,7 +121,7 @@ Status Log::State::collect_aborted(size_t segment, uint64_t end_position, Offset
 Result<std::optional<TimestampOffset>> Log::offset_for_timestamp(WallMs target,
                                                                   MissingBytes* missing) {
     State& s = *state_;
-    MILLRACE_TRY(s.ready());
+    MILLRACE_TRY(s.alive());
     const LookUp look_up(s.home, missing);
     for (const auto& segment : s.segments) {
         if (segment->size_bytes() == 0) continue;
@@ -133,7 +134,7 @@ Result<std::optional<TimestampOffset>> Log::offset_for_timestamp(WallMs target,
 
 Result<std::optional<TimestampOffset>> Log::max_timestamp(MissingBytes* missing) {
     State& s = *state_;
-    MILLRACE_TRY(s.ready());
+    MILLRACE_TRY(s.alive());
     const LookUp look_up(s.home, missing);
     Segment* youngest = nullptr;
     TimeIndexEntry largest;

@@ -76,8 +76,8 @@ struct Log::State {
     std::array<Hint, 4> hints;
     uint8_t next_hint = 0;
 
-    std::vector<Buffer> deferred;  // the active segment's last bytes, not yet written
-    size_t deferred_bytes = 0;
+    uint32_t writes_begun = 0;  // beside the shard
+    bool out_of_space = false;  // the last write of what is deferred found none
     bool failed = false;
     bool damaged = false;  // and failed: see LogStore::adopt_damaged
     std::string told_damage;  // by reads: a reader comes again and again, one line is enough
@@ -108,8 +108,10 @@ struct Log::State {
 
     Status fail(Status status);
     Status dead() const;
-    /// Fails when the log is dead; else what was deferred is on its way to the disk afterwards.
+    Status alive() const { return failed ? dead() : Status{}; }
+    /// Fails when the log is dead; else what was deferred is in the file afterwards. May wait for the device.
     Status ready();
+    Offset written_end() const { return home.unwritten.empty() ? log_end : home.unwritten.begin().offset; }
     template <class T>
     Result<T> settle(Result<T> result) {
         if (!result.ok()) return fail(result.status());
@@ -118,11 +120,17 @@ struct Log::State {
 
     // log_append.cc
     Result<AppendOutcome> append_as_leader(AppendInput& input);
+    /// `to_defer`: the owner of `bytes`, where they are not to be written now.
     Result<FollowerAppendOutcome> append_verbatim(ByteView bytes, LeaderEpoch leader_epoch,
-                                                  WallMs now);
+                                                  WallMs now, const Buffer* to_defer = nullptr);
     /// False: no space, and nothing of the run is in the log.
-    Result<bool> write_run(ByteView run);
+    Result<bool> write_run(ByteView run, const Buffer* to_defer);
+    /// Without space they stay deferred, and out_of_space says so.
     Status write_deferred();
+    Status note_space(Status written);
+    bool write_may_wait();
+    Status finish_write();
+    Status write_or_drop(WallMs now);
     Status finish_batch(const record::BatchView& batch, uint64_t position,
                         const ProducerChange* change);
     Status assign_epoch(LeaderEpoch epoch, Offset start);

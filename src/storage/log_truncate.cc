@@ -229,7 +229,7 @@ Result<size_t> Log::State::apply_retention(WallMs now, MissingBytes* missing) {
             facts.has_next = chosen + 1 < segments.size();
             facts.end_offset = facts.has_next ? segments[chosen + 1]->base() : log_end;
             facts.size_bytes = segment.size_bytes();
-            if (!may_delete(facts, high_watermark)) break;
+            if (!may_delete(facts, std::min(high_watermark, written_end()))) break;
             bool goes = false;
             if (pass == 1) goes = below_log_start(facts, log_start);
             if (pass == 2) goes = exceeds_size(facts, config->retention_bytes, excess);

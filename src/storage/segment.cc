@@ -3,8 +3,6 @@
 
 #include <fmt/core.h>
 
-#include <limits>
-
 #include "storage/index_trust.h"
 #include "storage/retention.h"
 
@@ -50,6 +48,8 @@ Result<bool> Segment::indexes_below(Offset end) {
 }
 
 Status Segment::seal(const LogConfig& config) {
+    MILLRACE_ASSERT(!deferred_ || home_.unwritten.empty(), "a segment ends in its file");
+    deferred_ = false;
     MILLRACE_TRY_ASSIGN(const TimeIndexEntry largest, largest_timestamp());
     MILLRACE_TRY(times_.maybe_append(largest, config.segment_index_bytes));
     MILLRACE_TRY(offsets_.file().trim());
@@ -91,7 +91,7 @@ Result<std::vector<std::string>> Segment::rename_deleted() {
     return paths;
 }
 
-Result<bool> Segment::should_roll(const record::BatchView& batch, const Pending& pending,
+Result<bool> Segment::is_full_for(const record::BatchView& batch, const Pending& pending,
                                   WallMs now, const LogConfig& config) {
     const uint64_t size = size_bytes_ + pending.bytes;
     // By its length: of an old message `batch` is a header that stands for it.
@@ -101,8 +101,6 @@ Result<bool> Segment::should_roll(const record::BatchView& batch, const Pending&
     if (offsets_.full(config.segment_index_bytes) || times_.full(config.segment_index_bytes)) {
         return true;
     }
-    const int64_t relative = batch.last_offset() - base_;
-    if (relative < 0 || relative > std::numeric_limits<int32_t>::max()) return true;
     if (size == 0) return false;
     int64_t age_max = config.segment_ms;
     if (config.cleanup_compact && config.max_compaction_lag_ms > 0) {
@@ -140,12 +138,6 @@ Result<bool> Segment::write(ByteView batches) {
     MILLRACE_TRY(written);
     size_bytes_ += batches.size;
     return true;
-}
-
-Status Segment::write_reserved(std::span<const ByteView> parts, uint64_t bytes) {
-    MILLRACE_ASSERT(bytes <= size_bytes_, "room was reserved");
-    MILLRACE_TRY_ASSIGN(auto file, log_.open_to_write());
-    return file->write_parts_at(size_bytes_ - bytes, parts);
 }
 
 Status Segment::note_batch(const record::BatchView& header, uint64_t position,
@@ -253,6 +245,7 @@ Status Segment::truncate_bytes(uint64_t bytes) {
     MILLRACE_TRY(file->truncate(bytes));
     // Synced at once: bytes that were cut must not come back behind what is appended next.
     MILLRACE_TRY(file->sync());
+    if (deferred_) home_.unwritten.drop(bytes);
     size_bytes_ = bytes;
     return {};
 }

@@ -5,7 +5,7 @@
 #pragma once
 
 #include <optional>
-#include <span>
+#include <utility>
 
 #include "millrace/record/batch.h"
 #include "millrace/storage/log_config.h"
@@ -65,15 +65,27 @@ class Segment {
         WallMs first_timestamp = kNoTimestamp;
     };
     Result<bool> should_roll(const record::BatchView& batch, const Pending& pending, WallMs now,
+                             const LogConfig& config) {
+        const int64_t relative = batch.last_offset() - base_;
+        if (relative < 0 || relative > INT32_MAX) return true;
+        return is_full_for(batch, pending, now, config);
+    }
+    /// The same but for its offsets, which it need not have yet.
+    Result<bool> is_full_for(const record::BatchView& batch, const Pending& pending, WallMs now,
                              const LogConfig& config);
     /// One write at the end. REQUIRES: whole batches; note_batch for each afterwards. False: the
     /// device is full, and the file as it was.
     Result<bool> write(ByteView batches);
-    /// The same in two steps: room for `bytes` at the end, and later the writes in their order.
-    /// REQUIRES: may_reserve(), or note_batch would look for what is not there yet.
-    void reserve(uint64_t bytes) { size_bytes_ += bytes; }
-    bool may_reserve() const { return largest_.has_value(); }
-    Status write_reserved(std::span<const ByteView> parts, uint64_t bytes);
+    /// The same in two steps: they join FileHome::unwritten, which is written later. `end`: the log's, before them.
+    /// REQUIRES: may_defer(), or note_batch would have to read the file.
+    void defer(Buffer batches, Offset end) {
+        const uint64_t position = std::exchange(size_bytes_, size_bytes_ + batches.size());
+        home_.unwritten.add(std::move(batches), {end, position});
+        deferred_ = true;
+    }
+    bool may_defer() const { return largest_.has_value(); }
+    bool write_may_wait() { return log_.write_may_wait(); }
+    Result<std::shared_ptr<env::File>> log_file_to_write() { return log_.open_to_write(); }
     Status note_batch(const record::BatchView& header, uint64_t position, const LogConfig& config);
     Status note_aborted(const AbortedEntry& entry) { return txns_.append(entry); }
 
@@ -111,7 +123,8 @@ class Segment {
     Result<std::shared_ptr<env::File>> log_file() { return log_.open(); }
     Result<LookUpFile> look_up_file() {
         MILLRACE_TRY_ASSIGN(std::shared_ptr<env::File> file, log_.open());
-        return LookUpFile(home_, std::move(file), size_bytes_);
+        const bool goes_on = deferred_ && !home_.unwritten.empty();
+        return LookUpFile(home_, std::move(file), goes_on ? home_.unwritten.begin().position : size_bytes_, goes_on);
     }
     std::string log_path() const { return log_.path(); }
     OffsetIndex& offsets() { return offsets_; }
@@ -134,6 +147,7 @@ class Segment {
     WallMs created_;
     int64_t jitter_ms_;
     bool txn_index_good_ = true;
+    bool deferred_ = false;  // since it is the active one: what the log has unwritten is its
     std::optional<TimeIndexEntry> largest_;      // loaded on demand
     std::optional<WallMs> first_batch_timestamp_;
     SegmentFileHandle log_;

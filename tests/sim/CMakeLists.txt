@@ -35,7 +35,7 @@ add_test(NAME sim_cluster_determinism
 add_test(NAME sim_crash_steps COMMAND millrace_sim --crash-steps --stride 89)
 # Of the planted faults those that a few seeds find, by checks of different kinds.
 add_test(NAME sim_zoo COMMAND millrace_sim --zoo acks-one votes-for-all isr-early copy-epoch
-                              marker-flipped sync-of-logs
+                              marker-flipped sync-of-logs acked-unwritten
                               rights-for-all mutations-loose old-certificates one-name unsealed)
 set_tests_properties(sim_seeds sim_cluster sim_secure sim_cluster_of_five sim_zoo
                      sim_cluster_determinism sim_smoke sim_determinism sim_crash_steps PROPERTIES

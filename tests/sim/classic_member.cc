@@ -11,6 +11,7 @@
 #include "millrace/wire/gen/sync_group_request.h"
 #include "millrace/wire/gen/sync_group_response.h"
 #include "sim/group_member.h"
+#include "sim/process.h"
 
 namespace millrace::sim {
 
@@ -89,6 +90,7 @@ class ClassicMember final : public GroupMember {
     std::string protocol_;
     std::vector<std::pair<std::string, std::vector<int32_t>>> assignments_;  // by the leader
     Instant heard_{};  // when the request was sent that last began the session anew
+    Owner joined_at_ = 0;  // the process that answered the last JoinGroup
 };
 
 void ClassicMember::join() {
@@ -123,6 +125,7 @@ void ClassicMember::on_joined(const wire::JoinGroupResponse& answer, int32_t flo
     }
     if (error != ErrorCode::None) return on_error("JoinGroup", error);
     model_.on_accepted("JoinGroup", answer.generation_id, floor);
+    joined_at_ = client_.last()->incarnation();
     world_.check(!answer.member_id.empty(), "I20", client_.name() + ": joined without a member id");
     heard_ = sent;
     membership_ = {answer.generation_id, answer.member_id};
@@ -191,7 +194,10 @@ void ClassicMember::heartbeat() {
             if (!answer) return;
             const auto error = static_cast<ErrorCode>(answer->error_code);
             if (error != ErrorCode::None) return on_error("Heartbeat", error);
-            model_.on_accepted("Heartbeat", membership_.generation, floor);
+            // A coordinator that still loads says yes to every heartbeat, as Kafka's does.
+            if (client_.last()->incarnation() == joined_at_) {
+                model_.on_accepted("Heartbeat", membership_.generation, floor);
+            }
             heard_ = sent;
             model_.on_held(who(), partitions_, held_until(sent, session_timeout_ms_));
         });

@@ -185,6 +185,7 @@ class ClusterRun {
             process->meddler = meddler_.get();
             process->shard_lie = fault.shard_lie;
             process->disk().lie_about_syncs(fault.sync_lie);
+            if (fault.write_lie) process->disk().lie_about_writes();
         }
         if (ground_) ground_->sockets.lie = fault.socket_lie;
     }

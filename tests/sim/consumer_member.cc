@@ -1,5 +1,6 @@
 // tests/sim/consumer_member.cc: the steps of a member of the consumer protocol (KIP-848).
 #include <algorithm>
+#include <utility>
 
 #include "millrace/wire/gen/consumer_group_heartbeat_request.h"
 #include "millrace/wire/gen/consumer_group_heartbeat_response.h"
@@ -32,6 +33,7 @@ class ConsumerMember final : public GroupMember {
 
     bool whole_ = false;  // an answer was lost: say everything, to hear everything
     bool tell_ = false;   // the partitions changed: say which ones are left
+    int32_t revoked_in_ = -1;  // the epoch in which it last had to give partitions up
     bool by_regex_ = false;
 };
 
@@ -118,6 +120,10 @@ void ConsumerMember::on_beaten(const Response& answer, Instant sent) {
             now.insert(now.end(), topic.partitions.begin(), topic.partitions.end());
         }
         std::sort(now.begin(), now.end());
+        if (!std::ranges::includes(now, partitions_) &&
+            std::exchange(revoked_in_, answer.member_epoch) == answer.member_epoch) {
+            ++unfenced_revocations_;
+        }
         if (now != partitions_) {
             partitions_ = now;
             tell_ = true;

@@ -58,6 +58,9 @@ class GroupMember {
     const std::vector<int32_t>& partitions() const { return partitions_; }
     /// How often it gave all of them up.
     uint64_t drops() const { return drops_; }
+    /// How often it gave some up and kept its epoch, because it has to give up more. As in Kafka, nothing
+    /// then fences a transaction that still has the first ones; a real client would have ended it before.
+    uint64_t unfenced_revocations() const { return unfenced_revocations_; }
     /// Stays the same when a static member returns under another id.
     const std::string& who() const {
         return options_.instance_id ? *options_.instance_id : membership_.member_id;
@@ -97,6 +100,7 @@ class GroupMember {
     bool busy_ = false;
     bool finishing_ = false;
     bool retired_ = false;
+    uint64_t unfenced_revocations_ = 0;
 
   private:
     void think();

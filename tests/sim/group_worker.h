@@ -116,6 +116,7 @@ class GroupWorker {
     Membership membership_;            // under which the offsets below were fetched
     std::vector<int32_t> partitions_;
     uint64_t drops_ = 0;
+    uint64_t txn_revocations_ = 0;  // the member's unfenced ones when the transaction began
     std::map<int32_t, int64_t> positions_;
     bool asked_stable_ = false;  // by the last OffsetFetch
     std::map<int32_t, int64_t> sent_;  // a plain commit whose answer was lost

@@ -24,6 +24,9 @@ constexpr uint64_t kColdDisk = 0xc01d;
 constexpr uint64_t kMoves = 0x3085;
 /// How often bytes have to be loaded before they are read; a seed draws one.
 constexpr std::array<uint64_t, 4> kColdPercents = {0, 0, 5, 25};
+/// The same for writes that may wait for the device.
+constexpr std::array<uint64_t, 4> kSlowPercents = {0, 10, 50, 100};
+constexpr uint64_t kSlowDisk = 0x5104;
 const std::string kDirectoryKey = "directory.id=";
 
 config::BrokerConfig made_config(const metadata::ConfigMap& map) {
@@ -56,6 +59,7 @@ Process::Process(World& world, metadata::ConfigMap config, uint64_t seed, Site s
       config_(made_config(config)),
       incarnation_(first_owner(site.number)),
       cold_rng_(seed ^ kColdDisk),
+      slow_rng_(seed ^ kSlowDisk),
       move_rng_(seed ^ kMoves),
       shard_count_(static_cast<uint32_t>(config_.number("shards"))) {
     disk_.set_post([this](MoveFunction<void()> done) {
@@ -65,12 +69,16 @@ Process::Process(World& world, metadata::ConfigMap config, uint64_t seed, Site s
     if (const uint64_t percent = kColdPercents[cold_rng_.below(kColdPercents.size())]; percent > 0) {
         disk_.set_cold([this, percent] { return cold_rng_.chance(percent, 100); });
     }
+    if (const uint64_t percent = kSlowPercents[slow_rng_.below(kSlowPercents.size())]; percent > 0) {
+        disk_.set_slow([this, percent](const std::string&) { return slow_rng_.chance(percent, 100); });
+    }
 }
 
 Process::~Process() {
     if (state_ != State::Down) kill(Crash::Process);
     disk_.set_post(nullptr);
     disk_.set_cold(nullptr);
+    disk_.set_slow(nullptr);
 }
 
 Status Process::format() {

@@ -264,6 +264,7 @@ class Process : public Servers {
     State state_ = State::Down;
     Owner incarnation_ = 0;
     Rng cold_rng_;
+    Rng slow_rng_;
     Rng move_rng_;  // of connections between shards
     Duration background_delay_max_ = milliseconds(20);
     ProcessPorts* ports_ = nullptr;  // never freed: later events may refer to it

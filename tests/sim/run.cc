@@ -14,6 +14,8 @@ namespace millrace::sim {
 
 namespace {
 
+constexpr int kDrainSecondsMax = 60;
+
 constexpr int kFormatCrashesMax = 3;
 
 metadata::ConfigMap node_config(Rng& rng, const GroupOptions& groups, int shards) {
@@ -69,6 +71,7 @@ class Run {
 
     void plant(const PlantedFault& fault) {
         world_.disk().lie_about_syncs(fault.sync_lie);
+        if (fault.write_lie) world_.disk().lie_about_writes();
         process_.shard_lie = fault.shard_lie;
     }
 
@@ -188,7 +191,12 @@ class Run {
 
     void drain() {
         crowd_.drain(load_);
-        world_.run_for(seconds(1));  // requests that want no answer
+        // Requests that want no answer; they may wait for many writes, one after the other.
+        for (int round = 0; round < kDrainSecondsMax; ++round) {
+            const uint64_t before = world_.disk().writes_beside();
+            world_.run_for(seconds(1));
+            if (world_.disk().writes_beside() == before) break;
+        }
     }
 
     void restart(bool clean) {

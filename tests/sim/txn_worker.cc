@@ -63,6 +63,7 @@ void GroupWorker::begin() {
     txn_start_ = world_.wall();
     wall_jumps_ = world_.wall_jumps();
     txn_membership_ = membership_;
+    txn_revocations_ = member_->unfenced_revocations();
     produced_ = 0;
     out_of_step_ = false;
     for (const int32_t partition : partitions_) {
@@ -326,6 +327,7 @@ void GroupWorker::commit_offsets() {
 }
 
 void GroupWorker::end() {
+    if (!txn_->commit_sent && member_->unfenced_revocations() != txn_revocations_) commit_ = false;
     wire::EndTxnRequest request;
     request.transactional_id = options_.transactional_id;
     request.producer_id = producer_.first;

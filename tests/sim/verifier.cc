@@ -253,17 +253,22 @@ void Verifier::verify_folders(World& world, Model& model, const std::vector<std:
             allowed.insert(topic->name + "-" + std::to_string(i));
         }
     }
+    const auto is_of_a_live_topic = [&](const std::string& folder, const std::string& name) {
+        if (!allowed.contains(name.substr(0, name.find('.')))) return false;
+        const std::string text = world.disk().contents(folder + "/partition.metadata");
+        return std::ranges::none_of(model.topics(), [&](const auto& topic) {
+            const bool unnamed = text.find("topic_id") == std::string::npos && name.starts_with(topic->name + "-");
+            return !topic->live() && (unnamed || text.ends_with(topic->id.to_string()));  // a crash may take its id
+        });
+    };
     std::set<std::string> seen;
     for (const std::string& dir : dirs) {
         auto entries = world.disk().list(dir);
         world.check(entries.ok(), "I26", "a log directory is gone");
         for (const env::DirectoryEntry& entry : *entries) {
             if (!entry.is_directory) continue;
-            // Kept by design: its topic was deleted while its directory was offline.
-            if (entry.name.ends_with("-stray") &&
-                !allowed.contains(entry.name.substr(0, entry.name.find('.')))) {
-                continue;
-            }
+            // Kept by design: its topic was deleted while its directory was offline. The name may be in use again.
+            if (entry.name.ends_with("-stray") && !is_of_a_live_topic(dir + "/" + entry.name, entry.name)) continue;
             const bool of_groups = GroupLoad::owns(entry.name.substr(0, entry.name.rfind('-')));
             world.check(of_groups || allowed.contains(entry.name), "I26", dir + "/" + entry.name + " was left");
             world.check(seen.insert(entry.name).second, "I26", entry.name + " is there twice");

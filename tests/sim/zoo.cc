@@ -358,6 +358,9 @@ std::vector<PlantedFault> make_faults() {
     // Of three voters the leader and the follower that believes it are a majority: no lie.
     PlantedFault quorum{"quorum-watermark", "uncommitted metadata is acted on", quorum_watermark_high};
     quorum.nodes = 5;
+    PlantedFault unwritten{"acked-unwritten", "records are acked while their write is under way"};
+    unwritten.nodes = 0;
+    unwritten.write_lie = true;
     return {
         {"acks-one", "acks=all is answered as acks=1", acks_one},
         last_stand({"min-isr-one", "min.insync.replicas is taken for 1", min_isr_one}),
@@ -394,6 +397,7 @@ std::vector<PlantedFault> make_faults() {
         shards("shard-wrong", "an answer comes from the wrong shard", ShardLie::WrongThread),
         shards("shard-silent", "a message to a shard is lost", ShardLie::Lost),
         shards("shard-mid-request", "a connection moves to another shard in mid-request", ShardLie::MidRequest),
+        unwritten,
         disk("sync-of-logs", "records are acked that were not synced", ".log"),
         disk("sync-of-folders", "a new file's name is not durable", "/t"),
         disk("sync-of-metadata", "metadata is acted on that was not synced", "__cluster_metadata"),

@@ -30,6 +30,7 @@ struct PlantedFault {
     ShardLie shard_lie = ShardLie::None;
     bool secure = false;        // needs TLS, rights and quotas
     SocketLie socket_lie = SocketLie::None;
+    bool write_lie = false;     // support::SimDisk::lie_about_writes
 };
 
 const std::vector<PlantedFault>& planted_faults();

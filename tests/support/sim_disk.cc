@@ -99,7 +99,7 @@ PagePtr mix(const PagePtr& old_page, const PagePtr& new_page, Rng& rng) {
 
 }  // namespace
 
-class SimFile final : public env::File {
+class SimFile final : public env::File, public std::enable_shared_from_this<SimFile> {
   public:
     SimFile(SimDisk& disk, std::shared_ptr<SimNode> node, std::string path, bool writable)
         : disk_(disk), node_(std::move(node)), path_(std::move(path)), writable_(writable),
@@ -143,11 +143,18 @@ class SimFile final : public env::File {
         return node_->size;
     }
     Status write_at(uint64_t offset, ByteView bytes) override {
+        note_wait();
+        return write_now(offset, bytes, true);
+    }
+    void note_wait() {
+        if (disk_.waits_ && write_may_wait()) ++*disk_.waits_;
+    }
+    Status write_now(uint64_t offset, ByteView bytes, bool with_reserve) {
         bool partial = false;
         const auto status = trouble(DiskOp::Write, true, &partial);
         if (status && !partial) return *status;
         if (partial) bytes = bytes.sub(0, bytes.size / 2);
-        if (!write(offset, bytes)) return failure(Errc::NoSpace, "write", path_);
+        if (!write(offset, bytes, with_reserve)) return failure(Errc::NoSpace, "write", path_);
         return status.value_or(Status{});
     }
     Status write_parts_at(uint64_t offset, std::span<const ByteView> parts) override {
@@ -155,6 +162,9 @@ class SimFile final : public env::File {
         for (const ByteView part : parts) joined.append(part.text());
         return write_at(offset, ByteView(joined));
     }
+    bool write_may_wait() override { return disk_.slow_ && disk_.slow_(path_); }
+    std::shared_ptr<env::PendingWrite> write_async(uint64_t offset, std::vector<Buffer> parts,
+                                                   MoveFunction<void()> done) override;
     Status truncate(uint64_t size) override {
         if (auto status = trouble(DiskOp::Truncate, true)) return *status;
         cut(size);
@@ -224,8 +234,8 @@ class SimFile final : public env::File {
         }
         return missing <= disk_.pages_left() + *reserve ? reserve : nullptr;
     }
-    bool write(uint64_t offset, ByteView bytes) {
-        uint64_t* const reserve = reserve_for(offset, bytes.size);
+    bool write(uint64_t offset, ByteView bytes, bool with_reserve) {
+        uint64_t* const reserve = with_reserve ? reserve_for(offset, bytes.size) : nullptr;
         for (size_t done = 0; done < bytes.size;) {
             const uint64_t at = offset + done;
             const size_t in_page = static_cast<size_t>(at % SimDisk::kPageBytes);
@@ -269,6 +279,49 @@ class SimFile final : public env::File {
     uint64_t incarnation_;
     mutable int descriptor_ = -1;  // once somebody asked for it
 };
+
+/// Happens at its end, or when somebody waits for it; a process that dies before has not written.
+class SimWrite final : public env::PendingWrite {
+  public:
+    SimWrite(std::shared_ptr<SimFile> file, uint64_t offset, const std::vector<Buffer>& parts)
+        : file_(std::move(file)), offset_(offset) {
+        for (const Buffer& part : parts) bytes_.append(part.text());
+    }
+    Status finish() override {
+        if (!outcome_) {
+            file_->note_wait();
+            happen();
+        }
+        return *outcome_;
+    }
+    /// The time has come.
+    void end(SimDisk& disk, const std::shared_ptr<SimWrite>& self) {
+        if (outcome_) return;
+        if (!disk.write_lie_) return happen();
+        outcome_ = Status{};
+        disk.post([self] { self->happen(); });
+    }
+
+  private:
+    void happen() { outcome_ = file_->write_now(offset_, ByteView(bytes_), false); }
+
+    std::shared_ptr<SimFile> file_;
+    uint64_t offset_;
+    std::string bytes_;
+    std::optional<Status> outcome_;
+};
+
+std::shared_ptr<env::PendingWrite> SimFile::write_async(uint64_t offset, std::vector<Buffer> parts,
+                                                        MoveFunction<void()> done) {
+    ++disk_.writes_beside_;
+    auto write = std::make_shared<SimWrite>(shared_from_this(), offset, parts);
+    disk_.post([write, disk = &disk_, incarnation = incarnation_, done = std::move(done)]() mutable {
+        if (disk->incarnation_ != incarnation) return;
+        write->end(*disk, write);
+        done();
+    });
+    return write;
+}
 
 env::File* SimDisk::open_file(int descriptor) { return SimFile::open_files().at(descriptor); }
 

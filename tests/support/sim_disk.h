@@ -78,13 +78,20 @@ class SimDisk final : public env::FileSystem {
     Result<std::unique_ptr<env::FileLock>> lock(const std::string& path) override;
 
     // --- the world's side
-    /// Where completions of sync_async go; without it they wait for run_posted().
+    /// Where completions of sync_async and write_async go; without it they wait for run_posted().
     void set_post(MoveFunction<void(MoveFunction<void()>)> post) { post_ = std::move(post); }
     /// Runs what waits, also what that adds; returns how many ran.
     size_t run_posted();
     void set_wall(MoveFunction<WallMs()> wall) { wall_ = std::move(wall); }
     /// Asked at each look whether bytes are in memory: true sends the reader to load them first.
     void set_cold(MoveFunction<bool()> cold) { cold_ = std::move(cold); }
+    /// Asked whether a write to that path may wait: true sends the writer to write_async.
+    void set_slow(MoveFunction<bool(const std::string& path)> slow) { slow_ = std::move(slow); }
+    /// Writes that somebody made, or waited for, on the spot although they may wait. Counted by asking.
+    void count_waits() { waits_ = 0; }
+    uint64_t waits() const { return waits_.value_or(0); }
+    /// Calls of write_async so far.
+    uint64_t writes_beside() const { return writes_beside_; }
     /// Open files get descriptors, as if a sendfile of the world's knew them by open_file().
     void give_descriptors() { has_descriptors_ = true; }
     static env::File* open_file(int descriptor);
@@ -111,6 +118,8 @@ class SimDisk final : public env::FileSystem {
     /// Syncs of paths that contain this succeed without effect; "" ends it. Outlives clear_faults:
     /// a liar is no fault that heals, but a bug that a test of tests plants.
     void lie_about_syncs(std::string part_of_path) { sync_lie_ = std::move(part_of_path); }
+    /// Likewise: write_async says that it is done while the bytes are still the process's.
+    void lie_about_writes() { write_lie_ = true; }
     /// Changes one bit of the file, in both images.
     void flip_bit(const std::string& path, uint64_t byte, int bit);
     void flip_random_bit(const std::string& path, Rng& rng);
@@ -135,6 +144,7 @@ class SimDisk final : public env::FileSystem {
   private:
     friend class SimFile;
     friend class SimReserve;
+    friend class SimWrite;
     using NodePtr = std::shared_ptr<SimNode>;
     std::optional<Status> trouble(DiskOp op, const std::string& path, bool changes,
                                   bool* partial = nullptr);
@@ -166,6 +176,10 @@ class SimDisk final : public env::FileSystem {
     MoveFunction<void(MoveFunction<void()>)> post_;
     MoveFunction<WallMs()> wall_;
     MoveFunction<bool()> cold_;
+    MoveFunction<bool(const std::string&)> slow_;
+    std::optional<uint64_t> waits_;
+    uint64_t writes_beside_ = 0;
+    bool write_lie_ = false;
     bool has_descriptors_ = false;
     std::vector<MoveFunction<void()>> posted_;
     std::map<std::string, uint64_t> locks_;  // path to incarnation

@@ -25,9 +25,9 @@ SECTIONS = (("One broker", "one"), ("Three brokers, each also a controller", "cl
             ("While the device works", "disk"), ("Shards", "shards"))
 BELOW = {"disk": """\
 "Sent late" is the p99 of how late the client's own timer let a record leave: that much of the time is the machine's.
-At full speed this one, a virtual one, stops both cores for 10 to 20 ms again and again. The rest of `limited` is ours:
-ext4 locks a file while it finds blocks for what is being written out, for that it may have to read from a device that
-is behind, and a shard that appends to this file waits with all its partitions (200 ms were seen).
+At full speed this one, a virtual one, stops both cores for 10 to 20 ms again and again.
+Writes that may wait for the device run beside the shard; where the device is the limit, that costs about an eighth of
+the throughput. What a shard still waits for stands in [src/storage/README.md](../../src/storage/README.md).
 """, "shards": """\
 "Two nodes of one" share nothing and have half of the work each: about what two cores give beside a client.
 """}

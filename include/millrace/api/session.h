@@ -74,6 +74,13 @@ inline constexpr uint32_t kCloseLinesPerSecondMax = 100;
 inline constexpr size_t kPoolFreeBytesMax = 32U << 20;
 inline constexpr size_t kPoolFreeBytesMin = 4U << 20;
 
+/// While the requests without an answer are larger than this together on a node, or than the least share of a
+/// shard, a connection that has more than a little among them sends no next one: a slow device, or follower,
+/// holds the producers back, and not their records in memory.
+inline constexpr int64_t kPipelinedBytesMax = 64LL << 20;
+inline constexpr int64_t kPipelinedBytesOfShardMin = 8LL << 20;
+inline constexpr size_t kPipelinedBytesOfSessionMin = 64U << 10;
+
 /// Bounds of one session; the first ones are Kafka's settings, the others ours.
 struct SessionLimits {
     uint32_t max_request_bytes = 104'857'600;     // socket.request.max.bytes
@@ -97,6 +104,7 @@ class SessionHost {
         SessionLimits limits;
         int64_t queued_request_bytes_max = -1;         // queued.max.request.bytes; -1: no bound
         int64_t large_frame_bytes_max = 512LL << 20;   // memory of frames > kLargeFrameBytes
+        int64_t pipelined_bytes_max = kPipelinedBytesMax;
         size_t slab_bytes = 128U << 10;
         size_t pool_free_bytes_max = kPoolFreeBytesMax;
         /// Unpredictable, of this process alone, and the same for all its shards: nonces of SASL come
@@ -353,6 +361,7 @@ class Session {
     size_t slots_head_ = 0;
     uint64_t first_sequence_ = 0;    // of slots_[slots_head_]
     size_t unanswered_ = 0;          // slots that are not done
+    size_t unanswered_bytes_ = 0;    // of their requests
     size_t unsent_bytes_ = 0;        // of answers not reported by on_sent
     Instant now_{};
     Instant muted_until_{};

@@ -9,6 +9,7 @@
 #pragma once
 
 #include <cstdint>
+#include <list>
 #include <memory>
 #include <optional>
 #include <string>
@@ -58,6 +59,7 @@ struct PartitionHost {
         [](const Uuid&, storage::SpaceUse, size_t) { return storage::Room::Plenty; };
     /// Records were refused for want of space.
     MoveFunction<void(Partition&)> on_no_room = [](Partition&) {};
+    size_t waiting_bytes = 0;  // of batches that wait for their turn
 };
 
 /// A transaction marker to be appended.
@@ -155,6 +157,12 @@ class Partition {
     /// Deleted or no longer assigned here.
     void stop(ErrorCode error);
 
+    /// False: the device is behind, and the part has to wait for when_its_turn(). May check its contents.
+    bool takes_now(AppendRecords::Part& part) {
+        return !leader_ || (turns_.empty() && log_->deferred_bytes() == 0) || !has_to_wait(part);
+    }
+    /// Calls `done` once, in the order of these calls: with None it is to produce() at once. `part` lives till then.
+    void when_its_turn(const AppendRecords::Part& part, MoveFunction<void(ErrorCode)> done);
     /// Appends the part's batch and fills in its outcome. `acks` is -1, 0 or 1.
     void produce(AppendRecords::Part& part, int16_t acks);
     /// A coordinator's own records, built by this node, with the checks of acks=all.
@@ -165,8 +173,8 @@ class Partition {
     void set_high_watermark_listener(MoveFunction<void()> listener) {
         on_high_watermark_ = std::move(listener);
     }
-    /// Calls `done` once, now or later: at the high watermark (acks -1) or, for other acks where
-    /// flush.messages asks for it, at the sync that covers `required`.
+    /// Calls `done` once, now or later: at the high watermark (acks -1) or, for other acks, at the
+    /// write, and where flush.messages asks for it the sync, that covers `required`.
     void when_acked(Offset required, int16_t acks, Instant deadline,
                     MoveFunction<void(ErrorCode)> done);
     /// True when `produce` with these acks has to wait for `required`.
@@ -209,6 +217,11 @@ class Partition {
     replication::FetchPosition follow_position() const;
     /// What the leader answered to a fetch at `asked`; stale answers change nothing.
     FollowResult on_fetched(const replication::FetchPosition& asked, FetchedRecords fetched);
+    /// The log's last batches are not in its file yet; follow_position() is before them.
+    bool is_writing() const { return !offline_ && log_->deferred_bytes() > 0; }
+    /// Calls `done` once, when that is over, or the partition stops, or leads and has written; it may only take
+    /// a note. REQUIRES: is_writing().
+    void when_written(MoveFunction<void()> done);
     /// The position lies outside the leader's log, which spans these offsets.
     FollowResult reposition(Offset leader_start, Offset leader_end);
     void on_isr_decision(const replication::IsrProposal& proposal,
@@ -232,12 +245,18 @@ class Partition {
         MoveFunction<void(ErrorCode)> done;
     };
 
+    struct Turn {
+        const Buffer* batch;
+        MoveFunction<void(ErrorCode)> done;
+    };
+
     Status become_leader(const metadata::PartitionImage& image);
     Status become_follower(const metadata::PartitionImage& image);
     FollowResult cut_to(Offset offset, const char* why);
-    FollowResult append_fetched(const FetchedRecords& fetched);
+    FollowResult append_fetched(const FetchedRecords& fetched, bool defers);
     storage::SpaceUse copied_use() const;
     void follow_marks(const FetchedRecords& fetched);
+    void follow_watermark();
     ErrorCode note_follower(const PartitionFetch& fetch);
     Offset low_watermark();
     void settle_deletions();
@@ -248,13 +267,25 @@ class Partition {
     void refuse_for_space(ProduceOutcome& outcome);
     bool overtakes_first(ProducerId producer, int32_t sequence) const;
     void carry_out(replication::LeaderOutput& output);
+    // partition_write.cc
+    bool has_to_wait(AppendRecords::Part& part);
+    bool would_wait(const Buffer& batch) const;
+    void give_turns();
+    void end_first_turn(ErrorCode error);
     void on_appended();
     void write_later();
     void on_write_due();
+    bool write_deferred();
+    void on_write_ended(const Status& status);
+    void on_out_of_space();
+    void on_written();
+    void wake_writers();
+    void tell_written();
     void release_written();
     void advance_to(Offset end);
     void start_flush();
     void on_flushed(const Status& status);
+
     void fail(const Status& status);
     void apply_retention(size_t loads);
     std::optional<storage::EpochEnd> divergence(const PartitionFetch& fetch, ErrorCode& error);
@@ -276,6 +307,8 @@ class Partition {
     bool flushing_ = false;
     bool retention_waits_ = false;     // for the device
     bool write_posted_ = false;        // on_write_due comes at the end of this event
+    bool write_paused_ = false;        // it comes by a timer: the device had no space
+    bool giving_turns_ = false;
     Offset flush_target_ = kNoOffset;  // of the running flush
     LeaderEpoch flush_epoch_;          // and when it began
     Offset told_end_ = kNoOffset;      // log end the leader machine knows
@@ -288,6 +321,8 @@ class Partition {
     std::vector<MoveFunction<void(ErrorCode)>> acks_;  // an AckWaiterId is a place in it
     std::vector<replication::AckWaiterId> free_acks_;  // places of those answered
     std::vector<PendingFlush> flushes_;
+    std::list<Turn> turns_;            // a list has no memory while it is empty
+    std::vector<MoveFunction<void()>> after_write_;
     std::vector<PendingDeletion> deletions_;
     std::unique_ptr<RefusedBatches> refused_;  // made with the first one for want of space
     env::TimerId timer_ = 0;

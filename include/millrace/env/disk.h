@@ -7,7 +7,8 @@
 // The exception is write_at with NoSpace: nothing that was there is lost, and of the new bytes any
 // prefix may stand in the file. A caller that cuts it off has the file as it was.
 // Calls marked blocking run on the shard's thread and may wait for the device; steady-state code
-// uses only write_at (page cache), sync_async, and read_at where in_memory says yes or load_async is done.
+// uses only write_at where write_may_wait says no, write_async, sync_async, and read_at where in_memory
+// says yes or load_async is done.
 #pragma once
 
 #include <cstdint>
@@ -31,6 +32,14 @@ enum class OpenMode {
     CreateNew,      // AlreadyExists when present; read and write
 };
 
+/// A write beside the shard. It goes on when nobody holds this.
+class PendingWrite {
+  public:
+    virtual ~PendingWrite() = default;
+    /// What became of it, as of write_parts_at. Blocking until its `done` has come.
+    virtual Status finish() = 0;
+};
+
 /// An open file. Closed when the last shared_ptr goes. Not for use from two shards at once, except
 /// for reading.
 class File : public FileSource {
@@ -40,6 +49,12 @@ class File : public FileSource {
     virtual Status write_at(uint64_t offset, ByteView bytes) = 0;
     /// Writes the parts one after the other (pwritev).
     virtual Status write_parts_at(uint64_t offset, std::span<const ByteView> parts) = 0;
+    /// Whether a write is likely to wait for the device now. A few loads: may be asked for each append.
+    virtual bool write_may_wait() = 0;
+    /// write_parts_at without blocking; `done` runs on the calling shard, after this call. Until it is finished
+    /// nothing else may change the file. It takes nothing of a SpaceReserve: many may be under way.
+    virtual std::shared_ptr<PendingWrite> write_async(uint64_t offset, std::vector<Buffer> parts,
+                                                      MoveFunction<void()> done) = 0;
     virtual Status truncate(uint64_t size) = 0;
     /// Makes the contents durable (fdatasync). Blocking.
     virtual Status sync() = 0;

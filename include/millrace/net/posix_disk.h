@@ -21,12 +21,15 @@ class SyncPool {
     /// Runs `read` away from the shard, many at a time, and `done` (if any) with its result on the
     /// calling shard.
     virtual void read(MoveFunction<Status()> read, MoveFunction<void(Status)> done) = 0;
+    /// The same for a write of so many bytes; those to one device do not wait for those to another.
+    virtual void write(uint64_t device, size_t bytes, MoveFunction<Status()> write,
+                       MoveFunction<void(Status)> done) = 0;
 };
 
 /// Files are opened with O_CLOEXEC. A sync that failed once fails for ever on that File. `syncs`
-/// may be null (tools, tests): then sync_async syncs on the spot and calls back at once, and
-/// everything counts as in memory. `cache_bytes_max` bounds what stays of the files in the page cache;
-/// 0: the kernel's business.
+/// may be null (tools, tests): then sync_async syncs on the spot and calls back at once,
+/// everything counts as in memory, no write as one that may wait, and write_async must not be called.
+/// `cache_bytes_max` bounds what stays of the files in the page cache; 0: the kernel's business.
 std::unique_ptr<env::FileSystem> make_posix_file_system(SyncPool* syncs, uint64_t cache_bytes_max = 0);
 
 }  // namespace millrace::net

@@ -3,6 +3,7 @@
 
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -12,6 +13,10 @@
 #include "millrace/storage/leader_epochs.h"
 #include "millrace/storage/log_config.h"
 #include "millrace/storage/log_types.h"
+
+namespace millrace::record {
+class BatchView;
+}
 
 namespace millrace::storage {
 
@@ -56,6 +61,7 @@ class Log {
     // --- offsets
     Offset log_start_offset() const;
     Offset log_end_offset() const;  // exclusive: offset of the next record
+    Offset written_end_offset() const;  // the same without what is deferred
     Offset recovery_point() const;  // everything below is on stable storage
     Offset high_watermark() const;
     /// The partition's replication machine tells its watermark; it bounds LSO, retention and
@@ -76,20 +82,38 @@ class Log {
     /// Leader: checks producer state, rolls, stamps, writes (api/KAFKA.md B.2, rows 11-19).
     /// REQUIRES: the batch passed record validation (length, CRC, magic).
     Result<AppendOutcome> append(AppendInput input);
-    /// Writes the appends that were deferred (AppendInput::may_defer), in one call.
+    /// Writes the appends that were deferred (AppendInput::may_defer), in one call; waits for one under way.
     Status write_out();
     size_t deferred_bytes() const;
+    /// Whether write_out(), or an append that is not deferred, is likely to wait for the device now.
+    bool write_may_wait() const;
+    /// write_out() beside the shard; `done` runs on it, inside this call only with a failure. Cancelled: the log
+    /// was closed meanwhile. REQUIRES: deferred bytes, and not is_writing().
+    void write_out_async(MoveFunction<void(Status)> done);
+    bool is_writing() const;
+    /// The last of these writes found no space, which is no failure: the appends are still deferred, and others
+    /// are refused. write_out_async() tries again; so does write_out_again(), here, and with the reserve.
+    bool is_out_of_space() const;
+    Status write_out_again();
+    /// write_out(); out of space it cuts the log back to its written end. Truncations and close() do so first.
+    Status write_out_or_drop(WallMs now);
+    /// True: this batch had better come when what is deferred is written.
+    bool append_would_wait(const record::BatchView& batch, WallMs now) const;
+    /// Whole batches from the written end on; until the next call that changes the log.
+    std::span<const Buffer> deferred_batches() const;
     /// Follower: whole batches verbatim, in order, checked (length, CRC, offsets). Stops at a batch
     /// cut short or of an epoch above `leader_epoch` (pass the fetch's epoch; -1: no limit).
     Result<FollowerAppendOutcome> append_as_follower(ByteView batches, LeaderEpoch leader_epoch,
                                                      WallMs now);
+    /// The same, deferred; of batches that belong into several segments it takes those of the first.
+    Result<FollowerAppendOutcome> defer_as_follower(const Buffer& batches, LeaderEpoch leader_epoch, WallMs now);
     /// Leader start: (epoch, log end) enters the epoch cache; its file, with the first batch.
     Status assign_leader_epoch(LeaderEpoch epoch, Offset start);
     /// Starts a new segment at the log end; nothing happens when the active one is empty.
     Status roll(WallMs now);
 
     // --- read
-    /// A zero-copy slice of one segment; sequential readers cost no index lookup.
+    /// A zero-copy slice of one segment, below the written end; sequential readers cost no index lookup.
     Result<ReadOutcome> read(const ReadInput& input);
     /// What reading whole batches from there on would wait for the device for; without a file: nothing.
     MissingBytes missing_from(Offset offset, size_t bytes_max);
@@ -131,12 +155,12 @@ class Log {
     Result<size_t> delete_old_segments(WallMs now, MissingBytes* missing = nullptr);
 
     // --- durability
-    /// Syncs up to the present log end; `done` runs on this shard with the recovery point moved,
+    /// Syncs up to the present written end; `done` runs on this shard with the recovery point moved,
     /// inside this call when nothing is to be done. Cancelled: the log was closed meanwhile.
     void flush_async(MoveFunction<void(Status)> done);
     /// The same, waiting for the device. For stop and tools.
     Status flush_blocking();
-    /// True when flush.messages or flush.ms ask for a flush now.
+    /// True when flush.messages or flush.ms ask for a flush of what is written now.
     bool flush_due(WallMs now);
     /// Clean stop: flushes all, trims indexes, writes the producer snapshot, closes the files. No
     /// call but the destructor may follow.

@@ -41,7 +41,7 @@ struct AppendInput {
     VerificationGuard guard;
     int transaction_version = 0;  // of a transaction marker (WriteTxnMarkers v2)
     /// The bytes may wait in memory for write_out(), which must come before anybody is told of the
-    /// append. Every other call that touches the disk writes them out first.
+    /// append. Every other call that changes the data files writes them out first.
     bool may_defer = false;
 };
 

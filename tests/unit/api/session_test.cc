@@ -663,6 +663,23 @@ TEST_F(SessionTest, QueuedBytesBoundStopsServingUntilAnswered) {
     EXPECT_EQ(parked.size(), 2U);
 }
 
+TEST_F(SessionTest, WhileMuchIsUnansweredOnlyThoseWithLittleGoOn) {
+    SessionHost::Options options;
+    options.pipelined_bytes_max = 250'000;
+    open_parking(options);
+    std::string requests;
+    for (int32_t id = 1; id <= 5; ++id) requests += big_request(id, 100'000);
+    const size_t given = give(requests);
+    EXPECT_EQ(parked.size(), 3U);
+    auto other = std::make_unique<Session>(*host, ConnectionFacts{}, [] {});
+    give_to(other, big_request(1, 60) + big_request(2, 60));
+    EXPECT_EQ(parked.size(), 5U);
+    answer(0);
+    session->resume(now);
+    give(std::string_view(requests).substr(given));
+    EXPECT_EQ(parked.size(), 6U);
+}
+
 TEST_F(SessionTest, BeforeAuthenticationLittleIsAllowed) {
     ConnectionFacts facts;
     facts.security = SecurityProtocol::SaslPlaintext;

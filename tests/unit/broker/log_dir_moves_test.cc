@@ -84,6 +84,37 @@ TEST_F(LogDirMovesTest, ChangesOverWhenTheControllerKnows) {
     EXPECT_EQ(w.partition("t", 0)->log().log_end_offset(), Offset(310));
 }
 
+TEST_F(LogDirMovesTest, TheShardDoesNotWaitForASlowTarget) {
+    int asked = 0;
+    w.disk.set_slow([&](const std::string& path) {
+        return path.starts_with("/other/") && path.ends_with(".log") && ++asked > 0;
+    });
+    w.disk.count_waits();
+    EXPECT_EQ(alter("/other"), ErrorCode::None);
+    w.run(seconds(5));
+    w.disk.set_slow(nullptr);
+    EXPECT_EQ(where(), "/other/t-0");
+    EXPECT_EQ(w.partition("t", 0)->log().log_end_offset(), Offset(300));
+    EXPECT_GE(asked, 3);
+    EXPECT_LE(w.disk.waits(), 2U) << "only for the last step, which is one event";
+}
+
+TEST_F(LogDirMovesTest, BatchesThatFindNoSpaceMoveFromMemory) {
+    w.disk.set_slow([](const std::string& path) { return path.starts_with("/data/t-0/"); });
+    w.disk.set_hook([](support::DiskOp op, const std::string& path) -> std::optional<Status> {
+        if (op != support::DiskOp::Write || !path.starts_with("/data/t-0/") || !path.ends_with(".log")) return {};
+        return Status{Errc::NoSpace, "full"};
+    });
+    const ProduceOutcome last = w.produce_outcome(*w.partition("t", 0), "k", "last");
+    w.run(seconds(2));
+    ASSERT_TRUE(w.partition("t", 0)->log().is_out_of_space());
+    EXPECT_EQ(alter("/other"), ErrorCode::None);
+    w.run(seconds(5));
+    EXPECT_EQ(where(), "/other/t-0");
+    EXPECT_FALSE(w.partition("t", 0)->must_wait(last.required, -1));
+    EXPECT_EQ(w.partition("t", 0)->log().written_end_offset(), Offset(301));
+}
+
 TEST_F(LogDirMovesTest, ACrashInTheChangeOverLeavesTheOneThatTheControllerNames) {
     EXPECT_EQ(alter("/other"), ErrorCode::None);
     w.run(seconds(5));

@@ -89,7 +89,7 @@ TEST(FilePages, WrittenBytesAreHandedOverInStretches) {
              Write{3 * kBlock, 4 * kBlock, 0, 0},                        // after a cut
              Write{4 * kBlock, 7 * kBlock, 3 * kBlock, 7 * kBlock},
          }) {
-        const ByteRange handed = pages.on_written({write.from, write.end}, kStretch);
+        const ByteRange handed = pages.on_written({write.from, write.end}, kStretch, coarse_ms());
         EXPECT_EQ(handed.from, write.handed_from) << write.from;
         EXPECT_EQ(handed.end, write.handed_end) << write.from;
     }
@@ -101,7 +101,7 @@ TEST(FilePages, WhatWasWrittenOrFoundAMomentAgoIsKnown) {
     pages.on_found({100, 200});
     EXPECT_TRUE(pages.on_wanted({120, 200}));
     EXPECT_FALSE(pages.on_wanted({120, 201}));
-    pages.on_written({50 * kMiB, 51 * kMiB}, kMiB * 8);
+    pages.on_written({50 * kMiB, 51 * kMiB}, kMiB * 8, coarse_ms());
     EXPECT_TRUE(pages.on_wanted({50 * kMiB, 51 * kMiB}));
     EXPECT_FALSE(pages.on_wanted({10 * kMiB, 11 * kMiB}));
 }

@@ -149,6 +149,29 @@ TEST(RuntimeFiles, SyncsCallBackOnTheShardEachOnce) {
     ::unlink(name);
 }
 
+TEST(RuntimeFiles, AWriteBesideTheShardHappensOnceWhoeverIsFirst) {
+    std::string name = "/tmp/millrace_write_XXXXXX";
+    ::close(::mkstemp(name.data()));
+    Runtime runtime({});
+    const auto file = runtime.env(ShardId{0}).files.open(name, env::OpenMode::ReadWrite).value();
+    ::unlink(name.c_str());
+    constexpr uint64_t kWrites = 200;
+    uint64_t done = 0;
+    runtime.run([&](ShardId) {
+        for (uint64_t i = 0; i < kWrites; ++i) {
+            const auto write = file->write_async(2 * i, {Buffer::copy_of("a"), Buffer::copy_of("b")}, [&] {
+                EXPECT_EQ(EventLoop::current(), &runtime.loop(ShardId{0}));
+                if (++done == kWrites) runtime.stop();
+            });
+            EXPECT_TRUE(write->finish().ok());
+            EXPECT_TRUE(file->write_at(2 * i, ByteView("c")).ok());
+        }
+    });
+    std::vector<uint8_t> bytes(2 * kWrites);
+    ASSERT_EQ(file->read_at(0, {bytes.data(), bytes.size()}).value(), bytes.size());
+    for (size_t i = 0; i < bytes.size(); ++i) EXPECT_EQ(bytes[i], i % 2 == 0 ? 'c' : 'b');
+}
+
 TEST(RuntimeSignals, StopSignalCallsTheHandlerOnShardZero) {
     Runtime runtime({});
     int got = 0;

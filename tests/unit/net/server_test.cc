@@ -445,6 +445,11 @@ class FileToLoad final : public env::File {
     Status write_parts_at(uint64_t offset, std::span<const ByteView> parts) override {
         return file_->write_parts_at(offset, parts);
     }
+    bool write_may_wait() override { return file_->write_may_wait(); }
+    std::shared_ptr<env::PendingWrite> write_async(uint64_t offset, std::vector<Buffer> parts,
+                                                   MoveFunction<void()> done) override {
+        return file_->write_async(offset, std::move(parts), std::move(done));
+    }
     Status truncate(uint64_t size) override { return file_->truncate(size); }
     Status sync() override { return file_->sync(); }
     void sync_async(MoveFunction<void(Status)> done) override { file_->sync_async(std::move(done)); }

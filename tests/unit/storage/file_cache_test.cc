@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <memory>
 #include <vector>
 
@@ -71,12 +72,14 @@ class UnsyncedFiles : public FileCacheTest {
     void watch_syncs(Status outcome) {
         disk.set_hook([this, outcome](support::DiskOp op,
                                       const std::string& path) -> std::optional<Status> {
-            if (op != support::DiskOp::Sync) return std::nullopt;
+            if (op != support::DiskOp::Sync && op != support::DiskOp::SyncAsync) return std::nullopt;
+            waited += op == support::DiskOp::Sync ? 1 : 0;
             synced.push_back(path);
             return outcome.ok() ? std::nullopt : std::optional(outcome);
         });
     }
     std::vector<std::string> synced;
+    int waited = 0;
 };
 
 TEST_F(UnsyncedFiles, StayOpenWhileOthersCanGo) {
@@ -102,12 +105,38 @@ TEST_F(UnsyncedFiles, AreSyncedBeforeTheyAreClosed) {
     ASSERT_TRUE(write(5).ok());
     ASSERT_EQ(synced.size(), 1U);
     EXPECT_TRUE(synced[0].ends_with("00000000000000000000.log"));
+    EXPECT_EQ(waited, 0);
+}
+
+TEST_F(UnsyncedFiles, WhatIsWrittenDuringThatSyncGetsAnother) {
+    watch_syncs({});
+    for (size_t i = 0; i < 5; ++i) ASSERT_TRUE(write(i).ok());
+    const std::shared_ptr<env::File> file = handles[0]->open_to_write().value();
+    disk.run_posted();
+    EXPECT_EQ(handles[0]->open().value(), file);
+    for (size_t i = 1; i < 6; ++i) {
+        ASSERT_TRUE(write(i).ok());
+        disk.run_posted();
+    }
+    EXPECT_EQ(std::count(synced.begin(), synced.end(), synced.at(0)), 2);
+}
+
+TEST_F(UnsyncedFiles, OnlySoManyStayOpenForTheirSyncs) {
+    watch_syncs({});
+    for (size_t i = 0; i < 100; ++i) {
+        handles.push_back(std::make_unique<SegmentFileHandle>(home, Offset(100 + static_cast<int64_t>(i)), SegmentFile::Log));
+        ASSERT_TRUE(write(handles.size() - 1).ok());
+    }
+    EXPECT_EQ(waited, 100 - 4 - 32);
+    handles.clear();
+    disk.run_posted();
 }
 
 TEST_F(UnsyncedFiles, AFailureIsToldAndStays) {
     for (size_t i = 0; i < 4; ++i) ASSERT_TRUE(write(i).ok());
     watch_syncs({Errc::IoError, "lost"});
     EXPECT_TRUE(open(4).ok());
+    disk.run_posted();
     EXPECT_EQ(synced.size(), 1U);
     EXPECT_EQ(lost.size(), 1U);
     watch_syncs({});
