@@ -148,6 +148,21 @@ Process* Cluster::leader_of(const Uuid& topic, int32_t partition) {
     return &node(found->second.node);
 }
 
+/// The node that leads in a later epoch than clients have heard of, if one does: they find it by mistake.
+Process* Cluster::newest_leader_of(const Uuid& topic, int32_t partition) {
+    const auto heard = leaders_.find({topic, partition});
+    int32_t epoch = heard == leaders_.end() ? -1 : heard->second.epoch;
+    Process* newest = nullptr;
+    for (auto& process : nodes_) {
+        if (!process->started() || process->state() == Process::State::Down) continue;
+        const broker::Partition* copy = process->partition(topic, PartitionIndex(partition));
+        if (copy == nullptr || !copy->is_leader() || copy->leader_epoch().value <= epoch) continue;
+        epoch = copy->leader_epoch().value;
+        newest = process.get();
+    }
+    return newest;
+}
+
 Process* Cluster::server_for(const Target& target) {
     const auto id_of = [&](const std::string& topic) {
         const auto found = topic_ids_.find(topic);
@@ -158,8 +173,9 @@ Process* Cluster::server_for(const Target& target) {
         case Target::Kind::AsBefore: return anybody();
         case Target::Kind::Leader: {
             if (!target.exact && rng_.chance(wrong_percent, 100)) return anybody();
-            return leader_of(target.name.empty() ? target.topic_id : id_of(target.name),
-                             target.partition);
+            const Uuid topic = target.name.empty() ? target.topic_id : id_of(target.name);
+            Process* newest = target.exact ? newest_leader_of(topic, target.partition) : nullptr;
+            return newest != nullptr ? newest : leader_of(topic, target.partition);
         }
         case Target::Kind::Group:
         case Target::Kind::Transaction: {

@@ -69,6 +69,7 @@ class Cluster final : public Hosts, public Servers {
     void name_voters(int count);
     void ask();
     void learn(const wire::MetadataResponse& answer);
+    Process* newest_leader_of(const Uuid& topic, int32_t partition);
     Process* leader_of(const Uuid& topic, int32_t partition);
     Process* anybody();
 
