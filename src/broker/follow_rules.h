@@ -28,6 +28,20 @@ inline bool continues(const replication::FetchPosition& asked,
            asked.last_fetched_epoch == here.last_fetched_epoch;
 }
 
+/// How a copy ends.
+struct CopyEnd {
+    LeaderEpoch epoch;
+    Offset high_watermark;
+    Offset offset;
+};
+
+/// Epochs are forgotten with their records, so a log that starts where the copy ends cannot say whether the
+/// copy's uncommitted records were ever its own. The copy has to begin anew. Kafka keeps them: they count for
+/// producers' sequences and transactions, and are readable again when a crash brings back an older log start.
+inline bool ends_unconfirmed(const CopyEnd& copy, LeaderEpoch log_epoch, Offset log_start) {
+    return copy.offset == log_start && copy.high_watermark < copy.offset && copy.epoch != log_epoch;
+}
+
 /// The base of the first batch, where the copy has nothing from `log_start` on, the later start of
 /// the two logs, and its end lies within that batch: DeleteRecords or retention cut the other log
 /// there. The copy has to begin anew at the batch (Kafka: UnexpectedAppendOffsetException, only

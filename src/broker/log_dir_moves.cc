@@ -238,6 +238,10 @@ bool LogDirMoves::align(Partition& partition, Move& move) {
     } else if (future.log_end_offset() > log.log_end_offset()) {
         status = future.truncate_to(log.log_end_offset(), now).status();
     }
+    if (status.ok() && ends_unconfirmed({future.latest_epoch(), future.high_watermark(), future.log_end_offset()},
+                                        log.latest_epoch(), log.log_start_offset())) {
+        status = future.truncate_fully_and_start_at(log.log_start_offset(), now);
+    }
     if (status.ok()) status = take_marks(partition, future);
     if (!status.ok()) fail(*move.to, status);
     return status.ok();

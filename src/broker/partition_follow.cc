@@ -66,6 +66,17 @@ FollowResult Partition::cut_to(Offset offset, const char* why) {
     return FollowResult::Done;
 }
 
+FollowResult Partition::start_anew_at(Offset offset, const char* why) {
+    log_info(kLog, "{}: starting anew at {}: {}", name_.to_string(), offset.value, why);
+    const Status status = log_->truncate_fully_and_start_at(offset, host_.clock.wall());
+    if (!status.ok()) {
+        fail(status);
+        return FollowResult::Failed;
+    }
+    host_.high_watermarks_moved = true;
+    return FollowResult::Done;
+}
+
 FollowResult Partition::on_fetched(const replication::FetchPosition& asked,
                                    FetchedRecords fetched) {
     if (!followed_leader().has_value() || is_writing() || !continues(asked, follow_position())) {
@@ -76,6 +87,14 @@ FollowResult Partition::on_fetched(const replication::FetchPosition& asked,
         const Offset cut = replication::divergence_cut(
             *fetched.diverging, {local.epoch, local.end_offset}, log_->log_end_offset());
         return cut_to(std::max(cut, log_->log_start_offset()), "the leader's log differs there");
+    }
+    // After this leader's first answer the logs are known to agree.
+    if (leader_mark_ == kNoOffset &&
+        ends_unconfirmed({log_->latest_epoch(), log_->high_watermark(), log_->log_end_offset()}, leader_epoch_,
+                         fetched.log_start) &&
+        start_anew_at(fetched.log_start, "the leader cannot confirm the records before its log's start") ==
+            FollowResult::Failed) {
+        return FollowResult::Failed;
     }
     FollowResult result = FollowResult::Done;
     if (!fetched.records.empty()) {
@@ -102,14 +121,9 @@ FollowResult Partition::append_fetched(const FetchedRecords& fetched, bool defer
     if (!bytes.ok()) return FollowResult::Pause;
     const Offset start = std::max(log_->log_start_offset(), fetched.log_start);
     if (const auto base = begins_within(bytes->view(), start, log_->log_end_offset())) {
-        log_info(kLog, "{}: the leader's log starts within its batch at {}: starting anew there",
-                 name_.to_string(), base->value);
-        const Status status = log_->truncate_fully_and_start_at(*base, host_.clock.wall());
-        if (!status.ok()) {
-            fail(status);
+        if (start_anew_at(*base, "the leader's log starts within its batch there") == FollowResult::Failed) {
             return FollowResult::Failed;
         }
-        host_.high_watermarks_moved = true;
     }
     const WallMs now = host_.clock.wall();
     const auto appended = defers ? log_->defer_as_follower(*bytes, leader_epoch_, now)
@@ -168,15 +182,7 @@ FollowResult Partition::reposition(Offset leader_start, Offset leader_end) {
                           "the leader's log ends there");
         case Kind::StartAt: break;
     }
-    log_info(kLog, "{}: the leader's log starts at {}, behind the end here: starting anew there",
-             name_.to_string(), where.offset.value);
-    const Status status = log_->truncate_fully_and_start_at(where.offset, host_.clock.wall());
-    if (!status.ok()) {
-        fail(status);
-        return FollowResult::Failed;
-    }
-    host_.high_watermarks_moved = true;
-    return FollowResult::Done;
+    return start_anew_at(where.offset, "the leader's log starts there, behind the end here");
 }
 
 ErrorCode Partition::note_follower(const PartitionFetch& fetch) {

@@ -253,6 +253,7 @@ class Partition {
     Status become_leader(const metadata::PartitionImage& image);
     Status become_follower(const metadata::PartitionImage& image);
     FollowResult cut_to(Offset offset, const char* why);
+    FollowResult start_anew_at(Offset offset, const char* why);
     FollowResult append_fetched(const FetchedRecords& fetched, bool defers);
     storage::SpaceUse copied_use() const;
     void follow_marks(const FetchedRecords& fetched);

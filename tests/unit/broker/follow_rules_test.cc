@@ -33,6 +33,15 @@ TEST(FollowRules, AThrottleHoldsWhoLagsAndNobodyInSync) {
     EXPECT_TRUE(lags(nullptr, NodeId(3), false));
 }
 
+TEST(FollowRules, ALogThatStartsWhereTheCopyEndsConfirmsNothingOfAnOlderEpoch) {
+    const CopyEnd deposed{LeaderEpoch(4), Offset(718), Offset(728)};
+    EXPECT_TRUE(ends_unconfirmed(deposed, LeaderEpoch(5), Offset(728)));
+    EXPECT_FALSE(ends_unconfirmed(deposed, LeaderEpoch(5), Offset(727))) << "its epochs tell";
+    EXPECT_FALSE(ends_unconfirmed(deposed, LeaderEpoch(4), Offset(728))) << "it wrote them itself";
+    EXPECT_FALSE(ends_unconfirmed({LeaderEpoch(4), Offset(728), Offset(728)}, LeaderEpoch(5), Offset(728)))
+        << "all is committed";
+}
+
 TEST(FollowRules, AnEmptyCopyBeginsAtTheBatchThatTheStartCuts) {
     record::BatchBuilder builder;
     builder.start(record::BatchOptions{});
