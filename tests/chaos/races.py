@@ -1,14 +1,17 @@
 #!/usr/bin/env python3
 # tests/chaos/races.py: a node of several shards under a load, watched for data races.
 """Producers, consumers, long polls, transactions, offset commits, a scrape, a topic that is deleted in the
-middle and a controlled stop, on one node of three shards. It was built with ThreadSanitizer (the preset `tsan`).
+middle, connections that move and a controlled stop, on one node of three shards; the load once more where writes
+wait for the device. The node was built with ThreadSanitizer (the preset `tsan`).
 
     dev races           exit code 1 when something was found, and the reports"""
 import argparse
+import importlib
 import os
 import pathlib
 import re
 import sys
+import time
 import urllib.request
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -18,37 +21,58 @@ import harness  # noqa: E402
 
 import wire  # noqa: E402
 
+shards = importlib.import_module("0090_shards")
+slow_device = importlib.import_module("0091_slow_device")
+
 PARTITIONS = 12
 LOAD_SECONDS = 120
+PAUSE_SECONDS = 0.003
 SETTINGS = {"shards": "3", "offsets.topic.num.partitions": "6", "transaction.state.log.num.partitions": "6",
             "log.segment.bytes": "1048576", "log.retention.bytes": "2097152",
             "log.retention.check.interval.ms": "2000"}
-TOPIC = ["--topic", "raced", "--partitions", str(PARTITIONS)]
+SPREAD = ["--partitions", str(PARTITIONS)]
 LOADS = {
-    "produce": ["millrace_load", "produce", *TOPIC, "--mebibytes", "12", "--batch-bytes", "16384",
+    "produce": ["millrace_load", "produce", *SPREAD, "--mebibytes", "12", "--batch-bytes", "16384",
                 "--connections", "6", "--depth", "3"],
-    "fetch": ["millrace_load", "fetch", *TOPIC, "--mebibytes", "12", "--connections", "4", "--max-bytes", "300000"],
-    "long polls": ["millrace_load", "latency", "--topic", "raced", "--partitions", "1", "--rate", "50",
-                   "--seconds", "3"],
-    "transactions": ["millrace_group_load", "txn", *TOPIC, "--milliseconds", "3000", "--commit-ms", "200",
+    "fetch": ["millrace_load", "fetch", *SPREAD, "--mebibytes", "12", "--connections", "4", "--max-bytes", "300000"],
+    "long polls": ["millrace_load", "latency", "--partitions", "1", "--rate", "50", "--seconds", "3"],
+    "transactions": ["millrace_group_load", "txn", *SPREAD, "--milliseconds", "3000", "--commit-ms", "200",
                      "--batch-records", "5", "--name", "raced"],
-    "offset commits": ["millrace_group_load", "commits", *TOPIC, "--milliseconds", "2000", "--name", "raced"],
+    "offset commits": ["millrace_group_load", "commits", *SPREAD, "--milliseconds", "2000", "--name", "raced"],
 }
 
 
-def work(node: harness.Broker, build: pathlib.Path, admin_port: int) -> None:
+def work(node: harness.Broker, build: pathlib.Path, admin_port: int, topic: str) -> None:
     with wire.Connection(node.port, timeout=60) as connection:
-        error, text = connection.create_topic("raced", PARTITIONS)
+        error, text = connection.create_topic(topic, PARTITIONS)
         harness.check_equal(error, 0, f"create the topic: {text}")
         for partition in range(PARTITIONS):
-            harness.wait_for(lambda p=partition: connection.list_offset("raced", p)[0] == 0, f"raced-{partition}", 60)
+            harness.wait_for(lambda p=partition: connection.list_offset(topic, p)[0] == 0, f"{topic}-{partition}", 60)
     for name, (tool, *words) in LOADS.items():
         pid = ["--pid", str(node.process.pid)] if tool == "millrace_group_load" else []
-        harness.command([build / "tests/bench" / tool, *words, "--port", str(node.port), *pid], timeout=LOAD_SECONDS)
-        print(f"  {name}: done", flush=True)
+        harness.command([build / "tests/bench" / tool, *words, "--topic", topic, "--port", str(node.port), *pid],
+                        timeout=LOAD_SECONDS)
+        print(f"  {topic}, {name}: done", flush=True)
     with urllib.request.urlopen(f"http://127.0.0.1:{admin_port}/metrics", timeout=60) as answer:
         answer.read()
-    harness.command([node.world.millrace, "topic", "delete", "raced", "--yes", "-b", node.server], timeout=60)
+    harness.command([node.world.millrace, "topic", "delete", topic, "--yes", "-b", node.server], timeout=60)
+
+
+class Paced(wire.Connection):
+    """Busy shards keep their connections, and under the checker little makes them so."""
+
+    def send(self, data: bytes) -> None:
+        time.sleep(PAUSE_SECONDS)
+        super().send(data)
+
+
+def move_connections(node: harness.Broker, admin_port: int) -> None:
+    connections = [Paced(node.port, timeout=60) for _ in range(3)]
+    harness.check_equal(connections[0].create_topic("t")[0], 0, "create the topic")
+    shards.write_until_together(node, admin_port, "PLAINTEXT", connections)
+    for connection in connections:
+        connection.socket.close()
+    print("  connections that move: done", flush=True)
 
 
 def findings(log: str) -> list[str]:
@@ -68,8 +92,11 @@ def main() -> None:
         node = harness.Broker(world, "millrace", "raced",
                               {**SETTINGS, "admin.listeners": f"http://127.0.0.1:{admin_port}"})
         world.brokers.append(node)
-        node.format().start()
-        work(node, options.build, admin_port)
+        with slow_device.slow_devices(world):
+            node.format().start()
+        move_connections(node, admin_port)
+        for topic in ("raced", "slow"):
+            work(node, options.build, admin_port, topic)
         node.stop()
         found = findings(node.log.read_text(errors="replace"))
     finally:
