@@ -5,6 +5,8 @@
 
 #include <algorithm>
 #include <limits>
+#include <utility>
+#include <limits>
 
 #include "millrace/base/log.h"
 #include "storage/checkpoint_file.h"
@@ -98,7 +100,8 @@ class LogLoader {
     Status open_segments();
     Status load_epochs();
     static Result<std::optional<EpochEntry>> first_epoch(Segment& segment);
-    Status rebuild_epochs();
+    Status read_epochs_below(Offset end);
+    Result<bool> restore_early_epochs();
     Status read_recovery_point();
     Status read_gaps_below();
     void judge_synced();
@@ -274,7 +277,8 @@ Status LogLoader::load_epochs() {
     }
     log_warn(kChannel, "{}: leader-epoch-checkpoint is {}, reading the log's epochs",
              input_.directory, text ? "unreadable" : "missing");
-    return rebuild_epochs();
+    MILLRACE_TRY(read_epochs_below(Offset(std::numeric_limits<int64_t>::max())));
+    return state_->write_epochs();
 }
 
 /// The epoch and offset of a segment's first batch; nothing where there is none.
@@ -287,17 +291,17 @@ Result<std::optional<EpochEntry>> LogLoader::first_epoch(Segment& segment) {
     return std::optional(EpochEntry{header.leader_epoch(), header.base_offset()});
 }
 
-Status LogLoader::rebuild_epochs() {
+Status LogLoader::read_epochs_below(Offset end) {
     Log::State& s = *state_;
     const auto note = [&](const EpochEntry& seen) {
         const auto latest = s.epochs.latest();
         if (!latest || seen.epoch > latest->epoch) s.epochs.assign(seen.epoch, seen.start_offset);
     };
     std::vector<std::optional<EpochEntry>> firsts(s.segments.size() + 1);
-    for (size_t i = 0; i < s.segments.size(); ++i) {
+    for (size_t i = 0; i < s.segments.size() && s.segments[i]->base() < end; ++i) {
         MILLRACE_TRY_ASSIGN(firsts[i], first_epoch(*s.segments[i]));
     }
-    for (size_t i = 0; i < s.segments.size(); ++i) {
+    for (size_t i = 0; i < s.segments.size() && s.segments[i]->base() < end; ++i) {
         if (firsts[i] && firsts[i + 1] && firsts[i]->epoch == firsts[i + 1]->epoch) {
             note(*firsts[i]);  // epochs do not fall: all of it is of this one
             continue;
@@ -307,11 +311,26 @@ Status LogLoader::rebuild_epochs() {
         BatchScanner scanner(*file, 0, segment.size_bytes(), BatchScanner::kRecoveryChunkBytes);
         while (true) {
             MILLRACE_TRY_ASSIGN(const bool more, scanner.next());
-            if (!more) break;
+            if (!more || scanner.header().base_offset() >= end) break;
             note({scanner.header().leader_epoch(), scanner.header().base_offset()});
         }
     }
-    return s.write_epochs();
+    return {};
+}
+
+/// The file of epochs follows the log's start at once, its checkpoint later: a crash may bring back records whose
+/// epochs are gone. As a leader the log would tell no follower that it differs there. True: some were read.
+Result<bool> LogLoader::restore_early_epochs() {
+    Log::State& s = *state_;
+    const Offset known_from = s.epochs.earliest().value_or(EpochEntry{kNoLeaderEpoch, s.log_end}).start_offset;
+    if (known_from <= s.log_start) return false;
+    // Old messages have no epoch, and a copy of a compacted log may begin with a gap.
+    MILLRACE_TRY_ASSIGN(const auto first, first_epoch(*s.segments.front()));
+    if (!first || first->epoch.value < 0 || first->start_offset >= known_from) return false;
+    const LeaderEpochs known = std::exchange(s.epochs, {});
+    MILLRACE_TRY(read_epochs_below(known_from));
+    for (const EpochEntry& entry : known.entries()) s.epochs.assign(entry.epoch, entry.start_offset);
+    return true;
 }
 
 Status LogLoader::read_recovery_point() {
@@ -505,8 +524,9 @@ Status LogLoader::settle_start() {
     while (below + 1 < s.segments.size() && s.segments[below + 1]->base() <= s.log_start) ++below;
     if (below > 0) MILLRACE_TRY(s.delete_segments(0, below));
     const bool from_end = s.epochs.truncate_from_end(s.log_end);
+    MILLRACE_TRY_ASSIGN(const bool restored, restore_early_epochs());
     const bool from_start = s.epochs.truncate_from_start(s.log_start);
-    return from_end || from_start ? s.write_epochs() : Status{};
+    return from_end || restored || from_start ? s.write_epochs() : Status{};
 }
 
 Status LogLoader::settle_snapshots() {
