@@ -35,9 +35,10 @@ struct CopyEnd {
     Offset offset;
 };
 
-/// Epochs are forgotten with their records, so a log that starts where the copy ends cannot say whether the
-/// copy's uncommitted records were ever its own. The copy has to begin anew. Kafka keeps them: they count for
-/// producers' sequences and transactions, and are readable again when a crash brings back an older log start.
+/// A log that starts where the copy ends may have forgotten its epochs (Kafka's, or one that was opened since), and
+/// then cannot say whether the copy's last records were ever its own. They must be gone before the copy's high
+/// watermark passes them, or a crash that brings back an older log start makes them readable. What they say of
+/// producers is kept, as in Kafka: mostly they were committed, and only the watermark is old.
 inline bool ends_unconfirmed(const CopyEnd& copy, LeaderEpoch log_epoch, Offset log_start) {
     return copy.offset == log_start && copy.high_watermark < copy.offset && copy.epoch != log_epoch;
 }

@@ -224,10 +224,8 @@ bool LogDirMoves::align(Partition& partition, Move& move) {
     storage::Log& future = *move.future;
     const WallMs now = shard_.env().clock.wall();
     Status status;
-    if (future.log_end_offset() < log.log_start_offset()) {
-        status = future.truncate_fully_and_start_at(log.log_start_offset(), now);
-    } else if (const LeaderEpoch epoch = future.latest_epoch(); epoch != kNoLeaderEpoch) {
-        const storage::EpochEnd theirs = log.end_offset_for(epoch);
+    if (const LeaderEpoch epoch = future.latest_epoch(); epoch != kNoLeaderEpoch) {
+        const storage::EpochEnd theirs = log.end_offset_for_copy(epoch);
         if (theirs.epoch != epoch || theirs.end_offset < future.log_end_offset()) {
             const storage::EpochEnd ours = future.end_offset_for(theirs.epoch);
             const Offset cut = replication::divergence_cut({theirs.epoch, theirs.end_offset},
@@ -238,9 +236,11 @@ bool LogDirMoves::align(Partition& partition, Move& move) {
     } else if (future.log_end_offset() > log.log_end_offset()) {
         status = future.truncate_to(log.log_end_offset(), now).status();
     }
-    if (status.ok() && ends_unconfirmed({future.latest_epoch(), future.high_watermark(), future.log_end_offset()},
-                                        log.latest_epoch(), log.log_start_offset())) {
+    if (status.ok() && future.log_end_offset() < log.log_start_offset()) {
         status = future.truncate_fully_and_start_at(log.log_start_offset(), now);
+    } else if (status.ok() && ends_unconfirmed({future.latest_epoch(), future.high_watermark(), future.log_end_offset()},
+                                               log.latest_epoch(), log.log_start_offset())) {
+        status = future.delete_all_records(now);
     }
     if (status.ok()) status = take_marks(partition, future);
     if (!status.ok()) fail(*move.to, status);

@@ -14,7 +14,7 @@ constexpr LogChannel kLog{"partition"};
 }  // namespace
 
 /// The least log start of this replica and of all whose brokers live, in sync or not. One that is
-/// fenced takes over the leader's log start before it can be in sync again.
+/// fenced takes over the leader's log start with the first answer that it gets.
 Offset Partition::low_watermark() {
     Offset low = log_->log_start_offset();
     for (const replication::FollowerView& follower : leader_->followers()) {

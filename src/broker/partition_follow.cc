@@ -91,10 +91,12 @@ FollowResult Partition::on_fetched(const replication::FetchPosition& asked,
     // After this leader's first answer the logs are known to agree.
     if (leader_mark_ == kNoOffset &&
         ends_unconfirmed({log_->latest_epoch(), log_->high_watermark(), log_->log_end_offset()}, leader_epoch_,
-                         fetched.log_start) &&
-        start_anew_at(fetched.log_start, "the leader cannot confirm the records before its log's start") ==
-            FollowResult::Failed) {
-        return FollowResult::Failed;
+                         fetched.log_start)) {
+        if (const Status status = log_->delete_all_records(host_.clock.wall()); !status.ok()) {
+            fail(status);
+            return FollowResult::Failed;
+        }
+        host_.high_watermarks_moved = true;
     }
     FollowResult result = FollowResult::Done;
     if (!fetched.records.empty()) {

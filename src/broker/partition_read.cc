@@ -31,7 +31,9 @@ Offset Partition::upper_bound(const PartitionFetch& fetch) const {
 
 std::optional<storage::EpochEnd> Partition::divergence(const PartitionFetch& fetch,
                                                        ErrorCode& error) {
-    const storage::EpochEnd end = log_->end_offset_for(LeaderEpoch(fetch.last_fetched_epoch));
+    const LeaderEpoch epoch(fetch.last_fetched_epoch);
+    const storage::EpochEnd end =
+        fetch.replica.value >= 0 ? log_->end_offset_for_copy(epoch) : log_->end_offset_for(epoch);
     if (end.epoch == kNoLeaderEpoch || end.end_offset == kNoOffset ||
         fetch.fetch_offset < log_->log_start_offset().value) {
         error = ErrorCode::OffsetOutOfRange;

@@ -20,6 +20,9 @@ bool LeaderEpochs::assign(LeaderEpoch epoch, Offset start) {
            (entries_.back().epoch > epoch || entries_.back().start_offset >= start)) {
         entries_.pop_back();
     }
+    while (!deleted_.empty() && (deleted_.back().epoch > epoch || deleted_.back().start_offset >= start)) {
+        deleted_.pop_back();
+    }
     // Recovery reads again the second half of an epoch whose begin is known: that begin stays, or
     // the epoch before would seem to reach further than it did, and no follower would cut it there.
     if (entries_.empty() || entries_.back().epoch != epoch) entries_.push_back({epoch, start});
@@ -35,6 +38,16 @@ EpochEnd LeaderEpochs::end_offset_for(LeaderEpoch epoch, Offset log_end) const {
     if (higher == entries_.end()) return {};  // an epoch this log has not heard of
     if (higher == entries_.begin()) return {epoch, higher->start_offset};
     return {std::prev(higher)->epoch, higher->start_offset};
+}
+
+EpochEnd LeaderEpochs::end_offset_for_copy(LeaderEpoch epoch, Offset log_end) const {
+    if (epoch.value < 0 || entries_.empty() || epoch >= entries_.front().epoch) return end_offset_for(epoch, log_end);
+    Offset end = entries_.front().start_offset;
+    for (auto entry = deleted_.rbegin(); entry != deleted_.rend(); ++entry) {
+        if (entry->epoch <= epoch) return {entry->epoch, end};
+        end = entry->start_offset;
+    }
+    return {epoch, end};
 }
 
 std::optional<LeaderEpoch> LeaderEpochs::epoch_at(Offset offset) const {
@@ -55,6 +68,7 @@ std::optional<EpochEntry> LeaderEpochs::earliest() const {
 bool LeaderEpochs::truncate_from_end(Offset end) {
     const size_t before = entries_.size();
     while (!entries_.empty() && entries_.back().start_offset >= end) entries_.pop_back();
+    while (!deleted_.empty() && deleted_.back().start_offset >= end) deleted_.pop_back();
     return entries_.size() != before;
 }
 
@@ -62,6 +76,11 @@ bool LeaderEpochs::truncate_from_start(Offset start) {
     size_t below = 0;
     while (below < entries_.size() && entries_[below].start_offset <= start) ++below;
     if (below == 0) return false;
+    for (size_t i = 0; i < below && entries_[i].start_offset < start; ++i) {
+        if (!deleted_.empty() && deleted_.back().epoch == entries_[i].epoch) continue;
+        if (deleted_.size() == kDeletedMax) deleted_.erase(deleted_.begin());
+        deleted_.push_back(entries_[i]);
+    }
     // The last of them is still in force at `start`.
     const bool moved = entries_[below - 1].start_offset != start;
     entries_[below - 1].start_offset = start;

@@ -234,6 +234,9 @@ LeaderEpoch Log::latest_epoch() const {
     const auto latest = state_->epochs.latest();
     return latest ? latest->epoch : kNoLeaderEpoch;
 }
+EpochEnd Log::end_offset_for_copy(LeaderEpoch epoch) const {
+    return state_->epochs.end_offset_for_copy(epoch, state_->log_end);
+}
 EpochEnd Log::end_offset_for(LeaderEpoch epoch) const {
     return state_->epochs.end_offset_for(epoch, state_->log_end);
 }
@@ -279,6 +282,13 @@ Result<bool> Log::truncate_to(Offset offset, WallMs now) {
 Status Log::truncate_fully_and_start_at(Offset offset, WallMs now) {
     MILLRACE_TRY(state_->write_or_drop(now));
     Status status = state_->truncate_fully(offset, now);
+    return status.ok() ? status : state_->fail(std::move(status));
+}
+
+Status Log::delete_all_records(WallMs now) {
+    MILLRACE_TRY(state_->write_or_drop(now));
+    Status status = state_->delete_oldest_segments(state_->segments.size(), now);
+    if (status.ok()) status = state_->home.files->sync_directory(state_->home.directory);
     return status.ok() ? status : state_->fail(std::move(status));
 }
 

@@ -163,6 +163,8 @@ struct Log::State {
     // log_truncate.cc
     Result<bool> truncate(Offset offset, WallMs now);
     Status truncate_fully(Offset offset, WallMs now);
+    /// If they are all, an empty one follows them.
+    Status delete_oldest_segments(size_t count, WallMs now);
     /// Positions, flushes under way and cleanings of what lay above `end` say nothing any more.
     void note_truncation(Offset end);
     /// Before bytes below the recovery point go: makes the lower point durable.

@@ -212,6 +212,18 @@ Status Log::State::raise_log_start(Offset offset) {
     return {};
 }
 
+Status Log::State::delete_oldest_segments(size_t count, WallMs now) {
+    if (count == segments.size()) MILLRACE_TRY(roll_to(log_end, now));
+    count = std::min(count, segments.size() - 1);  // an empty one stays
+    const Offset first_kept = segments[count]->base();
+    log_info(kChannel, "{}: {} segments go, log start {}", partition.to_string(), count, first_kept.value);
+    forget_positions();
+    MILLRACE_TRY(delete_segments(0, count));
+    // Snapshots live as long as the segment that starts with them.
+    MILLRACE_TRY(remove_snapshots_if([&](Offset at) { return at < first_kept; }));
+    return first_kept > log_start ? raise_log_start(first_kept) : Status{};
+}
+
 Result<size_t> Log::State::apply_retention(WallMs now, MissingBytes* missing) {
     size_t gone = 0;
     int64_t excess = 0;
@@ -241,15 +253,7 @@ Result<size_t> Log::State::apply_retention(WallMs now, MissingBytes* missing) {
             if (!goes) break;
         }
         if (chosen == 0) continue;
-        if (chosen == segments.size()) MILLRACE_TRY(roll_to(log_end, now));
-        const Offset first_kept = segments[chosen]->base();
-        log_info(kChannel, "{}: {} segments go, log start {}", partition.to_string(), chosen,
-                 first_kept.value);
-        forget_positions();
-        MILLRACE_TRY(delete_segments(0, chosen));
-        // Snapshots live as long as the segment that starts with them.
-        MILLRACE_TRY(remove_snapshots_if([&](Offset at) { return at < first_kept; }));
-        if (first_kept > log_start) MILLRACE_TRY(raise_log_start(first_kept));
+        MILLRACE_TRY(delete_oldest_segments(chosen, now));
         gone += chosen;
     }
     return gone;

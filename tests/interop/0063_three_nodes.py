@@ -2,7 +2,7 @@
 # tests/interop/0063_three_nodes.py: three nodes as people run them: Java's producers, stops, throttles.
 """Transactions of Java's producer with many requests in flight; topics and groups while one node of
 three is stopped; all nodes stopped one after another and at the same time; a throttle and a change
-of leader; a deposed leader's records that its successor cannot confirm."""
+of leader; a deposed leader whose successor has deleted its records."""
 import importlib
 import re
 import signal
@@ -132,24 +132,33 @@ def test_a_throttle_does_not_hold_a_new_leader(world: World) -> None:
     check_equal(cluster.consume("birds"), ["before", "after"], "records")
 
 
-def test_a_deposed_leader_forgets_what_its_successor_cannot_confirm(world: World) -> None:
-    """Each writes one record at offset 0, and the successor deletes its own: no epoch tells of a divergence. The
-    batch that was never committed must not pass for a duplicate when its producer sends it again."""
+def offset_given_by(node: Broker, batch: bytes, acks: int = 1) -> int:
+    with wire.Connection(node.port) as connection:
+        wait_for(lambda: connection.list_offset("birds", timestamp=-2)[0] == 0, f"{node.name} to lead", 60)
+        error, offset = connection.produce("birds", batch, acks=acks)[:2]
+    check_equal(error, 0, "error of a Produce")
+    return int(offset)
+
+
+def hand_back_without_records(cluster: Cluster, deposed: Broker, successor: Broker) -> None:
+    offsets = cluster.world.folder / "offsets.json"
+    offsets.write_text('{"version": 1, "partitions": [{"topic": "birds", "partition": 0, "offset": 1}]}')
+    cluster.tool("delete-records", "--offset-json-file", offsets)
+    deposed.start()
+    cluster.wait_for_isr("birds", 2)
+    successor.stop()
+
+
+def test_a_deposed_leader_is_told_of_deleted_epochs(world: World) -> None:
+    """Each writes one record at offset 0, and the successor deletes its own. The batch that was never
+    committed must not pass for a duplicate when its producer sends it again."""
     if world.kind == "kafka":
-        return  # its follower has no such rule
+        return  # it forgets epochs with their records
     cluster = Cluster(world)
     deposed, successor = cluster.node(1), cluster.node(2)
     cluster.tool("topics", "--create", "--topic", "birds", "--replica-assignment", "1:2",
                  "--config", "min.insync.replicas=2")
     cluster.wait_for_isr("birds", 2)
-
-    def offset_given_by(node: Broker, batch: bytes) -> int:
-        with wire.Connection(node.port) as connection:
-            wait_for(lambda: connection.list_offset("birds", timestamp=-2)[0] == 0, f"{node.name} to lead", 60)
-            error, offset = connection.produce("birds", batch)[:2]
-        check_equal(error, 0, "error of a Produce")
-        return int(offset)
-
     uncommitted = wire.batch([b"sent twice"], producer=(7, 0, 0))
     successor.stop()
     cluster.wait_for_isr("birds", 1)
@@ -159,13 +168,22 @@ def test_a_deposed_leader_forgets_what_its_successor_cannot_confirm(world: World
     check_equal(offset_given_by(successor, wire.batch([b"deleted"])), 0, "offset at the second")
     cluster.tool("configs", "--alter", "--topic", "birds", "--add-config", "min.insync.replicas=1")
     wait_for(lambda: cluster.consume("birds") == ["deleted"], "the record to be committed")
-    offsets = world.folder / "offsets.json"
-    offsets.write_text('{"version": 1, "partitions": [{"topic": "birds", "partition": 0, "offset": 1}]}')
-    cluster.tool("delete-records", "--offset-json-file", offsets)
-    deposed.start()
-    cluster.wait_for_isr("birds", 2)
-    successor.stop()
+    hand_back_without_records(cluster, deposed, successor)
     check_equal(offset_given_by(deposed, uncommitted), 1, "offset of the batch that is sent again")
+
+
+def test_an_old_high_watermark_costs_no_producers(world: World) -> None:
+    """The same without a divergence: the batch was committed, which its killed leader has not written down."""
+    cluster = Cluster(world, replica_high_watermark_checkpoint_interval_ms=3_600_000)
+    deposed, successor = cluster.node(1), cluster.node(2)
+    cluster.tool("topics", "--create", "--topic", "birds", "--replica-assignment", "1:2")
+    cluster.wait_for_isr("birds", 2)
+    committed = wire.batch([b"sent twice"], producer=(7, 0, 0))
+    check_equal(offset_given_by(deposed, committed, acks=-1), 0, "offset at the first leader")
+    deposed.kill()
+    wait_for(lambda: cluster.leader("birds") == 2, "broker 2 to lead", 60)
+    hand_back_without_records(cluster, deposed, successor)
+    check_equal(offset_given_by(deposed, committed), 0, "offset of the duplicate")
 
 
 if __name__ == "__main__":

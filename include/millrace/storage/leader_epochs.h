@@ -27,11 +27,17 @@ struct EpochEnd {
 
 class LeaderEpochs {
   public:
+    /// Of the epochs that began below the log's start, so many are remembered.
+    static constexpr size_t kDeletedMax = 32;
+
     /// Records that `epoch` begins at `start`; drops entries it contradicts (epoch or start not
     /// below). Returns whether anything changed. Negative epochs are ignored.
     bool assign(LeaderEpoch epoch, Offset start);
     /// Kafka's OffsetForLeaderEpoch answer; `log_end` is where the latest epoch ends.
     EpochEnd end_offset_for(LeaderEpoch epoch, Offset log_end) const;
+    /// The same for those who copy the log. An epoch whose records are deleted ends where it did, not at the log's
+    /// start as in Kafka, or a copy would keep what it has between the two. The file does not hold that.
+    EpochEnd end_offset_for_copy(LeaderEpoch epoch, Offset log_end) const;
     /// The epoch that wrote `offset`; nothing below the first entry.
     std::optional<LeaderEpoch> epoch_at(Offset offset) const;
     std::optional<EpochEntry> latest() const;
@@ -40,7 +46,7 @@ class LeaderEpochs {
     bool truncate_from_end(Offset end);
     /// Forgets what lies below `start`: the entry in force there now begins at it.
     bool truncate_from_start(Offset start);
-    void clear() { entries_.clear(); }
+    void clear() { *this = {}; }
     const std::vector<EpochEntry>& entries() const { return entries_; }
 
     /// The text of leader-epoch-checkpoint, both ways; Corrupt on any other text.
@@ -49,6 +55,7 @@ class LeaderEpochs {
 
   private:
     std::vector<EpochEntry> entries_;
+    std::vector<EpochEntry> deleted_;  // began before the first entry does, whose epoch the last one may be
 };
 
 }  // namespace millrace::storage

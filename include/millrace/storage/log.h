@@ -128,6 +128,7 @@ class Log {
     const LeaderEpochs& leader_epochs() const;
     LeaderEpoch latest_epoch() const;  // -1 when none
     EpochEnd end_offset_for(LeaderEpoch epoch) const;
+    EpochEnd end_offset_for_copy(LeaderEpoch epoch) const;
 
     // --- producers
     /// Guard for the first batch of a transaction; zero when a transaction of this epoch is open.
@@ -148,6 +149,8 @@ class Log {
     Result<bool> truncate_to(Offset offset, WallMs now);
     /// Follower or observer: empties the log and goes on at `offset`.
     Status truncate_fully_and_start_at(Offset offset, WallMs now);
+    /// Follower: the log starts at its end, and no crash brings its records back. Producers are remembered.
+    Status delete_all_records(WallMs now);
     /// DeleteRecords and the leader's log start. Error OffsetOutOfRange above the high watermark;
     /// at or below the log start nothing happens.
     Result<ErrorCode> advance_start(Offset offset);

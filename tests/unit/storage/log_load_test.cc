@@ -307,6 +307,29 @@ TEST(LogLoad, UnreadableEpochFileIsRebuiltFromTheLog) {
     }
 }
 
+TEST(LogLoad, EpochsComeBackWithRecordsWhoseDeletionWasNotCheckpointed) {
+    for (const char* text : {"0\n2\n1 17\n2 30\n", "0\n1\n2 30\n", "0\n1\n2 34\n"}) {
+        Stopped s;
+        s.w.world.disk.put("/data/t-0/leader-epoch-checkpoint", text);
+        ASSERT_TRUE(s.w.load({.recovery_point = s.synced}).ok());
+        s.check_whole();
+    }
+}
+
+TEST(LogLoad, NoCrashBringsBackALogWhoseRecordsWereAllDeleted) {
+    Stopped s;
+    ASSERT_TRUE(s.w.load({.recovery_point = s.synced}).ok());
+    for (int twice = 0; twice < 2; ++twice) ASSERT_TRUE(s.w.log->delete_all_records(WallMs{1}).ok());
+    EXPECT_EQ(s.w.log->high_watermark(), Offset(40));
+    EXPECT_EQ(s.w.log->producer(ProducerId(3))->last_sequence, 39);
+    s.w.stop();
+    Rng rng(1);
+    s.w.world.disk.crash(support::CrashStyle::DropUnsynced, rng);
+    ASSERT_TRUE(s.w.load({.recovery_point = s.synced}).ok());
+    EXPECT_EQ(s.w.log->log_start_offset(), Offset(40));
+    EXPECT_EQ(s.w.log->log_end_offset(), Offset(40));
+}
+
 TEST(LogLoad, LogStartDropsSegmentsAndAnEndBelowItStartsEmpty) {
     Stopped s;
     ASSERT_TRUE(s.w.load({.recovery_point = s.synced, .log_start = 23}).ok());

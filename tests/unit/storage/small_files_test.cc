@@ -127,6 +127,41 @@ TEST(LeaderEpochsTest, ContradictionsAndTruncation) {
     EXPECT_EQ(epochs.to_text(), "0\n1\n1 15\n");
 }
 
+TEST(LeaderEpochsTest, CopiesAreToldWhatALogWithoutDeletionsWouldTell) {
+    for (uint64_t seed = 1; seed <= 300; ++seed) {
+        Rng rng(seed);
+        LeaderEpochs whole;
+        LeaderEpochs deleting;
+        Offset start(0);
+        Offset end(0);
+        const auto up_to_the_end = [&] { return start + static_cast<int64_t>(rng.below(end - start + 1)); };
+        for (int32_t epoch = 0; epoch < static_cast<int32_t>(LeaderEpochs::kDeletedMax); ++epoch) {
+            if (rng.chance(1, 3)) deleting.truncate_from_start(start = up_to_the_end());
+            if (rng.chance(1, 4)) {
+                end = up_to_the_end();
+                for (LeaderEpochs* epochs : {&whole, &deleting}) epochs->truncate_from_end(end);
+            }
+            if (rng.chance(1, 4)) continue;  // another replica's
+            for (LeaderEpochs* epochs : {&whole, &deleting}) epochs->assign(LeaderEpoch(epoch), end);
+            end = end + static_cast<int64_t>(rng.below(4));
+            for (int32_t asked = -1; asked <= epoch + 1; ++asked) {
+                ASSERT_EQ(deleting.end_offset_for_copy(LeaderEpoch(asked), end),
+                          whole.end_offset_for(LeaderEpoch(asked), end))
+                    << "seed " << seed << ", epoch " << asked << " asked in " << epoch;
+            }
+        }
+    }
+}
+
+TEST(LeaderEpochsTest, OnlySoManyDeletedOnesAreRemembered) {
+    LeaderEpochs epochs;
+    for (int i = 0; i < 100; ++i) epochs.assign(LeaderEpoch(i), Offset(i));
+    epochs.truncate_from_start(Offset(99));
+    const Offset oldest(99 - static_cast<int64_t>(LeaderEpochs::kDeletedMax));
+    EXPECT_EQ(epochs.end_offset_for_copy(LeaderEpoch(3), Offset(100)), (EpochEnd{LeaderEpoch(3), oldest}));
+    EXPECT_EQ(epochs.end_offset_for(LeaderEpoch(3), Offset(100)), (EpochEnd{LeaderEpoch(3), Offset(99)}));
+}
+
 TEST(LogDirectoryTest, OpensKafkasRoot) {
     support::SimDisk disk;
     disk.put("/data/.kafka_cleanshutdown", "{\"version\":0,\"brokerEpoch\":13}");
