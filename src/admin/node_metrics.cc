@@ -45,6 +45,8 @@ constexpr Metric kOpenFilesMax{"", "", "process_max_fds", false, "How many it ma
 constexpr Metric kConnections{"", "", "millrace_connections", false, "Connections of clients and other nodes."};
 constexpr Metric kReceived{"", "", "millrace_received_bytes_total", true, "Bytes read from them."};
 constexpr Metric kSent{"", "", "millrace_sent_bytes_total", true, "Bytes written to them."};
+constexpr Metric kParts{"", "", "millrace_partition_requests_total", true,
+                        "Partitions that requests asked for: of the connection's own shard, or of another."};
 constexpr Metric kBuild{"", "", "millrace_build_info", false, "1, with the version as a label."};
 
 std::vector<Quantile> quantiles_of(const TimeHistogram& times) {
@@ -87,6 +89,18 @@ void add_purgatories(MetricPage& page, const std::vector<ShardFacts>& shards) {
     page.add(kPurgatory, {{"delayedOperation", "DeleteRecords"}}, static_cast<double>(deletions));
 }
 
+void add_parts(MetricPage& page, const std::vector<ShardFacts>& shards) {
+    if (shards.size() < 2) return;
+    uint64_t at_home = 0;
+    uint64_t away = 0;
+    for (const ShardFacts& shard : shards) {
+        at_home += shard.parts_at_home;
+        away += shard.parts_away;
+    }
+    page.add(kParts, {{"shard", "own"}}, static_cast<double>(at_home));
+    page.add(kParts, {{"shard", "other"}}, static_cast<double>(away));
+}
+
 void add_process(MetricPage& page, const ProcessFacts& facts, const std::string& version) {
     page.add(kCpu, {}, facts.cpu_seconds);
     page.add(kStart, {}, facts.start_time_seconds);
@@ -126,6 +140,7 @@ void add_node_metrics(MetricPage& page, const MetricSource& source) {
     add_process(page, source.process, source.version);
     add_requests(page, source.shards);
     add_purgatories(page, source.shards);
+    add_parts(page, source.shards);
     page.add(kNetworkIdle, {}, source.sampler.rates().idle);
     page.add(kHandlerIdle, {}, source.sampler.rates().idle);
     add_disks(page, source.control);

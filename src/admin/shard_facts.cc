@@ -2,6 +2,7 @@
 #include "admin/shard_facts.h"
 
 #include "millrace/env/clock.h"
+#include "millrace/broker/shards.h"
 
 namespace millrace::admin {
 
@@ -19,6 +20,8 @@ ShardFacts facts_of(broker::Shard& shard) {
     facts.requests = shard.request_times().read();
     facts.unclean_elections = shard.unclean_elections();
     facts.parked_fetches = shard.parked_fetches().size();
+    facts.parts_at_home = shard.shards().part_counts().at_home;
+    facts.parts_away = shard.shards().part_counts().away;
     facts.client_reports = shard.client_telemetry().reports(shard.env().clock.now());
     facts.telemetry = shard.client_telemetry().counts();
     return facts;

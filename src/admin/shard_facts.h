@@ -31,6 +31,8 @@ struct ShardFacts {
     uint64_t parked_fetches = 0;
     uint64_t parked_writes = 0;
     uint64_t parked_deletions = 0;
+    uint64_t parts_at_home = 0;
+    uint64_t parts_away = 0;
     telemetry::TelemetryCounts telemetry;
     std::vector<std::shared_ptr<const telemetry::ClientReport>> client_reports;
 };

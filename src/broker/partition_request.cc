@@ -66,10 +66,12 @@ void ask_other_owners(Shard& here, const std::shared_ptr<PartitionRequest<Kind>>
     const Shards& shards = here.shards();
     const ShardId home = shards.here();
     std::vector<PartsOfOwner<typename Kind::Part>> by_owner(shards.count());
+    Shards::PartCounts& counts = shards.part_counts();
     for (size_t i = 0; i < request->parts.size(); ++i) {
         auto& part = request->parts[i];
         if (part.answered) continue;
         const ShardId owner = shards.owner(part.topic_id, part.partition);
+        (owner == home ? counts.at_home : counts.away) += 1;
         if (owner == home) continue;
         if constexpr (requires { Kind::before_leaving(here, part); }) {
             Kind::before_leaving(here, part);

@@ -34,6 +34,12 @@ def on_shards(admin_port: int, listener: str) -> list[int]:
     return [int(count) for name, _, count in sorted(found, key=lambda line: int(line[1])) if name == listener]
 
 
+def parts_asked(admin_port: int) -> dict[str, int]:
+    with urllib.request.urlopen(f"http://127.0.0.1:{admin_port}/metrics", timeout=20) as answer:
+        found = re.findall(r'millrace_partition_requests_total\{shard="(\w+)"\} (\d+)', answer.read().decode())
+    return {shard: int(count) for shard, count in found}
+
+
 def write_until_together(node: Broker, admin_port: int, listener: str, connections: list[wire.Connection]) -> None:
     """All write into one partition, several requests ahead of their answers, until one shard serves them all. One
     after the other, so that the node has time: busy shards keep what they have."""
@@ -78,6 +84,11 @@ def test_connections_move_to_their_partition(world: World) -> None:
     check_equal(connections[0].create_topic("t")[0], 0, "create")
     check_equal(on_shards(admin_port, "PLAINTEXT"), [1, 1, 1], "where they begin")
     write_until_together(node, admin_port, "PLAINTEXT", connections)
+    before = parts_asked(admin_port)
+    check(before["other"] > 0, "requests that crossed")
+    for connection in connections:
+        connection.produce("t", wire.batch([b"at home"]))
+    check_equal(parts_asked(admin_port), {"own": before["own"] + 3, "other": before["other"]}, "none does any more")
     for connection in connections:
         connection.socket.close()
     wait_for(lambda: on_shards(admin_port, "PLAINTEXT") == [0, 0, 0], "their places to be free")

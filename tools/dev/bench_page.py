@@ -55,7 +55,9 @@ A node has a shard for each core that it may use, and what one does by itself ta
 {rows}
 
 Connections move to the shard that owns most of what they ask for. What is left to cross are requests of clients
-who write to all partitions through one connection. From 8 shards on the first one is the controller's alone.
+who write to all partitions through one connection: with n owners all parts but one in n, as the table has it. A node
+counts its own share: `curl -s HOST:PORT/metrics | grep millrace_partition_requests`. From 8 shards on the first one
+is the controller's alone.
 
 What would stop it: one partition, whose appends one shard puts in order (TLS, decoding and contents are the work
 of all, so it matters least where batches are compressed); new connections, which one shard accepts, though TLS and

@@ -53,6 +53,13 @@ class Shards {
         return count_ == 1 ? kControlShard : owner_of(topic_id, partition, count_);
     }
 
+    /// Parts of requests for partitions that this shard has asked; counted where there are several shards.
+    struct PartCounts {
+        uint64_t at_home = 0;
+        uint64_t away = 0;
+    };
+    PartCounts& part_counts() const { return places_[here().value].parts; }
+
     /// `shard` is what the calling thread owns from now on; all are there before the first question.
     void attach(Shard& shard);
     /// It goes away, with every `done` that still waits there; what others ask of it from then on is
@@ -87,6 +94,7 @@ class Shards {
         Shard* shard = nullptr;
         std::vector<Waiting> waiting;  // bounded by the requests and fetches that shards serve
         std::vector<CallId> free;      // places of `waiting`
+        PartCounts parts;
     };
 
     CallId wait(ShardId here, Waiting done);
