@@ -288,6 +288,7 @@ Status Log::truncate_fully_and_start_at(Offset offset, WallMs now) {
 Status Log::delete_all_records(WallMs now) {
     MILLRACE_TRY(state_->write_or_drop(now));
     Status status = state_->delete_oldest_segments(state_->segments.size(), now);
+    state_->epochs.forget_deleted();
     if (status.ok()) status = state_->home.files->sync_directory(state_->home.directory);
     return status.ok() ? status : state_->fail(std::move(status));
 }

@@ -6,7 +6,6 @@
 #include <algorithm>
 #include <limits>
 #include <utility>
-#include <limits>
 
 #include "millrace/base/log.h"
 #include "storage/checkpoint_file.h"
@@ -325,8 +324,12 @@ Result<bool> LogLoader::restore_early_epochs() {
     const Offset known_from = s.epochs.earliest().value_or(EpochEntry{kNoLeaderEpoch, s.log_end}).start_offset;
     if (known_from <= s.log_start) return false;
     // Old messages have no epoch, and a copy of a compacted log may begin with a gap.
-    MILLRACE_TRY_ASSIGN(const auto first, first_epoch(*s.segments.front()));
-    if (!first || first->epoch.value < 0 || first->start_offset >= known_from) return false;
+    bool lost = false;
+    for (size_t i = 0; !lost && i < s.segments.size() && s.segments[i]->base() < known_from; ++i) {
+        MILLRACE_TRY_ASSIGN(const auto first, first_epoch(*s.segments[i]));
+        lost = first && first->epoch.value >= 0 && first->start_offset < known_from;
+    }
+    if (!lost) return false;
     const LeaderEpochs known = std::exchange(s.epochs, {});
     MILLRACE_TRY(read_epochs_below(known_from));
     for (const EpochEntry& entry : known.entries()) s.epochs.assign(entry.epoch, entry.start_offset);
@@ -526,6 +529,7 @@ Status LogLoader::settle_start() {
     const bool from_end = s.epochs.truncate_from_end(s.log_end);
     MILLRACE_TRY_ASSIGN(const bool restored, restore_early_epochs());
     const bool from_start = s.epochs.truncate_from_start(s.log_start);
+    s.epochs.forget_deleted();  // the file may be older than a delete_all_records
     return from_end || restored || from_start ? s.write_epochs() : Status{};
 }
 

@@ -46,6 +46,8 @@ class LeaderEpochs {
     bool truncate_from_end(Offset end);
     /// Forgets what lies below `start`: the entry in force there now begins at it.
     bool truncate_from_start(Offset start);
+    /// What lay below the first entry may not have been the leader's: copies are not told of it.
+    void forget_deleted() { deleted_.clear(); }
     void clear() { *this = {}; }
     const std::vector<EpochEntry>& entries() const { return entries_; }
 

@@ -316,18 +316,31 @@ TEST(LogLoad, EpochsComeBackWithRecordsWhoseDeletionWasNotCheckpointed) {
     }
 }
 
+TEST(LogLoad, EpochsComeBackBehindASegmentThatTheCleanerEmptied) {
+    Stopped s;
+    for (const char* extension : {"log", "index", "timeindex"}) s.w.world.disk.put(Stopped::file(0, extension), "");
+    s.w.world.disk.put("/data/t-0/leader-epoch-checkpoint", "0\n1\n2 30\n");
+    ASSERT_TRUE(s.w.load({.recovery_point = s.synced}).ok());
+    EXPECT_EQ(s.w.log->end_offset_for(LeaderEpoch(0)), (EpochEnd{LeaderEpoch(0), Offset(15)}));
+}
+
 TEST(LogLoad, NoCrashBringsBackALogWhoseRecordsWereAllDeleted) {
     Stopped s;
+    ASSERT_TRUE(s.w.world.disk.sync_directory("/").ok());  // as a format does
     ASSERT_TRUE(s.w.load({.recovery_point = s.synced}).ok());
     for (int twice = 0; twice < 2; ++twice) ASSERT_TRUE(s.w.log->delete_all_records(WallMs{1}).ok());
     EXPECT_EQ(s.w.log->high_watermark(), Offset(40));
     EXPECT_EQ(s.w.log->producer(ProducerId(3))->last_sequence, 39);
+    const EpochEnd as_far_as_known{LeaderEpoch(0), Offset(40)};
+    EXPECT_EQ(s.w.log->end_offset_for_copy(LeaderEpoch(0)), as_far_as_known) << "nobody confirmed its epochs";
     s.w.stop();
     Rng rng(1);
     s.w.world.disk.crash(support::CrashStyle::DropUnsynced, rng);
-    ASSERT_TRUE(s.w.load({.recovery_point = s.synced}).ok());
+    const Status loaded = s.w.load({.recovery_point = s.synced});
+    ASSERT_TRUE(loaded.ok()) << loaded.to_string();
     EXPECT_EQ(s.w.log->log_start_offset(), Offset(40));
     EXPECT_EQ(s.w.log->log_end_offset(), Offset(40));
+    EXPECT_EQ(s.w.log->end_offset_for_copy(LeaderEpoch(0)), as_far_as_known);
 }
 
 TEST(LogLoad, LogStartDropsSegmentsAndAnEndBelowItStartsEmpty) {
