@@ -336,6 +336,7 @@ TEST(LogLoad, NoCrashBringsBackALogWhoseRecordsWereAllDeleted) {
     s.w.stop();
     Rng rng(1);
     s.w.world.disk.crash(support::CrashStyle::DropUnsynced, rng);
+    s.w.world.disk.put("/data/t-0/leader-epoch-checkpoint", "0\n3\n0 0\n1 15\n2 30\n");  // as it was before
     const Status loaded = s.w.load({.recovery_point = s.synced});
     ASSERT_TRUE(loaded.ok()) << loaded.to_string();
     EXPECT_EQ(s.w.log->log_start_offset(), Offset(40));
