@@ -116,6 +116,7 @@ class PartitionModel {
     int64_t visible_end_ = 0;
     int64_t durable_end_ = 0;
     int64_t log_start_ = 0;
+    int64_t highest_start_ = 0;  // that any node ever told
     int64_t delete_asked_ = 0;
     uint64_t losses_ = 0;
 };
