@@ -51,6 +51,22 @@ TEST(BrokerLifecycle, RefusedRegistrationIsTriedAgain) {
     EXPECT_TRUE(out.send_registration);
 }
 
+TEST(BrokerLifecycle, AStartWhoseRegistrationWasReplacedRegistersAgain) {
+    BrokerLifecycle life({});
+    LifecycleOutput out;
+    life.on_start(at(0), out);
+    life.on_registration_answer(at(1), kOk, 12, out);
+    life.on_heartbeat_answer(at(2), ErrorCode::StaleBrokerEpoch, false, true, false, out);
+    const Instant due = out.wake_at;
+    out.clear();
+    life.on_tick(due, out);
+    EXPECT_TRUE(out.send_registration);
+    out.clear();
+    life.on_registration_answer(due, kOk, 14, out);
+    EXPECT_TRUE(out.send_heartbeat);
+    EXPECT_EQ(life.broker_epoch(), 14);
+}
+
 BrokerLifecycle running() {
     BrokerLifecycle life({});
     LifecycleOutput out;
