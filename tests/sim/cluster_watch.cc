@@ -48,6 +48,13 @@ bool ClusterWatch::alive(Process& process) {
 /// Its quorum epoch may go back: what was not durable has not left it.
 void ClusterWatch::on_new_life(int node) { nodes_[node] = Node{}; }
 
+bool ClusterWatch::began_anew(const std::string& partition, int64_t from, int64_t to) const {
+    const auto starts = new_starts_.find(partition);
+    if (starts == new_starts_.end()) return false;
+    const auto first = starts->second.lower_bound(from);
+    return first != starts->second.end() && *first <= to;
+}
+
 void ClusterWatch::after_event() {
     const int number = static_cast<int>(world_.running() >> 32U);
     if (number < 1 || number > cluster_.size()) return;
@@ -209,6 +216,10 @@ void ClusterWatch::look_at_partition(int number, broker::Partition& partition) {
     if (partition.offline() || partition.log().failed() || partition.log().damaged()) return;
     const int64_t end = partition.log().log_end_offset().value;
     const int32_t epoch = partition.leader_epoch().value;
+    if (const int64_t start = partition.log().log_start_offset().value; seen.end >= 0 && start > seen.end) {
+        new_starts_[partition.name().to_string()].insert(start);
+    }
+    seen.end = end;
     if (end < seen.next) seen.next = -1;  // truncated: look again from the start
     if (partition.is_leader() && (!seen.leader || seen.leader_epoch != epoch)) {
         ++elections_;

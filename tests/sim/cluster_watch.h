@@ -32,6 +32,8 @@ class ClusterWatch {
     void after_event();
     /// The process on this node ended.
     void on_new_life(int node);
+    /// Whether a replica of "topic-index" dropped its log to start at an offset within these, both included.
+    bool began_anew(const std::string& partition, int64_t from, int64_t to) const;
     /// Its end was no clean stop: until it is in sync again the controller does not count on it.
     void on_unclean_end(int node);
     /// The disk lost what was not synced: until the node is in sync again it may lack records.
@@ -103,6 +105,7 @@ class ClusterWatch {
         uint64_t position = 0;
         int64_t next = -1;  // offset of the batch at `position`
         int32_t last_epoch = -1;
+        int64_t end = -1;  // of the log
         int looks = 0;  // of a compacted log
     };
     struct Node {
@@ -129,6 +132,7 @@ class ClusterWatch {
 
     World& world_;
     Cluster& cluster_;
+    std::map<std::string, std::set<int64_t>> new_starts_;
     std::map<int, Node> nodes_;
     std::map<int32_t, int> raft_leaders_;                              // by epoch
     std::map<int, int64_t> raft_ends_;                                 // as last seen, by node

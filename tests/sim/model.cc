@@ -66,9 +66,11 @@ Attempt& PartitionModel::make_attempt(size_t records, Rng& rng) {
 /// The attempt's records are at these offsets, says the broker.
 void PartitionModel::place(Attempt& attempt, int64_t base_offset) {
     // A replica that began anew behind the first copy knows nothing of it when it leads, in Kafka too.
-    const bool forgotten = model_.many_nodes && attempt.base_offset && base_offset >= highest_start_ &&
-                           *attempt.base_offset + static_cast<int64_t>(attempt.count()) <= highest_start_;
-    if (attempt.base_offset && *attempt.base_offset != base_offset && !forgotten) {
+    const auto forgotten = [&] {
+        const int64_t end = *attempt.base_offset + static_cast<int64_t>(attempt.count());
+        return model_.began_anew && model_.began_anew(name_, end, base_offset);
+    };
+    if (attempt.base_offset && *attempt.base_offset != base_offset && !forgotten()) {
         const int64_t before = *attempt.base_offset;
         if (!unsure(before)) {
             fail("I14", "batch " + std::to_string(attempt.id) + " is at offset " +
@@ -147,7 +149,6 @@ void PartitionModel::on_log_start(int64_t start, const Floor& floor) {
                        std::to_string(delete_asked_));
     }
     // A dead process may not have written it down.
-    highest_start_ = std::max(highest_start_, start);
     if (same_life) log_start_ = std::max(log_start_, start);
 }
 

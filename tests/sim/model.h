@@ -8,6 +8,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -116,7 +117,6 @@ class PartitionModel {
     int64_t visible_end_ = 0;
     int64_t durable_end_ = 0;
     int64_t log_start_ = 0;
-    int64_t highest_start_ = 0;  // that any node ever told
     int64_t delete_asked_ = 0;
     uint64_t losses_ = 0;
 };
@@ -151,6 +151,8 @@ class Model {
     uint64_t life = 0;
     /// A cluster: nothing acked or read is ever lost, ...
     bool many_nodes = false;
+    /// Of a cluster: ClusterWatch::began_anew.
+    std::function<bool(const std::string& partition, int64_t from, int64_t to)> began_anew;
     /// ... but a node that lags behind may answer with an older watermark.
     bool stale_answers = false;
     /// Partitions of which one replica has a flipped bit; clients see it by the checksum.
