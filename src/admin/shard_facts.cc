@@ -1,8 +1,8 @@
 // src/admin/shard_facts.cc: what one shard tells for metrics, as values that may travel.
 #include "admin/shard_facts.h"
 
-#include "millrace/env/clock.h"
 #include "millrace/broker/shards.h"
+#include "millrace/env/clock.h"
 
 namespace millrace::admin {
 

@@ -274,7 +274,7 @@ void Registration::note_heartbeat(ErrorCode error) {
     if (now < heartbeat_said_) return;
     heartbeat_said_ = now + kSayAgain;
     log_warn(kLog, "heartbeat refused: {}: {}", error_code_name(error),
-             error == ErrorCode::StaleBrokerEpoch
+             error == ErrorCode::StaleBrokerEpoch && lifecycle_.state() != BrokerLifecycle::State::Starting
                  ? "this broker was unregistered, or another process has registered under its "
                    "node.id: restart it if it is to take part again"
                  : "it is tried again");
