@@ -6,6 +6,7 @@ import re
 import shutil
 import signal
 import subprocess
+import tempfile
 import time
 
 from harness import check, check_equal, check_in, command, die_with_parent, main, wait_for
@@ -120,10 +121,17 @@ class Producer:
 
     def __init__(self, cluster, topic, mark="m"):
         self.sent, self.mark = 0, mark
+        self.errors = tempfile.TemporaryFile("a+", errors="replace")
+        # -E: librdkafka counts a broker as down until it needs it again, so after a rolling restart
+        # "all are down" and kcat would give up. A record that is not acked still fails it.
         self.process = subprocess.Popen(
-            ["kcat", "-P", "-b", cluster.server, "-t", topic, "-X", "acks=all",
+            ["kcat", "-P", "-E", "-b", cluster.server, "-t", topic, "-X", "acks=all",
              "-X", "enable.idempotence=true", "-X", "message.timeout.ms=120000"],
-            stdin=subprocess.PIPE, stderr=subprocess.DEVNULL, preexec_fn=die_with_parent)
+            stdin=subprocess.PIPE, stderr=self.errors, preexec_fn=die_with_parent)
+
+    def said(self):
+        self.errors.seek(0)
+        return self.errors.read()[-2000:]
 
     def feed(self, seconds=0.0, until=None):
         """Sends for so long, or until the condition holds."""
@@ -132,12 +140,16 @@ class Producer:
             for _ in range(20):
                 self.process.stdin.write(f"{self.mark}{self.sent}\n".encode())
                 self.sent += 1
-            self.process.stdin.flush()
+            try:
+                self.process.stdin.flush()
+            except BrokenPipeError:
+                check(False, f"the producer ended by itself:\n{self.said()}")
             time.sleep(0.02)  # the pace of a producer, not a wait for anything
 
     def stop(self):
         self.process.stdin.close()
-        check_equal(self.process.wait(130), 0, "exit code of the producer")
+        code = self.process.wait(130)
+        check_equal(code, 0, f"exit code of the producer, which said:\n{self.said()}")
         return {f"{self.mark}{i}" for i in range(self.sent)}
 
 
