@@ -342,6 +342,8 @@ TEST(LogLoad, NoCrashBringsBackALogWhoseRecordsWereAllDeleted) {
     EXPECT_EQ(s.w.log->log_start_offset(), Offset(40));
     EXPECT_EQ(s.w.log->log_end_offset(), Offset(40));
     EXPECT_EQ(s.w.log->end_offset_for_copy(LeaderEpoch(0)), as_far_as_known);
+    ASSERT_TRUE(s.w.log->producer(ProducerId(3))) << "no record is left to tell of it";
+    EXPECT_EQ(s.w.log->producer(ProducerId(3))->last_sequence, 39);
 }
 
 TEST(LogLoad, LogStartDropsSegmentsAndAnEndBelowItStartsEmpty) {
