@@ -5,6 +5,7 @@
 
 #include <string>
 
+#include "millrace/record/batch_builder.h"
 #include "unit/broker/node_world.h"
 
 namespace millrace::broker {
@@ -237,6 +238,40 @@ TEST_F(LogDirMovesTest, TheCopyFollowsCutsAndDeletions) {
     EXPECT_EQ(where(), "/other/t-0");
     EXPECT_EQ(w.partition("t", 0)->log().log_start_offset(), Offset(250));
     EXPECT_EQ(w.partition("t", 0)->log().log_end_offset(), Offset(300));
+}
+
+TEST_F(LogDirMovesTest, ACopyThatIsCutBelowTheStartOfTheLogBeginsAnew) {
+    throttle("1000");
+    EXPECT_EQ(alter("/other"), ErrorCode::None);
+    ASSERT_TRUE(copying_to("/other"));
+    const std::string copied = "/other/" + folders("/other")[0] + "/00000000000000000000.log";
+    for (int i = 0; i < 50 && w.disk.contents(copied).empty(); ++i) w.run(milliseconds(100));
+    ASSERT_GT(w.disk.contents(copied).size(), 300'000U) << "the copy reaches beyond offset 20";
+    // As a follower's log: a new leader wrote from 10 on, and has deleted what lies below 20.
+    storage::Log& log = w.partition("t", 0)->log();
+    const LeaderEpoch successor(log.latest_epoch().value + 1);
+    const WallMs now = w.clock.wall();
+    ASSERT_TRUE(log.truncate_to(Offset(10), now).ok());
+    record::BatchBuilder builder;
+    record::BatchOptions batch;
+    batch.leader_epoch = successor;
+    const std::string value(10'000, 's');  // so much that the copy is far behind, and its next step is to read
+    for (int64_t offset = 10; offset < 350; ++offset) {
+        batch.base_offset = Offset(offset);
+        builder.start(batch);
+        builder.append({.timestamp = now, .value = ByteView(value)});
+        ASSERT_TRUE(log.append_as_follower(builder.finish().view(), successor, now).ok());
+    }
+    log.set_high_watermark(Offset(350));
+    ASSERT_TRUE(log.advance_start(Offset(20)).ok());
+    throttle("100000000");
+    w.run(seconds(5));
+    ASSERT_EQ(where(), "/other/t-0");
+    storage::Log& moved = w.partition("t", 0)->log();
+    EXPECT_EQ(moved.log_start_offset(), Offset(20));
+    EXPECT_EQ(moved.log_end_offset(), Offset(350));
+    EXPECT_EQ(w.disk.contents(where() + "/00000000000000000000.log"), "")
+        << "a crash that brings back an older log start must not show what was cut";
 }
 
 }  // namespace
