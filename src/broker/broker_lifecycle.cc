@@ -83,9 +83,12 @@ void BrokerLifecycle::on_heartbeat_answer(Instant now, ErrorCode error, bool cau
         // Unregistered meanwhile, or another process has its id: nothing is left to hand over.
         return end(out);
     }
-    // Before its first heartbeat it has no session, and a late registration of its dead predecessor may take its
-    // place. One that lives has a session, and the new registration is refused.
-    if (error == ErrorCode::StaleBrokerEpoch && state_ == State::Starting) register_again_ = true;
+    if (error == ErrorCode::StaleBrokerEpoch && state_ == State::Starting) {
+        // Before its first heartbeat it has no session, and a late registration of its dead predecessor may take its
+        // place. It has served nobody yet, so it begins again; while the other has a session it is refused.
+        broker_epoch_ = -1;
+        register_again_ = refused_ = false;
+    }
     if (error != ErrorCode::None) {
         const bool untold = news_ && error == ErrorCode::NotController;
         const Duration pause = untold ? kNewsRetry : options_.heartbeat_interval;

@@ -62,7 +62,15 @@ TEST(BrokerLifecycle, AStartWhoseRegistrationWasReplacedRegistersAgain) {
     life.on_tick(due, out);
     EXPECT_TRUE(out.send_registration);
     out.clear();
-    life.on_registration_answer(due, kOk, 14, out);
+    life.on_registration_answer(due, ErrorCode::DuplicateBrokerRegistration, -1, out);
+    EXPECT_FALSE(out.send_heartbeat) << "it waits like any second process with this id";
+    const Instant later = out.wake_at;
+    EXPECT_EQ(later, due + milliseconds(250));
+    out.clear();
+    life.on_tick(later, out);
+    EXPECT_TRUE(out.send_registration);
+    out.clear();
+    life.on_registration_answer(later, kOk, 14, out);
     EXPECT_TRUE(out.send_heartbeat);
     EXPECT_EQ(life.broker_epoch(), 14);
 }
@@ -119,6 +127,17 @@ TEST(BrokerLifecycle, StopDoesNotWaitForAControllerThatIsGone) {
     EXPECT_FALSE(out.may_stop) << "there may be an election";
     life.on_controller_absent(out);
     EXPECT_TRUE(out.may_stop);
+}
+
+TEST(BrokerLifecycle, ARunningBrokerThatWasUnregisteredStaysOut) {
+    BrokerLifecycle life = running();
+    LifecycleOutput out;
+    life.on_heartbeat_answer(at(10), ErrorCode::StaleBrokerEpoch, false, true, false, out);
+    const Instant due = out.wake_at;
+    out.clear();
+    life.on_tick(due, out);
+    EXPECT_FALSE(out.send_registration);
+    EXPECT_TRUE(out.send_heartbeat);
 }
 
 TEST(BrokerLifecycle, WhoIsNoLongerRegisteredStopsAtOnce) {
