@@ -288,9 +288,9 @@ Status Log::truncate_fully_and_start_at(Offset offset, WallMs now) {
 Status Log::delete_all_records(WallMs now) {
     MILLRACE_TRY(state_->write_or_drop(now));
     // The snapshot that the roll takes is all that will tell of producers: it is on the device before the records go.
-    if (Status rolled = state_->roll_to(state_->log_end, now); !rolled.ok()) return state_->fail(std::move(rolled));
-    MILLRACE_TRY(flush_blocking());
-    Status status = state_->delete_oldest_segments(state_->segments.size(), now);
+    Status status = state_->roll_to(state_->log_end, now);
+    if (status.ok()) status = state_->sync_last_snapshot();
+    if (status.ok()) status = state_->delete_oldest_segments(state_->segments.size(), now);
     state_->epochs.forget_deleted();
     if (status.ok()) status = state_->home.files->sync_directory(state_->home.directory);
     return status.ok() ? status : state_->fail(std::move(status));

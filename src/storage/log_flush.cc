@@ -94,6 +94,15 @@ Status Log::State::flushed(const FlushWork& work) {
     return recovery_point >= stale_recovery_point ? forget_lowered_point() : Status{};
 }
 
+Status Log::State::sync_last_snapshot() const {
+    if (snapshots_dirty.empty()) return {};
+    FlushWork work;
+    work.files = home.files;
+    work.paths.push_back(join_path(home.directory, segment_file_name(last_snapshot, SegmentFile::Snapshot)));
+    work.directories.push_back(home.directory);
+    return work.run();
+}
+
 void Log::flush_async(MoveFunction<void(Status)> done) {
     State& s = *state_;
     if (s.failed) return done(s.dead());

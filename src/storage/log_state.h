@@ -201,6 +201,8 @@ struct Log::State {
     Status end_close(const std::optional<FlushWork>& work, Status synced);
     void mark_dirty() { ++dirty_serial; }
     void flush_in_background();
+    /// Waits for the device; records and the recovery point stay as they are.
+    Status sync_last_snapshot() const;
     std::shared_ptr<State*> share_token();
 
     void update_high_watermark(Offset offset);
