@@ -48,9 +48,9 @@ bool ClusterWatch::alive(Process& process) {
 /// Its quorum epoch may go back: what was not durable has not left it.
 void ClusterWatch::on_new_life(int node) { nodes_[node] = Node{}; }
 
-bool ClusterWatch::began_anew(const std::string& partition, int64_t from, int64_t to) const {
-    const auto starts = new_starts_.find(partition);
-    if (starts == new_starts_.end()) return false;
+bool ClusterWatch::began_anew(const Uuid& topic, int32_t partition, int64_t from, int64_t to) const {
+    const auto starts = led_starts_.find({topic, partition});
+    if (starts == led_starts_.end()) return false;
     const auto first = starts->second.lower_bound(from);
     return first != starts->second.end() && *first <= to;
 }
@@ -217,12 +217,13 @@ void ClusterWatch::look_at_partition(int number, broker::Partition& partition) {
     const int64_t end = partition.log().log_end_offset().value;
     const int32_t epoch = partition.leader_epoch().value;
     if (const int64_t start = partition.log().log_start_offset().value; seen.end >= 0 && start > seen.end) {
-        new_starts_[partition.name().to_string()].insert(start);
+        new_starts_[{key, number}].insert(start);
     }
     seen.end = end;
     if (end < seen.next) seen.next = -1;  // truncated: look again from the start
     if (partition.is_leader() && (!seen.leader || seen.leader_epoch != epoch)) {
         ++elections_;
+        led_starts_[key].merge(new_starts_[{key, number}]);
         const auto [it, first] = leaders_.emplace(std::pair(key, epoch), number);
         if (!first && it->second != number) {
             fail("I3", name(number, partition) + " leads in epoch " + std::to_string(epoch) +

@@ -48,6 +48,10 @@ void PartitionModel::fail(const std::string& invariant, const std::string& text)
     model_.world().fail(kExitSafety, invariant, name_ + ": " + text);
 }
 
+PartitionModel::PartitionModel(Model& model, const TopicModel& topic, int32_t index)
+    : model_(model), topic_(topic), index_(index), name_(topic.name + "-" + std::to_string(index)),
+      durable_acks_(topic.durable_acks) {}
+
 Attempt& PartitionModel::make_attempt(size_t records, Rng& rng) {
     const uint64_t id = model_.next_attempt++;
     Attempt& attempt = attempts_[id];
@@ -68,7 +72,7 @@ void PartitionModel::place(Attempt& attempt, int64_t base_offset) {
     // A replica that began anew behind the first copy knows nothing of it when it leads, in Kafka too.
     const auto forgotten = [&] {
         const int64_t end = *attempt.base_offset + static_cast<int64_t>(attempt.count());
-        return model_.began_anew && model_.began_anew(name_, end, base_offset);
+        return model_.began_anew && model_.began_anew(topic_.id, index_, end, base_offset);
     };
     if (attempt.base_offset && *attempt.base_offset != base_offset && !forgotten()) {
         const int64_t before = *attempt.base_offset;
@@ -313,8 +317,8 @@ TopicModel& Model::add_topic(std::string name, bool durable_acks, bool retention
 }
 
 void Model::add_partition(TopicModel& topic, bool retention) {
-    const std::string name = topic.name + "-" + std::to_string(topic.partitions.size());
-    topic.partitions.push_back(std::make_unique<PartitionModel>(*this, name, topic.durable_acks));
+    const auto index = static_cast<int32_t>(topic.partitions.size());
+    topic.partitions.push_back(std::make_unique<PartitionModel>(*this, topic, index));
     topic.partitions.back()->retention = retention;
 }
 

@@ -50,12 +50,12 @@ struct Floor {
 };
 
 class Model;
+struct TopicModel;
 inline constexpr uint64_t kNoLife = ~uint64_t{0};
 
 class PartitionModel {
   public:
-    PartitionModel(Model& model, std::string name, bool durable_acks)
-        : model_(model), name_(std::move(name)), durable_acks_(durable_acks) {}
+    PartitionModel(Model& model, const TopicModel& topic, int32_t index);
 
     Attempt& make_attempt(size_t records, Rng& rng);
     Attempt& attempt(uint64_t id) { return attempts_.at(id); }
@@ -107,6 +107,8 @@ class PartitionModel {
     void on_log_start(int64_t start, const Floor& floor);
 
     Model& model_;
+    const TopicModel& topic_;
+    int32_t index_;
     std::string name_;
     bool durable_acks_;
     std::map<uint64_t, Attempt> attempts_;
@@ -152,7 +154,7 @@ class Model {
     /// A cluster: nothing acked or read is ever lost, ...
     bool many_nodes = false;
     /// Of a cluster: ClusterWatch::began_anew.
-    std::function<bool(const std::string& partition, int64_t from, int64_t to)> began_anew;
+    std::function<bool(const Uuid& topic, int32_t partition, int64_t from, int64_t to)> began_anew;
     /// ... but a node that lags behind may answer with an older watermark.
     bool stale_answers = false;
     /// Partitions of which one replica has a flipped bit; clients see it by the checksum.
