@@ -30,6 +30,7 @@ Writes that may wait for the device run beside the shard; where the device is th
 the throughput. What a shard still waits for stands in [src/storage/README.md](../../src/storage/README.md).
 """, "shards": """\
 "Two nodes of one" share nothing and have half of the work each: about what two cores give beside a client.
+Beyond the goals, 1.1× the earlier release was aimed at for small requests, and 12× Kafka for `rf3`: neither is reached.
 """}
 
 ONE_SHARD = """## Instructions on one shard
@@ -65,7 +66,7 @@ logins are done by all; changes of the metadata, which every shard takes over; f
 partitions that happen to have one owner; more files being written than may be open, each synced when it is closed; the
 memory's and the network's speed. A shard that sleeps is woken in 20 µs, which counts only while there is little to do.
 None of it was measured on more than two cores, of which the client needs one: there a second shard costs small
-requests more than it gives them. `shards=1` is faster for a node that shares two cores with its clients.
+requests more than it gives them, and `shards=1` is faster for a node that serves only those.
 """
 MACHINES = (2, 16, 64)
 CONTROL_ALONE_FROM = 8  # src/broker: kControlAloneFrom
