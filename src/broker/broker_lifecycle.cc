@@ -87,7 +87,7 @@ void BrokerLifecycle::on_heartbeat_answer(Instant now, ErrorCode error, bool cau
         // Before its first heartbeat it has no session, and a late registration of its dead predecessor may take its
         // place. It has served nobody yet, so it begins again; while the other has a session it is refused.
         broker_epoch_ = -1;
-        register_again_ = refused_ = false;
+        register_again_ = false;
     }
     if (error != ErrorCode::None) {
         const bool untold = news_ && error == ErrorCode::NotController;
