@@ -49,8 +49,7 @@ void PartitionModel::fail(const std::string& invariant, const std::string& text)
 }
 
 PartitionModel::PartitionModel(Model& model, const TopicModel& topic, int32_t index)
-    : model_(model), topic_(topic), index_(index), name_(topic.name + "-" + std::to_string(index)),
-      durable_acks_(topic.durable_acks) {}
+    : model_(model), topic_(topic), index_(index), name_(topic.name + "-" + std::to_string(index)) {}
 
 Attempt& PartitionModel::make_attempt(size_t records, Rng& rng) {
     const uint64_t id = model_.next_attempt++;
@@ -127,7 +126,7 @@ void PartitionModel::on_ack(Attempt& attempt, int64_t base_offset) {
     visible_end_ = std::max(visible_end_, end);
     // A batch that an earlier process wrote is acked as a duplicate, without another sync (as in
     // Kafka); a new one is synced with all that is before it.
-    if (durable_acks_ && attempt.made_in == model_.incarnation) {
+    if (topic_.durable_acks && attempt.made_in == model_.incarnation) {
         durable_end_ = std::max(durable_end_, end);
     }
     if (model_.world().trace) {
@@ -254,7 +253,7 @@ void PartitionModel::on_down(bool machine, bool clean) {
     // Log starts are written down from time to time only, as in Kafka.
     log_start_ = 0;
     if (!machine) return;
-    if (!durable_acks_) ++losses_;
+    if (!topic_.durable_acks) ++losses_;
     visible_end_ = std::min(visible_end_, durable_end_);
     unsure_from_[model_.life] = durable_end_;
 }

@@ -8,7 +8,6 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -110,7 +109,6 @@ class PartitionModel {
     const TopicModel& topic_;
     int32_t index_;
     std::string name_;
-    bool durable_acks_;
     std::map<uint64_t, Attempt> attempts_;
     std::map<int64_t, Place> log_;
     /// By the life that a crash ended: from here on it may have cut the log; what log_ holds there
@@ -154,7 +152,7 @@ class Model {
     /// A cluster: nothing acked or read is ever lost, ...
     bool many_nodes = false;
     /// Of a cluster: ClusterWatch::began_anew.
-    std::function<bool(const Uuid& topic, int32_t partition, int64_t from, int64_t to)> began_anew;
+    MoveFunction<bool(const Uuid& topic, int32_t partition, int64_t from, int64_t to)> began_anew;
     /// ... but a node that lags behind may answer with an older watermark.
     bool stale_answers = false;
     /// Partitions of which one replica has a flipped bit; clients see it by the checksum.
