@@ -30,7 +30,8 @@ Writes that may wait for the device run beside the shard; where the device is th
 the throughput. What a shard still waits for stands in [src/storage/README.md](../../src/storage/README.md).
 """, "shards": """\
 "Two nodes of one" share nothing and have half of the work each: about what two cores give beside a client.
-In `shards-p99` the machine's stops hide what a second shard may give: the client itself sends almost as late.
+In `shards-p99` most of our medians is "sent late", which hides what a second shard may give; why single rounds take
+hundreds of milliseconds is not known.
 Beyond the goals, 1.1× the earlier release was aimed at for small requests, and 12× Kafka for `rf3`: neither is reached.
 """}
 

@@ -117,12 +117,14 @@ class ShardRows:
                     ended.set()
                 replayed.result()
             self.bench.delete(broker, topic)
-            return {"p99_ms": result["p99_us"] / 1000}
+            return {"p99_ms": result["p99_us"] / 1000, "late_ms": result["sent_late_p99_us"] / 1000}
         results = self.bench.alternate("shards-p99", measure,
                                        {kind: broker for kind, broker in self.all().items() if kind != FOUR})
         p99 = {kind: bench_report.column(rounds, "p99_ms") for kind, rounds in results.items()}
         ratio = bench_report.ratios(p99[TWO], p99[ONE])
-        cells = {kind: f"{bench_report.spread(times, '{:.1f}')} ms" for kind, times in p99.items()}
+        cells = {kind: f"{bench_report.spread(times, '{:.1f}')} ms, "
+                       f"sent late {statistics.median(bench_report.column(results[kind], 'late_ms')):.1f} ms"
+                 for kind, times in p99.items()}
         self.add("shards-p99", cells, f"{bench_report.spread(ratio, '{:.2f}')}× one shard", f"{P99_MAX}× one shard",
                  met=statistics.median(ratio) <= P99_MAX, rounds=results)
 
