@@ -407,7 +407,10 @@ void QuorumMachine::set_wake(Instant now, QuorumOutput& out) const {
     } else if (const auto* leader = std::get_if<StateLeader>(&state_)) {
         consider(leader->accumulator.deadline());
         consider(leader->check_quorum_deadline);
-        if (leader->change.has_value()) consider(leader->change->deadline);
+        if (leader->change.has_value()) {
+            consider(leader->change->deadline);
+            if (leader->change->waits_for_link) consider_links({leader->change->added->key.id});
+        }
         if (history_.last().size() > 1) consider(leader->begin_epoch_at);
         for (const auto& [id, fetch] : leader->parked)
             consider(fetch.deadline);

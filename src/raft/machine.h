@@ -176,6 +176,7 @@ class QuorumMachine {
     std::optional<VoterChangeResponse> refuse_change(bool needs_kraft_version) const;
     void append_control(Instant now, StateLeader& leader, std::vector<ControlRecord> records,
                         QuorumOutput& out);
+    void step_change(Instant now, StateLeader& leader, QuorumOutput& out);
     void finish_change(StateLeader& leader, ErrorCode error, std::string message,
                        QuorumOutput& out);
     void check_change_committed(StateLeader& leader, QuorumOutput& out);

@@ -110,10 +110,7 @@ bool QuorumMachine::step_leader(Instant now, StateLeader& leader, QuorumOutput& 
         to_resigned(now, leader.voters_by_progress(config_.local.id), out);
         return true;
     }
-    if (leader.change.has_value() && leader.change->deadline <= now) {
-        finish_change(leader, ErrorCode::RequestTimedOut, "the change of voters took too long",
-                      out);
-    }
+    if (leader.change.has_value()) step_change(now, leader, out);
     if (leader.accumulator.deadline() <= now) append_pending(now, leader, out);
     leader.expire_observers(now);
     if (leader.begin_epoch_at <= now) {

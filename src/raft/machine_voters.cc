@@ -112,18 +112,30 @@ void QuorumMachine::add_voter(Instant now, RequestId id, const AddVoterRequest& 
             ErrorCode::DuplicateVoter,
             fmt::format("node {} is a voter already", request.voter.id.value)));
     }
-    if (!send(now, request.voter.id, request.endpoints, RequestKind::Versions, VersionsRequest{},
-              out)) {
-        return answer(voter_response(
-            ErrorCode::RequestTimedOut,
-            fmt::format("node {} cannot be asked what it supports", request.voter.id.value)));
-    }
     VoterChangeUnderWay change;
     change.request = id;
     change.added = Voter{request.voter, request.endpoints, {}};
     change.ack_when_committed = request.ack_when_committed;
+    change.waits_for_link = true;
     change.deadline = now + config_.request_timeout;
     std::get<StateLeader>(state_).change = std::move(change);
+}
+
+/// A request to the voter that had this id before, on a disk that is lost, may still be under way or
+/// have just failed. Kafka refuses the new voter then; here it waits for its turn, within its deadline.
+void QuorumMachine::step_change(Instant now, StateLeader& leader, QuorumOutput& out) {
+    VoterChangeUnderWay& change = *leader.change;
+    if (change.deadline <= now) {
+        std::string why = "the change of voters took too long";
+        if (change.waits_for_link) {
+            why = fmt::format("node {} cannot be asked what it supports", change.added->key.id.value);
+        }
+        return finish_change(leader, ErrorCode::RequestTimedOut, std::move(why), out);
+    }
+    if (change.waits_for_link) {
+        change.waits_for_link = !send(now, change.added->key.id, change.added->endpoints,
+                                      RequestKind::Versions, VersionsRequest{}, out);
+    }
 }
 
 void QuorumMachine::on_versions_response(Instant now, NodeId from, const VersionsResponse& response,
@@ -134,6 +146,7 @@ void QuorumMachine::on_versions_response(Instant now, NodeId from, const Version
     if (!change.added.has_value() || change.added->key.id != from || change.offset.has_value()) {
         return;
     }
+    if (change.waits_for_link) return;  // an earlier change asked, perhaps at another address
     if (response.error != ErrorCode::None) {
         return finish_change(*leader, ErrorCode::RequestTimedOut,
                              fmt::format("node {} does not say what it supports", from.value), out);

@@ -37,6 +37,7 @@ struct VoterChangeUnderWay {
     std::optional<RequestId> request;  // nothing: answered already
     std::optional<Voter> added;        // nothing: a removal
     bool ack_when_committed = true;
+    bool waits_for_link = false;  // the new voter is not asked yet what it supports
     Instant deadline;
     std::optional<Offset> offset;  // of the VotersRecord; nothing while the new voter is asked
 };
