@@ -3,8 +3,10 @@
 """KIP-853 against our nodes: kafka-metadata-quorum add-controller and remove-controller, auto-join,
 removal of the leader itself, kafka-features upgrade of kraft.version."""
 import re
+import socket
+import subprocess
 
-from harness import check, check_equal, check_in, command, main, wait_for
+from harness import check, check_equal, check_in, command, die_with_parent, main, wait_for
 
 
 def meta(node, key):
@@ -149,6 +151,34 @@ def test_a_controller_joins_by_itself(world):
     check(mine != former, "a new directory id")
     wait_for(lambda: mine in quorum.status().split("CurrentObservers")[0], "the new disk to vote")
     check(former not in quorum.status(), "the old disk is forgotten")
+
+
+def test_our_command_waits_for_the_controller(world):
+    """It is not there when the leader first asks it; and its former disk is an observer still."""
+    if world.kind == "kafka":
+        return  # the command is ours
+    quorum = Quorum(world)
+    node = quorum.join(2)
+    node.kill()
+    for directory in ("AAAAAAAAAAAAAAAAAAABAA", "f____________________w"):  # whichever is listed first
+        command(["rm", "-r", node.data])
+        node.format("--no-initial-controllers")
+        path = node.data / "meta.properties"
+        path.write_text(path.read_text().replace(meta(node, "directory.id"), directory))
+        node.start(wait=False)
+        wait_for(lambda: meta(node, "directory.id") in quorum.status(), "the new disk to be seen")
+        node.kill()
+    with socket.create_server(("127.0.0.1", node.controller_port)) as stand_in:
+        adding = subprocess.Popen([world.millrace, "quorum", "add-voter", "2", "--endpoint",
+                                   f"CONTROLLER://127.0.0.1:{node.controller_port}", "--timeout", "60s",
+                                   "-b", quorum.nodes[1].server], stdout=subprocess.PIPE,
+                                  stderr=subprocess.STDOUT, text=True, preexec_fn=die_with_parent)
+        world.at_end(adding.kill)
+        stand_in.settimeout(60)
+        stand_in.accept()[0].close()
+    node.start(wait=False)
+    check_in(f"node 2 (directory {meta(node, 'directory.id')}) is a voter now", adding.communicate()[0])
+    check_equal(quorum.voters(), [1, 2], "voters")
 
 
 def test_kraft_version_is_raised(world):

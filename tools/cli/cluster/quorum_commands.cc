@@ -1,6 +1,8 @@
 // tools/cli/cluster/quorum_commands.cc: `quorum status`, `add-voter` and `remove-voter`.
 #include <fmt/core.h>
+#include <poll.h>
 
+#include <algorithm>
 #include <charconv>
 #include <iostream>
 
@@ -19,6 +21,11 @@ namespace millrace::cli {
 namespace {
 
 using Replica = wire::DescribeQuorumResponse::ReplicaState;
+
+constexpr int kChangePauseMs = 200;
+/// A leader gives a change of voters 2 s (controller.quorum.request.timeout.ms). With less time left,
+/// its reason would give way to "no answer".
+constexpr int kChangeMs = 2'500;
 
 /// A Failure when the server does not tell.
 QuorumState describe(Client& client) {
@@ -127,9 +134,12 @@ Uuid directory_of(Client& client, const VoterOptions& options, bool observer) {
         throw failure;
     }
     const auto& quorum = state.answer.topics.front().partitions.front();
+    const Replica* latest = nullptr;  // the disk that a node had before is an observer for minutes
     for (const Replica& replica : observer ? quorum.observers : quorum.current_voters) {
-        if (replica.replica_id == options.id) return replica.replica_directory_id;
+        if (replica.replica_id != options.id) continue;
+        if (latest == nullptr || replica.last_fetch_timestamp > latest->last_fetch_timestamp) latest = &replica;
     }
+    if (latest != nullptr) return latest->replica_directory_id;
     throw Failure{kNotFound,
                   fmt::format("no {} {} is known to the quorum", observer ? "observer" : "voter",
                               options.id),
@@ -175,6 +185,31 @@ void print_change(const Context& context, int32_t id, const Uuid& directory, boo
     }
 }
 
+bool has_vote(Client& client, int32_t id, const Uuid& directory) {
+    const QuorumState state = describe(client);
+    if (state.leaderless()) throw *state.trouble();
+    const auto& voters = state.answer.topics.front().partitions.front().current_voters;
+    return std::any_of(voters.begin(), voters.end(), [&](const Replica& replica) {
+        return replica.replica_id == id && replica.replica_directory_id == directory;
+    });
+}
+
+/// Asks until --timeout while the refusal may pass: the node has not caught up or does not listen yet,
+/// another change is under way, the leader is new. A try that was given up on may have made the change.
+template <class Response, class Request>
+void change_voters(Client& client, const Request& request, bool gives_vote) {
+    const ErrorCode made_already = gives_vote ? ErrorCode::DuplicateVoter : ErrorCode::VoterNotFound;
+    auto response = client.ask<Response>(request);
+    const auto says = [&](ErrorCode error) { return response.error_code == static_cast<int16_t>(error); };
+    while ((says(ErrorCode::RequestTimedOut) || says(ErrorCode::NotLeaderOrFollower)) &&
+           client.timeout_ms() > kChangeMs) {
+        ::poll(nullptr, 0, kChangePauseMs);
+        response = client.ask<Response>(request);
+        if (says(made_already) && has_vote(client, request.voter_id, request.voter_directory_id) == gives_vote) return;
+    }
+    check_error(response.error_code, response.error_message, fmt::format("voter {}", request.voter_id));
+}
+
 void add_voter(const Context& context, const VoterOptions& options) {
     Client client(context);
     wire::AddRaftVoterRequest request;
@@ -184,8 +219,7 @@ void add_voter(const Context& context, const VoterOptions& options) {
     request.timeout_ms = client.timeout_ms();
     request.voter_id = options.id;
     request.voter_directory_id = directory_of(client, options, true);
-    const auto response = client.ask<wire::AddRaftVoterResponse>(request);
-    check_error(response.error_code, response.error_message, fmt::format("voter {}", options.id));
+    change_voters<wire::AddRaftVoterResponse>(client, request, true);
     print_change(context, options.id, request.voter_directory_id, true);
 }
 
@@ -196,8 +230,7 @@ void remove_voter(const Context& context, const VoterOptions& options) {
     request.cluster_id = cluster_id_of(client);
     request.voter_id = options.id;
     request.voter_directory_id = directory_of(client, options, false);
-    const auto response = client.ask<wire::RemoveRaftVoterResponse>(request);
-    check_error(response.error_code, response.error_message, fmt::format("voter {}", options.id));
+    change_voters<wire::RemoveRaftVoterResponse>(client, request, false);
     print_change(context, options.id, request.voter_directory_id, false);
 }
 
