@@ -13,7 +13,19 @@ import ssl
 import subprocess
 import typing
 
-from harness import Broker, World, check, check_equal, check_in, command, die_with_parent, free_ports, main, wait_for
+from harness import (
+    Broker,
+    World,
+    check,
+    check_equal,
+    check_in,
+    command,
+    die_with_parent,
+    free_ports,
+    main,
+    take_port,
+    wait_for,
+)
 
 import wire
 
@@ -217,7 +229,8 @@ def test_the_cluster_of_the_manual(world: World) -> None:
     """As it stands there, but for the ports. New voters ask each other by TLS too."""
     if world.kind == "kafka":
         return
-    taken = free_ports(1)[0] % 100
+    taken = next(middle for middle in range(100)
+                 if all(take_port(int(f"2{node}{middle:02}{last}")) for node in (1, 2, 3) for last in range(10)))
 
     def moved(text: str) -> str:
         return re.sub(r"localhost:([123]|\$\{n\})909", rf"localhost:2\g<1>{taken:02}", text)

@@ -6,6 +6,7 @@ No sleep stands for a condition: every wait polls for what it waits for, with a 
 import argparse
 import ctypes
 import fcntl
+import functools
 import json
 import os
 import pathlib
@@ -68,22 +69,35 @@ def wait_for(condition, what, seconds=30):
 GIVEN_PORTS: set[int] = set()
 
 
+@functools.cache
+def port_locks():
+    """A file that all tests of a user share: who locks its byte N has port N until the process ends."""
+    return os.open(f"{tempfile.gettempdir()}/millrace-test-ports-{os.getuid()}", os.O_RDWR | os.O_CREAT, 0o600)
+
+
+def take_port(port):
+    """Whether the port is free; then it is not given again, here or to a test beside this one: its
+    broker may not have bound it yet, or may be stopped for a while."""
+    if port in GIVEN_PORTS:
+        return False
+    with socket.socket() as probe:
+        try:
+            fcntl.lockf(port_locks(), fcntl.LOCK_EX | fcntl.LOCK_NB, 1, port)
+            probe.bind(("127.0.0.1", port))
+        except OSError:
+            return False
+    GIVEN_PORTS.add(port)
+    return True
+
+
 def free_ports(count):
     """Ports below the range from which the kernel takes those of clients, so that no client of a
-    test that runs beside this one can take a port between this look and the broker's bind. None
-    is given twice: its broker may not have bound it yet."""
+    test that runs beside this one can take a port between this look and the broker's bind."""
     found = []
     while len(found) < count:
         port = random.randrange(15000, 32000)
-        if port in GIVEN_PORTS:
-            continue
-        with socket.socket() as probe:
-            try:
-                probe.bind(("127.0.0.1", port))
-                found.append(port)
-                GIVEN_PORTS.add(port)
-            except OSError:
-                pass
+        if take_port(port):
+            found.append(port)
     return found
 
 

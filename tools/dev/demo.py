@@ -33,8 +33,8 @@ def fail(text):
 
 
 def free_port_range(count):
-    """The first of `count` neighbouring free ports."""
-    for first in range(21000, 32000, 50):
+    """The first of `count` neighbouring free ports, below those of tests that may run beside this."""
+    for first in range(12000, 15000, 50):
         probes = []
         try:
             for port in range(first, first + count):
