@@ -1,11 +1,23 @@
 // tools/cli/client/offsets.cc: asks leaders for the offsets of a topic.
 #include "cli/client/offsets.h"
 
+#include <poll.h>
+
 namespace millrace::cli {
 namespace {
 
 constexpr int16_t kVersionOfPendingUpload = 11;
 constexpr int64_t kEarliestPendingUpload = -6;
+constexpr int kBehindPauseMs = 100;
+/// With less time left, a refusal would give way to "no answer".
+constexpr int kLastTryMs = 1'000;
+
+/// Of the broker that named a leader and that leader, one has not heard yet what the other knows.
+bool is_behind(int16_t error_code) {
+    const auto code = error_code_from(error_code);
+    return code == ErrorCode::NotLeaderOrFollower || code == ErrorCode::UnknownTopicOrPartition ||
+           code == ErrorCode::LeaderNotAvailable || code == ErrorCode::OffsetNotAvailable;
+}
 
 void add_partition(wire::ListOffsetsRequest& request, const std::string& topic, int32_t partition, int64_t time) {
     if (request.topics.empty() || request.topics.back().name != topic) request.topics.emplace_back().name = topic;
@@ -91,17 +103,27 @@ std::map<TopicPartition, FoundOffset> find_offsets(Client& client,
 std::map<int32_t, int64_t> list_offsets(Client& client,
                                         const wire::MetadataResponse::MetadataResponseTopic& topic,
                                         int64_t timestamp, bool committed) {
-    std::map<int32_t, wire::ListOffsetsRequest> by_leader;
-    for (const auto& partition : topic.partitions) {
-        if (partition.leader_id >= 0)
-            add_partition(by_leader[partition.leader_id], topic.name.value_or(""), partition.partition_index, timestamp);
+    auto partitions = topic.partitions;
+    for (;;) {
+        std::map<int32_t, wire::ListOffsetsRequest> by_leader;
+        for (const auto& partition : partitions) {
+            if (partition.leader_id >= 0)
+                add_partition(by_leader[partition.leader_id], topic.name.value_or(""), partition.partition_index, timestamp);
+        }
+        std::map<int32_t, int64_t> offsets;
+        bool again = false;
+        ask_offsets(client, std::move(by_leader), committed, [&](const std::string& name, const auto& p) {
+            if (is_behind(p.error_code) && client.timeout_ms() > kLastTryMs) {
+                again = true;
+                return;
+            }
+            check_error(p.error_code, std::nullopt, name + "-" + std::to_string(p.partition_index));
+            if (p.offset >= 0) offsets[p.partition_index] = p.offset;
+        });
+        if (!again) return offsets;
+        ::poll(nullptr, 0, kBehindPauseMs);
+        partitions = client.topic(topic.name.value_or("")).partitions;
     }
-    std::map<int32_t, int64_t> offsets;
-    ask_offsets(client, std::move(by_leader), committed, [&offsets](const std::string& name, const auto& p) {
-        check_error(p.error_code, std::nullopt, name + "-" + std::to_string(p.partition_index));
-        if (p.offset >= 0) offsets[p.partition_index] = p.offset;
-    });
-    return offsets;
 }
 
 }  // namespace millrace::cli

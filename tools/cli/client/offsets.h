@@ -56,7 +56,7 @@ std::map<TopicPartition, FoundOffset> find_offsets(Client& client,
                                                    int64_t time, bool committed = false);
 
 /// Partition to offset at a time or at one of the special times. A partition without leader or
-/// without such an offset is left out.
+/// without such an offset is left out; a leader that is new is waited for.
 std::map<int32_t, int64_t> list_offsets(Client& client,
                                         const wire::MetadataResponse::MetadataResponseTopic& topic,
                                         int64_t timestamp, bool committed = false);
