@@ -452,7 +452,7 @@ def test_produce_waits_for_a_partition_that_takes_nothing(world):
 
     run(world, "topic", "create", TOPIC, *server, code=0)
     restart(1 << 60)
-    code, _, err = run(world, "produce", TOPIC, "--timeout", "500ms", *server, stdin="x\n")
+    code, _, err = run(world, "produce", TOPIC, "--timeout", "2s", *server, stdin="x\n")
     check_equal((code, "The disk of the leader is full" in err), (1, True), err)
 
     def refused():
@@ -512,7 +512,7 @@ def test_records_as_people_type_them(world):
     check_equal(run(world, *shown, "--from", "10m", code=0).count("\n"), 3, "records of ten minutes")
     check_equal(run(world, *shown, "--from", "2020-01-01", "--to", "2020-01-02", code=0), "", "records of 2020")
     for more in ([], ["-g", "patient"]):  # neither has an end by itself
-        run(world, "consume", TOPIC, "--timeout", "1s", *more, *server, code=0)
+        run(world, "consume", TOPIC, "--timeout", "200ms", *more, *server, code=0)
         code, _, err = run(world, "consume", TOPIC, "--timeout", "1s", "-n", "9", *more, *server)
         check_equal((code, "of 9 came" in err), (1, True), err)
     code, _, err = run(world, *shown, "--from", "10:00")  # meant for a time, it read all there is

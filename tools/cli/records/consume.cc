@@ -25,6 +25,8 @@ namespace millrace::cli {
 namespace {
 
 constexpr int32_t kWaitMs = 500;
+/// The least that a request gets: the broker holds a fetch for kWaitMs when there is nothing to read.
+constexpr int kAnswerMs = 3'000;
 
 struct Options {
     std::vector<std::string> topics;
@@ -101,6 +103,12 @@ class Progress {
     int64_t seen_ = 0;
     Ends ends_;
 };
+
+/// However short the silence that --timeout allows, it does not cut off the fetch that finds it.
+Client client_of(Context context) {
+    context.timeout_ms = std::max(context.timeout_ms, kAnswerMs);
+    return Client(context);
+}
 
 /// --timeout of a command that has no end by itself: so long without a record.
 class Silence {
@@ -214,7 +222,7 @@ void consume_alone(const Context& context, const Options& options) {
         throw Failure{kUsage, "--events, and offsets of partitions, are for one topic", "run the command for each topic"};
     }
     Progress progress(context, options);
-    Client client(context);
+    Client client = client_of(context);
     const auto partitions = partitions_wanted(client, options);
     if (positions && !options.events) check_partitions_exist(*positions, partitions);
     Fetcher fetcher(client, options.committed);
@@ -298,7 +306,7 @@ void check_group_options(const Options& options) {
 void consume_in_group(Context& context, const Options& options) {
     check_group_options(options);
     Progress progress(context, options);
-    Client client(context);
+    Client client = client_of(context);
     const InterruptGuard guard;
     GroupConsumer consumer(client, member_of(client, options));
     Ends ends;

@@ -22,6 +22,8 @@ namespace millrace::cli {
 namespace {
 
 constexpr int kBackoffMs = 100;
+/// What the last attempts get, also past --timeout: without an answer nobody knows whether they wrote.
+constexpr int kAnswerMs = 2'000;
 
 /// The batch was not written: another leader takes it, or this one in a moment, when its disk has
 /// room or enough replicas are back.
@@ -173,6 +175,7 @@ void RecordSender::send_waiting(size_t partition) {
 
 void RecordSender::send(int32_t partition, const Buffer& batch, int64_t count) {
     client_.renew();
+    last_attempt_ = client_.deadline() - std::chrono::milliseconds(kBackoffMs);
     while (true) {
         const int16_t error = send_once(partition, batch, count);
         if (error == 0) return;
@@ -183,10 +186,11 @@ void RecordSender::send(int32_t partition, const Buffer& batch, int64_t count) {
                 send(partition, half.batch, half.count);
             return;
         }
-        if (client_.timeout_ms() <= kBackoffMs) {
+        if (std::chrono::steady_clock::now() >= last_attempt_) {
             check_error(error, refusal_, fmt::format("{}-{}", options_.topic, partition));
         }
         poll(nullptr, 0, kBackoffMs);
+        if (client_.timeout_ms() < kAnswerMs) client_.renew(kAnswerMs);
         try {
             topic_ = client_.topic(options_.topic);
         } catch (const Failure& failure) {
@@ -196,7 +200,7 @@ void RecordSender::send(int32_t partition, const Buffer& batch, int64_t count) {
 }
 
 bool RecordSender::comes_back(const Failure& failure) const {
-    return failure.exit_code == kNoConnection && client_.timeout_ms() > kBackoffMs;
+    return failure.exit_code == kNoConnection && std::chrono::steady_clock::now() < last_attempt_;
 }
 
 int16_t RecordSender::send_once(int32_t partition, const Buffer& batch, int64_t count) {

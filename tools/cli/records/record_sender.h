@@ -63,6 +63,7 @@ class RecordSender {
     size_t batch_bytes_max_ = 512 * 1024;
     size_t bytes_ = 0;  // of all that waits, at most
     size_t turn_ = 0;
+    TimePoint last_attempt_;              // of the batch under way: one that fails later is not repeated
     std::optional<std::string> refusal_;  // what the broker said to the last attempt
 };
 
