@@ -89,17 +89,11 @@ pid_t supervisor_of(const std::string& data) {
                   fmt::format("start it: millrace dev --data {}", data)};
 }
 
-/// False when the node has ended.
-bool signal_node(const std::string& path, int signal) {
-    const auto pid = pid_file_holder(path);
-    if (!pid || ::kill(*pid, signal) != 0) return false;
-    // A `dev start` that follows at once must not take the node for one that runs.
+/// A `dev start` that follows at once must not take a killed node for one that runs.
+void wait_until_ended(const std::string& path, pid_t pid) {
     const auto deadline = std::chrono::steady_clock::now() + kKillTime;
-    while (signal == SIGKILL && pid_file_holder(path) == pid &&
-           std::chrono::steady_clock::now() < deadline) {
+    while (pid_file_holder(path) == pid && std::chrono::steady_clock::now() < deadline)
         std::this_thread::sleep_for(std::chrono::milliseconds(1));
-    }
-    return true;
 }
 
 void wait_until_serving(const std::string& data, int id, const config::Listener& listener) {
@@ -157,12 +151,19 @@ void signal_dev_nodes(const std::string& given, const std::vector<std::string>& 
         nodes.push_back(ids_of(data, word));
     supervisor_of(data);
     std::string ended;
+    std::vector<std::pair<std::string, pid_t>> killed;  // waited for last: a domain fails at once
     for (size_t i = 0; i < words.size(); ++i) {
         bool reached = false;  // a domain may have lost some of its nodes before
-        for (const int id : nodes[i])
-            reached |= signal_node(pid_path(data, id), signal);
+        for (const int id : nodes[i]) {
+            const auto pid = pid_file_holder(pid_path(data, id));
+            if (!pid || ::kill(*pid, signal) != 0) continue;
+            reached = true;
+            if (signal == SIGKILL) killed.emplace_back(pid_path(data, id), *pid);
+        }
         if (!reached) ended += " " + words[i];
     }
+    for (const auto& [path, pid] : killed)
+        wait_until_ended(path, pid);
     if (ended.empty()) return;
     throw Failure{
         cli::kFailed, "ended already:" + ended,
