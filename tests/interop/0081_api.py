@@ -22,7 +22,7 @@ FORBIDDEN, NOT_FOUND, NOT_ALLOWED, CONFLICT, TOO_LARGE, UNAVAILABLE = 403, 404, 
 STREAMS_MAX = 16
 # Times, ages and rates differ between two looks.
 VOLATILE = re.compile(
-    r"(metadata_offset|ms|Ms|seconds|Seconds|At|age|Age|Bytes|bytes|time|Time|uptime|Fetch|free|used|usage)$")
+    r"(metadata_offset|_ms|Ms|seconds|Seconds|At|age|Age|Bytes|bytes|time|Time|uptime|Fetch|free|used|usage)$")
 
 
 class Api:
@@ -117,7 +117,7 @@ def node_with_api(world: World, **settings: str) -> tuple[Broker, Api]:
 def test_every_read_says_what_its_command_says(world: World) -> None:
     if world.kind == "kafka":
         return
-    node, api = node_with_api(world)
+    node, api = node_with_api(world, metadata_max_idle_interval_ms="0")  # the quorum's offsets stand still
     with wire.Connection(node.port) as connection:
         connection.create_topic("orders", 3)
     command(["kcat", "-b", node.server, "-P", "-t", "orders", "-p", "1"], stdin="x\n" * 41)
