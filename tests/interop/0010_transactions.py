@@ -34,12 +34,21 @@ def java(broker, *arguments, output=None):
                                 preexec_fn=die_with_parent)
 
 
-def consume(world, broker, topic, isolation, *arguments):
-    """All values of a topic, by Apache's console consumer."""
-    out = world.java("console-consumer", "--bootstrap-server", broker.server, "--topic", topic,
-                     "--from-beginning", "--timeout-ms", 3000, "--isolation-level", isolation,
-                     *arguments, code=None)[1]
-    return out.splitlines()
+def consume(world, broker, topic, isolation, partition=None):
+    """All values of a topic, by Apache's console consumer. It knows no end but silence, and a slow join is
+    silence too: it reads anew while it has less than kcat, which knows the end."""
+    of_kcat, of_java = ((), ()) if partition is None else (("-p", partition), ("--partition", partition))
+    least = len(command(["kcat", "-C", "-b", broker.server, "-t", topic, "-e", "-q", "-f", "%o\n",
+                         "-X", f"isolation.level={isolation}", *of_kcat]).split())
+    values = []
+
+    def read():
+        values[:] = world.java("console-consumer", "--bootstrap-server", broker.server, "--topic", topic,
+                               "--from-beginning", "--timeout-ms", 3000, "--isolation-level", isolation,
+                               *of_java, code=None)[1].splitlines()
+        return len(values) >= least
+    wait_for(read, f"Java's consumer to read the {least} records that kcat reads", 60)
+    return values
 
 
 def decoded(world, broker, partition="__transaction_state-0"):
@@ -209,7 +218,7 @@ def test_hanging(world):
     check_equal(produce_open(broker, "work", "ghost", (424242, 0)), 0, "produce")
     world.java("console-producer", "--bootstrap-server", broker.server, "--topic", "work",
                stdin="after\n" * 2)
-    check("after" not in consume(world, broker, "work", "read_committed", "--partition", 0),
+    check("after" not in consume(world, broker, "work", "read_committed", partition=0),
           "the last stable offset stands before the open transaction")
 
     def tool(*arguments):

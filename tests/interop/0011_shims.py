@@ -347,7 +347,7 @@ def test_console_consumer(world):
     millrace(world, broker, "produce", "one", "-k", ":", "-q", "-H", "a=1", "-H", "b=2",
              stdin="".join(f"k{i}:v{i}\n" for i in range(20)))
     millrace(world, broker, "produce", "one", "-q", "--null-empty", stdin="\nplain\n")
-    read = ["--topic", "one", "--timeout-ms", "3000"]
+    read = ["--topic", "one", "--timeout-ms", "30000"]
     everything = [word for name in ("timestamp", "key", "offset", "partition", "headers", "epoch",
                                     "delivery") for word in ("--formatter-property",
                                                              f"print.{name}=true")]

@@ -95,6 +95,20 @@ class Cluster:
                  for part in ("--config", f"{key.replace('_', '.')}={value}")]
         self.tool("topics", "--create", "--topic", topic, "--partitions", partitions,
                   "--replication-factor", 3, *extra)
+        self.wait_for_topic(topic)
+
+    def wait_for_topic(self, topic):
+        """Brokers learn of the controller's changes a moment later, and tools ask whichever they like."""
+        def known(node):
+            listing = self.listing(nodes=[node])  # of all topics: to ask for one would make it
+            return listing is not None and any(found["topic"] == topic for found in listing["topics"])
+        for node in self.nodes:
+            wait_for(lambda node=node: not node.alive() or known(node), f"{node.name} to know {topic}", 60)
+
+    def assign(self, topic, assignment, *arguments):
+        """Makes a topic with these replicas."""
+        self.tool("topics", "--create", "--topic", topic, "--replica-assignment", assignment, *arguments)
+        self.wait_for_topic(topic)
 
     def consume(self, topic):
         return command(["kcat", "-b", self.server, "-C", "-t", topic, "-e", "-q"]).split()
@@ -194,6 +208,7 @@ def test_a_quorum_is_described(world):
     for i in (1, 2, 3):
         world.java("topics", "--bootstrap-server", cluster.node(i).server, "--create", "--topic",
                    f"by{i}", "--replication-factor", 3)
+        cluster.wait_for_topic(f"by{i}")
         world.java("configs", "--bootstrap-server", cluster.node(i).server, "--alter",
                    "--entity-type", "topics", "--entity-name", f"by{i}", "--add-config",
                    f"retention.ms={i}000")
@@ -425,8 +440,7 @@ def test_a_java_broker_leads_and_follows(world):
     java = broker_only(world, "kafka", 4, cluster.nodes, **lag)
     cluster.wait_for_brokers(4)
     for topic, replicas in (("theirs", "4:1:2"), ("ours", "1:4:2")):
-        cluster.tool("topics", "--create", "--topic", topic, "--replica-assignment", replicas,
-                     "--config", "min.insync.replicas=2")
+        cluster.assign(topic, replicas, "--config", "min.insync.replicas=2")
         producer = Producer(cluster, topic)
         producer.feed(2)
         wanted = producer.stop()
@@ -439,7 +453,7 @@ def test_a_java_broker_leads_and_follows(world):
             return files[0] == files[1] == files[2]
         wait_for(same, f"the same bytes of {topic}")
     # Under a load that lasts longer than a replica may lag, nobody leaves the ISR, not for a moment.
-    cluster.tool("topics", "--create", "--topic", "load", "--replica-assignment", "1:4:2,4:1:2")
+    cluster.assign("load", "1:4:2,4:1:2")
     cluster.tool("producer-perf-test", "--topic", "load", "--num-records", 120000, "--record-size",
                  100, "--throughput", 10000, "--command-property", "acks=all", seconds=120)
     check_equal(isr_changes(cluster.node(1), "load"), [], "ISRs written during the load")
@@ -452,7 +466,8 @@ def test_a_java_broker_leads_and_follows(world):
     check_in([1, 2], isr_changes(cluster.node(1), "load"), "the ISRs after a kill")
     java.start(wait=False)
     cluster.wait_for_brokers(4)
-    cluster.wait_for_isr("theirs", 3)
+    for topic in ("theirs", "load"):  # it is the preferred leader in both
+        cluster.wait_for_isr(topic, 3)
     cluster.tool("leader-election", "--election-type", "preferred", "--all-topic-partitions")
     wait_for(lambda: cluster.partitions("theirs")[0]["leader"] == 4, "leadership to come back")
     producer.feed(1)
@@ -470,8 +485,7 @@ def test_metadata_version_is_raised_in_a_mixed_cluster(world):
         return re.search(r"metadata.version.*FinalizedVersionLevel: (\S+)", out).group(1)
 
     def works(topic):
-        cluster.tool("topics", "--create", "--topic", topic, "--replica-assignment", "4:1:2,1:4:3",
-                     "--config", "min.insync.replicas=2")
+        cluster.assign(topic, "4:1:2,1:4:3", "--config", "min.insync.replicas=2")
         producer = Producer(cluster, topic)
         producer.feed(1)
         wanted = producer.stop()
@@ -531,7 +545,7 @@ def test_the_level_is_raised_once_the_last_node_is_new(world):
 def test_the_oldest_metadata_is_raised_under_load(world):
     """From 3.3 to 4.4: at each step replicas are moved and a node is killed, while records come."""
     cluster = Cluster(world, static=True, release=("--release-version", "3.3-IV3"))
-    cluster.tool("topics", "--create", "--topic", "birds", "--replica-assignment", "1:2,2:3,3:1")
+    cluster.assign("birds", "1:2,2:3,3:1")
     producer, plan = Producer(cluster, "birds"), world.folder / "plan.json"
 
     def moved(replicas):
@@ -676,6 +690,7 @@ def test_our_node_observes_a_java_quorum_while_topics_change(world):
     for i in range(6):
         world.java("topics", "--bootstrap-server", java.server, "--create", "--topic", f"t{i}",
                    "--partitions", i + 1, "--config", f"retention.ms={i + 1}000")
+        wait_for(lambda i=i: all(f"t{i}" in names for names in both("topics", "--list")), f"both to know t{i}")
         if i % 2:
             world.java("topics", "--bootstrap-server", java.server, "--delete", "--topic",
                        f"t{i - 1}")
@@ -718,8 +733,8 @@ def test_a_dev_cluster_in_one_command(world):
     check(servers.startswith("127.0.0.2:"), f"listens where --host says: {servers}")
     command([world.millrace, "topic", "create", "birds", "-p", "4", "-r", "3", "-b",
              servers.split(",")[0]])
-    listing = json.loads(command(["kcat", "-b", servers, "-L", "-J", "-t", "birds"]))
-    check_equal([len(p["isrs"]) for p in listing["topics"][0]["partitions"]], [3] * 4, "ISRs")
+    wait_for(lambda: [len(p["isrs"]) for topic in json.loads(command(["kcat", "-b", servers, "-L", "-J"]))["topics"]
+                      if topic["topic"] == "birds" for p in topic["partitions"]] == [3] * 4, "full ISRs")
     code, _, err = command([world.millrace, "dev", "--brokers", "4", "--port", "0", "--data", data],
                            code=None)
     check_equal(code, 1, "exit code of a second cluster in the same directory")

@@ -44,6 +44,10 @@ class Movable(clusters.Cluster):
     def replicas(self, topic):
         return [[r["id"] for r in p["replicas"]] for p in self.partitions(topic)]
 
+    def wait_for_replicas(self, topic, wanted):
+        """The controller has answered; the broker that is asked learns it a moment later."""
+        wait_for(lambda: self.replicas(topic) == wanted, f"replicas {wanted} instead of {self.replicas(topic)}", 10)
+
     def wait_until_done(self, plan, seconds=60):
         """--verify until nothing is in progress; its last text."""
         def done():
@@ -65,8 +69,7 @@ class Movable(clusters.Cluster):
 
 @contextlib.contextmanager
 def never_below(in_sync, cluster, topic):
-    """Looks at the partitions all the while: none is ever seen with fewer in sync. Yields what was
-    seen: (replicas, in sync) of each partition at each look."""
+    """Looks at the partitions all the while: none is ever seen with fewer in sync."""
     ended, seen = threading.Event(), []
 
     def look():
@@ -77,7 +80,7 @@ def never_below(in_sync, cluster, topic):
     with concurrent.futures.ThreadPoolExecutor() as pool:
         looking = pool.submit(look)
         try:
-            yield seen
+            yield
         finally:
             ended.set()
         looking.result()
@@ -89,24 +92,21 @@ def never_below(in_sync, cluster, topic):
 def test_grow_and_shrink_under_load(world):
     cluster = Movable(world, 6)
     start = [[1, 2, 3], [2, 3, 1], [3, 1, 2], [1, 3, 2], [2, 1, 3], [3, 2, 1]]
-    cluster.tool("topics", "--create", "--topic", "birds", "--replica-assignment",
-                 ",".join(":".join(map(str, row)) for row in start),
-                 "--config", "min.insync.replicas=2")
+    cluster.assign("birds", ",".join(":".join(map(str, row)) for row in start), "--config", "min.insync.replicas=2")
     cluster.wait_for_isr("birds", 3)
     producer = clusters.Producer(cluster, "birds")
     producer.feed(1)
     grown = [[1, 4, 3], [2, 5, 6], [6, 1, 2], [4, 5, 6], [5, 1, 3], [3, 2, 4]]
     plan = cluster.plan(birds=grown)
-    with never_below(2, cluster, "birds") as seen:
+    with never_below(2, cluster, "birds"):
         out = cluster.reassign("--execute", plan)
         check_in("Successfully started partition reassignments for birds-0,birds-1,birds-2,birds-3,"
                  "birds-4,birds-5", out)
         producer.feed(until=lambda: "is still in progress" not in cluster.reassign("--verify", plan))
         out = cluster.wait_until_done(plan)
-    check(any(len(replicas) > 3 for replicas, _ in seen), "no look fell into the moves")
     for number in range(6):
         check_in(f"Reassignment of partition birds-{number} is completed.", out)
-    check_equal(cluster.replicas("birds"), grown, "replicas")
+    cluster.wait_for_replicas("birds", grown)
     cluster.wait_for_isr("birds", 3)
     shrunk = [[1, 4], [2, 1], [4, 1, 2], [4, 3], [1, 3], [3, 2, 4]]
     plan = cluster.plan(birds=shrunk)
@@ -114,7 +114,10 @@ def test_grow_and_shrink_under_load(world):
         cluster.reassign("--execute", plan)
         producer.feed(until=lambda: "is still in progress" not in cluster.reassign("--verify", plan))
         cluster.wait_until_done(plan)
-    check_equal(cluster.replicas("birds"), shrunk, "replicas")
+    cluster.wait_for_replicas("birds", shrunk)
+    # A move may begin and end between two looks; the metadata log misses nothing.
+    written = clusters.isr_changes(cluster.node(1), "birds")
+    check(written and all(len(isr) >= 2 for isr in written), f"ISRs during the moves: {written}")
     producer.feed(1)
     wanted = producer.stop()
     clusters.check_all_there(cluster, "birds", wanted)
@@ -135,7 +138,7 @@ def throttles(cluster):
 
 def test_a_throttle_holds_and_goes(world):
     cluster = Movable(world, 4)
-    cluster.tool("topics", "--create", "--topic", "birds", "--replica-assignment", "1:2,2:3")
+    cluster.assign("birds", "1:2,2:3")
     command(["kcat", "-P", "-b", cluster.server, "-t", "birds", "-p", "0", "-X", "acks=all"],
             stdin="".join(f"{i}:{'v' * 1000}\n" for i in range(4000)))
     plan = cluster.plan(birds=[[1, 4], [4, 3]])
@@ -168,15 +171,15 @@ def test_a_throttle_holds_and_goes(world):
     cluster.wait_for_isr("birds", 2)
     cluster.reassign("--execute", plan, "--additional", "--throttle", 100000000)
     cluster.wait_until_done(plan)
-    check_equal(cluster.replicas("birds"), [[1, 3], [4, 3]], "replicas")
+    cluster.wait_for_replicas("birds", [[1, 3], [4, 3]])
     wait_for(lambda: not throttles(cluster), "every throttle to be gone")
 
 
 def test_cancel_override_delete_and_failover(world):
     # The tool takes no target that is fenced, so the dead must not be missed before it has asked.
     cluster = Movable(world, 5, **{"broker.session.connection.grace.ms": "0"})
-    cluster.tool("topics", "--create", "--topic", "birds", "--replica-assignment", "1:2,2:3")
-    cluster.tool("topics", "--create", "--topic", "fish", "--replica-assignment", "1:2,2:3")
+    cluster.assign("birds", "1:2,2:3")
+    cluster.assign("fish", "1:2,2:3")
     producer = clusters.Producer(cluster, "birds")
     producer.feed(0.5)
     code, out, _ = cluster.reassign("--execute", cluster.plan(birds=[[1, 9]]), code=None)
@@ -197,7 +200,7 @@ def test_cancel_override_delete_and_failover(world):
     # The tool would ask the dead broker to forget its throttle, and wait for it.
     out = cluster.reassign("--cancel", away, "--preserve-throttles")
     check_in("Successfully cancelled partition reassignment for: birds-1", out)
-    check_equal(cluster.replicas("birds"), [[4, 2], [2, 3]], "replicas")
+    cluster.wait_for_replicas("birds", [[4, 2], [2, 3]])
     check_in("None of the specified partition reassignments are active.",
              cluster.reassign("--cancel", away, "--preserve-throttles"))
     # A topic deleted in mid-move leaves the list; the active controller dies in mid-move, and the
@@ -219,7 +222,7 @@ def test_cancel_override_delete_and_failover(world):
     # birds-1 has its new list from the first moment of its move on.
     wait_for(lambda: cluster.reassign("--list").strip() == "No partition reassignments found.",
              "the moves to complete", 60)
-    check_equal(cluster.replicas("birds"), [[5, 2], [2, 5, 3]], "replicas")
+    cluster.wait_for_replicas("birds", [[5, 2], [2, 5, 3]])
     wanted = producer.stop()
     clusters.check_all_there(cluster, "birds", wanted)
     holders = [[], [0, 1], [1], [], [0, 1]]
@@ -229,7 +232,7 @@ def test_cancel_override_delete_and_failover(world):
 
 def test_elections(world):
     cluster = Movable(world, 5)
-    cluster.tool("topics", "--create", "--topic", "birds", "--replica-assignment", "4:5")
+    cluster.assign("birds", "4:5")
     cluster.wait_for_isr("birds", 2)
 
     def elect(kind):
@@ -247,7 +250,7 @@ def test_elections(world):
     cluster.wait_for_isr("birds", 2)
     check_in("Successfully completed leader election (PREFERRED) for partitions birds-0",
              elect("preferred"))
-    check_equal(leader(), 4, "leader")
+    wait_for(lambda: leader() == 4, "the preferred one to lead")
     # When the last in-sync replica is gone only an unclean election brings a leader back.
     cluster.node(5).stop()
     cluster.wait_for_isr("birds", 1)
@@ -355,7 +358,7 @@ def test_the_nearest_replica(world):
     """KIP-392: a consumer reads from its rack, and from the leader when nobody is there."""
     cluster = clusters.Cluster(world, racks=("a", "b", "c"), **{
         "replica.selector.class": "org.apache.kafka.common.replica.RackAwareReplicaSelector"})
-    cluster.tool("topics", "--create", "--topic", "birds", "--replica-assignment", "1:2:3")
+    cluster.assign("birds", "1:2:3")
     cluster.wait_for_isr("birds", 3)
     lines = [f"v{i}" for i in range(2000)]
     command(["kcat", "-P", "-b", cluster.server, "-t", "birds", "-X", "acks=all"],

@@ -66,14 +66,10 @@ def moves(*rows, topic="@t"):
          **({"log_dirs": row[2]} if len(row) > 2 else {})} for row in rows]})
 
 
-def create(cluster, topic, assignment):
-    cluster.tool("topics", "--create", "--topic", topic, "--replica-assignment", assignment)
-
-
 def test_usage(world):
     cluster = clusters.Cluster(world)
     tools = Tools(world, cluster)
-    create(cluster, "t", "1:2,2:3,3:1")
+    cluster.assign("t", "1:2,2:3,3:1")
     plan = moves((0, [2, 1]), topic="t")
     for arguments in (
             [], ["--help"], ["--version"], ["--list"], ["--nosuch"], ["--list", "--execute"],
@@ -103,7 +99,7 @@ def test_usage(world):
 def test_refusals(world):
     cluster = clusters.Cluster(world)
     tools = Tools(world, cluster)
-    create(cluster, "t", "1:2,2:3,3:1")
+    cluster.assign("t", "1:2,2:3,3:1")
     for plan in (moves((0, [1, 7]), topic="t"), moves((0, [1, 7]), (1, [9, 8]), topic="t"),
                  moves((0, [-1]), topic="t"), moves((0, [1]), topic="nope"),
                  moves((9, [1]), (7, [1]), (0, [2]), topic="t"), moves((0, [1]), topic="bad name!"),
@@ -140,7 +136,7 @@ def test_moves(world):
     cluster = clusters.Cluster(world)
     tools = Tools(world, cluster)
     for letter in "jm":
-        create(cluster, f"twin-{letter}", "1:2,2:3,3:1")
+        cluster.assign(f"twin-{letter}", "1:2,2:3,3:1")
 
     def settled(_):
         wait_for(lambda: "No partition" in tools.ours(TOOL, "--list")[1], "the end of all moves")
@@ -162,7 +158,7 @@ def test_under_way(world):
     cluster = clusters.Cluster(world)
     tools = Tools(world, cluster)
     for letter in "jm":
-        create(cluster, f"twin-{letter}", "1,2")
+        cluster.assign(f"twin-{letter}", "1,2")
         command([world.millrace, "produce", f"twin-{letter}", "-q", "-b", cluster.nodes[0].server],
                 stdin=("x" * 1000 + "\n") * 8000)
     file = ["--reassignment-json-file", "@"]

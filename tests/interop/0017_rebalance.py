@@ -62,6 +62,7 @@ class Dev:
         text = ",".join(":".join(str(i) for i in replicas) for replicas in assignment)
         command([self.world.millrace, "shim", "kafka-topics.sh", "--bootstrap-server", self.server,
                  "--create", "--topic", topic, "--replica-assignment", text])
+        wait_for(lambda: self.replicas(topic), f"the broker that passed it on to know {topic}")
         if records:
             line = "x" * 1000 + "\n"
             self.run("produce", topic, "-q", stdin=line * records)

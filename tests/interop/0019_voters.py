@@ -65,6 +65,14 @@ class Quorum:
               if how.get("by") else ("--bootstrap-server", self.nodes[1].server)),
             "--command-config", node.config, "add-controller", code=how.get("code", 0))
 
+    def admit(self, number, **how):
+        """A node is seen before it has the whole log and before it listens, and is refused until then."""
+        def said():
+            code, out, err = self.add(number, code=None, **how)
+            check(code == 0 or "TimeoutException" in out + err, out + err)
+            return code == 0 and out
+        return wait_for(said, f"node {number} to get its vote")
+
     def remove(self, number, **options):
         return self.tool("metadata-quorum", "remove-controller", "--controller-id", number,
                          "--controller-directory-id", meta(self.nodes[number], "directory.id"),
@@ -74,12 +82,12 @@ class Quorum:
 def test_controllers_come_and_go(world):
     quorum = Quorum(world)
     quorum.join(2)
-    check_in("Added controller 2", quorum.add(2))
+    check_in("Added controller 2", quorum.admit(2))
     check_equal(quorum.voters(), [1, 2], "voters")
     code, out, err = quorum.add(2, code=None)
     check(code != 0 and "already" in out + err, out + err)
     quorum.join(3)
-    quorum.add(3, by=2)  # a controller that does not lead names the one that does
+    quorum.admit(3, by=2)  # a controller that does not lead names the one that does
     check_equal(quorum.voters(), [1, 2, 3], "voters")
     wait_for(lambda: re.search(r"MaxFollowerLag:\s+0$", quorum.status(controllers=True), re.M),
              "all to be caught up")
@@ -98,7 +106,7 @@ def test_controllers_come_and_go(world):
     check(code != 0 and "not a voter" in out + err, out + err)
     wait_for(lambda: re.search(r'"id": 1, ', quorum.status().split("CurrentObservers")[1]),
              "node 1 to be an observer")
-    quorum.add(1)
+    quorum.admit(1)
     check_equal(quorum.voters(), [1, 2, 3], "voters")
     # A restart reads the voters from the log, whatever the file says.
     for number in (2, 3):
@@ -113,11 +121,9 @@ def test_a_java_controller_votes_and_leads(world):
     """Java's and ours in one quorum: each leads after the other stopped; all logs are the same."""
     quorum = Quorum(world)
     quorum.join(2, kind="kafka")
-    # Seen before its own listener is open, when it cannot say what it supports, and before it has
-    # the whole log: both are refused.
-    wait_for(lambda: quorum.add(2, code=None)[0] == 0, "the Java controller to get its vote")
+    quorum.admit(2)
     quorum.join(3)
-    wait_for(lambda: quorum.add(3, code=None)[0] == 0, "ours to get its vote")
+    quorum.admit(3)
     quorum.remove(1)
     wait_for(lambda: quorum.leader() in (2, 3), "another leader")
     leaders = set()

@@ -186,6 +186,8 @@ def test_a_killed_leader_is_missed_shortly(world):
                              if t["topic"] == "birds" for p in t["partitions"])
                          for node in cluster.brokers.values()), "all brokers to know the topic")
     wait_for(lambda: acked(cluster, "birds"), "the first record")
+    if world.kind == "millrace":
+        wait_for(lambda: "broker 11 was met" in cluster.controllers[1].log.read_text(), "the controller to meet it")
     started = time.monotonic()
     cluster.brokers[11].kill()
     wait_for(lambda: acked(cluster, "birds"), "the next record", 30)

@@ -151,9 +151,17 @@ def test_limits_of_connections(world):
             except TimeoutError:
                 pass
         check(closed, "an idle connection stays open")
-        others = [wire.Connection(broker.port) for _ in range(2)]
-        for other in others:
-            other.metadata([])
+
+        def served():
+            """The idle one is closed a moment before it counts no more."""
+            other = wire.Connection(broker.port)
+            try:
+                other.metadata([])
+            except (OSError, wire.Closed):
+                other.socket.close()
+                return None
+            return other
+        others = [wait_for(served, "a connection in place of the idle one") for _ in range(2)]
         with wire.Connection(broker.port) as one_more:
             check(one_more.closed(), "the fourth of an address is not closed")
         check_equal(len(busy.metadata([])["brokers"]), 1, "the busy connection")
@@ -182,7 +190,7 @@ def test_a_listeners_own_limit_changes_while_the_node_runs(world):
                 return not two.socket.recv(1)
             except BlockingIOError:
                 return True
-    check(not held_back(), "one connection is the limit before anybody said so")
+    wait_for(lambda: not held_back(), "two connections to be served before anybody set a limit")
     alter(world, broker, "brokers", "1", "listener.name.second.max.connections=1")
     wait_for(held_back, "the limit to hold")
     alter(world, broker, "brokers", "1", "listener.name.second.max.connections=5")

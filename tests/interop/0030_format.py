@@ -5,7 +5,7 @@ import re
 import stat
 
 import wire
-from harness import CLUSTER_ID, check, check_equal, check_in, command, main
+from harness import CLUSTER_ID, check, check_equal, check_in, command, main, wait_for
 
 SECOND_DIR = "DncJ8rZqQ8uKx2hWNSkZ3w"
 OLDER_KAFKA = "4.3.1"
@@ -239,6 +239,8 @@ def test_kafka_reads_the_metadata_log(world):
         with wire.Connection(broker.port) as connection:
             for i in range(12):
                 check_equal(connection.create_topic(f"topic-{len(world.brokers)}-{end.__name__}-{i}")[0], 0, "create")
+        wait_for(lambda: sum(p.suffix == ".checkpoint" for p in metadata_files(broker)) > 1,
+                 "a snapshot besides the one of format")
         end()
         text = world.java("dump-log", "--cluster-metadata-decoder", "--files",
                           ",".join(map(str, metadata_files(broker))))
@@ -247,7 +249,6 @@ def test_kafka_reads_the_metadata_log(world):
         check_in("KRaftVoters {", text)
         check_in('"type":"TOPIC_RECORD"', text)
         snapshots = [p for p in metadata_files(broker) if p.suffix == ".checkpoint"]
-        check(len(snapshots) > 1, "no snapshot besides the one of format")
         check(all(not p.stat().st_mode & 0o222 for p in snapshots), "a snapshot is writable")
         check(not list((broker.data / "__cluster_metadata-0").glob("*.tmp")), "a temporary file is left")
         broker.start()

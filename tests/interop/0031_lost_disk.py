@@ -62,7 +62,7 @@ def test_one_of_fixed_voters(world):
     cluster = clusters.Cluster(world, static=True)
     first, lost, stale = cluster.nodes
     stale.stop()
-    cluster.tool("topics", "--create", "--topic", "late", "--replica-assignment", "1")
+    cluster.assign("late", "1")
     command(["kcat", "-P", "-b", first.server, "-t", "late", "-X", "acks=all"], stdin="a\nb\n")
     first.stop()
     lost.kill()

@@ -25,8 +25,7 @@ def test_deleted_records_stay_deleted(world):
     cluster = clusters.Cluster(world, broker_session_timeout_ms=15000)
     controller = cluster.controller()
     leader, follower = [i for i in (1, 2, 3) if i != controller]
-    cluster.tool("topics", "--create", "--topic", "birds", "--replica-assignment",
-                 f"{leader}:{follower}")
+    cluster.assign("birds", f"{leader}:{follower}")
     command(["kcat", "-P", "-b", cluster.server, "-t", "birds", "-X", "acks=all"],
             stdin="".join(f"{i}\n" for i in range(10)))
     cluster.wait_for_isr("birds", 2)
@@ -64,6 +63,7 @@ def test_deleted_records_stay_deleted(world):
     cluster.node(leader).kill()
     wait_for(lambda: (cluster.partitions("birds") or [{"leader": -1}])[0]["leader"] == follower,
              "the follower to lead")
+    wait_for(lambda: earliest(follower) >= 0, "the follower to know that it leads")
     check_equal(earliest(follower), 7, "the first record after the failover")
 
 

@@ -56,6 +56,15 @@ class Nine:
         return {(t["name"], p["partition"]) for t in topics for p in t["partitions"]
                 if broker in p["replicas"]}
 
+    def partitions(self, topic, count):
+        """As described, once the broker that passed the change on has learnt of it."""
+        def known():
+            code, out, err = self.run("topic", "describe", topic, "-o", "json", code=None)
+            check(code == 0 or "no topic" in err, err)
+            found = json.loads(out)["items"][0]["partitions"] if code == 0 else []
+            return len(found) == count and found
+        return wait_for(known, f"{count} partitions of {topic}")
+
     def cordoned(self, broker):
         values = {c["key"]: c["value"] for c in self.items("config", "get", "broker", broker)}
         return values.get("cordoned.log.dirs")
@@ -67,7 +76,7 @@ class Nine:
 def check_placement(nine):
     planned = nine.items("topic", "create", "t", "-p", "9", "-r", "3", "--dry-run")[0]["placement"]
     nine.run("topic", "create", "t", "-p", "9", "-r", "3", "-c", "min.insync.replicas=2")
-    made = nine.items("topic", "describe", "t")[0]["partitions"]
+    made = nine.partitions("t", 9)
     check_equal([p["replicas"] for p in made], [p["replicas"] for p in planned],
                 "replicas, planned and made")
     for row in planned:
@@ -76,7 +85,7 @@ def check_placement(nine):
                         f"{axis} of partition {row['partition']}")
     more = nine.items("topic", "add-partitions", "t", "-p", "12", "--dry-run")[0]["placement"]
     nine.run("topic", "add-partitions", "t", "-p", "12")
-    made = nine.items("topic", "describe", "t")[0]["partitions"]
+    made = nine.partitions("t", 12)
     check_equal([p["replicas"] for p in made[9:]], [p["replicas"] for p in more], "added ones")
 
 
@@ -115,6 +124,7 @@ def check_lost_domain(nine):
     nine.dev("start", LOST)
     nine.run("health", "--wait", "60s", "--brokers", "9")
     nine.run("leader", "elect")
+    wait_for(lambda: all(p["leader"] == p["replicas"][0] for p in nine.partitions("t", 12)), "the preferred leaders")
     check_equal(sum(b["leaders"] for b in nine.items("broker", "list")), 12, "leaders")
     check_equal({f["state"] for f in nine.items("doctor")}, {"ok"}, "the doctor's findings")
 
@@ -193,7 +203,7 @@ def check_drain(nine):
     nine.dev("kill", "1009")
     wait_for(lambda: nine.states()[1009] == "down", "the end of 1009", 30)
     nine.run("broker", "decommission", "1009", "--yes")
-    check(1009 not in nine.states(), "1009 is forgotten")
+    wait_for(lambda: 1009 not in nine.states(), "1009 to be forgotten")
     nine.dev("start", "1009")
     wait_for(lambda: nine.states().get(1009) == "up", "a new 1009 takes replicas", 40)
     check_equal(nine.items("cluster")[0]["notRackSafePartitions"], 0, "violations at the end")
@@ -202,7 +212,7 @@ def check_drain(nine):
 def places_nothing(nine, broker):
     name = f"probe-{time.monotonic_ns()}"
     nine.run("topic", "create", name, "-p", "9", "-r", "3")
-    rows = nine.items("topic", "describe", name)[0]["partitions"]
+    rows = nine.partitions(name, 9)
     nine.run("topic", "delete", name, "--yes")
     return all(broker not in row["replicas"] for row in rows)
 

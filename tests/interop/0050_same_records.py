@@ -54,6 +54,11 @@ class Controller:
             return (isinstance(answer, dict) and answer["topics"] and
                     answer["topics"][0]["partitions"][0]["highWatermark"] > 0)
         wait_for(leads, f"{kind} to lead", 60)
+        # It registers itself when it likes, and the epoch of a broker is the offset of its record.
+        if not release.startswith("3.6"):
+            log = node.data / "__cluster_metadata-0/00000000000000000000.log"
+            dump = [world.millrace, "log", "dump", "--cluster-metadata-decoder", log]
+            wait_for(lambda: "REGISTER_CONTROLLER_RECORD" in command(dump, code=None)[1], f"{kind} to register", 60)
 
     def send(self, api, request, version=None):
         wanted = {"port": self.node.controller_port, "api": api, "version": version,

@@ -4,6 +4,7 @@
 three is stopped; all nodes stopped one after another and at the same time; a throttle and a change
 of leader; a deposed leader whose successor has deleted its records."""
 import importlib
+import json
 import re
 import signal
 
@@ -42,6 +43,9 @@ def test_java_sends_transactions_ahead(world: World) -> None:
     one before it, or the whole transaction is aborted."""
     cluster = Cluster(world, **INTERNAL)
     cluster.create("birds", partitions=3)
+    for node in cluster.nodes:
+        with wire.Connection(node.port) as connection:
+            wait_for(lambda: connection.led("birds"), f"{node.name} to serve what it leads")
     code, out, err = world.java(
         "producer-perf-test", "--topic", "birds", "--num-records", RECORDS, "--record-size", 100,
         "--throughput", 2000, "--transactional-id", "perf", "--transaction-duration-ms", 100,
@@ -49,9 +53,13 @@ def test_java_sends_transactions_ahead(world: World) -> None:
     check_equal(code, 0, f"exit code of the producer:\n{out[-2000:]}{err[-2000:]}")
     faults = re.findall(r"\w+Exception", out + err)
     check_equal(faults, [], "what went wrong for the producer")
-    read = command(["kcat", "-C", "-b", cluster.server, "-t", "birds", "-e", "-q", "-f", "%o\n",
-                    "-X", "isolation.level=read_committed"]).split()
-    check_equal(len(read), RECORDS, f"records in committed transactions; the producer said {out[-600:]}")
+
+    def committed() -> int:
+        return len(command(["kcat", "-C", "-b", cluster.server, "-t", "birds", "-e", "-q", "-f", "%o\n",
+                            "-X", "isolation.level=read_committed"]).split())
+    # A commit is answered before its markers are written.
+    wait_for(lambda: committed() >= RECORDS, f"all records to be committed; the producer said {out[-600:]}")
+    check_equal(committed(), RECORDS, "records in committed transactions")
 
 
 def test_topics_and_groups_with_one_of_three_stopped(world: World) -> None:
@@ -78,6 +86,17 @@ def test_topics_and_groups_with_one_of_three_stopped(world: World) -> None:
 def check_clean(cluster: Cluster) -> None:
     for node in cluster.nodes:
         check((node.data / ".kafka_cleanshutdown").exists(), f"{node.name} left no clean marker")
+
+
+def test_a_new_topic_is_described_at_once(world: World) -> None:
+    """Its leaders are named while they still make their logs."""
+    if world.kind == "kafka":
+        return  # the command is ours
+    cluster = Cluster(world)
+    where = ["-b", cluster.node(cluster.controller()).server, "--timeout", "60s"]
+    command([world.millrace, "topic", "create", "wide", "-p", 300, "-r", 3, *where])
+    described = json.loads(command([world.millrace, "topic", "describe", "wide", "-o", "json", *where]))
+    check_equal([one["endOffset"] for one in described["items"][0]["partitions"]], [0] * 300, "ends")
 
 
 def test_stops_with_nobody_left(world: World) -> None:
@@ -111,7 +130,7 @@ def test_a_throttle_does_not_hold_a_new_leader(world: World) -> None:
         return  # it holds them after the change
     cluster = Cluster(world, replication_quota_window_num=600, **INTERNAL)
     for topic, replicas in (("birds", "1:2:3"), ("moved", "1")):
-        cluster.tool("topics", "--create", "--topic", topic, "--replica-assignment", replicas)
+        cluster.assign(topic, replicas)
         cluster.tool("configs", "--alter", "--entity-type", "topics", "--entity-name", topic,
                      "--add-config", "leader.replication.throttled.replicas=*,"
                                      "follower.replication.throttled.replicas=*")
@@ -156,8 +175,7 @@ def test_a_deposed_leader_is_told_of_deleted_epochs(world: World) -> None:
         return  # it forgets epochs with their records
     cluster = Cluster(world)
     deposed, successor = cluster.node(1), cluster.node(2)
-    cluster.tool("topics", "--create", "--topic", "birds", "--replica-assignment", "1:2",
-                 "--config", "min.insync.replicas=2")
+    cluster.assign("birds", "1:2", "--config", "min.insync.replicas=2")
     cluster.wait_for_isr("birds", 2)
     uncommitted = wire.batch([b"sent twice"], producer=(7, 0, 0))
     successor.stop()
@@ -176,7 +194,7 @@ def test_an_old_high_watermark_costs_no_producers(world: World) -> None:
     """The same without a divergence: the batch was committed, which its killed leader has not written down."""
     cluster = Cluster(world, replica_high_watermark_checkpoint_interval_ms=3_600_000)
     deposed, successor = cluster.node(1), cluster.node(2)
-    cluster.tool("topics", "--create", "--topic", "birds", "--replica-assignment", "1:2")
+    cluster.assign("birds", "1:2")
     cluster.wait_for_isr("birds", 2)
     committed = wire.batch([b"sent twice"], producer=(7, 0, 0))
     check_equal(offset_given_by(deposed, committed, acks=-1), 0, "offset at the first leader")

@@ -251,15 +251,16 @@ def test_java_tools(world: World) -> None:
 
 def test_a_login_ends_and_is_made_again(world: World) -> None:
     """Java's clients log in anew in time, under load; a connection that does not is closed."""
-    node, port = node_with_sasl(world, connections_max_reauth_ms="3000")
+    # Java does it at 85 to 95 % of the time; the rest has to outlast a stall of the machine.
+    node, port = node_with_sasl(world, connections_max_reauth_ms="15000")
     with wire.Connection(node.port) as connection:
         connection.create_topic("t")
     config = world.folder / "alice.properties"
     config.write_text("".join(f"{k}={v}\n" for k, v in client_options("alice", "PLAIN").items()))
     code, out, err = world.java(
-        "producer-perf-test", "--topic", "t", "--num-records", 20000, "--record-size", 100, "--throughput", 2000,
+        "producer-perf-test", "--topic", "t", "--num-records", 64000, "--record-size", 100, "--throughput", 2000,
         "--bootstrap-server", f"127.0.0.1:{port}", "--command-config", config, "--command-property",
-        "retries=0", "--command-property", "acks=1", code=None)
+        "retries=0", "--command-property", "acks=1", code=None, seconds=120)
     check_equal((code, re.findall(r"\w+Exception", out + err)), (0, []), f"the producer's end\n{out}{err}")
     with wire.Connection(port) as connection:
         for frame in (handshake("PLAIN"), token(GOOD)):
@@ -267,14 +268,14 @@ def test_a_login_ends_and_is_made_again(world: World) -> None:
             connection.exactly(struct.unpack(">i", connection.exactly(4))[0])
 
         def served() -> bool:
-            """Until the three seconds are over."""
+            """Until the login is over."""
             try:
                 connection.send(VERSIONS)
                 connection.exactly(struct.unpack(">i", connection.exactly(4))[0])
             except (wire.Closed, OSError):
                 return False
             return True
-        wait_for(lambda: not served(), "the end of a connection whose login is over", 20)
+        wait_for(lambda: not served(), "the end of a connection whose login is over", 40)
 
 
 # --- nodes
@@ -285,8 +286,8 @@ def test_three_nodes_know_each_other(world: World) -> None:
 
     def in_sync() -> bool:
         node = next(node for node in cluster if node.alive())
-        listing = json.loads(str(kcat(node.port, "alice", "PLAIN", "-L", "-J", "-t", "t")))
-        partitions = listing["topics"][0]["partitions"]
+        code, listing, _ = kcat(node.port, "alice", "PLAIN", "-L", "-J", "-t", "t", code=None)
+        partitions = json.loads(listing)["topics"][0]["partitions"] if code == 0 else []  # it may not listen yet
         return len(partitions) == PARTITIONS and all(len(p["isrs"]) == len(cluster) for p in partitions)
 
     produce(cluster[0].port, 0, 500)

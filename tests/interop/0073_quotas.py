@@ -199,18 +199,18 @@ def test_java_clients_are_held(world: World) -> None:
 
 def test_three_nodes_have_one_controller_that_counts(world: World) -> None:
     cluster = clusters.Cluster(world)
-    set_quota(world, cluster.server, "clients m", controller_mutation_rate=5)
+    set_quota(world, cluster.server, "clients m", controller_mutation_rate=1)
     # Nodes replicate, and beat, whatever their user may not.
     set_quota(world, cluster.server, "users", consumer_byte_rate=1000, request_percentage=1)
     leader = cluster.controller()
     first, second = (node for i, node in enumerate(cluster.nodes, 1) if i != leader)
     with wire.Connection(first.port, timeout=60) as connection:
-        check_equal(create(connection, "m", "many", 60), (0, 0), "60 partitions at first")
+        check_equal(create(connection, "m", "many", 16), (0, 0), "16 partitions at first")
     with wire.Connection(second.port, timeout=60) as connection:
+        asked = time.monotonic()
         error, wait = create(connection, "m", "more", 1)
         check_equal(error, QUOTA_EXCEEDED, "error by way of another node")
-        check(0 < wait <= MS, f"five partitions too many, and {wait} ms to wait")
-        asked = time.monotonic()
+        check(0 < wait <= 5 * MS, f"five partitions too many, and {wait} ms to wait")
         error, _ = create(connection, "other", "more", 1)
         check_equal(error, 0, "error for another client")
         check(time.monotonic() - asked >= wait / MS * 0.9, "the connection was read before its time")

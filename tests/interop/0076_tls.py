@@ -316,7 +316,7 @@ def mixed_cluster(world: World, authority: Authority) -> tuple[typing.Any, Broke
     java.write_config()
     java.format(static=True).start(wait=False)
     cluster.wait_for_brokers(4, 150)
-    cluster.tool("topics", "--create", "--topic", "t", "--replica-assignment", "4:1:2,1:4:2,3:4:1")
+    cluster.assign("t", "4:1:2,1:4:2,3:4:1")
     return cluster, java
 
 

@@ -70,7 +70,7 @@ class Clients:
 
 def test_the_limit_is_that_of_all_nodes(world: World) -> None:
     cluster = clusters.Cluster(world, quota_window_num=str(WINDOWS))
-    cluster.tool("topics", "--create", "--topic", "t", "--replica-assignment", "1,2,3")
+    cluster.assign("t", "1,2,3")
     quotas.set_quota(world, cluster.server, "clients c", producer_byte_rate=LIMIT)
     # By the command that changes it in a running cluster.
     cluster.tool("configs", "--alter", "--entity-type", "brokers", "--entity-default",
@@ -101,7 +101,7 @@ def test_a_java_broker_among_ours(world: World) -> None:
     cluster = clusters.Cluster(world, quota_window_num=str(WINDOWS))
     java = clusters.broker_only(world, "kafka", 4, cluster.nodes, quota_window_num=str(WINDOWS))
     cluster.wait_for_brokers(4)
-    cluster.tool("topics", "--create", "--topic", "t", "--replica-assignment", "1,2,3,4")
+    cluster.assign("t", "1,2,3,4")
     quotas.set_quota(world, cluster.server, "clients c", producer_byte_rate=LIMIT)
     cluster.tool("configs", "--alter", "--entity-type", "brokers", "--entity-default",
                  "--add-config", "quota.scope=cluster")
@@ -124,7 +124,7 @@ def test_a_java_broker_among_ours(world: World) -> None:
 
 def test_java_producers_and_consumers_are_held_by_all_nodes_together(world: World) -> None:
     cluster = clusters.Cluster(world, quota_window_num=str(WINDOWS), quota_scope="cluster")
-    cluster.tool("topics", "--create", "--topic", "t", "--replica-assignment", "1,2,3,1,2,3")
+    cluster.assign("t", "1,2,3,1,2,3")
     limit, megabytes = 4 * LIMIT, 48
     quotas.set_quota(world, cluster.server, "clients", producer_byte_rate=limit, consumer_byte_rate=limit)
     out = world.java("producer-perf-test", "--topic", "t", "--num-records", megabytes * 1000, "--record-size", 1000,

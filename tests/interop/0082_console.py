@@ -231,17 +231,22 @@ def test_a_domain_is_killed_and_repaired(world: World) -> None:
 def test_records_stay_text(world: World) -> None:
     if world.kind == "kafka":
         return
-    _, address = cluster_with_moves_to_make(world)
+    dev, address = cluster_with_moves_to_make(world)
     with browser() as chromium:
         console = Console(chromium, address, WIDE)
         page = console.page
         console.open("/topics/orders/messages?from=now")
+        records = page.get_by_test_id("records")
+
+        def listens() -> bool:
+            dev.run("produce", "orders", "-q", stdin="anybody there\n")
+            return "anybody there" in records.inner_text()
+        wait_for(listens, "the stream to have begun")
         page.get_by_label("Key").fill("<b>key</b>")
         page.get_by_label("Value").fill(EVIL)
         page.get_by_role("button", name="Produce").click()
-        records = page.get_by_test_id("records")
         wait_for(lambda: EVIL in records.inner_text() and "<b>key</b>" in records.inner_text(), "the record, as text")
-        records.get_by_role("button").first.click()
+        records.get_by_role("button").filter(has_text="<b>key</b>").click()
         check_equal(records.locator("pre").inner_text(), EVIL, "the record, opened")
         check_equal(records.locator("img, script, td b").count(), 0, "elements made of a record")
         console.end()

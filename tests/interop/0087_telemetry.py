@@ -6,7 +6,20 @@ import json
 import struct
 import subprocess
 
-from harness import ROOT, Broker, World, check, check_equal, check_in, command, die_with_parent, jvm, main, wait_for
+from harness import (
+    ROOT,
+    Broker,
+    Failure,
+    World,
+    check,
+    check_equal,
+    check_in,
+    command,
+    die_with_parent,
+    jvm,
+    main,
+    wait_for,
+)
 
 import wire
 
@@ -69,6 +82,23 @@ def figures(ports: list[int], name: str, label: str = "") -> list[float]:
                   if line.split("{")[0] == family and label in line)
 
 
+def wait_for_sent(ports: list[int], records: int) -> int:
+    """The place of a node that Java's producer has told of so many records. It counts a record each time that
+    it sends it, and may turn to another node while the first still shows what it said there."""
+    told: list[list[float]] = []
+
+    def is_told() -> bool:
+        sent, again = ([figures([port], PRODUCER + name) for port in ports]
+                       for name in ("record.send.total", "record.retry.total"))
+        told[:] = [[a - b for a, b in zip(one, other, strict=False)] for one, other in zip(sent, again, strict=True)]
+        return [records] in told
+    try:
+        wait_for(is_told, "what the producer sent")
+    except Failure as failure:
+        raise Failure(f"{failure}; the nodes say {told}") from None
+    return told.index([records])
+
+
 def producer(world: World, servers: str, records: int) -> subprocess.Popen[bytes]:
     """Java's, at its defaults. It lives until its input ends: one that closes may keep its last word to itself."""
     arguments = jvm("org.apache.kafka.tools.ConsoleProducer", "--bootstrap-server", servers, "--topic", "t")
@@ -97,10 +127,13 @@ def test_kafkas_tool_and_javas_clients(world: World) -> None:
         check(code != 0 and why in out + err, f"{words}: exit {code}\n{out}{err}")
 
     living = producer(world, node.server, 7)
-    wait_for(lambda: figures([port], PRODUCER + "record.send.total") == [7.0], "what the producer sent")
-    java("console-consumer", *server, "--topic", "t", "--group", "readers", "--from-beginning", "--timeout-ms", "2000")
-    check_equal(figures([port], CONSUMER + "fetch.manager.records.consumed.total", 'group_id="readers"}'), [7.0],
-                "records read")
+    wait_for_sent([port], 7)
+    arguments = jvm("org.apache.kafka.tools.consumer.ConsoleConsumer", *server, "--topic", "t", "--group", "readers",
+                    "--from-beginning")
+    reader = subprocess.Popen(arguments, stdout=subprocess.DEVNULL, preexec_fn=die_with_parent)  # noqa: PLW1509
+    world.at_end(reader.kill)
+    wait_for(lambda: figures([port], CONSUMER + "fetch.manager.records.consumed.total", 'group_id="readers"}') == [7.0],
+             "what the consumer read", 60)
     java_clients = [line for line in admin.series(port)
                     if line.startswith("millrace_client_info{") and 'client_software_name="apache-kafka-java"' in line]
     check_equal(len(java_clients), 2, "clients that are told about")
@@ -150,8 +183,7 @@ def test_three_nodes(world: World) -> None:
     wait_for(lambda: all("all" in command([*question, node.server]) for node in cluster.nodes), "all nodes to know it")
     living = producer(world, ",".join(node.server for node in cluster.nodes), 7)
     sent = PRODUCER + "record.send.total"
-    wait_for(lambda: figures(ports, sent) == [7.0], "one of them to be told")
-    place = next(place for place, port in enumerate(ports) if figures([port], sent))
+    place = wait_for_sent(ports, 7)
     living.communicate(timeout=60)
 
     # Not Java's: where a push is under way as its broker stops, it is silent for five minutes.
@@ -163,18 +195,18 @@ def test_three_nodes(world: World) -> None:
     with Client(cluster.nodes[other]) as client:
         client.instance, client.subscription = first.instance, first.subscription
         check_equal(client.push(bytes.fromhex(metrics), int(compression)), OK, "a push to one who never met it")
-        check_equal(figures([ports[other]], sent), [1234.0], "what another one is told")
+        check_equal(figures([ports[other]], sent, 'client_id="raw"'), [1234.0], "what another one is told")
 
 
 def test_raw_pushes(world: World) -> None:
     if world.kind == "kafka":
         return
     node, port = node_with_metrics(world, telemetry_max_bytes="4000")
-    command([world.millrace, "config", "set", "client-metrics", "raw", "metrics=*", "interval.ms=500",
+    command([world.millrace, "config", "set", "client-metrics", "raw", "metrics=*", "interval.ms=200000",
              "-b", node.server])
     check(offers_telemetry(node), "telemetry is not offered")
     pushes = [line.split() for line in (ROOT / "tests/golden/telemetry/pushes.txt").read_text("utf-8").splitlines()]
-    wanted = {"error": OK, "compressions": [4, 3, 1, 2], "interval": 500, "largest": 4000}
+    wanted = {"error": OK, "compressions": [4, 3, 1, 2], "interval": 200000, "largest": 4000}
     for number, (compression, metrics) in enumerate(pushes, 1):
         with Client(node) as client:
             check_equal(client.subscribe(), wanted, "subscription")

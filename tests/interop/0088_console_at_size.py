@@ -23,7 +23,7 @@ TOPICS_PER_REQUEST = 400  # Kafka takes at most 10,000 records at once
 TRIES = 5  # of which the median and the slowest are printed
 ANSWER_BYTES_MAX = 250_000
 ELEMENTS_MAX = 4_000
-OFFSET_COMMIT, FIND_COORDINATOR, DELETE_RECORDS = 8, 10, 21
+OFFSET_COMMIT, OFFSET_FETCH, FIND_COORDINATOR, DELETE_RECORDS = 8, 9, 10, 21
 COMMITS_IN_FLIGHT = 200
 DELETED = 1_000_000 if IS_LARGE else 20_000
 BATCH = 10_000
@@ -73,6 +73,8 @@ def commit_offsets(connection: Any, topics: list[str]) -> None:
     """Each group reads one topic, and is nowhere near its end."""
     question = wire.string("group") + b"\0"
     wait_for(lambda: connection.ask(FIND_COORDINATOR, 1, question).take("ih")[1] == 0, "a coordinator")
+    asked = wire.string("group") + wire.array([wire.string(topics[0]) + wire.array([struct.pack(">i", 0)])])
+    wait_for(lambda: connection.ask(OFFSET_FETCH, 2, asked).data[-2:] == b"\0\0", "it to have read its log")
     places = wire.array([struct.pack(">iq", place, 0) + wire.nullable("") for place in range(PARTITIONS_PER_TOPIC)])
 
     def take() -> None:

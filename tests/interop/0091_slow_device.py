@@ -125,7 +125,7 @@ def test_a_follower_claims_only_what_it_has_written(world: World) -> None:
     with slow_devices(world):
         cluster = clusters.Cluster(world, shards=1)
     for topic in ("slow", "quick"):
-        cluster.tool("topics", "--create", "--topic", topic, "--replica-assignment", "1:2:3")
+        cluster.assign(topic, "1:2:3")
         cluster.wait_for_isr(topic, 3)
     leader, follower = cluster.node(1), cluster.node(2)
     with wire.Connection(leader.port) as writer, wire.Connection(leader.port) as reader:
