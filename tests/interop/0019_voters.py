@@ -159,29 +159,49 @@ def test_a_controller_joins_by_itself(world):
     check(former not in quorum.status(), "the old disk is forgotten")
 
 
+def add_voter(quorum, *more):
+    """The words of our command for node 2."""
+    return [quorum.world.millrace, "quorum", "add-voter", "2", "-b", quorum.nodes[1].server, "--endpoint",
+            f"CONTROLLER://127.0.0.1:{quorum.nodes[2].controller_port}", *more]
+
+
+def begin(world, words):
+    process = subprocess.Popen(words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                               preexec_fn=die_with_parent)
+    world.at_end(process.kill)
+    return process
+
+
 def test_our_command_waits_for_the_controller(world):
-    """It is not there when the leader first asks it; and its former disk is an observer still."""
+    """It is not there when the leader first asks it. A command that waits meanwhile is not taken for done."""
     if world.kind == "kafka":
         return  # the command is ours
     quorum = Quorum(world)
-    node = quorum.join(2)
-    node.kill()
-    for directory in ("AAAAAAAAAAAAAAAAAAABAA", "f____________________w"):  # whichever is listed first
-        command(["rm", "-r", node.data])
-        node.format("--no-initial-controllers")
-        path = node.data / "meta.properties"
-        path.write_text(path.read_text().replace(meta(node, "directory.id"), directory))
-        node.start(wait=False)
-        wait_for(lambda: meta(node, "directory.id") in quorum.status(), "the new disk to be seen")
-        node.kill()
+    node = quorum.join(2).kill()
+    directory = meta(node, "directory.id")
     with socket.create_server(("127.0.0.1", node.controller_port)) as stand_in:
-        adding = subprocess.Popen([world.millrace, "quorum", "add-voter", "2", "--endpoint",
-                                   f"CONTROLLER://127.0.0.1:{node.controller_port}", "--timeout", "60s",
-                                   "-b", quorum.nodes[1].server], stdout=subprocess.PIPE,
-                                  stderr=subprocess.STDOUT, text=True, preexec_fn=die_with_parent)
-        world.at_end(adding.kill)
+        adding = begin(world, add_voter(quorum, f"--directory-id={directory}", "--timeout", "90s"))
         stand_in.settimeout(60)
-        stand_in.accept()[0].close()
+        with stand_in.accept()[0]:
+            code, out, _ = command([world.millrace, "quorum", "remove-voter", "1", f"--directory-id={directory}",
+                                    "--yes", "-b", quorum.nodes[1].server], code=None)
+            check(code != 0, f"a voter with the directory of another: {out}")
+    node.start(wait=False)
+    check_in(f"node 2 (directory {directory}) is a voter now", adding.communicate()[0])
+    check_equal(quorum.voters(), [1, 2], "voters")
+
+
+def test_a_disk_that_is_gone_gets_no_vote(world):
+    """The leader lists it as an observer for minutes."""
+    if world.kind == "kafka":
+        return  # its tool reads the directory's id from the disk
+    quorum = Quorum(world)
+    node = quorum.join(2).kill()
+    command(["rm", "-r", node.data])
+    node.format("--no-initial-controllers")
+    code, _, err = command(add_voter(quorum, "--timeout", "4s"), code=None)
+    check_equal((code, "observer 2 fetches no more" in err), (5, True), err)
+    adding = begin(world, add_voter(quorum, "--timeout", "60s"))
     node.start(wait=False)
     check_in(f"node 2 (directory {meta(node, 'directory.id')}) is a voter now", adding.communicate()[0])
     check_equal(quorum.voters(), [1, 2], "voters")

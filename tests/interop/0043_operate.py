@@ -366,7 +366,7 @@ def test_a_vote_is_given_and_taken(world):
     run("quorum", "remove-voter", "2", "--yes")
     check(roles().get(2) != "voter", "2 votes no more")
     text = command([world.millrace, "quorum", "add-voter", "7", "--endpoint", "CONTROLLER://h:1",
-                    "-b", first.server], code=None)
+                    "--timeout", "3s", "-b", first.server], code=None)
     check_equal(text[0], 5, "a controller that nobody knows")
 
 

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <charconv>
 #include <iostream>
+#include <map>
 
 #include "cli/client/client.h"
 #include "cli/cluster/quorum_state.h"
@@ -26,6 +27,8 @@ constexpr int kChangePauseMs = 200;
 /// A leader gives a change of voters 2 s (controller.quorum.request.timeout.ms). With less time left,
 /// its reason would give way to "no answer".
 constexpr int kChangeMs = 2'500;
+/// The leader holds a fetch for 500 ms and may count it anew until then, also when its sender is dead.
+constexpr int64_t kFetchEchoMs = 1'000;
 
 /// A Failure when the server does not tell.
 QuorumState describe(Client& client) {
@@ -118,33 +121,57 @@ struct VoterOptions {
     std::vector<std::string> endpoints;
 };
 
-/// The directory id given, or the one that the node reports.
-Uuid directory_of(Client& client, const VoterOptions& options, bool observer) {
-    if (!options.directory.empty()) {
-        const auto id = Uuid::parse(options.directory);
-        if (!id)
-            throw Failure{kUsage, fmt::format("'{}' is no directory id", options.directory),
-                          "directory.id in meta.properties has it"};
-        return *id;
-    }
+Uuid parse_directory(const std::string& text) {
+    if (const auto id = Uuid::parse(text)) return *id;
+    throw Failure{kUsage, fmt::format("'{}' is no directory id", text), "directory.id in meta.properties has it"};
+}
+
+/// Voters and observers as their leader knows them; a Failure while there is none.
+wire::DescribeQuorumResponse::PartitionData members_of(Client& client) {
     const QuorumState state = describe(client);
     if (state.leaderless()) {
         Failure failure = *state.trouble();
         failure.exit_code = kFailed;
         throw failure;
     }
-    const auto& quorum = state.answer.topics.front().partitions.front();
-    const Replica* latest = nullptr;  // the disk that a node had before is an observer for minutes
-    for (const Replica& replica : observer ? quorum.observers : quorum.current_voters) {
-        if (replica.replica_id != options.id) continue;
-        if (latest == nullptr || replica.last_fetch_timestamp > latest->last_fetch_timestamp) latest = &replica;
+    return state.answer.topics.front().partitions.front();
+}
+
+std::optional<Uuid> directory_among(const std::vector<Replica>& replicas, int32_t id) {
+    for (const Replica& replica : replicas) {
+        if (replica.replica_id == id) return replica.replica_directory_id;
     }
-    if (latest != nullptr) return latest->replica_directory_id;
+    return std::nullopt;
+}
+
+Uuid directory_of_voter(Client& client, int32_t id) {
+    if (const auto directory = directory_among(members_of(client).current_voters, id)) return *directory;
+    throw Failure{kNotFound, fmt::format("no voter {} is known to the quorum", id),
+                  "millrace quorum status lists them"};
+}
+
+/// Of the observer that fetches while the command runs. A disk that the node had before is listed for
+/// minutes, and the leader would give it the vote if the new process answers in its place.
+Uuid directory_of_observer(Client& client, int32_t id) {
+    // Each look starts the client's own limit anew.
+    const TimePoint give_up =
+        std::max(client.deadline(), std::chrono::steady_clock::now() + std::chrono::milliseconds(kChangeMs));
+    std::map<Uuid, int64_t> first_fetch_ms;
+    do {
+        const auto members = members_of(client);
+        for (const Replica& replica : members.observers) {
+            if (replica.replica_id != id) continue;
+            const int64_t first =
+                first_fetch_ms.try_emplace(replica.replica_directory_id, replica.last_fetch_timestamp).first->second;
+            if (replica.last_fetch_timestamp > first + kFetchEchoMs) return replica.replica_directory_id;
+        }
+        if (first_fetch_ms.empty() && directory_among(members.current_voters, id).has_value()) break;
+        ::poll(nullptr, 0, kChangePauseMs);
+    } while (std::chrono::steady_clock::now() < give_up);
     throw Failure{kNotFound,
-                  fmt::format("no {} {} is known to the quorum", observer ? "observer" : "voter",
-                              options.id),
-                  observer ? "start the controller first, or give --directory-id"
-                           : "millrace quorum status lists them"};
+                  first_fetch_ms.empty() ? fmt::format("no observer {} is known to the quorum", id)
+                                         : fmt::format("observer {} fetches no more", id),
+                  "start the controller first, or give --directory-id"};
 }
 
 wire::AddRaftVoterRequest::Listener parse_endpoint(const std::string& text) {
@@ -185,15 +212,6 @@ void print_change(const Context& context, int32_t id, const Uuid& directory, boo
     }
 }
 
-bool has_vote(Client& client, int32_t id, const Uuid& directory) {
-    const QuorumState state = describe(client);
-    if (state.leaderless()) throw *state.trouble();
-    const auto& voters = state.answer.topics.front().partitions.front().current_voters;
-    return std::any_of(voters.begin(), voters.end(), [&](const Replica& replica) {
-        return replica.replica_id == id && replica.replica_directory_id == directory;
-    });
-}
-
 /// Asks until --timeout while the refusal may pass: the node has not caught up or does not listen yet,
 /// another change is under way, the leader is new. A try that was given up on may have made the change.
 template <class Response, class Request>
@@ -205,7 +223,9 @@ void change_voters(Client& client, const Request& request, bool gives_vote) {
            client.timeout_ms() > kChangeMs) {
         ::poll(nullptr, 0, kChangePauseMs);
         response = client.ask<Response>(request);
-        if (says(made_already) && has_vote(client, request.voter_id, request.voter_directory_id) == gives_vote) return;
+        if (!says(made_already)) continue;
+        const auto voting = directory_among(members_of(client).current_voters, request.voter_id);
+        if (gives_vote ? voting == request.voter_directory_id : !voting.has_value()) return;
     }
     check_error(response.error_code, response.error_message, fmt::format("voter {}", request.voter_id));
 }
@@ -216,9 +236,10 @@ void add_voter(const Context& context, const VoterOptions& options) {
     for (const std::string& text : options.endpoints)
         request.listeners.push_back(parse_endpoint(text));
     request.cluster_id = cluster_id_of(client);
-    request.timeout_ms = client.timeout_ms();
     request.voter_id = options.id;
-    request.voter_directory_id = directory_of(client, options, true);
+    request.voter_directory_id =
+        options.directory.empty() ? directory_of_observer(client, options.id) : parse_directory(options.directory);
+    request.timeout_ms = client.timeout_ms();
     change_voters<wire::AddRaftVoterResponse>(client, request, true);
     print_change(context, options.id, request.voter_directory_id, true);
 }
@@ -229,7 +250,8 @@ void remove_voter(const Context& context, const VoterOptions& options) {
     wire::RemoveRaftVoterRequest request;
     request.cluster_id = cluster_id_of(client);
     request.voter_id = options.id;
-    request.voter_directory_id = directory_of(client, options, false);
+    request.voter_directory_id =
+        options.directory.empty() ? directory_of_voter(client, options.id) : parse_directory(options.directory);
     change_voters<wire::RemoveRaftVoterResponse>(client, request, false);
     print_change(context, options.id, request.voter_directory_id, false);
 }
