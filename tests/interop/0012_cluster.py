@@ -186,7 +186,7 @@ def isr_changes(node, topic):
     created = next(r["data"] for r in records
                    if r["type"] == "TOPIC_RECORD" and r["data"]["name"] == topic)
     return [r["data"]["isr"] for r in records if r["type"] == "PARTITION_CHANGE_RECORD" and
-            r["data"]["topicId"] == created["topicId"] and r["data"].get("isr")]
+            r["data"]["topicId"] == created["topicId"] and r["data"].get("isr") is not None]
 
 
 def test_a_quorum_is_described(world):

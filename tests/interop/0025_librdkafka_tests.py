@@ -24,7 +24,7 @@ CONFIG = {"WITH_SOCKEM": 1, "HAVE_STRNDUP": 1, "HAVE_STRCASESTR": 1, "HAVE_GETRU
           "HAVE_PTHREAD_SETNAME_GNU": 1}
 # Those of groups and transactions, by number; in the second, parts of their names.
 WHOLE = ("0018", "0019", "0022", "0029", "0030", "0045", "0050", "0051", "0056", "0061", "0083", "0084",
-         "0089", "0093", "0099", "0112", "0118", "0122", "0130", "0132", "0137")
+         "0089", "0093", "0099", "0112", "0118", "0122", "0130", "0132")
 PARTS = {
     "0081": ("DeleteGroups with main", "ListConsumerGroups with main", "DescribeConsumerGroups with main",
              "DeleteConsumerGroupOffsets with main", "AlterConsumerGroupOffsets with main",
@@ -34,6 +34,7 @@ PARTS = {
              "do_test_fatal_idempo_error", "do_test_empty_txn", "do_test_wmark"),
     "0113": ("a_assign_tests", "b_subscribe", "c_subscribe", "d_change", "e_change", "f_assign", "g_incremental",
              "k_add_partition", "l_unsubscribe", "m_unsubscribe", "s_subscribe", "t_max_poll", "v_commit", "x_incremental"),
+    "0137": ("do_test_consume_batch_with_seek",),  # apart: it fails twice over, which ends all beside it
 }
 CLOSE_HANGS = "deletes a topic: up to librdkafka 2.1.0 closing the consumer may then hang"
 NOT_RUN = {
@@ -56,6 +57,7 @@ RACES = {
     "0061": "statistics from before a message may be handed out after it",
     "b_subscribe": "counts how often members are assigned; when a heartbeat is late it is once more, and it waits for ever",
     "x_incremental": "asks one broker for a topic that another made 15 ms ago",
+    "do_test_consume_batch_with_seek": "seeks in one thread while another reads, and wants the seek to be first",
 }
 SECONDS = 150
 NEWEST = "2.16.2"  # of confluent-kafka, which brings its librdkafka along
