@@ -21,7 +21,7 @@ Status Partition::become_follower(const metadata::PartitionImage& image) {
     partition_epoch_ = image.partition_epoch;
     leader_id_ = image.leader;
     if (!new_epoch) return {};
-    leader_mark_ = kNoOffset;
+    leader_mark_ = leader_start_ = kNoOffset;
     // Without epochs the leader cannot tell where the logs part: only what is committed is sure.
     if (log_->latest_epoch() == kNoLeaderEpoch && log_->log_end_offset() > log_->high_watermark()) {
         if (cut_to(log_->high_watermark(), "its batches name no leader epoch") ==
@@ -160,8 +160,14 @@ void Partition::follow_watermark() {
 /// The leader's high watermark and log start, as far as this log reaches.
 void Partition::follow_marks(const FetchedRecords& fetched) {
     leader_mark_ = fetched.high_watermark;
+    leader_start_ = fetched.log_start;
     follow_watermark();
-    const Offset start = std::min(fetched.log_start, log_->high_watermark());
+    follow_start();
+}
+
+/// Also after a write: within a fetch session the leader says its start only once.
+void Partition::follow_start() {
+    const Offset start = std::min(leader_start_, log_->high_watermark());
     if (start <= log_->log_start_offset()) return;
     const Result<ErrorCode> moved = log_->advance_start(start);
     if (!moved.ok()) fail(moved.status());

@@ -125,6 +125,7 @@ void Partition::on_written() {
         if (alive && !flushes_.empty()) release_written();
     } else {
         follow_watermark();
+        if (alive && !offline_) follow_start();
     }
     if (alive && !(turns_.empty() && after_write_.empty())) wake_writers();
 }

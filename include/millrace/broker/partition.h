@@ -258,6 +258,7 @@ class Partition {
     storage::SpaceUse copied_use() const;
     void follow_marks(const FetchedRecords& fetched);
     void follow_watermark();
+    void follow_start();
     ErrorCode note_follower(const PartitionFetch& fetch);
     Offset low_watermark();
     void settle_deletions();
@@ -331,6 +332,7 @@ class Partition {
     PartitionTraffic traffic_;
     std::vector<NodeId> adding_;       // replicas that a reassignment makes
     Offset leader_mark_ = kNoOffset;   // the leader's high watermark, while this replica follows
+    Offset leader_start_ = kNoOffset;  // and its log start
     Lifetime alive_;                   // with this log
 };
 
