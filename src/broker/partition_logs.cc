@@ -76,6 +76,13 @@ void PartitionLogs::adopt_logs(LogDir& dir) {
             return;
         }
         if (log.topic_id().is_zero()) {
+            // A crash took its id, so it may be of a deleted topic of this name: its offsets and epochs
+            // would pass for this one's. Kafka sets all such logs aside; here those that can be fetched again.
+            if (state->has_leader() && state->leader != self && !state->in_isr(self)) {
+                log_warn(kLog, "{} in {} names no topic id, and is fetched anew", name.to_string(), dir.path);
+                strays.push_back(name);
+                return;
+            }
             const Status status = log.set_topic_id(topic->id);
             if (!status.ok()) return shard_.log_dirs().fail(dir.path, status);
         }

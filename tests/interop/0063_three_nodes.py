@@ -99,6 +99,27 @@ def test_a_new_topic_is_described_at_once(world: World) -> None:
     check_equal([one["endOffset"] for one in described["items"][0]["partitions"]], [0] * 300, "ends")
 
 
+def test_a_log_without_its_id_does_not_pass_for_a_namesake(world: World) -> None:
+    """A loss of power takes the id of a young topic, which is deleted and made again meanwhile."""
+    cluster = Cluster(world)
+
+    def make(word: str, count: int) -> None:
+        cluster.assign("birds", "1:2:3")
+        for _ in range(count):
+            command(["kcat", "-P", "-b", cluster.node(1).server, "-t", "birds", "-X", "acks=all"], stdin=f"{word}\n")
+    make("old", 1)
+    cluster.wait_for_identical("birds", 1)
+    cluster.node(3).kill()
+    (cluster.node(3).data / "birds-0/partition.metadata").unlink()
+    cluster.wait_for_isr("birds", 2)
+    cluster.tool("topics", "--delete", "--topic", "birds")
+    wait_for(lambda: not any((cluster.node(n).data / "birds-0").exists() for n in (1, 2)), "the old logs to go")
+    make("new", 2)
+    cluster.node(3).start()
+    cluster.wait_for_isr("birds", 3)
+    cluster.wait_for_identical("birds", 1)
+
+
 def test_stops_with_nobody_left(world: World) -> None:
     """One after another, then all at the same time, as `docker compose down` does. stop() gives
     each a minute: a node that waited for a controller would take five."""
