@@ -31,6 +31,12 @@ constexpr size_t kPreferredDirsMax = 100'000;
 constexpr Duration kFolderPause = milliseconds(10);
 constexpr Duration kFolderWaitMax = seconds(60);
 constexpr size_t kNoLimit = std::numeric_limits<size_t>::max();
+
+/// The controller takes this replica to have all that was acknowledged, or the most of it: it may be elected.
+bool is_relied_on(const metadata::PartitionImage& state, NodeId node) {
+    return state.leader == node || state.in_isr(node) || std::ranges::count(state.elr, node) > 0 ||
+           std::ranges::count(state.last_known_elr, node) > 0;
+}
 }  // namespace
 
 void PartitionLogs::adopt() {
@@ -77,9 +83,8 @@ void PartitionLogs::adopt_logs(LogDir& dir) {
         }
         if (log.topic_id().is_zero()) {
             // A crash took its id, so it may be of a deleted topic of this name: its offsets and epochs
-            // would pass for this one's. Kafka sets all such logs aside; here those that can be fetched again.
-            if (state->has_leader() && state->leader != self && !state->in_isr(self)) {
-                log_warn(kLog, "{} in {} names no topic id, and is fetched anew", name.to_string(), dir.path);
+            // would pass for this one's. Kafka sets all such logs aside; here those that nobody relies on.
+            if (!is_relied_on(*state, self)) {
                 strays.push_back(name);
                 return;
             }
@@ -89,8 +94,10 @@ void PartitionLogs::adopt_logs(LogDir& dir) {
         shard_.add_partition(name, topic->id, log, dir);
     });
     for (const TopicPartition& name : strays) {
-        log_warn(kLog, "{} in {} belongs to no topic of this cluster that is assigned here; "
-                 "it is renamed to ...-stray and kept", name.to_string(), dir.path);
+        const char* why = dir.store->find(name)->topic_id().is_zero()
+                              ? "does not say which topic of that name it is of"
+                              : "belongs to no topic of this cluster that is assigned here";
+        log_warn(kLog, "{} in {} {}; it is renamed to ...-stray and kept", name.to_string(), dir.path, why);
         const Status status = dir.store->set_aside(name);
         if (!status.ok()) shard_.log_dirs().fail(dir.path, status);
     }

@@ -310,8 +310,7 @@ Status LogStore::remove(const TopicPartition& partition, Instant now, Duration d
 Status LogStore::set_aside(const TopicPartition& partition) {
     std::string moved;
     MILLRACE_TRY(inner_->move_away(inner_->logs, partition, PartitionFolderKind::Stray, moved));
-    log_warn(kChannel, "{}: not of this cluster's metadata, set aside as {}",
-             partition.to_string(), moved);
+    log_warn(kChannel, "{}: set aside as {}", partition.to_string(), moved);
     return {};
 }
 

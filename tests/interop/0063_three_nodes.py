@@ -99,25 +99,48 @@ def test_a_new_topic_is_described_at_once(world: World) -> None:
     check_equal([one["endOffset"] for one in described["items"][0]["partitions"]], [0] * 300, "ends")
 
 
+def logs_of_birds(cluster: Cluster, number: int) -> list[bytes]:
+    return [path.read_bytes() for path in sorted((cluster.node(number).data / "birds-0").glob("*.log"))]
+
+
 def test_a_log_without_its_id_does_not_pass_for_a_namesake(world: World) -> None:
     """A loss of power takes the id of a young topic, which is deleted and made again meanwhile."""
     cluster = Cluster(world)
 
     def make(word: str, count: int) -> None:
-        cluster.assign("birds", "1:2:3")
+        cluster.assign("birds", "1:3")
         for _ in range(count):
             command(["kcat", "-P", "-b", cluster.node(1).server, "-t", "birds", "-X", "acks=all"], stdin=f"{word}\n")
     make("old", 1)
-    cluster.wait_for_identical("birds", 1)
+    wait_for(lambda: logs_of_birds(cluster, 3) == logs_of_birds(cluster, 1), "the first record on both")
     cluster.node(3).kill()
     (cluster.node(3).data / "birds-0/partition.metadata").unlink()
-    cluster.wait_for_isr("birds", 2)
+    cluster.wait_for_isr("birds", 1)
     cluster.tool("topics", "--delete", "--topic", "birds")
-    wait_for(lambda: not any((cluster.node(n).data / "birds-0").exists() for n in (1, 2)), "the old logs to go")
+    wait_for(lambda: not (cluster.node(1).data / "birds-0").exists(), "the old log to go")
     make("new", 2)
+    cluster.node(1).stop()  # it comes back to a partition without leader
     cluster.node(3).start()
-    cluster.wait_for_isr("birds", 3)
-    cluster.wait_for_identical("birds", 1)
+    cluster.node(1).start()
+    cluster.wait_for_isr("birds", 2)
+    wait_for(lambda: logs_of_birds(cluster, 3) == logs_of_birds(cluster, 1), "the same log on both")
+
+
+def test_an_eligible_replica_keeps_a_log_without_its_id(world: World) -> None:
+    if world.kind == "kafka":
+        return  # it sets the log aside
+    cluster = Cluster(world)
+    cluster.assign("birds", "1:3", "--config", "min.insync.replicas=2")
+    command(["kcat", "-P", "-b", cluster.node(1).server, "-t", "birds", "-X", "acks=all"], stdin="a\nb\n")
+    cluster.node(3).stop()
+    cluster.wait_for_isr("birds", 1)
+    (cluster.node(3).data / "birds-0/partition.metadata").unlink()
+    cluster.node(1).kill()
+    cluster.node(3).start()
+    cluster.node(1).start()
+    cluster.wait_for_isr("birds", 2)
+    check_equal(list(cluster.node(3).data.glob("*-stray")), [], "what was set aside")
+    wait_for(lambda: cluster.consume("birds") == ["a", "b"], "the records")
 
 
 def test_stops_with_nobody_left(world: World) -> None:
