@@ -22,6 +22,8 @@ namespace {
 
 constexpr int kPatientMs = 30'000;
 constexpr int kLooks = 10;
+/// Where the controller said that all has moved: a broker's metadata waits for its disk, which may stall.
+constexpr int kLooksWhenDone = 150;
 constexpr int kLookPauseMs = 100;
 
 struct DrainOptions {
@@ -61,10 +63,11 @@ int64_t replicas_on(Client& client, int32_t id) {
 }
 
 /// The broker that is asked may hear of the last move a moment after the controller.
-int64_t replicas_left(Client& client, int32_t id) {
+int64_t replicas_left(Client& client, int32_t id, int looks) {
     int64_t left = replicas_on(client, id);
-    for (int i = 0; left > 0 && i < kLooks; ++i) {
+    for (int i = 0; left > 0 && i < looks; ++i) {
         ::poll(nullptr, 0, kLookPauseMs);
+        client.renew();
         left = replicas_on(client, id);
     }
     return left;
@@ -143,7 +146,7 @@ void drain(Context& context, DrainOptions options) {
     if (!broker.fenced) how.cordon = broker.id;
     const StoredPlan plan = run_moves(context, client, moves_of(live.plan), how);
     client.renew();
-    const int64_t left = replicas_left(client, broker.id);
+    const int64_t left = replicas_left(client, broker.id, plan.phase == PlanPhase::Done ? kLooksWhenDone : kLooks);
     print_drain(context, options, live, plan, left);
     context.exit_code = exit_code_of_drain(plan, left);
 }
