@@ -13,10 +13,15 @@
 #include <utility>
 #include <vector>
 
+#include "millrace/net/command_runner.h"
+
 namespace millrace::net {
 namespace {
 
 constexpr int kClientConfigDescriptor = 3;  // of kClientConfigPath
+constexpr int kPrivateWordsDescriptor = 4;  // each word ends with a zero byte
+/// The last argument of a process that has private words.
+constexpr const char* kPrivateWordsMark = "--more-arguments-in-descriptor-4";
 constexpr const char* kProgramName = "millrace";
 
 /// Closed at the end of its scope, unless taken.
@@ -92,12 +97,21 @@ void reset_signals(posix_spawnattr_t& attributes) {
 Result<ChildProcess> start_child(const std::string& program, const admin::Command& command) {
     Descriptor input;
     Descriptor client_config;
+    Descriptor private_words;
     Descriptor output;
     Descriptor errors;
     Descriptor their_output;
     Descriptor their_errors;
     MILLRACE_TRY(put_into_memory(input, command.input));
-    if (!command.client_config.empty()) MILLRACE_TRY(put_into_memory(client_config, command.client_config));
+    const bool has_private_words = !command.private_words.empty();
+    if (has_private_words || !command.client_config.empty()) {
+        MILLRACE_TRY(put_into_memory(client_config, command.client_config));
+    }
+    if (has_private_words) {
+        std::string text;
+        for (const std::string& word : command.private_words) text.append(word) += '\0';
+        MILLRACE_TRY(put_into_memory(private_words, text));
+    }
     MILLRACE_TRY(make_pipe(output, their_output));
     MILLRACE_TRY(make_pipe(errors, their_errors));
 
@@ -111,11 +125,15 @@ Result<ChildProcess> start_child(const std::string& program, const admin::Comman
         kept = kClientConfigDescriptor;
         posix_spawn_file_actions_adddup2(&settings.files, client_config.get(), kept);
     }
+    if (has_private_words) {
+        kept = kPrivateWordsDescriptor;
+        posix_spawn_file_actions_adddup2(&settings.files, private_words.get(), kept);
+    }
     posix_spawn_file_actions_addclosefrom_np(&settings.files, kept + 1);
-    posix_spawn_file_actions_addchdir_np(&settings.files, "/");
 
     std::vector<char*> arguments{const_cast<char*>(kProgramName)};
     for (const std::string& word : command.words) arguments.push_back(const_cast<char*>(word.c_str()));
+    if (has_private_words) arguments.push_back(const_cast<char*>(kPrivateWordsMark));
     arguments.push_back(nullptr);
     ChildProcess child;
     const int error = ::posix_spawn(&child.pid, program.c_str(), &settings.files, &settings.attributes,
@@ -124,6 +142,24 @@ Result<ChildProcess> start_child(const std::string& program, const admin::Comman
     child.output = output.take();
     child.errors = errors.take();
     return child;
+}
+
+void add_private_words(int& argc, char**& argv) {
+    if (argc < 2 || std::strcmp(argv[argc - 1], kPrivateWordsMark) != 0) return;
+    // Like the arguments that they replace, these last as long as the process.
+    static std::string text;
+    static std::vector<char*> arguments;
+    // If the file cannot be read whole, the mark stays and is refused as an unknown option.
+    const off_t size = ::lseek(kPrivateWordsDescriptor, 0, SEEK_END);
+    if (size <= 0) return;
+    text.resize(static_cast<size_t>(size));
+    if (::pread(kPrivateWordsDescriptor, text.data(), text.size(), 0) != size) return;
+    ::close(kPrivateWordsDescriptor);
+    arguments.assign(argv, argv + argc - 1);
+    for (size_t at = 0; at < text.size(); at += std::strlen(&text[at]) + 1) arguments.push_back(&text[at]);
+    argc = static_cast<int>(arguments.size());
+    arguments.push_back(nullptr);
+    argv = arguments.data();
 }
 
 }  // namespace millrace::net

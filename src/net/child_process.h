@@ -17,7 +17,8 @@ struct ChildProcess {
 };
 
 /// Waits for the system: call it where that keeps nobody. `program` becomes a process that has no
-/// descriptor of this one, and no signal blocked.
+/// descriptor of this one, and no signal blocked. It keeps the working directory, so that relative paths
+/// in the node's config and environment name the same files.
 Result<ChildProcess> start_child(const std::string& program, const admin::Command& command);
 
 }  // namespace millrace::net

@@ -1,6 +1,8 @@
 // src/net/command_runner.cc: at most so many processes at once, their pipes, and their end.
 #include "millrace/net/command_runner.h"
 
+#include <ifaddrs.h>
+#include <netinet/in.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -8,12 +10,14 @@
 #include <array>
 #include <cerrno>
 #include <csignal>
+#include <cstring>
 #include <deque>
 #include <utility>
 
 #include "millrace/net/runtime.h"
 #include "net/child_process.h"
 #include "net/event_loop.h"
+#include "net/socket_options.h"
 #include "net/task_threads.h"
 
 namespace millrace::net {
@@ -280,6 +284,21 @@ class Runner final : public admin::CommandRunner {
             places_->waiting.push_back(child);
         }
         return std::make_unique<Handle>(places_, std::move(child));
+    }
+
+    std::optional<std::vector<std::string>> source_addresses() const override {
+        ifaddrs* interfaces = nullptr;
+        if (::getifaddrs(&interfaces) != 0) return std::nullopt;
+        std::vector<std::string> addresses;
+        for (const ifaddrs* one = interfaces; one != nullptr; one = one->ifa_next) {
+            const int family = one->ifa_addr == nullptr ? AF_UNSPEC : one->ifa_addr->sa_family;
+            if (family != AF_INET && family != AF_INET6) continue;
+            sockaddr_storage address{};
+            std::memcpy(&address, one->ifa_addr, family == AF_INET ? sizeof(sockaddr_in) : sizeof(sockaddr_in6));
+            addresses.push_back(endpoint_of(address).host);
+        }
+        ::freeifaddrs(interfaces);
+        return addresses;
     }
 
   private:

@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -34,6 +35,8 @@ struct Command {
     /// What --command-config=kClientConfigPath finds; may hold a password. Empty: no such file.
     std::string client_config{};
     std::string input{};  // standard input
+    /// Arguments that follow `words` but are not visible in /proc/PID/cmdline. None contains a zero byte.
+    std::vector<std::string> private_words{};
 };
 inline constexpr const char* kClientConfigPath = "/proc/self/fd/3";
 
@@ -54,6 +57,8 @@ class CommandRunner {
     virtual ~CommandRunner() = default;
     /// Null when too many run or wait.
     virtual std::unique_ptr<RunningCommand> start(Command command) = 0;
+    /// The numeric addresses from which commands can connect; nothing if the system does not report them.
+    virtual std::optional<std::vector<std::string>> source_addresses() const = 0;
 };
 
 }  // namespace millrace::admin

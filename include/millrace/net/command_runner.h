@@ -17,4 +17,8 @@ class Runtime;
 /// `program`: the path of what becomes the processes.
 std::unique_ptr<admin::CommandRunner> make_command_runner(Runtime& runtime, std::string program = "/proc/self/exe");
 
+/// Called first in main(): in a process that a runner started, appends the command's private words to the
+/// arguments. Any other command line stays as it is.
+void add_private_words(int& argc, char**& argv);
+
 }  // namespace millrace::net

@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include <csignal>
+#include <filesystem>
 #include <functional>
 #include <vector>
 
@@ -70,10 +71,22 @@ TEST_F(CommandRunnerTest, ChildrenInheritNothing) {
     std::unique_ptr<RunningCommand> command;
     std::string output;
     run([&] {
-        command = runner_->start(shell("for f in 3 4 5 6 7 8 9; do [ -e /proc/$$/fd/$f ] && echo $f; done; pwd"));
+        command = runner_->start(shell("for f in 3 4 5 6 7 8 9; do [ -e /proc/$$/fd/$f ] && echo $f; done; pwd -P"));
         read_all(*command, output, [&] { runtime_.stop(); });
     });
-    EXPECT_EQ(output, "/\n");
+    EXPECT_EQ(output, std::filesystem::current_path().string() + "\n");
+}
+
+TEST_F(CommandRunnerTest, PrivateWordsAreNotOnTheCommandLine) {
+    std::unique_ptr<RunningCommand> command;
+    std::string output;
+    run([&] {
+        Command wanted = shell(R"(tr '\0' , <&4; echo "$0" "$@")");
+        wanted.private_words = {"secret", "", "a b"};
+        command = runner_->start(std::move(wanted));
+        read_all(*command, output, [&] { runtime_.stop(); });
+    });
+    EXPECT_EQ(output, "secret,,a b,--more-arguments-in-descriptor-4\n");
 }
 
 TEST_F(CommandRunnerTest, MoreThanSoManyWaitAndMoreAreRefused) {
