@@ -9,6 +9,7 @@
 #include <atomic>
 
 #include "millrace/base/assert.h"
+#include "millrace/base/escaped_text.h"
 #include "millrace/base/log_levels.h"
 
 namespace millrace {
@@ -112,7 +113,7 @@ void log_line(LogLevel level, const LogChannel& channel, std::string_view line) 
     if (any_own_level.load(std::memory_order_relaxed) && level < level_of(index_of(channel.name))) {
         return;
     }
-    if (const LogSink sink = current_sink.load()) sink(level, channel, line);
+    if (const LogSink sink = current_sink.load()) sink(level, channel, with_controls_escaped(line));
 }
 
 }  // namespace millrace
