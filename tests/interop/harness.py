@@ -37,6 +37,15 @@ class Failure(AssertionError):
     """A check that did not hold."""
 
 
+class Skipped(Exception):
+    """A test that cannot run here."""
+
+
+def skip(reason):
+    """Ends a test that cannot run. CI fails unless tests/expected_skips.txt lists the reason."""
+    raise Skipped(reason)
+
+
 def check(condition, text):
     if not condition:
         raise Failure(text)
@@ -355,6 +364,11 @@ class World:
         check(len(ours) >= len(text), f"`log dump --{topic}-decoder` says less than Kafka's")
         return text
 
+    def only_millrace(self, reason="it tests what only Millrace has"):
+        """Skips the test when it runs against Apache Kafka."""
+        if self.kind == "kafka":
+            skip(f"not for Apache Kafka: {reason}")
+
     def at_end(self, function):
         self._closers.append(function)
 
@@ -382,7 +396,10 @@ def run_one(name, function, options):
     try:
         function(world)
         print(f"ok    {name} ({time.monotonic() - started:.1f} s)", flush=True)
-        return True
+        return "passed"
+    except Skipped as reason:
+        print(f"skipped {name}: {reason}", flush=True)
+        return "skipped"
     except Exception as error:
         signal.alarm(0)
         print(f"FAIL  {name} ({time.monotonic() - started:.1f} s): {error}", flush=True)
@@ -393,7 +410,7 @@ def run_one(name, function, options):
         if options.keep:
             print(f"kept: {world.folder}")
             world.folder = world.folder / "nothing"
-        return False
+        return "failed"
     finally:
         signal.alarm(0)
         world.close()
@@ -416,5 +433,5 @@ def main():
     tests = [(n, f) for n, f in names.items() if n.startswith("test_") and options.only in n]
     results = [run_one(name, function, options) for name, function in tests]
     JavaTools.drop()
-    print(f"{results.count(True)} passed, {results.count(False)} failed")
-    sys.exit(0 if results and all(results) else 1)
+    print(", ".join(f"{results.count(outcome)} {outcome}" for outcome in ("passed", "failed", "skipped")))
+    sys.exit(0 if results and "failed" not in results else 1)
