@@ -61,9 +61,9 @@ const ConfigKey kNodeKeys[] = {
      "Ours, not Kafka's. full checks the records inside compressed batches as Kafka does; "
      "header trusts what the batch header says and saves the decompression.",
      "", true},
-    {"config.providers", kList, "", list_of(""), kLow, kClusterWide, kRefused,
-     "Names of Java plug-ins that resolve ${name:path:key} in values. Put the values into the "
-     "file instead."},
+    {"config.providers", kList, "", list_of(""), kLow, kClusterWide, kWorks,
+     "Names of the providers that resolve ${name:path:key} in the node's file at start. Kafka's "
+     "file, directory and environment providers are built in."},
     {"connection.failed.authentication.delay.ms", kInt, "100", at_least(0), kLow, kReadOnly,
      kWorks,
      "How long a connection that failed to authenticate is kept open before the failure is "
@@ -145,6 +145,10 @@ const ConfigKey kNodeKeys[] = {
     {"inter.broker.listener.name", kString, kNull, any(), kMedium, kReadOnly, kWorks,
      "Listener that brokers use among themselves. Unset: the one named by "
      "security.inter.broker.protocol. Setting both is an error."},
+    {"java.security.auth.login.config", kString, kNull, any(), kMedium, kReadOnly, kWorks,
+     "Ours, not Kafka's. There it is a property of the JVM. A JAAS file, read at start: its section "
+     "<listener>.KafkaServer or KafkaServer serves listeners without a sasl.jaas.config.",
+     "", true},
     {"leader.imbalance.check.interval.seconds", kLong, "300", at_least(1), kHigh, kReadOnly, kWorks,
      "How often the controller looks for partitions that are not led by their preferred "
      "replica."},

@@ -1,6 +1,7 @@
 // src/net/http_server.cc: HTTP/1.1: Boost.Beast parses, streams carry, answers leave in order.
 #include "millrace/net/http_server.h"
 
+#include <fcntl.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
 
@@ -342,6 +343,16 @@ HttpServer::HttpServer(Runtime& runtime, Handler handler)
 HttpServer::~HttpServer() { close(); }  // NOLINT(bugprone-exception-escape): out of memory ends the process
 
 void HttpServer::close() { impl_->close(); }
+
+void HttpServer::accept_for(const HttpServer& other) {
+    impl_->tls = other.impl_->tls;
+    for (const auto& listener : other.impl_->listeners) {
+        const int fd = ::fcntl(listener->native_handle(), F_DUPFD_CLOEXEC, 0);
+        if (fd < 0) continue;  // its connections wait for `other`
+        impl_->listeners.push_back(std::make_unique<Impl::Descriptor>(impl_->loop.context(), fd));
+        impl_->wait_for_accept(*impl_->listeners.back());
+    }
+}
 
 Result<uint16_t> HttpServer::listen(const ListenerOptions& options) {
     MILLRACE_TRY_ASSIGN(const std::vector<int> sockets, bind_listener(options));

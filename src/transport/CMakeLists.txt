@@ -3,4 +3,4 @@ millrace_floor(transport
     SOURCES bearer_keeper.cc certificate_maker.cc distinguished_name.cc documents.cc jks.cc kerberos.cc key_store.cc
             stream.cc tls_context.cc tls_problem.cc token_signature.cc
     DEPS base security
-    LIBRARIES OpenSSL::SSL OpenSSL::Crypto ${CMAKE_DL_LIBS})
+    LIBRARIES OpenSSL::SSL OpenSSL::Crypto re2 ${CMAKE_DL_LIBS})

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <functional>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -53,6 +54,8 @@ struct Context {
     // Of --command-config, for commands that write configs of other clients.
     std::string security_protocol{};
     std::string sasl_mechanism{};
+    /// Set in a container: whether its own node is ready; nothing when /health/ready cannot be asked.
+    std::optional<bool> (*ask_own_node)(int timeout_ms) = nullptr;
 
     bool json() const { return output == "json"; }
 };

@@ -35,6 +35,8 @@ class HttpServer {
 
     /// Binds and accepts; answers with the port.
     Result<uint16_t> listen(const ListenerOptions& options);
+    /// Accepts on the sockets of `other`, whose runtime does not run yet.
+    void accept_for(const HttpServer& other);
     void close();
 
   private:

@@ -256,6 +256,18 @@ bool print_health(Context& context, const HealthOptions& options, bool last,
     return healthy;
 }
 
+/// `health --local` in a container: /health/ready needs no credentials. Nothing where it does not answer.
+std::optional<bool> print_own_health(const Context& context, const HealthOptions& options, bool last) {
+    if (!options.local || options.brokers > 0 || context.json() || !context.bootstrap.empty() ||
+        context.ask_own_node == nullptr) {
+        return std::nullopt;
+    }
+    const std::optional<bool> ready = context.ask_own_node(context.timeout_ms);
+    if (ready && (*ready || last) && !options.quiet)
+        std::cout << (*ready ? "HEALTHY\n" : "DEGRADED    the node is not ready\n");
+    return ready;
+}
+
 /// With --wait asks again until all is well; a cluster that is not there yet is not well.
 void check_health(Context& context, const HealthOptions& options) {
     const auto start = std::chrono::steady_clock::now();
@@ -266,7 +278,9 @@ void check_health(Context& context, const HealthOptions& options) {
         if (last) progress.clear();
         std::string state;
         try {
-            if (print_health(context, options, last, progress, state)) return;
+            const std::optional<bool> own = print_own_health(context, options, last);
+            if (own ? *own : print_health(context, options, last, progress, state)) return;
+            if (own) state = "the node is not ready";
         } catch (const Failure& failure) {
             if (last || failure.exit_code != kNoConnection) throw;
             state = failure.error;
