@@ -2,6 +2,8 @@
 find_package(CLI11 REQUIRED)
 find_package(nlohmann_json REQUIRED)
 add_library(millrace_cli STATIC
+    cluster/doctor_reassignments.cc
+    cluster/doctor_internal_topics.cc
     cli.cc command.cc completion.cc completion_names.cc failures.cc help.cc help_examples.cc
     interrupt.cc man_pages.cc parser_words.cc usual_fix.cc usual_words.cc version.cc
     client/alter_configs.cc client/client.cc client/cordoned_dirs.cc client/fetcher.cc client/find_coordinator.cc

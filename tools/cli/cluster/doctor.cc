@@ -5,23 +5,17 @@
 #include <iostream>
 #include <set>
 
-#include "cli/client/config_request.h"
-#include "cli/client/reassign_client.h"
 #include "cli/cluster/cluster_state.h"
-#include "cli/cluster/coordinator_topics.h"
+#include "cli/cluster/doctor_checks.h"
 #include "cli/cluster/full_disks.h"
-#include "cli/text/number_text.h"
 #include "cli/text/output.h"
-#include "millrace/wire/gen/describe_configs_response.h"
 
 namespace millrace::cli {
 namespace {
 
 constexpr int kDiskPercent = 85;
 
-enum class Grade : uint8_t { Fine, Warning, Problem };
-
-struct Finding {
+struct DoctorRow {
     Grade grade = Grade::Fine;
     std::string check;
     std::string found;
@@ -65,7 +59,7 @@ class Doctor {
   public:
     explicit Doctor(Client& client) : client_(client), state_(read_cluster(client, Sizes::Left)) {}
 
-    std::vector<Finding> examine() {
+    std::vector<DoctorRow> examine() {
         quorum();  // first: where no controller leads, all else is as old as the last one
         brokers();
         replication();
@@ -74,8 +68,8 @@ class Doctor {
         leaders();
         disks();
         cordons();
-        ask_more("groups, transactions", &Doctor::coordinator_topics);
-        ask_more("left-over throttles", &Doctor::throttles);
+        for (const DoctorCheck& check : kDoctorChecks)
+            run(check);
         return std::move(findings_);
     }
 
@@ -85,15 +79,18 @@ class Doctor {
     }
 
     /// A broker or the controller may go while it is asked: what was found so far is needed most then.
-    void ask_more(const char* check, void (Doctor::*ask)()) {
+    void run(const DoctorCheck& check) {
+        Findings found;
         try {
-            (this->*ask)();
-        } catch (const Failure& failure) {
-            if (failure.exit_code == kDenied || failure.exit_code == kInterrupted) throw;
-            add(Grade::Warning, check, "not looked at: " + failure.error, "millrace doctor, once more");
-            client_.forget_connections();
             client_.renew();
+            check.run(client_, state_, found);
+        } catch (const Failure& failure) {
+            if (failure.exit_code == kInterrupted) throw;
+            found.push_back({Grade::Unknown, "not checked: " + failure.error});
+            client_.forget_connections();
         }
+        for (Finding& finding : found)
+            add(finding.grade, check.name, std::move(finding.found), std::move(finding.remedy));
     }
 
     void brokers() {
@@ -261,123 +258,16 @@ class Doctor {
         }
     }
 
-    /// Those that are not there yet are made when a client needs them, if the cluster can.
-    void coordinator_topics() {
-        const auto settings = coordinator_settings();
-        if (settings.empty()) return;  // no broker answers; that is a finding of its own
-        const auto number = [&](const std::string& key) {
-            const auto found = settings.find(key);
-            return found == settings.end() ? 1 : number_of<int64_t>(found->second).value_or(1);
-        };
-        const std::string offsets = "offsets.topic.replication.factor";
-        const std::string transactions = "transaction.state.log.replication.factor";
-        const CoordinatorTopic topics[] = {
-            {"__consumer_offsets", "consumer group", offsets, number(offsets), 1},
-            {"__transaction_state", "transaction", transactions, number(transactions),
-             number("transaction.state.log.min.isr")}};
-        bool fine = true;
-        for (const CoordinatorTopic& topic : topics) {
-            const auto& known = state_.snapshot.topics;
-            if (std::any_of(known.begin(), known.end(),
-                            [&](const placement::Topic& t) { return t.name == topic.name; }))
-                continue;
-            const auto cordoned = std::count_if(state_.brokers.begin(), state_.brokers.end(),
-                                                [](const ClusterBroker& broker) { return broker.cordoned(); });
-            const auto trouble = trouble_of(topic, static_cast<int64_t>(state_.brokers.size()), cordoned);
-            if (!trouble) continue;
-            fine = false;
-            add(Grade::Problem, "groups, transactions", trouble->found, trouble->remedy);
-        }
-        if (fine) add(Grade::Fine, "groups, transactions", "their topics are there or can be made");
-    }
-
-    /// Of the first broker that answers: key to value.
-    std::map<std::string, std::string> coordinator_settings() {
-        for (const ClusterBroker& broker : state_.brokers) {
-            if (!broker.answers) continue;
-            const auto request = configs_request(
-                kBrokerResource, {std::to_string(broker.id)},
-                {"offsets.topic.replication.factor", "transaction.state.log.replication.factor",
-                 "transaction.state.log.min.isr"});
-            std::map<std::string, std::string> found;
-            for (const auto& result :
-                 client_.ask_node<wire::DescribeConfigsResponse>(broker.id, request).results) {
-                for (const auto& entry : result.configs)
-                    found[entry.name] = entry.value.value_or("");
-            }
-            return found;
-        }
-        return {};
-    }
-
-    /// Throttles that a move left behind: set while nothing moves.
-    void throttles() {
-        if (state_.quorum.leaderless()) return;  // nobody knows what moves
-        const auto moves = list_reassignments(client_);
-        if (!moves.empty()) {
-            add(Grade::Fine, "moves", counted(static_cast<int64_t>(moves.size()), "partition") +
-                                          " being reassigned");
-            return;
-        }
-        const std::vector<std::string> names = throttled();
-        if (names.empty()) {
-            add(Grade::Fine, "left-over throttles", "none");
-            return;
-        }
-        std::string text;
-        for (const std::string& name : names)
-            text += (text.empty() ? "" : ", ") + name;
-        add(Grade::Warning, "left-over throttles", text + ": set, and nothing is moving",
-            "millrace config unset topic NAME leader.replication.throttled.replicas "
-            "follower.replication.throttled.replicas; config unset broker ID "
-            "leader.replication.throttled.rate follower.replication.throttled.rate");
-    }
-
-    std::vector<std::string> throttled() {
-        std::vector<std::string> topics;
-        for (const placement::Topic& topic : state_.snapshot.topics)
-            topics.push_back(topic.name);
-        std::vector<std::string> names;
-        const auto collect = [&](const wire::DescribeConfigsResponse& response, const char* kind) {
-            for (const auto& result : response.results) {
-                for (const auto& entry : result.configs) {
-                    constexpr int8_t kOwnTopic = 1;
-                    constexpr int8_t kOwnBroker = 2;
-                    if (entry.config_source != kOwnTopic && entry.config_source != kOwnBroker)
-                        continue;
-                    if (entry.value.value_or("").empty()) continue;
-                    names.push_back(kind + result.resource_name);
-                    break;
-                }
-            }
-        };
-        if (!topics.empty()) {
-            collect(client_.ask<wire::DescribeConfigsResponse>(configs_request(
-                        kTopicResource, std::move(topics),
-                        {"leader.replication.throttled.replicas",
-                         "follower.replication.throttled.replicas"})),
-                    "topic ");
-        }
-        for (const ClusterBroker& broker : state_.brokers) {
-            if (!broker.answers) continue;
-            const auto request = configs_request(
-                kBrokerResource, {std::to_string(broker.id)},
-                {"leader.replication.throttled.rate", "follower.replication.throttled.rate",
-                 "replica.alter.log.dirs.io.max.bytes.per.second"});
-            collect(client_.ask_node<wire::DescribeConfigsResponse>(broker.id, request), "broker ");
-        }
-        return names;
-    }
-
     Client& client_;
     ClusterState state_;
-    std::vector<Finding> findings_;
+    std::vector<DoctorRow> findings_;
     std::set<int32_t> full_;  // brokers with a directory that takes no records
 };
 
 const char* sign_of(Grade grade) {
     switch (grade) {
         case Grade::Fine: return "●";
+        case Grade::Unknown: return "?";
         case Grade::Warning: return "▲";
         case Grade::Problem: return "✖";
     }
@@ -387,6 +277,7 @@ const char* sign_of(Grade grade) {
 const char* word_of(Grade grade) {
     switch (grade) {
         case Grade::Fine: return "ok";
+        case Grade::Unknown: return "unknown";
         case Grade::Warning: return "warning";
         case Grade::Problem: return "problem";
     }
@@ -395,14 +286,14 @@ const char* word_of(Grade grade) {
 
 void run_doctor(Context& context) {
     Client client(context);
-    std::vector<Finding> findings = Doctor(client).examine();
+    std::vector<DoctorRow> findings = Doctor(client).examine();
     std::stable_sort(findings.begin(), findings.end(),
-                     [](const Finding& a, const Finding& b) { return a.grade > b.grade; });
+                     [](const DoctorRow& a, const DoctorRow& b) { return a.grade > b.grade; });
     std::map<Grade, int64_t> count;
     Json items = Json::array();
     Table table({"", "CHECK", "FOUND", "DO"});
     table.stack_last();
-    for (const Finding& finding : findings) {
+    for (const DoctorRow& finding : findings) {
         ++count[finding.grade];
         items.push_back({{"check", finding.check},
                          {"state", word_of(finding.grade)},

@@ -1,0 +1,19 @@
+// tools/cli/cluster/doctor_checks.h: the checks of `doctor` that send requests of their own, in the
+// order they run.
+#pragma once
+
+#include "cli/cluster/doctor_check.h"
+
+namespace millrace::cli {
+
+void check_coordinator_topics(Client& client, const ClusterState& state, Findings& findings);
+void check_reassignments(Client& client, const ClusterState& state, Findings& findings);
+void check_throttles(Client& client, const ClusterState& state, Findings& findings);
+
+inline constexpr DoctorCheck kDoctorChecks[] = {
+    {"groups, transactions", check_coordinator_topics},
+    {"moves", check_reassignments},
+    {"left-over throttles", check_throttles},
+};
+
+}  // namespace millrace::cli
