@@ -337,8 +337,7 @@ def test_idle_connections(world):
 
 def test_few_descriptors(world):
     """More connections than the process may have: logs still open their files, and nothing goes offline."""
-    if world.kind != "millrace":
-        return
+    world.only_millrace()
     broker = world.broker(started=False).format().start(
         limits=lambda: resource.setrlimit(resource.RLIMIT_NOFILE, (512, 512)))
     check_serving(broker)
@@ -409,8 +408,7 @@ def test_one_of_two_directories_not_formatted(world):
 
 
 def test_two_processes_on_one_directory(world):
-    if world.kind != "millrace":
-        return  # Kafka's second process gives up its start but may hang on its way out
+    world.only_millrace("Kafka's second process gives up its start but may hang on its way out")
     first = world.broker()
     check_serving(first)
     second = world.broker(started=False)
@@ -421,8 +419,7 @@ def test_two_processes_on_one_directory(world):
 
 
 def test_read_only_directory(world):
-    if world.kind != "millrace":
-        return  # a JVM of another user could not read this user's jars
+    world.only_millrace("a JVM of another user could not read this user's jars")
     broker = world.broker().stop()
     as_root = os.geteuid() == 0
     for path in [broker.data, *broker.data.rglob("*")]:

@@ -275,8 +275,7 @@ def commit_for(broker, group, retention_ms):
 
 def test_how_late_a_group_is(world):
     """What nobody reads gets older, whether or not something newer comes."""
-    if world.kind == "kafka":
-        return  # a command of ours
+    world.only_millrace()
     broker = world.broker(group_consumer_assignment_interval_ms=0)
     create(world, broker, "birds", 1)
     hour_ms = 3_600_000

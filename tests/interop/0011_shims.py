@@ -158,8 +158,7 @@ def test_topics(world):
 
 
 def test_broker_api_versions(world):
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     pair = Pair(world, world.broker())
     check("Produce(0): " in pair.same("broker-api-versions"), "a line for each API")
     pair.verdict()

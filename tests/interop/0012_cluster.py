@@ -709,8 +709,7 @@ def test_our_node_observes_a_java_quorum_while_topics_change(world):
 
 
 def test_a_dev_cluster_in_one_command(world):
-    if world.kind == "kafka":
-        return  # Kafka has no such command
+    world.only_millrace("Kafka has no such command")
     data = world.folder / "dev"
 
     def start():

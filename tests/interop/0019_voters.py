@@ -174,8 +174,7 @@ def begin(world, words):
 
 def test_our_command_waits_for_the_controller(world):
     """It is not there when the leader first asks it. A command that waits meanwhile is not taken for done."""
-    if world.kind == "kafka":
-        return  # the command is ours
+    world.only_millrace()
     quorum = Quorum(world)
     node = quorum.join(2).kill()
     directory = meta(node, "directory.id")
@@ -193,8 +192,7 @@ def test_our_command_waits_for_the_controller(world):
 
 def test_a_disk_that_is_gone_gets_no_vote(world):
     """The leader lists it as an observer for minutes."""
-    if world.kind == "kafka":
-        return  # its tool reads the directory's id from the disk
+    world.only_millrace("its tool reads the directory's id from the disk")
     quorum = Quorum(world)
     node = quorum.join(2).kill()
     command(["rm", "-r", node.data])
@@ -208,8 +206,7 @@ def test_a_disk_that_is_gone_gets_no_vote(world):
 
 
 def test_kraft_version_is_raised(world):
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     nodes = [world.broker(name=f"node{i}", started=False) for i in (1, 2, 3)]
     where = ",".join(f"{i}@127.0.0.1:{n.controller_port}" for i, n in enumerate(nodes, 1))
     for i, node in enumerate(nodes, 1):
@@ -255,8 +252,7 @@ def test_kraft_version_is_raised(world):
 
 def test_a_controller_follows_no_newer_metadata_version(world):
     """One that did would take a vote, be elected one day, and end then: nobody would lead."""
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     java = world.broker(kind="kafka", started=False, unstable_feature_versions_enable="true",
                         unstable_api_versions_enable="true")
     java.format("--standalone", "--feature", "metadata.version=34").start()

@@ -116,8 +116,7 @@ def test_three_controllers_apart_from_two_brokers(world):
 
 def test_a_broker_is_unregistered_while_it_runs(world):
     """It says so, and stops at once when it is told to: nobody is left to hand over to."""
-    if world.kind == "kafka":
-        return  # it asks for five minutes
+    world.only_millrace("it asks for five minutes")
     cluster = Apart(world, brokers=2)
     node = cluster.brokers[12]
     world.java("cluster", "unregister", "--bootstrap-server", cluster.brokers[11].server, "--id", 12)
@@ -336,8 +335,7 @@ def test_metadata_of_a_newer_version_is_refused(world):
 
 
 def test_strangers_on_the_controller_port(world):
-    if world.kind == "kafka":
-        return  # it stops at some of these
+    world.only_millrace("it stops at some of these")
     node = world.broker()
     port = node.controller_port
     for what in (b"GET / HTTP/1.1\r\n\r\n", b"SSH-2.0-x\r\n", b"\xff\xff\xff\xff",
@@ -354,8 +352,7 @@ def test_strangers_on_the_controller_port(world):
 
 
 def test_two_brokers_of_one_id_and_one_of_another_cluster(world):
-    if world.kind == "kafka":
-        return  # its own lines are others
+    world.only_millrace("its own lines are others")
     cluster = Apart(world, brokers=2)
     twin = world.broker(name="twin", started=False)
     twin.settings.update({**cluster.brokers[11].settings, "log.dirs": str(twin.data),

@@ -8,7 +8,7 @@ import struct
 import time
 
 import wire
-from harness import check, check_equal, check_in, command, free_ports, main, wait_for
+from harness import check, check_equal, check_in, command, free_ports, main, skip, wait_for
 
 SEGMENT = 1 << 20
 
@@ -303,7 +303,7 @@ def test_the_page_cache_keeps_what_its_bound_allows(world):
     bound, values = 8 << 20, [bytes([65 + i % 26]) * 1_000_000 for i in range(48)]
     broker = world.broker(log_cache_bytes=bound, log_segment_bytes=16 << 20)
     if command(["stat", "-f", "-c", "%T", broker.data]).strip() in ("tmpfs", "ramfs"):
-        return  # these have nothing else to keep files in
+        skip("the data directory is in memory, which has no page cache to bound")
     logs = broker.data / "birds-0"
 
     def cached():

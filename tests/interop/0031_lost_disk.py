@@ -57,8 +57,7 @@ def test_one_of_a_dynamic_quorum(world):
 
 def test_one_of_fixed_voters(world):
     """Node 2 forgot the topic that only it and node 1 knew of: a vote for node 3 would undo it."""
-    if world.kind == "kafka":
-        return  # it has no such option
+    world.only_millrace("it has no such option")
     cluster = clusters.Cluster(world, static=True)
     first, lost, stale = cluster.nodes
     stale.stop()

@@ -12,7 +12,7 @@ import subprocess
 import time
 
 import wire
-from harness import check, check_equal, command, free_ports, main, wait_for
+from harness import check, check_equal, command, free_ports, main, skip, wait_for
 
 clusters = importlib.import_module("0012_cluster")
 OLDER_KAFKA = "4.2.1"
@@ -105,8 +105,7 @@ def test_a_reset_connection_ends_no_session(world):
                               f"( sport = :{controller.controller_port} )"],
                              capture_output=True, text=True, check=False)
         if len(cut.stdout.splitlines()) < 2:
-            print("      not run: this kernel closes no connection for ss -K")
-            return
+            skip("this kernel closes no connection for ss -K")
         # Longer than the grace, shorter than the session.
         end = time.monotonic() + 1.5
         while time.monotonic() < end:
@@ -117,8 +116,7 @@ def test_a_reset_connection_ends_no_session(world):
 
 
 def test_a_dead_leader_is_missed_shortly_whoever_answers_elsewhere(world):
-    if world.kind == "kafka":
-        return  # it waits for its session timeout
+    world.only_millrace("it waits for its session timeout")
     for name, listener in (("nobody", nobody), ("another", lambda node: node.server)):
         controller, broker, state = misled(world, name, listener)
         # Of one that dies before that nothing can be told.

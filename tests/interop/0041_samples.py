@@ -82,8 +82,7 @@ class Samples:
 
 
 def test_all_samples_are_here(world):
-    if world.kind == "kafka":
-        return  # files and commands of ours
+    world.only_millrace()
     found = sorted(str(p.relative_to(CONFIG)) for p in CONFIG.rglob("*")
                    if p.suffix in (".yaml", ".properties") and p.parent.name != "monitoring")
     check_equal(found, ["broker.yaml", "client.properties", "cluster/broker-1.yaml", "cluster/broker-2.yaml",
@@ -92,8 +91,7 @@ def test_all_samples_are_here(world):
 
 
 def test_single_nodes(world):
-    if world.kind == "kafka":
-        return  # files and commands of ours
+    world.only_millrace()
     for name in ("combined.yaml", "server.properties", "dev.yaml"):
         samples = Samples(world, name, "client.properties")
         samples.start(name)
@@ -108,16 +106,14 @@ def test_single_nodes(world):
 
 
 def test_a_topology(world):
-    if world.kind == "kafka":
-        return  # files and commands of ours
+    world.only_millrace()
     rows = json.loads(command([world.millrace, "rack", "import", CONFIG / "topology.sample.json",
                                "-o", "json"]))["items"]
     check_equal([row["rack"] for row in rows], ["FD0UD0", "FD1UD1", "FD2UD2"], "racks")
 
 
 def test_controller_and_broker(world):
-    if world.kind == "kafka":
-        return  # files and commands of ours
+    world.only_millrace()
     samples = Samples(world, "controller.yaml", "broker.yaml")
     cluster_id = command([world.millrace, "storage", "random-uuid"]).strip()
     command([world.millrace, "storage", "format", "--standalone", "-t", cluster_id, "-c",
@@ -130,8 +126,7 @@ def test_controller_and_broker(world):
 
 
 def test_cluster_of_three(world):
-    if world.kind == "kafka":
-        return  # files and commands of ours
+    world.only_millrace()
     names = [f"cluster/broker-{n}.yaml" for n in (1, 2, 3)]
     samples = Samples(world, *names)
     cluster_id = command([world.millrace, "storage", "random-uuid"]).strip()

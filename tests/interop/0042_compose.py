@@ -54,8 +54,7 @@ def round_trip(world: World, host: DockerHost, server: str) -> None:
 
 
 def test_every_path_is_there(world: World) -> None:
-    if world.kind == "kafka":
-        return  # files and commands of ours
+    world.only_millrace()
     for name in (*CLUSTERS, "compose.single.yaml"):
         compose = yaml.safe_load((DOCKER / name).read_text())
         for service, what in compose["services"].items():
@@ -70,16 +69,14 @@ def test_every_path_is_there(world: World) -> None:
 
 
 def test_the_default_command(world: World) -> None:
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     host = up(world, {"millrace": {"ports": ["9092:9092"]}})
     round_trip(world, host, "localhost:9092")
     check_equal(host.containers["millrace"].stop(), 0, "the exit code of a stopped container")
 
 
 def test_a_single_node_keeps_its_data(world: World) -> None:
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     host = up(world, services_of(DOCKER / "compose.single.yaml"))
     round_trip(world, host, "localhost:9092")
     node = host.containers["millrace"]
@@ -89,8 +86,7 @@ def test_a_single_node_keeps_its_data(world: World) -> None:
 
 
 def test_clusters(world: World) -> None:
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     for name, count in CLUSTERS.items():
         host = up(world, services_of(DOCKER / name))
         check_equal(len(host.containers), count, f"brokers of {name}")
@@ -107,8 +103,7 @@ def test_clusters(world: World) -> None:
 def test_the_profile_for_monitoring(world: World) -> None:
     """Prometheus as the compose file starts it reads all brokers, and has data for every panel. Grafana is not to
     be had here: what its files name has to be there, where the compose file mounts it."""
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     services = services_of(DOCKER / "compose.yaml", "monitoring")
     grafana = services.pop("grafana")
     host = DockerHost(world, image(world.millrace), services, {"prometheus": PrometheusImage(world)}).up()
@@ -166,8 +161,7 @@ def apache(number: int, roles: str = "broker,controller") -> dict[str, Any]:
 
 def test_a_compose_file_for_apache_kafka(world: World) -> None:
     """Two voters, one of them a controller only; no CLUSTER_ID, as that image needs none."""
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     host = up(world, {"kafka-1": apache(1), "kafka-2": apache(2, "controller")})
     round_trip(world, host, "localhost:29092")
     node = host.containers["kafka-1"]
@@ -179,8 +173,7 @@ def test_a_compose_file_for_apache_kafka(world: World) -> None:
 
 
 def test_a_dynamic_quorum_of_apache_kafka(world: World) -> None:
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     services = {f"kafka-{number}": apache(number) for number in (1, 2)}
     voters = "1@kafka-1:9093:1kAEUiavFNA51a9ULJXkYg,2@kafka-2:9093:PXGwIzzud543yD-NPVRZhw"
     for service in services.values():
@@ -194,8 +187,7 @@ def test_a_dynamic_quorum_of_apache_kafka(world: World) -> None:
 
 
 def test_environments_of_other_images(world: World) -> None:
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     bitnami = ["KAFKA_CFG_NODE_ID=0", "KAFKA_CFG_PROCESS_ROLES=controller,broker",
                "KAFKA_CFG_LISTENERS=PLAINTEXT://:9092,CONTROLLER://:9093",
                "KAFKA_CFG_ADVERTISED_LISTENERS=PLAINTEXT://localhost:9192",

@@ -218,8 +218,7 @@ def places_nothing(nine, broker):
 
 
 def test_a_day_of_an_operator(world):
-    if world.kind == "kafka":
-        return  # files and commands of ours
+    world.only_millrace()
     nine = Nine(world)
     check_placement(nine)
     check_healthy(nine)
@@ -238,8 +237,7 @@ def test_a_day_of_an_operator(world):
 
 def test_a_lost_quorum_is_said_first(world):
     """Survivors know partitions as the last controller left them: all well, as it seems."""
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     three = Nine(world, brokers=3)
     three.run("topic", "create", "t", "-p", "3", "-r", "3")
     three.dev("kill", "1001", "1003")
@@ -268,8 +266,7 @@ def test_a_lost_quorum_is_said_first(world):
 
 def test_dev_signals_reach_nodes_that_run(world):
     """Ids that were left over belong to others; the dead and the paused are told apart."""
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     three = Nine(world, brokers=3)
 
     def refused(*words, code=1):
@@ -303,8 +300,7 @@ def test_dev_signals_reach_nodes_that_run(world):
 
 
 def test_a_dev_cluster_stays_what_it_is(world):
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     data = world.folder / "dev"
 
     def refused(*words):
@@ -340,8 +336,7 @@ def test_a_dev_cluster_stays_what_it_is(world):
 
 
 def test_a_vote_is_given_and_taken(world):
-    if world.kind == "kafka":
-        return  # files and commands of ours
+    world.only_millrace()
     first = world.broker(name="first", started=False)
     second = world.broker(name="second", started=False)
     second.settings["node.id"] = "2"
@@ -371,8 +366,7 @@ def test_a_vote_is_given_and_taken(world):
 
 
 def test_racks_in_files(world):
-    if world.kind == "kafka":
-        return  # files and commands of ours
+    world.only_millrace()
     config = world.folder / "broker.properties"
     config.write_text("node.id=1\n# rack\nbroker.rack=x\n")
     command([world.millrace, "rack", "set", "FD0UD1", "-c", config])

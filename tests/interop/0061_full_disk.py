@@ -9,11 +9,10 @@ import json
 import os
 import pathlib
 import subprocess
-import sys
 import threading
 from typing import Any
 
-from harness import Failure, check, check_equal, check_in, command, main, wait_for
+from harness import Failure, check, check_equal, check_in, command, main, skip, wait_for
 
 clusters = importlib.import_module("0012_cluster")
 
@@ -22,16 +21,15 @@ RECORD_BYTES = 1000
 JUNK = "junk"
 
 
-def small_disk(world: Any, path: pathlib.Path, mebibytes: int) -> bool:
-    """Mounts a file system of that size; False where that is not allowed."""
+def small_disk(world: Any, path: pathlib.Path, mebibytes: int) -> None:
+    """Mounts a file system of that size; skips the test where that is not allowed."""
+    world.only_millrace("it ends when its disk is full")
     path.mkdir(parents=True, exist_ok=True)
     code, _, err = command(["mount", "-t", "tmpfs", "-o", f"size={mebibytes}m", "none", path],
                            code=None)
     if code != 0:
-        print(f"skipped: a file system cannot be mounted here: {err.strip()}")
-        return False
+        skip(f"a file system cannot be mounted here: {err.strip()}")
     world.at_end(lambda: command(["umount", "--lazy", path]))
-    return True
 
 
 def free_bytes(path: pathlib.Path) -> int:
@@ -116,8 +114,7 @@ def diagnosis(world: Any, server: str) -> dict[str, str]:
 
 def test_one_node(world: Any) -> None:
     node = world.broker(started=False)
-    if not small_disk(world, node.data, 96):
-        return
+    small_disk(world, node.data, 96)
     node.format().start()
     server = node.server
     for topic in ("java", "c", "old"):
@@ -152,8 +149,7 @@ def test_one_node(world: Any) -> None:
 def test_the_first_group_waits_for_space(world: Any) -> None:
     """Its offsets need a topic that cannot be made on a full disk."""
     node = world.broker(started=False)
-    if not small_disk(world, node.data, 96):
-        return
+    small_disk(world, node.data, 96)
     node.format().start()
     server = node.server
     millrace(world, server, "topic", "create", "old")
@@ -170,8 +166,7 @@ def test_the_first_group_waits_for_space(world: Any) -> None:
 
 def test_cured_by_its_own_commands(world: Any) -> None:
     node = world.broker(started=False)
-    if not small_disk(world, node.data, 64):
-        return
+    small_disk(world, node.data, 64)
     node.format().start()
     server = node.server
     for topic in ("a", "b", "c"):
@@ -193,10 +188,6 @@ def test_cured_by_its_own_commands(world: Any) -> None:
 
 
 def test_one_of_three(world: Any) -> None:
-    if os.geteuid() != 0:
-        print("skipped: only root may mount a file system")
-        return
-
     class Small(clusters.Cluster):  # type: ignore[name-defined, misc]
         """Node 1 has a small disk."""
     folder = world.folder / "node1" / "data"
@@ -205,7 +196,7 @@ def test_one_of_three(world: Any) -> None:
     def with_small_disk(name: str, **options: Any) -> Any:
         node = broker(name=name, **options)
         if name == "node1":
-            check(small_disk(world, folder, 96), "root may not mount")
+            small_disk(world, folder, 96)
         return node
     world.broker = with_small_disk
     cluster = Small(world, min_insync_replicas=2, replica_lag_time_max_ms=90_000)
@@ -230,8 +221,7 @@ def test_one_of_three(world: Any) -> None:
 def test_one_of_two_directories(world: Any) -> None:
     node = world.broker(started=False)
     large, small = node.directory / "large", node.directory / "small"
-    if not small_disk(world, small, 64):
-        return
+    small_disk(world, small, 64)
     node.settings["log.dirs"] = f"{large},{small}"
     node.write_config()
     node.format().start()
@@ -262,7 +252,4 @@ def test_one_of_two_directories(world: Any) -> None:
 
 
 if __name__ == "__main__":
-    if "kafka" in sys.argv:
-        print("skipped: Kafka ends when its disk is full")
-        sys.exit(0)
     main()

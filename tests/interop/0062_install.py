@@ -78,8 +78,7 @@ def start_node(world: World, machine: Machine) -> "subprocess.Popen[bytes]":
 
 
 def test_the_package(world: World) -> None:
-    if world.kind == "kafka":
-        return  # a package of ours
+    world.only_millrace()
     machine = Machine(world)
     package = make_package(world)
     for page in ("millrace", "millrace-topic", "kafka-topics.sh"):
@@ -122,8 +121,7 @@ def test_the_package(world: World) -> None:
 def test_a_clone_below_a_prefix(world: World) -> None:
     """Everything that is installed stands in the repository, or is made from it. The binary is the one
     that is there: compiling it a second time would take minutes."""
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     clone, prefix = world.folder / "clone", world.folder / "prefix"
     command(["git", "clone", "-q", "--depth=1", f"file://{ROOT}", clone])
     command(["cmake", "--preset", "release", "-Wno-dev", "--log-level=WARNING"], cwd=clone, timeout=200)
@@ -140,16 +138,14 @@ def test_a_clone_below_a_prefix(world: World) -> None:
 
 
 def test_the_unit_may_do_little(world: World) -> None:
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     # Its verdict is the exit code; it looks for the files that the unit starts nowhere.
     command(["systemd-analyze", "security", "--offline=yes", "--no-pager", f"--threshold={EXPOSURE_MAX}",
              ROOT / "config/systemd/millrace.service"])
 
 
 def test_man_pages_are_whole(world: World) -> None:
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     pages = world.folder / "man"
     pages.mkdir()
     command([world.millrace, "__man", pages])

@@ -90,8 +90,7 @@ def check_clean(cluster: Cluster) -> None:
 
 def test_a_new_topic_is_described_at_once(world: World) -> None:
     """Its leaders are named while they still make their logs."""
-    if world.kind == "kafka":
-        return  # the command is ours
+    world.only_millrace()
     cluster = Cluster(world)
     where = ["-b", cluster.node(cluster.controller()).server, "--timeout", "60s"]
     command([world.millrace, "topic", "create", "wide", "-p", 300, "-r", 3, *where])
@@ -127,8 +126,7 @@ def test_a_log_without_its_id_does_not_pass_for_a_namesake(world: World) -> None
 
 
 def test_an_eligible_replica_keeps_a_log_without_its_id(world: World) -> None:
-    if world.kind == "kafka":
-        return  # it sets the log aside
+    world.only_millrace("it sets the log aside")
     cluster = Cluster(world)
     cluster.assign("birds", "1:3", "--config", "min.insync.replicas=2")
     command(["kcat", "-P", "-b", cluster.node(1).server, "-t", "birds", "-X", "acks=all"], stdin="a\nb\n")
@@ -170,8 +168,7 @@ def test_stops_with_nobody_left(world: World) -> None:
 def test_a_throttle_does_not_hold_a_new_leader(world: World) -> None:
     """Every replica is throttled to next to nothing, and a move has used up the quota. Those in
     sync go on: the new leader's high watermark waits for them, and so do readers and acks=all."""
-    if world.kind == "kafka":
-        return  # it holds them after the change
+    world.only_millrace("it holds them after the change")
     cluster = Cluster(world, replication_quota_window_num=600, **INTERNAL)
     for topic, replicas in (("birds", "1:2:3"), ("moved", "1")):
         cluster.assign(topic, replicas)
@@ -215,8 +212,7 @@ def hand_back_without_records(cluster: Cluster, deposed: Broker, successor: Brok
 def test_a_deposed_leader_is_told_of_deleted_epochs(world: World) -> None:
     """Each writes one record at offset 0, and the successor deletes its own. The batch that was never
     committed must not pass for a duplicate when its producer sends it again."""
-    if world.kind == "kafka":
-        return  # it forgets epochs with their records
+    world.only_millrace("it forgets epochs with their records")
     cluster = Cluster(world)
     deposed, successor = cluster.node(1), cluster.node(2)
     cluster.assign("birds", "1:2", "--config", "min.insync.replicas=2")

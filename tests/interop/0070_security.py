@@ -216,9 +216,8 @@ def test_franz_go(world: World) -> None:
 
 
 def test_our_command_line(world: World) -> None:
+    world.only_millrace()
     node, port = node_with_sasl(world)
-    if world.kind == "kafka":
-        return
     config = world.folder / "client.properties"
     for mechanism in MECHANISMS.split(","):
         config.write_text("".join(f"{k}={v}\n" for k, v in client_options("alice", mechanism).items()))
@@ -377,8 +376,7 @@ def test_acls_by_kafkas_tool(world: World) -> None:
 
 def test_a_node_without_rights_waits(world: World) -> None:
     """Its log says what is missing, that of the controller who it is, each once; with the right it comes in."""
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     first = world.broker(started=False)
     settings = {"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:SASL_PLAINTEXT",
                 "sasl.mechanism.controller.protocol": "PLAIN", **sasl_settings("controller"),
@@ -406,8 +404,7 @@ def test_a_node_without_rights_waits(world: World) -> None:
 
 def test_configs_that_would_lock_nobody_out(world: World) -> None:
     """What a listener asks for and is not served is refused at the start, with the key's name."""
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     node = world.broker(started=False)
     node.settings["listener.security.protocol.map"] = "PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT"
     node.settings.update(sasl_settings("plaintext"), **{"sasl.mechanism.inter.broker.protocol": "PLAIN"})

@@ -292,8 +292,7 @@ def test_a_login_ends_with_its_token(world: World) -> None:
 
 def test_three_nodes_know_the_token(world: World) -> None:
     """Made on each node, so that two of the requests are forwarded; good on all."""
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     settings = {key.replace("_", "."): value for key, value in SECRET.items()}
     cluster = security.locked_cluster(world, **settings)
     security.produce(cluster[0].port, 0, 10)

@@ -158,8 +158,7 @@ def test_clients_with_tickets(world: World) -> None:
 
 def test_nodes_with_tickets(world: World) -> None:
     """Three nodes whose links to each other, controllers' too, log in by Kerberos; one is killed."""
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     realm = Realm(world)
     keytab = realm.keytab("nodes", "kafka/127.0.0.1")
     login = f'{LOGIN} required useKeyTab=true storeKey=true keyTab="{keytab}" principal="kafka/127.0.0.1@{REALM}";'
@@ -181,8 +180,7 @@ def test_nodes_with_tickets(world: World) -> None:
 
 
 def test_what_is_missing_is_said_at_start(world: World) -> None:
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     node = world.broker(started=False)
     node.settings["listener.security.protocol.map"] = "PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT"
     node.write_config()

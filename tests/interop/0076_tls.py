@@ -194,8 +194,7 @@ def encrypted_cluster(world: World, settings: dict[str, str]) -> typing.Any:
 
 def test_all_links_of_three_nodes(world: World) -> None:
     """A node is killed; another one gets a new certificate while it runs."""
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     authority = Authority(world.folder)
     cluster = encrypted_cluster(world, link_settings(authority))
     cluster.create("t", partitions=6)
@@ -227,8 +226,7 @@ def blocks_of_manual(title: str) -> list[str]:
 
 def test_the_cluster_of_the_manual(world: World) -> None:
     """As it stands there, but for the ports. New voters ask each other by TLS too."""
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     taken = next(middle for middle in range(100)
                  if all(take_port(int(f"2{node}{middle:02}{last}")) for node in (1, 2, 3) for last in range(10)))
 
@@ -335,8 +333,7 @@ def is_shown(node: Broker, authority: Authority) -> bool:
 def test_an_authority_gives_way_in_a_mixed_cluster(world: World) -> None:
     """All trust both, then all have new certificates, then the old authority counts for nothing; one node after the
     other, ours while they run, Java's by a kill. One of ours is killed in each step. Nothing acknowledged is lost."""
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     old, new = Authority(world.folder), Authority(world.folder, "next")
     both = world.folder / "both.jks"
     shutil.copy(old.trust, both)
@@ -374,8 +371,7 @@ def test_an_authority_gives_way_in_a_mixed_cluster(world: World) -> None:
 
 def test_a_secure_cluster_to_try_things(world: World) -> None:
     """`dev --secure`: the files that it writes are all that a client needs."""
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     data = world.folder / "dev"
     for more in ((), ("--brokers", "3")):
         folder = data / str(len(more))
@@ -409,8 +405,7 @@ def test_a_secure_cluster_to_try_things(world: World) -> None:
 
 def test_configs_as_people_write_them(world: World) -> None:
     """A store is what its bytes are; what will not work is said before the start."""
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     authority = Authority(world.folder)
     node = world.broker(started=False)
     good = {**node.settings, **keys(authority.store("node", "p12"), authority),
@@ -435,8 +430,7 @@ def test_configs_as_people_write_them(world: World) -> None:
 
 def test_broken_stores(world: World) -> None:
     """What is wrong is said before and at the start; passwords are not."""
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     authority = Authority(world.folder)
     node = world.broker(started=False)
     node.settings["listener.security.protocol.map"] = "PLAINTEXT:SSL,CONTROLLER:PLAINTEXT"

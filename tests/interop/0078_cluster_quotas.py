@@ -96,8 +96,7 @@ def test_the_limit_is_that_of_all_nodes(world: World) -> None:
 def test_a_java_broker_among_ours(world: World) -> None:
     """It knows no such scope: it gives the whole limit by itself, and says nothing of what it gave. Ours leave it an
     equal part, keep theirs together, and ask it once in a while, which it does not mind."""
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     cluster = clusters.Cluster(world, quota_window_num=str(WINDOWS))
     java = clusters.broker_only(world, "kafka", 4, cluster.nodes, quota_window_num=str(WINDOWS))
     cluster.wait_for_brokers(4)

@@ -93,8 +93,7 @@ def with_admin(node: Broker) -> int:
 
 
 def test_metrics_of_one_node(world: World) -> None:
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     node = world.broker(started=False)
     port = with_admin(node)
     node.format().start()
@@ -133,8 +132,7 @@ def test_metrics_of_one_node(world: World) -> None:
 
 
 def test_groups_and_what_strimzis_boards_ask_for(world: World) -> None:
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     node = world.broker(started=False)
     port = with_admin(node)
     node.format().start()
@@ -175,8 +173,7 @@ def cluster_with_admin(world: World, **settings: str) -> tuple[Any, list[int]]:
 
 
 def test_health_of_three_nodes(world: World) -> None:
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     cluster, ports = cluster_with_admin(world)
     cluster.create("t", partitions=6, min_insync_replicas=2)
     cluster.wait_for_isr("t", 3)

@@ -115,8 +115,7 @@ def node_with_api(world: World, **settings: str) -> tuple[Broker, Api]:
 
 
 def test_every_read_says_what_its_command_says(world: World) -> None:
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     node, api = node_with_api(world, metadata_max_idle_interval_ms="0")  # the quorum's offsets stand still
     with wire.Connection(node.port) as connection:
         connection.create_topic("orders", 3)
@@ -147,8 +146,7 @@ def test_every_read_says_what_its_command_says(world: World) -> None:
 
 
 def test_refusals(world: World) -> None:
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     node, api = node_with_api(world)
     check_equal(api.get("/topics/nothing", NOT_FOUND)["kind"], "Error", "kind of a failure")
     check_in("takes none", api.get("/health?commandConfig=x", BAD_REQUEST)["error"])
@@ -165,8 +163,7 @@ def test_refusals(world: World) -> None:
 
 def test_many_at_once(world: World) -> None:
     """Some wait, some are sent away, all hear something, and the node goes on."""
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     node, api = node_with_api(world)
     with concurrent.futures.ThreadPoolExecutor(60) as pool:
         answers = list(pool.map(lambda _: api.ask("GET", "/topics"), range(60)))
@@ -180,8 +177,7 @@ def test_many_at_once(world: World) -> None:
 
 def test_streams(world: World) -> None:
     """From a place, filtered, limited; after a break from where it was; nothing stays when readers leave."""
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     node, api = node_with_api(world)
     api.ask("POST", "/topics", {"name": "t", "partitions": 2})
 
@@ -231,8 +227,7 @@ def test_streams(world: World) -> None:
 
 
 def test_a_slow_reader_holds_back_his_own_stream(world: World) -> None:
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     node, api = node_with_api(world)
     line = "x" * 1000 + "\n"
     command([world.millrace, "produce", "big", "-q", "-b", node.server], stdin=line * 50_000)
@@ -251,8 +246,7 @@ def test_a_slow_reader_holds_back_his_own_stream(world: World) -> None:
 
 
 def test_actions(world: World) -> None:
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     node, api = node_with_api(world)
 
     def do(method: str, path: str, body: typing.Any = None, status: int = OK) -> typing.Any:
@@ -299,8 +293,7 @@ def test_actions(world: World) -> None:
 
 def test_users_and_rights(world: World) -> None:
     """Whoever logs in may do what the ACLs say; where Kafka's clients have to, so have these."""
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     port = free_ports(1)[0]
     node, _ = logins.node_with_sasl(world, admin_listeners=f"http://127.0.0.1:{port}", **logins.AUTHORIZER)
     status, _, headers = Api(port).ask("GET", "/topics")
@@ -325,8 +318,7 @@ def test_users_and_rights(world: World) -> None:
 
 
 def test_what_the_node_remembers_obeys_acls(world: World) -> None:
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     port = free_ports(1)[0]
     node, _ = logins.node_with_sasl(world, admin_listeners=f"http://127.0.0.1:{port}", **logins.AUTHORIZER)
     super_user, bob = Api(port, "node", logins.USERS["node"]), Api(port, "bob", logins.USERS["bob"])
@@ -359,8 +351,7 @@ def test_what_the_node_remembers_obeys_acls(world: World) -> None:
 
 def test_three_nodes(world: World) -> None:
     """Each has its own API, which tells of the whole cluster; a move is planned, begun and watched there."""
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     ports: list[int] = []
     original = world.broker
 
@@ -391,8 +382,7 @@ def test_three_nodes(world: World) -> None:
 def test_a_page_of_ones_own(world: World) -> None:
     """tools/stream-page, opened as a file in Chromium, shows a topic once the node lets files read. With
     MILLRACE_PICTURES=1 it renews the manual's picture of it."""
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     node, api = node_with_api(world, admin_cors_origins="null")
     api.ask("POST", "/topics/t/records", [{"key": "k", "value": "<b>first</b>"}, {"value": '{"n":1}'}])
     page = ROOT / "tools/stream-page/index.html"
@@ -421,8 +411,7 @@ def test_a_page_of_ones_own(world: World) -> None:
 
 def test_the_list_is_what_is_served(world: World) -> None:
     """openapi.json names what the server knows: every path answers, with its methods and no others."""
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     node, api = node_with_api(world)
     paths = api.get("/openapi.json")["paths"]
     check(len(paths) > 30, f"{len(paths)} paths")  # noqa: PLR2004

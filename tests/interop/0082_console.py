@@ -130,8 +130,7 @@ def cluster_with_moves_to_make(world: World) -> tuple[Any, str]:
 
 
 def test_an_evening_of_an_operator(world: World) -> None:
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     dev, address = cluster_with_moves_to_make(world)
     with browser() as chromium:
         console = Console(chromium, address, WIDE)
@@ -175,8 +174,7 @@ def test_an_evening_of_an_operator(world: World) -> None:
 
 def test_a_domain_is_killed_and_repaired(world: World) -> None:
     """The domain of the first address that is printed; at last a second one, and the quorum with it."""
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     dev = moves.Dev(world, 9, "3x3")
     # More than one wave, and more in each partition than the first fetch, which no throttle holds back.
     dev.create("orders", [[1001, 1002, 1003]] * 12)
@@ -229,8 +227,7 @@ def test_a_domain_is_killed_and_repaired(world: World) -> None:
 
 
 def test_records_stay_text(world: World) -> None:
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     dev, address = cluster_with_moves_to_make(world)
     with browser() as chromium:
         console = Console(chromium, address, WIDE)
@@ -253,8 +250,7 @@ def test_records_stay_text(world: World) -> None:
 
 
 def test_records_of_many_partitions_and_a_tab_behind(world: World) -> None:
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     node = world.broker(started=False)
     port = importlib.import_module("0080_admin").with_admin(node)
     node.format().start()
@@ -298,8 +294,7 @@ def avro_file(schema: str, value: bytes) -> bytes:
 
 def test_a_record_in_avro_is_shown_decoded(world: World) -> None:
     """By a schema that is pasted in, also behind the number of a registry, or by the one that it brings."""
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     dev, address = cluster_with_moves_to_make(world)
     schema = json.dumps({"type": "record", "name": "Order", "fields": [
         {"name": "id", "type": "long"}, {"name": "customer", "type": ["null", "string"]},
@@ -336,8 +331,7 @@ def behind(console: Console) -> int:
 
 def test_a_cancelled_move_a_stream_and_a_plot(world: World) -> None:
     """One cluster for what takes a while by itself: the plots have a point every ten seconds."""
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     dev, address = cluster_with_moves_to_make(world)
     with browser() as chromium:
         console = Console(chromium, address, WIDE)
@@ -395,8 +389,7 @@ def look_at(console: Console, name: str, scheme: str) -> list[str]:
 
 
 def test_every_page_in_every_size_and_scheme(world: World) -> None:
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     _, address = cluster_with_moves_to_make(world)
     PICTURES.mkdir(parents=True, exist_ok=True)
     faults: list[str] = []

@@ -87,8 +87,7 @@ def panels() -> list[tuple[str, str]]:
 
 
 def test_rules_and_labels(world: World) -> None:
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     command(["promtool", "test", "rules", MONITORING / "alerts.test.yaml"])
     ours, dockers = (yaml.safe_load((folder / "prometheus.yaml").read_text())["scrape_configs"][0]
                      for folder in (MONITORING, ROOT / "docker/monitoring"))
@@ -96,8 +95,7 @@ def test_rules_and_labels(world: World) -> None:
 
 
 def test_alerts_and_boards(world: World) -> None:
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     cluster, ports = admin.cluster_with_admin(world, offsets_topic_replication_factor="3")
     cluster.create("t", partitions=6, min_insync_replicas=2)
     cluster.wait_for_isr("t", 3)

@@ -124,8 +124,7 @@ def properties(world: World, options: dict[str, str]) -> pathlib.Path:
 
 def test_our_commands(world: World) -> None:
     """Each way to a token; what is wrong is named, and no secret is."""
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     endpoint = Endpoint(world)
     node, port = tokens.oauth_node(world, {**endpoint.listener(), **{
         "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
@@ -158,8 +157,7 @@ def test_our_commands(world: World) -> None:
 
 def test_an_issuer_that_is_silent(world: World) -> None:
     """It takes connections and says nothing: who has a limit of his own gives up while the other still waits."""
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     endpoint = Endpoint(world)
     _, port = tokens.oauth_node(world, endpoint.listener())
     silent = socket.create_server(("127.0.0.1", 0))
@@ -180,8 +178,7 @@ def test_an_issuer_that_is_silent(world: World) -> None:
 
 
 def test_our_commands_make_unsigned_tokens(world: World) -> None:
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     _, port = tokens.oauth_node(world, {"sasl.oauthbearer.allow.unsecured": "true"})
     config = properties(world, {"sasl.jaas.config": f'{LOGIN} unsecuredLoginStringClaim_sub="alice" '
                                                     'unsecuredLoginExtension_cluster="lkc";'})
@@ -190,8 +187,7 @@ def test_our_commands_make_unsigned_tokens(world: World) -> None:
 
 def test_an_issuer_in_the_clear(world: World) -> None:
     """Keys and tokens come by http from the addresses that are allowed, as they stand in the other key."""
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     endpoint = Endpoint(world, sealed=False)
     keys, allowed = endpoint.url.replace("token", "keys"), "org.apache.kafka.sasl.oauthbearer.allowed.urls"
     options = {**endpoint.listener(), "sasl.oauthbearer.jwks.endpoint.url": keys}
@@ -219,8 +215,7 @@ def settings_of_links(endpoint: Endpoint) -> dict[str, str]:
 
 def test_three_nodes_among_themselves(world: World) -> None:
     """Tokens end all the time and are fetched anew; one node is killed and comes back; our commands by every way."""
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     endpoint = Endpoint(world, SHORT_SECONDS)
     cluster = security.locked_cluster(world, **settings_of_links(endpoint))
 
@@ -256,8 +251,7 @@ def test_three_nodes_among_themselves(world: World) -> None:
 
 
 def test_what_is_missing_is_said_before_the_start(world: World) -> None:
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     endpoint = Endpoint(world)
     node = world.broker(started=False)
     node.settings["listener.security.protocol.map"] = "PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT"

@@ -40,8 +40,7 @@ def samples(world: World, server: str) -> Iterator[dict[str, Any]]:
 
 
 def test_throughput_lag_and_health(world: World) -> None:
-    if world.kind == "kafka":
-        return  # it reads any broker, and one oracle for its figures is enough
+    world.only_millrace("it reads any broker, and one oracle for its figures is enough")
     cluster = clusters.Cluster(world)
     cluster.create("t", partitions=3)
     cluster.wait_for_isr("t", 3)
@@ -66,8 +65,7 @@ def test_throughput_lag_and_health(world: World) -> None:
 
 
 def test_without_a_quorum(world: World) -> None:
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     cluster = clusters.Cluster(world)
     cluster.create("t", partitions=3)
     cluster.node(2).kill()
@@ -81,8 +79,7 @@ def test_without_a_quorum(world: World) -> None:
 
 
 def test_looking_again_fetches_nothing(world: World) -> None:
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     node = world.broker(started=False)
     port = admin.with_admin(node)
     node.format().start()
@@ -113,8 +110,7 @@ class Terminal:
 
 
 def test_on_a_terminal(world: World) -> None:
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     node = world.broker()
     command(["kcat", "-b", node.server, "-P", "-t", "a-topic"], stdin="x\n")
     terminal = Terminal()
@@ -134,8 +130,7 @@ def test_on_a_terminal(world: World) -> None:
 
 
 def test_long_commands_say_how_far_they_are(world: World) -> None:
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     node = world.broker()
     command(["kcat", "-b", node.server, "-P", "-t", "t"], stdin="x\n" * 20)
     for words, shown in ((["consume", "t"], "20 records"), (["consume", "t", "-n", "40"], " 50%  20 records"),

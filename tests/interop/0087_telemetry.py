@@ -111,8 +111,7 @@ def producer(world: World, servers: str, records: int) -> subprocess.Popen[bytes
 
 
 def test_kafkas_tool_and_javas_clients(world: World) -> None:
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     node, port = node_with_metrics(world, shards="2")
     java, server = world.java, ("--bootstrap-server", node.server)
     java("client-metrics", *server, "--alter", "--name", "all", "--interval", "200", "--match", "client_id=console.*",
@@ -147,8 +146,7 @@ def test_kafkas_tool_and_javas_clients(world: World) -> None:
 
 
 def test_librdkafka(world: World) -> None:
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     node, port = node_with_metrics(world)
 
     def millrace(*words: str) -> str:
@@ -174,8 +172,7 @@ def test_librdkafka(world: World) -> None:
 
 def test_three_nodes(world: World) -> None:
     """Whichever broker a client likes: what is wanted of it is the same, and so is what it has to say."""
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     cluster, ports = admin.cluster_with_admin(world)
     cluster.create("t")
     cluster.tool("client-metrics", "--alter", "--name", "all", "--interval", "200", "--metrics", PRODUCER)
@@ -199,8 +196,7 @@ def test_three_nodes(world: World) -> None:
 
 
 def test_raw_pushes(world: World) -> None:
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     node, port = node_with_metrics(world, telemetry_max_bytes="4000")
     command([world.millrace, "config", "set", "client-metrics", "raw", "metrics=*", "interval.ms=200000",
              "-b", node.server])

@@ -138,8 +138,7 @@ def look_at_pages(chromium: Any, node: Broker, address: str) -> dict[str, dict[s
 
 
 def test_pages_have_a_bound(world: World) -> None:
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     node, address = large_cluster(world)
     with console.browser() as chromium:
         looks = [look_at_pages(chromium, node, address) for _ in range(TRIES if IS_LARGE else 1)]

@@ -54,8 +54,7 @@ class Secured:
 
 
 def test_rights_users_and_quotas_change_there(world: World) -> None:
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     dev = Secured(world)
     with console.browser() as chromium:
         view = dev.console(chromium, "admin")
@@ -105,8 +104,7 @@ def test_rights_users_and_quotas_change_there(world: World) -> None:
 
 def test_somebody_with_few_rights(world: World) -> None:
     """Who may read one topic sees it and its records, nothing of others, and no button that would be refused."""
-    if world.kind == "kafka":
-        return
+    world.only_millrace()
     dev = Secured(world)
     for topic in ("orders", "salaries"):
         dev.run("topic", "create", topic)
