@@ -5,4 +5,4 @@ millrace_floor(security
     SELDOM certificate_names.cc client_login.cc connection_string.cc issuer_keys.cc jaas.cc json_web_token.cc
            kerberos_names.cc public_key.cc tls_settings.cc
     DEPS base wire
-    LIBRARIES OpenSSL::Crypto nlohmann_json::nlohmann_json re2)
+    LIBRARIES OpenSSL::Crypto nlohmann_json::nlohmann_json re2 pcre2-8 unistring)

@@ -27,6 +27,8 @@ PACKAGES = {
         ("zlib1g-dev", "", "codec gzip"),
         ("libisal-dev", "", "CRC-32C at memory speed"),
         ("libre2-dev", "", "regular expressions of subscriptions and listings"),
+        ("libpcre2-dev", "", "Java's regular expressions in the rules that name principals"),
+        ("libunistring-dev", "", "Unicode case mapping of principal names"),
         ("libssl-dev", "", "hashes of passwords, in base"),
         ("libcurl4-openssl-dev", "", "keys of token issuers by https; loaded when a node is told to fetch them"),
         ("libkrb5-dev", "", "Kerberos logins; loaded when a listener offers GSSAPI"),
