@@ -66,6 +66,7 @@ class AdminPages {
     Options options_;
     broker::Shard* control_ = nullptr;
     std::unique_ptr<Sampler> sampler_;
+    std::map<std::string_view, std::vector<std::shared_ptr<Waiting>>> scrapers_;  // by dialect
     Lifetime alive_;
 };
 
