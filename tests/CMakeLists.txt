@@ -7,7 +7,9 @@ add_test(NAME tidy_test COMMAND Python3::Interpreter
          "${CMAKE_CURRENT_SOURCE_DIR}/unit/dev/tidy_test.py")
 add_test(NAME unity_test COMMAND Python3::Interpreter
          "${CMAKE_CURRENT_SOURCE_DIR}/unit/dev/unity_test.py")
-set_tests_properties(tidy tidy_test unity_test file_map PROPERTIES LABELS "quick" TIMEOUT 30)
+add_test(NAME checks_test COMMAND Python3::Interpreter
+         "${CMAKE_CURRENT_SOURCE_DIR}/unit/dev/checks_test.py")
+set_tests_properties(tidy tidy_test unity_test checks_test file_map PROPERTIES LABELS "quick" TIMEOUT 30)
 
 if(MILLRACE_FUZZ)
     return()

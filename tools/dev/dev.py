@@ -6,6 +6,7 @@ import argparse
 import concurrent.futures
 import os
 import pathlib
+import random
 import re
 import shutil
 import signal
@@ -18,14 +19,18 @@ import xml.etree.ElementTree
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "tools" / "dev"))
+import lint  # noqa: E402
+import long_suite  # noqa: E402
 import packages  # noqa: E402
-from floors import FLOORS, source_files  # noqa: E402
+import skips  # noqa: E402
+from floors import FLOORS  # noqa: E402
 
 JOBS = str(os.cpu_count() or 2)
 # A third of the time the tests of CI wait for timeouts and elections: one more for every two cores fills it.
 TESTS_AT_ONCE = str((os.cpu_count() or 2) * 3 // 2)
 FIRST_BUILD_CORE_MINUTES = 10  # of compilers, for the program alone, with an empty ccache
 READY_SECONDS = 30
+OUTPUT_BYTES_KEPT = str(1 << 20)  # of a test that passed: its skips are read from there
 FAILURE_LINES = 15  # of each failure, repeated at the end of a run
 # Those of the lowest floors: a second compiler, with sanitizers, for the rest of the product would take
 # longer than all the tests. The other harnesses run in the release (tests/fuzz/seeded_main.cc).
@@ -94,16 +99,30 @@ def say_failures(report):
             print(f"\n{test.get('name')}:", *(line[:300] for line in lines[at:at + FAILURE_LINES]), sep="\n    ")
 
 
-def ctest(folder, *arguments):
+def say_skips(report, strict):
+    """Lists the tests that did not run; False when `strict` and one of them is not expected."""
+    skipped = skips.skips_in(report.read_text(errors="replace"))
+    unexpected = skips.unexpected(skipped, skips.EXPECTED.read_text()) if strict else []
+    for skip in skipped:
+        print(f"{'UNEXPECTED skip' if skip in unexpected else 'skipped'}: {skip}", flush=True)
+    if unexpected:
+        say(f"let these tests run, or list their skips in {skips.EXPECTED.relative_to(ROOT)}")
+    return not unexpected
+
+
+def ctest(folder, *arguments, strict_skips=False):
     report = folder / "Testing/report.xml"
     report.unlink(missing_ok=True)
     command = ["ctest", "--test-dir", str(folder), "--output-on-failure", "--no-tests=error",
-               "--output-junit", str(report), "-j", TESTS_AT_ONCE, *arguments]
+               "--output-junit", str(report), "--test-output-size-passed", OUTPUT_BYTES_KEPT,
+               "-j", TESTS_AT_ONCE, *arguments]
     sys.stderr.flush()
     code = subprocess.run(command, cwd=ROOT, check=False).returncode
-    if code != 0 and report.exists():
-        say_failures(report)
-    return code
+    if not report.exists():
+        return code or 1
+    all_expected = say_skips(report, strict_skips)
+    say_failures(report)
+    return code or (0 if all_expected else 1)
 
 
 # ---- commands ---------------------------------------------------------------------------------
@@ -161,8 +180,21 @@ def command_test(options):
         fetched = beside.submit(fetch_kafkas)
         folder = build(options.preset)
         fetched.result()
+    if options.only:
+        sys.exit(ctest(folder, "-R", options.only, strict_skips=options.strict_skips))
     build_fuzzers(CI_FUZZERS)  # before ctest, so that compilers do not compete with tests for the cores
-    sys.exit(ctest(folder))
+    sys.exit(ctest(folder, strict_skips=options.strict_skips))
+
+
+def command_long(options):
+    unknown = [part for part in options.parts if part not in long_suite.PARTS]
+    if unknown:
+        fail(f"no part '{unknown[0]}'; parts: {' '.join(long_suite.PARTS)}", 2)
+
+    def seeds():
+        simulator = build("release", ["millrace_sim"]) / "tests/sim/millrace_sim"
+        return long_suite.seeds_pass(simulator, options.first_seed, options.seeds)
+    sys.exit(0 if long_suite.run(options.parts or long_suite.PARTS, seeds) else 1)
 
 
 def command_tidy(_):
@@ -176,9 +208,10 @@ def command_lint(_):
 
 
 def command_fmt(options):
-    packages.ensure("extra", say=say)
-    files = options.files or source_files("include", "src", "tools", "tests")
-    run(["clang-format", "--style=file", "-i", *files], "clang-format")
+    packages.ensure("test", say=say)
+    files = [pathlib.Path(name).resolve() for name in options.files] or lint.new_files(lint.FORMATTED_SINCE)
+    if not lint.run_formatters(files, check=False):
+        fail("a formatter failed")
     run([sys.executable, ROOT / "tools/dev/filemap.py", "--update"], "file map")
 
 
@@ -395,9 +428,17 @@ def parser():
     test.add_argument("floor", nargs="?")
     test.add_argument("--quick", action="store_true", help="units and tidy only")
     test.add_argument("--preset", default="release")
+    test.add_argument("--only", metavar="REGEX", help="the tests whose names match")
+    test.add_argument("--strict-skips", action="store_true",
+                      help="fail on a skip that tests/expected_skips.txt does not list, as CI does")
+    long = add("long", command_long, "what takes too long for CI: " + ", ".join(long_suite.PARTS))
+    long.add_argument("parts", nargs="*", metavar="PART", help="only these")
+    long.add_argument("--seeds", type=int, default=long_suite.SEEDS, help="how many")
+    long.add_argument("--first-seed", type=int, default=random.randrange(1 << 30), help="default: a random one")
     add("tidy", command_tidy, "include order, determinism bans, citations of rules; prints the size report")
-    add("lint", command_lint, "clang-tidy, ruff and mypy over files that came after the first release")
-    add("fmt", command_fmt, "clang-format, and the file map").add_argument("files", nargs="*")
+    add("lint", command_lint, "clang-tidy, ruff and mypy over files that came after the first release; "
+                              "the format of newer ones")
+    add("fmt", command_fmt, "format the files whose format CI checks, or those named; rewrite the file map").add_argument("files", nargs="*")
     add("map", command_map, "rewrite the file map, src/FILES.md")
     once = add("run", command_run, "build, start one node, prove it by a round trip, stay until Ctrl-C")
     once.add_argument("--once", action="store_true", help="stop after the proof")

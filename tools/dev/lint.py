@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 # tools/dev/lint.py: clang-tidy, ruff and mypy over the files that came after the first release; tsc over the console.
-"""Files that were there at FIRST_RELEASE are left alone: a pass over them would only move lines.
+"""Files added after FORMATTED_SINCE must also be as clang-format and ruff format them (`dev fmt`).
+
+Files that were there at FIRST_RELEASE are left alone: a pass over them would only move lines.
 
 clang-tidy spends its time on headers, so new sources are read as one file, a floor's, the command line's and the
 unit tests' (tools/dev/unity.py says how their hidden names are kept apart), and what it says of that is put back to
@@ -9,7 +11,6 @@ import concurrent.futures
 import os
 import pathlib
 import re
-import shutil
 import subprocess
 import sys
 import venv
@@ -19,9 +20,11 @@ sys.path.insert(0, str(ROOT / "tools/dev"))
 import unity  # noqa: E402
 
 FIRST_RELEASE = "4f064d7"
+FORMATTED_SINCE = "449113b"
 # Debian's clang-tidy 14 also looks through every header of every library: minutes for one that reads JSON.
 PYTHON_TOOLS = ("ruff==0.14.0", "mypy==1.18.2", "clang-tidy==23.1.7")
 RUFF = ("check", "--isolated", "--line-length=120", "--select=E,W,F,B,I,UP,SIM,PL", "--ignore=PLR,PLW1510,PLC0415,E402")
+RUFF_FORMAT = ("format", "--isolated", "--line-length=120")
 MYPY = ("--ignore-missing-imports", "--follow-imports=silent", "--disallow-untyped-defs", "--no-error-summary",
         "--explicit-package-bases")
 TESTS_ALLOW = "-performance-*,-bugprone-implicit-widening-of-multiplication-result"
@@ -39,9 +42,9 @@ def git(*arguments: str) -> list[str]:
     return done.stdout.splitlines()
 
 
-def new_files() -> list[pathlib.Path]:
-    """Files of the work tree that FIRST_RELEASE did not have under any name."""
-    names = git("diff", "-M", "--diff-filter=A", "--name-only", FIRST_RELEASE)
+def new_files(since: str = FIRST_RELEASE) -> list[pathlib.Path]:
+    """Files of the work tree that the commit `since` did not have under any name."""
+    names = git("diff", "-M", "--diff-filter=A", "--name-only", since)
     names += git("ls-files", "--others", "--exclude-standard")
     return [ROOT / name for name in sorted(set(names)) if (ROOT / name).is_file()]
 
@@ -82,6 +85,13 @@ def read_with(path: pathlib.Path) -> pathlib.Path:
     return next((folder for folder in wide if folder in path.parents), path.parent)
 
 
+def tidy_passed(exit_code: int, output: str) -> bool:
+    """The analyzer also ends in headers of other libraries, where nothing can be mended. Any other failure counts."""
+    errors = re.findall(r"^(?:\S+: )?(?:fatal )?error: .*", output, re.M)
+    excused = [line for line in errors if line.startswith("/usr/") and "[clang-analyzer-" in line]
+    return exit_code == 0 or (exit_code == 1 and bool(errors) and errors == excused)
+
+
 def clang_tidy(files: list[pathlib.Path]) -> bool:
     sources = [unity.Source(path) for path in files if path.suffix == ".cc"]
     headers = "|".join(re.escape(unity.from_root(path)) for path in files if path.suffix == ".h")
@@ -102,10 +112,11 @@ def clang_tidy(files: list[pathlib.Path]) -> bool:
         done = subprocess.run([tool, "--quiet", "--warnings-as-errors=*", *checks,
                                f"--config-file={ROOT / '.clang-tidy'}", f"--header-filter=({headers or 'none'})$",
                                str(path), "--", *first, *CLANG], cwd=ROOT, capture_output=True, text=True, check=False)
-        # The analyzer also ends in headers of other libraries, where nothing can be mended.
-        if done.returncode == 0 or not re.search(r"^(?!/usr/)\S+: error:", done.stdout, re.M):
+        if tidy_passed(done.returncode, done.stdout):
             return True
-        print(at_home(done.stdout, path).strip(), flush=True)
+        print(at_home(done.stdout or done.stderr, path).strip(), flush=True)
+        print(f"lint: clang-tidy ended with {done.returncode} on {unity.from_root(group[0].path)} and the "
+              f"{len(group) - 1} sources read with it", flush=True)
         return False
 
     groups = [group for folder in folders.values() for group in unity.plan(folder)]
@@ -122,24 +133,39 @@ def python_tool(name: str) -> str:
     return str(home / "bin" / name)
 
 
+def run_formatters(files: list[pathlib.Path], check: bool) -> bool:
+    """Formats the C++ and Python among `files`; with `check` only says whether they are formatted."""
+    commands = {
+        (".cc", ".h"): ["clang-format", "--style=file", *(("--dry-run", "--Werror") if check else ("-i",))],
+        (".py",): [python_tool("ruff"), *RUFF_FORMAT, *(("--check",) if check else ())],
+    }
+    clean = True
+    for suffixes, command in commands.items():
+        if names := [str(path) for path in files if path.suffix in suffixes]:
+            clean &= subprocess.run([*command, *names], cwd=ROOT, check=False).returncode == 0
+    if check and not clean:
+        print("lint: tools/dev/dev fmt formats these files")
+    return clean
+
+
 def main() -> int:
     try:
-        files = new_files()
+        files, formatted = new_files(), new_files(FORMATTED_SINCE)
     except subprocess.CalledProcessError:
         print(f"lint: this clone's history does not reach back to {FIRST_RELEASE}, so new files are not known")
         return NO_HISTORY
     scripts = [str(path) for path in files if path.suffix == ".py"]
     typed = [name for name in scripts if "/tests/" not in name]
-    clean = clang_tidy([path for path in files if path.suffix in (".cc", ".h")])
+    clean = run_formatters(formatted, check=True)
+    clean &= clang_tidy([path for path in files if path.suffix in (".cc", ".h")])
     if scripts:
         clean &= subprocess.run([python_tool("ruff"), *RUFF, *scripts], cwd=ROOT, check=False).returncode == 0
     if typed:
         search = {**os.environ, "MYPYPATH": str(ROOT / "tools/dev")}
         clean &= subprocess.run([python_tool("mypy"), *MYPY, *typed], cwd=ROOT, env=search,
                                 check=False).returncode == 0
-    # Where Debian's node-typescript is; esbuild bundles without looking at types.
-    if shutil.which("tsc"):
-        clean &= subprocess.run(["tsc", "--project", "tools/console"], cwd=ROOT, check=False).returncode == 0
+    # esbuild bundles without looking at types.
+    clean &= subprocess.run(["tsc", "--project", "tools/console"], cwd=ROOT, check=False).returncode == 0
     print(f"lint: {len(files)} new files, {'clean' if clean else 'see above'}")
     return 0 if clean else 1
 

@@ -1,6 +1,6 @@
 # tools/dev/packages.py: the one list of Debian packages, why each is needed, and how to install them.
 """Sets: `build` is enough to build and run the broker; `test` adds what `dev test` needs; `extra`
-adds what only some commands need (fuzz, fmt, bench). Only what is missing is installed."""
+adds what only some commands need (bench). Only what is missing is installed."""
 import os
 import shutil
 import subprocess
@@ -69,10 +69,10 @@ PACKAGES = {
         ("prometheus", "promtool", "reads a cluster in a test, and checks the format of metrics and the alerts"),
         ("chromium", "chromium", "the web console is tried in it"),
         ("node-typescript", "tsc", "checks the types of the web console"),
+        ("clang-format", "clang-format", "the format of new sources"),
         ("valgrind", "valgrind", "callgrind counts instructions of the hot paths"),
     ),
     "extra": (
-        ("clang-format", "clang-format", "dev fmt"),
         ("strace", "strace", "dev bench counts system calls"),
     ),
 }

@@ -1,0 +1,63 @@
+# tools/dev/long_suite.py: `dev long`, the tests that take too long for CI.
+"""Every part runs although an earlier one failed; the last lines say how each ended."""
+
+import concurrent.futures
+import os
+import pathlib
+import subprocess
+import time
+from collections.abc import Callable, Sequence
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+DEV = str(ROOT / "tools/dev/dev")
+PARTS = ("races", "asan", "spark", "chaos", "seeds")
+SEEDS = 2000
+# The simulator's settings, and the share of the seeds that each gets.
+SEED_KINDS = (((), 0.4), (("--nodes", "3", "--shards", "any"), 0.5), (("--nodes", "5"), 0.05), (("--secure",), 0.05))
+SEEDS_A_PROCESS = 25
+# Under AddressSanitizer: every unit test, the fuzz harnesses, the simulator, and real nodes that get bad input.
+ASAN_TESTS = "^(unit_|seeded_|sim_smoke|sim_cluster$|interop_0007|interop_0021|interop_0096)"
+
+
+def succeeds(*command: str) -> bool:
+    return subprocess.run(command, cwd=ROOT, check=False).returncode == 0
+
+
+def seed_runs(first: int, count: int) -> list[tuple[str, ...]]:
+    """Arguments of the simulator that run each of `count` seeds from `first` on once."""
+    runs: list[tuple[str, ...]] = []
+    begin, share_so_far = first, 0.0
+    for settings, share in SEED_KINDS:
+        share_so_far += share
+        end = first + round(count * share_so_far)
+        runs += [
+            (*settings, "--seeds", str(at), str(min(SEEDS_A_PROCESS, end - at)), "--quiet")
+            for at in range(begin, end, SEEDS_A_PROCESS)
+        ]
+        begin = end
+    return runs
+
+
+def seeds_pass(simulator: pathlib.Path, first: int, count: int) -> bool:
+    print(f"seeds {first} to {first + count - 1}", flush=True)
+    with concurrent.futures.ThreadPoolExecutor(os.cpu_count() or 1) as pool:
+        return all(list(pool.map(lambda run: succeeds(str(simulator), *run), seed_runs(first, count))))
+
+
+def run(parts: Sequence[str], seeds: Callable[[], bool]) -> bool:
+    """Whether all of `parts` passed; `seeds` runs the part of that name."""
+    steps: dict[str, Callable[[], bool]] = {
+        "races": lambda: succeeds(DEV, "races"),
+        "asan": lambda: succeeds(DEV, "test", "--preset", "asan", "--only", ASAN_TESTS),
+        "spark": lambda: succeeds(DEV, "interop", "spark"),
+        "chaos": lambda: succeeds(DEV, "chaos"),
+        "seeds": seeds,
+    }
+    lines, failed = [], 0
+    for part in parts:
+        began = time.monotonic()
+        passed = steps[part]()
+        failed += not passed
+        lines.append(f"{'ok   ' if passed else 'FAIL '} {part} ({(time.monotonic() - began) / 60:.0f} min)")
+    print(*lines, f"{len(parts) - failed} passed, {failed} failed", sep="\n")
+    return failed == 0
