@@ -3,8 +3,10 @@
 // Produce is charged when it arrives: requests sent ahead of an answer wait already, as they would if each
 // were answered before the next is read. Request time is charged with the answer, and what comes after
 // it without one. Fetch charges its answer itself (fetch.cc), the controller its changes.
+// Quotas apply on every broker listener. Other brokers are exempt by who they are and what they ask.
 #include <algorithm>
 #include <limits>
+#include <string_view>
 #include <utility>
 
 #include "millrace/api/dispatch.h"
@@ -21,6 +23,27 @@ int32_t to_throttle_ms(Duration wait) {
         std::min<int64_t>(wait.millis(), std::numeric_limits<int32_t>::max()));
 }
 
+/// Brokers name their links "broker-3-fetcher-0", "broker-3-survey" and so on.
+bool names_a_broker(std::string_view client_id) {
+    constexpr std::string_view kPrefix = "broker-";
+    if (!client_id.starts_with(kPrefix)) return false;
+    const size_t end = client_id.find_first_not_of("0123456789", kPrefix.size());
+    return end != std::string_view::npos && end > kPrefix.size() && client_id[end] == '-';
+}
+
+/// A request that a broker sends for the cluster, from a principal that may act as a broker. An administrator with
+/// that permission is still charged for ordinary requests. Fetch decides by its replica id (fetch.cc).
+bool is_of_a_broker(const RequestContext& context) {
+    constexpr int16_t kAddPartitionsOfBrokersFrom = 4;
+    if (context.api_key == wire::ApiKey::Fetch) return false;
+    const bool claims =
+        context.api_key == wire::ApiKey::WriteTxnMarkers ||
+        (context.api_key == wire::ApiKey::AddPartitionsToTxn && context.version >= kAddPartitionsOfBrokersFrom) ||
+        names_a_broker(context.client_id());
+    return claims && context.may_see(security::Operation::ClusterAction, security::ResourceType::Cluster,
+                                     security::kClusterResource);
+}
+
 }  // namespace
 
 void Session::change_facts(std::shared_ptr<const ConnectionFacts> changed) {
@@ -32,22 +55,15 @@ broker::QuotaClient Session::quota_client(const ConnectionFacts& facts) {
     return {facts.principal, facts.client_id, &facts == facts_.get() ? &quota_place_ : nullptr};
 }
 
-inline bool Session::quotas_hold(wire::ApiKey key) {
-    if (!quotas_hold_here_) {
-        quotas_hold_here_ = facts_->kind == ListenerKind::Broker &&
-                            host_.shard_->client_quotas().hold_on(facts_->listener);
-    }
-    return *quotas_hold_here_ && key != wire::ApiKey::WriteTxnMarkers;
-}
-
 void Session::serve_charged(ServeCall&& call, void (*handler)(ServeCall&&)) {
-    if (!quotas_hold(call.context.api_key)) return handler(std::move(call));
     broker::ClientQuotas& quotas = host_.shard_->client_quotas();
     Duration wait;
     if (call.context.api_key == wire::ApiKey::Produce) {
         wait = quotas.charge_produce(quota_client(*facts_), call.context.request_bytes);
         // As for nearly all: the answer has nothing to add.
         if (wait.nanos == 0 && !quotas.counts_time()) return handler(std::move(call));
+    } else if (facts_->kind == ListenerKind::Controller || is_of_a_broker(call.context)) {
+        return handler(std::move(call));
     }
     serve_measured(std::move(call), handler, wait);
 }

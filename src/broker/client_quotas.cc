@@ -51,11 +51,6 @@ void ClientQuotas::follow(const metadata::ImagePtr& image) {
     cluster_->follow(*image);
 }
 
-bool ClientQuotas::hold_on(std::string_view listener) const {
-    const config::BrokerConfig& config = shard_.config();
-    return config.advertised_listeners.size() < 2 || listener != config.inter_broker_listener_name;
-}
-
 inline void ClientQuotas::after_charge() {
     if (cluster_) cluster_->on_charge();
     if (!tell_armed_ && counters_->has_untold()) tell_later();

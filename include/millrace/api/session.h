@@ -299,7 +299,6 @@ class Session {
     void serve(Buffer frame, uint32_t large_bytes);
     void remember_client_id(std::string_view client_id);
     // session_quotas.cc
-    bool quotas_hold(wire::ApiKey key);
     /// Whoever changes facts_ does it by this.
     void change_facts(std::shared_ptr<const ConnectionFacts> changed);
     broker::QuotaClient quota_client(const ConnectionFacts& facts);
@@ -348,7 +347,6 @@ class Session {
     SessionHost& host_;
     std::shared_ptr<const ConnectionFacts> facts_;
     broker::QuotaPlace quota_place_;  // of whom facts_ names
-    std::optional<bool> quotas_hold_here_;  // on this listener; nothing: not asked yet
     MoveFunction<void()> wake_;
     SessionLink* link_;              // shared with the AnswerSlots; says when this is gone
     Buffer frame_;                   // prefix and body of a frame that is not in the slab

@@ -49,8 +49,6 @@ class ClientQuotas {
 
     /// Some client of this cluster has a quota; else nothing below does anything.
     bool in_force() const { return in_force_; }
-    /// False where only nodes come in: a listener between brokers beside one for clients.
-    bool hold_on(std::string_view listener) const;
 
     /// producer_byte_rate: a request's bytes. What its sender has to wait.
     Duration charge_produce(const QuotaClient& who, int64_t bytes);

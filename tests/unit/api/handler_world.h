@@ -46,6 +46,7 @@ class HandlerWorld {
     }
 
     broker::NodeWorld node;
+    std::string client_id = "test";
 
     /// Nothing when the answer does not come in time.
     template <class Response, class Request>
@@ -59,7 +60,7 @@ class HandlerWorld {
         wire::Writer writer;
         writer.begin_frame();
         const auto key = static_cast<wire::ApiKey>(Request::kApiKey);
-        wire::encode_request_head(writer, {key, version, ++correlation_, "test"});
+        wire::encode_request_head(writer, {key, version, ++correlation_, client_id});
         request.encode(writer, version);
         const Buffer bytes = *writer.finish_frame().flatten();
         for (size_t sent = 0; sent < bytes.size();) {

@@ -238,7 +238,7 @@ TEST_F(Quotas, TheLargerOfTwoWaitsCounts) {
     EXPECT_EQ(world_.wait_out_throttle(), milliseconds(refused->throttle_time_ms));
 }
 
-/// Brokers speak on a listener of their own.
+/// The test's connection is on the inter-broker listener, and there is a second listener.
 class QuotasBesideNodes : public Quotas {
   protected:
     QuotasBesideNodes()
@@ -249,11 +249,47 @@ class QuotasBesideNodes : public Quotas {
                   {"inter.broker.listener.name", "PLAINTEXT"}}) {}
 };
 
-TEST_F(QuotasBesideNodes, TheirListenerHasNone) {
-    set_quota("producer_byte_rate", 10);
-    EXPECT_EQ(world_.ask<wire::ProduceResponse>(produce(50'000), 13)->throttle_time_ms, 0);
-    EXPECT_FALSE(counted().hold_on("PLAINTEXT"));
-    EXPECT_TRUE(counted().hold_on("CLIENTS"));
+TEST_F(QuotasBesideNodes, ByteRatesHoldOnTheInterBrokerListenerUnderAnyClientId) {
+    set_quota("producer_byte_rate", 1000);
+    set_quota("consumer_byte_rate", 1000);
+    for (const char* name : {"test", "broker-2-fetcher-0"}) {
+        world_.client_id = name;
+        EXPECT_GT(world_.ask<wire::ProduceResponse>(produce(50'000), 13)->throttle_time_ms, 0) << name;
+        world_.wait_out_throttle();
+        EXPECT_GT(world_.ask<wire::FetchResponse>(fetch(0), kFetch)->throttle_time_ms, 0) << name;
+        world_.wait_out_throttle();
+    }
+}
+
+/// Whether a request quota that is far too small throttles Metadata requests with this client id.
+bool is_throttled(HandlerWorld& world, const std::string& client_id) {
+    world.client_id = client_id;
+    world.node.clock.set_work(milliseconds(100));
+    wire::MetadataRequest request;
+    request.topics.emplace();
+    const int32_t wait = world.ask<wire::MetadataResponse>(request, 12)->throttle_time_ms;
+    world.wait_out_throttle();
+    return wait > 0;
+}
+
+TEST_F(QuotasBesideNodes, RequestTimeOfOtherBrokersIsNotCharged) {
+    set_quota("request_percentage", 0.001);
+    EXPECT_FALSE(is_throttled(world_, "broker-2-survey"));
+    for (const char* name : {"test", "broker-", "broker-2", "broker-service", "broker--1"}) {
+        EXPECT_TRUE(is_throttled(world_, name)) << name;
+    }
+}
+
+TEST(QuotasWithAcls, TheClientIdOfABrokerNeedsClusterAction) {
+    for (const bool is_broker : {false, true}) {
+        HandlerWorld world({{"authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"},
+                            {"super.users", is_broker ? "User:ANONYMOUS" : "User:broker"}});
+        world.node.node->shard().controller().run(quota_on("user", "request_percentage", 0.001), {},
+                                                  Reply<metadata::ControllerResponse>([](const auto&) {}));
+        world.node.run(seconds(1));
+        EXPECT_EQ(is_throttled(world, "broker-2-survey"), !is_broker);
+        EXPECT_TRUE(is_throttled(world, "test"));
+    }
 }
 
 /// One client id on every shard: together they have the limit, not each of them.
