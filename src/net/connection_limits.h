@@ -1,6 +1,7 @@
 // src/net/connection_limits.h: how many connections there may be, in all, per address and per second.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <cstdint>
@@ -15,19 +16,43 @@
 
 namespace millrace::net {
 
+/// Who connects to a listener, as far as max.connections is concerned (api/KAFKA.md A.5, step 2).
+enum class ListenerUse : uint8_t { Clients, InterBroker, Controller };
+
+/// Open connections by the use of their listener. Clients cannot take the room that other nodes need.
+class ConnectionCounts {
+  public:
+    /// An eighth of the sockets, up to this many, is kept for other nodes; half of that for the controller.
+    static constexpr uint32_t kReservedSocketsMax = 1'024;
+
+    void add(ListenerUse use) { open_.at(static_cast<size_t>(use)) += 1; }
+    void remove(ListenerUse use) { open_.at(static_cast<size_t>(use)) -= 1; }
+    uint32_t total() const { return of_broker() + of(ListenerUse::Controller); }
+
+    bool has_room(ListenerUse use, uint32_t max_connections, uint32_t sockets_max) const {
+        const uint32_t reserved = std::min(sockets_max / 8, kReservedSocketsMax);
+        switch (use) {
+            case ListenerUse::Clients: return of_broker() < max_connections && total() < sockets_max - reserved;
+            case ListenerUse::InterBroker: return total() < sockets_max - reserved / 2;
+            case ListenerUse::Controller: break;
+        }
+        return of(ListenerUse::Controller) < max_connections && total() < sockets_max;
+    }
+    /// After the inter-broker listener took a connection: one of another listener has to be closed for it.
+    bool is_over(uint32_t max_connections) const { return of_broker() > max_connections; }
+
+  private:
+    uint32_t of(ListenerUse use) const { return open_.at(static_cast<size_t>(use)); }
+    uint32_t of_broker() const { return of(ListenerUse::Clients) + of(ListenerUse::InterBroker); }
+
+    std::array<uint32_t, 3> open_{};
+};
+
 /// Counts per address (max.connections.per.ip and its overrides; api/KAFKA.md A.5, step 4).
 class PerAddressLimit {
   public:
-    PerAddressLimit(uint32_t limit, std::map<std::string, uint32_t> overrides)
-        : limit_(limit), overrides_(std::move(overrides)) {}
-    void set_limits(uint32_t limit, std::map<std::string, uint32_t> overrides) {
-        limit_ = limit;
-        overrides_ = std::move(overrides);
-    }
-    /// Counts the connection unless its address has as many as it may.
-    bool add(const std::string& host) {
-        const auto special = overrides_.find(host);
-        const uint32_t limit = special == overrides_.end() ? limit_ : special->second;
+    /// Counts the connection unless its address has `limit` already.
+    bool add(const std::string& host, uint32_t limit) {
         uint32_t& count = counts_[host];
         if (count >= limit) {
             if (count == 0) counts_.erase(host);
@@ -47,8 +72,6 @@ class PerAddressLimit {
     }
 
   private:
-    uint32_t limit_;
-    std::map<std::string, uint32_t> overrides_;
     std::map<std::string, uint32_t> counts_;  // no zero entries
 };
 

@@ -51,6 +51,15 @@ void Connections::send_away(const ConnectionName& name, ShardId to) {
     found->second->connection.move_to(to);
 }
 
+void Connections::close_oldest_of(const std::vector<bool>& listeners) {
+    for (Connection* each = oldest_; each != nullptr; each = each->next) {
+        if (!listeners[entries_.at(each)->listener]) continue;
+        log_info(kLog, "closing {}: max.connections is reached, and the inter-broker listener needs room",
+                 each->facts().peer());
+        return each->close();
+    }
+}
+
 void Connections::on_preference(const Connection& connection, ShardId shard) {
     events_.on_preference({&connection, connection.facts().id}, shard);
 }

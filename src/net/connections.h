@@ -11,6 +11,7 @@
 #include <map>
 #include <memory>
 #include <utility>
+#include <vector>
 
 #include "net/connection.h"
 
@@ -47,6 +48,8 @@ class Connections final : public ConnectionOwner, public std::enable_shared_from
     void send_away(const ConnectionName& name, ShardId to);
     /// Goes on with one that left another shard. A failure closed it, as does a node that stops.
     Status arrive(MovedConnection moved, size_t listener);
+    /// Closes the least recently active connection whose listener is marked, by its number.
+    void close_oldest_of(const std::vector<bool>& listeners);
     /// Calls `done` when every request in flight is answered and sent, or at `deadline`, and closes.
     void drain(Instant deadline, MoveFunction<void()> done);
     /// Closes everything at once, and forgets it.

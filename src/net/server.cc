@@ -15,6 +15,7 @@
 #include "millrace/base/assert.h"
 #include "millrace/base/log.h"
 #include "millrace/net/runtime.h"
+#include "net/address_overrides.h"
 #include "net/connection_limits.h"
 #include "net/connections.h"
 #include "net/event_loop.h"
@@ -28,12 +29,20 @@ const LogChannel kLog{"net"};
 constexpr int kAcceptsPerTurnMax = 64;
 constexpr Duration kAcceptPause = milliseconds(100);  // when descriptors or memory ran out
 constexpr Duration kFullRecheck = seconds(1);          // limits may change meanwhile
+constexpr Duration kNamesRecheck = milliseconds(5);    // while host names in limits are resolved
 constexpr size_t kHeldSocketsMax = 1'000;              // of addresses above their quota
 /// Connections say where they want to be served; after this time it is known how busy the shards are, and some move.
 constexpr Duration kWeighingTime = milliseconds(100);
 constexpr size_t kWishesMax = 1'000;  // weighed at once; others speak again
 
 using Descriptor = boost::asio::posix::stream_descriptor;
+
+/// accept(2): these concern the connection that was to be accepted, not the listener.
+bool concerns_one_connection(int error) {
+    constexpr int kErrors[] = {EINTR,  ECONNABORTED, EPROTO,     ENETDOWN,    ENOPROTOOPT, EHOSTDOWN,
+                               ENONET, EHOSTUNREACH, EOPNOTSUPP, ENETUNREACH, ETIMEDOUT};
+    return std::find(std::begin(kErrors), std::end(kErrors), error) != std::end(kErrors);
+}
 
 }  // namespace
 
@@ -53,6 +62,7 @@ struct Server::Impl final : public std::enable_shared_from_this<Impl> {
         ListenerOptions options;
         std::string system_congestion;
         std::shared_ptr<Counted> counted;
+        ListenerUse use = ListenerUse::Clients;
         bool enabled = false;    // start_accepting named it
         bool accepting = false;  // an async_wait is outstanding
         bool paused = false;     // a timer will go on
@@ -65,12 +75,12 @@ struct Server::Impl final : public std::enable_shared_from_this<Impl> {
         Duration busy_before{};  // when the weighing began
     };
 
-    Impl(EventLoop& event_loop, ServerOptions wanted)
+    Impl(EventLoop& event_loop, env::Background& background, ServerOptions wanted)
         : loop(event_loop),
           options(std::move(wanted)),
-          per_address(options.limits.max_connections_per_ip,
-                      options.limits.max_connections_per_ip_overrides),
-          rate(options.limits.max_creation_rate) {}
+          overrides(background),
+          broker_rate(options.limits.max_creation_rate),
+          controller_rate(options.limits.max_creation_rate) {}
 
     void add_place(EventLoop& its_loop, api::SessionHost& host);
     /// Runs `task` here: now, when this is the calling thread.
@@ -87,6 +97,8 @@ struct Server::Impl final : public std::enable_shared_from_this<Impl> {
     void accept_some(Listener& listener);
     void accepted(Listener& listener, int fd, const Endpoint& peer);
     void hold_unserved(int fd, Duration time);
+    void assign_uses();
+    void close_a_client();
     size_t choose_place(const Listener& listener);
     void give(size_t place, size_t listener, int fd, api::ConnectionFacts facts);
     void on_refused(size_t place, size_t listener, const api::ConnectionFacts& facts,
@@ -99,7 +111,7 @@ struct Server::Impl final : public std::enable_shared_from_this<Impl> {
     void carry(size_t from, size_t listener, ShardId to, MovedConnection moved);
     void pause(Listener& listener, Duration time);
     bool full(const Listener& listener) const {
-        return open >= options.limits.max_connections ||
+        return !open.has_room(listener.use, options.limits.max_connections, options.limits.sockets_max) ||
                listener.counted->open >= listener.options.max_connections;
     }
     void resume_accepting();
@@ -108,13 +120,15 @@ struct Server::Impl final : public std::enable_shared_from_this<Impl> {
     EventLoop& loop;
     ServerOptions options;
     PerAddressLimit per_address;
+    AddressOverrides overrides;
     AddressRates address_rates;
     std::set<int> held;  // accepted, and closed without being served
-    CreationRate rate;
+    CreationRate broker_rate;
+    CreationRate controller_rate;
     uint64_t next_id = 1;
     uint64_t accepted_count = 0;
     uint64_t refused_count = 0;
-    uint32_t open = 0;
+    ConnectionCounts open;
     std::vector<std::unique_ptr<Listener>> listeners;
     std::vector<Place> places;  // by shard; the first is ours
     size_t last_place = 0;      // the last one that got a client
@@ -175,6 +189,8 @@ void Server::Impl::wait_for_accept(Listener& listener) {
 
 void Server::Impl::accept_some(Listener& listener) {
     if (before_accept) before_accept();
+    overrides.follow(options.limits.max_connections_per_ip_overrides, loop.now());
+    if (!overrides.is_ready(loop.now())) return pause(listener, kNamesRecheck);
     for (int i = 0; i < kAcceptsPerTurnMax && accepting && !listener.paused; ++i) {
         if (full(listener)) return;  // on_closed goes on; peers wait in the backlog meanwhile
         sockaddr_storage address{};
@@ -187,7 +203,7 @@ void Server::Impl::accept_some(Listener& listener) {
             continue;
         }
         if (errno == EAGAIN || errno == EWOULDBLOCK) return;
-        if (errno == EINTR || errno == ECONNABORTED) continue;
+        if (concerns_one_connection(errno)) continue;
         // Out of descriptors or memory: the backlog stays readable, so waiting at once would spin.
         log_error(kLog, "accept on {}: {}; trying again in {} ms", listener.options.name,
                   std::strerror(errno), kAcceptPause.millis());
@@ -196,11 +212,13 @@ void Server::Impl::accept_some(Listener& listener) {
 }
 
 void Server::Impl::accepted(Listener& listener, int fd, const Endpoint& peer) {
-    const Duration wait = std::max(listener.counted->rate.take(loop.now()), rate.take(loop.now()));
+    Duration wait = listener.counted->rate.take(loop.now());
+    if (listener.use == ListenerUse::Clients) wait = std::max(wait, broker_rate.take(loop.now()));
+    if (listener.use == ListenerUse::Controller) wait = std::max(wait, controller_rate.take(loop.now()));
     if (wait.nanos > 0) pause(listener, wait);
     const Duration address_wait = address_rates.add(peer.host, loop.now());
     if (address_wait.nanos > 0) return hold_unserved(fd, address_wait);
-    if (!per_address.add(peer.host)) {
+    if (!per_address.add(peer.host, overrides.limit_of(peer.host).value_or(options.limits.max_connections_per_ip))) {
         ::close(fd);
         refused_count += 1;
         log_info(kLog, "refused {}: max.connections.per.ip reached", peer.host);
@@ -224,9 +242,45 @@ void Server::Impl::accepted(Listener& listener, int fd, const Endpoint& peer) {
     const auto number = static_cast<size_t>(at - listeners.begin());
     count(place, number, true);
     listener.counted->open += 1;
-    open += 1;
+    open.add(listener.use);
     accepted_count += 1;
+    if (listener.use == ListenerUse::InterBroker && open.is_over(options.limits.max_connections)) close_a_client();
     give(place, number, fd, std::move(facts));
+}
+
+/// A broker's only listener has no exemption: max.connections would limit nothing.
+void Server::Impl::assign_uses() {
+    const bool has_client_listener = std::any_of(listeners.begin(), listeners.end(), [](const auto& one) {
+        return one->options.kind == api::ListenerKind::Broker && !one->options.is_inter_broker;
+    });
+    for (const auto& listener : listeners) {
+        if (listener->options.kind == api::ListenerKind::Controller) {
+            listener->use = ListenerUse::Controller;
+        } else if (listener->options.is_inter_broker && has_client_listener) {
+            listener->use = ListenerUse::InterBroker;
+        }
+    }
+}
+
+/// The least recently used one of the shard that has most of them.
+void Server::Impl::close_a_client() {
+    std::vector<bool> of_clients;
+    std::set<std::string> names;
+    for (const auto& listener : listeners) {
+        of_clients.push_back(listener->use == ListenerUse::Clients);
+        if (of_clients.back()) names.insert(listener->options.name);
+    }
+    std::shared_ptr<Connections> fullest;
+    uint32_t most = 0;
+    for (const Place& place : places) {
+        uint32_t clients = 0;
+        for (const auto& [name, number] : place.open_by_listener) clients += names.contains(name) ? number : 0;
+        if (clients <= most) continue;
+        most = clients;
+        fullest = place.connections;
+    }
+    if (fullest == nullptr) return;
+    fullest->loop().post_from_any_thread([fullest, of_clients] { fullest->close_oldest_of(of_clients); });
 }
 
 /// Closed at once, his client would be back at once.
@@ -289,7 +343,7 @@ void Server::Impl::on_closed(size_t place, size_t listener, const std::string& p
     per_address.remove(peer_host);
     listeners[listener]->counted->open -= 1;
     count(place, listener, false);
-    open -= 1;
+    open.remove(listeners[listener]->use);
 }
 
 void Server::Impl::count(size_t place, size_t listener, bool comes) {
@@ -374,12 +428,13 @@ void Server::Impl::stop() {
 }
 
 Server::Server(Runtime& runtime, ShardId shard, api::SessionHost& host, ServerOptions options)
-    : impl_(std::make_shared<Impl>(runtime.loop(shard), std::move(options))) {
+    : impl_(std::make_shared<Impl>(runtime.loop(shard), runtime.env(shard).background, std::move(options))) {
     impl_->add_place(impl_->loop, host);
 }
 
 Server::Server(Runtime& runtime, const std::vector<api::SessionHost*>& hosts, ServerOptions options)
-    : impl_(std::make_shared<Impl>(runtime.loop(ShardId{0}), std::move(options))) {
+    : impl_(std::make_shared<Impl>(runtime.loop(ShardId{0}), runtime.env(ShardId{0}).background,
+                                   std::move(options))) {
     for (uint32_t i = 0; i < hosts.size(); ++i) {
         impl_->add_place(runtime.loop(ShardId{i}), *hosts[i]);
     }
@@ -401,6 +456,7 @@ Result<uint16_t> Server::bind(const ListenerOptions& options) {
         impl_->listeners.push_back(
             std::make_unique<Impl::Listener>(impl_->loop, fd, options, counted));
     }
+    impl_->assign_uses();
     return local_endpoint(sockets.front()).port;
 }
 
@@ -454,10 +510,9 @@ void Server::drain(Instant deadline, MoveFunction<void()> done) {
 }
 
 void Server::set_limits(ServerLimits limits) {
-    impl_->per_address.set_limits(limits.max_connections_per_ip,
-                                  std::move(limits.max_connections_per_ip_overrides));
-    impl_->rate.set_limit(limits.max_creation_rate);
-    impl_->options.limits.max_connections = limits.max_connections;
+    impl_->broker_rate.set_limit(limits.max_creation_rate);
+    impl_->controller_rate.set_limit(limits.max_creation_rate);
+    impl_->options.limits = std::move(limits);
 }
 
 void Server::set_address_rates(QuotaWindows windows, std::optional<double> by_default,
@@ -480,7 +535,7 @@ ServerCounters Server::counters() const {
     ServerCounters counters;
     counters.accepted = impl_->accepted_count;
     counters.refused = impl_->refused_count;
-    counters.open = impl_->open;
+    counters.open = impl_->open.total();
     counters.moved = impl_->moved_count;
     // The sockets of one listener count together.
     for (const auto& listener : impl_->listeners) {

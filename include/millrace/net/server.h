@@ -37,6 +37,8 @@ struct ListenerOptions {
     std::string name = "PLAINTEXT";
     api::ListenerKind kind = api::ListenerKind::Broker;
     SecurityProtocol security = SecurityProtocol::Plaintext;
+    /// Beside another broker listener, this one is exempt from the broker-wide count and rate.
+    bool is_inter_broker = false;
     std::shared_ptr<const ListenerTls> tls;  // null: in the clear
     std::string host;            // numeric or a name; empty: all interfaces, IPv6 and IPv4
     uint16_t port = 9092;        // 0: chosen by the kernel, see Server::listen
@@ -50,12 +52,14 @@ struct ListenerOptions {
     uint32_t max_creation_rate = 0x7fffffff;     // listener.name.x.max.connection.creation.rate
 };
 
-/// Over all listeners of a server; may change while it runs.
+/// May change while the server runs. The first two apply to the broker's listeners together, and separately to the
+/// controller's.
 struct ServerLimits {
     uint32_t max_connections = 0x7fffffff;
     uint32_t max_creation_rate = 0x7fffffff;  // max.connection.creation.rate, per second
     uint32_t max_connections_per_ip = 0x7fffffff;
-    std::map<std::string, uint32_t> max_connections_per_ip_overrides;  // numeric host -> count
+    std::map<std::string, uint32_t> max_connections_per_ip_overrides;  // address or host name -> count
+    uint32_t sockets_max = 0x7fffffff;  // of all listeners: what the limit of open files leaves
 };
 
 struct ServerOptions {

@@ -7,18 +7,30 @@ namespace millrace::net {
 namespace {
 
 TEST(PerAddressLimit, CountsUpAndDown) {
-    PerAddressLimit limit(2, {{"10.0.0.9", 0}, {"10.0.0.8", 3}});
-    EXPECT_TRUE(limit.add("a"));
-    EXPECT_TRUE(limit.add("a"));
-    EXPECT_FALSE(limit.add("a"));
-    EXPECT_TRUE(limit.add("b"));
-    EXPECT_FALSE(limit.add("10.0.0.9"));
+    PerAddressLimit limit;
+    EXPECT_TRUE(limit.add("a", 2));
+    EXPECT_TRUE(limit.add("a", 2));
+    EXPECT_FALSE(limit.add("a", 2));
+    EXPECT_TRUE(limit.add("b", 2));
+    EXPECT_FALSE(limit.add("10.0.0.9", 0));
     EXPECT_EQ(limit.count("10.0.0.9"), 0U);
     limit.remove("a");
-    EXPECT_TRUE(limit.add("a"));
+    EXPECT_TRUE(limit.add("a", 2));
     limit.remove("never seen");
-    for (int i = 0; i < 3; ++i) EXPECT_TRUE(limit.add("10.0.0.8"));
-    EXPECT_FALSE(limit.add("10.0.0.8"));
+    EXPECT_TRUE(limit.add("a", 3));
+    EXPECT_FALSE(limit.add("a", 3));
+}
+
+TEST(ConnectionCounts, SocketsAreKeptForOtherNodes) {
+    ConnectionCounts counts;
+    const auto fill = [&](ListenerUse use) {
+        while (counts.has_room(use, 1'000'000, 800)) counts.add(use);
+        return counts.total();
+    };
+    EXPECT_EQ(fill(ListenerUse::Clients), 700U);
+    EXPECT_EQ(fill(ListenerUse::InterBroker), 750U);
+    EXPECT_EQ(fill(ListenerUse::Controller), 800U);
+    EXPECT_FALSE(counts.is_over(1'000'000));
 }
 
 TEST(CreationRate, WaitsWhenTheSecondIsUsedUp) {

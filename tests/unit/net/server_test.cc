@@ -29,7 +29,18 @@
 namespace {
 /// Sockets that the kernel will not watch: what fs.epoll.max_user_watches does.
 std::atomic<int> unwatched_sockets{0};
+/// Connections whose network error is reported by accept(2).
+std::atomic<int> unreachable_peers{0};
 }  // namespace
+
+extern "C" int accept4(int fd, sockaddr* address, socklen_t* size, int flags) {
+    if (unreachable_peers > 0) {
+        unreachable_peers -= 1;
+        errno = EHOSTUNREACH;
+        return -1;
+    }
+    return static_cast<int>(::syscall(SYS_accept4, fd, address, size, flags));
+}
 
 /// Stands before the C library's.
 extern "C" int epoll_ctl(int set, int operation, int fd, epoll_event* event) noexcept {
@@ -295,6 +306,58 @@ TEST_F(ServerTest, PerAddressOverrideWins) {
     wait_until([](const ServerCounters& c) { return c.open == 1; });
     const Client second(port);
     EXPECT_TRUE(second.at_end());
+}
+
+TEST_F(ServerTest, AnOverrideByHostNameAppliesToTheFirstConnection) {
+    ServerOptions options;
+    options.limits.max_connections_per_ip = 0;
+    options.limits.max_connections_per_ip_overrides = {{"localhost", 1}};
+    start(options);
+    const Client first(port);
+    first.send(request(kApiVersions, 1));
+    EXPECT_EQ(correlation_of(receive_frame(first)), 1);
+    EXPECT_TRUE(Client(port).at_end());
+}
+
+bool is_served(const Client& client) {
+    client.send(request(kApiVersions, 7));
+    return correlation_of(receive_frame(client)) == 7;
+}
+
+TEST_F(ServerTest, ClientsThatFillMaxConnectionsLeaveRoomForOtherNodes) {
+    ServerOptions options;
+    options.limits.max_connections = 2;
+    run_at_once = false;
+    start(options);
+    ListenerOptions brokers = local_listener();
+    brokers.name = "BROKERS";
+    brokers.port = 0;
+    brokers.is_inter_broker = true;
+    ListenerOptions controller = local_listener();
+    controller.name = "CONTROLLER";
+    controller.port = 0;
+    controller.kind = api::ListenerKind::Controller;
+    const uint16_t brokers_port = *server->listen(brokers);
+    const uint16_t controller_port = *server->listen(controller);
+    run();
+    const Client older(port);
+    const Client newer(port);
+    EXPECT_TRUE(is_served(newer) && is_served(older) && is_served(newer));
+    const Client voter(controller_port);
+    EXPECT_TRUE(is_served(voter));
+    EXPECT_EQ(counters().open, 3U) << "the controller has a count of its own";
+    const Client follower(brokers_port);
+    EXPECT_TRUE(is_served(follower));
+    EXPECT_TRUE(older.at_end()) << "the least recently used connection makes room";
+    EXPECT_TRUE(is_served(newer) && is_served(voter));
+}
+
+TEST_F(ServerTest, AnErrorOfOneConnectionDoesNotPauseTheListener) {
+    start();
+    // A pause after each of them would take longer than the client waits.
+    unreachable_peers = 200;
+    EXPECT_TRUE(is_served(Client(port)));
+    EXPECT_EQ(unreachable_peers.exchange(0), 0);
 }
 
 TEST_F(ServerTest, ASocketThatCannotBeWatchedIsRefusedAlone) {
