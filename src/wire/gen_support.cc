@@ -1,6 +1,8 @@
 // src/wire/gen_support.cc: text of strangers, and comparison of record chains.
 #include "wire/gen_support.h"
 
+#include <algorithm>
+
 #include "millrace/base/utf8.h"
 
 namespace millrace::wire {
@@ -15,6 +17,13 @@ void repair(Reader& reader, std::string& text) {
 }
 
 }  // namespace
+
+void write_error_message(Writer& writer, const std::string& text, bool flexible) {
+    size_t size = std::min<size_t>(text.size(), kStringBytesMax);
+    const auto continues = [&](size_t at) { return (static_cast<unsigned char>(text[at]) & 0xC0U) == 0x80U; };
+    while (size > 0 && size < text.size() && continues(size)) --size;
+    writer.string(std::string_view(text).substr(0, size), flexible);
+}
 
 std::string read_string(Reader& reader, bool flexible) {
     std::string text = reader.string(flexible);

@@ -70,6 +70,9 @@ inline void check_absent(Writer& writer, bool has_value, const char* field) {
     if (has_value) writer.fail(field);
 }
 
+/// A message that quotes the request may be longer than a string can be; it is cut then.
+void write_error_message(Writer& writer, const std::string& text, bool flexible);
+
 /// Text as Java decodes it: bytes that are no UTF-8 become U+FFFD, so that nobody is told an id
 /// that its own Kafka client could not have.
 std::string read_string(Reader& reader, bool flexible);

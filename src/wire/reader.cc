@@ -172,6 +172,11 @@ void Reader::skip(size_t size) {
     cursor_ += size;
 }
 
+void Reader::count_repeated_name(size_t bytes, size_t entries) {
+    repeated_name_bytes_ += bytes * entries;
+    if (repeated_name_bytes_ > kRepeatedNameBytesMax) fail("long names with too many entries below them");
+}
+
 bool Reader::charge(size_t bytes) {
     if (bytes > allowance_) {
         fail("decodes to too much memory");

@@ -3,11 +3,16 @@
 # The rules are those of Kafka's MessageDataGenerator: a field outside its versions keeps its
 # default, encoding a value there is an error unless the field is ignorable, tagged fields are
 # written only when they differ from their default, and unknown tags are written back in order.
+#
+# Three rules are Millrace's own, so that every request that decodes is answered in bounded memory:
+# see is_dropped(), is_error_message() and repeated_names().
 from header import element_type, has_records, is_nullable, null_default, number_text, owns_memory
 from schema import NUMBERS, intersect
 
 READS = {"bool": "boolean", "int8": "i8", "int16": "i16", "uint16": "u16", "int32": "i32",
          "uint32": "u32", "int64": "i64", "float64": "f64", "uuid": "uuid"}
+# Ends of the names of strings that do not name what the lists beside them belong to.
+FREE_TEXTS = ("regex", "pattern", "reason", "rack_id", "cluster_id")
 
 
 def condition(versions, possible):
@@ -116,6 +121,18 @@ def presence(field):
     return "struct_present" if field.tag is None else "tagged_struct_present"
 
 
+def is_dropped(scope, field):
+    """Whether a value is left out in a version that lacks the field. A client of an older version
+    is better served without a detail than with a closed connection; an error code or a list is
+    more than a detail."""
+    is_detail = not field.array and not field.name.endswith("error_code")
+    return field.ignorable or (scope.message.kind == "response" and is_detail)
+
+
+def is_error_message(scope, field):
+    return scope.message.kind == "response" and field.name.endswith("error_message")
+
+
 def write_field(scope, field, writer="writer"):
     """Statements that write one field in a version that has it."""
     name, flag, null = field.cpp_name, scope.flag_of(field), allows_null(scope, field)
@@ -134,6 +151,9 @@ def write_field(scope, field, writer="writer"):
         present = f"{writer}.{presence(field)}({name}.has_value());"
         lines.append(present if null == "true" else f"if ({null}) {present}")
         lines.append(f"if ({name}.has_value()) {name}->encode({writer}, wire_version);")
+    elif is_error_message(scope, field):
+        lines += [f"if ({name}.has_value()) write_error_message({writer}, *{name}, {flag});",
+                  f"else {writer}.nullable_string({name}, {flag});"]
     else:
         lines.append(f"{writer}.nullable_{field.type}({name}, {flag});")
     return lines
@@ -188,7 +208,7 @@ def encode_field(scope, field):
     """A plain field: written where it exists, refused or dropped where it does not."""
     test = condition(field.versions, scope.possible)
     write = guarded(test, write_field(scope, field))
-    if test == "true" or field.ignorable:
+    if test == "true" or is_dropped(scope, field):
         return write
     refuse = f'check_absent(writer, {differs(field)}, "{field.name}");'
     if test == "false":
@@ -201,7 +221,7 @@ def encode_tags(scope):
     for field in scope.tagged:
         test = condition(field.versions, scope.possible)
         tests[field] = test
-        if test != "true" and not field.ignorable:
+        if test != "true" and not is_dropped(scope, field):
             lines += [f"if (!({test})) check_absent(writer, {differs(field)}, \"{field.name}\");"]
     if not scope.tagged:
         return untagged_section(scope)
@@ -246,6 +266,37 @@ def decode_tags(scope):
     return body if scope.flexible == "true" else guarded("is_flexible", body)
 
 
+def count_entries(struct, owner="", depth=0):
+    """Statements that add the entries of all lists below a struct to `entry_count`."""
+    lines = []
+    for field in (f for f in struct.fields if f.array):
+        entries = f"(*{owner}{field.cpp_name})" if is_nullable(field) else owner + field.cpp_name
+        body = [f"entry_count += {entries}.size();"]
+        inner = count_entries(field.struct, f"entry_{depth}.", depth + 1) if field.is_struct else []
+        if inner:
+            body += [f"for (const auto& entry_{depth} : {entries}) {{", *indented(inner), "}"]
+        lines += guarded(f"{owner}{field.cpp_name}.has_value()" if is_nullable(field) else "true", body)
+    return lines
+
+
+def repeated_names(scope):
+    """Statements that count a request's long names once for each entry that they apply to."""
+    counting = count_entries(scope.struct)
+    if scope.message.kind != "request" or not counting:
+        return []
+    lines = []
+    for field in scope.struct.fields:
+        if field.type != "string" or field.array or field.name.endswith(FREE_TEXTS):
+            continue
+        name = field.cpp_name
+        size = f"{name}->size()" if is_nullable(field) else f"{name}.size()"
+        present = f"{name}.has_value() && " if is_nullable(field) else ""
+        lines += guarded(f"{present}{size} > kShortNameBytes",
+                         ["size_t entry_count = 0;", *counting,
+                          f"reader.count_repeated_name({size}, entry_count);"])
+    return lines
+
+
 def version_guard(scope, who, result):
     if scope.struct is not scope.message.root:
         return []
@@ -281,6 +332,7 @@ def struct_source(scope):
         body += guarded(condition(field.versions, scope.possible), read_field(scope, field))
     if scope.flexible != "false":
         body += decode_tags(scope)
+    body += repeated_names(scope)
     body.append("return reader.ok();")
     lines += function_lines(scope, f"bool {name}::decode(Reader& reader, "
                             "[[maybe_unused]] int16_t wire_version) {", body)

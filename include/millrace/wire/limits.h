@@ -18,6 +18,11 @@ inline constexpr size_t kDecodeBytesBase = 64 * 1024;
 inline constexpr size_t kDecodeBytesPerFrameByte = 32;
 inline constexpr size_t kDecodeBytesMax = size_t{1} << 30;
 
+/// Handlers copy a name once for each entry below it, a topic's for each of its partitions. In one request, all
+/// these copies of names above kShortNameBytes may take so much.
+inline constexpr size_t kRepeatedNameBytesMax = size_t{64} << 20;
+inline constexpr size_t kShortNameBytes = 64;
+
 /// Byte runs up to this size are copied into the response, larger ones are sent by reference.
 inline constexpr size_t kCopyBytesMax = 1024;
 inline constexpr size_t kWriterChunkFirstBytes = 512;

@@ -78,6 +78,8 @@ class Reader {
     /// Count of an array, -1 for null. `element_bytes_min` is the smallest encoding of one element
     /// and `element_memory` its size once decoded: both bound the count before any reserve.
     int32_t array_count(bool flexible, size_t element_bytes_min, size_t element_memory);
+    /// A name of `bytes` applies to so many entries; fails above kRepeatedNameBytesMax.
+    void count_repeated_name(size_t bytes, size_t entries);
     /// The presence byte of a nullable struct; inside a tagged field Kafka writes a varint instead.
     bool struct_present() { return i8() >= 0; }
     bool tagged_struct_present() { return static_cast<int32_t>(uvarint()) > 0; }
@@ -114,6 +116,7 @@ class Reader {
     const uint8_t* cursor_ = nullptr;
     const uint8_t* end_ = nullptr;
     size_t allowance_ = 0;
+    size_t repeated_name_bytes_ = 0;
     const char* error_ = nullptr;
     size_t error_position_ = 0;
 };

@@ -8,6 +8,7 @@
 
 #include "millrace/wire/gen/add_partitions_to_txn_request.h"
 #include "millrace/wire/gen/consumer_group_heartbeat_response.h"
+#include "millrace/wire/gen/create_delegation_token_response.h"
 #include "millrace/wire/gen/fetch_request.h"
 #include "millrace/wire/gen/fetch_response.h"
 #include "millrace/wire/gen/partition_change_record.h"
@@ -117,6 +118,47 @@ TEST(Messages, UndefinedVersionsAreRefused) {
             EXPECT_FALSE(message.round_trip(reader, out, version)) << message.name << " v" << v;
         }
     }
+}
+
+TEST(Messages, AResponseLeavesOutDetailsThatItsVersionLacks) {
+    CreateDelegationTokenResponse response;
+    response.token_requester_principal_name = "alice";  // 3+, not ignorable
+    Writer writer;
+    response.encode(writer, 2);
+    EXPECT_TRUE(writer.ok());
+}
+
+TEST(Messages, AnErrorMessageThatIsTooLongIsCutBetweenCharacters) {
+    ConsumerGroupHeartbeatResponse response;
+    response.error_message.emplace();
+    for (int i = 0; i < kStringBytesMax; ++i) *response.error_message += "é";
+    Writer writer;
+    response.encode(writer, 0);
+    ASSERT_TRUE(writer.ok());
+    Reader reader(writer.finish_flat());
+    ConsumerGroupHeartbeatResponse read;
+    ASSERT_TRUE(read.decode(reader, 0));
+    EXPECT_EQ(read.error_message, response.error_message->substr(0, kStringBytesMax - 1));
+}
+
+TEST(Messages, LongNamesCountOnceForEachEntryBelowThem) {
+    const auto decodes = [](size_t id_bytes, size_t name_bytes, size_t topics, size_t partitions) {
+        AddPartitionsToTxnRequest request;
+        request.v3_and_below_transactional_id.assign(id_bytes, 'x');
+        request.v3_and_below_topics.resize(topics);
+        for (auto& topic : request.v3_and_below_topics) {
+            topic.name.assign(name_bytes, 't');
+            topic.partitions.resize(partitions);
+        }
+        Writer writer;
+        request.encode(writer, 3);
+        Reader reader(writer.finish_flat());
+        return AddPartitionsToTxnRequest().decode(reader, 3);
+    };
+    EXPECT_TRUE(decodes(249, 249, 10, 10'000));
+    EXPECT_TRUE(decodes(30'000, 30'000, 10, 100));
+    EXPECT_FALSE(decodes(1, 30'000, 10, 1'000));
+    EXPECT_FALSE(decodes(30'000, 1, 10, 1'000));
 }
 
 TEST(Messages, FieldsAVersionLacksAreRefusedUnlessIgnorable) {
