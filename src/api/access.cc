@@ -112,13 +112,17 @@ int32_t operations_on(const RequestContext& context, int32_t all, ResourceType t
 }
 
 std::function<bool(std::string_view)> topic_sight(const RequestContext& context) {
+    return sight_of(context, ResourceType::Topic);
+}
+
+std::function<bool(std::string_view)> sight_of(const RequestContext& context, ResourceType type) {
     if (context.access == nullptr) return {};
     RequestContext asker;  // without the slot, which stays on its shard
     asker.connection = context.connection;
     asker.api_key = context.api_key;
     asker.access = context.access;
-    return [asker = std::move(asker)](std::string_view topic) {
-        return asker.may_see(Operation::Describe, ResourceType::Topic, topic);
+    return [asker = std::move(asker), type](std::string_view name) {
+        return asker.may_see(Operation::Describe, type, name);
     };
 }
 

@@ -37,6 +37,8 @@ int32_t operations_on(const RequestContext& context, int32_t all, ResourceType t
                       std::string_view name);
 /// Which topics the sender may describe by the ACLs of now, for another shard and later; empty: all.
 std::function<bool(std::string_view)> topic_sight(const RequestContext& context);
+/// The same for resources of any type.
+std::function<bool(std::string_view)> sight_of(const RequestContext& context, ResourceType type);
 /// 0 for who may not describe the cluster.
 int32_t cluster_operations(const RequestContext& context);
 

@@ -192,14 +192,8 @@ bool admit(const Context& context, wire::DescribeTransactionsRequest& request,
     return true;
 }
 
-bool admit(const Context& context, wire::ListTransactionsRequest&,
-           Reply<wire::ListTransactionsResponse>& reply) {
-    amend(reply, [context](wire::ListTransactionsResponse& response) {
-        std::erase_if(response.transaction_states, [&](const auto& state) {
-            return !context.may_see(Operation::Describe, ResourceType::TransactionalId,
-                                    state.transactional_id);
-        });
-    });
+/// The handler leaves out what may not be described, before the client's pattern runs on it.
+bool admit(const Context&, wire::ListTransactionsRequest&, Reply<wire::ListTransactionsResponse>&) {
     return true;
 }
 

@@ -5,6 +5,7 @@
 // with a token, hears DELEGATION_TOKEN_REQUEST_NOT_ALLOWED before anything else: no token begets a token.
 // Source: KafkaApis.handleCreateTokenRequest and its neighbours, ControllerApis, KIP-48, KIP-373.
 #include <algorithm>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -175,11 +176,14 @@ void handle(RequestContext&& context, wire::DescribeDelegationTokenRequest reque
     if (!may_ask(context)) return refuse(reply, ErrorCode::DelegationTokenRequestNotAllowed);
     const std::string secret = context.shard().config().text("delegation.token.secret.key");
     if (secret.empty()) return refuse(reply, ErrorCode::DelegationTokenAuthDisabled);
+    std::set<std::string> owners;
+    if (request.owners) {
+        for (const auto& owner : *request.owners) owners.insert(owner.principal_type + ":" + owner.principal_name);
+    }
+    const auto is_named = [&](const std::string& principal) { return owners.contains(principal); };
     const auto is_wanted = [&](const metadata::DelegationTokenImage& token) {
-        return !request.owners ||
-               std::any_of(request.owners->begin(), request.owners->end(), [&](const auto& owner) {
-                   return concerns(token, owner.principal_type + ":" + owner.principal_name);
-               });
+        return !request.owners || is_named(token.owner) || is_named(token.requester) ||
+               std::any_of(token.renewers.begin(), token.renewers.end(), is_named);
     };
     wire::DescribeDelegationTokenResponse response;
     for (const auto& [id, token] : context.shard().image().delegation_tokens) {

@@ -6,6 +6,7 @@
 // Version notes: v10 topic ids, v12 topics without a name, v13 top-level error.
 // Rights: access_topics.cc.
 #include <algorithm>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -149,15 +150,14 @@ void create_internal(broker::Shard& shard, std::string_view name) {
 void describe_by_name(const View& view, broker::Shard& shard, const Request& request,
                       Response& response) {
     std::vector<std::string> missing;
-    std::vector<std::string_view> seen;
+    std::set<std::string_view> seen;
     for (const auto& asked : *request.topics) {
         if (!asked.name) {
             failed_topic(response, ErrorCode::InvalidRequest, std::nullopt);
             continue;
         }
         const std::string& name = *asked.name;
-        if (std::find(seen.begin(), seen.end(), name) != seen.end()) continue;
-        seen.push_back(name);
+        if (!seen.insert(name).second) continue;
         const metadata::TopicImage* topic = view.image.topics.find(std::string_view(name));
         if (topic != nullptr) {
             describe_topic(view, *topic, request.include_topic_authorized_operations, response);
@@ -182,8 +182,9 @@ void describe_by_name(const View& view, broker::Shard& shard, const Request& req
 }
 
 void describe_by_id(const View& view, const Request& request, Response& response) {
+    std::set<Uuid> seen;
     for (const auto& asked : *request.topics) {
-        if (asked.topic_id.is_zero()) continue;
+        if (asked.topic_id.is_zero() || !seen.insert(asked.topic_id).second) continue;
         const metadata::TopicImage* topic = view.image.topics.find(asked.topic_id);
         if (topic != nullptr) {
             describe_topic(view, *topic, request.include_topic_authorized_operations, response);

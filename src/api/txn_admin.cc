@@ -6,13 +6,16 @@
 // Rights: access_transactions.cc.
 #include <re2/re2.h>
 
-#include <algorithm>
+#include <functional>
 #include <memory>
+#include <set>
 #include <utility>
 #include <vector>
 
+#include "api/access.h"
 #include "api/lookup.h"
 #include "millrace/api/request_context.h"
+#include "millrace/base/pattern_limits.h"
 #include "millrace/base/reply.h"
 #include "millrace/broker/coordinator_requests.h"
 #include "millrace/env/clock.h"
@@ -66,20 +69,19 @@ struct Answer {
 };
 
 struct Filters {
-    std::vector<TxnState> states;
+    std::set<TxnState> states;
     bool any_state = true;
-    std::vector<int64_t> producer_ids;
+    std::set<int64_t> producer_ids;
     int64_t duration_ms = -1;
     std::unique_ptr<RE2> pattern;
+    std::function<bool(std::string_view)> sees;  // empty: every id
     int64_t now_ms = 0;
 
     bool pass(const std::string& id, const coordinator::Transaction& txn) const {
-        const auto has = [](const auto& list, const auto& value) {
-            return std::find(list.begin(), list.end(), value) != list.end();
-        };
-        if (!any_state && !has(states, txn.state)) return false;
-        if (!producer_ids.empty() && !has(producer_ids, txn.producer_id.value)) return false;
+        if (!any_state && !states.contains(txn.state)) return false;
+        if (!producer_ids.empty() && !producer_ids.contains(txn.producer_id.value)) return false;
         if (duration_ms >= 0 && now_ms - txn.start.value <= duration_ms) return false;
+        if (sees && !sees(id)) return false;
         return !pattern || RE2::FullMatch(id, *pattern);
     }
 };
@@ -116,19 +118,22 @@ void handle(RequestContext&& context, ListRequest request, Reply<ListResponse> r
     filters->any_state = request.state_filters.empty();
     for (std::string& name : request.state_filters) {
         if (const auto state = coordinator::txn_state_from_name(name)) {
-            filters->states.push_back(*state);
+            filters->states.insert(*state);
         } else {
             response.unknown_state_filters.push_back(std::move(name));
         }
     }
-    filters->producer_ids = std::move(request.producer_id_filters);
+    filters->producer_ids.insert(request.producer_id_filters.begin(), request.producer_id_filters.end());
+    filters->sees = sight_of(context, ResourceType::TransactionalId);
     filters->duration_ms = request.duration_filter;
     filters->now_ms = context.shard().env().clock.wall().value;
     if (request.transactional_id_pattern && !request.transactional_id_pattern->empty()) {
         RE2::Options options(RE2::Quiet);
         options.set_max_mem(kPatternBytesMax);
-        filters->pattern = std::make_unique<RE2>(*request.transactional_id_pattern, options);
-        if (!filters->pattern->ok()) {
+        if (!pattern_too_costly(*request.transactional_id_pattern)) {
+            filters->pattern = std::make_unique<RE2>(*request.transactional_id_pattern, options);
+        }
+        if (!filters->pattern || !filters->pattern->ok()) {
             response.error_code = code(ErrorCode::InvalidRegularExpression);
             return answer->finish();
         }

@@ -6,6 +6,8 @@
 
 #include <re2/re2.h>
 
+#include "millrace/base/pattern_limits.h"
+
 namespace millrace::coordinator {
 
 namespace {
@@ -22,6 +24,7 @@ RE2::Options options() {
 }  // namespace
 
 std::optional<std::string> regex_problem(const std::string& regex) {
+    if (auto problem = pattern_too_costly(regex)) return problem;
     const RE2 compiled(regex, options());
     if (compiled.ok()) return std::nullopt;
     return compiled.error();
@@ -30,6 +33,7 @@ std::optional<std::string> regex_problem(const std::string& regex) {
 std::optional<std::string> match_topics(const metadata::Image& image, const std::string& regex,
                                         const std::string& from, size_t topics_max,
                                         std::vector<std::string>& names) {
+    if (pattern_too_costly(regex)) return std::nullopt;
     const RE2 compiled(regex, options());
     if (!compiled.ok()) return std::nullopt;
     const auto& topics = image.topics.ids_by_name;

@@ -2,9 +2,12 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <map>
+#include <set>
 
 #include "metadata/config_text.h"
 #include "metadata/java_pattern.h"
+#include "millrace/base/pattern_limits.h"
 #include "millrace/metadata/config_schema.h"
 
 namespace millrace::metadata {
@@ -97,7 +100,8 @@ bool is_client_selector(std::string_view text) {
     const std::string_view expression = text.substr(equals + 1);
     return std::count(std::begin(kAttributes), std::end(kAttributes),
                       trim(text.substr(0, equals))) > 0 &&
-           expression.find('=') == std::string_view::npos && is_java_pattern(trim(expression));
+           expression.find('=') == std::string_view::npos && is_java_pattern(trim(expression)) &&
+           !pattern_too_costly(expression);
 }
 
 std::vector<std::string> split_plain(std::string_view text) {
@@ -209,10 +213,20 @@ ListChange change_list_value(ConfigResource resource, AlterConfigOp op, std::str
     for (std::string& part : split_plain(stored ? *stored : fallback)) {
         if (!part.empty()) parts.push_back(std::move(part));
     }
-    for (const std::string& word : split_plain(operand)) {
-        const auto found = std::find(parts.begin(), parts.end(), word);
-        if (append && found == parts.end()) parts.push_back(word);
-        if (!append && found != parts.end()) parts.erase(found);
+    if (append) {
+        std::set<std::string> present(parts.begin(), parts.end());
+        for (std::string& word : split_plain(operand)) {
+            if (present.insert(word).second) parts.push_back(std::move(word));
+        }
+    } else {
+        // Each word takes away the first part that equals it.
+        std::map<std::string, int> left;
+        for (const std::string& word : split_plain(operand)) left[word] += 1;
+        std::vector<std::string> kept;
+        for (std::string& part : parts) {
+            if (left[part]-- <= 0) kept.push_back(std::move(part));
+        }
+        parts = std::move(kept);
     }
     ListChange change;
     for (const std::string& part : parts) {

@@ -9,6 +9,7 @@
 #include <charconv>
 #include <cmath>
 #include <cstdlib>
+#include <set>
 
 #include "metadata/config_text.h"
 #include "millrace/metadata/config_def.h"
@@ -52,8 +53,9 @@ std::vector<std::string> split_raw(std::string_view text) {
 
 void drop_duplicates(std::vector<std::string>& parts) {
     std::vector<std::string> kept;
-    for (std::string& part : parts) {
-        if (std::find(kept.begin(), kept.end(), part) == kept.end()) kept.push_back(part);
+    std::set<std::string_view> seen;
+    for (const std::string& part : parts) {
+        if (seen.insert(part).second) kept.push_back(part);
     }
     parts = std::move(kept);
 }

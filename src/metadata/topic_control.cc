@@ -192,13 +192,13 @@ ApiError create_topic(const CommandContext& context, ReplicaPlacer& placer,
     if (!topic.configs.empty()) {
         // Kafka collects the configs in a map: of a key given twice the last counts.
         std::vector<ConfigOp> ops;
+        std::map<std::string_view, size_t> places;
         for (const auto& config : topic.configs) {
-            const auto same = std::find_if(
-                ops.begin(), ops.end(), [&](const ConfigOp& op) { return op.name == config.name; });
-            if (same != ops.end()) {
-                same->value = config.value;
-            } else {
+            const auto [place, is_new] = places.try_emplace(config.name, ops.size());
+            if (is_new) {
                 ops.push_back({config.name, 0, config.value});
+            } else {
+                ops[place->second].value = config.value;
             }
         }
         error =

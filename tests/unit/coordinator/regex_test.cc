@@ -39,6 +39,9 @@ TEST(Regex, SaysWhatIsWrong) {
     EXPECT_TRUE(regex_problem("a(?=b)").has_value());  // RE2 has no lookahead
     EXPECT_TRUE(regex_problem("(a)\\1").has_value());  // nor back-references
     EXPECT_TRUE(regex_problem("x{1000}{1000}").has_value());
+    std::string classes = "[";
+    for (int i = 0; i < 1000; ++i) classes += "\\PL";
+    EXPECT_TRUE(regex_problem(classes + "]").has_value());  // a small program, but costly to parse
 }
 
 }  // namespace
