@@ -233,6 +233,18 @@ bool is_of(const Resource& resource, const std::string& node) {
     return resource.resource_type == static_cast<int8_t>(ConfigResource::Broker) && resource.resource_name == node;
 }
 
+/// Only the broker itself can check the paths in its cordoned.log.dirs (KIP-1066).
+template <class Request>
+bool sets_cordon_of_another(const Request& request, const std::string& own) {
+    for (const auto& resource : request.resources) {
+        if (resource.resource_type != static_cast<int8_t>(ConfigResource::Broker) || is_of(resource, own)) continue;
+        for (const auto& config : resource.configs) {
+            if (config.name == "cordoned.log.dirs") return true;
+        }
+    }
+    return false;
+}
+
 /// All values of this node as they would be, where the request changes those of TLS on a listener.
 template <class Request>
 std::optional<metadata::ConfigMap> config_with_new_stores(broker::Shard& shard, const Request& request) {
@@ -309,6 +321,7 @@ void alter(RequestContext&& context, Request request, Reply<Response> reply) {
         }
     }
     metadata::Requester who = requester_of(context);
+    who.forwarded = !sets_cordon_of_another(forward, std::to_string(shard.config().node_id.value));
     auto config = context.stores == nullptr ? std::nullopt : config_with_new_stores(shard, forward);
     if (!config) return pass_on(shard, std::move(who), std::move(forward), std::move(response), std::move(reply));
     auto held = std::make_shared<HeldChange<Request, Response>>(std::move(who), std::move(forward),

@@ -86,7 +86,8 @@ metadata::Tick ControllerHost::tick() const {
 
 void ControllerHost::run(metadata::ControllerRequest request, metadata::Requester who,
                          Reply<metadata::ControllerResponse> reply) {
-    if (machine_.active() || stopped_) {
+    // In an Envelope, a request that no broker has checked would pass for one that a broker has.
+    if (machine_.active() || stopped_ || !who.forwarded) {
         return run_here(std::move(request), std::move(who), std::move(reply));
     }
     run_there(std::move(request), std::move(who), std::move(reply));
