@@ -40,17 +40,21 @@ std::optional<HostNumber> number_of(const std::string& name) {
     return std::nullopt;
 }
 
-HostNumber resolve_host(const std::string& name) {
+std::vector<HostNumber> resolve_host(const std::string& name) {
     addrinfo hints{};
     hints.ai_socktype = SOCK_STREAM;
     addrinfo* found = nullptr;
     if (::getaddrinfo(name.c_str(), nullptr, &hints, &found) != 0) return {};
-    sockaddr_storage address{};
-    const addrinfo* chosen = prefer_ipv4(found);
-    std::memcpy(&address, chosen->ai_addr, chosen->ai_addrlen);
-    HostNumber number{endpoint_of(address).host, chosen->ai_family};
+    const int family = prefer_ipv4(found)->ai_family;
+    std::vector<HostNumber> numbers;
+    for (const addrinfo* each = found; each != nullptr; each = each->ai_next) {
+        if (each->ai_family != family) continue;
+        sockaddr_storage address{};
+        std::memcpy(&address, each->ai_addr, each->ai_addrlen);
+        numbers.push_back({endpoint_of(address).host, family});
+    }
     ::freeaddrinfo(found);
-    return number;
+    return numbers;
 }
 
 OutboundSocket begin_connect(const HostNumber& to, uint16_t port) {

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "net/socket_options.h"
 
@@ -15,12 +16,12 @@ namespace millrace::net {
 /// An address without a port, as a number.
 struct HostNumber {
     std::string host;
-    int family = 0;  // AF_UNSPEC: there is none
+    int family = 0;
 };
 /// Nothing when `name` is no address, but has to be resolved.
 std::optional<HostNumber> number_of(const std::string& name);
-/// The address to use of those that the name has. It blocks.
-HostNumber resolve_host(const std::string& name);
+/// The addresses of a name, all of one family as in Kafka: IPv4 where it has any. It blocks.
+std::vector<HostNumber> resolve_host(const std::string& name);
 
 struct OutboundSocket {
     int descriptor = -1;

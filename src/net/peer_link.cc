@@ -107,21 +107,26 @@ void PeerLink::send(BufferChain frame, Duration timeout, MoveFunction<void(Resul
 }
 
 void PeerLink::start() {
-    if (const auto number = number_of(address_.host)) return connect_to(*number);
+    if (const auto number = number_of(address_.host)) return connect_to({*number});
     state_ = State::Resolving;
-    auto result = std::make_shared<HostNumber>();
+    auto result = std::make_shared<std::vector<HostNumber>>();
     background_.run([result, host = address_.host] { *result = resolve_host(host); },
                     [self = shared_from_this(), result] {
-        if (result->family == AF_UNSPEC) {
+        if (result->empty()) {
             return self->lose(Errc::NotFound, "cannot resolve " + self->address_.host);
         }
-        self->connect_to(*result);
+        self->connect_to(std::move(*result));
     });
 }
 
-void PeerLink::connect_to(const HostNumber& host) {
+void PeerLink::connect_to(std::vector<HostNumber> addresses) {
+    addresses_.begin(std::move(addresses));
+    connect_to_next();
+}
+
+void PeerLink::connect_to_next() {
     state_ = State::Connecting;
-    OutboundSocket begun = begin_connect(host, address_.port);
+    OutboundSocket begun = begin_connect(addresses_.current(), address_.port);
     stream_.open(begun.descriptor);
     system_congestion_ = std::move(begun.system_congestion);
     if (begun.error == 0) {
@@ -132,8 +137,27 @@ void PeerLink::connect_to(const HostNumber& host) {
         });
     }
     loop_.post([self = shared_from_this(), error = begun.error] {
-        self->lose(errc_of_connect(error),
-                   "connect to " + self->name() + ": " + text_of_connect(error));
+        if (self->state_ == State::Connecting) self->on_connect_failed(error);
+    });
+}
+
+/// `error` is an errno, or 0 when the peer closed the connection at once.
+void PeerLink::on_connect_failed(int error) {
+    const bool refused = errc_of_connect(error) == Errc::Disconnected;
+    if (!addresses_.on_failed(refused)) {
+        const std::string why = refused && !addresses_.all_refused() ? "none of its addresses answers"
+                                : error != 0                         ? text_of_connect(error)
+                                                                     : "closed";
+        return lose(addresses_.all_refused() ? Errc::Disconnected : Errc::NotFound,
+                    "connect to " + name() + ": " + why);
+    }
+    loop_.forget_socket(stream_.descriptor());
+    stream_.close();
+    // In a later turn: events of this one may still be those of the closed socket.
+    state_ = State::Resolving;
+    back_off_timer_ = loop_.arm(loop_.now(), [this] {
+        back_off_timer_ = env::kNoTimer;
+        connect_to_next();
     });
 }
 
@@ -142,10 +166,7 @@ void PeerLink::on_socket(uint32_t events) {
     if (state_ == State::Connecting) {
         if ((events & (EPOLLOUT | EPOLLERR | EPOLLHUP)) == 0) return;
         const int error = connect_error(stream_.descriptor());
-        if (error != 0 || (events & (EPOLLERR | EPOLLHUP)) != 0) {
-            const std::string why = error != 0 ? text_of_connect(error) : "closed";
-            return lose(errc_of_connect(error), "connect to " + name() + ": " + why);
-        }
+        if (error != 0 || (events & (EPOLLERR | EPOLLHUP)) != 0) return on_connect_failed(error);
         on_connected();
     }
     if (state_ != State::Open) {
@@ -414,6 +435,7 @@ void PeerLink::expire() {
     for (Request& request : expired) {
         request.done(Status(Errc::TimedOut, "no answer from " + name() + " in time"));
     }
+    if (state_ == State::Connecting && !expired.empty()) addresses_.on_failed(false);
     // One that nobody answers for so long, before anything was asked, is dead, too.
     const bool begins = login_ || state_ == State::Connecting || state_ == State::Securing;
     if ((sent_one_expired || (begins && !expired.empty())) && stream_.is_open()) {

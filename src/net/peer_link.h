@@ -14,10 +14,10 @@
 #include "millrace/security/client_login.h"
 #include "millrace/transport/stream.h"
 #include "net/event_loop.h"
+#include "net/host_addresses.h"
 
 namespace millrace::net {
 
-struct HostNumber;
 
 /// Owned by PeerLinks. All calls on the loop's thread; callbacks never run inside send().
 class PeerLink final : public SocketHandler, public std::enable_shared_from_this<PeerLink> {
@@ -41,7 +41,9 @@ class PeerLink final : public SocketHandler, public std::enable_shared_from_this
     };
 
     void start();
-    void connect_to(const HostNumber& host);
+    void connect_to(std::vector<HostNumber> addresses);
+    void connect_to_next();
+    void on_connect_failed(int error);
     void on_connected();
     void hang_up();
     bool shake_hands();
@@ -64,6 +66,7 @@ class PeerLink final : public SocketHandler, public std::enable_shared_from_this
     EventLoop& loop_;
     env::Background& background_;
     env::PeerAddress address_;
+    HostAddresses addresses_;
     PeerSecurity security_;
     std::optional<security::ClientLogin> login_;         // while it is under way
     uint64_t login_number_ = 0;                          // of this link's logins

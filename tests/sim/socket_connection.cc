@@ -135,8 +135,9 @@ void knock(const std::weak_ptr<sim::Socket>& knocking, const std::string& host, 
 
 std::optional<HostNumber> number_of(const std::string& /*name*/) { return std::nullopt; }
 
-HostNumber resolve_host(const std::string& name) {
-    return {name, sim::Sockets::here().hosts().find(name) == nullptr ? AF_UNSPEC : AF_INET};
+std::vector<HostNumber> resolve_host(const std::string& name) {
+    if (sim::Sockets::here().hosts().find(name) == nullptr) return {};
+    return {{name, AF_INET}};
 }
 
 OutboundSocket begin_connect(const HostNumber& to, uint16_t port) {
