@@ -2,7 +2,9 @@
 #include "net/file_pages.h"
 
 #include <fcntl.h>
+#include <sys/mman.h>
 #include <sys/sendfile.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
 #include <time.h>
@@ -11,6 +13,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <optional>
+#include <vector>
 
 namespace millrace::net {
 namespace {
@@ -54,11 +57,33 @@ std::optional<CachestatPages> count_pages(int fd, ByteRange range) {
     return std::nullopt;
 }
 
-/// False only where a reader would have to wait.
-bool has_byte(int fd, uint64_t offset) {
+uint64_t pages_of(ByteRange range) { return (range.end - 1) / kPageBytes - range.from / kPageBytes + 1; }
+
+/// By mincore, which is slower than cachestat but sees through an overlay. Nothing where the file cannot be mapped.
+std::optional<uint64_t> count_resident(int fd, ByteRange range) {
+    const auto page_bytes = static_cast<uint64_t>(::sysconf(_SC_PAGESIZE));
+    const uint64_t from = range.from / page_bytes * page_bytes;
+    const uint64_t bytes = range.end - from;
+    void* const mapped = ::mmap(nullptr, bytes, PROT_READ, MAP_SHARED, fd, static_cast<off_t>(from));
+    if (mapped == MAP_FAILED) return std::nullopt;
+    std::vector<unsigned char> pages((bytes + page_bytes - 1) / page_bytes);
+    const bool known = ::mincore(mapped, bytes, pages.data()) == 0;
+    ::munmap(mapped, bytes);
+    if (!known) return std::nullopt;
+    const auto resident = std::ranges::count_if(pages, [](unsigned char page) { return (page & 1) != 0; });
+    return static_cast<uint64_t>(resident) * (page_bytes / kPageBytes);
+}
+
+/// False where a reader would have to wait; nothing where the file system refuses RWF_NOWAIT.
+std::optional<bool> has_byte(int fd, uint64_t offset) {
     char byte = 0;
     const iovec room{&byte, 1};
-    return ::preadv2(fd, &room, 1, static_cast<off_t>(offset), RWF_NOWAIT) >= 0 || errno != EAGAIN;
+    const ssize_t read = ::preadv2(fd, &room, 1, static_cast<off_t>(offset), RWF_NOWAIT);
+    if (read > 0) return true;
+    if (read < 0) return errno == EAGAIN ? std::optional(false) : std::nullopt;
+    // Linux 5.9 and 5.10 also return 0 for a page that is missing.
+    struct stat file {};
+    return ::fstat(fd, &file) != 0 || offset >= static_cast<uint64_t>(file.st_size);
 }
 
 }  // namespace
@@ -72,24 +97,29 @@ int64_t coarse_ms() {
 bool are_in_memory(int fd, ByteRange range) {
     if (range.size() == 0) return true;
     const uint64_t last = range.end - 1;
-    const uint64_t pages = last / kPageBytes - range.from / kPageBytes + 1;
+    const uint64_t pages = pages_of(range);
     // One page is known by one byte.
-    if (pages > 1) {
-        std::optional<CachestatPages> counted = count_pages(fd, range);
-        // Of a file in an overlay the call sees no page at all.
-        if (counted && counted->cached == 0 && has_byte(fd, last)) counted.reset();
-        if (counted && counted->cached < pages) return false;
-        for (uint64_t at = range.from; !counted && at < last; at += kTryEveryBytes) {
-            if (!has_byte(fd, at)) return false;
-        }
+    std::optional<CachestatPages> counted = pages > 1 ? count_pages(fd, range) : std::nullopt;
+    if (counted && counted->cached > 0 && counted->cached < pages) return false;
+    const std::optional<bool> has_last = has_byte(fd, last);
+    if (has_last == false) return false;
+    if (!has_last && pages == 1) counted = count_pages(fd, range);
+    // Of a file in an overlay cachestat sees no page at all.
+    if (counted && counted->cached > 0) return true;
+    if (!has_last) return count_resident(fd, range).value_or(pages) >= pages;
+    for (uint64_t at = range.from; pages > 1 && at < last; at += kTryEveryBytes) {
+        if (has_byte(fd, at) == false) return false;
     }
-    return has_byte(fd, last);
+    return true;
 }
 
-bool are_on_device(int fd, ByteRange range) {
+std::optional<bool> are_on_device(int fd, ByteRange range) {
     const std::optional<CachestatPages> counted = count_pages(fd, range);
-    return !counted || counted->dirty + counted->written_back == 0;
+    if (!counted || counted->cached == 0) return std::nullopt;
+    return counted->dirty + counted->written_back == 0;
 }
+
+bool have_left_memory(int fd, ByteRange range) { return count_resident(fd, range).value_or(0) == 0; }
 
 void begin_loading(int fd, ByteRange range) {
     // Not for sure: wait_for_pages loads what is missing then.

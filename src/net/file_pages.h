@@ -13,6 +13,7 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 
 namespace millrace::net {
 
@@ -26,8 +27,11 @@ struct ByteRange {
 int64_t coarse_ms();
 /// Whether readers would find them without waiting. True where the file system cannot tell.
 bool are_in_memory(int fd, ByteRange range);
-/// Whether nothing of them is left to be written. True where the kernel cannot tell.
-bool are_on_device(int fd, ByteRange range);
+/// Whether nothing of them is left to be written. Nothing where cachestat is missing or sees no page, as in
+/// an overlay.
+std::optional<bool> are_on_device(int fd, ByteRange range);
+/// Whether no page of them is cached. Slow, but works on any file system that can map a file.
+bool have_left_memory(int fd, ByteRange range);
 /// Asks the device for them and returns; may wait for its queue.
 void begin_loading(int fd, ByteRange range);
 /// Waits until they are in memory, or the file ends; an errno, or 0. Copies nothing.

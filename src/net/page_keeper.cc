@@ -15,6 +15,8 @@ constexpr uint64_t kStretchBytesMax = 8U << 20;
 constexpr uint64_t kStretchesMin = 256;  // that fit the bound
 constexpr uint64_t kNearPart = 8;        // of the bound: how far before a stretch its readers may be
 constexpr int kWaitingMax = 1024;        // stretches that the thread has not seen yet
+constexpr size_t kLeavingMax = 1024;     // stretches whose pages stayed; older ones are left to the kernel
+constexpr int kLeavingTriesMax = 64;     // of one of them: pages that a socket holds stay, too
 
 uint64_t stretch_for(uint64_t bytes_max) {
     if (bytes_max == 0) return kStretchBytesMax;
@@ -39,13 +41,15 @@ void begin_writing(const PageKeeper::Stretch& stretch) {
     });
 }
 
-/// False while the device has not got all of it.
-bool let_go(const PageKeeper::Stretch& stretch) {
-    bool written = true;
+/// False while the device has not got all of it. Nothing where that is not known and pages stayed: the kernel
+/// has begun to write those that were dirty.
+std::optional<bool> let_go(const PageKeeper::Stretch& stretch) {
+    std::optional<bool> written = true;
     with_file(stretch, [&](int fd) {
         written = are_on_device(fd, stretch.range);
         static_cast<void>(::posix_fadvise(fd, static_cast<off_t>(stretch.range.from),
                                           static_cast<off_t>(stretch.range.size()), POSIX_FADV_DONTNEED));
+        if (!written && have_left_memory(fd, stretch.range)) written = true;
     });
     return written;
 }
@@ -86,6 +90,7 @@ void PageKeeper::keep(Stretch stretch) {
     if (bytes_max_ == 0) return;
     kept_bytes_ += stretch.range.size();
     kept_.push_back(std::move(stretch));
+    retry_leaving();
     // Where all are read, the oldest goes nevertheless.
     for (size_t spared = 0; kept_bytes_ > bytes_max_;) {
         Stretch oldest = std::move(kept_.front());
@@ -95,11 +100,22 @@ void PageKeeper::keep(Stretch stretch) {
             kept_.push_back(std::move(oldest));
             continue;
         }
-        if (!let_go(oldest)) {
+        const std::optional<bool> written = let_go(oldest);
+        if (written == false) {
             kept_.push_front(std::move(oldest));  // with the next one
             return;
         }
         kept_bytes_ -= oldest.range.size();
+        if (!written) leaving_.push_back(std::move(oldest));
+    }
+}
+
+void PageKeeper::retry_leaving() {
+    while (!leaving_.empty()) {
+        const bool left = let_go(leaving_.front()).value_or(false);
+        if (!left && ++leaving_tries_ < kLeavingTriesMax && leaving_.size() < kLeavingMax) return;
+        leaving_.pop_front();
+        leaving_tries_ = 0;
     }
 }
 

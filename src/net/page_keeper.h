@@ -45,6 +45,7 @@ class PageKeeper {
     bool is_far_behind() const;
     void run(MoveFunction<void()> work);
     void keep(Stretch stretch);
+    void retry_leaving();
     bool is_read(const Stretch& stretch) const;
 
     uint64_t bytes_max_;
@@ -53,6 +54,8 @@ class PageKeeper {
     // On the thread only.
     std::deque<Stretch> kept_;
     uint64_t kept_bytes_ = 0;
+    std::deque<Stretch> leaving_;  // beyond the bound, but their pages were still in memory
+    int leaving_tries_ = 0;        // of the first of them
     TaskThreads thread_;
 };
 
