@@ -5,20 +5,28 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <cmath>
 #include <fstream>
 #include <limits>
 #include <string>
+#include <vector>
 
 namespace millrace::app {
 
 namespace {
 
 uint32_t of_affinity() {
-    cpu_set_t set;
-    CPU_ZERO(&set);
-    if (::sched_getaffinity(0, sizeof set, &set) != 0) return 1;
-    return static_cast<uint32_t>(std::max(1, CPU_COUNT(&set)));
+    constexpr size_t kSetsMax = 1024;  // of 1,024 CPUs each
+    // EINVAL: the kernel's mask is larger than the one given.
+    for (std::vector<cpu_set_t> sets(1); sets.size() <= kSetsMax; sets.resize(sets.size() * 2)) {
+        const size_t bytes = sets.size() * sizeof(cpu_set_t);
+        if (::sched_getaffinity(0, bytes, sets.data()) == 0) {
+            return static_cast<uint32_t>(CPU_COUNT_S(bytes, sets.data()));
+        }
+        if (errno != EINVAL) break;
+    }
+    return 1;
 }
 
 constexpr uint64_t kMiB = 1U << 20;
