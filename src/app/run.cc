@@ -494,7 +494,7 @@ class Run {
         tls_->follow(control_, [this] { return node_->shard().config_layers(); });
         tokens_.follow(control_);
         server_.before_accept([this] { follow_dynamic_limits(); });
-        server_.start_accepting(api::ListenerKind::Controller);
+        if (!listens(server_.start_accepting(api::ListenerKind::Controller))) return;
         tell_service_manager("READY=1\nSTATUS=joins its cluster");
     }
 
@@ -520,8 +520,17 @@ class Run {
                                   rates.by_default, rates.by_address);
     }
 
+    /// A node that went on without its port would send its clients to another process.
+    bool listens(const Status& listening) {
+        if (listening.ok()) return true;
+        print_error(listening.message(), "stop the process that uses the port, or change `listeners`");
+        exit_code_ = kExitFailed;
+        runtime_.stop();
+        return false;
+    }
+
     void on_ready() {
-        server_.start_accepting();
+        if (!listens(server_.start_accepting())) return;
         for (const config::Listener& listener : config_.listeners) {
             log_info(kLog, "listening on {}", listener.to_string());
         }

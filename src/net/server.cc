@@ -453,6 +453,7 @@ Result<uint16_t> Server::bind(const ListenerOptions& options) {
     const auto counted =
         std::make_shared<Impl::Counted>(Impl::Counted{CreationRate(options.max_creation_rate)});
     for (const int fd : sockets) {
+        reserve_port(fd);
         impl_->listeners.push_back(
             std::make_unique<Impl::Listener>(impl_->loop, fd, options, counted));
     }
@@ -460,26 +461,29 @@ Result<uint16_t> Server::bind(const ListenerOptions& options) {
     return local_endpoint(sockets.front()).port;
 }
 
-void Server::start_accepting() {
-    start_accepting(api::ListenerKind::Controller);
-    start_accepting(api::ListenerKind::Broker);
+Status Server::start_accepting() {
+    MILLRACE_TRY(start_accepting(api::ListenerKind::Controller));
+    return start_accepting(api::ListenerKind::Broker);
 }
 
-void Server::start_accepting(api::ListenerKind kind) {
+Status Server::start_accepting(api::ListenerKind kind) {
     impl_->accepting = true;
     for (const auto& listener : impl_->listeners) {
         if (listener->options.kind != kind || listener->enabled) continue;
-        listener->enabled = true;
-        if (::listen(listener->socket.native_handle(), listener->options.backlog) != 0) {
-            log_error(kLog, "listen on {}: {}", listener->options.name, std::strerror(errno));
+        const ListenerOptions& options = listener->options;
+        if (const int error = listen_on_reserved(listener->socket.native_handle(), options.backlog)) {
+            return {Errc::Busy, fmt::format("listen on {}://{}:{}: {}", options.name, options.host, options.port,
+                                            std::strerror(error))};
         }
+        listener->enabled = true;
     }
     impl_->resume_accepting();
+    return {};
 }
 
 Result<uint16_t> Server::listen(const ListenerOptions& options) {
     MILLRACE_TRY_ASSIGN(const uint16_t port, bind(options));
-    start_accepting();
+    MILLRACE_TRY(start_accepting());
     return port;
 }
 

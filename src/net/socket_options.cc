@@ -150,6 +150,13 @@ Result<std::vector<int>> bind_listener(const ListenerOptions& options) {
     }
 }
 
+void reserve_port(int fd) { set_flag(fd, SOL_SOCKET, SO_REUSEADDR, 0); }
+
+int listen_on_reserved(int fd, int backlog) {
+    set_flag(fd, SOL_SOCKET, SO_REUSEADDR);  // connections of the last run may be in TIME_WAIT
+    return ::listen(fd, backlog) == 0 ? 0 : errno;
+}
+
 std::string choose_congestion(int fd, const std::string& wanted) {
     char before[kCongestionNameMax] = {};
     socklen_t size = sizeof before;

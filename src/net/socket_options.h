@@ -40,4 +40,10 @@ std::string choose_congestion(int fd, const std::string& wanted);
 void restore_congestion(int fd, const std::string& system, const Endpoint& local,
                         const Endpoint& peer);
 
+/// Sockets with SO_REUSEADDR share a port until one of them listens. This keeps others from listening
+/// on the port of a socket that listens later.
+void reserve_port(int fd);
+/// Listens on a socket whose port is reserved; an errno, or 0.
+int listen_on_reserved(int fd, int backlog);
+
 }  // namespace millrace::net

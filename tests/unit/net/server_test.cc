@@ -697,7 +697,7 @@ class ServerOfThreeShards : public ::testing::Test {
         port = *server->bind(listener);
         listener.kind = api::ListenerKind::Controller;
         controller_port = *server->bind(listener);
-        server->start_accepting();
+        ASSERT_TRUE(server->start_accepting().ok());
         thread = std::thread([this] { runtime.run({}); });
     }
     void TearDown() override {
@@ -821,7 +821,7 @@ TEST(ServerListen, APortInUseIsBusy) {
     options.port = 0;
     const auto port = server.bind(options);
     ASSERT_TRUE(port.ok());
-    server.start_accepting();
+    ASSERT_TRUE(server.start_accepting().ok());
     options.port = *port;
     EXPECT_EQ(server.bind(options).status().errc(), Errc::Busy);
     options.security = SecurityProtocol::Ssl;
