@@ -10,14 +10,20 @@
 
 #include "cli/completion_names.h"
 #include "cli/text/output.h"
+#include "cli/text/shown_text.h"
 
 namespace millrace::cli {
 namespace {
 
 // After "key=" the value follows without a blank.
 constexpr const char* kBash = R"(_millrace() {
-    local IFS=$'\n'
-    COMPREPLY=($(millrace __complete -- "${COMP_WORDS[@]:1:COMP_CWORD}" 2>/dev/null))
+    local word
+    COMPREPLY=()
+    while IFS= read -r word; do
+        # Clients choose group ids; the shell must take each as one literal word.
+        [[ $word == *[^[:alnum:]_.,:=/@+-]* ]] && printf -v word %q "$word"
+        COMPREPLY+=("$word")
+    done < <(millrace __complete -- "${COMP_WORDS[@]:1:COMP_CWORD}" 2>/dev/null)
     [[ ${COMPREPLY[0]} == *= ]] && compopt -o nospace
     return 0
 }
@@ -111,7 +117,9 @@ std::vector<std::string> candidates_for(const Place& place, const std::string& t
 std::vector<std::string> complete(CLI::App& root, const std::vector<std::string>& words) {
     const std::string typed = words.empty() ? "" : words.back();
     std::vector<std::string> candidates = candidates_for(place_of(root, words), typed);
-    std::erase_if(candidates, [&](const std::string& c) { return !c.starts_with(typed); });
+    // The shell writes candidates to the terminal itself.
+    std::erase_if(candidates,
+                  [&](const std::string& c) { return !c.starts_with(typed) || printable(c) != c; });
     return candidates;
 }
 

@@ -5,12 +5,10 @@
 
 #include <iostream>
 
+#include "cli/text/shown_text.h"
+
 namespace millrace::cli {
 namespace {
-
-std::string text_of(const std::optional<ByteView>& bytes) {
-    return bytes ? std::string(bytes->text()) : std::string();
-}
 
 void put(Json& json, const std::string& name, const std::optional<ByteView>& bytes) {
     if (!bytes)
@@ -31,8 +29,12 @@ void RecordPrinter::print(const FetchedRecord& found) const {
     } else {
         std::cout << fmt::format("{} @ {}  {}  ", found.partition.to_string(), found.offset,
                                  time_text(found.timestamp));
-        if (found.record.key) std::cout << text_of(found.record.key) << "  ";
-        std::cout << (found.record.value ? text_of(found.record.value) : "(null)") << '\n';
+        // On a terminal a line feed in a record must not look like the start of another record.
+        const auto shown = [this](const ByteView& bytes) {
+            return on_terminal_ ? printable(bytes.text()) : std::string(bytes.text());
+        };
+        if (found.record.key) std::cout << shown(*found.record.key) << "  ";
+        std::cout << (found.record.value ? shown(*found.record.value) : "(null)") << '\n';
     }
 }
 
@@ -47,6 +49,7 @@ std::string RecordPrinter::json_text(const FetchedRecord& found) {
     record::HeaderView header;
     for (auto walk = found.record.headers(); walk.next(header);) {
         Json one{{"key", std::string(header.key)}};
+        if (!is_utf8(header.key)) one["keyBase64"] = base64(header.key);
         put(one, "value", header.value);
         headers.push_back(std::move(one));
     }

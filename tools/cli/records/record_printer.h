@@ -21,6 +21,7 @@ class RecordPrinter {
   private:
     bool json_;
     bool plain_;
+    bool on_terminal_ = output_columns() > 0;
     RecordFormat format_;
 };
 

@@ -9,6 +9,9 @@
 #include <iostream>
 #include <string_view>
 
+#include "cli/text/shown_text.h"
+#include "cli/text/standard_output.h"
+
 namespace millrace::cli {
 namespace {
 
@@ -41,11 +44,12 @@ LiveScreen::~LiveScreen() {
 
 void LiveScreen::draw(const std::string& text) {
     std::string frame = "\033[H";
-    for (const char c : text) {
+    for (const char c : for_terminal(text)) {
         if (c == '\n') frame += "\033[K";
         frame += c;
     }
-    std::cout << frame << "\033[J" << std::flush;
+    write_unescaped(std::cout, frame + "\033[J");
+    std::cout.flush();
 }
 
 bool LiveScreen::wait(int ms) {

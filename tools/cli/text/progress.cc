@@ -7,6 +7,8 @@
 #include <algorithm>
 #include <iostream>
 
+#include "cli/text/shown_text.h"
+#include "cli/text/standard_output.h"
 #include "cli/text/terminal.h"
 #include "cli/text/time_text.h"
 
@@ -17,6 +19,11 @@ constexpr std::chrono::milliseconds kPause{100};
 constexpr int64_t kBarColumns = 10;
 
 }  // namespace
+
+void redraw_error_line(std::string_view text) {
+    write_unescaped(std::cerr, "\r\033[K");
+    std::cerr << cut_to(printable(text), static_cast<size_t>(error_columns() - 1)) << std::flush;
+}
 
 ProgressLine::ProgressLine()
     // Not at once: a command that takes no time needs no line.
@@ -38,11 +45,11 @@ void ProgressLine::show(const std::string& text) {
     if (!is_due()) return;
     next_ = std::chrono::steady_clock::now() + kPause;
     shown_ = true;
-    std::cerr << "\r\033[K" << cut_to(text, static_cast<size_t>(columns_ - 1)) << std::flush;
+    redraw_error_line(text);
 }
 
 void ProgressLine::clear() {
-    if (shown_) std::cerr << "\r\033[K" << std::flush;
+    if (shown_) redraw_error_line("");
     shown_ = false;
 }
 

@@ -7,6 +7,9 @@
 
 namespace millrace::cli {
 
+/// Replaces the current line of standard error. REQUIRES: standard error is a terminal.
+void redraw_error_line(std::string_view text);
+
 /// Owner: one command. Redraws its line on standard error at most ten times a second, cut to the
 /// terminal; prints nothing where that is none. The line goes when the object does, or before other
 /// output with clear().

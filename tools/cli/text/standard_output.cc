@@ -13,11 +13,45 @@
 #include <string>
 
 #include "cli/report.h"
+#include "cli/text/shown_text.h"
 
 namespace millrace::cli {
 namespace {
 
 constexpr size_t kBufferBytes = size_t{64} * 1024;
+
+/// Stands in front of a stream's buffer while the stream is a terminal, and escapes what passes.
+class TerminalFilter : public std::streambuf {
+  public:
+    TerminalFilter(std::ostream& stream, int descriptor, bool json)
+        : stream_(stream), behind_(stream.rdbuf()), json_(json) {
+        if (isatty(descriptor) != 0) stream_.rdbuf(this);
+    }
+    ~TerminalFilter() override { stream_.rdbuf(behind_); }
+    TerminalFilter(const TerminalFilter&) = delete;
+    TerminalFilter& operator=(const TerminalFilter&) = delete;
+
+    bool pass(std::string_view text) {
+        const auto size = static_cast<std::streamsize>(text.size());
+        return behind_->sputn(text.data(), size) == size;
+    }
+
+  protected:
+    int overflow(int c) override {
+        if (c == traits_type::eof()) return 0;
+        const char one = static_cast<char>(c);
+        return xsputn(&one, 1) == 1 ? c : traits_type::eof();
+    }
+    std::streamsize xsputn(const char* text, std::streamsize size) override {
+        return pass(for_terminal({text, static_cast<size_t>(size)}, json_)) ? size : 0;
+    }
+    int sync() override { return behind_->pubsync(); }
+
+  private:
+    std::ostream& stream_;
+    std::streambuf* behind_;
+    bool json_;
+};
 
 class Buffer : public std::streambuf {
   public:
@@ -114,6 +148,8 @@ int with_standard_output(bool json, const std::function<int()>& program) {
     {
         Buffer buffer;
         taken_over = &buffer;
+        TerminalFilter output(std::cout, STDOUT_FILENO, json);
+        TerminalFilter errors(std::cerr, STDERR_FILENO, json);
         try {
             code = program();
             buffer.finish();
@@ -129,6 +165,16 @@ int with_standard_output(bool json, const std::function<int()>& program) {
          "make room, or send the output elsewhere; not all of it is there"},
         json);
     return code == kDone ? told : code;
+}
+
+void write_unescaped(std::ostream& stream, std::string_view text) {
+    auto* filter = dynamic_cast<TerminalFilter*>(stream.rdbuf());
+    if (filter == nullptr) {
+        stream << text;
+        return;
+    }
+    if (stream.tie() != nullptr) stream.tie()->flush();
+    filter->pass(text);
 }
 
 void go_on_without_output() {

@@ -6,6 +6,8 @@
 
 #include <algorithm>
 
+#include "cli/text/shown_text.h"
+
 namespace millrace::cli {
 namespace {
 
@@ -62,7 +64,7 @@ std::string paragraph(std::string_view text, size_t indent) {
     if (columns < indent + kTextColumnsMin) return std::string(text) + "\n";
     std::string out;
     // The first line has as much room as the others, so its start takes part as a word.
-    for (const std::string& line : wrapped(text, columns - indent)) {
+    for (const std::string& line : wrapped(printable(text), columns - indent)) {
         if (!out.empty()) out += std::string(indent, ' ');
         out += line + "\n";
     }
@@ -72,6 +74,8 @@ std::string paragraph(std::string_view text, size_t indent) {
 std::string facts(std::string_view text, int columns) {
     constexpr std::string_view kBetween = "   ";
     constexpr std::string_view kIndent = "  ";
+    const std::string shown = printable(text);
+    if (columns > 0) text = shown;
     std::string out;
     size_t width = 0;
     while (true) {
