@@ -10,6 +10,7 @@
 
 #include "cli/did_you_mean.h"
 #include "cli/text/number_text.h"
+#include "cli/text/plain_number.h"
 
 namespace millrace::cli {
 namespace {
@@ -21,13 +22,39 @@ constexpr bool kHolds64Bits = std::is_same_v<T, int64_t> ||
 
 /// CLI11 takes the nearest number there is for one that is too long, and eight for 010.
 std::string read_whole_number(std::string& text) {
-    const auto number = java_number_of<int64_t>(text);
+    const auto number = java_number_of<int64_t>(without_grouping(text));
     if (!number) return fmt::format("'{}' is no whole number, or too long a one", text);
     text = std::to_string(*number);
     return "";
 }
 
+template <class T>
+constexpr bool kHoldsInt = std::is_same_v<T, int> || std::is_same_v<T, std::optional<int>> ||
+                           std::is_same_v<T, std::vector<int>>;
+
+/// 010 is ten. CLI11 reports text that is no number.
+std::string read_as_decimal(std::string& text) {
+    if (const auto number = java_number_of<int>(text)) text = std::to_string(*number);
+    return "";
+}
+
+/// Ends a word that CLI11 must not split. No argument of a process can contain it.
+constexpr char kWholeWord = '\0';
+
+std::string drop_whole_word_mark(std::string& text) {
+    if (text.ends_with(kWholeWord)) text.pop_back();
+    return "";
+}
+
 }  // namespace
+
+std::vector<std::string> words_to_parse(const std::vector<std::string>& words) {
+    std::vector<std::string> reversed(words.rbegin(), words.rend());
+    for (std::string& word : reversed) {
+        if (word.starts_with('[') && word.ends_with(']')) word += kWholeWord;
+    }
+    return reversed;
+}
 
 Option Option::required() {
     option_->required();
@@ -96,6 +123,8 @@ template <class T>
 Option Command::add_option(const std::string& names, T& into, const std::string& help) {
     CLI::Option* option = app_->add_option(names, into, help);
     if constexpr (kHolds64Bits<T>) option->transform(CLI::Validator(read_whole_number, ""));
+    if constexpr (kHoldsInt<T>) option->transform(CLI::Validator(read_as_decimal, ""));
+    option->transform(CLI::Validator(drop_whole_word_mark, ""));
     return Option(*option);
 }
 

@@ -43,6 +43,10 @@ private:
     CLI::Option* option_;
 };
 
+/// The words as CLI11's parse takes them: last first. CLI11 reads "[a,b]" as a list of two, but it
+/// may be the id of a group; Command::add_option delivers such a word as it was typed.
+std::vector<std::string> words_to_parse(const std::vector<std::string>& words);
+
 /// One command of the tree; a handle, the root owns all of them.
 class Command {
 public:

@@ -40,7 +40,8 @@ std::set<TopicPartition> partitions_of(Client& client, const std::vector<std::st
 void check_partitions(Client& client, const std::set<TopicPartition>& partitions);
 
 /// Lines "topic,partition,offset" (when `group` is the only one) or "group,topic,partition,offset".
-OffsetPlans parse_reset_csv(const std::string& text, const std::string& group);
+OffsetPlans parse_reset_csv(const std::string& text, const std::string& group,
+                            const std::string& path = "");
 std::string read_file(const std::string& path);
 
 }  // namespace millrace::cli

@@ -45,12 +45,12 @@ ResetSpec spec_of(const ResetOptions& options) {
     if (choose(options.to_offset.has_value(), ResetKind::ToOffset)) spec.number = *options.to_offset;
     if (choose(options.shift_by.has_value(), ResetKind::ShiftBy)) spec.number = *options.shift_by;
     if (choose(!options.to_datetime.empty(), ResetKind::ToTime)) {
-        const auto time = parse_datetime(options.to_datetime);
+        const auto time = parse_date(options.to_datetime);
         if (!time) {
             throw Failure{kUsage, fmt::format("'{}' is no date and time", options.to_datetime),
                           "for example 2026-11-21T09:14:02.118 (UTC) or ...02.118+02:00"};
         }
-        spec.number = *time;
+        spec.number = std::max<int64_t>(*time, 0);  // -1 would mean the end of the log
     }
     if (choose(!options.by_duration.empty(), ResetKind::ToTime)) {
         const auto back = parse_short_duration(options.by_duration);
@@ -58,10 +58,10 @@ ResetSpec spec_of(const ResetOptions& options) {
             throw Failure{kUsage, fmt::format("'{}' is no duration", options.by_duration),
                           "for example 90m, 2h, or ISO 8601: P1DT2H30M"};
         }
-        spec.number = now_ms() - *back;
+        spec.number = std::max<int64_t>(now_ms() - *back, 0);
     }
     if (choose(!options.from_file.empty(), ResetKind::FromFile))
-        spec.plans = parse_reset_csv(read_file(options.from_file), options.group);
+        spec.plans = parse_reset_csv(read_file(options.from_file), options.group, options.from_file);
     if (given != 1) {
         throw Failure{kUsage,
                       given == 0 ? "where to reset to is not given"

@@ -8,6 +8,7 @@
 #include "cli/groups/group_reset.h"
 #include "cli/text/number_text.h"
 #include "cli/text/output.h"
+#include "cli/text/shown_text.h"
 #include "cli/text/text_file.h"
 #include "millrace/base/plain_text.h"
 
@@ -96,13 +97,15 @@ void drop_empty_end(std::vector<std::string>& fields) {
 
 }  // namespace
 
-OffsetPlans parse_reset_csv(const std::string& text, const std::string& group) {
+OffsetPlans parse_reset_csv(const std::string& text, const std::string& group,
+                            const std::string& path) {
     OffsetPlans plans;
     char separator = '\0';
     bool first = true;
     size_t number = 0;
     const auto refuse = [&](const std::string& line, const std::string& why) {
-        return Failure{kUsage, fmt::format("line {}: '{}' {}", number, line, why),
+        const std::string file = path == "-" ? "standard input " : path.empty() ? "" : path + " ";
+        return Failure{kUsage, fmt::format("{}line {}: '{}' {}", file, number, shown_id(line), why),
                        group.empty() ? "each line is group,topic,partition,offset"
                                      : "each line is topic,partition,offset",
                        0, fmt::format("Cannot read the reset plan at '{}'", line)};

@@ -8,6 +8,7 @@
 
 #include "cli/did_you_mean.h"
 #include "cli/text/number_text.h"
+#include "cli/text/plain_number.h"
 #include "cli/text/time_text.h"
 
 namespace millrace::cli {
@@ -20,7 +21,8 @@ constexpr const char* kPlaces =
 
 /// Milliseconds of a date or of a time ago.
 std::optional<int64_t> moment(const std::string& text, int64_t now_ms) {
-    if (const auto date = parse_date(text)) return date;
+    // To a broker, negative times stand for the start and the end of the log.
+    if (const auto date = parse_date(text)) return std::max<int64_t>(*date, 0);
     const auto ago = parse_short_duration(text.starts_with('-') ? text.substr(1) : text);
     if (!ago || *ago < 0 || *ago > now_ms) return std::nullopt;
     return now_ms - *ago;
@@ -52,7 +54,7 @@ std::map<TopicPartition, int64_t> ask_leaders(Client& client, int64_t time,
 LogPlace parse_place(const std::string& text, int64_t now_ms) {
     if (text == "earliest" || text == "beginning" || text == "start") return {};
     if (text == "latest" || text == "end" || text == "now") return {{}, {}, kLatestTimestamp};
-    const auto number = number_of<int64_t>(text);
+    const auto number = number_of<int64_t>(without_grouping(text));
     if (number && *number >= 0) return {number, {}};
     if (number && *number > INT64_MIN) return {{}, -*number};
     const bool marked = text.starts_with('@');

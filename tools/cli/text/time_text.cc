@@ -3,11 +3,12 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <cmath>
 #include <cstdio>
 #include <ctime>
 
-#include "cli/text/number_text.h"
+#include "cli/text/plain_number.h"
 
 namespace millrace::cli {
 namespace {
@@ -18,6 +19,8 @@ constexpr int64_t kHourMs = 60 * kMinuteMs;
 constexpr int64_t kDayMs = 24 * kHourMs;
 /// About 30,000 years: more is a slip, and sums of a few stay far from overflowing.
 constexpr int64_t kDurationMsMax = 1'000'000'000'000'000;
+constexpr int64_t kZoneMsMax = 18 * kHourMs;
+constexpr size_t kYearDigitsMax = 9;
 
 /// Takes exactly `count` digits.
 std::optional<int> digits(std::string_view& text, size_t count) {
@@ -72,6 +75,42 @@ bool take_amount(std::string_view& text, double& amount, char& unit) {
     return true;
 }
 
+size_t leading_digits(std::string_view text) {
+    return std::min(text.find_first_not_of("0123456789"), text.size());
+}
+
+/// "2026-11-21". The year may be longer: a producer that sends microseconds is in the year 58,000.
+bool take_day(std::string_view& text, std::tm& time) {
+    const auto year = digits(text, std::clamp<size_t>(leading_digits(text), 4, kYearDigitsMax));
+    const auto month = year && take(text, '-') ? digits(text, 2) : std::nullopt;
+    const auto day = month && take(text, '-') ? digits(text, 2) : std::nullopt;
+    if (!day) return false;
+    time.tm_year = *year - 1900;
+    time.tm_mon = *month - 1;
+    time.tm_mday = *day;
+    return true;
+}
+
+/// "T09:14", " 09:14:02", " 09:14:02,118" or "T09:14:02.118345"; a timestamp keeps milliseconds.
+bool take_clock(std::string_view& text, std::tm& time, int64_t& milliseconds) {
+    if (!take(text, 'T') && !take(text, 't') && !take(text, ' ')) return false;
+    const auto hour = digits(text, 2);
+    const auto minute = hour && take(text, ':') ? digits(text, 2) : std::nullopt;
+    if (!minute || *hour > 23 || *minute > 59) return false;
+    time.tm_hour = *hour;
+    time.tm_min = *minute;
+    if (!take(text, ':')) return true;
+    const auto second = digits(text, 2);
+    if (!second || *second > 60) return false;
+    time.tm_sec = *second;
+    if (!take(text, '.') && !take(text, ',')) return true;
+    const size_t count = leading_digits(text);
+    for (size_t i = 0; i < 3; ++i)
+        milliseconds = milliseconds * 10 + (i < count ? text[i] - '0' : 0);
+    text.remove_prefix(count);
+    return count > 0;
+}
+
 }  // namespace
 
 std::optional<int64_t> parse_datetime(const std::string& text) {
@@ -109,14 +148,23 @@ std::optional<int64_t> parse_datetime(const std::string& text) {
 }
 
 std::optional<int64_t> parse_date(const std::string& text) {
-    constexpr size_t kDay = std::string_view("2026-11-21").size();
-    constexpr size_t kMinute = std::string_view("2026-11-21T09:14").size();
-    std::string whole = text;
-    if (whole.size() > kDay && whole[kDay] == ' ') whole[kDay] = 'T';
-    if (whole.size() == kDay) whole += "T00:00:00";
-    const bool has_seconds = whole.size() > kMinute && whole[kMinute] == ':';
-    if (whole.size() >= kMinute && !has_seconds) whole.insert(kMinute, ":00");
-    return parse_datetime(whole);
+    std::string_view rest = text;
+    std::tm time{};
+    int64_t milliseconds = 0;
+    if (!take_day(rest, time)) return std::nullopt;
+    if (!rest.empty() && !take_clock(rest, time, milliseconds)) return std::nullopt;
+    take(rest, ' ');
+    const bool is_utc = rest == "z" || rest == "UTC" || rest == "(UTC)";
+    const auto east = is_utc ? 0 : zone_ms(rest);
+    if (!east || std::abs(*east) > kZoneMsMax) return std::nullopt;
+    const std::tm written = time;
+    const int64_t seconds = timegm(&time);
+    if (time.tm_mon != written.tm_mon || time.tm_mday != written.tm_mday) return std::nullopt;
+    int64_t ms = 0;
+    if (__builtin_mul_overflow(seconds, kSecondMs, &ms) ||
+        __builtin_add_overflow(ms, milliseconds - *east, &ms))
+        return std::nullopt;
+    return ms;
 }
 
 std::optional<int64_t> parse_duration(const std::string& text) {
@@ -151,18 +199,28 @@ std::optional<int64_t> parse_duration(const std::string& text) {
 }
 
 std::optional<int64_t> parse_short_duration(const std::string& text) {
-    const size_t digits_end = text.find_first_not_of("0123456789");
-    if (digits_end == 0 || digits_end == std::string::npos) return parse_duration(text);
-    const std::string unit = text.substr(digits_end);
-    const int64_t size = unit == "ms"  ? 1
-                         : unit == "s" ? kSecondMs
-                         : unit == "m" ? kMinuteMs
-                         : unit == "h" ? kHourMs
-                         : unit == "d" ? kDayMs
-                                       : 0;
-    const auto amount = number_of<int64_t>(std::string_view(text).substr(0, digits_end));
-    if (size == 0 || !amount || *amount > kDurationMsMax / size) return std::nullopt;
-    return *amount * size;
+    constexpr std::pair<std::string_view, int64_t> kUnits[] = {
+        {"w", 7 * kDayMs}, {"d", kDayMs},    {"h", kHourMs}, {"m", kMinuteMs},
+        {"min", kMinuteMs}, {"s", kSecondMs}, {"ms", 1}};
+    if (leading_digits(text) == 0) return parse_duration(text);
+    int64_t total = 0;
+    int64_t last_size = kDurationMsMax;
+    for (std::string_view rest = text; !rest.empty();) {
+        const std::string_view amount = rest.substr(0, rest.find_first_not_of("0123456789."));
+        rest.remove_prefix(amount.size());
+        rest.remove_prefix(std::min(rest.find_first_not_of(' '), rest.size()));
+        const std::string_view unit = rest.substr(0, rest.find_first_of("0123456789 "));
+        rest.remove_prefix(unit.size());
+        take(rest, ' ');
+        int64_t size = 0;
+        for (const auto& [word, ms] : kUnits)
+            size = unit == word ? ms : size;
+        const auto part = size > 0 && size < last_size ? scaled_number(amount, size) : std::nullopt;
+        if (!part || *part > kDurationMsMax) return std::nullopt;
+        total += *part;
+        last_size = size;
+    }
+    return total;
 }
 
 std::string behind_text(int64_t ms) {
