@@ -2,6 +2,7 @@
 find_package(CLI11 REQUIRED)
 find_package(nlohmann_json REQUIRED)
 add_library(millrace_cli STATIC
+    text/json_text.cc
     cluster/doctor_reassignments.cc
     cluster/doctor_internal_topics.cc
     cli.cc command.cc completion.cc completion_names.cc failures.cc help.cc help_examples.cc

@@ -11,7 +11,7 @@ namespace millrace::cli {
 namespace {
 
 bool holds(const char* condition, const char* json) {
-    return RecordCondition(condition).holds_in(Json::parse(json, nullptr, false));
+    return RecordCondition(condition).holds_in(JsonText::of(json));
 }
 
 TEST(CliRecordFilter, LooksIntoJson) {
@@ -55,7 +55,7 @@ TEST(CliRecordFilter, SurvivesAnyText) {
     constexpr size_t kLengthMax = 12;
     constexpr std::string_view kLetters = "key$value.headers[]\"=!~<>0123456789 \x80";
     std::mt19937 random(1);  // NOLINT(bugprone-random-generator-seed): the same texts each time
-    const Json json = Json::parse(R"({"k":[1,{"e":"y"}],"v":"a"})");
+    const auto json = JsonText::of(R"({"k":[1,{"e":"y"}],"v":"a"})");
     for (int i = 0; i < kTexts; ++i) {
         std::string text = i % 2 == 0 ? "$" : "value";
         for (size_t length = random() % kLengthMax; length > 0; --length) text += kLetters[random() % kLetters.size()];

@@ -70,28 +70,56 @@ int64_t size_of(int descriptor) {
     return ::fstat(descriptor, &info) == 0 && S_ISREG(info.st_mode) ? info.st_size : 0;
 }
 
-/// Everything up to a line that is none of a record's is written. `shows_part`: how much of a file that is.
-void send_lines(const RecordInputOptions& options, int descriptor, RecordSender& sender,
-                bool shows_part) {
+/// Refuses `-k user1` before anything is written, unless the start of the input has that separator.
+void check_separator(const Options& options, const RecordInputOptions& input,
+                     std::string_view first_line, std::string_view read_ahead) {
+    const auto has_it = [&](std::string_view text) {
+        return text.find(input.key_separator) != std::string_view::npos;
+    };
+    if (!looks_like_a_key(options.key_separator) || has_it(first_line) || has_it(read_ahead)) return;
+    throw Failure{kUsage,
+                  fmt::format("-k gives the separator between key and value, and the input has no '{}'",
+                              options.key_separator),
+                  fmt::format("--key {} sets the key of every record", options.key_separator)};
+}
+
+/// Everything up to a line that is none of a record's is written.
+void send_lines(const Options& options, const RecordInputOptions& form, int descriptor,
+                RecordSender& sender) {
     LineInput input(descriptor);
     ProgressLine progress;
+    // Offsets on the screen say as much.
+    const bool shows_part = options.quiet || isatty(STDOUT_FILENO) == 0;
     const int64_t size = shows_part ? size_of(descriptor) : 0;
+    const std::string file = descriptor == STDIN_FILENO ? "" : options.file + " ";
+    int64_t warnings = 0;
     for (int64_t number = 1;; ++number) {
         auto line = input.next([&] { sender.flush(); });
-        if (!line) return sender.flush();
-        if (number == 1) line = without_mark(*line);
-        if (options.json && line->find_first_not_of(" \t\r") == std::string_view::npos) continue;
+        if (!line) break;
+        if (number == 1) {
+            line = without_mark(*line);
+            check_separator(options, form, *line, input.read_ahead());
+        }
+        if (form.json && line->find_first_not_of(" \t\r") == std::string_view::npos) continue;
         OutgoingRecord record;
+        std::string warning;
         try {
-            record = record_of_line(options, *line);
+            record = record_of_line(form, *line, &warning);
         } catch (Failure& failure) {
             sender.flush();
-            failure.error = fmt::format("line {} is no record: {}", number, failure.error);
+            failure.error = fmt::format("{}line {} is no record: {}", file, number, failure.error);
             throw;
+        }
+        if (!warning.empty() && ++warnings == 1) {
+            progress.clear();
+            std::cerr << fmt::format("warning: {}line {}: {}\n", file, number, warning);
         }
         sender.add(record);
         if (size > 0) progress.show_part(::lseek(descriptor, 0, SEEK_CUR), size, "");
     }
+    sender.flush();
+    progress.clear();
+    if (warnings > 1) std::cerr << fmt::format("warning: {} such lines in all\n", grouped(warnings));
 }
 
 void report(const Context& context, const Options& options, int32_t index, int64_t offset,
@@ -145,8 +173,7 @@ void produce(const Context& context, const Options& options) {
         }
     });
     if (isatty(file.descriptor()) != 0) std::cerr << "one record a line; Ctrl-D ends\n";
-    // Offsets on the screen say as much.
-    send_lines(input, file.descriptor(), sender, options.quiet || isatty(STDOUT_FILENO) == 0);
+    send_lines(options, input, file.descriptor(), sender);
 }
 
 }  // namespace

@@ -4,7 +4,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <charconv>
+#include <tuple>
 
 #include "cli/text/number_text.h"
 
@@ -19,24 +19,43 @@ constexpr const char* kForm =
     throw Failure{kUsage, fmt::format("--where '{}': {}", text, why), kForm};
 }
 
+/// sign * 0.DIGITS * 10^exponent; the digits neither start nor end with a zero.
+struct ExactDecimal {
+    int sign = 0;
+    int64_t exponent = 0;
+    std::string digits;
+};
+
 /// Infinities and hexadecimal digits are text.
-std::optional<double> decimal_of(std::string_view text) {
-    if (text.empty() || text.find_first_not_of("0123456789+-.eE") != std::string_view::npos) return std::nullopt;
-    double number = 0;
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-    if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
-    return number;
+std::optional<ExactDecimal> decimal_of(std::string_view text) {
+    const bool negative = text.starts_with('-');
+    if (negative) text.remove_prefix(1);
+    const std::string_view mantissa = text.substr(0, text.find_first_not_of("0123456789."));
+    std::optional<int32_t> exponent = 0;
+    if (mantissa.size() < text.size()) {
+        const char letter = text[mantissa.size()];
+        if (letter != 'e' && letter != 'E') return std::nullopt;
+        exponent = java_number_of<int32_t>(text.substr(mantissa.size() + 1));
+    }
+    const size_t point = std::min(mantissa.find('.'), mantissa.size());
+    std::string digits(mantissa);
+    digits.erase(point, 1);
+    if (!exponent || digits.empty() || digits.find('.') != std::string::npos) return std::nullopt;
+    const size_t first = digits.find_first_not_of('0');
+    if (first == std::string::npos) return ExactDecimal{};
+    return ExactDecimal{negative ? -1 : 1,
+                        *exponent + static_cast<int64_t>(point) - static_cast<int64_t>(first),
+                        digits.substr(first, digits.find_last_not_of('0') - first + 1)};
 }
 
-/// Below, equal or above; ids of 64 bits are compared exactly.
+/// Below, equal or above.
 int order_of(std::string_view a, std::string_view b) {
     const auto sign = [](const auto& one, const auto& other) { return one < other ? -1 : one == other ? 0 : 1; };
-    const auto whole_a = number_of<int64_t>(a);
-    const auto whole_b = number_of<int64_t>(b);
-    if (whole_a && whole_b) return sign(*whole_a, *whole_b);
-    const auto number_a = decimal_of(a);
-    const auto number_b = decimal_of(b);
-    return number_a && number_b ? sign(*number_a, *number_b) : sign(a, b);
+    const auto y = decimal_of(b);
+    const auto x = y ? decimal_of(a) : std::nullopt;
+    if (!x || !y) return sign(a, b);
+    if (x->sign != y->sign) return sign(x->sign, y->sign);
+    return x->sign * sign(std::tie(x->exponent, x->digits), std::tie(y->exponent, y->digits));
 }
 
 }  // namespace
@@ -124,19 +143,14 @@ bool RecordCondition::holds(const std::optional<std::string_view>& text) const {
     return text ? compare(*text) : operator_ == Operator::Unequal;
 }
 
-bool RecordCondition::holds_in(const Json& json) const {
-    const Json* found = &json;
+bool RecordCondition::holds_in(std::optional<JsonText> json) const {
     for (const Step& step : path_) {
+        if (!json) break;
         const auto* name = std::get_if<std::string>(&step);
-        const size_t index = name == nullptr ? std::get<size_t>(step) : 0;
-        const bool is_there = name != nullptr ? found->is_object() && found->contains(*name)
-                                              : found->is_array() && index < found->size();
-        if (!is_there) return holds(std::nullopt);
-        found = name != nullptr ? &found->at(*name) : &found->at(index);
+        json = name != nullptr ? json->member(*name) : json->element(std::get<size_t>(step));
     }
-    if (found->is_null()) return wanted_ == "null" ? compare("null") : holds(std::nullopt);
-    if (found->is_string()) return compare(found->get_ref<const std::string&>());
-    return compare(found->dump(-1, ' ', false, Json::error_handler_t::replace));
+    if (!json || (json->is_null() && wanted_ != "null")) return holds(std::nullopt);
+    return compare(json->to_string());
 }
 
 RecordFilter::RecordFilter(const std::vector<std::string>& conditions) {
@@ -147,8 +161,12 @@ bool RecordFilter::matches(const FetchedRecord& found) const {
     const auto text_of = [](const std::optional<ByteView>& bytes) {
         return bytes ? std::optional(bytes->text()) : std::nullopt;
     };
-    std::optional<Json> key;  // read once for all conditions
-    std::optional<Json> value;
+    struct Checked {
+        bool done = false;
+        std::optional<JsonText> json;
+    };
+    Checked key;  // once for all conditions
+    Checked value;
     return std::all_of(conditions_.begin(), conditions_.end(), [&](const RecordCondition& condition) {
         if (condition.place() == RecordCondition::Place::Header) {
             std::optional<std::string_view> last;  // of equal names, as Headers.lastHeader has it
@@ -161,9 +179,9 @@ bool RecordFilter::matches(const FetchedRecord& found) const {
         const bool is_key = condition.place() == RecordCondition::Place::Key;
         const auto bytes = text_of(is_key ? found.record.key : found.record.value);
         if (!condition.looks_into_json()) return condition.holds(bytes);
-        std::optional<Json>& json = is_key ? key : value;
-        if (!json) json = Json::parse(bytes.value_or(std::string_view()), nullptr, false);
-        return condition.holds_in(*json);
+        Checked& checked = is_key ? key : value;
+        if (!checked.done && bytes) checked = {true, JsonText::of(*bytes)};
+        return condition.holds_in(checked.json);
     });
 }
 

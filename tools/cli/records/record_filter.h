@@ -8,13 +8,13 @@
 #include <vector>
 
 #include "cli/client/fetcher.h"
-#include "cli/text/output.h"
+#include "cli/text/json_text.h"
 
 namespace millrace::cli {
 
 /// One condition, PLACE or PLACE OPERATOR TEXT. The place is key, value, headers.NAME, or inside JSON:
 /// value.user.id, key.ids[0], value["a.b"]; $ is short for value. Operators: = != ~ (contains) < <= > >=.
-/// Numbers are compared as numbers, all else as text. A place alone has to be there.
+/// Numbers are compared exactly, at any length; all else as text. A place alone has to be there.
 class RecordCondition {
   public:
     /// A usage Failure says what cannot be read.
@@ -27,8 +27,8 @@ class RecordCondition {
 
     /// `text`: of the key, value or header; nothing when it is null or missing.
     bool holds(const std::optional<std::string_view>& text) const;
-    /// `json`: the key or value, or a discarded value where it is no JSON.
-    bool holds_in(const Json& json) const;
+    /// `json`: the key or value, or nothing where it is not JSON or exceeds JsonText's limits.
+    bool holds_in(std::optional<JsonText> json) const;
 
   private:
     enum class Operator : uint8_t { Exists, Equal, Unequal, Contains, Less, LessOrEqual, Greater, GreaterOrEqual };

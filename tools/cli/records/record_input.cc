@@ -3,9 +3,14 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <array>
+#include <cctype>
 
+#include "cli/text/json_text.h"
+#include "cli/text/number_text.h"
 #include "cli/text/output.h"
+#include "cli/text/shown_text.h"
 #include "cli/text/time_text.h"
 
 namespace millrace::cli {
@@ -30,6 +35,7 @@ std::optional<std::string> bytes_of_base64(std::string_view text) {
         "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
     while (text.ends_with('='))
         text.remove_suffix(1);
+    if (text.size() % 4 == 1) return std::nullopt;  // cut off in the middle of a byte
     std::string bytes;
     uint32_t bits = 0;
     int count = 0;
@@ -46,48 +52,72 @@ std::optional<std::string> bytes_of_base64(std::string_view text) {
 }
 
 /// `name` as text, null, or any other JSON as it is written; or `name`Base64 as bytes.
-std::optional<std::string> bytes_at(const Json& json, const std::string& name) {
-    if (const auto coded = json.find(name + "Base64"); coded != json.end()) {
-        auto bytes =
-            coded->is_string() ? bytes_of_base64(coded->get<std::string>()) : std::nullopt;
+std::optional<std::string> bytes_at(JsonText json, const std::string& name) {
+    if (const auto coded = json.member(name + "Base64")) {
+        auto bytes = coded->is_string() ? bytes_of_base64(coded->to_string()) : std::nullopt;
         if (!bytes) refuse(name + "Base64 is no base64");
         return bytes;
     }
-    const auto found = json.find(name);
-    if (found == json.end() || found->is_null()) return std::nullopt;
-    return found->is_string() ? found->get<std::string>() : found->dump();
+    const auto found = json.member(name);
+    if (!found || found->is_null()) return std::nullopt;
+    return found->to_string();
 }
 
-OutgoingRecord record_of_json(std::string_view line) {
-    const Json json = Json::parse(line, nullptr, false);
-    if (!json.is_object()) refuse("it is no JSON object", fix_of_form(line));
-    if (!json.contains("value") && !json.contains("valueBase64")) refuse("it has no \"value\"");
+/// Refuses a line without a value. A misspelt "key" or "headers" would be lost unnoticed.
+void check_members(JsonText json, std::string& warning) {
+    constexpr std::array<std::string_view, 9> kKnown = {
+        "key",       "keyBase64", "value",     "valueBase64", "headers",
+        "timestamp", "topic",     "partition", "offset"};
+    bool has_value = false;
+    json.for_each([&](const std::string& name, JsonText) {
+        has_value = has_value || name == "value" || name == "valueBase64";
+        if (warning.empty() && std::find(kKnown.begin(), kKnown.end(), name) == kKnown.end())
+            warning = fmt::format("\"{}\" is not a field of a record and is ignored", shown_id(name));
+    });
+    if (!has_value) refuse("it has no \"value\"");
+}
+
+OutgoingRecord record_of_json(std::string_view line, std::string& warning) {
+    std::string problem = "is not a JSON object";
+    const auto json = JsonText::of(line, &problem);
+    if (problem.starts_with("is nested"))
+        refuse("it " + problem, "give the value as a JSON string, or produce it without --json");
+    if (!json || !json->is_object()) refuse("it " + problem, fix_of_form(line));
+    check_members(*json, warning);
     OutgoingRecord record;
-    record.key = bytes_at(json, "key");
-    record.value = bytes_at(json, "value");
-    if (const auto time = json.find("timestamp"); time != json.end() && !time->is_null()) {
-        record.timestamp_ms = time->is_string() ? parse_datetime(time->get<std::string>())
-                              : time->is_number_integer() ? std::optional(time->get<int64_t>())
-                                                          : std::nullopt;
-        if (!record.timestamp_ms) refuse("its \"timestamp\" is no time");
+    record.key = bytes_at(*json, "key");
+    record.value = bytes_at(*json, "value");
+    if (const auto time = json->member("timestamp"); time && !time->is_null()) {
+        record.timestamp_ms =
+            time->is_string() ? parse_date(time->to_string()) : number_of<int64_t>(time->to_string());
+        if (!record.timestamp_ms)
+            refuse("its \"timestamp\" is no time",
+                   "write milliseconds since 1970 as a number, or \"2026-11-21T09:14:02.118Z\"");
     }
-    const auto headers = json.find("headers");
-    if (headers == json.end()) return record;
+    const auto headers = json->member("headers");
+    if (!headers || headers->is_null()) return record;
     if (!headers->is_array()) refuse("its \"headers\" are no array");
-    for (const Json& header : *headers) {
-        if (!header.is_object() || !header.contains("key") || !header["key"].is_string())
-            refuse("a header has no \"key\"");
-        record.headers.emplace_back(header["key"].get<std::string>(), bytes_at(header, "value"));
-    }
+    headers->for_each([&](const std::string&, JsonText header) {
+        const auto key = header.member("key");
+        if (!key || !key->is_string())
+            refuse(fmt::format("header {} has no \"key\"", record.headers.size() + 1));
+        record.headers.emplace_back(bytes_at(header, "key").value_or(""), bytes_at(header, "value"));
+    });
     return record;
 }
 
 }  // namespace
 
-OutgoingRecord record_of_line(const RecordInputOptions& options, std::string_view line) {
+bool looks_like_a_key(std::string_view separator) {
+    return !separator.empty() && std::isalnum(static_cast<unsigned char>(separator.front())) != 0;
+}
+
+OutgoingRecord record_of_line(const RecordInputOptions& options, std::string_view line,
+                              std::string* warning) {
     OutgoingRecord record;
+    std::string doubt;
     if (options.json) {
-        record = record_of_json(line);
+        record = record_of_json(line, doubt);
     } else {
         std::string_view value = line;
         const size_t at = options.key_separator.empty() ? std::string_view::npos
@@ -97,7 +127,15 @@ OutgoingRecord record_of_line(const RecordInputOptions& options, std::string_vie
             value = line.substr(at + options.key_separator.size());
         }
         record.value = std::string(value);
+        if (at == std::string_view::npos && !options.key_separator.empty())
+            doubt = fmt::format("the key separator '{}' is missing, so the key is null",
+                                printable(options.key_separator));
+        if (at == 0 && looks_like_a_key(options.key_separator))
+            doubt = fmt::format("nothing precedes the key separator '{}', so the key is empty; "
+                                "--key sets a key",
+                                printable(options.key_separator));
     }
+    if (warning != nullptr) *warning = std::move(doubt);
     if (options.null_empty && record.value && record.value->empty()) record.value.reset();
     if (options.key) record.key = options.key;
     record.headers.insert(record.headers.end(), options.headers.begin(), options.headers.end());

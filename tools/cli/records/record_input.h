@@ -17,8 +17,13 @@ struct RecordInputOptions {
     bool json = false;               // lines as `consume -o json` prints them
 };
 
-/// The record of a line. A Failure says what is wrong with a JSON line.
-OutgoingRecord record_of_line(const RecordInputOptions& options, std::string_view line);
+/// The record of a line. A Failure says what is wrong with a JSON line. `warning` says why
+/// the record may not be what was meant, or is empty.
+OutgoingRecord record_of_line(const RecordInputOptions& options, std::string_view line,
+                              std::string* warning = nullptr);
+
+/// In rpk and kcat, -k gives the key. True for a separator that starts with a letter or a digit.
+bool looks_like_a_key(std::string_view separator);
 
 /// The first line without the mark that Windows' editors put before UTF-8 text. UTF-16 is refused by
 /// name.
