@@ -11,16 +11,18 @@
 #include "cli/cli.h"
 #include "cli/text/number_text.h"
 #include "cli/text/output.h"
+#include "millrace/base/json_limits.h"
 
 namespace millrace::cli {
 namespace {
 
 constexpr const char* kShape =
     "a clusterTopology.json has hostGroups.workernode[] with fqdn, faultDomain and updateDomain";
+constexpr JsonLimits kTopologyLimits{size_t{16} << 20, kJsonDepthMax, kJsonObjectKeysMax};
 
 /// The number, also as 1.0 or "1"; nothing where there is none or it is no whole number.
 std::optional<int64_t> whole_number(const Json& value) {
-    if (value.is_number_integer()) return value.get<int64_t>();
+    if (value.is_number_integer()) return number_of<int64_t>(value.dump());
     if (value.is_string()) return number_of<int64_t>(value.get<std::string>());
     if (!value.is_number_float()) return std::nullopt;
     const double number = value.get<double>();
@@ -46,6 +48,8 @@ std::optional<int64_t> domain_of(const Json& worker, const char* name, const std
 Json parse_json(const std::string& text, const std::string& path) {
     if (text.find_first_not_of(" \t\n") == std::string::npos)
         throw Failure{kUsage, path + " is empty", kShape};
+    if (const std::string limit = exceeded_json_limit(text, kTopologyLimits); !limit.empty())
+        throw Failure{kUsage, path + " " + limit, kShape};
     try {
         return Json::parse(text);
     } catch (const nlohmann::json::exception& error) {
@@ -111,13 +115,22 @@ std::vector<TopologyHost> parse_topology(const std::string& text, const std::str
     if (workers == nullptr || !workers->is_array())
         throw Failure{kUsage, path + " lists no workers", kShape};
     std::vector<TopologyHost> hosts;
+    std::map<std::string, size_t> positions;
     for (const Json& worker : *workers) {
         if (!worker.is_object() || !worker.contains("fqdn") || !worker["fqdn"].is_string())
-            throw Failure{kUsage, path + ": a worker has no fqdn", kShape};
+            throw Failure{kUsage,
+                          fmt::format("{}: hostGroups.workernode[{}] has no fqdn", path, hosts.size()),
+                          kShape};
         TopologyHost& host = hosts.emplace_back(TopologyHost{worker["fqdn"].get<std::string>(), ""});
         const auto fault = domain_of(worker, "faultDomain", path);
         const auto update = domain_of(worker, "updateDomain", path);
         if (fault && update) host.rack = fmt::format("FD{}UD{}", *fault, *update);
+        const auto [first, is_new] = positions.emplace(host.host, hosts.size() - 1);
+        if (is_new || hosts[first->second].rack == host.rack) continue;
+        throw Failure{kUsage,
+                      fmt::format("{}: hostGroups.workernode[{}] and [{}] give {} different domains",
+                                  path, first->second, hosts.size() - 1, host.host),
+                      "remove the entry that is wrong"};
     }
     return hosts;
 }

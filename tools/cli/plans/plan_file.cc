@@ -23,6 +23,7 @@ namespace {
 
 constexpr size_t kNamesShown = 5;
 constexpr int kUndoFilesKept = 1'000;
+constexpr size_t kMessageColumnsMax = 300;
 constexpr size_t kExcerptBefore = 40;
 constexpr size_t kExcerptAfter = 30;
 
@@ -148,15 +149,22 @@ std::vector<FileMove> read_plan_file(const std::string& path, const std::string&
     if (text.find_first_not_of(" \t\n") == std::string::npos)
         throw Failure{kUsage, path + " is empty", ""};
     JacksonValue root;
-    const JacksonProblem problem = read_jackson(text, root);
-    if (!problem.message.empty())
-        throw Failure{kUsage,
-                      fmt::format("{} line {}, column {}: {}{}", path, problem.at.line,
-                                  problem.at.column, problem.message, excerpt_of(text, problem.at)),
-                      "correct the file at that place"};
+    const auto refuse_at = [&](const JacksonPlace& at, const std::string& message) {
+        return Failure{kUsage,
+                       fmt::format("{} line {}, column {}: {}{}", path, at.line, at.column,
+                                   cut_to(message, kMessageColumnsMax), excerpt_of(text, at)),
+                       "correct the file at that place"};
+    };
+    const JacksonProblem problem = read_jackson_strictly(text, root);
+    if (!problem.message.empty()) throw refuse_at(problem.at, problem.message);
+    // Another kind of file, or a misspelt name, must not pass for a plan that is carried out.
+    const size_t versions = root.get("version") != nullptr ? 1 : 0;
+    if (root.get("partitions") == nullptr && root.members.size() > versions)
+        throw Failure{kUsage, path + " has no \"partitions\"",
+                      R"(a plan is {"partitions":[{"topic":"orders","partition":0,"replicas":[1,2]}]})"};
     std::vector<FileMove> rows;
     try {
-        const ReassignmentFile file = parse_reassignment(text);
+        const ReassignmentFile file = reassignment_of(root);
         if (file.rows.empty()) return rows;
         check_reassignment(file);
         for (const auto& [partition, replicas] : file.rows) {
@@ -172,6 +180,7 @@ std::vector<FileMove> read_plan_file(const std::string& path, const std::string&
             if (!named) row.log_dirs.clear();
         }
     } catch (const JavaProblem& wrong) {
+        if (wrong.at) throw refuse_at(jackson_place(text, *wrong.at), wrong.message);
         throw Failure{kUsage, fmt::format("{}: {}", path, wrong.message), ""};
     }
     take_our_part(root, rows);

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <set>
 
 #include "cli/scripts/shim_java.h"
 #include "cli/text/jackson.h"
@@ -18,8 +19,13 @@ using JsonKind = JacksonValue::Kind;
 
 constexpr const char* kAnyDir = "any";
 
-JavaProblem mapping_problem(std::string message) {
-    return {"com.fasterxml.jackson.databind.JsonMappingException", std::move(message)};
+JavaProblem placed(JavaProblem problem, size_t at) {
+    problem.at = at;
+    return problem;
+}
+
+JavaProblem mapping_problem(const JacksonValue& value, std::string message) {
+    return placed({"com.fasterxml.jackson.databind.JsonMappingException", std::move(message)}, value.at);
 }
 
 /// AdminOperationException around what the parser threw.
@@ -32,24 +38,24 @@ JavaProblem parse_problem(const std::string& message, bool end_of_input) {
 
 const JacksonValue& object(const JacksonValue& value) {
     if (value.kind != JsonKind::Object)
-        throw mapping_problem("Expected JSON object, received " + value.to_string());
+        throw mapping_problem(value, "Expected JSON object, received " + value.to_string());
     return value;
 }
 
 const std::vector<JacksonValue>& array(const JacksonValue& value) {
     if (value.kind != JsonKind::Array)
-        throw mapping_problem("Expected JSON array, received " + value.to_string());
+        throw mapping_problem(value, "Expected JSON array, received " + value.to_string());
     return value.elements;
 }
 
 const JacksonValue& field(const JacksonValue& value, const char* name) {
     const JacksonValue* found = value.get(name);
-    if (found == nullptr) throw mapping_problem(fmt::format("No such field exists: `{}`", name));
+    if (found == nullptr) throw mapping_problem(value, fmt::format("No such field exists: `{}`", name));
     return *found;
 }
 
 [[noreturn]] void not_a(const char* what, const JacksonValue& value) {
-    throw mapping_problem(fmt::format("Expected `{}` value, received {}", what, value.to_string()));
+    throw mapping_problem(value, fmt::format("Expected `{}` value, received {}", what, value.to_string()));
 }
 
 int32_t integer(const JacksonValue& value) {
@@ -74,30 +80,18 @@ std::vector<T> list(const JacksonValue& value, T (*decode)(const JacksonValue&))
 void check_version(const JacksonValue& root) {
     const JacksonValue* version = object(root).get("version");
     const int32_t number = version == nullptr ? 1 : integer(*version);
-    if (number != 1)
-        throw operation_failed(fmt::format("Not supported version field value {}", number));
+    if (version != nullptr && number != 1)
+        throw placed(operation_failed(fmt::format("Not supported version field value {}", number)),
+                     version->at);
 }
 
 /// Elements that come more than once, in the walk of the HashSet that Kafka keeps them in.
 template <class T>
 std::vector<T> duplicates(const std::vector<T>& elements) {
+    std::set<T> seen, noted;
     std::vector<T> found;
-    for (size_t i = 0; i < elements.size(); ++i) {
-        const bool before = std::find(elements.begin(), elements.begin() + static_cast<long>(i),
-                                      elements[i]) != elements.begin() + static_cast<long>(i);
-        if (before && std::find(found.begin(), found.end(), elements[i]) == found.end())
-            found.push_back(elements[i]);
-    }
-    return java_hash_order(found);
-}
-
-/// Sorted, because a plan may have a hundred thousand rows.
-std::vector<TopicPartition> duplicate_partitions(const ReassignmentFile& file) {
-    std::set<TopicPartition> seen, noted;
-    std::vector<TopicPartition> found;
-    for (const auto& [partition, replicas] : file.rows) {
-        if (!seen.insert(partition).second && noted.insert(partition).second)
-            found.push_back(partition);
+    for (const T& element : elements) {
+        if (!seen.insert(element).second && noted.insert(element).second) found.push_back(element);
     }
     return java_hash_order(found);
 }
@@ -149,6 +143,10 @@ ReassignmentFile parse_reassignment(const std::string& input) {
     JacksonValue root;
     const JacksonProblem problem = read_jackson(input, root);
     if (!problem.message.empty()) throw parse_problem(problem.to_string(), problem.end_of_input);
+    return reassignment_of(root);
+}
+
+ReassignmentFile reassignment_of(const JacksonValue& root) {
     check_version(root);
     ReassignmentFile file;
     const JacksonValue* partitions = root.get("partitions");
@@ -161,25 +159,31 @@ ReassignmentFile parse_reassignment(const std::string& input) {
         if (dirs_given != nullptr) {
             const std::vector<std::string> dirs = list(*dirs_given, text_of);
             if (dirs.size() != replicas.size())
-                throw command_failed(fmt::format(
-                    "Size of replicas list {} is different from size of log dirs list {} for "
-                    "partition {}",
-                    java_list(replicas), java_list(dirs), partition.to_string()));
+                throw placed(command_failed(fmt::format(
+                                 "Size of replicas list {} is different from size of log dirs list "
+                                 "{} for partition {}",
+                                 java_list(replicas), java_list(dirs), partition.to_string())),
+                             dirs_given->at);
             for (size_t i = 0; i < dirs.size(); ++i) {
                 if (dirs[i] != kAnyDir) file.dirs[{replicas[i], partition}] = dirs[i];
             }
         }
         file.rows.emplace_back(std::move(partition), std::move(replicas));
+        file.row_starts.push_back(row.at);
     }
     return file;
 }
 
 void check_reassignment(const ReassignmentFile& file) {
     if (file.rows.empty()) throw command_failed("Partition reassignment list cannot be empty");
+    std::vector<TopicPartition> partitions;
     for (const auto& [partition, replicas] : file.rows) {
-        if (replicas.empty()) throw command_failed("Partition replica list cannot be empty");
+        if (replicas.empty())
+            throw placed(command_failed("Partition replica list cannot be empty"),
+                         file.row_starts.at(partitions.size()));
+        partitions.push_back(partition);
     }
-    if (const auto twice = duplicate_partitions(file); !twice.empty())
+    if (const auto twice = duplicates(partitions); !twice.empty())
         throw command_failed("Partition reassignment contains duplicate topic partitions: " +
                              joined(twice, ","));
     std::string entries;

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -10,11 +11,14 @@
 
 namespace millrace::cli {
 
+struct JacksonValue;
+
 /// What Kafka's tool throws: the class and the message of a Java exception, and its cause.
 struct JavaProblem {
     std::string class_name;  // empty: TerseException, printed as the bare sentence
     std::string message;
     std::string cause{};  // "class: message", or empty
+    std::optional<size_t> at{};  // where in a file the wrong value starts; Kafka's tool does not say
 };
 
 inline constexpr const char* kNullPointerException = "java.lang.NullPointerException";
@@ -31,6 +35,8 @@ JavaProblem execution_failed(const std::string& class_name, const std::string& m
 struct ReassignmentFile {
     /// As they stand in the file, duplicates included.
     std::vector<std::pair<TopicPartition, std::vector<int32_t>>> rows;
+    /// Where each row starts in the file.
+    std::vector<size_t> row_starts;
     /// Where a directory was named.
     std::map<PartitionReplica, std::string> dirs;
 
@@ -40,6 +46,7 @@ struct ReassignmentFile {
 
 /// Throws JavaProblem.
 ReassignmentFile parse_reassignment(const std::string& text);
+ReassignmentFile reassignment_of(const JacksonValue& root);
 /// The checks of --execute: empty lists and duplicates.
 void check_reassignment(const ReassignmentFile& file);
 /// The topics of --topics-to-move-json-file.

@@ -12,6 +12,7 @@
 #include <string_view>
 
 #include "cli/plans/json_walk.h"
+#include "millrace/base/json_limits.h"
 
 namespace millrace::cli {
 namespace {
@@ -20,6 +21,8 @@ using placement::Broker;
 using placement::BrokerState;
 using placement::Partition;
 using placement::Snapshot;
+
+constexpr size_t kLabelsMax = 100;  // of one broker
 
 /// Where the reader stands: one per open object or array that it knows.
 enum class At : uint8_t {
@@ -121,6 +124,8 @@ class Reader {
         key_ = Key::Other;
         if (stack_.back() == At::Labels) {
             const auto& labels = broker().labels;
+            if (labels.size() == kLabelsMax)
+                return fail(fmt::format("is beyond the limit of {} labels", kLabelsMax));
             const bool twice = std::any_of(labels.begin(), labels.end(), [name](const auto& label) {
                 return label.first == name;
             });
@@ -241,8 +246,8 @@ class Reader {
         return true;
     }
     bool skip() {
-        ++skip_;
-        return true;
+        return ++skip_ <= kJsonDepthMax ||
+               fail(fmt::format("is nested deeper than {} levels", kJsonDepthMax));
     }
     bool has(Key key) const { return (seen_.back() >> static_cast<int>(key) & 1U) != 0; }
 

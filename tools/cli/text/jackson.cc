@@ -7,6 +7,7 @@
 #include <charconv>
 #include <cmath>
 #include <limits>
+#include <map>
 
 #include "cli/text/jackson_number.h"
 
@@ -16,6 +17,10 @@ namespace {
 using Kind = JacksonValue::Kind;
 
 constexpr int kMaxDepth = 1000;  // StreamReadConstraints.DEFAULT_MAX_DEPTH
+/// Bounds the memory of a document. A plan has about 30 values for each partition.
+constexpr size_t kMaxValues = 10'000'000;
+/// Up to so many members a name is found by a linear search.
+constexpr size_t kMaxMembersSearched = 16;
 constexpr size_t kMaxTokenShown = 256;
 constexpr const char* kSource =
     "[Source: REDACTED (`StreamReadFeature.INCLUDE_SOURCE_IN_LOCATION` disabled); line: {}, "
@@ -61,7 +66,7 @@ void append_utf8(std::string& text, uint32_t point) {
 
 class Reader {
   public:
-    explicit Reader(std::string_view text) : text_(text) {}
+    Reader(std::string_view text, bool strict) : text_(text), strict_(strict) {}
 
     JacksonProblem read(JacksonValue& value) {
         if (skip_blanks()) {
@@ -70,12 +75,10 @@ class Reader {
             else if (!at_end())
                 read_value(value, 1);
         }
+        if (strict_ && problem_.message.empty() && skip_blanks() && !at_end())
+            fail(at_, "Text follows the end of the JSON document");
         return std::move(problem_);
     }
-
-  private:
-    bool at_end() const { return at_ == text_.size(); }
-    char peek() const { return text_[at_]; }
 
     JacksonPlace place(size_t at) const {
         JacksonPlace place;
@@ -91,6 +94,13 @@ class Reader {
             place.column += point_at(text_, i) > 0xFFFF ? 2 : 1;
         return place;
     }
+
+  private:
+    using MemberIndex = std::map<std::string, size_t>;
+
+    bool at_end() const { return at_ == text_.size(); }
+    char peek() const { return text_[at_]; }
+
     std::string place_text(size_t at) const {
         const JacksonPlace found = place(at);
         return fmt::format(fmt::runtime(kSource), found.line, found.column);
@@ -158,6 +168,9 @@ class Reader {
     }
 
     bool read_value(JacksonValue& value, int depth) {
+        if (++values_ > kMaxValues)
+            return fail(at_, fmt::format("The document has more than {} values", kMaxValues));
+        value.at = at_;
         const char c = peek();
         if (c == '{') return read_object(value, depth);
         if (c == '[') return read_array(value, depth);
@@ -332,6 +345,7 @@ class Reader {
 
     bool read_object(JacksonValue& value, int depth) {
         value.kind = Kind::Object;
+        MemberIndex index;
         const size_t start = at_++;
         if (!deep_enough(depth)) return false;
         for (bool first = true;; first = false) {
@@ -346,9 +360,15 @@ class Reader {
                 if (!skip_blanks()) return false;
                 if (at_end()) return ended_behind_comma("Object");
             }
+            const size_t name_at = at_;
             std::string name;
             if (!read_name(name)) return false;
-            if (!read_value(member(value, std::move(name)), depth + 1)) return false;
+            const size_t position = position_of(name, value.members, index);
+            if (position == value.members.size())
+                value.members.push_back({std::move(name), {}});
+            else if (strict_)
+                return fail(name_at, fmt::format("Duplicate field '{}'", name.substr(0, kMaxTokenShown)));
+            if (!read_value(value.members[position].value = JacksonValue(), depth + 1)) return false;
         }
     }
     bool read_name(std::string& name) {
@@ -362,15 +382,25 @@ class Reader {
         if (!skip_blanks()) return false;
         return at_end() ? ended(" within/between Object entries") : true;
     }
-    static JacksonValue& member(JacksonValue& value, std::string name) {
-        for (auto& [known, old] : value.members) {
-            if (known == name) return old = JacksonValue();
+    /// Of the member with this name; members.size() where there is none.
+    static size_t position_of(const std::string& name, const std::vector<JacksonMember>& members,
+                              MemberIndex& index) {
+        if (members.size() <= kMaxMembersSearched) {
+            size_t position = 0;
+            while (position < members.size() && members[position].name != name)
+                ++position;
+            return position;
         }
-        return value.members.emplace_back(JacksonMember{std::move(name), {}}).value;
+        for (size_t i = index.size(); i < members.size(); ++i)
+            index.emplace(members[i].name, i);
+        const auto found = index.find(name);
+        return found == index.end() ? members.size() : found->second;
     }
 
     std::string_view text_;
+    bool strict_;
     size_t at_ = 0;
+    size_t values_ = 0;
     JacksonProblem problem_;
 };
 
@@ -425,7 +455,13 @@ std::string JacksonProblem::to_string() const {
 }
 
 JacksonProblem read_jackson(std::string_view text, JacksonValue& value) {
-    return Reader(text).read(value);
+    return Reader(text, false).read(value);
 }
+
+JacksonProblem read_jackson_strictly(std::string_view text, JacksonValue& value) {
+    return Reader(text, true).read(value);
+}
+
+JacksonPlace jackson_place(std::string_view text, size_t at) { return Reader(text, false).place(at); }
 
 }  // namespace millrace::cli

@@ -19,6 +19,7 @@ struct JacksonValue {
     Kind kind = Kind::Missing;
     bool truth = false;
     int32_t number = 0;  // of an Int
+    size_t at = 0;       // where it starts in the text
     std::string text;    // of a Text; the digits of a BigInt or Double as Java prints them
     std::vector<JacksonValue> elements;
     std::vector<JacksonMember> members;
@@ -50,6 +51,12 @@ struct JacksonProblem {
 
 /// The first value of the text; what follows it is not looked at. Missing for blank text.
 JacksonProblem read_jackson(std::string_view text, JacksonValue& value);
+
+/// As read_jackson, but also refuses what Jackson drops silently: text behind the first value, and
+/// a name that an object has twice.
+JacksonProblem read_jackson_strictly(std::string_view text, JacksonValue& value);
+
+JacksonPlace jackson_place(std::string_view text, size_t at);
 
 /// Double.toString.
 std::string java_double(double value);
