@@ -1,12 +1,13 @@
 // tools/console/api.ts: /api/v1 as this page uses it: what the commands print with -o json.
+import { Long, parse_answer } from "./json_text";
 
 export const API = "/api/v1";
 
 export interface Flow {
     recordsInPerSecond: number;
-    bytesInPerSecond: number;
+    bytesInPerSecond: number | null;
     recordsOutPerSecond: number;
-    bytesOutPerSecond: number;
+    bytesOutPerSecond: number | null;
 }
 export interface LogDir { path: string; offline: boolean; cordoned: boolean; bytes: number }
 export interface Broker {
@@ -32,18 +33,20 @@ export interface Domain {
     leaders: number;
     replicas: number;
     /// The first names, and how many there are; null while nobody has counted.
-    ifLost: { offline: PartitionName[]; underMinIsr: PartitionName[]; offlinePartitions: number; underMinIsrPartitions: number; quorumLost: boolean } | null;
+    ifLost: { offline: PartitionName[]; underMinIsr: PartitionName[]; offlinePartitions: number; underMinIsrPartitions: number | null; quorumLost: boolean | null } | null;
 }
 export interface ClusterSummary {
     id: string;
     healthy: boolean;
-    quorumLeader: number;
-    controllersAway: number[];
+    /// What this user may not see; the figures that depend on it are null. With "topics" the counts cover the visible ones.
+    unknown?: ("topics" | "quorum" | "logDirs" | "reassignments" | "minIsr")[];
+    quorumLeader: number | null;
+    controllersAway: number[] | null;
     topics: number;
     partitions: number;
     offlinePartitions: number;
     underReplicatedPartitions: number;
-    underMinIsrPartitions: number;
+    underMinIsrPartitions: number | null;
     notRackSafePartitions: number;
 }
 export interface Cluster extends ClusterSummary { brokers: Broker[]; domains: Domain[] }
@@ -58,12 +61,12 @@ export interface Sample {
         headline: string;
         brokers: number;
         brokersUp: number;
-        reassigningPartitions: number;
-        groups: number;
+        reassigningPartitions: number | null;
+        groups: number | null;
     };
     throughput: Flow;
     brokers: (Broker & Flow)[];
-    topics: ({ topic: string; partitions: number; bytes: number } & Flow)[];
+    topics: ({ topic: string; partitions: number; bytes: number | null } & Flow)[];
     groups: GroupLag[];
     reassignments: PlanProgress[];
 }
@@ -75,15 +78,18 @@ export interface TopicPartition {
     leaderEpoch: number;
     replicas: number[];
     isr: number[];
+    /// Only while the partition is being reassigned.
+    addingReplicas?: number[];
+    removingReplicas?: number[];
     sizeBytes: number | null;
-    startOffset: number | null;
-    endOffset: number | null;
+    startOffset: Long | null;
+    endOffset: Long | null;
     state: string;
     rackSafe: boolean | null;
 }
 export interface TopicDetails { name: string; id: string; internal: boolean; configs: Record<string, string>; partitions: TopicPartition[] }
 
-export interface GroupLag { group: string; state: string; lag: number | null; behindMs: number | null }
+export interface GroupLag { group: string; state: string; lag: Long | null; behindMs: number | null; unknownPartitions?: number }
 export interface Group extends GroupLag { type: string; protocolType: string; coordinator: number }
 export interface GroupDetails extends GroupLag {
     type: string;
@@ -93,9 +99,9 @@ export interface GroupDetails extends GroupLag {
     partitions: {
         topic: string;
         partition: number;
-        committed: number | null;
-        end: number | null;
-        lag: number | null;
+        committed: Long | null;
+        end: Long | null;
+        lag: Long | null;
         behindMs: number | null;
         memberId: string | null;
     }[];
@@ -148,7 +154,7 @@ export interface PlanProgress extends PlanSummary {
 export interface StreamedRecord {
     topic: string;
     partition: number;
-    offset: number;
+    offset: Long;
     timestamp: string | null;
     // Bytes that are no UTF-8 come as keyBase64 and valueBase64.
     key?: string | null;
@@ -161,20 +167,20 @@ export interface StreamedRecord {
 export interface Heat {
     by: string;
     partitions: number;
-    hottest: number;
-    columns: { topic: string; partition: number; partitions: number; value: number }[];
+    hottest: number | null;
+    columns: { topic: string; partition: number; partitions: number; value: number | null }[];
     brokers: { id: number; rack: string | null; heat: number[] }[];
 }
 export interface QuorumReplica {
     id: number;
     role: string;
-    logEndOffset: number;
-    lag: number;
+    logEndOffset: Long;
+    lag: Long;
     lastCaughtUpMs: number | null;
     endpoints: string;
 }
 export interface Election { epoch: number; leader: number; timeMs: number }
-export interface QuorumState { leader: number; epoch: number; highWatermark: number; replicas: QuorumReplica[] }
+export interface QuorumState { leader: number; epoch: number; highWatermark: Long; replicas: QuorumReplica[] }
 export interface ConfigEntry { key: string; value: string | null; source: string; readOnly: boolean; sensitive: boolean }
 
 /// What went wrong, in the words of the command, and what to do.
@@ -196,7 +202,7 @@ export async function ask<T>(path: string, method = "GET", body?: unknown): Prom
     const text = await answer.text();
     let json: any;
     try {
-        json = JSON.parse(text);
+        json = parse_answer(text);
     } catch {
         throw new Failure(answer.status, text.slice(0, 300) || `the node answered ${answer.status}`, "");
     }

@@ -1,4 +1,6 @@
 // tools/console/format.ts: numbers, sizes and times as people read them.
+import { GroupLag } from "./api";
+import { Long } from "./json_text";
 
 function scaled(count: number, base: number, units: string[]): string {
     let value = count;
@@ -14,11 +16,16 @@ export function bytes(count: number | null | undefined): string {
     return count === null || count === undefined || count < 0 ? "–" : scaled(count, 1024, ["B", "KiB", "MiB", "GiB", "TiB", "PiB"]);
 }
 /// In the units in which throttles are given.
-export const rate = (perSecond: number): string => scaled(perSecond, 1000, ["B/s", "kB/s", "MB/s", "GB/s"]);
-
-export function count(value: number | null | undefined): string {
-    return value === null || value === undefined ? "–" : Math.round(value).toLocaleString("en-US");
+export function rate(perSecond: number | null | undefined): string {
+    return perSecond === null || perSecond === undefined ? "–" : scaled(perSecond, 1000, ["B/s", "kB/s", "MB/s", "GB/s"]);
 }
+
+export function count(value: Long | null | undefined): string {
+    if (value === null || value === undefined) return "–";
+    return (typeof value === "string" ? BigInt(value) : Math.round(value)).toLocaleString("en-US");
+}
+/// A lower bound where the lag of some partitions is unknown.
+export const lag_of = (group: GroupLag): string => (group.lag !== null && group.unknownPartitions ? "≥ " : "") + count(group.lag);
 /// For axes and tight places: 12.3k.
 export function short(value: number): string {
     for (const [size, letter] of [[1e9, "G"], [1e6, "M"], [1e3, "k"]] as const) {

@@ -1,8 +1,9 @@
 // tools/console/groups.tsx: who reads, how far behind, in records and in time; offsets moved.
 import { Component, h } from "preact";
 import { ask, at, Group, GroupDetails, GroupLag, Items } from "./api";
-import { count, duration, plural } from "./format";
+import { count, duration, lag_of, plural } from "./format";
 import { GroupPlots } from "./history";
+import { Long } from "./json_text";
 import { live } from "./live";
 import { Load } from "./load";
 import { Pages } from "./pages";
@@ -24,14 +25,14 @@ class Furthest extends Component<{}, {}> {
     }
     render(): JSX.Element | null {
         const { sample } = live;
-        const worst = sample?.groups.filter((one) => (one.lag ?? 0) > 0).slice(0, WORST) ?? [];
-        if (!sample || sample.cluster.groups <= ORDERED_MAX || worst.length === 0) return null;
+        const worst = sample?.groups.filter((one) => Number(one.lag) > 0).slice(0, WORST) ?? [];
+        if (!sample || (sample.cluster.groups ?? 0) <= ORDERED_MAX || worst.length === 0) return null;
         return (
             <section>
                 <h2>Furthest behind</h2>
                 <Table<GroupLag> label="groups furthest behind" rows={worst} columns={[
                     { name: "group", show: (one) => <Name of={one.group} href={at("groups", one.group)} /> },
-                    { name: "lag", number: true, show: (one) => count(one.lag) },
+                    { name: "lag", number: true, show: lag_of },
                     { name: "behind", number: true, show: (one) => duration(one.behindMs) },
                 ]} />
                 <h2>All groups</h2>
@@ -45,11 +46,11 @@ export function Groups(): JSX.Element {
         <div>
             <h1>Groups</h1>
             <Furthest />
-            <Pages<Group> label="groups" path="/groups?lag=true" every={5} empty="No consumer groups yet." columns={[
+            <Pages<Group> label="groups" path="/groups?lag=true" every={5} empty="No consumer groups that you may see." columns={[
                 { name: "group", by: (one) => one.group, show: (one) => <Name of={one.group} href={at("groups", one.group)} /> },
                 { name: "state", by: (one) => one.state, show: (one) => <span class="state">{one.state}</span> },
                 { name: "type", wide: true, by: (one) => one.type, show: (one) => one.type },
-                { name: "lag", number: true, by: (one) => one.lag ?? -1, show: (one) => count(one.lag) },
+                { name: "lag", number: true, by: (one) => Number(one.lag ?? -1), show: lag_of },
                 { name: "behind", number: true, by: (one) => one.behindMs ?? -1, show: (one) => duration(one.behindMs) },
             ]} />
         </div>
@@ -68,18 +69,18 @@ export function GroupPage(props: { group: string }): JSX.Element {
                     <div>
                         <div class="figures">
                             <Figure name="behind" value={duration(group.behindMs)} tone={(group.behindMs ?? 0) > 60000 ? "warn" : ""} />
-                            <Figure name="records of lag" value={count(group.lag)} />
+                            <Figure name="records of lag" value={lag_of(group)} />
                             <Figure name={group.members.length === 1 ? "member" : "members"} value={count(group.members.length)} />
                             <Figure name="state" value={group.state} />
                         </div>
                         <GroupPlots group={group.group} />
                         <h2>Partitions</h2>
-                        <Table<GroupDetails["partitions"][0]> label="partitions" rows={group.partitions} sorted="-lag" empty="nothing committed yet"
+                        <Table<GroupDetails["partitions"][0]> label="partitions" rows={group.partitions} sorted="-lag" empty="no committed offsets that you may see"
                                                               search={(one) => `${one.topic}-${one.partition}`} columns={[
                             { name: "partition", by: (one) => one.topic, show: (one) => <Name of={`${one.topic}-${one.partition}`} href={at("topics", one.topic)} /> },
                             { name: "committed", number: true, wide: true, show: (one) => count(one.committed) },
                             { name: "end", number: true, wide: true, show: (one) => count(one.end) },
-                            { name: "lag", number: true, by: (one) => one.lag ?? -1, show: (one) => count(one.lag) },
+                            { name: "lag", number: true, by: (one) => Number(one.lag ?? -1), show: (one) => count(one.lag) },
                             { name: "behind", number: true, by: (one) => one.behindMs ?? -1, show: (one) => duration(one.behindMs) },
                             { name: "read by", wide: true, show: (one) => (one.memberId && clients.get(one.memberId)) ?? "–" },
                         ]} />
@@ -108,7 +109,7 @@ const PLACES = [
     { value: "toOffset", name: "an offset" },
 ];
 const HINTS: Record<string, string> = { byDuration: "90m", toDatetime: "2026-11-21T09:14:02", toOffset: "0" };
-interface Preview { topic: string; partition: number; offset: number; before: number | null }
+interface Preview { topic: string; partition: number; offset: Long; before: Long | null }
 
 class Reset extends Component<{ group: GroupDetails; changed: () => void }, { place: string; value: string; preview: Preview[] | null }> {
     constructor(props: { group: GroupDetails; changed: () => void }) {

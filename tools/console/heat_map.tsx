@@ -44,7 +44,8 @@ export function HeatMap(): JSX.Element {
     );
 }
 
-function shown(heat: Heat, value: number): string {
+function shown(heat: Heat, value: number | null): string {
+    if (value === null) return "unknown";
     return heat.by === "size" ? bytes(value) : heat.by === "traffic" ? rate(value) : heat.by === "lag" ? `${count(value)} records behind` : "";
 }
 
@@ -89,7 +90,8 @@ class Canvas extends Component<{ heat: Heat }, { at: number }> {
                     </div>
                 </div>
                 <p class="legend">
-                    {heat.by !== "role" ? [<i class="ramp" />, <span>nothing to {shown(heat, heat.hottest)}</span>]
+                    {heat.hottest === null ? "Unknown: this takes DESCRIBE on the cluster."
+                        : heat.by !== "role" ? [<i class="ramp" />, <span>nothing to {shown(heat, heat.hottest)}</span>]
                         : [<i class="leader" />, <span>leader</span>, <i class="follower" />, <span>in sync</span>, <i class="late" />, <span>out of sync</span>]}
                 </p>
             </div>

@@ -1,5 +1,6 @@
 // tools/console/live.ts: the cluster as it is now: a stream of samples for pages that show them, else a verdict.
 import { API, Sample } from "./api";
+import { parse_answer } from "./json_text";
 import { may } from "./rights";
 
 const RETRY_MS = 3000;
@@ -68,9 +69,9 @@ class Live {
         const source = new EventSource(API + "/live");
         this.source = source;
         source.addEventListener("sample", (event) => {
-            this.sample = JSON.parse((event as MessageEvent).data) as Sample;
+            this.sample = parse_answer((event as MessageEvent).data) as Sample;
             this.connected = true;
-            this.refused = false;
+            this.refused = this.sample.cluster.unknown?.includes("quorum") ?? false;
             this.tell();
         });
         source.onerror = () => {
@@ -84,7 +85,7 @@ class Live {
     }
     private async ask_node(): Promise<void> {
         if (!document.hidden && !this.connected) {
-            const said = await fetch("/health/cluster", { signal: timeout(SILENT_MS) }).then((answer) => answer.json()).catch(() => null);
+            const said = await fetch("/health/cluster", { signal: timeout(SILENT_MS) }).then((answer) => answer.text()).then(parse_answer).catch(() => null);
             this.verdict = said?.headline ? said : null;
             this.tell();
         }

@@ -82,7 +82,8 @@ function Health(): JSX.Element {
     if (refused) return say("quiet", "you may not see the cluster's health");
     if (sample && connected) {
         const { healthy, headline, notRackSafePartitions } = sample.cluster;
-        return say(!healthy ? "bad" : sample.trouble || notRackSafePartitions > 0 ? "warn" : "good", sample.trouble ?? headline);
+        const fine = sample.cluster.unknown?.includes("topics") ? "quiet" : "good";
+        return say(!healthy ? "bad" : sample.trouble || notRackSafePartitions > 0 ? "warn" : fine, sample.trouble ?? headline);
     }
     if (verdict) return say(verdict.healthy && !verdict.brokersDown ? "good" : "bad", verdict.headline);
     if (verdict === null) return say("warn", "this node does not answer; every other broker serves this console too");

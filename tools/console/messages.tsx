@@ -1,7 +1,8 @@
 // tools/console/messages.tsx: records of a topic, always as text, and one more.
 import { Component, h } from "preact";
 import { API, ask, at, Items, StreamedRecord, TopicDetails } from "./api";
-import { duration, moment, plural } from "./format";
+import { count, duration, moment, plural } from "./format";
+import { parse_answer } from "./json_text";
 import { Action, AS_TYPED, Select, Text } from "./parts";
 import { choose, here } from "./place";
 import { Form, FORMS, text_of, value_text } from "./record_text";
@@ -16,18 +17,25 @@ const PLACES = [
 const AT_ONCE = 200;   // asked of the node
 const LAST_MAX = 20;   // of one partition
 const KEPT_MAX = 1000;  // the oldest leave the page
+const SEARCHED_MAX = 200000;  // of all partitions together, by a search from the end
+const WIDER = 100;  // a search that finds little looks this many times further back
 
 const is_offered = (from: string): boolean => PLACES.some((one) => one.value === from);
 
-interface State { records: StreamedRecord[]; state: "reading" | "live" | "end" | "lost"; failure: string; where: string; partition: string; open: string; form: Form; place: string }
+/// `line`: as the node sent it.
+type Received = StreamedRecord & { line: string };
+
+/// The last question: so many of each partition (0: from a place on), so many in all.
+interface Asked { each: number; limit: number; from: string; where: string; partition: string; lengths: number[] | null }
+
+interface State { records: Received[]; state: "reading" | "live" | "end" | "lost"; failure: string; where: string; partition: string; open: string; form: Form; place: string }
 
 export class Messages extends Component<{ topic: string }, State> {
     private source: EventSource | null = null;
-    private waiting: StreamedRecord[] = [];
+    private waiting: Received[] = [];
     private drawing = 0;
     private turn = 0;
-    /// Of the last question: so many of each partition (0: from a place on), so many in all.
-    private asked = { each: 0, limit: AT_ONCE };
+    private asked: Asked = { each: 0, limit: AT_ONCE, from: "", where: "", partition: "", lengths: null };
 
     constructor(props: { topic: string }) {
         super(props);
@@ -70,7 +78,7 @@ export class Messages extends Component<{ topic: string }, State> {
                         return (
                             <li key={id}>
                                 <button aria-expanded={String(open === id)} onClick={() => this.setState({ open: open === id ? "" : id })}>
-                                    <span class="quiet">{id}</span> <time>{record.timestamp ? moment(record.timestamp) : "no time"}</time> <small class="since" title="after the record below">{since(records, index)}</small>
+                                    <span class="quiet">{id}</span> <time title={record.timestamp ?? undefined}>{record.timestamp ? moment(record.timestamp) : "no time"}</time> <small class="since" title="after the record below">{since(records, index)}</small>
                                     {text_of(record.key, record.keyBase64) !== null && <b>{text_of(record.key, record.keyBase64)}</b>}
                                     {open !== id && <span class="value">{value_text(record, form)}</span>}
                                 </button>
@@ -87,34 +95,51 @@ export class Messages extends Component<{ topic: string }, State> {
     /// Which of the topic's records these are.
     private extent(): string {
         const { records } = this.state;
-        const { each, limit } = this.asked;
+        const { each, limit, from, where, lengths } = this.asked;
         const partitions = plural(new Set(records.map((one) => one.partition)).size, "partition");
         if (records.length >= limit) return ` · reading stopped there, in ${partitions}; for the rest choose a partition or a later place`;
-        return each && records.length ? ` · of the last ${each} in each of ${partitions}` : "";
+        if (!where) return each && records.length ? ` · of the last ${each} in each of ${partitions}` : "";
+        if (from === "earliest" || (each && covers(each, lengths))) return " · searched all records";
+        if (!each) return ` · searched from ${PLACES.find((one) => one.value === from)?.name ?? from} on`;
+        return ` · searched only the last ${count(each)} of each partition; From “the start” searches all`;
     }
     private read_from(from: string): void {
         choose({ from });
         this.setState({ place: is_offered(from) ? "" : from });
         void this.read();
     }
-    /// So few of each partition that all have their turn.
-    private async share(): Promise<number> {
-        if (this.state.partition || this.state.where) return LAST_MAX;
+    /// How many offsets each partition has that is read; null where the node does not say.
+    private async lengths(partition: string): Promise<number[] | null> {
         const topic = await ask<Items<TopicDetails>>(at("topics", this.props.topic)).catch(() => null);  // the stream will say why
-        const filled = topic?.items[0].partitions.filter((one) => one.endOffset !== one.startOffset).length || 1;
-        return Math.max(1, Math.min(LAST_MAX, Math.floor(AT_ONCE / filled)));
+        return topic?.items[0].partitions.filter((one) => !partition || one.partition === Number(partition))
+            .map((one) => (one.endOffset === null || one.startOffset === null ? Infinity : Number(one.endOffset) - Number(one.startOffset))) ?? null;
     }
     private async read(): Promise<void> {
         this.stop();
-        this.waiting = [];
         const turn = this.turn;
-        const { where, partition } = this.state;
+        const [where, partition] = [this.state.where.trim(), this.state.partition.trim()];
         const from = here().query.get("from") ?? PLACES[0].value;
-        const live = from === "now";
-        this.setState({ records: [], state: live ? "live" : "reading", failure: "" });
-        const each = from ? 0 : await this.share();
+        this.setState({ records: [], state: from === "now" ? "live" : "reading", failure: "" });
+        const lengths = from ? null : await this.lengths(partition);
         if (turn !== this.turn) return;
-        this.asked = { each, limit: each ? KEPT_MAX : AT_ONCE };
+        const each = from ? 0 : where ? LAST_MAX : Math.max(1, Math.min(LAST_MAX, share(AT_ONCE, lengths)));
+        this.stream({ each, limit: each ? KEPT_MAX : AT_ONCE, from, where, partition, lengths });
+    }
+    /// A search from the end that has found little goes further back, as far as SEARCHED_MAX allows.
+    private widen(found: number): boolean {
+        const { each, where, lengths } = this.asked;
+        const wider = Math.min(each * WIDER, share(SEARCHED_MAX, lengths));
+        if (!where || found >= LAST_MAX || wider <= each || covers(each, lengths)) return false;
+        this.setState({ records: [] });
+        this.stream({ ...this.asked, each: wider });
+        return true;
+    }
+    private stream(asked: Asked): void {
+        this.asked = asked;
+        this.waiting = [];
+        const { each, from, where, partition } = asked;
+        const live = from === "now";
+        let found = 0;
         const query = new URLSearchParams({ from: from || `-${each}` });
         if (partition) query.set("partition", partition);
         for (const condition of where.split(",")) if (condition.trim()) query.append("where", condition.trim());
@@ -125,17 +150,20 @@ export class Messages extends Component<{ topic: string }, State> {
         const source = new EventSource(`${API}${at("topics", this.props.topic)}/stream?${query}`);
         this.source = source;
         source.addEventListener("record", (event) => {
-            this.waiting.push(JSON.parse((event as MessageEvent).data) as StreamedRecord);
+            const line: string = (event as MessageEvent).data;
+            found += 1;
+            this.waiting.push({ ...parse_answer(line), line });
             // A fast topic is drawn a few times a second, not once a record.
             if (!this.drawing) this.drawing = window.setTimeout(this.draw, 150);
         });
         source.addEventListener("end", () => {
             this.stop();
+            if (this.widen(found)) return;
             this.draw();
             this.setState({ state: "end" });
         });
         source.addEventListener("failure", (event) => {
-            const said = JSON.parse((event as MessageEvent).data) as { error?: string; fix?: string };
+            const said = parse_answer((event as MessageEvent).data) as { error?: string; fix?: string };
             this.stop();
             this.setState({ state: "lost", failure: [said.error, said.fix].filter(Boolean).join(": ") });
         });
@@ -149,7 +177,7 @@ export class Messages extends Component<{ topic: string }, State> {
         let failure = "this node does not answer";
         try {
             const answer = await fetch(url);
-            const said = answer.ok ? {} : await answer.json();
+            const said = answer.ok ? {} : parse_answer(await answer.text());
             void answer.body?.cancel().catch(() => undefined);
             failure = [said.error ?? "the stream broke off", said.fix].filter(Boolean).join(": ");
         } catch { /* no answer, or none that can be read */ }
@@ -174,9 +202,13 @@ export class Messages extends Component<{ topic: string }, State> {
     }
 }
 
+/// Of `all` records, so few for each partition that every one has its turn.
+const share = (all: number, lengths: number[] | null): number => Math.floor(all / (lengths?.filter((length) => length > 0).length || 1));
+const covers = (each: number, lengths: number[] | null): boolean => lengths?.every((length) => length <= each) ?? false;
+
 function newest_first(a: StreamedRecord, b: StreamedRecord): number {
     const [first, second] = [a.timestamp ?? "", b.timestamp ?? ""];
-    return first < second ? 1 : first > second ? -1 : b.offset - a.offset;
+    return first < second ? 1 : first > second ? -1 : Number(BigInt(b.offset) - BigInt(a.offset));
 }
 /// From the record below it, which came before.
 function since(records: StreamedRecord[], index: number): string {
@@ -186,15 +218,16 @@ function since(records: StreamedRecord[], index: number): string {
     return Number.isNaN(ms) || ms === 0 ? "" : `${ms < 0 ? "−" : "+"}${duration(Math.abs(ms))}`;
 }
 
-function Whole(props: { record: StreamedRecord; form: Form }): JSX.Element {
+function Whole(props: { record: Received; form: Form }): JSX.Element {
     const { record, form } = props;
     return (
         <div class="whole">
+            {record.timestamp && <p class="quiet">{record.timestamp}</p>}
             {record.headers.length > 0 && (
                 <dl>{record.headers.map((header) => [<dt>{header.key}</dt>, <dd>{text_of(header.value, header.valueBase64) ?? "null"}</dd>])}</dl>
             )}
-            <pre tabIndex={0}>{value_text(record, form, 2)}</pre>
-            <button onClick={() => void navigator.clipboard?.writeText(JSON.stringify(record))}>Copy as JSON</button>
+            <pre tabIndex={0}>{value_text(record, form, true)}</pre>
+            <button onClick={() => void navigator.clipboard?.writeText(record.line)}>Copy as JSON</button>
         </div>
     );
 }

@@ -1,7 +1,7 @@
 // tools/console/overview.tsx: is all well, what is not, and what to do: before anything else.
 import { Component, h } from "preact";
 import { at, Items, Sample } from "./api";
-import { bytes, count, duration, percent, rate } from "./format";
+import { bytes, count, duration, lag_of, percent, rate } from "./format";
 import { Plots } from "./history";
 import { live } from "./live";
 import { Load } from "./load";
@@ -27,7 +27,8 @@ export class Overview extends Component<{}, {}> {
             <div>
                 <h1>Overview</h1>
                 <Numbers sample={sample} />
-                {sample?.reassignments.length === 0 && <Repair brokers={sample.brokers} leaderless={sample.cluster.quorumLeader < 0} />}
+                {sample?.cluster.unknown?.includes("topics") && <p class="quiet">These figures cover only the topics that you may describe.</p>}
+                {sample?.reassignments.length === 0 && <Repair brokers={sample.brokers} leaderless={sample.cluster.quorumLeader === -1} />}
                 {sample?.reassignments.map((plan) => (
                     <a class="card strip" href={`/reassign?id=${encodeURIComponent(plan.id)}`}>
                         <span>Moving replicas: {state_of(plan).name}</span>
@@ -47,7 +48,7 @@ export class Overview extends Component<{}, {}> {
 /// The figures have their places before the first sample of a large cluster is there.
 function Numbers(props: { sample: Sample | null }): JSX.Element {
     const { cluster, throughput, measured } = props.sample ?? { cluster: null, throughput: null, measured: false };
-    const figure = (name: string, value?: number, tone = "bad", href?: string): JSX.Element =>
+    const figure = (name: string, value?: number | null, tone = "bad", href?: string): JSX.Element =>
         <Figure name={name} value={count(value)} tone={value ? tone : ""} href={href} />;
     return (
         <div class="figures">
@@ -70,7 +71,7 @@ function Checks(props: { all: Check[] }): JSX.Element {
     return (
         <section aria-label="what to do">
             {open.map((check) => (
-                <div class={`check ${check.state === "problem" ? "bad" : "warn"}`}>
+                <div class={`check ${check.state === "problem" ? "bad" : check.state === "unknown" ? "quiet" : "warn"}`}>
                     <strong>{check.check}</strong>
                     <span>{check.found}</span>
                     {check.do && <code>{check.do}</code>}
@@ -86,7 +87,7 @@ function Busiest(props: { sample: Sample }): JSX.Element {
         <div class="pair">
             <section>
                 <h2>Busiest topics</h2>
-                <Table<Sample["topics"][0]> label="busiest topics" rows={topics.slice(0, TOP)} empty="no topics yet" columns={[
+                <Table<Sample["topics"][0]> label="busiest topics" rows={topics.slice(0, TOP)} empty="no topics that you may see" columns={[
                     { name: "topic", show: (one) => <Name of={one.topic} href={at("topics", one.topic)} /> },
                     { name: "in", number: true, show: (one) => rate(one.bytesInPerSecond) },
                     { name: "out, by commits", number: true, show: (one) => rate(one.bytesOutPerSecond) },
@@ -95,9 +96,9 @@ function Busiest(props: { sample: Sample }): JSX.Element {
             </section>
             <section>
                 <h2>Furthest behind</h2>
-                <Table<Sample["groups"][0]> label="groups furthest behind" rows={groups.slice(0, TOP)} empty="no consumer groups yet" columns={[
+                <Table<Sample["groups"][0]> label="groups furthest behind" rows={groups.slice(0, TOP)} empty="no consumer groups that you may see" columns={[
                     { name: "group", show: (one) => <Name of={one.group} href={at("groups", one.group)} /> },
-                    { name: "records", number: true, show: (one) => count(one.lag) },
+                    { name: "records", number: true, show: lag_of },
                     { name: "behind", number: true, show: (one) => duration(one.behindMs) },
                 ]} />
             </section>

@@ -30,7 +30,7 @@ export function Quorum(): JSX.Element {
                         <Table<QuorumReplica> label="controllers and brokers" rows={quorum.replicas} columns={[
                             { name: "node", show: (one) => <b>{one.id}</b> },
                             { name: "role", show: (one) => <span class={`state ${one.role === "leader" ? "good" : ""}`}>{one.role}</span> },
-                            { name: "lag", number: true, by: (one) => one.lag, show: (one) => count(one.lag) },
+                            { name: "lag", number: true, by: (one) => Number(one.lag), show: (one) => count(one.lag) },
                             { name: "behind", number: true, by: (one) => behind(one) ?? -1, show: (one) => <span class={(behind(one) ?? Infinity) > LATE_MS ? "bad" : ""}>{duration(behind(one))}</span> },
                             { name: "end", number: true, wide: true, show: (one) => count(one.logEndOffset) },
                             { name: "address", wide: true, show: (one) => one.endpoints || "–" },

@@ -34,18 +34,19 @@ export function sketch(racks: Rack[]): Cluster {
     const brokers = racks.map(({ broker, host, rack, state, answers }): Broker =>
         ({ id: broker, host, port: 0, rack, state, answers, leaders: 0, replicas: 0, replicasOutOfSync: 0 }));
     const in_order = [...domains.values()].sort((a, b) => (a.name.length - b.name.length) || (a.name < b.name ? -1 : 1));
-    return { id: "", healthy: true, quorumLeader: -1, controllersAway: [], topics: 0, partitions: 0, offlinePartitions: 0, underReplicatedPartitions: 0,
+    return { id: "", healthy: true, quorumLeader: null, controllersAway: null, topics: 0, partitions: 0, offlinePartitions: 0, underReplicatedPartitions: 0,
              underMinIsrPartitions: 0, notRackSafePartitions: 0, brokers, domains: in_order };
 }
 
 /// Domains that hold several replicas although another one of their axis has none.
 export function crowded(partition: TopicPartition, domains: Domain[]): { domain: Domain; copies: number }[] {
     const found: { domain: Domain; copies: number }[] = [];
+    const replicas = partition.replicas.filter((id) => !partition.removingReplicas?.includes(id));  // the target of a reassignment
     for (const axis of new Set(domains.map((domain) => domain.axis))) {
         const counts = domains.filter((domain) => domain.axis === axis)
-            .map((domain) => ({ domain, copies: partition.replicas.filter((id) => domain.brokers.includes(id)).length }));
+            .map((domain) => ({ domain, copies: replicas.filter((id) => domain.brokers.includes(id)).length }));
         const used = counts.filter((count) => count.copies > 0).length;
-        if (used < Math.min(partition.replicas.length, counts.length)) found.push(...counts.filter((count) => count.copies > 1));
+        if (used < Math.min(replicas.length, counts.length)) found.push(...counts.filter((count) => count.copies > 1));
     }
     return found;
 }

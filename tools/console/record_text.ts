@@ -1,6 +1,7 @@
 // tools/console/record_text.ts: what is in a record, as somebody wants to read it; always text.
 import { StreamedRecord } from "./api";
 import { read_avro } from "./avro";
+import { exact_json, indented } from "./json_text";
 
 export const FORMS = [
     { value: "text", name: "text or JSON" },
@@ -19,15 +20,16 @@ export function text_of(text: string | null | undefined, base64: string | undefi
     return base64 === undefined ? text ?? null : hex(bytes_of("", base64));
 }
 /// In one line, or with indents.
-export function value_text(record: StreamedRecord, form: Form, indent = 0): string {
+export function value_text(record: StreamedRecord, form: Form, indent = false): string {
     const plain = text_of(record.value, record.valueBase64);
     if (plain === null) return indent ? "null (a tombstone)" : "null";
     const bytes = (): Uint8Array => bytes_of(record.value ?? "", record.valueBase64);
     if (form.name === "hex") return hex(bytes());
+    if (form.name !== "avro") return indent ? indented(plain) : plain;
     try {
-        if (form.name === "avro") return JSON.stringify(read_avro(bytes(), form.schema), null, indent);
-        return indent ? JSON.stringify(JSON.parse(plain), null, indent) : plain;
+        const json = exact_json(read_avro(bytes(), form.schema));
+        return indent ? indented(json) : json;
     } catch (error) {
-        return form.name === "avro" ? `no Avro of this schema: ${(error as Error).message}` : plain;
+        return `no Avro of this schema: ${(error as Error).message}`;
     }
 }

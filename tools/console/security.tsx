@@ -1,7 +1,7 @@
 // tools/console/security.tsx: who may do what, who has a password, who is held back; changed as whoever asks.
 import { Component, h } from "preact";
 import { ask, at, Items } from "./api";
-import { count, rate } from "./format";
+import { rate } from "./format";
 import { forget, Load } from "./load";
 import { Action, Select, Table, Text } from "./parts";
 import { ALTER, ALTER_CONFIGS, Right } from "./rights";
@@ -22,7 +22,7 @@ const WORDS: Record<string, string> = { user: "user", clientId: "client", ip: "a
 const who = (quota: Quota): string =>
     Object.entries(quota.entity).map(([kind, name]) => (name === null ? `every other ${WORDS[kind] ?? kind}` : `${WORDS[kind] ?? kind} ${name}`)).join(", ");
 const limit = (name: string, value: number): string =>
-    name.endsWith("_byte_rate") ? rate(value) : name === "request_percentage" ? `${count(value)} %` : `${count(value)}/s`;
+    name.endsWith("_byte_rate") ? rate(value) : name === "request_percentage" ? `${value} %` : `${value}/s`;
 
 /// The rule in the words of `acl remove`.
 function rule_query(acl: Acl): URLSearchParams {

@@ -3,11 +3,13 @@ import { h } from "preact";
 import { ask, at, ConfigEntry, Items, Rack, TopicDetails, TopicPartition } from "./api";
 import { ConfigTable } from "./configs";
 import { bytes, count, plural, rate } from "./format";
+import { Long } from "./json_text";
 import { live } from "./live";
 import { forget, Load } from "./load";
 import { Messages } from "./messages";
 import { Action, Figure, Name, Table } from "./parts";
 import { go } from "./place";
+import { is_behind, is_being_added, partition_state } from "./replicas";
 
 const TABS = [["", "Partitions"], ["messages", "Messages"], ["configs", "Configs"]];
 
@@ -32,12 +34,6 @@ export function TopicPage(props: { topic: string; tab: string }): JSX.Element {
     );
 }
 
-function state_of(partition: TopicPartition): { name: string; tone: string } {
-    if (partition.leader < 0) return { name: "offline", tone: "bad" };
-    if (partition.isr.length < partition.replicas.length) return { name: "under-replicated", tone: "warn" };
-    return partition.rackSafe === false ? { name: "not rack-safe", tone: "warn" } : { name: "ok", tone: "good" };
-}
-
 function PartitionTable(props: { all: TopicPartition[]; racks: Rack[] }): JSX.Element {
     const { all, racks } = props;
     const places = new Map(racks.map((one) => [one.broker, one.rack ?? "no rack"]));
@@ -45,22 +41,23 @@ function PartitionTable(props: { all: TopicPartition[]; racks: Rack[] }): JSX.El
     return (
         <Table<TopicPartition> label="partitions" rows={all} sorted="#" columns={[
             { name: "#", number: true, by: (one) => one.partition, show: (one) => one.partition },
-            { name: "state", by: (one) => state_of(one).name, show: (one) => <span class={`state ${state_of(one).tone}`}>{state_of(one).name}</span> },
+            { name: "state", by: (one) => partition_state(one).name, show: (one) => <span class={`state ${partition_state(one).tone}`}>{partition_state(one).name}</span> },
             { name: "replicas", show: (one) => (
                 <span>{one.replicas.map((id) => (
-                    <span class={`replica ${one.isr.includes(id) ? "" : "behind"}`} title={`${stands(id)}${one.isr.includes(id) ? "" : ", not in sync"}`}>
-                        {id === one.leader ? <b>{id}</b> : id} <small class="wide">{stands(id)}</small>
+                    <span class={`replica ${is_behind(one, id) ? "behind" : ""}`}
+                          title={stands(id) + (is_behind(one, id) ? ", not in sync" : is_being_added(one, id) ? ", being added" : "")}>
+                        {is_being_added(one, id) && "+"}{id === one.leader ? <b>{id}</b> : id} <small class="wide">{stands(id)}</small>
                     </span>
                 ))}</span>
             ) },
             { name: "size", number: true, by: (one) => one.sizeBytes ?? 0, show: (one) => bytes(one.sizeBytes) },
-            { name: "start", number: true, wide: true, by: (one) => one.startOffset ?? 0, show: (one) => count(one.startOffset) },
-            { name: "end", number: true, wide: true, by: (one) => one.endOffset ?? 0, show: (one) => count(one.endOffset) },
+            { name: "start", number: true, wide: true, by: (one) => Number(one.startOffset), show: (one) => count(one.startOffset) },
+            { name: "end", number: true, wide: true, by: (one) => Number(one.endOffset), show: (one) => count(one.endOffset) },
         ]} />
     );
 }
 
-interface Reader { group: string; state: string; lag: number }
+interface Reader { group: string; state: string; lag: Long | null }
 
 /// Who waits for its records; whoever may not know it sees nothing of it.
 function Readers(props: { topic: string }): JSX.Element {
@@ -71,7 +68,7 @@ function Readers(props: { topic: string }): JSX.Element {
                 <Table<Reader> label="groups" rows={readers.items} search={(one) => one.group} empty="No group was seen to read it yet." columns={[
                     { name: "group", by: (one) => one.group, show: (one) => <Name of={one.group} href={at("groups", one.group)} /> },
                     { name: "state", wide: true, by: (one) => one.state, show: (one) => one.state },
-                    { name: "lag", number: true, by: (one) => one.lag, show: (one) => count(one.lag) },
+                    { name: "lag", number: true, by: (one) => Number(one.lag ?? -1), show: (one) => count(one.lag) },
                 ]} />
             </section>
         )} />
@@ -87,14 +84,19 @@ function Through(props: { topic: string }): JSX.Element | null {
 function Partitions(props: { topic: TopicDetails }): JSX.Element {
     const { topic } = props;
     const all = topic.partitions;
-    const sum = (of: (partition: TopicPartition) => number): number => all.reduce((total, partition) => total + of(partition), 0);
+    // A sum is unknown when one of its parts is.
+    const sum = (of: (partition: TopicPartition) => Long | null): bigint | null => {
+        const parts = all.map(of);
+        return parts.some((part) => part === null || Number(part) < 0) ? null : parts.reduce((total: bigint, part) => total + BigInt(part ?? 0), 0n);
+    };
+    const [starts, ends, size] = [sum((one) => one.startOffset), sum((one) => one.endOffset), sum((one) => one.sizeBytes)];
     const unsafe = all.filter((partition) => partition.rackSafe === false).length;
     return (
         <div>
             <div class="figures">
                 <Figure name={all.length === 1 ? "partition" : "partitions"} value={count(all.length)} />
-                <Figure name="records" value={count(sum((one) => (one.endOffset ?? 0) - (one.startOffset ?? 0)))} />
-                <Figure name="in each copy" value={bytes(sum((one) => one.sizeBytes ?? 0))} />
+                <Figure name="records" value={count(starts === null || ends === null ? null : String(ends - starts))} />
+                <Figure name="in each copy" value={bytes(size === null ? null : Number(size))} />
                 <Through topic={topic.name} />
                 {unsafe > 0 && <Figure name="not rack-safe" value={count(unsafe)} tone="warn" href={`/topology?topic=${encodeURIComponent(topic.name)}`} />}
             </div>

@@ -9,13 +9,14 @@ import { Bar, Select, Text } from "./parts";
 import { choose, here } from "./place";
 import { crowded, rack_map, sketch } from "./racks";
 import { Repair } from "./repair";
+import { is_being_added, partition_state } from "./replicas";
 
 type Shown = Broker & Partial<Flow>;
 
 const COLOURS = [
-    { value: "disk", name: "disk used", of: (b: Shown) => percent(b.diskUsedBytes ?? 0, b.diskBytes ?? 0), show: (v: number) => `${v} %`, full: 100 },
+    { value: "disk", name: "disk used", of: (b: Shown) => (b.diskBytes && b.diskBytes > 0 ? percent(b.diskUsedBytes ?? 0, b.diskBytes) : null), show: (v: number) => `${v} %`, full: 100 },
     { value: "leaders", name: "leaders", of: (b: Shown) => b.leaders, show: count },
-    { value: "traffic", name: "bytes in", of: (b: Shown) => b.bytesInPerSecond ?? 0, show: rate },
+    { value: "traffic", name: "bytes in", of: (b: Shown) => b.bytesInPerSecond ?? null, show: rate },
     { value: "behind", name: "out of sync", of: (b: Shown) => b.replicasOutOfSync ?? 0, show: count },
 ];
 const LISTED_MAX = 12;
@@ -55,7 +56,7 @@ class RackPage extends Component<Props, {}> {
         // The stream is ahead of the slower question for domains.
         const now = new Map((live.sample?.brokers ?? []).map((broker) => [broker.id, broker]));
         const brokers: Shown[] = cluster.brokers.map((broker) => ({ ...broker, ...now.get(broker.id) }));
-        const most = colour.full ?? Math.max(1, ...brokers.map(colour.of));
+        const most = colour.full ?? Math.max(1, ...brokers.map((broker) => colour.of(broker) ?? 0));
         const map = rack_map(brokers, cluster.domains);
         const tight = chosen ? crowded(chosen, cluster.domains).map((one) => one.domain) : [];
         const card = (broker: Shown): JSX.Element => (
@@ -94,8 +95,8 @@ class RackPage extends Component<Props, {}> {
                         )}
                     </div>
                     <aside aria-live="polite">
-                        <Repair brokers={brokers} domains={cluster.domains} leaderless={(live.sample?.cluster ?? cluster).quorumLeader < 0} />
-                        {lost && <Loss domain={lost} />}
+                        <Repair brokers={brokers} domains={cluster.domains} leaderless={(live.sample?.cluster ?? cluster).quorumLeader === -1} />
+                        {lost && <Loss domain={lost} cluster={cluster} />}
                         {topic && <Placement topic={topic} partition={chosen} domains={cluster.domains} />}
                         {query.get("broker") && <BrokerFacts broker={brokers.find((one) => String(one.id) === query.get("broker"))} />}
                         {!lost && !topic && <Losses cluster={cluster} />}
@@ -120,7 +121,9 @@ interface CardProps {
 function BrokerCard(props: CardProps): JSX.Element {
     const { broker, colour, most, lost, topic, partition } = props;
     const up = broker.answers && broker.state !== "down";
-    const value = colour.of(broker);
+    const known = colour.of(broker);
+    const value = known ?? 0;
+    const shown = known === null ? "unknown" : colour.show(known);
     const held = partition ? partition.replicas.includes(broker.id) : topic?.partitions.some((one) => one.replicas.includes(broker.id));
     const marks = ["broker", up ? "" : "down", lost ? "lost" : "", topic ? (held ? "held" : "dim") : "", props.tight ? "tight" : "",
                    up && broker.replicasOutOfSync > 0 ? "behind" : "", props.chosen ? "chosen" : ""];
@@ -131,9 +134,9 @@ function BrokerCard(props: CardProps): JSX.Element {
             <span class="name">{broker.id}{props.leads && <abbr title="leads the quorum">★</abbr>}</span>
             {!up ? <span class="state">✖ down</span>
                 : topic ? <span class="state">{role_of(broker.id, topic, partition)}</span>
-                : <span class="value">{colour.show(value)}</span>}
+                : <span class="value">{shown}</span>}
             {up && !topic && <small class="wide">{plural(broker.replicas, "replica")}, leads {count(broker.leaders)}</small>}
-            {up && !topic && <Bar part={value / most} label={`${colour.name} ${colour.show(value)}`} tone={colour.value === "disk" && value >= 85 ? "warn" : ""} />}
+            {up && !topic && <Bar part={value / most} label={`${colour.name} ${shown}`} tone={colour.value === "disk" && value >= 85 ? "warn" : ""} />}
         </button>
     );
 }
@@ -144,6 +147,7 @@ function role_of(id: number, topic: TopicDetails, partition: TopicPartition | nu
     }
     if (!partition.replicas.includes(id)) return "–";
     if (partition.leader === id) return "● leader";
+    if (is_being_added(partition, id)) return "+ being added";
     return partition.isr.includes(id) ? "○ in sync" : "◌ behind";
 }
 
@@ -152,10 +156,11 @@ function DomainHead(props: { domain: Domain; lost: Domain | null }): JSX.Element
     const { domain, lost } = props;
     const { offlinePartitions = 0, underMinIsrPartitions = 0, quorumLost = false } = domain.ifLost ?? {};
     const pressed = lost?.name === domain.name;
-    const [cost, word] = offlinePartitions ? [offlinePartitions, "offline"] : [underMinIsrPartitions, "below min ISR"];
+    const [cost, word] = offlinePartitions ? [offlinePartitions, "offline"] : [underMinIsrPartitions ?? 0, "below min ISR"];
     return (
         <button class={`domain ${offlinePartitions || quorumLost ? "bad" : underMinIsrPartitions ? "warn" : ""}`} aria-pressed={String(pressed)}
-                title={`lose ${domain.name}: ${quorumLost ? "no quorum, at least " : ""}${plural(offlinePartitions, "partition")} offline, ${count(underMinIsrPartitions)} below min.insync.replicas`}
+                title={`lose ${domain.name}` + (quorumLost === null || !domain.ifLost ? ""
+                    : `: ${quorumLost ? "no quorum, at least " : ""}${plural(offlinePartitions, "partition")} offline, ${count(underMinIsrPartitions)} below min.insync.replicas`)}
                 onClick={() => choose({ lose: pressed ? null : domain.name })}>
             <span>{domain.name}</span>{quorumLost ? <small>▲<span class="wide"> no quorum</span></small> : cost > 0 && <small>▲ {count(cost)}<span class="wide"> {word}</span></small>}
         </button>
@@ -173,11 +178,20 @@ const names = (partitions: PartitionName[], all: number): JSX.Element => (
 
 const Counting = (): JSX.Element => <section class="card"><p class="quiet" role="status">counting what a loss would take …</p></section>;
 
-function Loss(props: { domain: Domain }): JSX.Element {
+/// What this user's permissions hide from the count of a loss; empty when nothing is hidden.
+function unseen_of(cluster: Cluster): string {
+    const parts = [["topics", "topics that you may not describe"], ["quorum", "the controller quorum"], ["minIsr", "min.insync.replicas"]] as const;
+    return parts.filter(([part]) => cluster.unknown?.includes(part)).map(([, words]) => words).join(", ");
+}
+const Unseen = (props: { what: string }): JSX.Element | null =>
+    (props.what ? <p class="quiet">Unknown with your permissions: {props.what}.</p> : null);
+
+function Loss(props: { domain: Domain; cluster: Cluster }): JSX.Element {
     const { name, brokers, ifLost } = props.domain;
     if (!ifLost) return <Counting />;
     const { offlinePartitions, underMinIsrPartitions, quorumLost } = ifLost;
-    const fine = quorumLost ? "quiet" : "good";
+    const unseen = unseen_of(props.cluster);
+    const fine = quorumLost || unseen ? "quiet" : "good";
     return (
         <section class="card" data-testid="loss">
             <h2>Without {name}</h2>
@@ -188,8 +202,11 @@ function Loss(props: { domain: Domain }): JSX.Element {
             )}
             <p class={offlinePartitions ? "bad" : fine}><strong>{plural(offlinePartitions, "partition")} offline</strong></p>
             {offlinePartitions > 0 && names(ifLost.offline, offlinePartitions)}
-            <p class={underMinIsrPartitions ? "warn" : fine}><strong>{plural(underMinIsrPartitions, "partition")} below min.insync.replicas</strong></p>
-            {underMinIsrPartitions > 0 && names(ifLost.underMinIsr, underMinIsrPartitions)}
+            {underMinIsrPartitions !== null && (
+                <p class={underMinIsrPartitions ? "warn" : fine}><strong>{plural(underMinIsrPartitions, "partition")} below min.insync.replicas</strong></p>
+            )}
+            {underMinIsrPartitions ? names(ifLost.underMinIsr, underMinIsrPartitions) : null}
+            <Unseen what={unseen} />
         </section>
     );
 }
@@ -197,11 +214,13 @@ function Loss(props: { domain: Domain }): JSX.Element {
 function Losses(props: { cluster: Cluster }): JSX.Element {
     const { domains, notRackSafePartitions } = props.cluster;
     if (domains.some((domain) => !domain.ifLost)) return <Counting />;
-    const costly = domains.flatMap(({ name, ifLost }) => (ifLost && (ifLost.quorumLost || ifLost.offlinePartitions + ifLost.underMinIsrPartitions > 0) ? [{ name, ...ifLost }] : []));
+    const unseen = unseen_of(props.cluster);
+    const costly = domains.flatMap(({ name, ifLost }) => (ifLost && (ifLost.quorumLost || ifLost.offlinePartitions || ifLost.underMinIsrPartitions) ? [{ name, ...ifLost }] : []));
     return (
         <section class="card">
             <h2>If a domain is lost</h2>
             {domains.length === 0 ? <p class="quiet">Unknown: no broker has a rack.</p>
+                : costly.length === 0 && unseen ? <p class="quiet">No loss shows in what you may see.</p>
                 : costly.length === 0 ? <p class="good"><strong>Nothing goes offline,</strong> whichever it is.</p> : (
                 <ul class="losses">
                     {costly.map((domain) => (
@@ -209,11 +228,12 @@ function Losses(props: { cluster: Cluster }): JSX.Element {
                             <button class="link" onClick={() => choose({ lose: domain.name })}>{domain.name}</button>
                             {domain.quorumLost && <span class="bad">no quorum</span>}
                             {domain.offlinePartitions > 0 && <span class="bad">{count(domain.offlinePartitions)} offline</span>}
-                            {domain.underMinIsrPartitions > 0 && <span class="warn">{count(domain.underMinIsrPartitions)} below min ISR</span>}
+                            {(domain.underMinIsrPartitions ?? 0) > 0 && <span class="warn">{count(domain.underMinIsrPartitions)} below min ISR</span>}
                         </li>
                     ))}
                 </ul>
             )}
+            <Unseen what={unseen} />
             {notRackSafePartitions > 0 && (
                 <p>{plural(notRackSafePartitions, "partition")} {notRackSafePartitions === 1 ? "has" : "have"} copies that share a domain. <a class="button main" href="/reassign?plan=1">Plan a rack-safe move</a></p>
             )}
@@ -238,7 +258,8 @@ function Placement(props: { topic: TopicDetails; partition: TopicPartition | nul
                     {crowded(partition, domains).map((one) => <p class="warn">▲ {one.copies} copies in {one.domain.name}</p>)}
                     {partition.rackSafe && <p class="good">Every copy stands in a domain of its own.</p>}
                 </div>
-            ) : <p class={unsafe.length ? "warn" : "good"}>{unsafe.length ? `▲ ${unsafe.length} of ${plural(topic.partitions.length, "partition")} not rack-safe` : "All partitions are rack-safe."}</p>}
+            ) : unsafe.length === 0 && topic.partitions.some((one) => one.rackSafe === null) ? <p class="quiet">Rack safety is unknown.</p>
+                : <p class={unsafe.length ? "warn" : "good"}>{unsafe.length ? `▲ ${unsafe.length} of ${plural(topic.partitions.length, "partition")} not rack-safe` : "All partitions are rack-safe."}</p>}
             {unsafe.length > 0 && <a class="button main" href={`/reassign?plan=1&topics=${encodeURIComponent(topic.name)}`}>Plan a rack-safe move</a>}
         </section>
     );
@@ -254,7 +275,7 @@ function PartitionPicker(props: { topic: TopicDetails; partition: TopicPartition
     return (
         <div class="chips" role="group" aria-label="partition">
             {shown.map((one) => (
-                <button class={one.leader < 0 ? "bad" : one.rackSafe === false || one.isr.length < one.replicas.length ? "warn" : ""}
+                <button class={partition_state(one).tone.replace("good", "")}
                         aria-pressed={String(one === partition)} aria-label={`partition ${one.partition}`}
                         onClick={() => choose({ partition: one === partition ? null : String(one.partition) })}>{one.partition}</button>
             ))}
