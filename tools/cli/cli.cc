@@ -185,8 +185,8 @@ int print_failure(const Failure& failure, bool json) {
         std::cerr << form.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace) << '\n';
     } else {
         // Names that were typed, and what a broker says, may be any bytes.
-        std::cerr << "error: " << printable(failure.error, true) << '\n';
-        if (!failure.fix.empty()) std::cerr << "  fix: " << printable(failure.fix, true) << '\n';
+        std::cerr << "error: " << message_text(failure.error) << '\n';
+        if (!failure.fix.empty()) std::cerr << "  fix: " << message_text(failure.fix) << '\n';
     }
     return failure.exit_code;
 }
@@ -346,7 +346,7 @@ int run(int argc, const char* const* argv, const std::function<void(Command, Con
             return kUsage;
         }
         check_command_names(root, words);
-        std::vector<std::string> reversed(words.rbegin(), words.rend());
+        std::vector<std::string> reversed = words_to_parse(words);
         root.parse(reversed);
         std::cout.flush();
         return context.exit_code;

@@ -139,7 +139,7 @@ void add_group_describe(Command group, Context& context) {
             if (context.json())
                 items.push_back(json_of(description, rows));
             else if (context.output == "name")
-                std::cout << description.id << '\n';
+                std::cout << name_line(description.id);
             else
                 print_group(description, rows, *members);
         }

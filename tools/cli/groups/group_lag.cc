@@ -277,7 +277,7 @@ void show_lag(Context& context, const LagOptions& options) {
         std::cout << table.to_string();
     else
         for (const auto& item : items)
-            std::cout << item["group"].get<std::string>() << '\n';
+            std::cout << name_line(item["group"].get<std::string>());
 }
 
 }  // namespace

@@ -123,7 +123,7 @@ void list_groups(const Context& context, const ListOptions& options) {
         if (options.lag)
             cells.insert(cells.end(), {number_or_dash(row.total.lag), behind_or_dash(row.total.behind_ms)});
         table.add(std::move(cells));
-        if (context.output == "name") std::cout << group.id << '\n';
+        if (context.output == "name") std::cout << name_line(group.id);
     }
     if (context.output == "table") std::cout << table.to_string();
 }

@@ -39,7 +39,7 @@ void list(const Context& context, const ListOptions& options) {
                          {"coordinator", txn.coordinator}});
         table.add({shown_id(txn.id), std::to_string(txn.producer_id), txn.state,
                    std::to_string(txn.coordinator)});
-        if (context.output == "name") std::cout << txn.id << '\n';
+        if (context.output == "name") std::cout << name_line(txn.id);
     }
     if (context.json())
         print_items("TransactionList", std::move(items));

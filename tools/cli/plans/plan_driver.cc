@@ -14,6 +14,7 @@
 #include "cli/plans/plan_throttle.h"
 #include "cli/scripts/shim_java.h"
 #include "cli/text/output.h"
+#include "cli/text/progress.h"
 #include "millrace/wire/gen/elect_leaders_request.h"
 #include "millrace/wire/gen/elect_leaders_response.h"
 
@@ -469,8 +470,7 @@ class Driver {
         const auto progress = progress_of(plan_, view, copied_bytes(client_, plan_, wave_view));
         const std::string line = progress_line(plan_, progress, now);
         if (terminal) {
-            std::cerr << "\r\033[K" << cut_to(line, static_cast<size_t>(error_columns() - 1))
-                      << std::flush;
+            redraw_error_line(line);
         } else {
             std::cerr << line << std::endl;
         }

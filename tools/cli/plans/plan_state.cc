@@ -10,12 +10,15 @@
 #include <limits>
 
 #include "cli/text/output.h"
+#include "millrace/base/json_limits.h"
 
 namespace millrace::cli {
 namespace {
 
 constexpr size_t kMovesPerRecord = 2'000;  // some 300 kB, below every broker's message.max.bytes
 constexpr const char* kMovesKey = "/moves/";
+
+constexpr JsonLimits kPlanRecordLimits{size_t{16} << 20, kJsonDepthMax, kJsonObjectKeysMax};
 
 struct PhaseRow {
     PlanPhase phase;
@@ -187,6 +190,7 @@ bool take_record(const std::string& key, const std::optional<std::string>& value
         if (key == id) plans.erase(id);
         return true;
     }
+    if (!exceeded_json_limit(*value, kPlanRecordLimits).empty()) return false;
     try {
         const Json json = Json::parse(*value);
         StoredPlan& plan = plans[id];

@@ -127,7 +127,7 @@ void watch(const Context& context, Client& client, PlanStore& store, StoredPlan 
         look_for_reader();
         client.renew();
         const std::string text = status_of(context, client, plan, stalls);
-        if (terminal && lines > 0) std::cout << fmt::format("\033[{}A\033[J", lines);
+        if (terminal && lines > 0) write_unescaped(std::cout, fmt::format("\033[{}A\033[J", lines));
         if (text != last) std::cout << text << std::flush;
         lines = static_cast<size_t>(std::count(text.begin(), text.end(), '\n'));
         if (!terminal) last = text;

@@ -12,6 +12,7 @@
 #include "cli/security/scram_users.h"
 #include "cli/security/user_describe.h"
 #include "cli/text/output.h"
+#include "cli/text/shown_text.h"
 
 namespace millrace::cli {
 namespace {
@@ -52,7 +53,7 @@ void list_users(const Context& context) {
             const std::string text = std::to_string(count);
             if (iterations != text) iterations += (iterations.empty() ? "" : ", ") + text;
         }
-        if (context.output == "name") std::cout << user.name << '\n';
+        if (context.output == "name") std::cout << name_line(user.name);
         table.add({printable(user.name), mechanisms_text(user), iterations});
         items.push_back(user_json(user));
     }

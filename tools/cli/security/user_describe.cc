@@ -12,6 +12,7 @@
 #include "cli/security/principal.h"
 #include "cli/security/quota_client.h"
 #include "cli/security/scram_users.h"
+#include "cli/text/shown_text.h"
 
 namespace millrace::cli {
 namespace {
@@ -114,7 +115,7 @@ void add_user_describe(Command user, Context& context) {
             if (context.json()) {
                 items.push_back(description_json(found));
             } else if (context.output == "name") {
-                std::cout << found.login.name << '\n';
+                std::cout << name_line(found.login.name);
             } else {
                 std::cout << between;
                 print_description(found);
