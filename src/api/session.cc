@@ -18,6 +18,7 @@
 #include "millrace/base/utf8.h"
 #include "millrace/broker/shard.h"
 #include "millrace/broker/shards.h"
+#include "millrace/wire/limits.h"
 
 namespace millrace::api {
 namespace {
@@ -391,7 +392,12 @@ void Session::serve(Buffer frame, uint32_t large_bytes) {
 
 void Session::remember_client_id(std::string_view client_id) {
     auto changed = std::make_shared<ConnectionFacts>(*facts_);
-    changed->client_id = utf8_repaired(client_id);
+    std::string& id = changed->client_id = utf8_repaired(client_id);
+    // Each repaired byte takes three, and the id has to fit into records and forwarded requests.
+    while (id.size() > wire::kStringBytesMax) {
+        while ((static_cast<unsigned char>(id.back()) & 0xC0U) == 0x80U) id.pop_back();
+        id.pop_back();
+    }
     of_follower_ = is_follower(client_id);
     change_facts(std::move(changed));
 }

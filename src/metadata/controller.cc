@@ -11,6 +11,34 @@
 
 namespace millrace::metadata {
 
+namespace {
+
+/// What the quorum takes as one batch, and what it adds to each record (raft/accumulator.h).
+constexpr size_t kBytesPerBatchMax = size_t{8} << 20;
+constexpr size_t kBytesBesideRecord = 21;
+
+/// Records hold what a client sent, often joined to other text. One that cannot be read back would stop every node
+/// that replays it, and a batch that the quorum refuses would end this controller's leadership.
+ApiError check_storable(const CommandResult& result) {
+    const auto too_large = [] {
+        return ApiError{ErrorCode::PolicyViolation, "Unable to perform excessively large batch operation."};
+    };
+    if (result.atomic && result.records.size() > kRecordsPerBatchMax) return too_large();
+    size_t batch_bytes = 0;
+    for (size_t i = 0; i < result.records.size(); ++i) {
+        const Buffer value = encode_record(result.records[i]);
+        if (i % kRecordsPerBatchMax == 0) batch_bytes = 0;
+        batch_bytes += value.size() + kBytesBesideRecord;
+        if (batch_bytes > kBytesPerBatchMax) return too_large();
+        if (!decode_record(value.view(), kNoOffset).ok()) {
+            return {ErrorCode::InvalidRequest, "A name or a list in the request is too long to be stored."};
+        }
+    }
+    return {};
+}
+
+}  // namespace
+
 class Controller::Impl {
   public:
     explicit Impl(ControllerOptions options)
@@ -32,11 +60,9 @@ class Controller::Impl {
                                      mutation_quotas_};
         CommandResult result =
             std::visit([&](const auto& command) { return run_command(context, command); }, request);
-        if (result.atomic && result.records.size() > kRecordsPerBatchMax) {
-            result.records.clear();
-            result.response =
-                error_reply(request, {ErrorCode::PolicyViolation,
-                                      "Unable to perform excessively large batch operation."});
+        if (const ApiError refusal = check_storable(result); refusal.failed()) {
+            result = {};
+            result.response = error_reply(request, refusal);
         }
         note_heartbeat(request, result.response);
         if (result.upgrade_kraft_version) {
