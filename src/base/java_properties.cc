@@ -46,13 +46,18 @@ std::optional<uint32_t> hex4(std::string_view digits) {
     return value;
 }
 
-/// Escapes resolved, bytes above 127 taken as ISO-8859-1. Nothing when a \u is malformed.
-std::optional<std::string> unescape(std::string_view raw) {
+/// Escapes resolved. Nothing when a \u is malformed.
+std::optional<std::string> unescape(std::string_view raw, PropertiesEncoding encoding) {
     std::string out;
+    const auto append_byte = [&](char byte) {
+        if (encoding == PropertiesEncoding::Utf8)
+            out += byte;
+        else
+            append_utf8(out, static_cast<unsigned char>(byte));
+    };
     for (size_t i = 0; i < raw.size(); ++i) {
-        const auto byte = static_cast<unsigned char>(raw[i]);
-        if (byte != '\\' || i + 1 == raw.size()) {
-            append_utf8(out, byte);
+        if (raw[i] != '\\' || i + 1 == raw.size()) {
+            append_byte(raw[i]);
             continue;
         }
         const char c = raw[++i];
@@ -65,7 +70,7 @@ std::optional<std::string> unescape(std::string_view raw) {
         else if (c == 'f')
             out += '\f';
         else if (c != 'u')
-            append_utf8(out, static_cast<unsigned char>(c));
+            append_byte(c);
         else {
             auto code = hex4(raw.substr(i + 1));
             if (!code) return std::nullopt;
@@ -101,7 +106,7 @@ size_t key_end(std::string_view line) {
     return line.size();
 }
 
-JavaProperty property_of(std::string_view line) {
+JavaProperty property_of(std::string_view line, PropertiesEncoding encoding) {
     const size_t end = key_end(line);
     size_t start = end;
     while (start < line.size() && is_space(line[start]))
@@ -112,8 +117,8 @@ JavaProperty property_of(std::string_view line) {
             ++start;
     }
     const std::string_view raw = line.substr(std::min(start, line.size()));
-    const auto key = unescape(line.substr(0, end));
-    const auto value = unescape(raw);
+    const auto key = unescape(line.substr(0, end), encoding);
+    const auto value = unescape(raw, encoding);
     JavaProperty property;
     property.malformed = !key || !value;
     if (property.malformed) return property;
@@ -135,7 +140,7 @@ std::vector<std::string_view> lines_of(std::string_view text) {
 
 }  // namespace
 
-std::vector<JavaProperty> read_java_properties(std::string_view text) {
+std::vector<JavaProperty> read_java_properties(std::string_view text, PropertiesEncoding encoding) {
     const std::vector<std::string_view> lines = lines_of(text);
     std::vector<JavaProperty> properties;
     for (size_t i = 0; i < lines.size(); ++i) {
@@ -155,11 +160,27 @@ std::vector<JavaProperty> read_java_properties(std::string_view text) {
             const std::string_view next = lines[++i];
             line += next.substr(indent(next));
         }
-        JavaProperty& property = properties.emplace_back(property_of(line));
+        JavaProperty& property = properties.emplace_back(property_of(line, encoding));
         property.line = number;
         property.column = static_cast<int>(start) + 1;
     }
     return properties;
+}
+
+std::optional<std::string> unescape_java_value(std::string_view text) {
+    std::string joined;
+    bool continued = false;
+    const std::vector<std::string_view> lines = lines_of(text);
+    for (size_t i = 0; i < lines.size(); ++i) {
+        std::string_view line = lines[i];
+        if (line.ends_with('\r')) line.remove_suffix(1);
+        while (continued && !line.empty() && is_space(line.front()))
+            line.remove_prefix(1);
+        if (i > 0 && !continued) joined += '\n';
+        continued = continues(line);
+        joined += line.substr(0, line.size() - (continued ? 1 : 0));
+    }
+    return unescape(joined, PropertiesEncoding::Utf8);
 }
 
 std::optional<std::string> unquoted(std::string_view value) {
