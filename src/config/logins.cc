@@ -74,12 +74,6 @@ std::string known_mechanisms() {
     return names;
 }
 
-LoginModule module_of(Mechanism mechanism) {
-    if (mechanism == Mechanism::Plain) return LoginModule::Plain;
-    if (mechanism == Mechanism::Gssapi) return LoginModule::Kerberos;
-    return mechanism == Mechanism::OauthBearer ? LoginModule::OauthBearer : LoginModule::Scram;
-}
-
 /// The JAAS entry of a listener and mechanism; nothing when it has none.
 Result<std::optional<security::JaasEntry>> jaas_of(const BrokerConfigLayers& layers,
                                                    std::string_view listener,
@@ -89,7 +83,7 @@ Result<std::optional<security::JaasEntry>> jaas_of(const BrokerConfigLayers& lay
     if (!text) return std::optional<security::JaasEntry>();
     auto entry = security::parse_jaas(*text);
     if (!entry.ok()) return fault(fmt::format("'{}': {}", key, entry.status().message()));
-    const LoginModule wanted = module_of(mechanism);
+    const LoginModule wanted = security::login_module_of(mechanism);
     if (entry->module != wanted) {
         return fault(fmt::format("'{}' must begin with {}", key,
                                  security::login_module_class(wanted)));
@@ -296,8 +290,8 @@ Result<SaslListener> make_sasl_listener(const BrokerConfigLayers& layers,
         if (mechanism == Mechanism::Plain) {
             if (!entry) {
                 return fault(fmt::format(
-                    "Listener {} offers PLAIN and has no users: set '{}' (a JAAS file of "
-                    "java.security.auth.login.config is not read)",
+                    "Listener {} offers PLAIN and has no users: set '{}', or name a JAAS file in "
+                    "java.security.auth.login.config",
                     listener, mechanism_key(listener, mechanism, kJaasKey)));
             }
             result.plain_users = security::plain_users(*entry);

@@ -62,13 +62,18 @@ Buffer to_buffer(const std::vector<uint8_t>& bytes) {
 /// "a=b,c=d" without the brackets; quotes around a value go.
 Result<std::map<std::string, std::string>> split_components(std::string_view text) {
     std::map<std::string, std::string> components;
+    // What follows a password may be the rest of it, after a comma.
+    const auto shown = [&components](std::string_view one) {
+        const bool secret = components.contains("password") || one.find("password") != std::string_view::npos;
+        return secret ? std::string() : ": " + std::string(one);
+    };
     while (!text.empty()) {
         const size_t comma = std::min(text.find(','), text.size());
         const std::string_view one = text.substr(0, comma);
         text.remove_prefix(std::min(comma + 1, text.size()));
         const size_t equals = one.find('=');
         if (equals == std::string_view::npos) {
-            return invalid("No equals sign found in SCRAM component: " + std::string(one));
+            return invalid("No equals sign found in SCRAM component" + shown(one));
         }
         std::string_view value = one.substr(equals + 1);
         if (value.size() >= 2 && value.starts_with('"') && value.ends_with('"')) {
@@ -124,15 +129,13 @@ Result<metadata::Record> make_record(const Mechanism& mechanism,
         }
         const auto decoded = decode_base64(*salted_text);
         if (!decoded.has_value()) {
-            return invalid("Failed to decode given saltedPassword: " + *salted_text);
+            return invalid("Failed to decode given saltedPassword");
         }
         salted = *decoded;
     }
     if (!components.empty()) {
-        std::string names;
-        for (const auto& [key, value] : components)
-            names += (names.empty() ? "" : ", ") + key;
-        return invalid("Unknown SCRAM configurations: " + names);
+        // Not named: after a comma in the password they are a part of it.
+        return invalid("Unknown SCRAM configurations; known are name, password, saltedpassword, salt and iterations");
     }
     if (iterations < kIterationsMin || iterations > kIterationsMax) {
         const bool low = iterations < kIterationsMin;
@@ -168,7 +171,7 @@ Result<metadata::Record> parse_scram_argument(const std::string& text, Rng& rng)
         input.remove_suffix(1);
     const size_t equals = input.find('=');
     if (equals == std::string_view::npos) {
-        return invalid("Failed to find equals sign in SCRAM argument '" + std::string(input) + "'");
+        return invalid("Failed to find equals sign in SCRAM argument");
     }
     const std::string_view name = input.substr(0, equals);
     std::string_view settings = input.substr(equals + 1);

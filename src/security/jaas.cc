@@ -1,6 +1,7 @@
 // src/security/jaas.cc: one JAAS entry from text, by the rules of java.io.StreamTokenizer.
 #include "millrace/security/jaas.h"
 
+#include <algorithm>
 #include <iterator>
 #include <optional>
 
@@ -31,6 +32,8 @@ struct Token {
     Kind kind = Kind::End;
     char sign = 0;
     std::string text;
+
+    bool is(char wanted) const { return kind == Kind::Sign && sign == wanted; }
 };
 
 class Tokens {
@@ -47,6 +50,12 @@ class Tokens {
         if (is_digit(c) || c == '-' || c == '.') return {Token::Kind::Number, c, {}};
         at_ += 1;
         return {Token::Kind::Sign, c, {}};
+    }
+
+    /// Of the token that was read last, from 1.
+    int line() const {
+        const std::string_view before = text_.substr(0, at_);
+        return static_cast<int>(std::count(before.begin(), before.end(), '\n')) + 1;
     }
 
   private:
@@ -115,11 +124,6 @@ class Tokens {
     size_t at_ = 0;
 };
 
-Status value_missing(const std::string& key) {
-    return fault("the option '" + key +
-                 "' needs =\"value\", in quotes unless it is a word that starts with a letter");
-}
-
 Result<LoginModule> module_of(const Token& token) {
     if (token.kind == Token::Kind::End) return fault("there is no login module");
     for (const ModuleClass& one : kModules) {
@@ -137,7 +141,68 @@ Status check_flag(const Token& token) {
     return fault("behind the login module must stand required (or requisite, sufficient, optional)");
 }
 
+/// The flag and the options that follow a module's name, with the semicolon.
+Status read_options(Tokens& tokens, JaasEntry& entry) {
+    MILLRACE_TRY(check_flag(tokens.next()));
+    for (size_t number = 1;; ++number) {
+        const auto wrong = [number](const char* what) {
+            return fault("option " + std::to_string(number) + " " + what);
+        };
+        const Token key = tokens.next();
+        if (key.is(';')) return {};
+        if (key.kind == Token::Kind::End || key.is('}')) return fault("there is no semicolon at the end");
+        if (key.kind != Token::Kind::Text) {
+            return wrong("must be a word that starts with a letter, or stand in quotes");
+        }
+        Token value = tokens.next().is('=') ? tokens.next() : Token();
+        if (value.kind == Token::Kind::OpenQuote) return wrong("has no closing quote on its line");
+        if (value.kind != Token::Kind::Text) {
+            return wrong("needs =\"value\", in quotes unless it is a word that starts with a letter; a quote "
+                         "inside a value is written \\\"");
+        }
+        entry.options[key.text] = std::move(value.text);
+    }
+}
+
+Status read_sections(Tokens& tokens, std::map<std::string, JaasSection>& sections) {
+    for (Token name = tokens.next(); name.kind != Token::Kind::End; name = tokens.next()) {
+        if (name.kind != Token::Kind::Text || !tokens.next().is('{')) {
+            return fault("a section must begin with its name and {");
+        }
+        const auto [place, is_new] = sections.try_emplace(name.text);
+        if (!is_new) return fault("a second section has the same name");
+        JaasSection& section = place->second;
+        for (Token first = tokens.next(); !first.is('}'); first = tokens.next()) {
+            if (first.kind != Token::Kind::Text) return fault("a login module or } is missing");
+            const Result<LoginModule> module = module_of(first);
+            if (!module.ok() && section.other_module_line == 0) section.other_module_line = tokens.line();
+            JaasEntry entry;
+            MILLRACE_TRY(read_options(tokens, entry));
+            if (!module.ok()) continue;
+            entry.module = *module;
+            section.entries.push_back(std::move(entry));
+        }
+        if (!tokens.next().is(';')) return fault("a section must end with };");
+    }
+    return {};
+}
+
+std::string jaas_quoted(std::string_view text) {
+    std::string out = "\"";
+    for (const char c : text) {
+        if (c == '"' || c == '\\' || c == '\n' || c == '\r') out += '\\';
+        out += c == '\n' ? 'n' : c == '\r' ? 'r' : c;
+    }
+    return out + '"';
+}
+
 }  // namespace
+
+LoginModule login_module_of(Mechanism mechanism) {
+    if (mechanism == Mechanism::Plain) return LoginModule::Plain;
+    if (mechanism == Mechanism::Gssapi) return LoginModule::Kerberos;
+    return mechanism == Mechanism::OauthBearer ? LoginModule::OauthBearer : LoginModule::Scram;
+}
 
 const char* login_module_class(LoginModule module) {
     for (const ModuleClass& one : kModules) {
@@ -155,25 +220,43 @@ Result<JaasEntry> parse_jaas(std::string_view text) {
     Tokens tokens(text);
     JaasEntry entry;
     MILLRACE_TRY_ASSIGN(entry.module, module_of(tokens.next()));
-    MILLRACE_TRY(check_flag(tokens.next()));
-    for (;;) {
-        const Token key = tokens.next();
-        if (key.kind == Token::Kind::Sign && key.sign == ';') break;
-        if (key.kind == Token::Kind::End) return fault("there is no semicolon at the end");
-        if (key.kind != Token::Kind::Text) {
-            return fault("an option must be a word that starts with a letter, or stand in quotes");
-        }
-        const Token equals = tokens.next();
-        if (equals.kind != Token::Kind::Sign || equals.sign != '=') return value_missing(key.text);
-        Token value = tokens.next();
-        if (value.kind == Token::Kind::OpenQuote) {
-            return fault("the value of '" + key.text + "' has no closing quote on its line");
-        }
-        if (value.kind != Token::Kind::Text) return value_missing(key.text);
-        entry.options[key.text] = std::move(value.text);
-    }
+    MILLRACE_TRY(read_options(tokens, entry));
     if (tokens.next().kind != Token::Kind::End) return fault("there is more than one entry");
     return entry;
+}
+
+std::string jaas_text(const JaasEntry& entry) {
+    std::string text = std::string(login_module_class(entry.module)) + " required";
+    for (const auto& [key, value] : entry.options) text += " " + jaas_quoted(key) + "=" + jaas_quoted(value);
+    return text + ";";
+}
+
+Result<JaasEntry> JaasSection::entry_for(Mechanism mechanism) const {
+    if (other_module_line != 0) {
+        return fault("line " + std::to_string(other_module_line) +
+                     ": this login module is not one of Kafka's, and Java classes cannot be loaded");
+    }
+    JaasEntry merged;
+    merged.module = login_module_of(mechanism);
+    for (const JaasEntry& entry : entries) {
+        if (entry.module == merged.module) merged.options.insert(entry.options.begin(), entry.options.end());
+    }
+    if (!has_password(mechanism)) return merged;
+    for (const JaasEntry& entry : entries) {
+        if (entry.module != LoginModule::Plain && entry.module != LoginModule::Scram) continue;
+        if (merged.options.contains("username") || entry.option("username").empty()) continue;
+        merged.options["username"] = entry.option("username");
+        merged.options["password"] = entry.option("password");
+    }
+    return merged;
+}
+
+Result<std::map<std::string, JaasSection>> parse_jaas_file(std::string_view text) {
+    Tokens tokens(text);
+    std::map<std::string, JaasSection> sections;
+    const Status status = read_sections(tokens, sections);
+    if (!status.ok()) return fault("line " + std::to_string(tokens.line()) + ": " + status.message());
+    return sections;
 }
 
 std::map<std::string, std::string, std::less<>> plain_users(const JaasEntry& entry) {

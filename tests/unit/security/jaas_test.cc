@@ -49,12 +49,13 @@ TEST(Jaas, ValuesAsJavaReadsThem) {
     EXPECT_EQ(value_of("k=\"\""), "");
 }
 
-TEST(Jaas, FaultsNameTheOptionAndNeverItsValue) {
+TEST(Jaas, FaultsQuoteNoText) {
     const std::string plain(kPlain);
     for (const std::string& text : {
              std::string(), plain, plain + "maybe;", plain + "required", plain + "required k=\"s3cret\"",
              plain + "required k=1s3cret;", plain + "required k=/s3cret;", plain + "required k \"s3cret\";",
              plain + "required k=\"s3cret\n\";", plain + "required k=\"s3cret;", plain + "required 1k=s3cret;",
+             plain + "required k=\"a\"s3cret\"b\";", plain + "required k=\"a\" s3cret=\"b;",
              plain + "required k=;", plain + "required; " + plain + "required;",
              plain + "required k=s3cret,l=m;", std::string("com.example.MyLogin required;"),
              std::string("\"\" required;"), std::string("; required"),
@@ -65,6 +66,38 @@ TEST(Jaas, FaultsNameTheOptionAndNeverItsValue) {
     }
     EXPECT_TRUE(parse_jaas(plain + "REQUIRED;").ok());
     EXPECT_TRUE(parse_jaas("org.apache.kafka.common.security.scram.ScramLoginModule required;").ok());
+}
+
+TEST(Jaas, WrittenTextIsReadBack) {
+    const JaasEntry entry{LoginModule::Scram, {{"user_a@b", "q\"\\\n\r/*'1"}, {"empty", ""}}};
+    const auto read = parse_jaas(jaas_text(entry));
+    ASSERT_TRUE(read.ok()) << read.status().message();
+    EXPECT_EQ(read->module, entry.module);
+    EXPECT_EQ(read->options, entry.options);
+}
+
+TEST(JaasFile, SectionsGiveOneEntryForEachMechanism) {
+    const std::string plain(kPlain);
+    const auto file = parse_jaas_file("// users\nKafkaServer {\n" + plain + "required username=n password=p user_a=one;\n" +
+                                      plain + "optional user_a=two user_b=three;\n};\nEmpty {};\n"
+                                      "Client {\n org.apache.zookeeper.server.auth.DigestLoginModule required; };");
+    ASSERT_TRUE(file.ok()) << file.status().message();
+    const auto users = plain_users(*file->at("KafkaServer").entry_for(Mechanism::Plain));
+    EXPECT_EQ(users, (decltype(users){{"a", "one"}, {"b", "three"}}));
+    const auto scram = file->at("KafkaServer").entry_for(*find_mechanism("SCRAM-SHA-256"));
+    EXPECT_EQ(scram->options, (decltype(users){{"password", "p"}, {"username", "n"}}));
+    EXPECT_TRUE(file->at("Client").entry_for(Mechanism::Plain).status().message().starts_with("line 8:"));
+}
+
+TEST(JaasFile, FaultsNameTheLineAndQuoteNoText) {
+    const std::string start = "A {\n" + std::string(kPlain) + "required ";
+    for (const char* rest : {"k=\"s3cret\" };", "k=\"a\"s3cret\"; };", "k=s3cret; }", "k=s3cret;", "; }; A {};",
+                             "; }; s3cret"}) {
+        const auto file = parse_jaas_file(start + rest);
+        ASSERT_FALSE(file.ok()) << rest;
+        EXPECT_TRUE(file.status().message().starts_with("line 2: ")) << file.status().message();
+        EXPECT_EQ(file.status().message().find("s3cret"), std::string::npos) << rest;
+    }
 }
 
 }  // namespace
