@@ -190,6 +190,12 @@ ConfigCheck check_local_retention(const ConfigReader& then) {
 
 ConfigCheck check_ours(const ConfigMap& proposed, const ConfigReader& now) {
     for (const auto& [name, text] : proposed) {
+        bool needs_provider = name == "config.providers" && !text.empty() && text != now.text(name);
+        for (const std::string& provider : now.list("config.providers"))
+            needs_provider = needs_provider || text.find("${" + provider + ":") != std::string::npos;
+        if (needs_provider) {
+            return refusal(fmt::format("{}: config providers apply only to the node's file, at start", name));
+        }
         const ConfigKey* key = metadata::find_config_key(ConfigResource::Broker, name);
         if (key == nullptr) continue;
         if (is_fixed_by_file(name) && metadata::normal_config_text(*key, text) != now.text(name)) {

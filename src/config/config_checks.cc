@@ -582,14 +582,6 @@ void warn_of_rights(const ConfigReader& reader, std::vector<ConfigWarning>& warn
 /// be, clients wait for ever, and nothing tells them why.
 void warn_of_coordinator_topics(const ConfigReader& reader, std::vector<ConfigWarning>& warnings) {
     const int64_t copies = reader.number("transaction.state.log.replication.factor");
-    const int64_t in_sync = reader.number("transaction.state.log.min.isr");
-    if (in_sync > copies) {
-        warnings.push_back(
-            {"transaction.state.log.min.isr",
-             fmt::format("is {}, and transaction.state.log.replication.factor {}: no transaction "
-                         "can work; lower it to {}",
-                         in_sync, copies, copies)});
-    }
     const int64_t offset_copies = reader.number("offsets.topic.replication.factor");
     if (!looks_alone(reader) || std::max(offset_copies, copies) <= 1) return;
     constexpr const char* kAlone = "works before the cluster has that many brokers; if this node stays alone, set";
@@ -598,12 +590,11 @@ void warn_of_coordinator_topics(const ConfigReader& reader, std::vector<ConfigWa
                             fmt::format("is {}: no consumer group {} it to 1", offset_copies, kAlone)});
     } else if (offset_copies <= 1) {
         warnings.push_back({"transaction.state.log.replication.factor",
-                            fmt::format("is {}: no transaction {} it and transaction.state.log.min.isr to 1", copies,
-                                        kAlone)});
+                            fmt::format("is {}: no transaction {} it to 1", copies, kAlone)});
     } else {
         warnings.push_back({"offsets.topic.replication.factor",
                             fmt::format("is {}, and transaction.state.log.replication.factor {}: no consumer group "
-                                        "and no transaction {} both and transaction.state.log.min.isr to 1",
+                                        "and no transaction {} both to 1",
                                         offset_copies, copies, kAlone)});
     }
 }
@@ -619,7 +610,7 @@ std::vector<std::string> broken_rules(const ConfigReader& reader) {
 std::vector<ConfigWarning> config_warnings(const ConfigReader& reader) {
     std::vector<ConfigWarning> warnings;
     for (const auto& [name, text] : reader.raw()) {
-        if (name.starts_with("listener.name.")) continue;
+        if (name.starts_with("listener.name.") || name.starts_with("config.providers.")) continue;
         if (name == kSuperUsers || name == kAllowWithoutAcl) {
             if (!reader.text("authorizer.class.name").empty()) continue;
             warnings.push_back({name, std::string("has no effect without authorizer.class.name=") + kAuthorizer});

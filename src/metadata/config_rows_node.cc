@@ -9,8 +9,8 @@ const ConfigKey kNodeKeys[] = {
      "then be read on their way. Metrics and health are served either way.",
      "", true},
     {"admin.allowed.hosts", kList, "", list_of(""), kLow, kReadOnly, kWorks,
-     "Ours, not Kafka's. More names by which browsers and programs may address /api/v1, such as that of a proxy. "
-     "Addresses, localhost and the hosts of advertised.listeners always work.",
+     "Ours, not Kafka's. More names by which clients may address /api/v1, and browsers /metrics, such as that of a "
+     "proxy. Addresses, localhost and the hosts of advertised.listeners always work.",
      "", true},
     {"admin.cors.origins", kList, "", list_of(""), kLow, kReadOnly, kWorks,
      "Ours, not Kafka's. Origins (https://dashboards.example) whose pages may read /api/v1 from a browser; null: pages "
