@@ -32,6 +32,7 @@ USER millrace
 VOLUME /var/lib/millrace
 EXPOSE 9092
 STOPSIGNAL SIGTERM
+# Asks /health/ready of the admin listener, so it needs no credentials.
 HEALTHCHECK --interval=5s --timeout=3s --start-period=30s CMD ["millrace", "health", "--local", "-q"]
 ENTRYPOINT ["millrace"]
 CMD ["start"]

@@ -4,12 +4,16 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <cctype>
 #include <fstream>
 #include <set>
 #include <sstream>
 
+#include "app/config_sources.h"
 #include "app/config_zookeeper.h"
 #include "millrace/base/plain_text.h"
+#include "millrace/config/listener_prefix.h"
+#include "millrace/config/security_keys.h"
 
 namespace millrace::app {
 namespace {
@@ -89,11 +93,38 @@ ConfigNote zookeeper_note(const ConfigFile& file) {
     return note;
 }
 
+void suggest_key(const std::string& key, ConfigNote& note) {
+    const auto near = metadata::nearest_config_keys(ConfigResource::Broker, key);
+    if (near.empty() || near.front() == key || key == "security.protocol") return;
+    note.hint = fmt::format("did you mean '{}'?", near.front());
+    note.width = key.size();
+}
+
+/// The line of a note; only the note's key where the line may hold a secret.
+std::string shown_line(const ConfigFile& file, const ConfigNote& note) {
+    const std::string& line = file.lines[static_cast<size_t>(note.line) - 1];
+    const bool secret = std::any_of(file.places.begin(), file.places.end(), [&](const auto& entry) {
+        return entry.second.line == note.line && config::may_hold_secret(entry.first);
+    });
+    // A flow mapping of YAML may hold keys that were refused, and so have no place.
+    if (!secret && !(file.yaml && line.find('{') != std::string::npos)) return line;
+    const size_t start = std::min(static_cast<size_t>(std::max(note.column - 1, 0)), line.size());
+    return std::string(start, ' ') + line.substr(start, line.find_first_of("=: \t", start) - start) + " [hidden]";
+}
+
+bool is_key_character(char c) {
+    return std::isalnum(static_cast<unsigned char>(c)) != 0 || c == '.' || c == '_' || c == '-';
+}
+
 void check_unknown_keys(const ConfigFile& file, bool strict, std::set<std::string>& unknown,
                         std::vector<ConfigNote>& notes) {
     const bool of_zookeeper = is_of_zookeeper(file.values);
+    for (const config::ConfigWarning& refused : config::unapplied_security_keys(file.values)) {
+        unknown.insert(refused.key);
+        suggest_key(refused.key, notes.emplace_back(note_at(file, refused.key, NoteLevel::Error, refused.text)));
+    }
     for (const auto& [key, value] : file.values) {
-        if (metadata::find_config_key(ConfigResource::Broker, key) != nullptr) continue;
+        if (unknown.contains(key) || metadata::find_config_key(ConfigResource::Broker, key) != nullptr) continue;
         if (key.starts_with("listener.name.") || key.starts_with("config.providers.")) continue;
         if (key == "zookeeper.connect") continue;  // a broken rule says more
         // Kafka's authorizer reads these two by itself; config_warnings knows when in vain.
@@ -104,11 +135,7 @@ void check_unknown_keys(const ConfigFile& file, bool strict, std::set<std::strin
         ConfigNote note = note_at(file, key, error ? NoteLevel::Error : NoteLevel::Warning,
                                   fmt::format("unknown key '{}'{}", key,
                                               error ? "" : " is ignored, as Kafka ignores it"));
-        const auto near = metadata::nearest_config_keys(ConfigResource::Broker, key);
-        if (!near.empty()) {
-            note.hint = fmt::format("did you mean '{}'?", near.front());
-            note.width = key.size();
-        }
+        suggest_key(key, note);
         notes.push_back(std::move(note));
     }
 }
@@ -147,6 +174,25 @@ void put_value(ConfigFile& file, const std::string& key, std::string value, Conf
     }
     file.values[key] = std::move(value);
     file.places[key] = place;
+}
+
+void put_error(ConfigFile& file, std::string_view key, std::string text) {
+    file.notes.push_back(note_at(file, key, NoteLevel::Error, std::move(text)));
+}
+
+bool may_continue_secret(std::string_view name) {
+    if (metadata::find_config_key(ConfigResource::Broker, name) != nullptr) return false;
+    return name.find('.') == std::string_view::npos || !std::all_of(name.begin(), name.end(), is_key_character);
+}
+
+std::optional<std::string> override_key(const std::string& text) {
+    const std::string key = text.substr(0, text.find('='));
+    if (key.empty() || key == text || !std::all_of(key.begin(), key.end(), is_key_character)) return std::nullopt;
+    return key;
+}
+
+std::string jaas_key(const std::string& listener, const std::string& mechanism) {
+    return config::listener_prefix(listener + "." + mechanism) + "sasl.jaas.config";
 }
 
 ConfigFile parse_config_text(std::string path, std::string text) {
@@ -213,11 +259,12 @@ std::vector<ConfigNote> check_config_file(const ConfigFile& file, bool strict) {
 }
 
 cli::ConfigText config_text(const std::string& path, const std::string& text) {
-    const ConfigFile file = parse_config_text(path, text);
+    ConfigFile file = parse_config_text(path, text);
     cli::ConfigText read;
     read.yaml = file.yaml;
     read.values = {file.values.begin(), file.values.end()};
     read.unreadable = first_error(file, file.notes);
+    complete_config(file);
     for (const ConfigNote& note : check_config_file(file, false)) {
         if (note.level == NoteLevel::Error) read.faults.insert(note.text);
     }
@@ -240,7 +287,7 @@ std::string print_notes(const ConfigFile& file, const std::vector<ConfigNote>& n
         const size_t index = static_cast<size_t>(note.line) - 1;
         if (note.hint.empty() || index >= file.lines.size()) continue;
         const std::string carets(std::max<size_t>(note.width, 1), '^');
-        out += fmt::format("{:>5} | {}\n", note.line, file.lines[index]);
+        out += fmt::format("{:>5} | {}\n", note.line, shown_line(file, note));
         out += fmt::format("{:>5} | {:>{}}{} {}\n", "", "", std::max(note.column - 1, 0), carets,
                            note.hint);
         for (const std::string& line : note.lines_instead)

@@ -28,6 +28,11 @@ struct ConfigNote {
     std::vector<std::string> lines_instead = {};  // printed below that: what to write there
 };
 
+/// The node's key for Java's property of the same name.
+inline constexpr const char* kJaasFileKey = "java.security.auth.login.config";
+/// "listener.name.clients.scram-sha-256.sasl.jaas.config"
+std::string jaas_key(const std::string& listener, const std::string& mechanism);
+
 struct ConfigPlace {
     int line = 0;
     int column = 0;
@@ -53,6 +58,13 @@ void parse_yaml(const std::string& text, ConfigFile& file);
 /// Notes the value under its key; a key seen before is a note (a warning in properties, where the
 /// last one wins, an error in YAML).
 void put_value(ConfigFile& file, const std::string& key, std::string value, ConfigPlace place);
+/// Notes an error at the place of the key; about the whole file where it has none.
+void put_error(ConfigFile& file, std::string_view key, std::string text);
+/// Whether a name that follows a secret's value may be the rest of that value, and so must not be
+/// printed: a line of a PEM key or JAAS text that lacks its continuation.
+bool may_continue_secret(std::string_view name);
+/// The key of one --override. Nothing when the text is not key=value; do not print it then.
+std::optional<std::string> override_key(const std::string& text);
 
 /// All notes: those of reading, unknown keys (errors in YAML; in properties warnings unless
 /// `strict`), values that are not valid, rules broken, keys without effect. Sorted by line.

@@ -3,6 +3,7 @@
 
 #include "app/config_file.h"
 #include "millrace/base/java_properties.h"
+#include "millrace/config/security_keys.h"
 
 namespace millrace::app {
 namespace {
@@ -26,12 +27,13 @@ void add_note(ConfigFile& file, const JavaProperty& property, NoteLevel level, s
 std::string value_of(ConfigFile& file, const JavaProperty& property) {
     const std::string& key = property.key;
     if (is_password(key)) return property.value;
-    if (property.utf8)
+    const bool shown = !config::may_hold_secret(key);
+    if (shown && property.utf8)
         add_note(file, property, NoteLevel::Warning,
                  fmt::format("'{}' is read as '{}', as Kafka reads it: in properties other letters "
                              "than English ones are written \\u00e9",
                              key, property.value));
-    if (property.value.find(" #") != std::string::npos)
+    if (shown && property.value.find(" #") != std::string::npos)
         add_note(file, property, NoteLevel::Warning,
                  fmt::format("'{}' holds all of '{}': a comment needs a line of its own", key,
                              property.value));
@@ -47,12 +49,19 @@ std::string value_of(ConfigFile& file, const JavaProperty& property) {
 }  // namespace
 
 void parse_properties(const std::string& text, ConfigFile& file) {
+    std::string secret;  // the key before, where it is one of a secret
     for (const JavaProperty& property : read_java_properties(text)) {
-        if (property.malformed)
+        if (property.malformed) {
             add_note(file, property, NoteLevel::Error, "Malformed \\uxxxx encoding.");
-        else
-            put_value(file, property.key, value_of(file, property),
-                      {property.line, property.column});
+        } else if (!secret.empty() && may_continue_secret(property.key)) {
+            add_note(file, property, NoteLevel::Warning,
+                     fmt::format("this line sets no known key and is ignored; if it belongs to '{}', end the "
+                                 "line before it with a backslash",
+                                 secret));
+        } else {
+            put_value(file, property.key, value_of(file, property), {property.line, property.column});
+            secret = config::is_secret_key(property.key) ? property.key : "";
+        }
     }
 }
 

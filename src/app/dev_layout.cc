@@ -20,6 +20,7 @@
 #include "app/process_limits.h"
 #include "cli/text/output.h"
 #include "cli/text/plain_number.h"
+#include "millrace/config/security_keys.h"
 
 namespace millrace::app {
 
@@ -95,6 +96,12 @@ int count_brokers(const DevClusterOptions& options, const std::optional<Grid>& g
         "say how many with --brokers"};
 }
 
+std::pair<std::string, std::string> split_override(const std::string& text) {
+    const auto key = override_key(text);
+    if (!key) throw Failure{cli::kUsage, "an --override is not key=value", "write --override key=value"};
+    return {*key, text.substr(key->size() + 1)};
+}
+
 std::string config_text(const DevNode& node, const std::vector<DevNode>& nodes,
                         const std::string& host, const std::vector<std::string>& overrides,
                         const metadata::ConfigMap& security) {
@@ -131,7 +138,7 @@ std::string config_text(const DevNode& node, const std::vector<DevNode>& nodes,
     for (const auto& [key, value] : security) map[key] = value;
     if (!node.rack.empty()) map["broker.rack"] = node.rack;
     for (const std::string& override : overrides) {
-        const auto [key, typed] = cli::key_value(override);
+        const auto [key, typed] = split_override(override);
         const std::string value = cli::plain_number(key, typed);
         if (std::find(std::begin(kOwnKeys), std::end(kOwnKeys), key) != std::end(kOwnKeys)) {
             throw Failure{cli::kUsage, fmt::format("every node has a {} of its own", key),
@@ -250,11 +257,12 @@ void check_dev_nodes(const std::vector<DevNode>& nodes, const DevClusterOptions&
     for (const DevNode& node : nodes) {
         const metadata::ConfigMap values = read_config_file(node.config_path).values;
         for (const std::string& override : options.overrides) {
-            const auto [key, value] = cli::key_value(override);
+            const auto [key, value] = split_override(override);
             const auto found = values.find(key);
             if (found != values.end() && found->second == cli::plain_number(key, value)) continue;
             throw Failure{cli::kUsage,
-                          fmt::format("{} holds a cluster without {}", options.data, override),
+                          fmt::format("{} holds a cluster without {}", options.data,
+                                      config::may_hold_secret(key) ? "this " + key : override),
                           fmt::format("write it into {}/*/server.properties, or give another "
                                       "--data DIR",
                                       options.data)};

@@ -11,16 +11,19 @@
 #include <map>
 #include <sstream>
 
+#include "app/image_script.h"
+#include "millrace/base/java_properties.h"
+#include "millrace/config/security_keys.h"
 #include "millrace/security/bearer_source.h"
 
 namespace millrace::app {
 namespace {
 
-constexpr const char* kOwnConfig = "/etc/millrace/millrace.yaml";
+constexpr uintmax_t kMountedFileBytesMax = 4 << 20;
 constexpr const char* kOwnData = "/var/lib/millrace";
 
 /// Where a server.properties is mounted that somebody wrote: apache/kafka's place, then Bitnami's.
-constexpr const char* kMountedConfigs[] = {"/mnt/shared/config/server.properties",
+constexpr const char* kMountedConfigs[] = {kApacheMountedConfig,
                                            "/bitnami/kafka/config/server.properties",
                                            "/opt/bitnami/kafka/config/server.properties"};
 /// apache/kafka's default: it counts where nobody says anything else.
@@ -46,6 +49,9 @@ constexpr std::string_view kForTheJvm[] = {
     "KAFKA_GC_LOG_OPTS",   "KAFKA_LOG4J_OPTS",
     "KAFKA_LOG4J_LOGGERS", "KAFKA_LOG4J_ROOT_LOGLEVEL",
     "KAFKA_DEBUG",         "KAFKA_TOOLS_LOG4J_LOGLEVEL"};
+/// Those whose -D options reach the broker's JVM; the last one counts. KAFKA_JMX_OPTS concerns JMX.
+constexpr const char* kJvmOptions[] = {"JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "KAFKA_HEAP_OPTS",
+                                       "KAFKA_JVM_PERFORMANCE_OPTS", "KAFKA_OPTS", "EXTRA_ARGS"};
 /// Neither keys nor worth a word.
 constexpr std::string_view kPassedOver[] = {
     "KAFKA_VERSION",       "KAFKA_HOME",         "KAFKA_ENABLE_KRAFT", "KAFKA_CLUSTER_ID",
@@ -83,16 +89,47 @@ std::string key_of(std::string_view rest, bool bitnami) {
 }
 
 /// apache/kafka hands STORAGE_FORMAT_ARGS to kafka-storage; the option may stand before or at its value.
-std::string initial_controllers_of(const std::string& arguments) {
+std::vector<std::string> format_option(const std::string& arguments, std::string_view long_name,
+                                       std::string_view short_name) {
+    std::vector<std::string> values;
     std::istringstream words(arguments);
     std::string word;
     while (words >> word) {
-        for (const std::string_view name : {"--initial-controllers", "-I"}) {
-            if (word == name && words >> word) return word;
-            if (word.starts_with(std::string(name) + "=")) return word.substr(name.size() + 1);
+        for (const std::string_view name : {long_name, short_name}) {
+            const bool joined = word.starts_with(std::string(name) + "=");
+            if (!joined && !(word == name && words >> word)) continue;
+            const std::string value = joined ? word.substr(name.size() + 1) : word;
+            values.push_back(unquoted(value).value_or(value));
+            break;
         }
     }
-    return "";
+    return values;
+}
+
+void read_jvm_properties(Environment& environment) {
+    for (const char* name : kJvmOptions) {
+        const auto options = environment.variables.find(name);
+        if (options == environment.variables.end()) continue;
+        std::istringstream words(unquoted(options->second).value_or(options->second));
+        for (std::string word; words >> word;) {
+            if (!word.starts_with("-D")) continue;
+            const size_t equals = std::min(word.find('='), word.size());
+            const std::string value = word.substr(std::min(equals + 1, word.size()));
+            environment.jvm_properties[word.substr(2, equals - 2)] = {name, unquoted(value).value_or(value)};
+        }
+    }
+}
+
+/// What Kafka reads after its image has written the variable into server.properties.
+std::string value_as_property(const std::string& name, const std::string& value, Environment& environment) {
+    std::optional<std::string> text = unescape_java_value(value);
+    if (!text) {
+        environment.faults.push_back(name + " has a malformed \\uxxxx escape; a backslash is written \\\\");
+        return "";
+    }
+    text->erase(0, text->find_first_not_of(" \t\r\n"));
+    text->erase(text->find_last_not_of(" \t\r\n") + 1);
+    return *text;
 }
 
 struct Prefix {
@@ -138,7 +175,7 @@ void choose_data_place(ConfigFile& file, const std::string& path, const Environm
     }
     const bool said = has_value(file, "log.dirs") || has_value(file, "log.dir");
     // The image's own config names the image's own volume, for whoever mounts no other.
-    if (said && (path != kOwnConfig || file.values["log.dirs"] != kOwnData)) return;
+    if (said && (path != kImageConfig || file.values["log.dirs"] != kOwnData)) return;
     std::vector<std::string> places;
     for (const DataPlace& other : kDataPlaces) {
         if (files.is_mounted(other.volume)) places.emplace_back(other.logs);
@@ -157,7 +194,7 @@ std::string first_config(const Environment& environment, const ContainerFiles& f
     const bool whole = std::any_of(environment.config.begin(), environment.config.end(),
                                    [](const auto& v) { return v.key == "process.roles"; });
     if (whole) return "";
-    return files.exists(kDefaultConfig) ? kDefaultConfig : kOwnConfig;
+    return files.exists(kDefaultConfig) ? kDefaultConfig : kImageConfig;
 }
 
 }  // namespace
@@ -172,30 +209,37 @@ Environment read_environment(const std::vector<std::string>& entries) {
         const std::string name = entry.substr(0, equals);
         const std::string value = entry.substr(equals + 1);
         if (name.ends_with("CLUSTER_ID")) ids[name] = value;
-        if (name == "STORAGE_FORMAT_ARGS")
-            found.initial_controllers = initial_controllers_of(value);
-        const auto allowed_urls = name == "KAFKA_OPTS" ? security::allowed_urls_of(value) : std::nullopt;
-        if (allowed_urls) {  // the one property of the JVM that means something here
-            const std::string key(security::kAllowedUrlsKey);
-            by_key.try_emplace(key, 1, ConfigVariable{name, key, *allowed_urls});
-        } else if (contains(kForTheJvm, name)) {
-            found.for_the_jvm.push_back(name);
+        found.variables[name] = value;
+        if (name == "STORAGE_FORMAT_ARGS") {
+            const auto voters = format_option(value, "--initial-controllers", "-I");
+            if (!voters.empty()) found.initial_controllers = voters.front();
+            found.scram_users = format_option(value, "--add-scram", "-S");
         }
+        if (contains(kForTheJvm, name)) found.for_the_jvm.push_back(name);
         if (contains(kForTheJvm, name) || contains(kPassedOver, name)) continue;
+        if (is_secrets_variable(name) || is_bitnami_variable(name)) continue;
         for (const Prefix& prefix : kPrefixes) {
             if (!name.starts_with(prefix.text) || name.size() == prefix.text.size()) continue;
             const std::string_view rest = std::string_view(name).substr(prefix.text.size());
             if (is_service_link(rest, value)) break;
-            // Bitnami's image passes over what is empty; apache/kafka sets it to nothing.
-            if (prefix.bitnami && value.empty()) break;
             const std::string key = key_of(rest, prefix.bitnami);
+            // In files for Bitnami's image an empty value means the default, except for this key.
+            if (prefix.bitnami && value.empty() && !key.ends_with("ssl.endpoint.identification.algorithm")) break;
             auto& [rank, variable] = by_key[key];
             if (prefix.rank > rank) {
                 rank = prefix.rank;
-                variable = {name, key, value};
+                variable = {name, key, name.starts_with("KAFKA_") ? value_as_property(name, value, found) : value};
             }
             break;
         }
+    }
+    read_jvm_properties(found);
+    // The properties of the JVM that are keys here.
+    for (const std::string& key : {std::string(security::kAllowedUrlsKey), std::string(kJaasFileKey)}) {
+        const auto property = found.jvm_properties.find(key);
+        if (property == found.jvm_properties.end()) continue;
+        by_key.try_emplace(key, 1, ConfigVariable{property->second.variable, key, property->second.value});
+        std::erase(found.for_the_jvm, property->second.variable);
     }
     for (auto& [key, ranked] : by_key)
         found.config.push_back(std::move(ranked.second));
@@ -234,7 +278,16 @@ ContainerFiles own_files() {
         }
         return false;
     };
-    return {exists, is_mounted};
+    const auto read = [](const std::string& path) -> std::optional<std::string> {
+        std::error_code error;
+        const uintmax_t size = std::filesystem::file_size(path, error);
+        if (error || size > kMountedFileBytesMax) return std::nullopt;
+        std::string text(size, '\0');
+        std::ifstream in(path, std::ios::binary);
+        if (!in.read(text.data(), static_cast<std::streamsize>(size))) return std::nullopt;
+        return text;
+    };
+    return {exists, is_mounted, read};
 }
 
 void apply_environment(const Environment& environment, ConfigFile& file) {

@@ -4,9 +4,13 @@
 // Sources: apache/kafka (its KafkaDockerWrapper) and Confluent's image: KAFKA_LOG_DIRS is log.dirs,
 // one underscore a dot, two an underscore, three a hyphen. Bitnami's: KAFKA_CFG_LOG_DIRS, every
 // underscore a dot. MILLRACE_LOG_DIRS is read like KAFKA_LOG_DIRS and counts more.
+// Those images write values into a properties file, so KAFKA_* values have its escapes; MILLRACE_*
+// values are taken as they are. image_script.h has what their start scripts do beyond that.
 #pragma once
 
 #include <functional>
+#include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -25,11 +29,26 @@ struct ConfigVariable {
 /// The `path` of a config that variables alone describe; `storage format -c environment` reads it, too.
 inline constexpr const char* kEnvironmentPath = "environment";
 
+/// The config that the image falls back to: a single node.
+inline constexpr const char* kImageConfig = "/etc/millrace/millrace.yaml";
+/// Where apache/kafka looks for a mounted config.
+inline constexpr const char* kApacheMountedConfig = "/mnt/shared/config/server.properties";
+
+/// -Dname=value in KAFKA_OPTS or another variable with options of the JVM.
+struct JvmProperty {
+    std::string variable;
+    std::string value;
+};
+
 struct Environment {
     std::vector<ConfigVariable> config;    // by key; of two for one key the one that counts
     std::string cluster_id;                // CLUSTER_ID, or the names that Bitnami gives it
     std::string initial_controllers;       // --initial-controllers of STORAGE_FORMAT_ARGS
     std::vector<std::string> for_the_jvm;  // KAFKA_HEAP_OPTS and its kin: nothing here to apply to
+    std::vector<std::string> scram_users;  // for new directories, as --add-scram takes them
+    std::map<std::string, JvmProperty> jvm_properties;
+    std::map<std::string, std::string> variables;  // all of them, as they are
+    std::vector<std::string> faults;               // variables that cannot be read
 };
 
 /// `entries` are NAME=value, as the process has them. What container platforms set by themselves
@@ -44,6 +63,8 @@ bool in_container();
 struct ContainerFiles {
     std::function<bool(const std::string& path)> exists;
     std::function<bool(const std::string& path)> is_mounted;
+    /// Nothing for a file that cannot be read, or is larger than a config file may be.
+    std::function<std::optional<std::string>(const std::string& path)> read;
 };
 ContainerFiles own_files();
 

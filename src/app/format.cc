@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "app/config_file.h"
+#include "app/config_sources.h"
 #include "app/data_directories.h"
 #include "app/environment.h"
 #include "cli/text/output.h"
@@ -37,9 +38,8 @@ struct Flags {
 };
 
 config::BrokerConfig load_config(const std::string& path) {
-    const ConfigFile file = path == kEnvironmentPath
-                                ? container_config("", own_environment(), own_files())
-                                : read_config_file(path);
+    ConfigFile file = path == kEnvironmentPath ? own_container_config() : read_config_file(path);
+    if (path != kEnvironmentPath) complete_config(file);
     if (!file.readable()) {
         throw Failure{cli::kUsage, first_error(file, file.notes),
                       "correct it; `millrace config check " + path + "` looks again"};

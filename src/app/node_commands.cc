@@ -17,6 +17,7 @@
 #include <utility>
 
 #include "app/config_file.h"
+#include "app/config_sources.h"
 #include "app/dev_cluster.h"
 #include "app/dev_security.h"
 #include "app/dev_signals.h"
@@ -24,12 +25,14 @@
 #include "app/format.h"
 #include "app/node_tls.h"
 #include "app/node_tokens.h"
+#include "app/ready_probe.h"
 #include "app/run.h"
 #include "cli/cluster/feature_commands.h"
 #include "cli/did_you_mean.h"
 #include "cli/text/output.h"
 #include "cli/text/plain_number.h"
 #include "cli/text/standard_output.h"
+#include "millrace/config/security_keys.h"
 #include "millrace/security/bearer_source.h"
 
 namespace millrace::app {
@@ -50,14 +53,13 @@ struct StartOptions {
 };
 
 void apply_overrides(ConfigFile& file, const std::vector<std::string>& overrides) {
-    for (const std::string& text : overrides) {
-        const size_t equals = text.find('=');
-        if (equals == std::string::npos || equals == 0) {
-            throw Failure{cli::kUsage, fmt::format("'{}' is not key=value", text),
+    for (size_t i = 0; i < overrides.size(); ++i) {
+        const std::string key = override_key(overrides[i]).value_or("");
+        if (key.empty()) {
+            throw Failure{cli::kUsage, fmt::format("--override number {} is not key=value", i + 1),
                           "write --override key=value"};
         }
-        const std::string key = text.substr(0, equals);
-        file.values[key] = cli::plain_number(key, text.substr(equals + 1));
+        file.values[key] = cli::plain_number(key, overrides[i].substr(key.size() + 1));
         file.places.erase(key);
     }
 }
@@ -84,12 +86,9 @@ ConfigFile read_start_config(StartOptions& options, Environment& environment) {
     environment = own_environment();
     if (!options.file.empty()) read_config(options.file);  // whether it is there
     ConfigFile file = container_config(options.file, environment, own_files());
-    std::cerr << "config: " << file.path << '\n' << describe_environment(environment);
     if (options.cluster_id.empty()) options.cluster_id = environment.cluster_id;
-    if (options.initial_controllers.empty())
-        options.initial_controllers = environment.initial_controllers;
     // Nodes of one compose file that name no id find each other by the one of Kafka's image.
-    if (options.cluster_id.empty() && file.path == kEnvironmentPath)
+    if (options.cluster_id.empty() && (file.path == kEnvironmentPath || file.path == kApacheMountedConfig))
         options.cluster_id = kImageClusterId;
     return file;
 }
@@ -116,8 +115,18 @@ void print_ready_json(const char* kind, const config::BrokerConfig& config,
 
 void start(Context& context, StartOptions options) {
     Environment environment;
+    // First: after `--override key secret` the secret would be reported as a missing file.
+    ConfigFile overrides;
+    apply_overrides(overrides, options.overrides);
     ConfigFile file = read_start_config(options, environment);
     apply_overrides(file, options.overrides);
+    complete_config(file, environment, own_files());
+    if (options.environment || in_container())
+        std::cerr << "config: " << file.path << '\n' << describe_environment(environment);
+    if (const auto krb5 = environment.jvm_properties.find("java.security.krb5.conf");
+        krb5 != environment.jvm_properties.end()) {
+        setenv("KRB5_CONFIG", krb5->second.value.c_str(), 0);
+    }
     auto notes = check_config_file(file, options.strict);
     name_variables(environment, notes);
     if (any_error(notes)) {
@@ -135,7 +144,9 @@ void start(Context& context, StartOptions options) {
     RunOptions run;
     run.config_path = file.path;
     run.cluster_id = options.cluster_id;
-    run.initial_controllers = options.initial_controllers;
+    run.initial_controllers =
+        options.initial_controllers.empty() ? environment.initial_controllers : options.initial_controllers;
+    run.scram_users = environment.scram_users;
     run.format_if_empty = true;
     run.json = context.json();
     cli::go_on_without_output();  // a node does not end because a log of its output is full
@@ -199,11 +210,14 @@ metadata::ConfigMap dev_config(const DevClusterOptions& options, int port) {
             map[key] = value;
         }
     }
-    ConfigFile overrides;
-    apply_overrides(overrides, options.overrides);
-    for (const auto& [key, value] : overrides.values)
-        map[key] = value;
-    return map;
+    ConfigFile file;
+    file.values = std::move(map);
+    apply_overrides(file, options.overrides);
+    complete_config(file);
+    for (const config::ConfigWarning& refused : config::unapplied_security_keys(file.values))
+        put_error(file, refused.key, refused.text);
+    if (!file.readable()) throw Failure{cli::kUsage, file.notes.front().text, "correct the --override"};
+    return file.values;
 }
 
 /// A temporary directory, removed with everything in it at the end.
@@ -335,9 +349,18 @@ void check_stores(const ConfigFile& file, std::vector<ConfigNote>& notes) {
 }
 
 void check(Context& context, const CheckOptions& options) {
-    const ConfigFile file = read_config(options.file);
+    Environment environment;
+    ConfigFile file;
+    if (options.file == kEnvironmentPath && !std::filesystem::exists(options.file)) {
+        environment = own_environment();
+        file = container_config("", environment, own_files());
+    } else {
+        file = read_config(options.file);
+    }
+    complete_config(file, environment, own_files());
     auto notes = check_config_file(file, options.strict);
     check_stores(file, notes);
+    name_variables(environment, notes);
     if (context.json()) {
         cli::Json items = cli::Json::array();
         for (const ConfigNote& note : notes) {
@@ -472,6 +495,7 @@ std::vector<std::string> release_levels(const std::optional<std::string>& releas
 }  // namespace
 
 void add_node_commands(cli::Command root, Context& context) {
+    if (in_container()) context.ask_own_node = ask_own_node;
     cli::Command command = root.add_subcommand("start", "run a node in the foreground");
     auto options = std::make_shared<StartOptions>();
     command->add_option("file", options->file, "server.properties or YAML");

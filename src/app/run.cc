@@ -23,6 +23,7 @@
 #include "app/process_facts.h"
 #include "app/process_limits.h"
 #include "app/service_manager.h"
+#include "app/startup_probes.h"
 #include "cli/report.h"
 #include "millrace/admin/admin_pages.h"
 #include "millrace/admin/api.h"
@@ -98,6 +99,10 @@ std::string fix_for(const Status& status, const RunOptions& options) {
             return "look at the message: millrace storage info -c " + config +
                    " shows what is on disk";
         case Errc::Corrupt: return fix_of(status.errc());
+        case Errc::Unsupported:
+            if (status.message().find("remote.storage.enable") == std::string::npos) return fix_of(status.errc());
+            return "start Kafka on this directory again; then reassign these topics to other Kafka brokers, or "
+                   "disable tiering on them (that deletes their remote records)";
         default: return "see the log lines above";
     }
 }
@@ -275,6 +280,8 @@ class Run {
     }
 
     int run() {
+        // First, because every step below may wait: for a disk, for other voters, for a name server.
+        if (const int code = listen_for_admin(); code != kExitOk) return code;
         try {
             unify_directories(config_);
         } catch (const cli::Failure& failure) {
@@ -323,7 +330,7 @@ class Run {
 
     /// Users of SCRAM are made with the directories, or by somebody who is logged in already.
     bool nobody_could_log_in() const {
-        if (!config_.broker_role || !config_.controller_role) return false;
+        if (!config_.broker_role || !config_.controller_role || !options_.scram_users.empty()) return false;
         const auto layers = config::config_layers(config_, nullptr, nullptr);
         return std::all_of(config_.advertised_listeners.begin(), config_.advertised_listeners.end(),
                            [&](const config::Listener& listener) {
@@ -364,6 +371,7 @@ class Run {
         format.cluster_id = options_.cluster_id.empty()
                                 ? Uuid::from_random_bits(rng.next(), rng.next()).to_string()
                                 : options_.cluster_id;
+        format.scram = options_.scram_users;
         const bool dynamic = format.has_controller_role && !format.has_static_voters;
         format.standalone = dynamic && options_.initial_controllers.empty();
         if (dynamic && !format.standalone)
@@ -407,6 +415,7 @@ class Run {
         if (port.ok()) {
             (*wanted)->port = *port;
             log_info(kLog, "metrics and health at {}", (*wanted)->to_string());
+            probes_ = std::make_unique<StartupProbes>(http_);
             return kExitOk;
         }
         if (!config_.raw.contains("admin.listeners")) {
@@ -451,7 +460,7 @@ class Run {
             ports_.push_back(*port);
         }
         advertise_host_name(config_);
-        return listen_for_admin();
+        return kExitOk;
     }
 
     void learn_port(config::Listener& listener, uint16_t port) {
@@ -469,6 +478,7 @@ class Run {
 
     void start() {
         const Status status = node_->start();
+        probes_.reset();
         if (!status.ok()) {
             const std::string& cluster_id = node_->cluster_id();
             const bool one_new = status.errc() == Errc::NotFound && !cluster_id.empty();
@@ -586,6 +596,7 @@ class Run {
                               if (admin::Api::serves(request.target)) return api_.serve(request, std::move(reply));
                               pages_.serve(request, std::move(reply));
                           }};
+    std::unique_ptr<StartupProbes> probes_;  // until the control shard answers
     std::unique_ptr<broker::Node> node_;
     decltype(metadata::Image::client_quotas) quotas_followed_;  // by the server
     std::vector<int> ports_;

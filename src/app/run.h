@@ -3,6 +3,7 @@
 
 #include <functional>
 #include <string>
+#include <vector>
 
 #include "millrace/config/config.h"
 
@@ -15,6 +16,7 @@ struct RunOptions {
     bool format_if_empty = false;   // `dev` and `start`, where first_start.h allows it
     std::string cluster_id;         // of a directory that is formatted; empty: a new one
     std::string initial_controllers;  // of a new dynamic quorum, as storage format takes them
+    std::vector<std::string> scram_users;  // of a directory that is formatted, as --add-scram takes them
     std::string config_path;        // for messages; empty when made by `dev`
     /// Called once, when the node serves clients, with the ports that were bound in the order of
     /// BrokerConfig::listeners.

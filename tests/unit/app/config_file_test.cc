@@ -72,6 +72,7 @@ TEST(Yaml, FlatAndNestedKeysMeanTheSame) {
           {"log.retention.hours", "48"}}},
         {"broker.rack: 7d", {{"broker.rack", "7d"}}},
         {"", {}},
+        {"---\na: 1\n---\n---\nb: 2\n...\n", {{"a", "1"}, {"b", "2"}}},
     };
     for (const ParseCase& c : cases) {
         const ConfigFile file = parse_config_text("x.yaml", c.text);
@@ -86,6 +87,12 @@ TEST(Yaml, FaultsNameTheirLine) {
         {"log.dirs: /a\nlog:\n  dirs: /b", 3, "'log.dirs' is set twice (first at line 1)"},
         {"a: 1\nb:\n", 2, "'b' has no value; write \"\" for the empty one"},
         {"a: [1, 2\nb: 3", 2, "end of sequence flow not found"},
+        {"a: 1\n---\na: 2", 3, "'a' is set twice (first at line 1)"},
+        {"a: 1\n---\n- b", 3, "the file must be a map of keys to values"},
+        {",", 1, "this text is outside of the map before it; check its indentation, or put --- before it"},
+        {"  a: 1\nb: 2", 2, "this text is outside of the map before it; check its indentation, or put --- before it"},
+        {"a: 1\nb: !c d", 2, "the value of 'b' must be text; put it in quotes"},
+        {"a: &a {b: *a, c: *a, d: *a}", 1, "the file has more than 100000 keys and list items"},
         {"- a\n- b", 1, "the file must be a map of keys to values"},
     };
     for (const auto& [text, line, message] : cases) {
@@ -141,6 +148,59 @@ TEST(ConfigCheck, TheAuthorizersOwnKeysAreKnown) {
     ASSERT_EQ(notes.size(), 2U);
     EXPECT_FALSE(any_error(notes));
     EXPECT_NE(notes[0].text.find("authorizer.class.name"), std::string::npos);
+}
+
+TEST(ConfigCheck, NoNoteQuotesASecret) {
+    const std::string jaas = "listener.name.plaintext.plain.sasl.jaas.config";
+    const std::pair<const char*, std::string> cases[] = {
+        {"n.properties", jaas + "=m required a=\"s3cret #1\";"},
+        {"n.properties", jaas + "=m required a=\"s3cret\xC3\xA9\";"},
+        {"n.properties", jaas + "=m required\n  user_a=\"s3cret #\"\n  \"s3cret\";"},
+        {"n.properties", "ssl.keystore.key=-----BEGIN\ns3cret+/\ns3cret+/\n-----END"},
+        {"n.properties", "ssl.keystore.pasword=s3cret #"},
+        {"n.properties", "delegation.token.master.key=s3cret #"},
+        {"n.yaml", "ssl.key.password: {s3cret}"},
+        {"n.yaml", "ssl.key.password: {s3cret: 1}"},
+        {"n.yaml", "ssl.key.password: [s3cret]"},
+        {"n.yaml", "ssl.key.password: !s3cret x"},
+        {"n.yaml", "ssl.key.password: *s3cret"},
+        {"n.yaml", "ssl.key.password: \"\\s3cret\""},
+        {"n.yaml", "ssl: {key.password: a,s3cret}"},
+        {"n.yaml", "ssl: {protocl: a, key.password: [s3cret]}"},
+        {"n.yaml", "ssl.key.pasword: s3cret"}};
+    for (const auto& [name, line] : cases) {
+        const ConfigFile file = parse_config_text(name, kNode + line);
+        const auto notes = check_config_file(file, false);
+        EXPECT_TRUE(!file.yaml || any_error(notes)) << line;
+        const std::string printed = print_notes(file, notes);
+        EXPECT_EQ(printed.find("s3cret"), std::string::npos) << printed;
+        EXPECT_FALSE(printed.find(": s\n") != std::string::npos) << printed;
+    }
+    EXPECT_EQ(override_key("ssl.key.password=a=b"), "ssl.key.password");
+    for (const char* text : {"s3cret", "=s3cret", "ssl.key.password:s3cret==", "ssl.key.password s3cret="})
+        EXPECT_EQ(override_key(text), std::nullopt) << text;
+}
+
+TEST(ConfigCheck, ASecuritySettingWithoutEffectIsAnError) {
+    const auto refused = [](const char* line) {
+        return any_error(check_config_file(parse_config_text("n.properties", kNode + std::string(line)), false));
+    };
+    for (const char* line :
+         {"ssl.client.authentication=required", "authoriser.class.name=a.B", "super.user=User:a",
+          "confluent.authorizer.access.rule.providers=CONFLUENT", "security.protocol=SSL", "sasl.mechanism=PLAIN",
+          "listener.name.plaintxt.ssl.client.auth=required", "listener.name.PLAINTEXT.ssl.client.auth=required",
+          "listener.name.plaintext.ssl.clientauth=required", "listener.name.plaintext.authorizer.class.name=a.B",
+          "listener.name.plaintext.scram-sha-1.sasl.jaas.config=x", "security.providers=a.B", "ssl.provider=BCFIPS",
+          "ssl.trustmanager.algorithm=Spiffe", "listener.name.plaintext.plain.sasl.login.class=a.B"}) {
+        EXPECT_TRUE(refused(line)) << line;
+    }
+    for (const char* line :
+         {"security.protocol=plaintext", "ssl.trustmanager.algorithm=SunX509", "ssl.ocsp.enable=false", "ssl.other=",
+          "confluent.metrics.reporter.sasl.mechanism=PLAIN", "zookeeper.set.acl=true", "auto.other=1",
+          "listener.name.ssl.ssl.client.auth=required", "listener.name.other.max.connections=1",
+          "listener.name.admin.ssl.client.auth=required", "listener.name.ssl.other=1"}) {
+        EXPECT_FALSE(refused(line)) << line;
+    }
 }
 
 TEST(ConfigCheck, FaultsAreShownAtTheirKeys) {

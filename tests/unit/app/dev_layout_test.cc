@@ -66,7 +66,7 @@ TEST(DevLayout, RefusesPortsBeyondTheLast) {
 TEST(DevLayout, RefusesOverridesThatNoNodeCouldStartWith) {
     for (const auto& [text, error] : std::vector<std::pair<std::string, std::string>>{
              {"num.io.threads=many", "num.io.threads"},
-             {"no value", "'no value' is not key=value"},
+             {"no value", "an --override is not key=value"},
              {"node.id=7", "every node has a node.id of its own"}}) {
         DevClusterOptions options = new_cluster(3, "");
         options.overrides = {text};

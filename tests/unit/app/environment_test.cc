@@ -30,6 +30,13 @@ TEST(Environment, NamesAreReadAsTheImagesOfKafkaReadThem) {
         {"KAFKA_CFG_NUM_PARTITIONS=3", "num.partitions", "3"},
         {"KAFKA_CFG_LISTENER_NAME_SASL_SSL_X=y", "listener.name.sasl_ssl.x", "y"},
         {"KAFKA_CFG_NUM_PARTITIONS=", nullptr, ""},
+        {"KAFKA_CFG_SSL_ENDPOINT_IDENTIFICATION_ALGORITHM=", "ssl.endpoint.identification.algorithm", ""},
+        // Values have the escapes of a properties file, except with Millrace's own prefix.
+        {"KAFKA_A=x \\\n   y\\nz\\\\w\\u00e9\xC3\xA9\n", "a", "x y\nz\\w\xC3\xA9\xC3\xA9"},
+        {"KAFKA_CFG_A=two\nlines", "a", "two\nlines"},
+        {"MILLRACE_A=x\\ny", "a", "x\\ny"},
+        {"KAFKA_SSL_KEYSTORE_FILENAME=a.jks", nullptr, ""},
+        {"KAFKA_CLIENT_PASSWORDS_FILE=/run/secrets/a", nullptr, ""},
         {"MILLRACE_BROKER_RACK=FD0UD1", "broker.rack", "FD0UD1"},
         {"MILLRACE_BOOTSTRAP=h:9092", nullptr, ""},
         {"MILLRACE_CONTAINER=yes", nullptr, ""},
@@ -79,14 +86,16 @@ TEST(Environment, TheVotersOfANewQuorumAreArgumentsOfTheFormat) {
                   voters);
     }
     EXPECT_EQ(read_environment({"STORAGE_FORMAT_ARGS=--standalone"}).initial_controllers, "");
+    EXPECT_EQ(read_environment({"STORAGE_FORMAT_ARGS=-S 'A=[name=a]' --add-scram=B=[name=b]"}).scram_users,
+              (std::vector<std::string>{"A=[name=a]", "B=[name=b]"}));
 }
 
 TEST(Environment, SaysWhatCameFromIt) {
     const Environment environment = read_environment(
         {"KAFKA_NODE_ID=1", "KAFKA_HEAP_OPTS=-Xmx1g", "KAFKA_SSL_KEY_PASSWORD=secret",
-         "KAFKA_CLIENT_PASSWORDS=secret"});
+         "KAFKA_APP_PASSWORD=secret"});
     EXPECT_EQ(describe_environment(environment),
-              "config: client.passwords=[hidden] (KAFKA_CLIENT_PASSWORDS)\n"
+              "config: app.password=[hidden] (KAFKA_APP_PASSWORD)\n"
               "config: node.id=1 (KAFKA_NODE_ID)\n"
               "config: ssl.key.password=[hidden] (KAFKA_SSL_KEY_PASSWORD)\n"
               "config: KAFKA_HEAP_OPTS is for a JVM, and there is none here\n");
@@ -101,7 +110,8 @@ TEST(Environment, SaysWhatCameFromIt) {
 /// A file system with these files and mounts.
 ContainerFiles files(const std::set<std::string>& there, const std::set<std::string>& mounts) {
     return {[there](const std::string& path) { return there.contains(path); },
-            [mounts](const std::string& path) { return mounts.contains(path); }};
+            [mounts](const std::string& path) { return mounts.contains(path); },
+            [](const std::string&) { return std::optional<std::string>(); }};
 }
 
 std::string value_of(const ConfigFile& file, const char* key) {
