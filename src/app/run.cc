@@ -145,6 +145,7 @@ net::ListenerOptions listener_options(const config::BrokerConfig& config, const 
     options.name = listener.name;
     options.kind = controller ? api::ListenerKind::Controller : api::ListenerKind::Broker;
     options.security = listener.protocol;
+    options.is_inter_broker = listener.name == config.inter_broker_listener_name;
     options.host = host_to_bind(config, listener);
     options.port = static_cast<uint16_t>(listener.port);
     const auto layers = config::config_layers(config, nullptr, nullptr);
@@ -200,8 +201,8 @@ NodeSize size_of(const config::BrokerConfig& config) {
 net::ServerLimits server_limits(const config::DynamicSettings& settings,
                                 const NodeSize& size) {
     net::ServerLimits limits;
-    limits.max_connections =
-        std::min(static_cast<uint32_t>(settings.max_connections), size.connections);
+    limits.max_connections = static_cast<uint32_t>(settings.max_connections);
+    limits.sockets_max = size.connections;
     limits.max_creation_rate = static_cast<uint32_t>(settings.max_connection_creation_rate);
     limits.max_connections_per_ip = static_cast<uint32_t>(settings.max_connections_per_ip);
     for (const auto& [host, count] : settings.max_connections_per_ip_overrides) {
