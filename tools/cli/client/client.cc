@@ -15,6 +15,7 @@
 #include <cstring>
 
 #include "cli/client/login_user.h"
+#include "cli/client/tls_alert.h"
 #include "cli/interrupt.h"
 #include "cli/text/number_text.h"
 #include "cli/text/output.h"
@@ -58,16 +59,30 @@ Address parse_address(const std::string& text) {
 
 }  // namespace
 
-Connection::Connection(Address address, TimePoint deadline, std::string client_id,
-                       std::shared_ptr<const transport::TlsContext> tls)
-    : address_(std::move(address)), client_id_(std::move(client_id)) {
+Connection::Connection(Address address, std::string client_id)
+    : address_(std::move(address)), client_id_(std::move(client_id)) {}
+
+void Connection::open(const std::shared_ptr<const transport::TlsContext>& tls, TimePoint deadline) {
     connect_to_host(deadline);
-    encrypt(std::move(tls), deadline);
+    encrypt(tls, deadline);
     negotiate(deadline);
 }
 
+Connection::Connection(Address address, TimePoint deadline, std::string client_id,
+                       std::shared_ptr<const transport::TlsContext> tls)
+    : Connection(std::move(address), std::move(client_id)) {
+    open(tls, deadline);
+}
+
 Connection::Connection(Address address, TimePoint deadline, std::string client_id)
-    : Connection(std::move(address), deadline, std::move(client_id), tls_of_connections()) {
+    : Connection(std::move(address), std::move(client_id)) {
+    try {
+        open(tls_of_connections(), deadline);
+    } catch (const Failure& failure) {
+        if (!was_ended_) throw;
+        throw diagnose_opening(failure, deadline);
+    }
+    may_lack_login_ = !has_sasl_user();
     log_in_for(stream_.descriptor(), address_.to_string(), [&](const Buffer& request) {
         constexpr size_t kCorrelationAt = 4;
         wire::RequestHead head;
@@ -128,6 +143,7 @@ void Connection::encrypt(std::shared_ptr<const transport::TlsContext> context, T
         const transport::StreamState state = stream_.shake_hands();
         if (state == transport::StreamState::Open) return;
         if (state != transport::StreamState::Blocked) {
+            was_ended_ = true;
             throw Failure{kNoConnection, fmt::format("{}: {}", address_.to_string(), stream_.problem()),
                           "look at the listener's protocol and at the ssl.* keys of --command-config"};
         }
@@ -165,7 +181,9 @@ int16_t Connection::pick_version(int16_t api_key, const char* name, int16_t lowe
                                  int16_t highest) const {
     const auto found = versions_.find(api_key);
     if (found == versions_.end() || found->second.low > highest || found->second.high < lowest) {
-        throw Failure{kFailed, fmt::format("{} does not serve {}", address_.to_string(), name), ""};
+        const bool is_controller = !serves<wire::MetadataRequest>();
+        throw Failure{kFailed, fmt::format("{} does not serve {}", address_.to_string(), name),
+                      is_controller ? "this is a controller listener: give the address of a broker with -b" : ""};
     }
     return std::min(highest, found->second.high);
 }
@@ -204,21 +222,17 @@ void Connection::send_all(wire::Writer& writer, TimePoint deadline) {
     }
     const auto flat = writer.finish_frame().flatten();
     if (!flat.ok()) throw Failure{kFailed, flat.status().message(), ""};
-    const auto lost = [&] {
-        return Failure{kNoConnection,
-                       fmt::format("connection to {} lost: {}", address_.to_string(), stream_.problem()), ""};
-    };
     for (size_t done = 0; done < flat->size();) {
         const iovec rest{const_cast<uint8_t*>(flat->data()) + done, flat->size() - done};
         const transport::Stream::Moved moved = stream_.write(&rest, 1);
         done += moved.bytes;
         if (moved.state == transport::StreamState::Blocked) wait_for(POLLOUT, deadline);
-        if (moved.state == transport::StreamState::Broken) throw lost();
+        if (moved.state == transport::StreamState::Broken) ended(stream_.problem(), deadline);
     }
     for (;;) {
         const transport::StreamState state = stream_.flush();
         if (state == transport::StreamState::Open) return;
-        if (state == transport::StreamState::Broken) throw lost();
+        if (state == transport::StreamState::Broken) ended(stream_.problem(), deadline);
         wait_for(POLLOUT, deadline);
     }
 }
@@ -232,20 +246,23 @@ void Connection::receive(uint8_t* into, size_t size, TimePoint deadline) {
         if (moved.state == transport::StreamState::Blocked && size > 0) {
             wait_for(POLLIN, deadline);
         } else if (moved.state == transport::StreamState::Ended || moved.state == transport::StreamState::Broken) {
-            const bool plain = !stream_.is_encrypted();
-            if (!versions_.empty() && moved.state == transport::StreamState::Ended) {
-                throw Failure{kNoConnection, fmt::format("{} closed the connection before it answered", address_.to_string()),
-                              "it stops or restarts: look whether it was done, else run the command again"};
-            }
-            throw Failure{kNoConnection,
-                          moved.state == transport::StreamState::Broken && !plain
-                              ? fmt::format("{}: {}", address_.to_string(), stream_.problem())
-                              : fmt::format("{} closed the connection", address_.to_string()),
-                          plain ? "is it a Kafka listener without TLS? else say security.protocol in a file for "
-                                  "--command-config"
-                                : "the broker's log says why"};
+            ended(moved.state == transport::StreamState::Broken ? stream_.problem() : "", deadline);
         }
     }
+}
+
+void Connection::ended(const std::string& why, TimePoint deadline) {
+    was_ended_ = true;
+    if (may_lack_login_) {
+        if (const auto failure = diagnose_missing_login(deadline)) throw *failure;
+    }
+    const std::string server = address_.to_string();
+    throw Failure{kNoConnection,
+                  why.empty() ? server + " closed the connection before it answered"
+                              : fmt::format("connection to {} lost: {}", server, why),
+                  versions_.empty() ? "the broker's log says why"
+                                    : "the broker may be stopping or restarting: check whether the request took "
+                                      "effect, else run the command again"};
 }
 
 Buffer Connection::exchange(wire::Writer& writer, const wire::RequestHead& head,
@@ -254,6 +271,8 @@ Buffer Connection::exchange(wire::Writer& writer, const wire::RequestHead& head,
     while (true) {
         uint8_t prefix[4];
         receive(prefix, sizeof prefix, deadline);
+        if (versions_.empty() && is_tls_alert(prefix)) ended("it answered with a TLS alert", deadline);
+        may_lack_login_ = false;
         const int32_t size = load_big<int32_t>(prefix);
         if (size < 4 || size > kResponseBytesMax) broken("the answer's size");
         Buffer frame = Buffer::allocate(static_cast<size_t>(size));

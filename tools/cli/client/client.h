@@ -75,6 +75,21 @@ class Connection {
     bool is_closed() const;
 
   private:
+    /// Not connected yet.
+    Connection(Address address, std::string client_id);
+    void open(const std::shared_ptr<const transport::TlsContext>& tls, TimePoint deadline);
+    /// The server ended the connection, by `why` where that is known.
+    [[noreturn]] void ended(const std::string& why, TimePoint deadline);
+
+    // In connection_diagnosis.cc. A listener closes a connection of the wrong protocol without an answer;
+    // these find out on a second connection what it expects. They send no credentials.
+    /// Why the connection ended before ApiVersions was answered.
+    Failure diagnose_opening(Failure failure, TimePoint deadline) const;
+    /// Nothing unless the listener requires SASL.
+    std::optional<Failure> diagnose_missing_login(TimePoint deadline) const;
+    bool listener_uses_tls(TimePoint deadline) const;
+    bool listener_is_plaintext(TimePoint deadline) const;
+
     int16_t pick_version(int16_t api_key, const char* name, int16_t lowest, int16_t highest) const;
     wire::RequestHead start(wire::Writer& writer, int16_t api_key, int16_t version);
     void send_all(wire::Writer& writer, TimePoint deadline);
@@ -91,6 +106,8 @@ class Connection {
     std::string client_id_;
     transport::Stream stream_;
     int32_t correlation_id_ = 0;
+    bool was_ended_ = false;       // by the server
+    bool may_lack_login_ = false;  // no SASL is configured, and only ApiVersions was answered so far
     struct Range {
         int16_t low;
         int16_t high;

@@ -9,6 +9,7 @@
 
 #include "cli/cli.h"
 #include "cli/client/login_user.h"
+#include "millrace/base/endian.h"
 #include "millrace/base/error_code.h"
 #include "millrace/security/client_login.h"
 #include "millrace/security/tls_settings.h"
@@ -27,6 +28,11 @@ std::optional<security::SaslClient::Options>& user() {
 
 std::shared_ptr<const transport::TlsContext>& tls() {
     static std::shared_ptr<const transport::TlsContext> value;
+    return value;
+}
+
+bool& key_store_is_set() {
+    static bool value = false;
     return value;
 }
 
@@ -50,6 +56,10 @@ void take_tls(const std::map<std::string, std::string>& properties) {
         throw Failure{kUsage, context.status().message(), "correct the ssl.* keys, or the file they name"};
     }
     tls() = *context;
+    for (const char* key : {"ssl.keystore.location", "ssl.keystore.key"}) {
+        const auto found = properties.find(key);
+        if (found != properties.end() && !found->second.empty()) key_store_is_set() = true;
+    }
 }
 
 /// Nobody may guess it: who could, might have a login proved ahead of time.
@@ -59,6 +69,12 @@ std::string random_nonce() {
     std::string text;
     for (int i = 0; i < kWords; ++i) text += std::to_string(entropy());
     return text;
+}
+
+/// The error code of a SaslHandshake response, which follows the correlation id.
+int16_t handshake_error(const Buffer& frame) {
+    constexpr size_t kAt = sizeof(int32_t);
+    return frame.size() < kAt + sizeof(int16_t) ? int16_t{0} : load_big<int16_t>(frame.data() + kAt);
 }
 
 const char* cure_of_refusal(security::Mechanism mechanism) {
@@ -73,16 +89,27 @@ const char* cure_of_refusal(security::Mechanism mechanism) {
 
 }  // namespace
 
+bool has_sasl_user() { return user().has_value(); }
+
+bool has_client_certificate() { return key_store_is_set(); }
+
+std::string upper_case_name(std::string value) {
+    for (char& c : value) {
+        if (c >= 'a' && c <= 'z') c = static_cast<char>(c - 'a' + 'A');
+    }
+    return value;
+}
+
 bool is_login_key(const std::string& key) {
     return key == kProtocol || is_user_key(key) || key.starts_with("ssl.");
 }
 
 void take_login(const std::map<std::string, std::string>& properties) {
     const auto found = properties.find(kProtocol);
-    const std::string protocol = found == properties.end() ? "PLAINTEXT" : found->second;
+    const std::string protocol = found == properties.end() ? "PLAINTEXT" : upper_case_name(found->second);
     if (protocol == "PLAINTEXT") return;
     if (protocol != "SSL" && protocol != "SASL_PLAINTEXT" && protocol != "SASL_SSL") {
-        throw Failure{kUsage, fmt::format("{}={} is not known", kProtocol, protocol),
+        throw Failure{kUsage, fmt::format("{}={} is not known", kProtocol, found->second),
                       "use PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL, as the listener does"};
     }
     if (protocol != "SASL_PLAINTEXT") take_tls(properties);
@@ -103,13 +130,24 @@ void log_in(const std::string& server, const std::function<Buffer(const Buffer& 
     }
     const std::string who = options.user.empty() ? "" : " of " + options.user;
     security::ClientLogin login(std::move(options), "millrace-cli");
-    for (std::optional<Buffer> request = login.begin(); request;) {
-        auto next = login.on_answer(ask(*request));
+    bool is_handshake = true;
+    for (std::optional<Buffer> request = login.begin(); request; is_handshake = false) {
+        const Buffer answer = ask(*request);
+        if (is_handshake && handshake_error(answer) == wire_error(ErrorCode::IllegalSaslState)) {
+            throw Failure{kFailed, server + " is a listener without SASL, and this command tried to authenticate",
+                          fmt::format("set security.protocol={} in the file of --command-config, or give a SASL "
+                                      "listener with -b", tls() ? "SSL" : "PLAINTEXT"),
+                          wire_error(ErrorCode::IllegalSaslState)};
+        }
+        auto next = login.on_answer(answer);
         if (!next.ok()) {
             // Of tickets and tokens it may be the issuer that does.
             const char* refused = security::has_password(mechanism) ? "refuses the login" : "cannot be logged in at";
             throw Failure{kFailed, fmt::format("{} {}{}: {}", server, refused, who, next.status().message()),
-                          cure_of_refusal(mechanism), wire_error(ErrorCode::SaslAuthenticationFailed)};
+                          is_handshake && handshake_error(answer) != 0
+                              ? "set sasl.mechanism in the file of --command-config to one that the listener takes"
+                              : cure_of_refusal(mechanism),
+                          wire_error(ErrorCode::SaslAuthenticationFailed)};
         }
         request = *std::move(next);
     }

@@ -17,6 +17,12 @@ void take_login(const std::map<std::string, std::string>& properties);
 /// True for the keys that take_login reads.
 bool is_login_key(const std::string& key);
 
+/// Whether connections authenticate by SASL, and whether they have a certificate to show.
+bool has_sasl_user();
+bool has_client_certificate();
+/// The value of security.protocol or sasl.mechanism in any letter case, as Kafka spells it.
+std::string upper_case_name(std::string value);
+
 /// With what new connections are encrypted; null: not at all.
 std::shared_ptr<const transport::TlsContext> tls_of_connections();
 /// Logs in on a new connection to `server`, where a login was taken. `ask` sends a request, header and

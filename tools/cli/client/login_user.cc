@@ -113,7 +113,7 @@ void take_tokens(const Properties& properties, const security::JaasEntry& entry,
 
 security::SaslClient::Options read_user(const Properties& properties) {
     const std::string name = value_of(properties, kMechanism, "GSSAPI");
-    const auto mechanism = security::find_mechanism(name);
+    const auto mechanism = security::find_mechanism(upper_case_name(name));
     if (!mechanism) {
         throw Failure{kUsage, fmt::format("{}={} is not spoken here", kMechanism, name),
                       "use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or GSSAPI"};

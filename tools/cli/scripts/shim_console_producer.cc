@@ -11,6 +11,7 @@
 #include "cli/scripts/shim_options.h"
 #include "cli/scripts/shim_topic_filter.h"
 #include "cli/text/line_input.h"
+#include "millrace/base/ascii.h"
 
 namespace millrace::cli {
 namespace {
@@ -108,7 +109,7 @@ class LineReader {
         const auto flag = [&](const char* key) {
             std::string text;
             set(key, text);
-            return text == "true" || text == "True" || text == "TRUE";
+            return says_true(text);
         };
         set("key.separator", key_separator_);
         set("headers.delimiter", delimiter_);

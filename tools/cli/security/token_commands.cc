@@ -5,6 +5,7 @@
 #include <iostream>
 #include <memory>
 
+#include "cli/client/login.h"
 #include "cli/did_you_mean.h"
 #include "cli/security/principal.h"
 #include "cli/security/token_client.h"
@@ -67,11 +68,11 @@ void make_token(const Context& context, const Options& options) {
     const std::string servers =
         context.bootstrap.empty() ? client.cluster_name() : context.bootstrap;
     const std::string protocol =
-        context.security_protocol.empty() ? "SASL_PLAINTEXT" : context.security_protocol;
+        context.security_protocol.empty() ? "SASL_PLAINTEXT" : upper_case_name(context.security_protocol);
     std::string mechanism = options.mechanism;
     if (mechanism.empty()) {
-        mechanism = context.sasl_mechanism.starts_with("SCRAM-") ? context.sasl_mechanism
-                                                                 : "SCRAM-SHA-512";
+        mechanism = upper_case_name(context.sasl_mechanism);
+        if (!mechanism.starts_with("SCRAM-")) mechanism = "SCRAM-SHA-512";
     }
     const auto login = token_login(token, servers, protocol, mechanism);
     if (context.json()) {

@@ -1,0 +1,118 @@
+// tools/cli/client/connection_diagnosis.cc: which security protocol a listener expects that closed
+// a connection.
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <array>
+
+#include "cli/client/client.h"
+#include "cli/client/login.h"
+#include "cli/client/tls_alert.h"
+#include "cli/text/shown_text.h"
+#include "millrace/wire/gen/sasl_handshake_request.h"
+#include "millrace/wire/gen/sasl_handshake_response.h"
+
+namespace millrace::cli {
+namespace {
+
+constexpr std::chrono::seconds kDiagnosisTimeMax(3);
+constexpr size_t kMechanismsNamedMax = 8;
+
+TimePoint diagnosis_deadline(TimePoint deadline) {
+    return std::min(deadline, std::chrono::steady_clock::now() + kDiagnosisTimeMax);
+}
+
+const char* protocol_name(bool tls, bool sasl) {
+    if (tls) return sasl ? "SASL_SSL" : "SSL";
+    return sasl ? "SASL_PLAINTEXT" : "PLAINTEXT";
+}
+
+}  // namespace
+
+bool Connection::listener_uses_tls(TimePoint deadline) const {
+    // A handshake record with an empty ClientHello, which a TLS server answers with an alert.
+    std::array<uint8_t, 9> hello{22, 3, 1, 0, 4, 1, 0, 0, 0};
+    try {
+        Connection probe(address_, client_id_);
+        probe.connect_to_host(deadline);
+        const iovec part{hello.data(), hello.size()};
+        if (probe.stream_.write(&part, 1).bytes != hello.size()) return false;
+        std::array<uint8_t, 2> answer{};
+        probe.receive(answer.data(), answer.size(), deadline);
+        return is_tls_alert(answer.data());
+    } catch (const Failure&) {
+        return false;
+    }
+}
+
+bool Connection::listener_is_plaintext(TimePoint deadline) const {
+    try {
+        const Connection probe(address_, deadline, client_id_, nullptr);
+        return true;
+    } catch (const Failure&) {
+        return false;
+    }
+}
+
+Failure Connection::diagnose_opening(Failure failure, TimePoint deadline) const {
+    const std::string server = address_.to_string();
+    if (!stream_.is_encrypted()) {
+        if (!listener_uses_tls(diagnosis_deadline(deadline))) return failure;
+        return {
+            kNoConnection, server + " is a TLS listener, and this command connected without TLS",
+            fmt::format(
+                "set security.protocol={} and ssl.truststore.location in a file, and give it with "
+                "--command-config",
+                has_sasl_user() ? "SASL_SSL" : "SSL (or SASL_SSL)")};
+    }
+    // The server ended it after this side's handshake, or sent an alert: TLS 1.3 and 1.2 differ in
+    // that.
+    const std::string& problem = stream_.problem();
+    const auto says = [&problem](const char* part) {
+        return problem.find(part) != std::string::npos;
+    };
+    const bool was_closed =
+        says("closed") || says("reset") || says("unexpected eof") || says("not speak TLS");
+    if (correlation_id_ == 0 && was_closed && listener_is_plaintext(diagnosis_deadline(deadline))) {
+        return {kNoConnection,
+                server + " is a listener without TLS, and this command connected with TLS",
+                fmt::format("set security.protocol={} in the file of --command-config, or give a "
+                            "TLS listener with -b",
+                            protocol_name(false, has_sasl_user()))};
+    }
+    const bool refused_this_side =
+        correlation_id_ > 0 || says("handshake failure") || says("this side");
+    if (refused_this_side && !has_client_certificate()) {
+        failure.fix =
+            "no client certificate is configured; where the listener requires one "
+            "(ssl.client.auth), set "
+            "ssl.keystore.location in the file of --command-config";
+    }
+    return failure;
+}
+
+std::optional<Failure> Connection::diagnose_missing_login(TimePoint deadline) const {
+    // A SASL listener refuses the empty mechanism and lists its own; any other answers
+    // ILLEGAL_SASL_STATE.
+    using Request = wire::SaslHandshakeRequest;
+    wire::SaslHandshakeResponse answer;
+    try {
+        const TimePoint until = diagnosis_deadline(deadline);
+        Connection probe(address_, until, client_id_, tls_of_connections());
+        answer =
+            probe.ask<wire::SaslHandshakeResponse>(Request(), probe.version_of<Request>(), until);
+    } catch (const Failure&) {
+        return std::nullopt;
+    }
+    if (answer.error_code != wire_error(ErrorCode::UnsupportedSaslMechanism)) return std::nullopt;
+    std::string offered;
+    for (size_t i = 0; i < std::min(answer.mechanisms.size(), kMechanismsNamedMax); ++i)
+        offered += (i == 0 ? "" : " or ") + shown_id(answer.mechanisms[i]);
+    return Failure{
+        kDenied, address_.to_string() + " requires SASL authentication, and none is configured",
+        fmt::format("give --command-config FILE with security.protocol={}, sasl.mechanism={} and "
+                    "sasl.jaas.config",
+                    protocol_name(stream_.is_encrypted(), true), offered)};
+}
+
+}  // namespace millrace::cli
