@@ -2,6 +2,7 @@
 find_package(CLI11 REQUIRED)
 find_package(nlohmann_json REQUIRED)
 add_library(millrace_cli STATIC
+    client/visibility.cc
     client/connection_diagnosis.cc
     text/json_text.cc
     cluster/doctor_reassignments.cc

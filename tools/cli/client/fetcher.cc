@@ -132,7 +132,12 @@ bool Fetcher::fetch(int32_t leader, int32_t wait_ms, const Sink& sink) {
             version >= kVersionOfTopicIds ? names[topic.topic_id] : topic.topic;
         for (const auto& data : topic.partitions) {
             const TopicPartition partition{name, data.partition_index};
-            if (cursors_.contains(partition) && !take(partition, data, sink)) return false;
+            try {
+                if (cursors_.contains(partition) && !take(partition, data, sink)) return false;
+            } catch (const Failure&) {
+                if (!stops_failing_) throw;
+                stop(partition);
+            }
         }
     }
     return true;

@@ -44,6 +44,8 @@ class Fetcher {
     void on_out_of_range(OutOfRange hook) { out_of_range_ = std::move(hook); }
     /// Smaller answers: for one record per partition.
     void limit_partition_bytes(int32_t bytes) { partition_bytes_ = bytes; }
+    /// A partition that is refused or cannot be decoded is stopped, and the others go on.
+    void stop_failing_partitions() { stops_failing_ = true; }
 
     /// One request to each leader. Waits at most about `wait_ms` for records.
     void round(int32_t wait_ms, const Sink& sink);
@@ -82,6 +84,7 @@ class Fetcher {
     Client& client_;
     bool committed_;
     bool stale_ = true;
+    bool stops_failing_ = false;
     int32_t partition_bytes_ = 1024 * 1024;
     std::optional<TimePoint> stale_until_;  // patience with leaders that do not answer for it
     std::map<TopicPartition, Cursor> cursors_;

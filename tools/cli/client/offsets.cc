@@ -19,13 +19,6 @@ bool is_behind(int16_t error_code) {
            code == ErrorCode::LeaderNotAvailable || code == ErrorCode::OffsetNotAvailable;
 }
 
-void add_partition(wire::ListOffsetsRequest& request, const std::string& topic, int32_t partition, int64_t time) {
-    if (request.topics.empty() || request.topics.back().name != topic) request.topics.emplace_back().name = topic;
-    auto& wanted = request.topics.back().partitions.emplace_back();
-    wanted.partition_index = partition;
-    wanted.timestamp = time;
-}
-
 /// Brokers refuse a special time that is newer than the version.
 int16_t version_highest(const wire::ListOffsetsRequest& request) {
     for (const auto& topic : request.topics) {
@@ -37,6 +30,13 @@ int16_t version_highest(const wire::ListOffsetsRequest& request) {
 }
 
 }  // namespace
+
+void add_partition(wire::ListOffsetsRequest& request, const std::string& topic, int32_t partition, int64_t time) {
+    if (request.topics.empty() || request.topics.back().name != topic) request.topics.emplace_back().name = topic;
+    auto& wanted = request.topics.back().partitions.emplace_back();
+    wanted.partition_index = partition;
+    wanted.timestamp = time;
+}
 
 void ask_offsets(Client& client, std::map<int32_t, wire::ListOffsetsRequest> by_leader, bool committed,
                  const TakeOffset& take) {

@@ -34,6 +34,9 @@ struct FoundOffset {
     int16_t error_code = 0;
 };
 
+/// Partitions of one topic have to be added one after the other.
+void add_partition(wire::ListOffsetsRequest& request, const std::string& topic, int32_t partition, int64_t time);
+
 /// Sends each leader its request; `take` hears of every partition in the answers. Who asks for very many
 /// partitions needs no map of them.
 using TakeOffset = std::function<void(const std::string& topic,

@@ -325,7 +325,7 @@ std::map<std::string, GroupDescription> GroupClient::describe_many(
 }
 
 std::map<std::string, CommittedOffsets> GroupClient::committed_many(
-    const std::vector<std::string>& groups) {
+    const std::vector<std::string>& groups, std::map<std::string, int16_t>& refused) {
     std::map<std::string, CommittedOffsets> found;
     for (const auto& [node, names] : parts_of(groups)) {
         Connection& connection = client_.node(node);
@@ -343,6 +343,8 @@ std::map<std::string, CommittedOffsets> GroupClient::committed_many(
             CommittedOffsets offsets;
             if (group.error_code == 0 && take_offsets(group.topics, offsets) == 0)
                 found[group.group_id] = std::move(offsets);
+            const auto code = error_code_from(group.error_code).value_or(ErrorCode::UnknownServerError);
+            if (group.error_code != 0 && !coordinator_may_come(code)) refused[group.group_id] = group.error_code;
         }
     }
     return found;
@@ -417,8 +419,15 @@ Failure unknown_group(GroupClient& groups, const std::string& group) {
         fmt::format("no group '{}' on {}", shown_id(group), groups.client().cluster_name()), "",
         wire_error(ErrorCode::GroupIdNotFound), ""};
     std::vector<std::string> known;
-    for (const GroupListing& listing : groups.list())
+    for (const GroupListing& listing : groups.list()) {
+        if (listing.id == group && (listing.type == "share" || listing.type == "streams")) {
+            failure.error = fmt::format("'{}' is a {} group, not a consumer group", shown_id(group), listing.type);
+            failure.fix = fmt::format("use Apache Kafka's kafka-{}-groups.sh on a broker that serves such groups",
+                                      listing.type);
+            return failure;
+        }
         known.push_back(listing.id);
+    }
     const auto near = nearest_names(group, known);
     for (const std::string& candidate : near) {
         failure.fix += failure.fix.empty() ? "did you mean '" : " or '";

@@ -68,7 +68,9 @@ class GroupClient {
     /// Many groups with few requests. Those whose coordinator moved, or that are gone, are left
     /// out: ask for them alone.
     std::map<std::string, GroupDescription> describe_many(const std::vector<std::string>& groups);
-    std::map<std::string, CommittedOffsets> committed_many(const std::vector<std::string>& groups);
+    /// `refused` gets the error codes of groups for which another attempt would not help.
+    std::map<std::string, CommittedOffsets> committed_many(const std::vector<std::string>& groups,
+                                                           std::map<std::string, int16_t>& refused);
     /// Commits as a tool, not as a member: only a group without members accepts it.
     void commit(const std::string& group, const std::map<TopicPartition, int64_t>& offsets);
     /// The error code of deleting one group.
@@ -104,7 +106,7 @@ void wait_for_coordinator(Client& client, const std::string& group, ErrorCode co
 /// The partitions of an assignment as the consumer protocol writes it; nothing when unreadable.
 std::optional<std::vector<TopicPartition>> parse_assignment(const Buffer& bytes);
 
-/// GroupIdNotFound with did-you-mean.
+/// GroupIdNotFound with did-you-mean, or with the type of a group that is no consumer group.
 Failure unknown_group(GroupClient& groups, const std::string& group);
 
 }  // namespace millrace::cli

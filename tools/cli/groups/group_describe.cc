@@ -81,9 +81,9 @@ void print_group(const GroupDescription& group, const std::vector<PartitionLag>&
     std::cout << facts(
         fmt::format("{}   {}   protocol {}{}   coordinator {}   {}   lag {}   behind {}",
                     shown_id(group.id), group.state, group.type,
-                    group.assignor.empty() ? "" : "/" + group.assignor, group.coordinator,
+                    group.assignor.empty() ? "" : "/" + shown_id(group.assignor), group.coordinator,
                     counted(static_cast<int64_t>(group.members.size()), "member"),
-                    number_or_dash(total.lag), behind_or_dash(total.behind_ms)));
+                    lag_cell(total), behind_cell(total)));
     if (with_members && !group.members.empty()) {
         Table members({"MEMBER", "CLIENT", "HOST", ">PARTITIONS", ">EPOCH", "MEMBER ID"});
         for (const GroupMember& member : group.members) {
@@ -107,6 +107,13 @@ void print_group(const GroupDescription& group, const std::vector<PartitionLag>&
                   << paragraph(fmt::format("▲ {} without a committed offset: read from where the "
                                            "client's auto.offset.reset says",
                                            counted(total.unread, "partition")),
+                               2);
+    }
+    if (total.unknown > 0) {
+        std::cout << '\n'
+                  << paragraph(fmt::format("▲ {} with an unknown lag: no leader answers, or this user may not "
+                                           "describe the topic",
+                                           counted(total.unknown, "partition")),
                                2);
     }
     if (total.deleted > 0) {

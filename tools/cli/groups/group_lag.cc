@@ -7,6 +7,7 @@
 #include <iostream>
 
 #include "cli/client/fetcher.h"
+#include "cli/client/visibility.h"
 #include "cli/groups/group_commands.h"
 #include "cli/text/output.h"
 #include "cli/text/shown_text.h"
@@ -16,11 +17,75 @@
 namespace millrace::cli {
 namespace {
 
-using GroupRows = std::vector<std::vector<PartitionLag>>;
-
 using Places = std::map<TopicPartition, int64_t>;
 
 constexpr int64_t kNeverWritten = INT64_MAX;
+
+/// For one leader, so that one that hangs leaves time for the others.
+constexpr int kLeaderAnswerMs = 5'000;
+
+/// The assignment of a classic group is whatever its leader sent.
+bool can_be_a_partition(const TopicPartition& partition) {
+    constexpr size_t kTopicNameMax = 249;
+    constexpr std::string_view kLegal = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-";
+    const std::string& name = partition.topic;
+    return partition.partition >= 0 && !name.empty() && name.size() <= kTopicNameMax && name != "." &&
+           name != ".." && name.find_first_not_of(kLegal) == std::string::npos;
+}
+
+/// Where the partitions of groups are. Those that do not exist are in neither.
+struct LagLeaders {
+    std::map<TopicPartition, int32_t> leaders;  // -1: none
+    std::set<std::string> refused_topics;
+
+    bool may_exist(const TopicPartition& partition) const {
+        return leaders.contains(partition) || refused_topics.contains(partition.topic);
+    }
+};
+
+LagLeaders lag_leaders(Client& client, const std::set<TopicPartition>& partitions) {
+    std::vector<std::string> topics;
+    for (const TopicPartition& partition : partitions) {
+        if (topics.empty() || topics.back() != partition.topic) topics.push_back(partition.topic);
+    }
+    LagLeaders found;
+    if (topics.empty()) return found;
+    for (const auto& topic : client.metadata(std::move(topics)).topics) {
+        const std::string name = topic.name.value_or("");
+        if (topic.error_code != 0 && topic.error_code != wire_error(ErrorCode::UnknownTopicOrPartition))
+            found.refused_topics.insert(name);
+        for (const auto& partition : topic.partitions)
+            found.leaders[{name, partition.partition_index}] = partition.leader_id;
+    }
+    return found;
+}
+
+/// Only the offsets that leaders gave.
+Places readable_offsets(Client& client, const LagLeaders& where, const std::set<TopicPartition>& partitions,
+                        int64_t time) {
+    std::map<int32_t, wire::ListOffsetsRequest> requests;
+    for (const TopicPartition& partition : partitions) {
+        const auto leader = where.leaders.find(partition);
+        if (leader != where.leaders.end() && leader->second >= 0)
+            add_partition(requests[leader->second], partition.topic, partition.partition, time);
+    }
+    Places offsets;
+    for (auto& [leader, request] : requests) {
+        const int left_ms = client.timeout_ms();
+        client.renew(requests.size() > 1 ? std::min(left_ms, kLeaderAnswerMs) : left_ms);
+        try {
+            ask_offsets(client, {{leader, std::move(request)}}, false,
+                        [&offsets](const std::string& topic, const auto& p) {
+                            if (p.error_code == 0) offsets[{topic, p.partition_index}] = p.offset;
+                        });
+        } catch (const Failure& failure) {
+            if (failure.exit_code != kNoConnection && failure.exit_code != kNotFound) throw;
+            client.forget_connections();
+        }
+        client.renew(left_ms);
+    }
+    return offsets;
+}
 
 /// The timestamps of the first records at or behind these places; kNeverWritten where none is left
 /// before the end, as behind the last message of a transaction. What got no answer is left out.
@@ -28,6 +93,7 @@ Places times_at(Client& client, const Places& places, const Places& ends) {
     constexpr int kRoundsMax = 16;
     constexpr int32_t kMarkerBytes = 64 * 1024;
     Fetcher fetcher(client, false);
+    fetcher.stop_failing_partitions();  // offsets need DESCRIBE on the topic, records READ
     fetcher.on_out_of_range([](const TopicPartition&) { return std::optional<int64_t>(INT64_MAX); });
     for (const auto& [partition, offset] : places)
         fetcher.start(partition, offset);
@@ -84,12 +150,13 @@ bool still_serves(const KnownTime& time, int64_t next, int64_t end, int64_t now)
 }
 
 /// Asks only for partitions with a lag: the others are not behind.
-void add_times(Client& client, const std::vector<std::string>& names, GroupRows& groups, KnownTimes& known) {
+void add_times(Client& client, const LagLeaders& where, const std::vector<std::string>& names,
+               std::vector<GroupLag>& groups, KnownTimes& known) {
     std::vector<std::pair<PartitionLag*, KnownTimes::mapped_type*>> late;
     std::set<TopicPartition> partitions;
     Places ends;
     for (size_t i = 0; i < groups.size(); ++i) {
-        for (PartitionLag& row : groups[i]) {
+        for (PartitionLag& row : groups[i].rows) {
             if (row.lag && *row.lag <= 0) row.behind_ms = 0;
             if (row.lag.value_or(0) <= 0) continue;
             late.emplace_back(&row, &known[names[i]]);
@@ -98,10 +165,10 @@ void add_times(Client& client, const std::vector<std::string>& names, GroupRows&
         }
     }
     if (late.empty()) return;
-    const auto starts = find_offsets(client, partitions, kEarliestTimestamp);
+    const auto starts = readable_offsets(client, where, partitions, kEarliestTimestamp);
     const auto next_of = [&](const PartitionLag& row) {
         const auto start = starts.find(row.partition);
-        return std::max(*row.committed, start == starts.end() ? 0 : start->second.offset);
+        return std::max(*row.committed, start == starts.end() ? 0 : start->second);
     };
     std::set<std::pair<TopicPartition, int64_t>> places;
     const int64_t now = now_ms();
@@ -125,48 +192,78 @@ void add_times(Client& client, const std::vector<std::string>& names, GroupRows&
     }
 }
 
+/// The rows of one group, with its committed offsets.
+GroupLag committed_rows(GroupClient& groups, const GroupDescription& group,
+                        std::map<std::string, CommittedOffsets>& committed,
+                        const std::map<std::string, int16_t>& refused) {
+    GroupLag lag;
+    try {
+        if (const auto error = refused.find(group.id); error != refused.end())
+            check_error(error->second, std::nullopt, "offsets of group '" + shown_id(group.id) + "'");
+        if (!committed.contains(group.id)) committed[group.id] = groups.committed(group.id);
+    } catch (const Failure& failure) {
+        if (failure.kafka_error == 0) throw;  // the connection failed, not this group
+        lag.failure = failure;
+        if (failure.exit_code == kNoConnection) groups.client().renew();  // its coordinator used up the time
+        return lag;
+    }
+    std::map<TopicPartition, PartitionLag> rows;
+    for (const GroupMember& member : group.members) {
+        for (const TopicPartition& partition : member.assignment)
+            rows[partition].member = &member;
+    }
+    for (const auto& [partition, place] : committed[group.id])
+        rows[partition].committed = place.offset;
+    for (auto& [partition, row] : rows) {
+        if (!can_be_a_partition(partition)) continue;
+        row.partition = partition;
+        lag.rows.push_back(std::move(row));
+    }
+    return lag;
+}
+
 }  // namespace
 
-std::vector<std::vector<PartitionLag>> lags_of(GroupClient& groups,
-                                               std::span<const GroupDescription> descriptions,
-                                               KnownTimes* known) {
+std::vector<GroupLag> lags_of(GroupClient& groups, std::span<const GroupDescription> descriptions,
+                              KnownTimes* known) {
     std::vector<std::string> names;
     for (const GroupDescription& group : descriptions)
         names.push_back(group.id);
-    auto committed = groups.committed_many(names);
-    GroupRows found;
+    std::map<std::string, int16_t> refused;
+    auto committed = groups.committed_many(names, refused);
+    std::vector<GroupLag> found;
     std::set<TopicPartition> partitions;
+    int waited_in_vain = 0;
     for (const GroupDescription& group : descriptions) {
-        std::map<TopicPartition, PartitionLag> rows;
-        for (const GroupMember& member : group.members) {
-            for (const TopicPartition& partition : member.assignment)
-                rows[partition].member = &member;
-        }
-        if (!committed.contains(group.id)) committed[group.id] = groups.committed(group.id);
-        for (const auto& [partition, place] : committed[group.id])
-            rows[partition].committed = place.offset;
-        auto& list = found.emplace_back();
-        for (auto& [partition, row] : rows) {
-            row.partition = partition;
-            partitions.insert(partition);
-            list.push_back(std::move(row));
+        const GroupLag& lag = found.emplace_back(committed_rows(groups, group, committed, refused));
+        for (const PartitionLag& row : lag.rows)
+            partitions.insert(row.partition);
+        // The time limit is spent once: the other groups without an answer are not waited for.
+        if (!lag.failure || lag.failure->exit_code != kNoConnection || waited_in_vain++ > 0) continue;
+        for (const std::string& name : names) {
+            if (!committed.contains(name)) refused.try_emplace(name, lag.failure->kafka_error);
         }
     }
-    const auto ends = find_offsets(groups.client(), partitions, kLatestTimestamp);
-    for (auto& rows : found) {
-        for (PartitionLag& row : rows) {
-            const auto end = ends.find(row.partition);
-            if (end != ends.end() && end->second.error_code == 0) row.end = end->second.offset;
+    const LagLeaders where = lag_leaders(groups.client(), partitions);
+    const Places ends = readable_offsets(groups.client(), where, partitions, kLatestTimestamp);
+    for (GroupLag& lag : found) {
+        for (PartitionLag& row : lag.rows) {
+            if (const auto end = ends.find(row.partition); end != ends.end()) row.end = end->second;
             if (row.end && row.committed) row.lag = *row.end - *row.committed;
+            // OffsetFetch leaves out the offsets of a denied topic.
+            row.unknown = !row.end && (row.committed ? where.may_exist(row.partition)
+                                                     : where.refused_topics.contains(row.partition.topic));
         }
     }
     KnownTimes none;
-    add_times(groups.client(), names, found, known != nullptr ? *known : none);
+    add_times(groups.client(), where, names, found, known != nullptr ? *known : none);
     return found;
 }
 
 std::vector<PartitionLag> lag_of(GroupClient& groups, const GroupDescription& group) {
-    return std::move(lags_of(groups, {&group, 1}).front());
+    GroupLag lag = std::move(lags_of(groups, {&group, 1}).front());
+    if (lag.failure) throw *lag.failure;
+    return std::move(lag.rows);
 }
 
 LagTotal total_of(const std::vector<PartitionLag>& rows) {
@@ -174,10 +271,30 @@ LagTotal total_of(const std::vector<PartitionLag>& rows) {
     for (const PartitionLag& row : rows) {
         if (row.lag) total.lag = total.lag.value_or(0) + std::max<int64_t>(*row.lag, 0);
         if (row.behind_ms) total.behind_ms = std::max(total.behind_ms.value_or(0), *row.behind_ms);
-        if (!row.committed) ++total.unread;
+        if (!row.committed && !row.unknown) ++total.unread;
+        if (row.unknown) ++total.unknown;
+        if (row.lag.value_or(0) > 0 && !row.behind_ms) ++total.unknown_age;
         total.deleted += row.deleted;
     }
+    if (total.unknown > 0 && total.lag == 0) total.lag.reset();
+    if (total.unknown + total.unknown_age > 0 && total.behind_ms == 0) total.behind_ms.reset();
     return total;
+}
+
+LagTotal total_of(const GroupLag& lag) {
+    LagTotal total = total_of(lag.rows);
+    total.refused = lag.failure.has_value();
+    return total;
+}
+
+std::string lag_cell(const LagTotal& total) {
+    if (!total.is_partial()) return number_or_dash(total.lag);
+    return total.lag ? grouped(*total.lag) + "+" : "?";
+}
+
+std::string behind_cell(const LagTotal& total) {
+    if (!total.is_partial() && total.unknown_age == 0) return behind_or_dash(total.behind_ms);
+    return total.behind_ms ? behind_text(*total.behind_ms) + "+" : "?";
 }
 
 std::string number_or_dash(const std::optional<int64_t>& records) {
@@ -194,6 +311,11 @@ bool is_late(const LagTotal& total, const LagLimits& limits) {
     return total.deleted > 0 || total.behind_ms.value_or(0) > *limits.behind_ms;
 }
 
+bool may_be_late(const LagTotal& total, const LagLimits& limits) {
+    if (limits.records && total.is_partial()) return true;
+    return limits.behind_ms && (total.is_partial() || total.unknown_age > 0);
+}
+
 namespace {
 
 struct LagOptions {
@@ -206,9 +328,11 @@ struct LagOptions {
 std::vector<GroupDescription> groups_to_show(GroupClient& groups,
                                              const std::vector<std::string>& named) {
     std::vector<std::string> names = named;
+    std::map<std::string, std::string> listed_states;
     if (named.empty()) {
         for (const GroupListing& listing : groups.list({}, {})) {
-            if (is_consumer_group(listing)) names.push_back(listing.id);
+            if (!is_consumer_group(listing)) continue;
+            if (listed_states.try_emplace(listing.id, listing.state).second) names.push_back(listing.id);
         }
     }
     auto described = groups.describe_many(names);
@@ -219,12 +343,14 @@ std::vector<GroupDescription> groups_to_show(GroupClient& groups,
             described.erase(one);
             continue;
         }
-        try {
+        if (!named.empty()) {
             found.push_back(describe_known(groups, name));
-        } catch (const Failure& failure) {
-            // Who asked for all does not mind one that went in the meantime.
-            if (!named.empty() || failure.exit_code != kNotFound) throw;
+            continue;
         }
+        // A listed group that cannot be described may still have offsets to show.
+        GroupDescription& group = found.emplace_back();
+        group.id = name;
+        group.state = listed_states[name];
     }
     return found;
 }
@@ -241,6 +367,13 @@ LagLimits limits_of(const LagOptions& options) {
     return limits;
 }
 
+/// A limit that cannot be checked must not pass.
+Failure unknown_lag(const std::string& group, const GroupLag& lag) {
+    if (lag.failure) return *lag.failure;
+    return {kFailed, fmt::format("the limit cannot be checked: a part of the lag of group '{}' is unknown", shown_id(group)),
+            "its partitions need a leader; this user needs DESCRIBE on their topics, and READ for --max-behind"};
+}
+
 void show_lag(Context& context, const LagOptions& options) {
     const LagLimits limits = limits_of(options);
     Client client(context);
@@ -249,17 +382,22 @@ void show_lag(Context& context, const LagOptions& options) {
     const auto lags = lags_of(groups, found);
     Json items = Json::array();
     Table table({"GROUP", "STATE", ">PARTITIONS", ">LAG", ">BEHIND", "WORST PARTITION"});
+    std::optional<Failure> undecided;
     for (size_t i = 0; i < found.size(); ++i) {
         const GroupDescription& group = found[i];
-        const auto& rows = lags[i];
-        const LagTotal total = total_of(rows);
+        const auto& rows = lags[i].rows;
+        const std::optional<Failure>& failure = lags[i].failure;
+        if (failure && !options.groups.empty()) throw *failure;
+        if (failure && failure->exit_code == kNotFound) continue;  // deleted since it was listed
+        const LagTotal total = total_of(lags[i]);
+        if (!undecided && may_be_late(total, limits)) undecided = unknown_lag(group.id, lags[i]);
         const auto worst = std::max_element(
             rows.begin(), rows.end(), [](const PartitionLag& a, const PartitionLag& b) {
                 return a.lag.value_or(-1) < b.lag.value_or(-1);
             });
         const bool late = total.lag.value_or(0) > 0;
-        table.add({shown_id(group.id), group.state, std::to_string(rows.size()), number_or_dash(total.lag),
-                   behind_or_dash(total.behind_ms), late ? worst->partition.to_string() : "-"});
+        table.add({shown_id(group.id), group.state, failure ? "?" : std::to_string(rows.size()), lag_cell(total),
+                   behind_cell(total), late ? worst->partition.to_string() : "-"});
         items.push_back(
             {{"group", group.id},
              {"state", group.state},
@@ -268,6 +406,8 @@ void show_lag(Context& context, const LagOptions& options) {
              {"behindMs", number_or_null(total.behind_ms)},
              {"withoutOffset", total.unread},
              {"deletedUnread", total.deleted},
+             {"unknownPartitions", total.unknown},
+             {"error", failure ? Json(failure->error) : Json(nullptr)},
              {"worstPartition", late ? Json(worst->partition.to_string()) : Json(nullptr)}});
         if (is_late(total, limits)) context.exit_code = kUnhealthy;
     }
@@ -278,6 +418,9 @@ void show_lag(Context& context, const LagOptions& options) {
     else
         for (const auto& item : items)
             std::cout << name_line(item["group"].get<std::string>());
+    if (undecided && context.exit_code == kDone) throw *undecided;
+    if (context.output == "table" && !sees_all_topics(client))
+        std::cerr << "note: topics that this user may not describe are left out of the lag\n";
 }
 
 }  // namespace

@@ -118,10 +118,10 @@ void list_groups(const Context& context, const ListOptions& options) {
     for (const GroupRow& row : rows) {
         const GroupListing& group = row.listing;
         std::vector<std::string> cells = {shown_id(group.id), group.type, group.state,
-                                          group.protocol_type.empty() ? "-" : group.protocol_type,
+                                          group.protocol_type.empty() ? "-" : shown_id(group.protocol_type),
                                           std::to_string(group.coordinator)};
         if (options.lag)
-            cells.insert(cells.end(), {number_or_dash(row.total.lag), behind_or_dash(row.total.behind_ms)});
+            cells.insert(cells.end(), {lag_cell(row.total), behind_cell(row.total)});
         table.add(std::move(cells));
         if (context.output == "name") std::cout << name_line(group.id);
     }

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <iostream>
 
+#include "cli/client/visibility.h"
 #include "cli/text/output.h"
 #include "cli/text/time_text.h"
 #include "cli/wall_clock.h"
@@ -104,6 +105,8 @@ void find(Context& context, const Options& options) {
     }
     client.renew();
     print(context, hanging_of(client, open));
+    if (options.topic.empty() && !context.json() && !sees_all_topics(client))
+        std::cerr << "note: topics that this user may not describe were not checked\n";
 }
 
 }  // namespace
@@ -123,9 +126,18 @@ std::vector<OpenTxn> hanging_of(Client& client, const std::vector<OpenTxn>& open
         }
     }
     std::vector<OpenTxn> hanging;
+    bool some_unlisted = false;
     for (const OpenTxn& txn : open) {
         const auto found = known.find(txn.producer.producer_id);
         if (found == known.end() || !covers(found->second, txn.partition)) hanging.push_back(txn);
+        some_unlisted = some_unlisted || found == known.end();
+    }
+    // A running transaction whose id is left out of the list would look like one that hangs.
+    if (some_unlisted && !sees_all_transactional_ids(client)) {
+        throw Failure{kDenied,
+                      "an open transaction has no transactional id that this user may describe, so it is unknown "
+                      "whether it hangs",
+                      "run the command as a user with DESCRIBE on all transactional ids"};
     }
     return hanging;
 }

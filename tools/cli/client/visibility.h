@@ -1,0 +1,15 @@
+// tools/cli/client/visibility.h: whether the lists that a broker gives to this user are complete.
+//
+// Brokers leave resources without the DESCRIBE permission out of their lists and do not say so.
+// These functions ask for a name that no ACL is likely to mention. They do not detect DENY rules
+// for single resources.
+#pragma once
+
+#include "cli/client/client.h"
+
+namespace millrace::cli {
+
+bool sees_all_topics(Client& client);
+bool sees_all_transactional_ids(Client& client);
+
+}  // namespace millrace::cli
