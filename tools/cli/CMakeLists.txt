@@ -2,6 +2,9 @@
 find_package(CLI11 REQUIRED)
 find_package(nlohmann_json REQUIRED)
 add_library(millrace_cli STATIC
+    cluster/unknowns.cc
+    cluster/reassignments.cc
+    cluster/doctor_rules.cc
     client/visibility.cc
     client/connection_diagnosis.cc
     text/json_text.cc

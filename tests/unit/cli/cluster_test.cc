@@ -4,7 +4,9 @@
 
 #include "cli/cluster/cluster_heat.h"
 #include "cli/cluster/cluster_state.h"
+#include "cli/cluster/cluster_verdict.h"
 #include "cli/cluster/coordinator_topics.h"
+#include "cli/cluster/doctor_rules.h"
 #include "cli/cluster/rack_file.h"
 #include "cli/cluster/topic_placement.h"
 #include "cli/plans/dead_hosts.h"
@@ -297,9 +299,123 @@ TEST(CliOperate, FailuresSayWhatAndHow) {
     }
 }
 
+/// With a leader among these voters, and disks that are half full.
+ClusterState examined(ClusterState state, const std::vector<int32_t>& voters = {101, 102, 103}) {
+    state.quorum.known = true;
+    state.quorum.leader = voters.front();
+    for (const int32_t id : voters)
+        state.quorum.voters.push_back({id, ""});
+    for (placement::Broker& broker : state.snapshot.brokers)
+        broker.log_dirs.push_back({"/d", 100, 50});
+    return state;
+}
+
+/// The findings that are not fine, as "check: remedy" lines.
+std::string advice(const ClusterState& state, const CordonCauses& causes = {}) {
+    std::string text;
+    for (const DoctorRow& row : diagnose(state, causes)) {
+        if (row.finding.grade != Grade::Fine) text += row.check + ": " + row.finding.remedy + "\n";
+    }
+    return text;
+}
+
+Finding finding_of(const ClusterState& state, const std::string& check, const CordonCauses& causes = {}) {
+    for (const DoctorRow& row : diagnose(state, causes)) {
+        if (row.check == check) return row.finding;
+    }
+    return {Grade::Fine, "no such row"};
+}
+
+void stop_broker(ClusterState& state, size_t id) {
+    state.brokers[id - 1].fenced = true;
+    state.brokers[id - 1].answers = false;
+    state.snapshot.brokers[id - 1].state = placement::BrokerState::Down;
+}
+
+TEST(CliDoctor, FindsNothingOnSoundClusters) {
+    EXPECT_EQ(advice(examined(cluster({""}, {{1}}), {1})), "");
+    EXPECT_EQ(advice(examined(cluster({"", "", ""}, {{1, 2, 3}}), {1, 2, 3})), "");
+    EXPECT_EQ(advice(examined(cluster({"a", "b", "c"}, {{1, 2, 3}}))), "");
+}
+
+TEST(CliDoctor, APlannedReassignmentIsHealthy) {
+    ClusterState state = examined(cluster({"a", "b", "c", "a"}, {{4, 2, 3, 1}}));
+    placement::Partition& partition = state.snapshot.topics[0].partitions[0];
+    partition.isr = {1, 2, 3};
+    partition.leader = 1;
+    EXPECT_EQ(shortage_of(state).under_replicated, 1);
+    state.reassignments.ongoing[{"t", 0}] = {{4, 2, 3, 1}, {4}, {1}};
+    EXPECT_EQ(headline(state, shortage_of(state), spread_of(state)), "HEALTHY");
+    state.brokers[0].dirs[0].cordoned = true;
+    state.snapshot.brokers[0].state = placement::BrokerState::Cordoned;
+    EXPECT_EQ(advice(state, {{}, {1}}), "");
+    partition.isr = {1, 2};
+    EXPECT_EQ(shortage_of(state).under_replicated, 1) << "an original replica fell behind";
+    partition.replicas = {4, 2, 3};
+    partition.isr = {2, 3};
+    EXPECT_EQ(shortage_of(state).under_replicated, 1) << "metadata from after its end";
+}
+
+TEST(CliDoctor, AdvisesADrainOnlyWhereItCanWork) {
+    ClusterState three = examined(cluster({"", "", ""}, {{1, 2, 3}}));
+    stop_broker(three, 3);
+    EXPECT_TRUE(finding_of(three, "brokers up").remedy.ends_with("add a broker, then millrace broker drain 3 --dead"));
+    ClusterState four = examined(cluster({"", "", "", ""}, {{1, 2, 3}}));
+    stop_broker(four, 3);
+    EXPECT_TRUE(finding_of(four, "brokers up").remedy.ends_with("good: millrace broker drain 3 --dead"));
+    four.snapshot.topics[0].partitions[0].leader = -1;
+    EXPECT_EQ(finding_of(four, "brokers up").remedy.find("drain"), std::string::npos);
+    ClusterState drained = examined(cluster({"", ""}, {{1}}));
+    stop_broker(drained, 2);
+    EXPECT_TRUE(finding_of(drained, "brokers up").remedy.ends_with("millrace broker decommission 2"));
+    ClusterState one = examined(cluster({""}, {{1}}), {1});
+    one.brokers[0].dirs[0].cordoned = true;
+    EXPECT_TRUE(finding_of(one, "cordons").remedy.starts_with("millrace broker undrain 1"));
+}
+
+TEST(CliDoctor, LooksAtEachDirectoryAndMovesReplicasOnlyToFreeSpace) {
+    ClusterState state = examined(cluster({"", ""}, {{1}}));
+    state.snapshot.brokers[0].log_dirs.push_back({"/e", 100, 90});
+    EXPECT_TRUE(finding_of(state, "disk").remedy.ends_with("millrace rebalance-rackaware --away-from 1"));
+    state.snapshot.brokers[1].log_dirs[0].used_bytes = 90;
+    EXPECT_EQ(finding_of(state, "disk").grade, Grade::Warning);
+    EXPECT_EQ(finding_of(state, "disk").remedy.find("millrace"), std::string::npos);
+}
+
+TEST(CliDoctor, NamesWhatWouldSurviveTheLossOfADomain) {
+    EXPECT_EQ(advice(examined(cluster({"a", "b"}, {{1}}))),
+              "loss of a domain: millrace rebalance-rackaware --topics t --replication-factor 2\n");
+    EXPECT_EQ(advice(examined(cluster({"a", "b"}, {{1, 2}}), {1})),
+              "loss of a domain: the quorum needs controllers in a third domain\n");
+    ClusterState state = examined(cluster({"a", "b", "c"}, {{1, 2, 3}}), {1});
+    EXPECT_NE(advice(state).find("millrace quorum add-voter"), std::string::npos);
+    state.quorum.is_static = true;
+    EXPECT_EQ(advice(state).find("add-voter"), std::string::npos);
+}
+
+TEST(CliDoctor, MissesABrokerThatIsNotListed) {
+    ClusterState state = examined(cluster({"", "", ""}, {{1, 2}}));
+    state.snapshot.topics[0].partitions[0].replicas = {1, 9};
+    state.snapshot.topics[0].partitions[0].isr = {{1}};
+    EXPECT_TRUE(finding_of(state, "brokers up").remedy.ends_with("good: millrace rebalance-rackaware --dead 9"));
+}
+
+TEST(CliDoctor, PassesNothingThatItCouldNotRead) {
+    ClusterState state = cluster({"a", "b", "c"}, {{1, 2, 3}});
+    state.brokers[0].dirs_denied = true;
+    state.topics_hidden = true;
+    state.min_isr_unknown = {"t"};
+    for (const char* check : {"quorum", "topics", "disk", "loss of a domain"})
+        EXPECT_EQ(finding_of(state, check).grade, Grade::Unknown) << check;
+    EXPECT_EQ(finding_of(state, "cordons", {{{}, {2}}, {}}).grade, Grade::Unknown);
+    EXPECT_EQ(shortage_of(state).under_min_isr_json(), 0) << "all replicas are in sync";
+    state.snapshot.topics[0].partitions[0].isr = {1, 2};
+    EXPECT_TRUE(shortage_of(state).under_min_isr_json().is_null());
+}
+
 TEST(CliDoctor, SaysWhenNoGroupCanWork) {
     const CoordinatorTopic offsets{"__consumer_offsets", "consumer group",
-                                   "offsets.topic.replication.factor", 3, 1};
+                                   "offsets.topic.replication.factor", 3};
     EXPECT_FALSE(trouble_of(offsets, 3).has_value());
     const auto one = trouble_of(offsets, 1);
     ASSERT_TRUE(one.has_value());
@@ -309,10 +425,8 @@ TEST(CliDoctor, SaysWhenNoGroupCanWork) {
               "start more brokers; or on every node: offsets.topic.replication.factor=1, and "
               "restart it");
     const CoordinatorTopic transactions{"__transaction_state", "transaction",
-                                        "transaction.state.log.replication.factor", 1, 2};
-    const auto isr = trouble_of(transactions, 1);
-    ASSERT_TRUE(isr.has_value()) << "a write that never has its copies in sync";
-    EXPECT_EQ(isr->remedy, "on every node: transaction.state.log.min.isr=1, and restart it");
+                                        "transaction.state.log.replication.factor", 1};
+    EXPECT_FALSE(trouble_of(transactions, 1).has_value()) << "whatever transaction.state.log.min.isr is";
 }
 
 }  // namespace

@@ -164,10 +164,31 @@ TEST(CliLag, WhatTheTopicDroppedUnreadIsLaterThanAnyTime) {
     EXPECT_FALSE(is_late(total_of(rows), {10, {}}));
 }
 
+TEST(CliLag, WhatCannotBeReadIsNeitherZeroNorWithinALimit) {
+    std::vector<PartitionLag> rows(2);
+    rows[0].committed = rows[1].committed = 5;
+    rows[0].lag = rows[0].behind_ms = 0;
+    rows[1].unknown = true;
+    EXPECT_EQ(total_of(rows).lag, std::nullopt);
+    EXPECT_EQ(total_of(rows).behind_ms, std::nullopt);
+    EXPECT_EQ(lag_cell(total_of(rows)), "?");
+    EXPECT_TRUE(may_be_late(total_of(rows), {100, {}}));
+    EXPECT_FALSE(may_be_late(total_of(rows), {}));
+    rows[0].lag = 7;
+    EXPECT_EQ(lag_cell(total_of(rows)), "7+");
+    rows[1].unknown = false;
+    rows[1].lag = 3;  // its records may not be read
+    EXPECT_EQ(lag_cell(total_of(rows)), "10");
+    EXPECT_EQ(behind_cell(total_of(rows)), "?");
+    EXPECT_FALSE(may_be_late(total_of(rows), {100, {}}));
+    EXPECT_TRUE(may_be_late(total_of(rows), {{}, 100}));
+    EXPECT_EQ(lag_cell(total_of(GroupLag{{}, Failure{kDenied, "denied", ""}})), "?");
+}
+
 TEST(CliCoordinatorTopics, CannotBeMadeOnFullBrokers) {
-    const CoordinatorTopic topic{"__consumer_offsets", "consumer group", "key", 3, 1};
-    EXPECT_TRUE(trouble_of(topic, 3, 1));
-    EXPECT_FALSE(trouble_of(topic, 4, 1));
+    const CoordinatorTopic topic{"__consumer_offsets", "consumer group", "key", 3};
+    EXPECT_TRUE(trouble_of(topic, 3, 3));
+    EXPECT_FALSE(trouble_of(topic, 3, 1)) << "the controller fills up with cordoned brokers";
 }
 
 TEST(CliFullDisk, NoTopicIsToBlameForOtherFiles) {

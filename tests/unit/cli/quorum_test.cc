@@ -23,6 +23,8 @@ wire::DescribeQuorumResponse led(const std::vector<int64_t>& fetched_ago) {
         voter.replica_id = static_cast<int32_t>(partition.current_voters.size());
         if (ago >= 0) voter.last_fetch_timestamp = kNow + kSkew - ago;
     }
+    for (auto& voter : partition.current_voters)
+        voter.replica_directory_id.low = static_cast<uint64_t>(voter.replica_id);
     return answer;
 }
 
@@ -61,6 +63,15 @@ TEST(CliQuorum, NamesTheVoterThatIsAway) {
               "start controller 3; if one is gone for good: millrace quorum remove-voter 3");
     EXPECT_EQ(quorum_state_of(led({-1, 10, 10, -1}), 2, kNow).headline(),
               "controllers 2 and 5 are away");
+}
+
+TEST(CliQuorum, NoVoterIsRemovedFromAStaticQuorum) {
+    auto answer = led({400, 12'000});
+    for (auto& voter : answer.topics[0].partitions[0].current_voters)
+        voter.replica_directory_id = {};
+    EXPECT_EQ(quorum_state_of(answer, 2, kNow).trouble()->fix,
+              "start controller 3; the quorum is static (controller.quorum.voters), so a replacement needs the "
+              "same node.id and address");
 }
 
 TEST(CliQuorum, AnOldServerTellsNoTimes) {

@@ -29,6 +29,33 @@ TEST(CliTop, RetentionTakesNoThroughputAway) {
     EXPECT_DOUBLE_EQ(meter.flows().at("t").at(0).bytes_in, 1'000);
 }
 
+/// Bytes a second after these readings, a second apart.
+double bytes_in_after(const std::vector<LogReading>& readings) {
+    FlowMeter meter;
+    int64_t now = 0;
+    for (const LogReading& reading : readings)
+        meter.on_logs(now += 1'000, t0(reading));
+    return meter.flows()["t"][0].bytes_in;
+}
+
+TEST(CliTop, RecordSizesFollowGrowthWhateverTheLogHeld) {
+    EXPECT_DOUBLE_EQ(bytes_in_after({{0, 0, 0}, {1'000, 0, 10}}), 1'000) << "empty";
+    EXPECT_DOUBLE_EQ(bytes_in_after({{900'000, 0, 9'000}, {901'000, 9'000, 9'010}}), 1'000) << "DeleteRecords";
+    EXPECT_DOUBLE_EQ(bytes_in_after({{500, 0, 9'000}, {1'500, 0, 9'010}}), 1'000) << "compacted";
+    EXPECT_DOUBLE_EQ(bytes_in_after({{0, 0, 0}, {1'000, 0, 10}, {100, 0, 20}}), 1'000) << "being compacted";
+    EXPECT_DOUBLE_EQ(bytes_in_after({{0, 0, 0}, {1'000, 0, 10}, {0, 20, 20}}), 1'000) << "emptied by retention";
+    EXPECT_DOUBLE_EQ(bytes_in_after({{0, 0, 0}, {1'000, 0, 10}, {1'100, 9, 20}}), 1'000) << "a segment went";
+    EXPECT_DOUBLE_EQ(bytes_in_after({{1'000, 0, 0}, {1'000, 0, 10}}), 1'000) << "the size was ahead";
+    EXPECT_DOUBLE_EQ(bytes_in_after({{0, 0, 0, 1}, {1'000, 0, 10, 1}, {90'000, 0, 20, 2}}), 1'000) << "new leader";
+}
+
+TEST(CliTop, ATopicThatIsCreatedAgainStartsOver) {
+    EXPECT_DOUBLE_EQ(bytes_in_after({{0, 0, 0}, {90'000, 0, 10}, {0, 0, 0}, {1'000, 0, 10}}), 1'000);
+    const Uuid other{1, 2};
+    EXPECT_DOUBLE_EQ(
+        bytes_in_after({{0, 0, 0}, {90'000, 0, 10}, {2'000, 0, 20, -1, other}, {3'000, 0, 30, -1, other}}), 1'000);
+}
+
 TEST(CliTop, ReadersAreMeasuredOverTheirCommits) {
     FlowMeter meter;
     for (int64_t second = 0; second <= 20; ++second) {
@@ -46,6 +73,7 @@ TopView view_of(int brokers, int topics, int groups) {
     TopView view;
     view.cluster_id = "4L6g3nShT-eMCtK--X86sw";
     view.headline = "HEALTHY";
+    view.groups_known = groups > 0;
     for (int i = 0; i < brokers; ++i) {
         TopBroker& shown = view.brokers.emplace_back();
         shown.broker.id = 1'000 + i;
@@ -87,6 +115,17 @@ TEST(CliTop, ShowsSomethingOfEverythingAtEightyColumns) {
     const std::string text = top_text(view_of(9, 40, 40), {}, 80, 23);
     for (const char* part : {"HEALTHY", "in  ", "out ", "BROKER", "1000", "TOPIC", "a-name", "GROUP", "9m 30s"})
         EXPECT_NE(text.find(part), std::string::npos) << part << "\n" << text;
+}
+
+TEST(CliTop, WhatWasNotReadIsNotZero) {
+    TopView view = view_of(1, 1, 0);
+    view.unknowns.log_dirs = view.unknowns.quorum = true;
+    view.topics[0].bytes.reset();
+    const Json json = top_json(view);
+    for (const Json& value : {json["throughput"]["bytesInPerSecond"], json["topics"][0]["bytes"],
+                              json["cluster"]["reassigningPartitions"], json["cluster"]["controllersAway"]})
+        EXPECT_TRUE(value.is_null()) << json;
+    EXPECT_NE(top_line(view).find("lag unknown   moves unknown"), std::string::npos) << top_line(view);
 }
 
 TEST(CliTop, SaysInJsonWhatTheScreenSays) {

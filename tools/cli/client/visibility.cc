@@ -10,14 +10,23 @@ namespace millrace::cli {
 namespace {
 
 constexpr const char* kUnlikelyName = "millrace-permission-check";
+constexpr std::chrono::minutes kAnswerKept(1);
 
 }  // namespace
 
 bool sees_all_topics(Client& client) {
+    // A process has one user. Each question counts as an error in the broker's metrics, and `top`
+    // repeats it.
+    static bool answer = true;
+    static std::optional<TimePoint> asked_at;
+    const TimePoint now = std::chrono::steady_clock::now();
+    if (asked_at && now - *asked_at < kAnswerKept) return answer;
     const auto topics = client.metadata(std::vector<std::string>{kUnlikelyName}).topics;
-    return std::none_of(topics.begin(), topics.end(), [](const auto& topic) {
+    answer = std::none_of(topics.begin(), topics.end(), [](const auto& topic) {
         return topic.error_code == wire_error(ErrorCode::TopicAuthorizationFailed);
     });
+    asked_at = now;
+    return answer;
 }
 
 bool sees_all_transactional_ids(Client& client) {

@@ -30,6 +30,7 @@ void list_brokers(Context& context) {
         print_items("BrokerList", std::move(items));
     else if (context.output == "table")
         std::cout << table.to_string();
+    if (context.output == "table") note_hidden_topics(state);
 }
 
 void describe_broker(const Context& context, int32_t id) {
@@ -47,6 +48,8 @@ void describe_broker(const Context& context, int32_t id) {
     std::cout << fmt::format("leads {}, holds {}, disk {}\n",
                              counted(broker.leaders, "partition"),
                              counted(broker.replicas, "replica"), disk_text(broker));
+    note_hidden_topics(state);
+    if (broker.dirs_denied) std::cout << "log directories unknown: they need DESCRIBE on the cluster\n";
     if (broker.dirs.empty()) return;
     Table table({"LOG DIRECTORY", ">BYTES", "STATE"});
     for (const BrokerDir& dir : broker.dirs) {

@@ -6,6 +6,7 @@
 #include <limits>
 #include <thread>
 
+#include "cli/client/visibility.h"
 #include "cli/cluster/cluster_heat.h"
 #include "cli/cluster/cluster_verdict.h"
 #include "cli/cluster/full_disks.h"
@@ -29,19 +30,21 @@ bool is_healthy(const ClusterState& state, const Shortage& shortage) {
     const bool all_up = std::all_of(state.brokers.begin(), state.brokers.end(),
                                     [](const ClusterBroker& b) { return b.answers; });
     return all_up && state.quorum.well() && shortage.offline == 0 &&
-           shortage.under_replicated == 0;
+           shortage.under_replicated == 0 && shortage.under_min_isr == 0;
 }
 
 std::string headline(const ClusterState& state, const Shortage& shortage, const Spread& spread) {
     const auto down = std::count_if(state.brokers.begin(), state.brokers.end(),
                                     [](const ClusterBroker& b) { return !b.answers; });
-    std::string text = is_healthy(state, shortage) ? "HEALTHY" : "DEGRADED    ";
+    std::string text = is_healthy(state, shortage) ? state.unknowns().healthy_text() : "DEGRADED    ";
     if (!state.quorum.well()) text += state.quorum.headline() + " · ";
     if (down > 0) text += fmt::format("{} of {} brokers down · ", down, state.brokers.size());
     if (!is_healthy(state, shortage)) text += counts_text(shortage);
     if (shortage.under_min_isr > 0)
         text += fmt::format(" · {} below min.insync.replicas", shortage.under_min_isr);
     if (spread.violations > 0) text += fmt::format(" · {} not rack-safe", spread.violations);
+    const std::string unknown = state.unknowns().text();
+    if (!is_healthy(state, shortage) && !unknown.empty()) text += " · " + unknown;
     return text;
 }
 
@@ -73,7 +76,11 @@ Json brokers_json(const ClusterState& state) {
     return brokers;
 }
 
-Json domains_json(const std::vector<Domain>& domains, size_t names_max) {
+bool min_isr_cost_is_known(const Domain& domain) {
+    return !domain.min_isr_unknown || !domain.under_min_isr.empty();
+}
+
+Json domains_json(const std::vector<Domain>& domains, const QuorumState& quorum, size_t names_max) {
     Json all = Json::array();
     for (const Domain& domain : domains) {
         all.push_back({{"axis", domain.axis},
@@ -85,9 +92,10 @@ Json domains_json(const std::vector<Domain>& domains, size_t names_max) {
                        {"ifLost",
                         {{"offline", names_json(domain.offline, names_max)},
                          {"underMinIsr", names_json(domain.under_min_isr, names_max)},
-                         {"quorumLost", domain.takes_quorum},
+                         {"quorumLost", quorum.known ? Json(domain.takes_quorum) : Json(nullptr)},
                          {"offlinePartitions", domain.offline.size()},
-                         {"underMinIsrPartitions", domain.under_min_isr.size()}}}});
+                         {"underMinIsrPartitions",
+                          min_isr_cost_is_known(domain) ? Json(domain.under_min_isr.size()) : Json(nullptr)}}}});
     }
     return all;
 }
@@ -115,7 +123,7 @@ void print_tables(const ClusterState& state, const std::vector<Domain>& domains)
         table.add({domain.name, fmt::format("{}/{}", domain.up, domain.brokers.size()),
                    grouped(domain.leaders), grouped(domain.replicas),
                    grouped(static_cast<int64_t>(domain.offline.size())),
-                   grouped(static_cast<int64_t>(domain.under_min_isr.size()))});
+                   min_isr_cost_is_known(domain) ? grouped(static_cast<int64_t>(domain.under_min_isr.size())) : "?"});
     }
     std::cout << table.to_string() << '\n';
 }
@@ -128,21 +136,23 @@ void show_cluster(Context& context, size_t names_max) {
     const std::vector<Domain> domains = domains_of(state);
     report_leaderless(context, state.quorum);
     if (context.json()) {
+        const auto of_quorum = [&state](Json value) { return state.quorum.known ? value : Json(nullptr); };
         print_items("Cluster",
                     Json::array({{{"id", state.cluster_id},
                                   {"healthy", is_healthy(state, shortage)},
-                                  {"quorumLeader", state.quorum.leader},
-                                  {"quorumEpoch", state.quorum.epoch},
-                                  {"controllersAway", state.quorum.away()},
+                                  {"quorumLeader", of_quorum(state.quorum.leader)},
+                                  {"quorumEpoch", of_quorum(state.quorum.epoch)},
+                                  {"controllersAway", of_quorum(state.quorum.away())},
                                   {"topics", shortage.topics},
                                   {"partitions", shortage.partitions},
                                   {"replicas", shortage.replicas},
                                   {"offlinePartitions", shortage.offline},
                                   {"underReplicatedPartitions", shortage.under_replicated},
-                                  {"underMinIsrPartitions", shortage.under_min_isr},
+                                  {"underMinIsrPartitions", shortage.under_min_isr_json()},
                                   {"notRackSafePartitions", spread.violations},
+                                  {"unknown", state.unknowns().keys()},
                                   {"brokers", brokers_json(state)},
-                                  {"domains", domains_json(domains, names_max)}}}));
+                                  {"domains", domains_json(domains, state.quorum, names_max)}}}));
         return;
     }
     if (context.output == "name") {
@@ -203,14 +213,17 @@ bool print_health(Context& context, const HealthOptions& options, bool last,
     const QuorumState quorum = options.local ? QuorumState() : read_quorum(client);
     // A controller tells nobody of partitions; that it answers is enough.
     const bool controller = options.local && !client.any().serves<wire::MetadataRequest>();
-    const auto metadata =
-        controller ? wire::MetadataResponse() : client.metadata(std::nullopt);
+    auto metadata = controller ? wire::MetadataResponse() : client.metadata(std::nullopt);
+    Reassignments reassignments;
+    if (!options.local && !quorum.leaderless()) {
+        reassignments =
+            reassignments_of(client, metadata.topics, [&client] { return client.metadata(std::nullopt).topics; });
+    }
     Shortage shortage;
+    shortage.under_replicated = count_under_replicated(metadata.topics, reassignments);
     for (const auto& topic : metadata.topics) {
         for (const auto& partition : topic.partitions) {
             if (partition.leader_id < 0) ++shortage.offline;
-            if (partition.isr_nodes.size() < partition.replica_nodes.size())
-                ++shortage.under_replicated;
         }
     }
     const bool enough =
@@ -218,8 +231,8 @@ bool print_health(Context& context, const HealthOptions& options, bool last,
                        metadata.brokers.size() >= static_cast<size_t>(options.brokers));
     // A node opens its listeners when it is registered and caught up: that it answers is enough.
     const bool complete = shortage.offline == 0 && shortage.under_replicated == 0;
-    std::vector<FullDisk> full;
-    if (!options.local) full = full_disks(client, ids_of(metadata.brokers));
+    const FullDisks disks = options.local ? FullDisks() : full_disks(client, ids_of(metadata.brokers));
+    const std::vector<FullDisk>& full = disks.found;
     const bool healthy = enough && quorum.well() && (options.local || (complete && full.empty()));
     const size_t down = options.local ? 0 : fenced_brokers(client);
     const std::string missing =
@@ -236,19 +249,25 @@ bool print_health(Context& context, const HealthOptions& options, bool last,
     if ((!healthy && !last) || options.quiet) return healthy;
     progress.clear();
     report_leaderless(context, quorum);
+    Unknowns unknowns;
+    if (!options.local)
+        unknowns = {!sees_all_topics(client), !quorum.known, !disks.unknown.empty(), !reassignments.known, false};
+    if (const std::string unknown = unknowns.text(); !unknown.empty()) state += " · " + unknown;
     if (context.json()) {
         print_items("Health", Json::array({{{"healthy", healthy},
                                             {"brokers", metadata.brokers.size()},
                                             {"brokersDown", down},
                                             {"quorumLeader",
                                              quorum.known ? Json(quorum.leader) : Json(nullptr)},
-                                            {"controllersAway", quorum.away()},
+                                            {"controllersAway", unknowns.quorum ? Json(nullptr) : Json(quorum.away())},
                                             {"offlinePartitions", shortage.offline},
                                             {"underReplicatedPartitions",
                                              shortage.under_replicated},
-                                            {"fullDirectories", full.size()}}}));
+                                            {"fullDirectories",
+                                             unknowns.log_dirs && full.empty() ? Json(nullptr) : Json(full.size())},
+                                            {"unknown", unknowns.keys()}}}));
     } else {
-        std::cout << (healthy ? "HEALTHY" : "DEGRADED    " + state) << '\n';
+        std::cout << (healthy ? unknowns.healthy_text() : "DEGRADED    " + state) << '\n';
         for (const FullDisk& disk : full)
             std::cout << paragraph("disk full: " + disk.text(), 2)
                       << paragraph("fix: " + disk.cure(), 5);

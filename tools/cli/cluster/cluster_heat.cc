@@ -120,18 +120,20 @@ struct HeatOptions {
     std::string by = "size";
     std::string order = "topic";
     int64_t columns = 0;  // as many as the terminal has room for
+    bool complete = true;  // false: values are lower bounds, and a zero is not known
 };
 
 /// Of every partition that groups read, the records that the last of them has before it.
-Lags worst_lags(Client& client) {
+Lags worst_lags(Client& client, bool& complete) {
     GroupClient groups(client);
     std::vector<GroupDescription> wanted;
     for (const GroupListing& listing : groups.list()) {
         if (is_consumer_group(listing)) wanted.emplace_back().id = listing.id;
     }
     Lags worst;
-    for (const auto& rows : lags_of(groups, wanted)) {
-        for (const PartitionLag& row : rows) {
+    for (const GroupLag& lag : lags_of(groups, wanted)) {
+        complete = complete && !total_of(lag).is_partial();
+        for (const PartitionLag& row : lag.rows) {
             if (row.lag.value_or(0) > 0) worst[row.partition] = std::max(worst[row.partition], *row.lag);
         }
     }
@@ -158,16 +160,18 @@ void print_picture(const ClusterState& state, const HeatMap& map, const HeatOpti
                              : options.wanted.by == HeatBy::Traffic
                                  ? "# " + bytes_text(map.hottest) + "/s"
                                  : "# " + bytes_text(map.hottest);
-    std::cout << fmt::format("{} by {}   {}\n", counted(map.partitions, "partition"), options.by, most);
+    std::cout << fmt::format("{} by {}   {}\n", counted(map.partitions, "partition"), options.by,
+                             options.complete ? most : map.hottest == 0 ? "values unknown" : most + " or more");
 }
 
 void print_json(const ClusterState& state, const HeatMap& map, const HeatOptions& options) {
+    const auto known = [&options](int64_t value) { return options.complete || value > 0 ? Json(value) : Json(nullptr); };
     Json columns = Json::array();
     for (const HeatColumn& column : map.columns) {
         columns.push_back({{"topic", column.first.topic},
                            {"partition", column.first.partition},
                            {"partitions", column.partitions},
-                           {"value", column.value}});
+                           {"value", known(column.value)}});
     }
     Json brokers = Json::array();
     for (size_t row = 0; row < map.heat.size(); ++row) {
@@ -177,7 +181,7 @@ void print_json(const ClusterState& state, const HeatMap& map, const HeatOptions
                            {"heat", map.heat[row]}});
     }
     const Json json = {{"apiVersion", "v1"},       {"kind", "HeatMap"},      {"by", options.by},
-                       {"partitions", map.partitions}, {"hottest", map.hottest}, {"columns", std::move(columns)},
+                       {"partitions", map.partitions}, {"hottest", known(map.hottest)}, {"columns", std::move(columns)},
                        {"brokers", std::move(brokers)}};
     std::cout << json.dump(-1, ' ', false, Json::error_handler_t::replace) << '\n';
 }
@@ -193,9 +197,11 @@ void show_heat(const Context& context, HeatOptions options) {
     Client client(context);
     ClusterState state = read_replicas(client, options.wanted.by == HeatBy::Size ? Sizes::Asked : Sizes::Left);
     if (options.wanted.by == HeatBy::Traffic) measure_leader_growth(client, state, kTrafficSeconds);
-    const Lags lags = options.wanted.by == HeatBy::Lag ? worst_lags(client) : Lags();
+    const Lags lags = options.wanted.by == HeatBy::Lag ? worst_lags(client, options.complete) : Lags();
+    if (options.wanted.by == HeatBy::Size && state.dirs_denied()) options.complete = false;
     const HeatMap map = heat_of(state.snapshot, lags, options.wanted);
     context.json() ? print_json(state, map, options) : print_picture(state, map, options);
+    if (!context.json()) note_hidden_topics(state);
 }
 
 }  // namespace

@@ -56,6 +56,7 @@ void lose(const ClusterState& state, const std::set<int32_t>& silent, Domain& do
     domain.takes_quorum = !voters.empty() && domain.up > 0 && static_cast<size_t>(left) < state.quorum.majority();
     for (const placement::Topic& topic : state.snapshot.topics) {
         const int32_t min_isr = min_isr_of(state, topic);
+        const bool min_isr_unknown = state.min_isr_unknown.contains(topic.name);
         for (const placement::Partition& partition : topic.partitions) {
             const int32_t before = in_sync_without(silent, partition);
             if (partition.leader.value_or(-1) < 0 || before == 0) continue;  // nothing left to lose
@@ -65,6 +66,8 @@ void lose(const ClusterState& state, const std::set<int32_t>& silent, Domain& do
                 domain.offline.push_back({topic.name, partition.partition});
             } else if (after < needed && before >= needed) {
                 domain.under_min_isr.push_back({topic.name, partition.partition});
+            } else if (after < before && min_isr_unknown) {
+                domain.min_isr_unknown = true;
             }
         }
     }
@@ -116,8 +119,8 @@ bool may_be_crowded(const std::vector<placement::Broker>& brokers, const std::ve
     return false;
 }
 
-/// Only the partitions that are worth the planner's time.
-std::vector<placement::Topic> suspects_of(const placement::Snapshot& snapshot) {
+/// Only the partitions that are worth the planner's time, without the replicas that are being added.
+std::vector<placement::Topic> suspects_of(const placement::Snapshot& snapshot, const Reassignments& reassignments) {
     std::vector<placement::Topic> suspects;
     std::map<std::vector<int32_t>, bool> verdicts;  // many partitions have the same replicas
     for (const placement::Topic& topic : snapshot.topics) {
@@ -126,7 +129,12 @@ std::vector<placement::Topic> suspects_of(const placement::Snapshot& snapshot) {
             if (is_new) verdict->second = may_be_crowded(snapshot.brokers, partition.replicas);
             if (!verdict->second) continue;
             if (suspects.empty() || suspects.back().name != topic.name) suspects.emplace_back().name = topic.name;
-            suspects.back().partitions.push_back(partition);
+            placement::Partition& suspect = suspects.back().partitions.emplace_back(partition);
+            suspect.replicas = reassignments.without_adding(topic.name, partition.partition, partition.replicas);
+            if (!suspect.isr) continue;
+            std::erase_if(*suspect.isr, [&suspect](int32_t id) {
+                return std::count(suspect.replicas.begin(), suspect.replicas.end(), id) == 0;
+            });
         }
     }
     return suspects;
@@ -134,22 +142,30 @@ std::vector<placement::Topic> suspects_of(const placement::Snapshot& snapshot) {
 
 }  // namespace
 
+Json Shortage::under_min_isr_json() const {
+    return under_min_isr == 0 && maybe_under_min_isr > 0 ? Json(nullptr) : Json(under_min_isr);
+}
+
 Shortage shortage_of(const ClusterState& state) {
     const std::set<int32_t> silent = silent_brokers(state);
     Shortage shortage;
     shortage.topics = static_cast<int64_t>(state.snapshot.topics.size());
     for (const placement::Topic& topic : state.snapshot.topics) {
         const int32_t min_isr = min_isr_of(state, topic);
+        const bool min_isr_unknown = state.min_isr_unknown.contains(topic.name);
         for (const placement::Partition& partition : topic.partitions) {
             ++shortage.partitions;
             shortage.replicas += static_cast<int64_t>(partition.replicas.size());
             const int32_t in_sync = in_sync_without(silent, partition);
-            if (in_sync < static_cast<int32_t>(partition.replicas.size()))
-                ++shortage.under_replicated;
+            const size_t factor =
+                state.reassignments.replication_factor(topic.name, partition.partition, partition.replicas);
+            if (in_sync < static_cast<int32_t>(factor)) ++shortage.under_replicated;
             if (partition.leader.value_or(-1) < 0 || in_sync == 0)
                 ++shortage.offline;
             else if (in_sync < needed_of(min_isr, partition))
                 ++shortage.under_min_isr;
+            else if (min_isr_unknown && in_sync < static_cast<int32_t>(partition.replicas.size()))
+                ++shortage.maybe_under_min_isr;
         }
     }
     return shortage;
@@ -191,7 +207,7 @@ Spread spread_of(const ClusterState& state) {
         broker.log_dirs.clear();  // the question is where copies are, not what fits
         has_labels = has_labels || !broker.labels.empty();
     }
-    if (has_labels) snapshot.topics = suspects_of(state.snapshot);  // else no copies can share a domain
+    if (has_labels) snapshot.topics = suspects_of(state.snapshot, state.reassignments);  // else no copies can share a domain
     placement::Request request;
     request.leaders = placement::Leaders::Keep;
     const placement::Outcome outcome = placement::make_plan(snapshot, request);
@@ -213,10 +229,12 @@ Spread spread_of(const ClusterState& state) {
 std::string what_if_text(const std::vector<Domain>& domains, const std::string& axis) {
     std::string text;
     std::vector<std::string> harmless;
+    bool certain = true;
     for (const Domain& domain : domains) {
         if (domain.axis != axis) continue;
         if (domain.harmless()) {
             harmless.push_back(domain.name);
+            certain = certain && !domain.min_isr_unknown;
         } else {
             text += fmt::format("{}losing {} now takes {}", text.empty() ? "" : "; ", domain.name,
                                 loss_text(domain));
@@ -225,8 +243,8 @@ std::string what_if_text(const std::vector<Domain>& domains, const std::string& 
     constexpr size_t kNamed = 4;
     if (harmless.empty()) return text;
     if (text.empty()) return fmt::format("losing any one {} takes no partition offline", axis_word(axis));
-    return fmt::format("{}; losing {} takes none", text,
-                       harmless.size() > kNamed ? "any other" : joined(harmless));
+    return fmt::format("{}; losing {} takes none{}", text,
+                       harmless.size() > kNamed ? "any other" : joined(harmless), certain ? "" : " offline");
 }
 
 }  // namespace millrace::cli

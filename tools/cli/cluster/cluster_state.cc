@@ -4,8 +4,10 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <iostream>
 
 #include "cli/client/reassign_client.h"
+#include "cli/client/visibility.h"
 #include "cli/plans/plan_store.h"
 #include "cli/text/progress.h"
 #include "millrace/wire/gen/describe_cluster_request.h"
@@ -13,6 +15,7 @@
 #include "millrace/wire/gen/describe_configs_response.h"
 #include "millrace/wire/gen/describe_log_dirs_request.h"
 #include "millrace/wire/gen/describe_log_dirs_response.h"
+#include "millrace/wire/gen/metadata_request.h"
 
 namespace millrace::cli {
 namespace {
@@ -28,6 +31,8 @@ void read_dirs(Client& client, ClusterBroker& broker, placement::Broker& planned
     wire::DescribeLogDirsRequest request;
     if (sizes != nullptr) request.topics.reset();
     const auto response = client.ask_node<wire::DescribeLogDirsResponse>(broker.id, request);
+    // Before version 3 a refusal is an empty list.
+    broker.dirs_denied = response.error_code != 0 || response.results.empty();
     for (const auto& result : response.results) {
         BrokerDir& dir = broker.dirs.emplace_back();
         dir.path = result.log_dir;
@@ -56,8 +61,10 @@ void read_dirs(Client& client, ClusterBroker& broker, placement::Broker& planned
 }
 
 void read_brokers(Client& client, ClusterState& state, PartitionBytes* sizes) {
+    constexpr int16_t kListsFenced = 2;
+    client.any().version_of<wire::MetadataRequest>();  // fails on a controller listener, and says so
     wire::DescribeClusterRequest request;
-    request.include_fenced_brokers = true;
+    request.include_fenced_brokers = client.any().version_of<wire::DescribeClusterRequest>() >= kListsFenced;
     const auto response = client.ask<wire::DescribeClusterResponse>(request);
     check_error(response.error_code, response.error_message, "the cluster");
     state.cluster_id = response.cluster_id;
@@ -96,16 +103,20 @@ void read_brokers(Client& client, ClusterState& state, PartitionBytes* sizes) {
 }
 
 void read_topics(Client& client, ClusterState& state, const PartitionBytes& sizes) {
-    auto metadata = client.metadata(std::nullopt);
+    const auto read = [&client] { return client.metadata(std::nullopt).topics; };
+    MetadataTopics topics = read();
+    if (!state.quorum.leaderless()) state.reassignments = reassignments_of(client, topics, read);
+    state.topics_hidden = !sees_all_topics(client);
     std::map<int32_t, ClusterBroker*> by_id;
     for (ClusterBroker& broker : state.brokers)
         by_id[broker.id] = &broker;
-    state.snapshot.topics.reserve(metadata.topics.size());
+    state.snapshot.topics.reserve(topics.size());
     const std::vector<int64_t> unknown;
-    for (auto& found : metadata.topics) {
+    for (auto& found : topics) {
         placement::Topic& topic = state.snapshot.topics.emplace_back();
         topic.name = found.name.value_or("");
         check_error(found.error_code, std::nullopt, "topic '" + topic.name + "'");
+        state.topic_ids.emplace(topic.name, found.topic_id);
         const auto measured = sizes.find(topic.name);
         const auto& largest = measured == sizes.end() ? unknown : measured->second;
         topic.partitions.reserve(found.partitions.size());
@@ -120,7 +131,8 @@ void read_topics(Client& client, ClusterState& state, const PartitionBytes& size
                 if (broker == by_id.end()) continue;
                 ++broker->second->replicas;
                 const auto& isr = from.isr_nodes;
-                if (std::find(isr.begin(), isr.end(), id) == isr.end())
+                if (std::find(isr.begin(), isr.end(), id) == isr.end() &&
+                    !state.reassignments.is_adding(topic.name, from.partition_index, id))
                     ++broker->second->out_of_sync;
             }
             const auto leader = by_id.find(from.leader_id);
@@ -141,13 +153,29 @@ void read_min_isr(Client& client, ClusterState& state) {
     const auto response = client.ask<wire::DescribeConfigsResponse>(
         configs_request(kTopicResource, std::move(topics), {kMinIsr}));
     for (const auto& result : response.results) {
+        if (result.error_code == wire_error(ErrorCode::TopicAuthorizationFailed))
+            state.min_isr_unknown.insert(result.resource_name);
         for (const auto& entry : result.configs) {
             if (entry.value) state.min_isr[result.resource_name] = std::atoi(entry.value->c_str());
         }
     }
 }
 
+void read_replicas_into(Client& client, ClusterState& state, Sizes sizes) {
+    PartitionBytes bytes;
+    read_brokers(client, state, sizes == Sizes::Asked ? &bytes : nullptr);
+    read_topics(client, state, bytes);
+}
+
 }  // namespace
+
+bool ClusterState::dirs_denied() const {
+    return std::any_of(brokers.begin(), brokers.end(), [](const ClusterBroker& b) { return b.dirs_denied; });
+}
+
+Unknowns ClusterState::unknowns() const {
+    return {topics_hidden, !quorum.known, dirs_denied(), !reassignments.known, !min_isr_unknown.empty()};
+}
 
 bool ClusterBroker::cordoned() const {
     return !dirs.empty() &&
@@ -166,6 +194,11 @@ const ClusterBroker& ClusterState::broker(int32_t id) const {
 const placement::Broker& ClusterState::labels_of(int32_t id) const {
     return *std::find_if(snapshot.brokers.begin(), snapshot.brokers.end(),
                          [id](const placement::Broker& b) { return b.id == id; });
+}
+
+void note_hidden_topics(const ClusterState& state) {
+    if (state.topics_hidden)
+        std::cerr << "note: replicas of topics that this user may not describe are left out\n";
 }
 
 Json broker_json(const ClusterBroker& broker) {
@@ -189,7 +222,7 @@ Json broker_json(const ClusterBroker& broker) {
                         {"cordoned", dir.cordoned},
                         {"bytes", dir.bytes}});
     }
-    entry["logDirs"] = std::move(dirs);
+    entry["logDirs"] = broker.dirs_denied ? Json(nullptr) : std::move(dirs);
     return entry;
 }
 
@@ -201,17 +234,15 @@ ClusterState read_racks(Client& client) {
 
 ClusterState read_replicas(Client& client, Sizes sizes) {
     ClusterState state;
-    PartitionBytes bytes;
-    read_brokers(client, state, sizes == Sizes::Asked ? &bytes : nullptr);
-    read_topics(client, state, bytes);
+    read_replicas_into(client, state, sizes);
     return state;
 }
 
 ClusterState read_cluster(Client& client, Sizes sizes) {
-    QuorumState quorum = read_quorum(client);  // first: what follows is not older
-    ClusterState state = read_replicas(client, sizes);
-    if (quorum.high_watermark >= 0) state.snapshot.metadata_offset = quorum.high_watermark;
-    state.quorum = std::move(quorum);
+    ClusterState state;
+    state.quorum = read_quorum(client);  // first: what follows is not older
+    read_replicas_into(client, state, sizes);
+    if (state.quorum.high_watermark >= 0) state.snapshot.metadata_offset = state.quorum.high_watermark;
     read_min_isr(client, state);
     return state;
 }

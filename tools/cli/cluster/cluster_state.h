@@ -5,12 +5,15 @@
 
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
 #include "cli/client/client.h"
 #include "cli/client/offsets.h"
 #include "cli/cluster/quorum_state.h"
+#include "cli/cluster/reassignments.h"
+#include "cli/cluster/unknowns.h"
 #include "cli/text/output.h"
 #include "millrace/placement/planner.h"
 
@@ -32,9 +35,10 @@ struct ClusterBroker {
     bool fenced = false;
     bool answers = true;  // DescribeLogDirs; false as well for a fenced one, which is not asked
     std::vector<BrokerDir> dirs;
+    bool dirs_denied = false;  // it answers, but does not show its directories to this user
     int64_t leaders = 0;
     int64_t replicas = 0;
-    int64_t out_of_sync = 0;  // of its replicas, those that are not in the ISR
+    int64_t out_of_sync = 0;  // of its replicas, those outside the ISR that no reassignment is adding
     int64_t disk_total = 0;  // 0: not known
     int64_t disk_used = 0;
 
@@ -52,11 +56,21 @@ struct ClusterState {
     std::map<std::string, int32_t> min_isr;
     std::map<TopicPartition, int64_t> write_rates;  // bytes a second; empty when not measured
     QuorumState quorum;
+    Reassignments reassignments;  // read only when a replica is outside the ISR
+    std::map<std::string, Uuid> topic_ids;
+    std::set<std::string> min_isr_unknown;  // topics whose configs could not be read
+    bool topics_hidden = false;             // the user may not describe all topics
+
+    bool dirs_denied() const;  // by any broker
+    Unknowns unknowns() const;
 
     /// A Failure with kNotFound when there is none.
     const ClusterBroker& broker(int32_t id) const;
     const placement::Broker& labels_of(int32_t id) const;
 };
+
+/// Says on standard error when leaders and replicas were counted only for some topics.
+void note_hidden_topics(const ClusterState& state);
 
 /// One broker as -o json shows it.
 Json broker_json(const ClusterBroker& broker);
@@ -84,6 +98,10 @@ struct Shortage {
     int64_t offline = 0;
     int64_t under_replicated = 0;
     int64_t under_min_isr = 0;  // with a leader, but refusing acks=all
+    int64_t maybe_under_min_isr = 0;  // with a replica outside the ISR and an unknown min.insync.replicas
+
+    /// Null in the place of a zero that is not certain.
+    Json under_min_isr_json() const;
 };
 Shortage shortage_of(const ClusterState& state);
 
@@ -98,6 +116,7 @@ struct Domain {
     // What losing it would add to what is already lost.
     std::vector<placement::PartitionName> offline;
     std::vector<placement::PartitionName> under_min_isr;
+    bool min_isr_unknown = false;  // of a partition that would lose a replica
     /// Too few controllers would be left to elect leaders or shrink an ISR, so the lists above are the least it takes.
     /// Controllers that are no brokers name no rack, and count as standing elsewhere.
     bool takes_quorum = false;

@@ -16,14 +16,14 @@ struct CoordinatorTopic {
     std::string users;         // what waits for it: "consumer group", "transaction"
     std::string replicas_key;  // the broker setting with the number of copies
     int64_t replicas = 0;
-    int64_t min_isr = 1;
 };
 
 struct CoordinatorTopicTrouble {
     std::string found;
     std::string remedy;
 };
-/// Nothing when `brokers` are enough without the `cordoned` among them, and a write can reach min.insync.replicas.
+/// Nothing when `brokers` are enough and not all `cordoned`. A min.insync.replicas above
+/// the replication factor is no trouble: brokers take the smaller of the two.
 std::optional<CoordinatorTopicTrouble> trouble_of(const CoordinatorTopic& topic, int64_t brokers,
                                                   int64_t cordoned = 0);
 

@@ -10,57 +10,48 @@
 namespace millrace::cli {
 namespace {
 
-/// Of the first broker that answers: key to value.
-std::map<std::string, std::string> coordinator_settings(Client& client, const ClusterState& state) {
-    for (const ClusterBroker& broker : state.brokers) {
-        if (!broker.answers) continue;
-        const auto request = configs_request(
-            kBrokerResource, {std::to_string(broker.id)},
-            {"offsets.topic.replication.factor", "transaction.state.log.replication.factor",
-             "transaction.state.log.min.isr"});
-        std::map<std::string, std::string> found;
-        for (const auto& result :
-             client.ask_node<wire::DescribeConfigsResponse>(broker.id, request).results) {
-            for (const auto& entry : result.configs)
-                found[entry.name] = entry.value.value_or("");
+int64_t replication_factor_setting(Client& client, int32_t broker, const std::string& key) {
+    const auto request = configs_request(kBrokerResource, {std::to_string(broker)}, {key});
+    for (const auto& result :
+         client.ask_node<wire::DescribeConfigsResponse>(broker, request).results) {
+        check_error(result.error_code, result.error_message,
+                    "configs of broker " + std::to_string(broker));
+        for (const auto& entry : result.configs) {
+            if (const auto number = number_of<int64_t>(entry.value.value_or(""))) return *number;
         }
-        return found;
     }
-    return {};
+    throw Failure{kFailed, "broker " + std::to_string(broker) + " does not show " + key, ""};
 }
 
 }  // namespace
 
-/// Those that are not there yet are made when a client needs them, if the cluster can.
+/// Those that do not exist yet are created when a client needs them, if the cluster can.
 void check_coordinator_topics(Client& client, const ClusterState& state, Findings& findings) {
-    const auto settings = coordinator_settings(client, state);
-    if (settings.empty()) return;  // no broker answers; that is a finding of its own
-    const auto number = [&](const std::string& key) {
-        const auto found = settings.find(key);
-        return found == settings.end() ? 1 : number_of<int64_t>(found->second).value_or(1);
-    };
-    const std::string offsets = "offsets.topic.replication.factor";
-    const std::string transactions = "transaction.state.log.replication.factor";
-    const CoordinatorTopic topics[] = {
-        {"__consumer_offsets", "consumer group", offsets, number(offsets), 1},
-        {"__transaction_state", "transaction", transactions, number(transactions),
-         number("transaction.state.log.min.isr")}};
-    bool fine = true;
-    for (const CoordinatorTopic& topic : topics) {
-        const auto& known = state.snapshot.topics;
-        if (std::any_of(known.begin(), known.end(),
-                        [&](const placement::Topic& t) { return t.name == topic.name; }))
-            continue;
-        const auto cordoned =
-            std::count_if(state.brokers.begin(), state.brokers.end(),
-                          [](const ClusterBroker& broker) { return broker.cordoned(); });
-        const auto trouble =
-            trouble_of(topic, static_cast<int64_t>(state.brokers.size()), cordoned);
+    const auto& brokers = state.brokers;
+    const auto asked = std::find_if(brokers.begin(), brokers.end(),
+                                    [](const ClusterBroker& b) { return b.answers; });
+    if (asked == brokers.end()) return;  // that is a finding of its own
+    const auto cordoned = std::count_if(brokers.begin(), brokers.end(),
+                                        [](const ClusterBroker& b) { return b.cordoned(); });
+    CoordinatorTopic topics[] = {
+        {"__consumer_offsets", "consumer group", "offsets.topic.replication.factor", 0},
+        {"__transaction_state", "transaction", "transaction.state.log.replication.factor", 0}};
+    for (CoordinatorTopic& topic : topics) {
+        if (state.topic_ids.contains(topic.name)) continue;
+        topic.replicas = replication_factor_setting(client, asked->id, topic.replicas_key);
+        const auto trouble = trouble_of(topic, static_cast<int64_t>(brokers.size()), cordoned);
         if (!trouble) continue;
-        fine = false;
-        findings.push_back({Grade::Problem, trouble->found, trouble->remedy});
+        if (state.topics_hidden) {
+            findings.push_back(
+                {Grade::Unknown,
+                 topic.name + " cannot be created now, and this user may not see whether it exists",
+                 "needs DESCRIBE on topic " + topic.name});
+        } else {
+            findings.push_back({Grade::Problem, trouble->found, trouble->remedy});
+        }
     }
-    if (fine) findings.push_back({Grade::Fine, "their topics are there or can be made"});
+    if (findings.empty())
+        findings.push_back({Grade::Fine, "their topics are there or can be made"});
 }
 
 }  // namespace millrace::cli

@@ -1,44 +1,102 @@
 // tools/cli/cluster/doctor_reassignments.cc: `doctor` on reassignments and their throttles.
+#include <fmt/core.h>
+
+#include <algorithm>
+
 #include "cli/client/reassign_client.h"
 #include "cli/cluster/doctor_checks.h"
+#include "cli/plans/plan_store.h"
 #include "millrace/wire/gen/describe_configs_response.h"
+#include "millrace/wire/gen/describe_log_dirs_request.h"
+#include "millrace/wire/gen/describe_log_dirs_response.h"
 
 namespace millrace::cli {
 namespace {
 
-std::vector<std::string> throttled(Client& client, const ClusterState& state) {
+constexpr size_t kThrottlesNamedMax = 5;
+constexpr const char* kLogDirThrottle = "replica.alter.log.dirs.io.max.bytes.per.second";
+
+struct SetThrottles {
+    struct Resource {
+        std::string name;  // "topic orders", "broker 1"
+        std::string keys;  // each with a blank in front
+    };
+    std::vector<Resource> resources;
+    bool some_denied = false;
+
+    void add(const wire::DescribeConfigsResponse& response, const std::string& kind) {
+        constexpr int8_t kSetOnTopic = 1;
+        constexpr int8_t kSetOnBroker = 2;
+        for (const auto& result : response.results) {
+            some_denied = some_denied || (result.error_code != 0 &&
+                                          failure_of(result.error_code, {}).exit_code == kDenied);
+            std::string keys;
+            for (const auto& entry : result.configs) {
+                const bool own =
+                    entry.config_source == kSetOnTopic || entry.config_source == kSetOnBroker;
+                if (own && !entry.value.value_or("").empty()) keys += " " + entry.name;
+            }
+            if (!keys.empty()) resources.push_back({kind + " " + result.resource_name, keys});
+        }
+    }
+};
+
+SetThrottles read_set_throttles(Client& client, const ClusterState& state) {
+    SetThrottles found;
     std::vector<std::string> topics;
     for (const placement::Topic& topic : state.snapshot.topics)
         topics.push_back(topic.name);
-    std::vector<std::string> names;
-    const auto collect = [&](const wire::DescribeConfigsResponse& response, const char* kind) {
-        for (const auto& result : response.results) {
-            for (const auto& entry : result.configs) {
-                constexpr int8_t kOwnTopic = 1;
-                constexpr int8_t kOwnBroker = 2;
-                if (entry.config_source != kOwnTopic && entry.config_source != kOwnBroker) continue;
-                if (entry.value.value_or("").empty()) continue;
-                names.push_back(kind + result.resource_name);
-                break;
-            }
-        }
-    };
     if (!topics.empty()) {
-        collect(client.ask<wire::DescribeConfigsResponse>(
-                    configs_request(kTopicResource, std::move(topics),
-                                    {"leader.replication.throttled.replicas",
-                                     "follower.replication.throttled.replicas"})),
-                "topic ");
+        found.add(client.ask<wire::DescribeConfigsResponse>(
+                      configs_request(kTopicResource, std::move(topics),
+                                      {"leader.replication.throttled.replicas",
+                                       "follower.replication.throttled.replicas"})),
+                  "topic");
     }
     for (const ClusterBroker& broker : state.brokers) {
         if (!broker.answers) continue;
-        const auto request = configs_request(
-            kBrokerResource, {std::to_string(broker.id)},
-            {"leader.replication.throttled.rate", "follower.replication.throttled.rate",
-             "replica.alter.log.dirs.io.max.bytes.per.second"});
-        collect(client.ask_node<wire::DescribeConfigsResponse>(broker.id, request), "broker ");
+        const auto request =
+            configs_request(kBrokerResource, {std::to_string(broker.id)},
+                            {"leader.replication.throttled.rate",
+                             "follower.replication.throttled.rate", kLogDirThrottle});
+        found.add(client.ask_node<wire::DescribeConfigsResponse>(broker.id, request), "broker");
     }
-    return names;
+    return found;
+}
+
+/// ListPartitionReassignments does not list replicas that move between the directories of a broker.
+bool moves_between_dirs(Client& client, const ClusterState& state) {
+    wire::DescribeLogDirsRequest request;
+    request.topics.reset();
+    for (const ClusterBroker& broker : state.brokers) {
+        if (broker.dirs.size() < 2) continue;
+        for (const auto& dir :
+             client.ask_node<wire::DescribeLogDirsResponse>(broker.id, request).results) {
+            for (const auto& topic : dir.topics) {
+                if (std::any_of(topic.partitions.begin(), topic.partitions.end(),
+                                [](const auto& p) { return p.is_future_key; }))
+                    return true;
+            }
+        }
+    }
+    return false;
+}
+
+/// A plan keeps its throttles between its waves and while it is paused.
+std::optional<Finding> throttles_of_a_plan(Client& client) {
+    PlanStore store(client);
+    store.refresh();
+    for (const auto& [id, plan] : store.plans()) {
+        if (is_over(plan.phase) || plan.throttles.empty()) continue;
+        if (is_driven(plan))
+            return Finding{Grade::Fine, "none: plan " + id + " uses those that are set"};
+        return Finding{Grade::Warning,
+                       "set by plan " + id + ", which is not finished and does not run",
+                       fmt::format("millrace reassign-partitions resume {0}; or: millrace "
+                                   "reassign-partitions cancel {0}",
+                                   id)};
+    }
+    return std::nullopt;
 }
 
 }  // namespace
@@ -52,18 +110,27 @@ void check_reassignments(Client& client, const ClusterState& state, Findings& fi
 
 void check_throttles(Client& client, const ClusterState& state, Findings& findings) {
     if (state.quorum.leaderless() || !list_reassignments(client).empty()) return;
-    const std::vector<std::string> names = throttled(client, state);
-    if (names.empty()) {
-        findings.push_back({Grade::Fine, "none"});
+    const SetThrottles set = read_set_throttles(client, state);
+    if (set.resources.empty()) {
+        findings.push_back(set.some_denied
+                               ? Finding{Grade::Unknown,
+                                         "not checked: this user may not read all configs",
+                                         "needs DESCRIBE_CONFIGS on the cluster and the topics"}
+                               : Finding{Grade::Fine, "none"});
         return;
     }
-    std::string text;
-    for (const std::string& name : names)
-        text += (text.empty() ? "" : ", ") + name;
-    findings.push_back({Grade::Warning, text + ": set, and nothing is moving",
-                        "millrace config unset topic NAME leader.replication.throttled.replicas "
-                        "follower.replication.throttled.replicas; config unset broker ID "
-                        "leader.replication.throttled.rate follower.replication.throttled.rate"});
+    if (moves_between_dirs(client, state)) return;
+    if (const auto of_plan = throttles_of_a_plan(client)) return findings.push_back(*of_plan);
+    std::string names;
+    std::string commands;
+    for (size_t i = 0; i < std::min(set.resources.size(), kThrottlesNamedMax); ++i) {
+        names += (i == 0 ? "" : ", ") + set.resources[i].name;
+        commands += fmt::format("{}millrace config unset {}{}", i == 0 ? "" : "; ",
+                                set.resources[i].name, set.resources[i].keys);
+    }
+    if (set.resources.size() > kThrottlesNamedMax)
+        names += fmt::format(" and {} more", set.resources.size() - kThrottlesNamedMax);
+    findings.push_back({Grade::Warning, names + ": set, and nothing is moving", commands});
 }
 
 }  // namespace millrace::cli

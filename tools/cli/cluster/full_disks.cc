@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <map>
+#include <optional>
 #include <set>
 
 #include "cli/client/config_request.h"
@@ -23,18 +24,18 @@ constexpr size_t kTopicsNamedMax = 3;
 /// A broker that does not answer by then is left out.
 constexpr int kSilentMs = 2'000;
 
-/// Those that an operator has cordoned.
-std::set<std::string> named_dirs(Client& client, int32_t broker) {
+/// Those that an operator has cordoned; nothing when the broker does not show its configs.
+std::optional<std::set<std::string>> named_dirs(Client& client, int32_t broker) {
     std::set<std::string> paths;
     const auto response = client.ask_node<wire::DescribeConfigsResponse>(
         broker, configs_request(kBrokerResource, {std::to_string(broker)}, {kCordoned}));
     for (const auto& result : response.results) {
+        if (result.error_code != 0) return std::nullopt;
         for (const auto& config : result.configs) {
-            const std::string value = config.value.value_or("") + ",";
-            for (size_t from = 0; from < value.size();) {
-                const size_t comma = value.find(',', from);
-                paths.insert(value.substr(from, comma - from));
-                from = comma + 1;
+            for (std::string path : split(config.value.value_or(""), ',')) {
+                path.erase(0, path.find_first_not_of(' '));
+                path.erase(path.find_last_not_of(" /") + 1);
+                paths.insert(std::move(path));
             }
         }
     }
@@ -57,25 +58,28 @@ std::vector<std::pair<int64_t, std::string>> largest_topics(
     return largest;
 }
 
-void add_full_disks(Client& client, int32_t broker, std::vector<FullDisk>& out) {
+/// False when the broker does not show enough to tell.
+bool add_full_disks(Client& client, int32_t broker, std::vector<FullDisk>& out) {
     wire::DescribeLogDirsRequest request;  // without partitions: there may be very many
     auto response = client.ask_node<wire::DescribeLogDirsResponse>(broker, request);
+    if (response.error_code != 0 || response.results.empty()) return false;
     const bool suspect = std::any_of(response.results.begin(), response.results.end(),
                                      [](const auto& result) { return result.is_cordoned; });
-    if (!suspect) return;
+    if (!suspect) return true;
+    const auto named = named_dirs(client, broker);
+    if (!named) return false;
     request.topics.reset();
     response = client.ask_node<wire::DescribeLogDirsResponse>(broker, request);
-    std::set<std::string> named;
     for (const auto& result : response.results) {
         if (!result.is_cordoned || result.error_code != 0) continue;
-        if (named.empty()) named = named_dirs(client, broker);
-        if (named.contains("*") || named.contains(result.log_dir)) continue;
+        if (named->contains("*") || named->contains(result.log_dir)) continue;
         out.push_back({broker, result.log_dir, result.total_bytes, result.usable_bytes,
                        largest_topics(result)});
         for (const auto& topic : result.topics) {
             for (const auto& partition : topic.partitions) out.back().log_bytes += partition.partition_size;
         }
     }
+    return true;
 }
 
 }  // namespace
@@ -91,6 +95,10 @@ std::string FullDisk::text() const {
 }
 
 std::string FullDisk::cure() const {
+    if (usable_bytes > total_bytes / 2) {
+        return "that disk has free bytes: check its free inodes (df -i), its quota and "
+               "log.dir.min.free.bytes; it goes on by itself";
+    }
     if (topics.empty()) return "free space on that disk: it goes on by itself";
     constexpr int64_t kSmallPart = 20;
     if (log_bytes < (total_bytes - usable_bytes) / kSmallPart) {
@@ -104,19 +112,19 @@ std::string FullDisk::cure() const {
                        topic);
 }
 
-std::vector<FullDisk> full_disks(Client& client, const std::vector<int32_t>& brokers) {
-    std::vector<FullDisk> found;
+FullDisks full_disks(Client& client, const std::vector<int32_t>& brokers) {
+    FullDisks disks;
     for (const int32_t broker : brokers) {
         try {
             client.renew(kSilentMs);
-            add_full_disks(client, broker, found);
+            if (!add_full_disks(client, broker, disks.found)) disks.unknown.push_back(broker);
         } catch (const Failure& failure) {
             if (failure.exit_code != kNoConnection && failure.exit_code != kNotFound) throw;
             client.forget_connections();
         }
         client.renew();
     }
-    return found;
+    return disks;
 }
 
 }  // namespace millrace::cli

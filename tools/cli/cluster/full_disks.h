@@ -22,8 +22,14 @@ struct FullDisk {
     std::string cure() const;
 };
 
+struct FullDisks {
+    std::vector<FullDisk> found;
+    /// Brokers that do not show this user their directories, or whether a cordoned one is in cordoned.log.dirs.
+    std::vector<int32_t> unknown;
+};
+
 /// Asks each of these brokers; one that does not answer is left out. A full directory is cordoned
 /// without being named in cordoned.log.dirs.
-std::vector<FullDisk> full_disks(Client& client, const std::vector<int32_t>& brokers);
+FullDisks full_disks(Client& client, const std::vector<int32_t>& brokers);
 
 }  // namespace millrace::cli

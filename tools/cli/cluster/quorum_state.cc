@@ -134,6 +134,12 @@ std::optional<Failure> QuorumState::trouble() const {
         }
         if (voters.size() - gone.size() == majority())
             found += "; if one more is lost, none can lead";
+        if (is_static) {
+            return Failure{kUnhealthy, found,
+                           fmt::format("start {}; the quorum is static (controller.quorum.voters), so a "
+                                       "replacement needs the same node.id and address",
+                                       controllers(gone))};
+        }
         return Failure{
             kUnhealthy, found,
             fmt::format("start {}; if one is gone for good: millrace quorum remove-voter "
@@ -206,6 +212,8 @@ QuorumState quorum_state_of(Answer answer, int16_t version, int64_t now_ms) {
     quorum.leader = partition->leader_id;
     quorum.epoch = partition->leader_epoch;
     quorum.high_watermark = partition->high_watermark;
+    quorum.is_static = std::all_of(partition->current_voters.begin(), partition->current_voters.end(),
+                                   [](const auto& voter) { return voter.replica_directory_id.is_zero(); });
     int64_t now = now_ms;
     for (const auto& replica : partition->current_voters) {
         if (replica.replica_id == quorum.leader && replica.last_fetch_timestamp > 0)

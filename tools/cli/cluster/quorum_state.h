@@ -25,6 +25,8 @@ struct QuorumState {
     /// False where the server does not serve DescribeQuorum, or not to this user: then nothing is
     /// known, and nothing is wrong.
     bool known = false;
+    /// The voters are those of controller.quorum.voters (kraft.version 0): no command adds or removes one.
+    bool is_static = false;
     int32_t leader = -1;
     int32_t epoch = -1;
     int64_t high_watermark = -1;

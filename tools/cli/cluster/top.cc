@@ -26,7 +26,9 @@ struct TopOptions {
 
 void print(const Context& context, const TopView& view) {
     look_for_reader();
-    std::cout << (context.json() ? top_json(view).dump() + "\n" : top_line(view)) << std::flush;
+    std::cout << (context.json() ? top_json(view).dump(-1, ' ', false, Json::error_handler_t::replace) + "\n"
+                                 : top_line(view))
+              << std::flush;
 }
 
 void show_top(Context& context, const TopOptions& options) {

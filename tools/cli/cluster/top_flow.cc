@@ -7,6 +7,7 @@ namespace millrace::cli {
 namespace {
 
 constexpr double kMsPerSecond = 1'000;
+constexpr double kOlderGrowthWeight = 0.5;
 
 /// Offsets go back when a log is cut or a group reset: nothing flowed then.
 double rate_of(int64_t before, int64_t after, int64_t ms) {
@@ -24,15 +25,34 @@ Flow& Flow::operator+=(const Flow& more) {
     return *this;
 }
 
+void FlowMeter::learn(Growth& growth, const LogReading& before, const LogReading& after) {
+    // Replicas differ in size, and a log that shrank hides what was added.
+    if (before.leader != after.leader || before.bytes < 0 || after.bytes < before.bytes) return;
+    // Where the start moved, segments may be gone although the log is larger.
+    if (after.start != before.start && growth.bytes > 0 && growth.records > 0) return;
+    // A size may include records that only the next end offset counts: the sums even that out.
+    const double kept = after.end > before.end ? kOlderGrowthWeight : 1;
+    growth.bytes = growth.bytes * kept + static_cast<double>(after.bytes - before.bytes);
+    growth.records = growth.records * kept + static_cast<double>(after.end - before.end);
+}
+
 void FlowMeter::on_logs(int64_t now_ms, LogReadings logs) {
     records_in_.clear();
+    std::erase_if(growth_, [&logs](const auto& topic) { return !logs.contains(topic.first); });
     for (const auto& [topic, partitions] : logs) {
         const auto before = logs_.find(topic);
         if (before == logs_.end()) continue;
         for (const auto& [partition, log] : partitions) {
-            const auto was = before->second.find(partition);
-            if (was == before->second.end() || was->second.end < 0) continue;
-            const double rate = rate_of(was->second.end, log.end, now_ms - logs_at_ms_);
+            const auto found = before->second.find(partition);
+            if (found == before->second.end() || found->second.end < 0) continue;
+            const LogReading& was = found->second;
+            if (log.topic_id != was.topic_id || log.end < was.end) {  // created again, or truncated
+                growth_[topic].erase(partition);
+                continue;
+            }
+            if (log.end == was.end && log.bytes == was.bytes) continue;
+            learn(growth_[topic][partition], was, log);
+            const double rate = rate_of(was.end, log.end, now_ms - logs_at_ms_);
             if (rate > 0) records_in_[topic][partition] = rate;
         }
     }
@@ -65,12 +85,18 @@ void FlowMeter::on_commits(int64_t now_ms, const std::string& group, Commits com
 }
 
 double FlowMeter::record_bytes(const std::string& topic, int32_t partition) const {
+    if (const auto grown = growth_.find(topic); grown != growth_.end()) {
+        const auto growth = grown->second.find(partition);
+        if (growth != grown->second.end() && growth->second.bytes >= 1 && growth->second.records >= 1)
+            return growth->second.bytes / growth->second.records;
+    }
     const auto partitions = logs_.find(topic);
     if (partitions == logs_.end()) return 0;
     const auto log = partitions->second.find(partition);
     if (log == partitions->second.end()) return 0;
     const int64_t records = log->second.end - log->second.start;
-    return records <= 0 ? 0 : static_cast<double>(log->second.bytes) / static_cast<double>(records);
+    if (records <= 0 || log->second.bytes <= 0) return 0;
+    return static_cast<double>(log->second.bytes) / static_cast<double>(records);
 }
 
 ByPartition<Flow> FlowMeter::flows() const {

@@ -6,6 +6,8 @@
 #include "cli/groups/group_commands.h"
 #include "cli/interrupt.h"
 #include "cli/wall_clock.h"
+#include "millrace/wire/gen/describe_log_dirs_request.h"
+#include "millrace/wire/gen/describe_log_dirs_response.h"
 
 namespace millrace::cli {
 namespace {
@@ -13,7 +15,7 @@ namespace {
 constexpr int kSilentMs = 2'000;      // for one part, before it says that it cannot be read
 constexpr int64_t kRestParts = 8;     // so many times as long as reading took: a ninth of a processor at most
 constexpr int64_t kRestMaxMs = 10'000;
-constexpr int64_t kStartsMs = 60'000;  // between two looks at where logs begin
+constexpr int64_t kStartsMs = 60'000;  // between two looks at where idle logs begin
 constexpr size_t kGroupsPerLook = 1'000;
 
 /// Never set back, other than the time of day.
@@ -22,25 +24,39 @@ int64_t steady_ms() {
     return std::chrono::duration_cast<std::chrono::milliseconds>(now).count();
 }
 
-/// One request for each leader that answers.
-std::map<int32_t, wire::ListOffsetsRequest> requests_at(const ClusterState& state, int64_t time) {
-    std::map<int32_t, wire::ListOffsetsRequest> requests;
+/// Partitions whose leader answers, with nothing read yet.
+LogReadings logs_to_read(const ClusterState& state) {
+    std::set<int32_t> answering;
     for (const ClusterBroker& broker : state.brokers) {
-        if (broker.answers) requests[broker.id];
+        if (broker.answers) answering.insert(broker.id);
     }
+    LogReadings logs;
     for (const placement::Topic& topic : state.snapshot.topics) {
+        auto& partitions = logs[topic.name];
+        const Uuid id = state.topic_ids.at(topic.name);
         for (const placement::Partition& partition : topic.partitions) {
-            const auto request = requests.find(partition.leader.value_or(-1));
-            if (request == requests.end()) continue;
-            auto& topics = request->second.topics;
-            if (topics.empty() || topics.back().name != topic.name) topics.emplace_back().name = topic.name;
-            auto& wanted = topics.back().partitions.emplace_back();
-            wanted.partition_index = partition.partition;
-            wanted.timestamp = time;
+            const int32_t leader = partition.leader.value_or(-1);
+            if (answering.contains(leader)) partitions[partition.partition] = {-1, 0, -1, leader, id};
         }
     }
-    std::erase_if(requests, [](const auto& request) { return request.second.topics.empty(); });
-    return requests;
+    return logs;
+}
+
+template <class Logs>
+auto* reading_of(Logs& logs, const std::string& topic, int32_t partition) {
+    using Pointer = decltype(&logs.begin()->second.begin()->second);
+    const auto partitions = logs.find(topic);
+    if (partitions == logs.end()) return Pointer{};
+    const auto log = partitions->second.find(partition);
+    return log == partitions->second.end() ? Pointer{} : &log->second;
+}
+
+void read_offsets_into(Client& client, std::map<int32_t, wire::ListOffsetsRequest> requests, LogReadings& logs,
+                       int64_t LogReading::*field) {
+    ask_offsets(client, std::move(requests), false, [&](const std::string& topic, const auto& p) {
+        LogReading* log = reading_of(logs, topic, p.partition_index);
+        if (log != nullptr && p.error_code == 0) log->*field = p.offset;
+    });
 }
 
 }  // namespace
@@ -63,7 +79,7 @@ void TopReader::read_part(Part& part, const std::function<void()>& ask) {
 }
 
 void TopReader::read() {
-    read_part(state_part_, [this] { read_cluster_state(Sizes::Asked); });
+    read_part(state_part_, [this] { read_cluster_state(); });
     read_part(logs_part_, [this] { read_logs(); });
     if (!meter_.has_rates()) logs_part_.due_ms = 0;  // rates take two looks
     read_part(groups_part_, [this] { read_groups(); });
@@ -72,14 +88,15 @@ void TopReader::read() {
 }
 
 void TopReader::read_state() {
-    read_part(state_part_, [this] { read_cluster_state(Sizes::Left); });
+    read_part(state_part_, [this] { read_cluster_state(); });
     state_part_.due_ms = 0;
     read_part(plans_part_, [this] { read_plans(); });
     sum_up();
 }
 
-void TopReader::read_cluster_state(Sizes sizes) {
-    state_ = read_cluster(client_, sizes);
+void TopReader::read_cluster_state() {
+    state_ = read_cluster(client_, Sizes::Left);
+    view_.unknowns = state_.unknowns();
     view_.cluster_id = state_.cluster_id;
     view_.shortage = shortage_of(state_);
     const Spread spread = spread_of(state_);
@@ -90,32 +107,58 @@ void TopReader::read_cluster_state(Sizes sizes) {
     view_.controllers_away = state_.quorum.away();
 }
 
+/// Sizes are read after the end offsets, so that they include every record that the offsets count.
 void TopReader::read_logs() {
-    LogReadings logs;
-    ask_offsets(client_, requests_at(state_, kLatestTimestamp), false, [&logs](const std::string& topic, const auto& p) {
-        if (p.error_code == 0) logs[topic][p.partition_index].end = p.offset;
-    });
-    const int64_t now = steady_ms();
-    if (starts_at_ms_ == 0 || now - starts_at_ms_ > kStartsMs) {
-        starts_at_ms_ = now;
-        starts_.clear();
-        ask_offsets(client_, requests_at(state_, kEarliestTimestamp), false, [this](const std::string& topic, const auto& p) {
-            if (p.error_code == 0) starts_[topic][p.partition_index] = p.offset;
-        });
+    LogReadings logs = logs_to_read(state_);
+    std::map<int32_t, wire::ListOffsetsRequest> requests;
+    for (const auto& [topic, partitions] : logs) {
+        for (const auto& [partition, log] : partitions)
+            add_partition(requests[log.leader], topic, partition, kLatestTimestamp);
     }
-    for (const placement::Topic& topic : state_.snapshot.topics) {
-        const auto found = logs.find(topic.name);
-        if (found == logs.end()) continue;
-        const auto& starts = starts_[topic.name];
-        for (const placement::Partition& partition : topic.partitions) {
-            const auto log = found->second.find(partition.partition);
-            if (log == found->second.end()) continue;
-            const auto start = starts.find(partition.partition);
-            log->second.bytes = partition.size_bytes;
-            log->second.start = start == starts.end() ? 0 : start->second;
+    read_offsets_into(client_, std::move(requests), logs, &LogReading::end);
+    const int64_t now = steady_ms();
+    if (!state_.dirs_denied()) read_sizes(logs);
+    read_starts(logs, now);
+    meter_.on_logs(now, std::move(logs));
+}
+
+void TopReader::read_sizes(LogReadings& logs) {
+    std::map<int32_t, wire::DescribeLogDirsRequest> requests;
+    for (const auto& [topic, partitions] : logs) {
+        for (const auto& [partition, log] : partitions) {
+            auto& topics = *requests[log.leader].topics;
+            if (topics.empty() || topics.back().topic != topic) topics.emplace_back().topic = topic;
+            topics.back().partitions.push_back(partition);
         }
     }
-    meter_.on_logs(now, std::move(logs));
+    for (const auto& [leader, request] : requests) {
+        client_.renew(kSilentMs);
+        for (const auto& dir : client_.ask_node<wire::DescribeLogDirsResponse>(leader, request).results) {
+            for (const auto& topic : dir.topics) {
+                for (const auto& p : topic.partitions) {
+                    LogReading* log = reading_of(logs, topic.name, p.partition_index);
+                    if (log != nullptr && log->leader == leader && !p.is_future_key) log->bytes = p.partition_size;
+                }
+            }
+        }
+    }
+}
+
+/// Of the logs that changed; of all every kStartsMs.
+void TopReader::read_starts(LogReadings& logs, int64_t now) {
+    const bool all = starts_at_ms_ == 0 || now - starts_at_ms_ > kStartsMs;
+    std::map<int32_t, wire::ListOffsetsRequest> requests;
+    for (auto& [topic, partitions] : logs) {
+        for (auto& [partition, log] : partitions) {
+            const LogReading* was = reading_of(meter_.logs(), topic, partition);
+            if (was != nullptr) log.start = was->start;
+            if (all || was == nullptr || was->end != log.end || was->bytes != log.bytes)
+                add_partition(requests[log.leader], topic, partition, kEarliestTimestamp);
+        }
+    }
+    client_.renew(kSilentMs);
+    read_offsets_into(client_, std::move(requests), logs, &LogReading::start);
+    if (all) starts_at_ms_ = now;
 }
 
 std::vector<GroupDescription> TopReader::groups_to_read() {
@@ -162,14 +205,16 @@ void TopReader::read_groups() {
     const int64_t now = steady_ms();
     for (size_t i = 0; i < wanted.size(); ++i) {
         Commits commits;
-        for (const PartitionLag& row : lags[i]) {
-            if (row.committed) commits.emplace_back(row.partition, *row.committed);
+        for (const PartitionLag& row : lags[i].rows) {
+            // The jump of a group over deleted records is no traffic.
+            if (row.committed && row.deleted == 0) commits.emplace_back(row.partition, *row.committed);
         }
         meter_.on_commits(now, wanted[i].id, std::move(commits));
         TopGroup& group = groups_.at(wanted[i].id);
         group.total = total_of(lags[i]);
         group.records_read = meter_.read_by(group.id);
     }
+    view_.groups_known = true;
     view_.groups.clear();
     for (const auto& [id, group] : groups_)
         view_.groups.push_back(group);
@@ -179,9 +224,16 @@ void TopReader::read_groups() {
 }
 
 void TopReader::read_plans() {
+    view_.reassigning.reset();
     if (state_.quorum.leaderless()) return;  // only a controller knows of moves
-    view_.reassigning = static_cast<int64_t>(list_reassignments(client_).size());
-    store_.refresh();
+    try {
+        view_.reassigning = static_cast<int64_t>(list_reassignments(client_).size());
+        store_.refresh();
+    } catch (const Failure& failure) {
+        if (failure.exit_code != kDenied) throw;
+        view_.plans.clear();
+        return;
+    }
     std::vector<TopPlan> plans;
     for (const auto& [id, plan] : store_.plans()) {
         if (is_over(plan.phase) || !plan.is_whole()) continue;
@@ -216,8 +268,11 @@ void TopReader::sum_up() {
         shown.name = topic.name;
         shown.partitions = static_cast<int64_t>(topic.partitions.size());
         const auto through = flows.find(topic.name);
+        shown.bytes = 0;
         for (const placement::Partition& partition : topic.partitions) {
-            shown.bytes += partition.size_bytes;
+            const LogReading* log = reading_of(meter_.logs(), topic.name, partition.partition);
+            if (log == nullptr || log->bytes < 0) shown.bytes.reset();
+            else if (shown.bytes) *shown.bytes += log->bytes;
             if (through == flows.end()) continue;
             const auto flow = through->second.find(partition.partition);
             if (flow == through->second.end()) continue;
@@ -234,7 +289,8 @@ void TopReader::sum_up() {
                          return a.broker.answers < b.broker.answers;
                      });
     std::stable_sort(view_.topics.begin(), view_.topics.end(), [](const TopTopic& a, const TopTopic& b) {
-        return a.flow.bytes_in + a.flow.bytes_out > b.flow.bytes_in + b.flow.bytes_out;
+        return std::pair(a.flow.bytes_in + a.flow.bytes_out, a.flow.records_in + a.flow.records_out) >
+               std::pair(b.flow.bytes_in + b.flow.bytes_out, b.flow.records_in + b.flow.records_out);
     });
 }
 

@@ -15,7 +15,10 @@ namespace {
 
 constexpr size_t kNameMin = 16;
 
-std::string bytes_rate(double bytes) { return rate_text(std::llround(bytes)); }
+/// Bytes are worked out from the sizes of logs.
+std::string bytes_rate(const TopView& view, double bytes) {
+    return view.unknowns.log_dirs ? "?" : rate_text(std::llround(bytes));
+}
 std::string count_rate(double records) { return grouped(std::llround(records)); }
 
 /// One character a value, as high as it is beside the highest.
@@ -32,20 +35,24 @@ std::string sparkline(const std::deque<Flow>& past, double Flow::*value) {
     return line;
 }
 
-std::string flow_text(const char* name, double bytes, double records, const std::string& past) {
-    return fmt::format("{:<4}{:>10} {:>12} records/s {}\n", name, bytes_rate(bytes),
+std::string flow_text(const TopView& view, const char* name, double bytes, double records, const std::string& past) {
+    return fmt::format("{:<4}{:>10} {:>12} records/s {}\n", name, bytes_rate(view, bytes),
                        count_rate(records), past);
 }
 
 /// The group that is furthest behind speaks for all.
 std::string lag_text(const TopView& view) {
+    if (!view.groups_known) return "unknown";
     int64_t records = 0;
+    int64_t partial = 0;
     const TopGroup* worst = nullptr;
     for (const TopGroup& group : view.groups) {
+        if (group.total.is_partial()) ++partial;
         records += group.total.lag.value_or(0);
         if (group.total.behind_ms.value_or(0) > (worst ? *worst->total.behind_ms : 0)) worst = &group;
     }
-    std::string text = fmt::format("{} in {}", counted(records, "record"),
+    if (partial > 0 && records == 0) return "unknown in " + counted(partial, "group");
+    std::string text = fmt::format("{}{} in {}", partial > 0 ? "at least " : "", counted(records, "record"),
                                    counted(static_cast<int64_t>(view.groups.size()), "group"));
     if (worst != nullptr)
         text += fmt::format("; {} is {} behind", shown_id(worst->id), behind_text(*worst->total.behind_ms));
@@ -59,8 +66,9 @@ std::string moves_line(const TopView& view) {
         text += fmt::format("{} {}{}\n", shown.plan.id, who.empty() ? "" : who + " ",
                             progress_line(shown.plan, shown.progress, view.time_ms));
     }
-    if (text.empty() && view.reassigning > 0)
-        text = counted(view.reassigning, "partition") + " under way\n";
+    if (text.empty() && !view.reassigning) return "unknown\n";
+    if (text.empty() && *view.reassigning > 0)
+        text = counted(*view.reassigning, "partition") + " under way\n";
     return text.empty() ? "none\n" : text;
 }
 
@@ -72,9 +80,9 @@ std::string head_text(const TopView& view, const std::deque<Flow>& past) {
         time_text(view.time_ms).substr(11, 8));
     text += view.headline + "\n";
     if (!view.trouble.empty()) text += "old figures: " + view.trouble + "\n";
-    text += "\n" + flow_text("in", view.flow.bytes_in, view.flow.records_in,
+    text += "\n" + flow_text(view, "in", view.flow.bytes_in, view.flow.records_in,
                              sparkline(past, &Flow::bytes_in));
-    text += flow_text("out", view.flow.bytes_out, view.flow.records_out,
+    text += flow_text(view, "out", view.flow.bytes_out, view.flow.records_out,
                       sparkline(past, &Flow::bytes_out) + " by commits");
     return text + "lag   " + lag_text(view) + "\nmoves " + moves_line(view);
 }
@@ -89,7 +97,7 @@ std::string brokers_text(const TopView& view, size_t rows) {
         const auto& [broker, flow] = view.brokers[i];
         table.add({std::to_string(broker.id), broker.rack.empty() ? "-" : cut_to(broker.rack, kNameMin),
                    broker.shown_state(), grouped(broker.leaders), grouped(broker.replicas),
-                   bytes_rate(flow.bytes_in), bytes_rate(flow.bytes_out), disk_text(broker)});
+                   bytes_rate(view, flow.bytes_in), bytes_rate(view, flow.bytes_out), disk_text(broker)});
     }
     return table.to_string(0);
 }
@@ -99,8 +107,9 @@ std::string topics_text(const TopView& view, size_t rows, size_t name_columns) {
     for (size_t i = 0; i < std::min(rows, view.topics.size()); ++i) {
         const TopTopic& topic = view.topics[i];
         table.add({cut_to(topic.name, name_columns), std::to_string(topic.partitions),
-                   bytes_rate(topic.flow.bytes_in), bytes_rate(topic.flow.bytes_out),
-                   count_rate(topic.flow.records_in), topic.bytes == 0 ? "0" : bytes_text(topic.bytes)});
+                   bytes_rate(view, topic.flow.bytes_in), bytes_rate(view, topic.flow.bytes_out),
+                   count_rate(topic.flow.records_in),
+                   !topic.bytes ? "?" : *topic.bytes == 0 ? "0" : bytes_text(*topic.bytes)});
     }
     return table.to_string(0);
 }
@@ -110,7 +119,7 @@ std::string groups_text(const TopView& view, size_t rows, size_t name_columns) {
     for (size_t i = 0; i < std::min(rows, view.groups.size()); ++i) {
         const TopGroup& group = view.groups[i];
         table.add({cut_to(shown_id(group.id), name_columns), group.state,
-                   number_or_dash(group.total.lag), behind_or_dash(group.total.behind_ms),
+                   lag_cell(group.total), behind_cell(group.total),
                    count_rate(group.records_read)});
     }
     return table.to_string(0);
@@ -144,11 +153,12 @@ std::string fitted(const std::string& text, int columns, int lines) {
     return out;
 }
 
-Json flow_json(const Flow& flow) {
+Json flow_json(const TopView& view, const Flow& flow) {
+    const auto bytes = [&view](double rate) { return view.unknowns.log_dirs ? Json(nullptr) : Json(std::llround(rate)); };
     return {{"recordsInPerSecond", std::llround(flow.records_in)},
-            {"bytesInPerSecond", std::llround(flow.bytes_in)},
+            {"bytesInPerSecond", bytes(flow.bytes_in)},
             {"recordsOutPerSecond", std::llround(flow.records_out)},
-            {"bytesOutPerSecond", std::llround(flow.bytes_out)}};
+            {"bytesOutPerSecond", bytes(flow.bytes_out)}};
 }
 
 Json cluster_json(const TopView& view) {
@@ -157,18 +167,19 @@ Json cluster_json(const TopView& view) {
     return {{"id", view.cluster_id},
             {"healthy", view.healthy},
             {"headline", view.headline},
-            {"quorumLeader", view.controller},
-            {"controllersAway", view.controllers_away},
+            {"quorumLeader", view.unknowns.quorum ? Json(nullptr) : Json(view.controller)},
+            {"controllersAway", view.unknowns.quorum ? Json(nullptr) : Json(view.controllers_away)},
             {"brokers", view.brokers.size()},
             {"brokersUp", up},
             {"topics", view.shortage.topics},
             {"partitions", view.shortage.partitions},
             {"offlinePartitions", view.shortage.offline},
             {"underReplicatedPartitions", view.shortage.under_replicated},
-            {"underMinIsrPartitions", view.shortage.under_min_isr},
+            {"underMinIsrPartitions", view.shortage.under_min_isr_json()},
             {"notRackSafePartitions", view.not_rack_safe},
-            {"reassigningPartitions", view.reassigning},
-            {"groups", view.groups.size()}};
+            {"reassigningPartitions", number_or_null(view.reassigning)},
+            {"groups", view.groups_known ? Json(view.groups.size()) : Json(nullptr)},
+            {"unknown", view.unknowns.keys()}};
 }
 
 /// As `reassign-partitions status -o json` has it, without the single moves.
@@ -205,8 +216,8 @@ std::string top_line(const TopView& view) {
     std::string moves = moves_line(view);
     moves.resize(moves.find('\n'));
     return fmt::format("{}   {}   in {} {} records/s   out {} {} records/s by commits   lag {}   moves {}\n",
-                       rfc3339(view.time_ms), view.headline, bytes_rate(view.flow.bytes_in),
-                       count_rate(view.flow.records_in), bytes_rate(view.flow.bytes_out),
+                       rfc3339(view.time_ms), view.headline, bytes_rate(view, view.flow.bytes_in),
+                       count_rate(view.flow.records_in), bytes_rate(view, view.flow.bytes_out),
                        count_rate(view.flow.records_out), lag_text(view), moves);
 }
 
@@ -217,7 +228,7 @@ Json top_json(const TopView& view) {
                  {"trouble", view.trouble.empty() ? Json(nullptr) : Json(view.trouble)},
                  {"cluster", cluster_json(view)},
                  {"measured", view.measured},
-                 {"throughput", flow_json(view.flow)},
+                 {"throughput", flow_json(view, view.flow)},
                  {"brokers", Json::array()},
                  {"topics", Json::array()},
                  {"groups", Json::array()},
@@ -225,13 +236,13 @@ Json top_json(const TopView& view) {
     for (const TopBroker& shown : view.brokers) {
         Json entry = broker_json(shown.broker);
         entry.erase("logDirs");
-        entry.update(flow_json(shown.flow));
+        entry.update(flow_json(view, shown.flow));
         json["brokers"].push_back(std::move(entry));
     }
     for (const TopTopic& topic : view.topics) {
         if (json["topics"].size() == kTopRowsMax) break;
-        Json entry = {{"topic", topic.name}, {"partitions", topic.partitions}, {"bytes", topic.bytes}};
-        entry.update(flow_json(topic.flow));
+        Json entry = {{"topic", topic.name}, {"partitions", topic.partitions}, {"bytes", number_or_null(topic.bytes)}};
+        entry.update(flow_json(view, topic.flow));
         json["topics"].push_back(std::move(entry));
     }
     for (const TopGroup& group : view.groups) {

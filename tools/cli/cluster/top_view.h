@@ -7,6 +7,7 @@
 
 #include <deque>
 #include <functional>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -25,7 +26,7 @@ struct TopBroker {
 struct TopTopic {
     std::string name;
     int64_t partitions = 0;
-    int64_t bytes = 0;  // of one copy of each
+    std::optional<int64_t> bytes;  // on the leaders; nothing unless all of them were read
     Flow flow;
 };
 struct TopGroup {
@@ -49,7 +50,9 @@ struct TopView {
     std::vector<int32_t> controllers_away;
     Shortage shortage;
     int64_t not_rack_safe = 0;
-    int64_t reassigning = 0;  // partitions, whoever moves them
+    Unknowns unknowns;
+    std::optional<int64_t> reassigning;  // partitions, whoever moves them
+    bool groups_known = false;
     bool measured = false;    // else no flow is known yet: that takes two looks
     Flow flow;
     std::vector<TopBroker> brokers;  // those that are missing first
@@ -79,8 +82,10 @@ class TopReader {
         std::string trouble;
     };
     void read_part(Part& part, const std::function<void()>& ask);
-    void read_cluster_state(Sizes sizes);
+    void read_cluster_state();
     void read_logs();
+    void read_starts(LogReadings& logs, int64_t now);
+    void read_sizes(LogReadings& logs);
     void read_groups();
     /// All, or so many of very many: those furthest behind, and others in turn.
     std::vector<GroupDescription> groups_to_read();
@@ -95,8 +100,7 @@ class TopReader {
     Part groups_part_;
     Part plans_part_;
     ClusterState state_;
-    ByPartition<int64_t> starts_;  // of logs
-    int64_t starts_at_ms_ = 0;
+    int64_t starts_at_ms_ = 0;  // when the starts of all logs were read
     std::map<std::string, TopGroup> groups_;
     std::string last_group_;  // of those that were read in turn
     KnownTimes times_;

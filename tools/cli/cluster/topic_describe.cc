@@ -9,6 +9,7 @@
 #include "cli/client/client.h"
 #include "cli/client/config_request.h"
 #include "cli/client/offsets.h"
+#include "cli/cluster/reassignments.h"
 #include "cli/cluster/topic_racks.h"
 #include "cli/text/output.h"
 #include "millrace/wire/gen/describe_configs_response.h"
@@ -83,10 +84,18 @@ std::map<int32_t, int64_t> sizes_of(Client& client, const Topic& topic) {
     return sizes;
 }
 
-std::string state_of(const wire::MetadataResponse::MetadataResponsePartition& partition) {
+std::string state_of(const wire::MetadataResponse::MetadataResponsePartition& partition, size_t factor) {
     if (partition.leader_id < 0) return "offline";
-    if (partition.isr_nodes.size() < partition.replica_nodes.size()) return "under-replicated";
+    if (partition.isr_nodes.size() < factor) return "under-replicated";
     return "ok";
+}
+
+std::string state_cell(const std::string& state, bool reassigning, bool reassignments_known, bool rack_safe) {
+    std::string text = state == "ok" ? "" : state;
+    if (state == "under-replicated" && !reassignments_known) text += " or reassigning";
+    if (reassigning) text += text.empty() ? "reassigning" : ", reassigning";
+    if (!rack_safe) text += text.empty() ? "not rack-safe" : ", not rack-safe";
+    return text.empty() ? state : text;
 }
 
 std::string value_of(const std::vector<OwnConfig>& configs, const std::string& key) {
@@ -97,19 +106,19 @@ std::string value_of(const std::vector<OwnConfig>& configs, const std::string& k
 }
 
 void print_topic(const Topic& topic, const std::optional<std::vector<OwnConfig>>& known, const Table& table,
-                 const std::map<int32_t, int64_t>& sizes) {
+                 const std::map<int32_t, int64_t>& sizes, size_t replicas) {
     const std::vector<OwnConfig> configs = known.value_or(std::vector<OwnConfig>());
-    size_t replicas = 0;
-    for (const auto& p : topic.partitions)
-        replicas = std::max(replicas, p.replica_nodes.size());
     int64_t bytes = 0;
     for (const auto& [index, size] : sizes)
         bytes += size;
+    const std::string on_disk = sizes.empty() ? "size unknown"
+                                : sizes.size() < topic.partitions.size() ? "at least " + bytes_text(bytes) + " on disk"
+                                                                         : bytes_text(bytes) + " on disk";
     std::cout << facts(fmt::format(
-        "{}   id {}   {}   RF {}   min.insync.replicas {}   {} on disk", topic.name.value_or(""),
+        "{}   id {}   {}   RF {}   min.insync.replicas {}   {}", topic.name.value_or(""),
         topic.topic_id.to_string(),
         counted(static_cast<int64_t>(topic.partitions.size()), "partition"), replicas,
-        known ? value_of(configs, "min.insync.replicas") : "not told", bytes_text(bytes)));
+        known ? value_of(configs, "min.insync.replicas") : "unknown", on_disk));
     std::string own;
     for (const OwnConfig& config : configs) {
         if (config.set_here) own += fmt::format("  {}={}", config.key, config.value);
@@ -119,10 +128,12 @@ void print_topic(const Topic& topic, const std::optional<std::vector<OwnConfig>>
 }
 
 /// Nothing from a cluster that does not tell its racks.
-TopicRacks racks_of(Client& client, const Topic& topic) {
+TopicRacks racks_of(Client& client, const Topic& topic, const Reassignments& reassignments) {
     std::map<int32_t, std::vector<int32_t>> replicas;
-    for (const auto& partition : topic.partitions)
-        replicas[partition.partition_index] = partition.replica_nodes;
+    for (const auto& p : topic.partitions) {
+        replicas[p.partition_index] =
+            reassignments.without_adding(topic.name.value_or(""), p.partition_index, p.replica_nodes);
+    }
     try {
         return racks_of_topic(cluster_nodes(client, true), replicas);
     } catch (const Failure&) {
@@ -131,7 +142,10 @@ TopicRacks racks_of(Client& client, const Topic& topic) {
 }
 
 Json describe(Client& client, const Context& context, const std::string& name) {
-    Topic topic = client.topic(name);
+    const auto read = [&] { return MetadataTopics{client.topic(name)}; };
+    MetadataTopics topics = read();
+    const Reassignments reassignments = reassignments_of(client, topics, read);
+    Topic& topic = topics.front();
     std::sort(topic.partitions.begin(), topic.partitions.end(),
               [](const auto& a, const auto& b) { return a.partition_index < b.partition_index; });
     const std::optional<std::vector<OwnConfig>> configs = configs_of(client, name);
@@ -147,12 +161,13 @@ Json describe(Client& client, const Context& context, const std::string& name) {
     for (const OwnConfig& config : configs.value_or(std::vector<OwnConfig>())) {
         if (config.set_here) item["configs"][config.key] = config.value;
     }
-    TopicRacks racks = racks_of(client, topic);
+    TopicRacks racks = racks_of(client, topic, reassignments);
     std::vector<std::string> headings{">PART", ">LEADER", "REPLICAS", "ISR",
                                       ">SIZE", ">START",  ">END"};
     headings.insert(headings.end(), racks.axes.begin(), racks.axes.end());
     headings.emplace_back("STATE");
     Table table(std::move(headings));
+    size_t largest_factor = 0;
     for (const auto& p : topic.partitions) {
         const auto number = [&](const std::map<int32_t, int64_t>& map) {
             const auto found = map.find(p.partition_index);
@@ -168,8 +183,11 @@ Json describe(Client& client, const Context& context, const std::string& name) {
                                        shown(number(ends), grouped(number(ends)))};
         const TopicRacks::Row& row = racks.partitions[p.partition_index];
         cells.insert(cells.end(), row.spread.begin(), row.spread.end());
-        const std::string state = state_of(p);
-        cells.push_back(row.safe ? state : (state == "ok" ? "" : state + ", ") + "not rack-safe");
+        const size_t factor = reassignments.replication_factor(name, p.partition_index, p.replica_nodes);
+        largest_factor = std::max(largest_factor, factor);
+        const OngoingReassignment* ongoing = reassignments.find(name, p.partition_index);
+        const std::string state = state_of(p, factor);
+        cells.push_back(state_cell(state, ongoing != nullptr, reassignments.known, row.safe));
         table.add(std::move(cells));
         item["partitions"].push_back({{"partition", p.partition_index},
                                       {"leader", p.leader_id},
@@ -181,9 +199,12 @@ Json describe(Client& client, const Context& context, const std::string& name) {
                                       {"endOffset", number(ends)},
                                       {"state", state}});
         if (!racks.axes.empty()) item["partitions"].back()["rackSafe"] = row.safe;
+        if (ongoing == nullptr) continue;
+        item["partitions"].back()["addingReplicas"] = ongoing->adding;
+        item["partitions"].back()["removingReplicas"] = ongoing->removing;
     }
-    if (!context.json()) print_topic(topic, configs, table, sizes);
-    if (!context.json() && racks.unsafe > 0)
+    if (!context.json()) print_topic(topic, configs, table, sizes, largest_factor);
+    if (!context.json() && racks.unsafe > 0 && reassignments.ongoing.empty())
         std::cout << fmt::format(
             "\n{} can be made rack-safe: millrace rebalance-rackaware --topics {}\n",
             counted(racks.unsafe, "partition"), name);

@@ -6,6 +6,7 @@
 
 #include "cli/client/alter_configs.h"
 #include "cli/client/config_request.h"
+#include "cli/cluster/reassignments.h"
 #include "cli/cluster/topic_placement.h"
 #include "cli/failures.h"
 #include "cli/text/list_page.h"
@@ -31,12 +32,17 @@ struct TopicRow {
 
 std::vector<TopicRow> topic_rows(Client& client, bool exclude_internal) {
     std::vector<TopicRow> rows;
-    for (const auto& topic : client.metadata(std::nullopt).topics) {
+    const auto read = [&client] { return client.metadata(std::nullopt).topics; };
+    MetadataTopics topics = read();
+    const Reassignments reassignments = reassignments_of(client, topics, read);
+    for (const auto& topic : topics) {
         TopicRow row{topic.name.value_or(""), topic.topic_id, topic.partitions.size(), 0, topic.is_internal};
         // Ours keep plans, Kafka's offsets: nobody made them.
         if (exclude_internal && (row.internal || row.name.starts_with("__"))) continue;
-        for (const auto& partition : topic.partitions)
-            row.replicas = std::max(row.replicas, partition.replica_nodes.size());
+        for (const auto& p : topic.partitions) {
+            row.replicas = std::max(row.replicas,
+                                    reassignments.replication_factor(row.name, p.partition_index, p.replica_nodes));
+        }
         rows.push_back(std::move(row));
     }
     std::sort(rows.begin(), rows.end(), [](const TopicRow& a, const TopicRow& b) { return a.name < b.name; });

@@ -38,7 +38,9 @@ struct DrainOptions {
 };
 
 ClusterBroker broker_to_drain(Client& client, const DrainOptions& options) {
-    ClusterBroker broker = read_cluster(client).broker(options.id);
+    const ClusterState state = read_cluster(client);
+    ClusterBroker broker = state.broker(options.id);
+    note_hidden_topics(state);
     if (broker.fenced && !options.dead)
         throw Failure{kConflict,
                       fmt::format("broker {} is down: its {} may come back with it", broker.id,
@@ -210,6 +212,7 @@ void decommission(const Context& context, int32_t id) {
         throw Failure{kConflict, fmt::format("broker {} is still running", id),
                       "stop its process first, or it would register again"};
     }
+    note_hidden_topics(state);
     confirm(context, fmt::format("remove broker {} from the cluster?", id));
     client.renew();
     wire::UnregisterBrokerRequest request;

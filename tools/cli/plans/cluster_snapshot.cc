@@ -35,7 +35,7 @@ Json brokers_json(const ClusterState& state) {
         }
         Json entry = {{"id", broker.id}, {"state", broker.state()}};
         if (!broker.rack.empty()) entry["rack"] = broker.rack;
-        if (!broker.fenced) entry["log_dirs"] = directories_json(state.labels_of(broker.id));
+        if (!broker.fenced && !broker.dirs_denied) entry["log_dirs"] = directories_json(state.labels_of(broker.id));
         brokers.push_back(std::move(entry));
     }
     return brokers;
@@ -43,6 +43,7 @@ Json brokers_json(const ClusterState& state) {
 
 Json topics_json(const ClusterState& state) {
     const placement::Snapshot& snapshot = state.snapshot;
+    const bool sizes_known = !state.dirs_denied();
     Json topics = Json::array();
     for (const placement::Topic& topic : snapshot.topics) {
         Json partitions = Json::array();
@@ -51,7 +52,7 @@ Json topics_json(const ClusterState& state) {
                                   {"replicas", partition.replicas},
                                   {"isr", *partition.isr},
                                   {"leader", *partition.leader},
-                                  {"size_bytes", partition.size_bytes}});
+                                  {"size_bytes", sizes_known ? Json(partition.size_bytes) : Json(nullptr)}});
             const auto rate = state.write_rates.find({topic.name, partition.partition});
             if (rate != state.write_rates.end())
                 partitions.back()["bytes_in_rate"] = rate->second;
@@ -71,6 +72,7 @@ void print_snapshot(const Context& context, int32_t rate_window) {
                      {"topics", topics_json(state)}};
     if (state.snapshot.metadata_offset)
         snapshot["metadata_offset"] = *state.snapshot.metadata_offset;
+    note_hidden_topics(state);
     std::cout << snapshot.dump() << '\n';
 }
 

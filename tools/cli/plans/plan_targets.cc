@@ -45,7 +45,7 @@ std::optional<std::string> offline_dir(Client& client, int32_t broker,
 std::optional<std::string> full_dir(Client& client, int32_t broker,
                                     const std::set<PartitionReplica>& wanted,
                                     TopicPartition& waits) {
-    const std::vector<FullDisk> full = full_disks(client, {broker});
+    const std::vector<FullDisk> full = full_disks(client, {broker}).found;
     if (full.empty()) return std::nullopt;
     for (const auto& [replica, dirs] : replica_dirs(client, wanted)) {
         for (const FullDisk& disk : full) {

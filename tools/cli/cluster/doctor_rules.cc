@@ -1,0 +1,497 @@
+// tools/cli/cluster/doctor_rules.cc: findings on the quorum, brokers, replicas, racks and disks,
+// and their remedies.
+#include "cli/cluster/doctor_rules.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <optional>
+
+namespace millrace::cli {
+namespace {
+
+constexpr int kDiskPercent = 85;
+constexpr size_t kAdvisedFactorMax = 3;
+constexpr size_t kDomainsForAQuorum = 3;
+constexpr const char* kNeedsClusterDescribe = "needs DESCRIBE on the cluster";
+
+bool has_id(const std::vector<int32_t>& ids, int32_t id) {
+    return std::find(ids.begin(), ids.end(), id) != ids.end();
+}
+
+/// Brokers that have replicas and are not listed: unregistered, or down in a cluster before
+/// Kafka 4.0.
+std::set<int32_t> unlisted_brokers(const ClusterState& state) {
+    std::set<int32_t> ids;
+    for (const placement::Topic& topic : state.snapshot.topics) {
+        for (const placement::Partition& partition : topic.partitions)
+            ids.insert(partition.replicas.begin(), partition.replicas.end());
+    }
+    for (const ClusterBroker& broker : state.brokers)
+        ids.erase(broker.id);
+    return ids;
+}
+
+/// The fullest directory; -1 where no size is known.
+int fullest_percent(const placement::Broker& broker) {
+    int64_t most = -1;
+    for (const placement::LogDir& dir : broker.log_dirs) {
+        if (dir.capacity_bytes.value_or(0) > 0)
+            most = std::max(most, dir.used_bytes * 100 / *dir.capacity_bytes);
+    }
+    return static_cast<int>(most);
+}
+
+class DoctorRules {
+  public:
+    DoctorRules(const ClusterState& state, const CordonCauses& causes)
+        : state_(state), causes_(causes), unlisted_(unlisted_brokers(state)) {}
+
+    std::vector<DoctorRow> examine() {
+        quorum();  // first: where no controller leads, all else is as old as the last one
+        brokers();
+        if (state_.topics_hidden) {
+            add(Grade::Unknown, "topics",
+                "the checks cover only the topics that this user may describe",
+                "needs DESCRIBE on all topics");
+        }
+        replication();
+        rack_spread();
+        losses();
+        leaders();
+        disks();
+        cordons();
+        return std::move(rows_);
+    }
+
+  private:
+    void add(Grade grade, const char* check, std::string found, std::string remedy = "") {
+        rows_.push_back({check, {grade, std::move(found), std::move(remedy)}});
+    }
+
+    bool all_up() const {
+        return unlisted_.empty() && std::all_of(state_.brokers.begin(), state_.brokers.end(),
+                                                [](const ClusterBroker& b) { return b.answers; });
+    }
+
+    bool has_racks() const {
+        return std::any_of(state_.brokers.begin(), state_.brokers.end(),
+                           [](const ClusterBroker& broker) { return !broker.rack.empty(); });
+    }
+
+    /// The cluster without sizes, with one partition for each distinct replica list that has this
+    /// broker.
+    placement::Snapshot sample_of(int32_t id) const {
+        placement::Snapshot sample;
+        sample.axes = state_.snapshot.axes;
+        sample.brokers = state_.snapshot.brokers;
+        for (placement::Broker& broker : sample.brokers)
+            broker.log_dirs.clear();
+        for (const int32_t gone : unlisted_)
+            sample.brokers.push_back({gone, {}, placement::BrokerState::Down, {}});
+        placement::Topic& lists = sample.topics.emplace_back();
+        lists.name = "sample";
+        std::set<std::vector<int32_t>> seen;
+        for (const placement::Topic& topic : state_.snapshot.topics) {
+            for (const placement::Partition& partition : topic.partitions) {
+                if (!has_id(partition.replicas, id)) continue;
+                auto replicas = state_.reassignments.without_adding(topic.name, partition.partition,
+                                                                    partition.replicas);
+                if (!seen.insert(replicas).second) continue;
+                placement::Partition& one = lists.partitions.emplace_back();
+                one.partition = static_cast<int32_t>(seen.size() - 1);
+                one.replicas = std::move(replicas);
+            }
+        }
+        return sample;
+    }
+
+    /// The options with which the planner can move all replicas off a broker; nothing where it
+    /// cannot.
+    std::optional<std::string> options_to_empty(int32_t id, bool dead) const {
+        const placement::Snapshot sample = sample_of(id);
+        placement::Request request;
+        (dead ? request.dead : request.away_from) = {id};
+        request.only_leaving = true;
+        request.leaders = placement::Leaders::Keep;
+        if (!has_racks()) request.soft_axes = sample.axes;  // as the commands do
+        if (!placement::make_plan(sample, request).refusal) return "";
+        request.soft_axes = sample.axes;
+        if (placement::make_plan(sample, request).refusal) return std::nullopt;
+        std::string options;
+        for (const std::string& axis : sample.axes)
+            options += " --soft " + axis;
+        return options;
+    }
+
+    int64_t offline_partitions_of(int32_t id) const {
+        int64_t count = 0;
+        for (const placement::Topic& topic : state_.snapshot.topics) {
+            count += std::count_if(topic.partitions.begin(), topic.partitions.end(),
+                                   [id](const placement::Partition& p) {
+                                       return p.leader.value_or(-1) < 0 && has_id(p.replicas, id);
+                                   });
+        }
+        return count;
+    }
+
+    /// `command` moves the replicas of the broker to others.
+    std::string remedy_for_down(int32_t id, const std::string& command) const {
+        if (const int64_t offline = offline_partitions_of(id); offline > 0)
+            return fmt::format("start it: {} of it cannot be copied from another broker",
+                               counted(offline, "partition"));
+        const auto options = options_to_empty(id, true);
+        return fmt::format("start it; if it is gone for good: {}{}{}",
+                           options ? "" : "add a broker, then ", command, options.value_or(""));
+    }
+
+    void brokers() {
+        for (const ClusterBroker& broker : state_.brokers) {
+            const std::string who =
+                fmt::format("{}{}", broker.id, broker.rack.empty() ? "" : " (" + broker.rack + ")");
+            const std::string where =
+                "on " + (broker.host.empty() ? "its machine" : broker.host) + ": ";
+            if (broker.fenced && broker.replicas == 0 && !state_.topics_hidden) {
+                add(Grade::Problem, "brokers up", who + " is down and has no replicas",
+                    fmt::format(
+                        "{}start it; if it is gone for good: millrace broker decommission {}",
+                        where, broker.id));
+            } else if (broker.fenced) {
+                add(Grade::Problem, "brokers up", who + " is down",
+                    where +
+                        remedy_for_down(broker.id,
+                                        fmt::format("millrace broker drain {} --dead", broker.id)));
+            } else if (!broker.answers) {
+                add(Grade::Problem, "brokers up", who + " is registered but does not answer",
+                    fmt::format("look at the process and the network of {}:{}", broker.host,
+                                broker.port));
+            }
+        }
+        for (const int32_t id : unlisted_) {
+            add(Grade::Problem, "brokers up",
+                fmt::format("{} has replicas and is down or unregistered", id),
+                remedy_for_down(id, fmt::format("millrace rebalance-rackaware --dead {}", id)));
+        }
+        if (all_up()) add(Grade::Fine, "brokers up", fmt::format("all {}", state_.brokers.size()));
+    }
+
+    void quorum() {
+        const QuorumState& facts = state_.quorum;
+        if (!facts.known) {
+            const bool denied =
+                facts.answer.error_code == wire_error(ErrorCode::ClusterAuthorizationFailed);
+            add(Grade::Unknown, "quorum",
+                denied ? "not checked: this user may not describe it"
+                       : "not checked: the broker does not describe it",
+                denied ? kNeedsClusterDescribe : "");
+        } else if (const auto trouble = facts.trouble()) {
+            add(Grade::Problem, "quorum", trouble->error, trouble->fix);
+        } else {
+            add(Grade::Fine, "quorum",
+                fmt::format("leader {}, epoch {}, {}", facts.leader, facts.epoch,
+                            facts.voters.size() == 1
+                                ? "the only voter"
+                                : fmt::format("all {} voters follow", facts.voters.size())));
+        }
+    }
+
+    std::string cause_of_shortage(const Shortage& shortage) const {
+        if (!all_up()) return "follows from brokers up";
+        for (const ClusterBroker& broker : state_.brokers) {
+            if (std::any_of(broker.dirs.begin(), broker.dirs.end(),
+                            [](const BrokerDir& dir) { return dir.offline; }))
+                return "follows from disk";
+        }
+        if (!causes_.disks.found.empty()) return "follows from disk";
+        if (shortage.offline > 0)
+            return "wait for an election; millrace topic describe shows the partitions without a "
+                   "leader";
+        if (shortage.under_replicated == 0)
+            return "wait for the reassignment, or lower min.insync.replicas to the replication "
+                   "factor: until then acks=all is refused";
+        if (!state_.reassignments.known)
+            return "wait until the replicas have caught up; a reassignment may be adding them";
+        return "wait until the replicas have caught up; millrace topic describe shows them";
+    }
+
+    void replication() {
+        const Shortage shortage = shortage_of(state_);
+        const bool fine =
+            shortage.under_replicated == 0 && shortage.offline == 0 && shortage.under_min_isr == 0;
+        const bool min_isr_unknown = shortage.under_min_isr_json().is_null();
+        add(fine ? Grade::Fine : Grade::Problem, "replication",
+            fmt::format("{} under-replicated, {} offline, {}",
+                        counted(shortage.under_replicated, "partition"), shortage.offline,
+                        min_isr_unknown
+                            ? "min.insync.replicas unknown"
+                            : fmt::format("{} below min.insync.replicas", shortage.under_min_isr)),
+            fine ? "" : cause_of_shortage(shortage));
+    }
+
+    /// The planner does not start beside other reassignments.
+    std::string once_possible() const {
+        if (!all_up()) return "once the brokers are up: ";
+        return state_.reassignments.ongoing.empty()
+                   ? ""
+                   : "if it remains after the running reassignment: ";
+    }
+
+    void rack_spread() {
+        if (state_.brokers.size() < 2) return;  // there is nothing to spread over
+        if (!has_racks())
+            return add(Grade::Fine, "rack spread", "does not apply: no broker has a broker.rack");
+        const Spread spread = spread_of(state_);
+        if (!spread.refused.empty()) {
+            // What the planner would take instead of a label is of no use here.
+            const std::string why = spread.refused.substr(0, spread.refused.find(';'));
+            if (!unlisted_.empty())
+                return add(Grade::Unknown, "rack spread", "not checked: " + why,
+                           "follows from brokers up");
+            return add(Grade::Warning, "rack spread", why,
+                       "give each broker a broker.rack of the same form, then restart it: millrace "
+                       "rack set RACK --config FILE");
+        }
+        if (spread.violations == 0)
+            return add(Grade::Fine, "rack spread", "every partition is spread as far as it can be");
+        std::string topics;  // a list that may be cut short would leave some out
+        if (spread.topics.size() < kMaxSpreadTopics) {
+            for (const std::string& topic : spread.topics)
+                topics += (topics.empty() ? " --topics " : ",") + topic;
+        }
+        add(Grade::Warning, "rack spread",
+            fmt::format("{} not spread over its domains", counted(spread.violations, "partition")),
+            once_possible() + "millrace rebalance-rackaware" + topics);
+    }
+
+    /// The cluster with every broker, controller and replica in sync.
+    ClusterState recovered() const {
+        ClusterState whole = state_;
+        for (ClusterBroker& broker : whole.brokers)
+            broker.answers = true;
+        for (QuorumVoter& voter : whole.quorum.voters)
+            voter.away = false;
+        for (placement::Topic& topic : whole.snapshot.topics) {
+            for (placement::Partition& partition : topic.partitions) {
+                partition.isr = partition.replicas;
+                partition.leader = partition.replicas.front();
+            }
+        }
+        return whole;
+    }
+
+    /// " --topics A,B" for the topics with a single replica; empty where there are none.
+    std::string unreplicated_topics() const {
+        std::string names;
+        size_t count = 0;
+        for (const placement::Topic& topic : state_.snapshot.topics) {
+            const bool single =
+                std::any_of(topic.partitions.begin(), topic.partitions.end(),
+                            [](const placement::Partition& p) { return p.replicas.size() == 1; });
+            if (single && ++count <= kMaxSpreadTopics)
+                names += (names.empty() ? " --topics " : ",") + topic.name;
+        }
+        return names;
+    }
+
+    /// What remains after recovery depends on the number of replicas and voters, and on where they
+    /// are.
+    std::string remedy_for_losses(const std::vector<Domain>& after_recovery,
+                                  const std::string& axis) const {
+        size_t domains = 0;
+        bool offline = false;
+        bool under_min_isr = false;
+        bool quorum_lost = false;
+        for (const Domain& domain : after_recovery) {
+            if (domain.axis != axis) continue;
+            ++domains;
+            offline = offline || !domain.offline.empty();
+            under_min_isr = under_min_isr || !domain.under_min_isr.empty();
+            quorum_lost = quorum_lost || domain.takes_quorum;
+        }
+        std::string text;
+        const auto advise = [&text](const std::string& remedy) {
+            text += (text.empty() ? "" : "; ") + remedy;
+        };
+        if (offline) {
+            const std::string topics = unreplicated_topics();
+            advise(once_possible() + "millrace rebalance-rackaware" +
+                   (topics.empty() ? ""
+                                   : fmt::format("{} --replication-factor {}", topics,
+                                                 std::min(domains, kAdvisedFactorMax))));
+        } else if (under_min_isr) {
+            advise(
+                "keep min.insync.replicas replicas outside each domain: add replicas or domains, "
+                "or lower it");
+        }
+        if (quorum_lost) {
+            advise(domains < kDomainsForAQuorum ? "the quorum needs controllers in a third domain"
+                   : state_.quorum.is_static    ? "run controllers in three domains; the quorum is "
+                                                  "static, so no command adds a voter"
+                                             : "run controllers in three domains: millrace quorum "
+                                               "add-voter ID --endpoint LISTENER://HOST:PORT");
+        }
+        if (!text.empty()) return text;
+        if (!all_up()) return "follows from brokers up";
+        return state_.quorum.well() ? "follows from replication" : "follows from quorum";
+    }
+
+    void losses() {
+        const std::vector<Domain> domains = domains_of(state_);
+        std::vector<Domain> after_recovery;
+        for (const std::string& axis : state_.snapshot.axes) {
+            size_t count = 0;
+            bool harmless = true;
+            bool min_isr_unknown = false;
+            for (const Domain& domain : domains) {
+                if (domain.axis != axis) continue;
+                ++count;
+                harmless = harmless && domain.harmless();
+                min_isr_unknown = min_isr_unknown || domain.min_isr_unknown;
+            }
+            if (count < 2) continue;  // nothing survives the loss of the only one
+            const std::string text = what_if_text(domains, axis);
+            Unknowns unknowns;
+            unknowns.quorum = !state_.quorum.known;
+            unknowns.min_isr = min_isr_unknown;
+            if (!harmless) {
+                if (after_recovery.empty()) after_recovery = domains_of(recovered());
+                add(Grade::Warning, "loss of a domain", text,
+                    remedy_for_losses(after_recovery, axis));
+            } else if (unknowns.keys().empty()) {
+                add(Grade::Fine, "loss of a domain", text);
+            } else {
+                add(Grade::Unknown, "loss of a domain", text + "; " + unknowns.text(),
+                    min_isr_unknown ? "needs DESCRIBE_CONFIGS on the topics"
+                                    : "follows from quorum");
+            }
+        }
+    }
+
+    void leaders() {
+        int64_t elsewhere = 0;
+        bool electable = false;  // only a replica in sync can take over
+        for (const placement::Topic& topic : state_.snapshot.topics) {
+            for (const placement::Partition& partition : topic.partitions) {
+                const int32_t leader = partition.leader.value_or(-1);
+                const int32_t preferred = partition.replicas.front();
+                if (leader < 0 || leader == preferred) continue;
+                // A reassignment lists its target first.
+                if (state_.reassignments.find(topic.name, partition.partition) != nullptr) continue;
+                ++elsewhere;
+                electable =
+                    electable || has_id(partition.isr.value_or(partition.replicas), preferred);
+            }
+        }
+        if (elsewhere == 0)
+            return add(Grade::Fine, "leaders", "every partition is led by its preferred replica");
+        add(Grade::Warning, "leaders",
+            fmt::format("{} not led by the preferred replica", counted(elsewhere, "partition")),
+            electable ? "millrace leader elect" : "follows from replication");
+    }
+
+    bool is_full(int32_t id) const {
+        const auto& full = causes_.disks.found;
+        return std::any_of(full.begin(), full.end(),
+                           [id](const FullDisk& disk) { return disk.broker == id; });
+    }
+
+    std::string remedy_for_disk(int32_t id) const {
+        const std::string local =
+            "free space there, lower the retention of large topics, or enlarge the disk";
+        const bool space_elsewhere = std::any_of(
+            state_.brokers.begin(), state_.brokers.end(), [&](const ClusterBroker& other) {
+                return other.answers && !other.cordoned() &&
+                       fullest_percent(state_.labels_of(other.id)) < kDiskPercent;
+            });
+        const auto options = space_elsewhere ? options_to_empty(id, false) : std::nullopt;
+        if (!options) return local;
+        return fmt::format(
+            "{}; or move its replicas: millrace rebalance-rackaware --away-from {}{}", local, id,
+            *options);
+    }
+
+    void disks() {
+        const size_t before = rows_.size();
+        for (const FullDisk& disk : causes_.disks.found)
+            add(Grade::Problem, "disk", disk.text(), disk.cure());
+        bool all_measured = true;
+        for (const ClusterBroker& broker : state_.brokers) {
+            for (const BrokerDir& dir : broker.dirs) {
+                if (!dir.offline) continue;
+                // A controller of a dynamic quorum needs the option, and other nodes of that
+                // cluster accept it.
+                add(Grade::Problem, "disk", fmt::format("{} {} is offline", broker.id, dir.path),
+                    fmt::format("replace the device, then there: millrace storage format "
+                                "--ignore-formatted {}-t {} -c FILE, "
+                                "with the node's config; then restart the broker",
+                                state_.quorum.is_static ? "" : "--no-initial-controllers ",
+                                state_.cluster_id));
+            }
+            const int percent = fullest_percent(state_.labels_of(broker.id));
+            all_measured = all_measured && percent >= 0;
+            if (is_full(broker.id) || percent < kDiskPercent) continue;
+            add(Grade::Warning, "disk",
+                fmt::format("{} at {} % (limit {} %)", broker.id, percent, kDiskPercent),
+                remedy_for_disk(broker.id));
+        }
+        if (state_.dirs_denied()) {
+            add(Grade::Unknown, "disk", "not checked: this user may not describe log directories",
+                kNeedsClusterDescribe);
+        } else if (rows_.size() == before && all_measured) {
+            add(Grade::Fine, "disk", fmt::format("all below {} %", kDiskPercent));
+        } else if (rows_.size() == before) {
+            add(Grade::Unknown, "disk",
+                fmt::format("not every broker reports its disks; none that does is at {} %",
+                            kDiskPercent),
+                all_up() ? "" : "follows from brokers up");
+        }
+    }
+
+    void cordons() {
+        for (const ClusterBroker& broker : state_.brokers) {
+            const int32_t id = broker.id;
+            if (has_id(causes_.disks.unknown, id)) {
+                add(Grade::Unknown, "cordons",
+                    fmt::format("a directory of {} takes no new replicas: it is full or cordoned",
+                                id),
+                    "needs DESCRIBE_CONFIGS on the cluster");
+                continue;
+            }
+            if (!broker.cordoned() || is_full(id)) continue;
+            const std::string found =
+                fmt::format("{} takes no new replicas and has {}", id, broker.replicas);
+            if (causes_.draining.contains(id)) {
+                add(Grade::Fine, "cordons",
+                    fmt::format("{} is being drained and has {} left", id,
+                                counted(broker.replicas, "replica")));
+            } else if (broker.replicas == 0) {
+                add(Grade::Warning, "cordons", found,
+                    fmt::format("stop it, then: millrace broker decommission {0}; or: millrace "
+                                "broker undrain {0}",
+                                id));
+            } else if (const auto options = options_to_empty(id, false)) {
+                add(Grade::Warning, "cordons", found,
+                    fmt::format("millrace broker drain {0}{1}; or: millrace broker undrain {0}", id,
+                                *options));
+            } else {
+                add(Grade::Warning, "cordons", found,
+                    fmt::format(
+                        "millrace broker undrain {}; the other brokers cannot take its replicas",
+                        id));
+            }
+        }
+    }
+
+    const ClusterState& state_;
+    const CordonCauses& causes_;
+    const std::set<int32_t> unlisted_;
+    std::vector<DoctorRow> rows_;
+};
+
+}  // namespace
+
+std::vector<DoctorRow> diagnose(const ClusterState& state, const CordonCauses& causes) {
+    return DoctorRules(state, causes).examine();
+}
+
+}  // namespace millrace::cli
