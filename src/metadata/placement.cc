@@ -155,9 +155,28 @@ std::string ReplicaPlacer::refusal(int16_t replication_factor) const {
     return "";
 }
 
+/// In turn, and last in each list: they lead only where no other replica can.
+void ReplicaPlacer::add_cordoned(Placement& placement, size_t replicas) const {
+    std::vector<NodeId> cordoned;
+    for (const auto& [id, broker] : cluster_.brokers) {
+        if (fully_cordoned(*broker)) cordoned.push_back(id);
+    }
+    size_t next = 0;
+    for (std::vector<NodeId>& brokers : placement) {
+        while (brokers.size() < replicas) brokers.push_back(cordoned[next++ % cordoned.size()]);
+    }
+}
+
 std::variant<Placement, PlacementError> ReplicaPlacer::place(std::string_view topic, int32_t first,
                                                              int32_t partitions,
                                                              int16_t replication_factor) {
+    const auto wanted = static_cast<size_t>(std::max<int16_t>(replication_factor, 0));
+    const bool of_coordinator = topic == "__consumer_offsets" || topic == "__transaction_state";
+    if (of_coordinator && active_ > 0 && wanted > sites_.size() && wanted <= cluster_.brokers.size()) {
+        auto placed = place(topic, first, partitions, static_cast<int16_t>(sites_.size()));
+        if (auto* short_of_replicas = std::get_if<Placement>(&placed)) add_cordoned(*short_of_replicas, wanted);
+        return placed;
+    }
     if (std::string why = refusal(replication_factor); !why.empty())
         return PlacementError{std::move(why)};
     Placement placement;

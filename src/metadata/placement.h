@@ -6,7 +6,8 @@
 // brokers, replicas spread over racks, fenced brokers fill only non-leader places. Either way one that
 // is in controlled shutdown counts as fenced already (Kafka leaves it out until it is gone: a topic
 // that needs all brokers cannot be made in that time), brokers whose every log directory is cordoned
-// (KIP-1066) get nothing new, and refusals are Kafka's.
+// (KIP-1066) get nothing new, and refusals are Kafka's. The exception: a full disk counts as cordoned, and
+// must not stop every group and transaction, so cordoned brokers fill up the topics of the coordinators.
 #pragma once
 
 #include <string>
@@ -39,6 +40,7 @@ class ReplicaPlacer {
 
   private:
     std::string refusal(int16_t replication_factor) const;
+    void add_cordoned(Placement& placement, size_t replicas) const;
 
     const ClusterImage& cluster_;
     Rng& rng_;

@@ -110,6 +110,25 @@ TEST(Placement, WhoCannotBePlacedOn) {
     EXPECT_EQ(refusal(image, 2), "") << "one directory is still open";
 }
 
+TEST(Placement, CordonedBrokersFillUpTheTopicsOfCoordinators) {
+    ClusterImage image = cluster({"", "", ""});
+    auto full = std::make_shared<BrokerImage>(*image.broker(NodeId(1)));
+    full->cordoned_directories = full->directories;
+    image.brokers.set(NodeId(1), full);
+    EXPECT_NE(refusal(image, 3), "");
+    Rng rng(1);
+    const PartitionIndexes loads;
+    ReplicaPlacer placer(image, loads, rng);
+    for (const char* topic : {"__consumer_offsets", "__transaction_state"}) {
+        const auto placed = placer.place(topic, 0, 10, 3);
+        for (const auto& replicas : std::get<Placement>(placed)) {
+            EXPECT_EQ(std::set<NodeId>(replicas.begin(), replicas.end()).size(), 3U);
+            EXPECT_EQ(replicas.back(), NodeId(1));
+        }
+        EXPECT_TRUE(std::holds_alternative<PlacementError>(placer.place(topic, 0, 10, 4)));
+    }
+}
+
 TEST(Placement, Refusals) {
     EXPECT_EQ(refusal(cluster({"", ""}), 3),
               "The target replication factor of 3 cannot be reached because only 2 broker(s) are "
