@@ -27,13 +27,19 @@ bool has_room(const metadata::Image& image, const metadata::PartitionImage& stat
 }
 }  // namespace
 
-/// Not where that leaves fewer in sync than a write needs: nobody would gain.
 void FullDisks::give_way(const Partition& partition) {
-    const std::pair key{partition.topic_id(), partition.name().partition};
+    give_way({partition.topic_id(), partition.name().partition}, partition.settings().topic.min_insync_replicas);
+}
+
+void FullDisks::on_no_room_for_log(const metadata::TopicImage& topic, PartitionIndex index) {
+    give_way({topic.id, index}, shard_.settings_for(topic.name)->topic.min_insync_replicas);
+}
+
+/// Not where that leaves fewer in sync than a write needs: nobody would gain.
+void FullDisks::give_way(const std::pair<Uuid, PartitionIndex>& key, int32_t min_insync_replicas) {
     const metadata::PartitionImage* state = shard_.image().topics.partition(key.first, key.second);
     const NodeId self = shard_.config().node_id;
-    const auto needed = static_cast<size_t>(
-        std::max(partition.settings().topic.min_insync_replicas, 1));
+    const auto needed = static_cast<size_t>(std::max(min_insync_replicas, 1));
     if (state == nullptr || state->isr.size() <= needed) return;
     bool in_sync = false;
     bool other = false;

@@ -13,6 +13,10 @@
 #include "millrace/base/time.h"
 #include "millrace/base/uuid.h"
 
+namespace millrace::metadata {
+struct TopicImage;
+}
+
 namespace millrace::broker {
 
 class Partition;
@@ -23,6 +27,8 @@ class FullDisks {
     explicit FullDisks(Shard& shard) : shard_(shard) {}
     /// Records were refused for want of space.
     void on_no_room(const Partition& partition);
+    /// A new replica's log cannot be created yet.
+    void on_no_room_for_log(const metadata::TopicImage& topic, PartitionIndex index);
     /// It has its role by a new image.
     void on_image(const Partition& partition);
     /// A directory takes records no more, or again.
@@ -35,6 +41,7 @@ class FullDisks {
         bool waits = false;  // records were refused since, and nobody was told
     };
     void give_way(const Partition& partition);
+    void give_way(const std::pair<Uuid, PartitionIndex>& key, int32_t min_insync_replicas);
 
     Shard& shard_;
     std::map<std::pair<Uuid, PartitionIndex>, Told> told_;  // while a directory is full

@@ -41,6 +41,15 @@ std::string largest_topics(const std::vector<std::map<std::string, uint64_t>>& o
 
 void say(const LogDir& dir, const std::string& largest) {
     const std::string free = mebibytes(dir.space.measured().usable_bytes);
+    if (dir.space.debt().over_quota || dir.space.lacks_files()) {
+        log_warn(kLog, "{}: {}, it takes no records{}; {}. Largest topics here: {}", dir.path,
+                 dir.space.debt().over_quota ? "its disk quota is used up" : "too few inodes are free",
+                 dir.space.takes(storage::SpaceUse::Coordination) ? "" : ", no offsets of groups and no transactions",
+                 dir.space.debt().over_quota ? "delete records or topics, or raise the quota"
+                                             : "delete topics or other files (df -i), or raise the quota of files",
+                 largest);
+        return;
+    }
     switch (dir.space.state()) {
         case storage::FreeSpace::State::Open:
             log_info(kLog, "{}: {} free, it takes records again", dir.path, free);
@@ -88,21 +97,35 @@ storage::Room LogDirs::room_for(const Uuid& directory, storage::SpaceUse use, si
     const bool tapped = dir->reserve != nullptr && dir->reserve->bytes() < dir->reserve_seen;
     // Nobody is refused for what was so a second ago: the refusal itself would find the space that
     // is back, and the producer's next batch would be taken before this one.
-    if (dir->space.due(written_) || tapped || !dir->space.takes(use)) measure(*dir);
+    if (dir->space.due(written_) || tapped || !dir->space.takes(storage::SpaceUse::Records)) measure(*dir);
     if (!dir->space.takes(use)) return storage::Room::None;
-    const bool covered = dir->reserve == nullptr || dir->reserve_seen >= kCoveringReserveBytes;
+    const bool covered = dir->reserve_seen >= kCoveringReserveBytes || dir->reserve == nullptr || !dir->reserves_bytes;
     return covered ? storage::Room::Plenty : storage::Room::Tight;
 }
 
 void LogDirs::measure(LogDir& dir) {
+    const env::ReserveDebt debt = dir.reserve != nullptr ? dir.reserve->recover() : env::ReserveDebt{};
     const Result<env::SpaceInfo> space = env_.files.space(dir.path);
     if (!space.ok()) return;  // the next write says what is wrong
-    const bool changed = dir.space.on_measured(*space, written_);
+    const bool changed = dir.space.on_measured(*space, written_, debt);
     if (dir.reserve != nullptr) dir.reserve_seen = dir.reserve->bytes();
     keep_reserve(dir);
     if (!changed) return;
     tell_space(place_of(dir));
     if (!opening_) events_.on_space_changed(dir);  // else nobody is there to hear it
+}
+
+bool LogDirs::has_files_for_log(LogDir& dir, storage::SpaceUse use) {
+    if (dir.reserve != nullptr && dir.reserve->recover().any()) return false;
+    return use == storage::SpaceUse::Coordination || !dir.space.lacks_files();
+}
+
+bool LogDirs::has_files_for_roll(const Uuid& directory) {
+    const LogDir* dir = find(directory);
+    if (dir == nullptr || dir->reserve == nullptr) return true;
+    // A quarter of the reserve: retention must not use up what lets groups and transactions go on.
+    const env::ReserveDebt debt = dir->reserve->recover();
+    return debt.files <= debt.files_max / 4;
 }
 
 bool LogDirs::any_full() const {
@@ -115,7 +138,7 @@ void LogDirs::keep_reserve(LogDir& dir) {
     const storage::SpaceLimits& limits = dir.space.limits();
     // What is set aside must not push the directory over the next bound.
     if (here_ != kControlShard || dir.reserve == nullptr || dir.filling_reserve || !dir.online ||
-        dir.reserve_seen == limits.reserve_bytes ||
+        !dir.reserves_bytes || dir.space.debt().any() || dir.reserve_seen == limits.reserve_bytes ||
         dir.space.measured().usable_bytes < limits.records_bytes / 2) {
         return;
     }
@@ -130,7 +153,7 @@ void LogDirs::keep_reserve(LogDir& dir) {
                             if (outcome->ok() || outcome->errc() == Errc::NoSpace) return;
                             log_info(kLog, "{}: no space is set aside for a full disk: {}",
                                      dir.path, outcome->message());
-                            dir.reserve.reset();
+                            dir.reserves_bytes = false;
                         });
 }
 

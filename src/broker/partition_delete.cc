@@ -91,8 +91,8 @@ void Partition::delete_old_segments() {
     // The newest segment goes only when another follows. On a full disk nothing is appended that
     // would begin one, so what was deleted to the last record goes with it now.
     const bool empty = log_->log_start_offset() == log_->log_end_offset();
-    if (empty && host_.room_for(directory_id_, storage::SpaceUse::Records, 0) ==
-                     storage::Room::None) {
+    if (empty && host_.room_for(directory_id_, storage::SpaceUse::Records, 0) == storage::Room::None &&
+        host_.may_roll(directory_id_)) {
         if (const Status status = log_->roll(host_.clock.wall()); !status.ok()) return fail(status);
     }
     if (!retention_waits_) apply_retention(0);
@@ -102,7 +102,8 @@ void Partition::delete_old_segments() {
 void Partition::apply_retention(size_t loads) {
     storage::MissingBytes missing;
     const bool may_wait = loads >= log_->loads_max();
-    Result<size_t> deleted = log_->delete_old_segments(host_.clock.wall(), may_wait ? nullptr : &missing);
+    Result<size_t> deleted =
+        log_->delete_old_segments(host_.clock.wall(), may_wait ? nullptr : &missing, !host_.may_roll(directory_id_));
     if (missing.file != nullptr) {
         retention_waits_ = true;
         missing.file->load_async(missing.offset, missing.size, [this, alive = alive_.watch(), loads](const Status& loaded) {

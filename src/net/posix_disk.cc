@@ -172,7 +172,7 @@ class PosixFile final : public env::File {
                 const int error = errno;
                 const bool full = error == ENOSPC || error == EDQUOT;
                 if (full && reserve_tries-- > 0 &&
-                    reserves_->give(path_, bytes_of(parts.subspan(part)) - skip)) {
+                    reserves_->give(path_, bytes_of(parts.subspan(part)) - skip, error)) {
                     continue;
                 }
                 return failure("write", path_, error);
@@ -329,7 +329,7 @@ class PosixFileSystem final : public env::FileSystem {
             case env::OpenMode::CreateOrOpen: flags |= O_CREAT; break;
             case env::OpenMode::CreateNew: flags |= O_CREAT | O_EXCL; break;
         }
-        const int fd = reserves_->with_room(path, [&] { return open_retrying(path, flags); });
+        const int fd = reserves_->with_inode(path, [&] { return open_retrying(path, flags); });
         if (fd < 0) return failure("open", path, errno);
         auto file = std::make_shared<PosixFile>(fd, path, syncs_, reserves_, keeper_, device_of(fd));
         file->set_self(file);
@@ -351,7 +351,7 @@ class PosixFileSystem final : public env::FileSystem {
     Status make_directories(const std::string& path) override {
         // Mostly only the last is new.
         const auto make = [&] { return ::mkdir(path.c_str(), kDirectoryMode); };
-        if (reserves_->with_room(path, make) == 0) return {};
+        if (reserves_->with_inode(path, make) == 0) return {};
         for (size_t end = path.find('/', 1);; end = path.find('/', end + 1)) {
             const std::string part = path.substr(0, end);
             if (::mkdir(part.c_str(), kDirectoryMode) != 0 && errno != EEXIST) {
@@ -440,7 +440,7 @@ class PosixFileSystem final : public env::FileSystem {
         struct statvfs info {};
         if (::statvfs(path.c_str(), &info) != 0) return failure("space of", path, errno);
         return env::SpaceInfo{uint64_t{info.f_blocks} * info.f_frsize,
-                              uint64_t{info.f_bavail} * info.f_frsize};
+                              uint64_t{info.f_bavail} * info.f_frsize, info.f_files, info.f_favail};
     }
 
     std::unique_ptr<env::SpaceReserve> reserve(const std::string& directory) override {
@@ -448,7 +448,7 @@ class PosixFileSystem final : public env::FileSystem {
     }
 
     Result<std::unique_ptr<env::FileLock>> lock(const std::string& path) override {
-        Descriptor fd(open_retrying(path, O_RDWR | O_CREAT));
+        Descriptor fd(reserves_->with_inode(path, [&] { return open_retrying(path, O_RDWR | O_CREAT); }));
         if (fd.get() < 0) return failure("open", path, errno);
         // An open-file-description lock: it excludes other descriptors of this process, too, and the
         // record lock that Java's FileChannel.tryLock takes, so Kafka and Millrace see each other.

@@ -1,3 +1,4 @@
 millrace_floor(replication
-    SOURCES ack_waiters.cc directory_move.cc fetch_session.cc fetcher.cc follower.cc leader.cc quota.cc replica_selector.cc
+    SOURCES compacted_copy.cc
+            ack_waiters.cc directory_move.cc fetch_session.cc fetcher.cc follower.cc leader.cc quota.cc replica_selector.cc
     DEPS base)

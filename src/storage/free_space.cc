@@ -12,6 +12,13 @@ constexpr uint64_t kReserveBytesMax = uint64_t{32} << 20;
 constexpr uint64_t kReserveStepBytes = 64U << 10;
 /// Measured at most this often, however little is left.
 constexpr uint64_t kMeasureBytesMin = 64U << 10;
+constexpr uint64_t kFreeFilesMax = 1024;
+
+/// A tenth of the inodes at most, with the same distance between stopping and going on as for bytes.
+bool too_few_files(const env::SpaceInfo& space, bool before) {
+    const uint64_t bound = std::min(space.total_files / kShareOfFileSystem, kFreeFilesMax);
+    return space.usable_files < (before ? bound + bound / 4 : bound);
+}
 }  // namespace
 
 SpaceLimits space_limits(uint64_t total_bytes, int64_t min_free_bytes) {
@@ -28,8 +35,9 @@ SpaceLimits space_limits(uint64_t total_bytes, int64_t min_free_bytes) {
     return limits;
 }
 
-bool FreeSpace::on_measured(const env::SpaceInfo& space, uint64_t written) {
+bool FreeSpace::on_measured(const env::SpaceInfo& space, uint64_t written, const env::ReserveDebt& debt) {
     space_ = space;
+    debt_ = debt;
     limits_ = space_limits(space.total_bytes, min_free_bytes_);
     const State before = state_;
     const uint64_t free = space.usable_bytes;
@@ -41,6 +49,9 @@ bool FreeSpace::on_measured(const env::SpaceInfo& space, uint64_t written) {
     state_ = free >= opens_at     ? State::Open
              : free >= commits_at ? State::ReadOnly
                                   : State::Exhausted;
+    lacks_files_ = debt.files > 0 || (min_free_bytes_ != 0 && too_few_files(space, lacks_files_));
+    if (lacks_files_) state_ = std::max(state_, State::ReadOnly);
+    if (debt.over_quota || debt.most_files()) state_ = State::Exhausted;
     const uint64_t next_bound = state_ == State::Open       ? limits_.records_bytes
                                 : state_ == State::ReadOnly ? limits_.coordination_bytes
                                                             : 0;
@@ -51,6 +62,7 @@ bool FreeSpace::on_measured(const env::SpaceInfo& space, uint64_t written) {
 }
 
 uint64_t FreeSpace::spare_bytes() const {
+    if (debt_.any()) return 0;
     if (limits_.records_bytes == 0) return UINT64_MAX;
     return space_.usable_bytes - std::min(space_.usable_bytes, limits_.coordination_bytes);
 }

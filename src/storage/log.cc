@@ -88,6 +88,8 @@ const std::string& Log::directory() const { return state_->home.directory; }
 bool Log::failed() const { return state_->failed; }
 bool Log::damaged() const { return state_->damaged; }
 
+void Log::leave_checkpoints() { state_->checkpointed = false; }
+
 Status Log::set_topic_id(Uuid topic_id) {
     State& s = *state_;
     MILLRACE_TRY(s.ready());
@@ -306,9 +308,9 @@ Result<ErrorCode> Log::advance_start(Offset offset) {
     return ErrorCode::None;
 }
 
-Result<size_t> Log::delete_old_segments(WallMs now, MissingBytes* missing) {
+Result<size_t> Log::delete_old_segments(WallMs now, MissingBytes* missing, bool keep_active) {
     MILLRACE_TRY(state_->alive());
-    Result<size_t> gone = state_->apply_retention(now, missing);
+    Result<size_t> gone = state_->apply_retention(now, missing, keep_active);
     if (is_missing(missing)) return gone;
     return state_->settle(std::move(gone));
 }

@@ -80,6 +80,7 @@ struct Log::State {
     bool out_of_space = false;  // the last write of what is deferred found none
     bool failed = false;
     bool damaged = false;  // and failed: see LogStore::adopt_damaged
+    bool checkpointed = true;  // has lines in the directory's checkpoints
     std::string told_damage;  // by reads: a reader comes again and again, one line is enough
     bool epochs_unwritten = false; // an epoch began, its file waits for the first batch of it
     bool epochs_dirty = false;     // written, not synced
@@ -175,7 +176,7 @@ struct Log::State {
     enum class LaterSnapshots { Keep, Remove };
     /// State as of `end`, from the newest snapshot not behind it and the batches since.
     Status rebuild_producers(Offset end, WallMs now, LaterSnapshots later);
-    Result<size_t> apply_retention(WallMs now, MissingBytes* missing);
+    Result<size_t> apply_retention(WallMs now, MissingBytes* missing, bool keep_active);
     Status raise_log_start(Offset offset);
 
     // log_gaps.cc

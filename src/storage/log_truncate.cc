@@ -224,7 +224,7 @@ Status Log::State::delete_oldest_segments(size_t count, WallMs now) {
     return first_kept > log_start ? raise_log_start(first_kept) : Status{};
 }
 
-Result<size_t> Log::State::apply_retention(WallMs now, MissingBytes* missing) {
+Result<size_t> Log::State::apply_retention(WallMs now, MissingBytes* missing, bool keep_active) {
     size_t gone = 0;
     int64_t excess = 0;
     for (int pass = 1; pass <= (config->cleanup_delete ? 3 : 1); ++pass) {
@@ -239,6 +239,7 @@ Result<size_t> Log::State::apply_retention(WallMs now, MissingBytes* missing) {
             Segment& segment = *segments[chosen];
             SegmentFacts facts;
             facts.has_next = chosen + 1 < segments.size();
+            if (keep_active && !facts.has_next) break;
             facts.end_offset = facts.has_next ? segments[chosen + 1]->base() : log_end;
             facts.size_bytes = segment.size_bytes();
             if (!may_delete(facts, std::min(high_watermark, written_end()))) break;

@@ -12,7 +12,9 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "millrace/base/lifetime.h"
@@ -41,6 +43,7 @@ struct LogDir {
     std::shared_ptr<env::SpaceReserve> reserve;  // null where the disk cannot
     uint64_t reserve_seen = 0;                   // its size when the space was measured
     bool filling_reserve = false;
+    bool reserves_bytes = true;                  // false: the file system cannot set blocks aside
 };
 
 /// What a shard is told at its start; the same for all of them.
@@ -97,11 +100,29 @@ class LogDirs {
     /// Replaces the checkpoint files of that kind, soon, with the lines of all shards.
     void checkpoint(storage::CheckpointKind kind);
 
+    // --- stale checkpoint lines (log_dir_lines.cc)
+    // Checkpoint files name partitions without a topic id. After a crash a log would get the offsets of an
+    // earlier log of its name, so none is created while such a line may be on disk.
+    /// A log of this shard was removed, or a topic deleted: rewrites the files without its lines.
+    void remove_lines(const TopicPartition& name);
+    void remove_lines_of_topic(const std::string& topic);
+    bool may_have_stale_lines(const TopicPartition& name) const;
+    /// `listener` runs whenever may_have_stale_lines() became false for some names.
+    void on_lines_removed(MoveFunction<void()> listener) { on_lines_removed_ = std::move(listener); }
+    /// During a start every name may have stale lines, and the node rewrites the files once for all shards.
+    void begin_start() { starting_ = true; }
+    /// Whether logs were removed so far. The caller rewrites the files before end_start().
+    bool take_removals() { return !std::exchange(lines_to_remove_, {}).empty(); }
+    void end_start();
+
     // --- free space (log_dir_space.cc)
     /// Whether so many bytes more may be written there for that use; counts them. Costs a few
     /// comparisons, and a look at the file system where much was written since the last one.
     storage::Room room_for(const Uuid& directory, storage::SpaceUse use, size_t bytes);
     void measure(LogDir& dir);
+    /// Whether there are inodes for a new log, and for a new segment that lets retention delete the last one.
+    bool has_files_for_log(LogDir& dir, storage::SpaceUse use);
+    bool has_files_for_roll(const Uuid& directory);
     /// Some directory takes no records.
     bool any_full() const;
 
@@ -124,6 +145,7 @@ class LogDirs {
 
   private:
     void open_store(LogDir& dir);
+    void request_line_removal();
     void keep_reserve(LogDir& dir);
     void tell_space(size_t dir);
     size_t place_of(const LogDir& dir) const;
@@ -137,6 +159,10 @@ class LogDirs {
     std::vector<std::unique_ptr<LogDir>> dirs_;
     bool opening_ = true;   // inside the constructor
     uint64_t written_ = 0;  // bytes of records, all directories; others write as much, we assume
+    std::set<TopicPartition> lines_to_remove_;  // partition -1: the whole topic
+    std::set<TopicPartition> lines_being_removed_;
+    MoveFunction<void()> on_lines_removed_ = [] {};
+    bool starting_ = false;
     Lifetime alive_;
 };
 

@@ -27,6 +27,7 @@
 #include "millrace/env/clock.h"
 #include "millrace/metadata/image.h"
 #include "millrace/record/batch_validate.h"
+#include "millrace/replication/compacted_copy.h"
 #include "millrace/replication/fetcher.h"
 #include "millrace/replication/follower.h"
 #include "millrace/replication/leader.h"
@@ -60,6 +61,10 @@ struct PartitionHost {
     /// Records were refused for want of space.
     MoveFunction<void(Partition&)> on_no_room = [](Partition&) {};
     size_t waiting_bytes = 0;  // of batches that wait for their turn
+    /// Whether retention may create the files of a segment in that directory.
+    MoveFunction<bool(const Uuid& directory)> may_roll = [](const Uuid&) { return true; };
+    /// A follower discarded its log, and copies it again.
+    MoveFunction<void(Partition&)> on_log_emptied = [](Partition&) {};
 };
 
 /// A transaction marker to be appended.
@@ -228,6 +233,8 @@ class Partition {
                          const replication::IsrDecision& decision);
     /// The metadata's word on a broker that may be one of the followers.
     void on_broker_changed(NodeId broker, bool eligible);
+    /// The metadata has this broker as fenced.
+    void on_fenced() { compacted_copy_.on_fenced(); }
     const replication::Leader* leader() const { return leader_.get(); }
 
     /// Retention, flush by time, producer expiry; called by broker/log_maintenance.
@@ -255,6 +262,8 @@ class Partition {
     FollowResult cut_to(Offset offset, const char* why);
     FollowResult start_anew_at(Offset offset, const char* why);
     FollowResult append_fetched(const FetchedRecords& fetched, bool defers);
+    bool may_miss_tombstones(ByteView batches);
+    FollowResult rebuild(Offset leader_start);
     storage::SpaceUse copied_use() const;
     void follow_marks(const FetchedRecords& fetched);
     void follow_watermark();
@@ -333,6 +342,7 @@ class Partition {
     std::vector<NodeId> adding_;       // replicas that a reassignment makes
     Offset leader_mark_ = kNoOffset;   // the leader's high watermark, while this replica follows
     Offset leader_start_ = kNoOffset;  // and its log start
+    replication::CompactedCopy compacted_copy_;
     Lifetime alive_;                   // with this log
 };
 

@@ -82,6 +82,17 @@ struct FileInfo {
 struct SpaceInfo {
     uint64_t total_bytes = 0;
     uint64_t usable_bytes = 0;
+    uint64_t total_files = 0;  // inodes; 0 where the file system has no fixed number
+    uint64_t usable_files = 0;
+};
+
+/// What a SpaceReserve gave to operations and could not get back. It shows limits that SpaceInfo does not.
+struct ReserveDebt {
+    uint32_t files = 0;
+    uint32_t files_max = 0;   // all that it sets aside
+    bool over_quota = false;  // a quota refused bytes
+    bool any() const { return files > 0 || over_quota; }
+    bool most_files() const { return files > files_max / 2; }
 };
 
 /// Held until destroyed.
@@ -96,11 +107,13 @@ class FileLock {
 class SpaceReserve {
   public:
     virtual ~SpaceReserve() = default;
-    /// What is left. A load: may be asked for each append.
+    /// What is left; 0 while it has a debt. A load: may be asked for each append.
     virtual uint64_t bytes() const = 0;
     /// Sets aside up to `bytes` in all. NoSpace: the device has not so much; Unsupported: it cannot.
     /// Blocking; for env::Background.
     virtual Status fill(uint64_t bytes) = 0;
+    /// Takes back the inodes and quota that it gave away, as far as they are free. Blocking only in debt.
+    virtual ReserveDebt recover() { return {}; }
 };
 
 class FileSystem {

@@ -47,7 +47,7 @@ class FreeSpace {
 
     /// `written`: bytes that this node wrote anywhere so far; two directories may share a file
     /// system. True when the state changed.
-    bool on_measured(const env::SpaceInfo& space, uint64_t written);
+    bool on_measured(const env::SpaceInfo& space, uint64_t written, const env::ReserveDebt& debt = {});
     /// So much was written since that the last measure may be wrong about the next bytes.
     bool due(uint64_t written) const { return written >= due_at_; }
     bool takes(SpaceUse use) const {
@@ -59,11 +59,16 @@ class FreeSpace {
     const env::SpaceInfo& measured() const { return space_; }
     /// What compaction may use for its new files.
     uint64_t spare_bytes() const;
+    /// Too few inodes are free. Like too few bytes, it stops records.
+    bool lacks_files() const { return lacks_files_; }
+    const env::ReserveDebt& debt() const { return debt_; }
 
   private:
     int64_t min_free_bytes_;
     SpaceLimits limits_;
     env::SpaceInfo space_;
+    env::ReserveDebt debt_;
+    bool lacks_files_ = false;
     State state_ = State::Open;
     uint64_t due_at_ = 0;
 };

@@ -54,6 +54,9 @@ class Log {
     /// Its files are damaged where they were durable: it answers nothing, and nothing touches them.
     bool damaged() const;
 
+    /// Its topic was deleted and its folder is about to go: checkpoints have no line of it from now on.
+    void leave_checkpoints();
+
     // --- settings
     void set_config(std::shared_ptr<const LogConfig> config);
     const LogConfig& config() const;
@@ -155,7 +158,8 @@ class Log {
     /// at or below the log start nothing happens.
     Result<ErrorCode> advance_start(Offset offset);
     /// Retention by log start, size and time; returns the number of segments taken away.
-    Result<size_t> delete_old_segments(WallMs now, MissingBytes* missing = nullptr);
+    /// `keep_active`: no file can be created, so the active segment stays.
+    Result<size_t> delete_old_segments(WallMs now, MissingBytes* missing = nullptr, bool keep_active = false);
 
     // --- durability
     /// Syncs up to the present written end; `done` runs on this shard with the recovery point moved,

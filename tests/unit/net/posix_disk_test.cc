@@ -100,6 +100,17 @@ TEST_F(PosixDisk, OnlyACallThatFoundNoSpaceIsMadeAgain) {
     EXPECT_EQ(calls(ENOSPC), 1);
 }
 
+TEST_F(PosixDisk, AReserveThatAQuotaTappedIsInDebtUntilItIsWhole) {
+    SpaceReserves reserves;
+    const auto reserve = reserves.open(root);
+    const Status filled = reserve->fill(1U << 20);
+    if (filled.errc() == Errc::Unsupported) GTEST_SKIP() << filled.message();
+    EXPECT_TRUE(reserves.give(root + "/x", 100, EDQUOT));
+    EXPECT_EQ(reserve->bytes(), 0U);
+    EXPECT_FALSE(reserve->recover().any());
+    EXPECT_EQ(reserve->bytes(), 1U << 20);
+}
+
 TEST_F(PosixDisk, WritesAndReadsAtOffsets) {
     auto file = open("a");
     EXPECT_TRUE(file->write_at(0, ByteView("hello world")).ok());

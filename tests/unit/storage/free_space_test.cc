@@ -63,5 +63,23 @@ TEST(FreeSpace, WithoutALimitEverythingIsTaken) {
     EXPECT_EQ(space.spare_bytes(), UINT64_MAX);
 }
 
+TEST(FreeSpace, InodesAndQuotasFillADirectoryToo) {
+    FreeSpace space;
+    const auto state = [&](uint64_t total_files, uint64_t free_files, const env::ReserveDebt& debt) {
+        space.on_measured({10'000 * kMiB, 9'000 * kMiB, total_files, free_files}, 0, debt);
+        return space.state();
+    };
+    EXPECT_EQ(state(0, 0, {}), State::Open);  // no fixed number of inodes
+    EXPECT_EQ(state(1'000'000, 1024, {}), State::Open);
+    EXPECT_EQ(state(1'000'000, 1023, {}), State::ReadOnly);
+    EXPECT_EQ(state(1'000'000, 1279, {}), State::ReadOnly);
+    EXPECT_EQ(state(1'000'000, 1280, {}), State::Open);
+    EXPECT_EQ(state(0, 0, {1, 64, false}), State::ReadOnly);
+    EXPECT_EQ(space.spare_bytes(), 0U);
+    EXPECT_EQ(state(0, 0, {33, 64, false}), State::Exhausted);
+    EXPECT_EQ(state(0, 0, {0, 64, true}), State::Exhausted);
+    EXPECT_EQ(state(0, 0, {}), State::Open);
+}
+
 }  // namespace
 }  // namespace millrace::storage
