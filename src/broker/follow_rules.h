@@ -55,4 +55,25 @@ inline std::optional<Offset> begins_within(ByteView batches, Offset log_start, O
     return first.base_offset();
 }
 
+/// Whether a cleaner must keep tombstones and markers: a replica outside the ISR is copying the log.
+/// Replicas that are fenced or offline do not count, or a dead broker would make logs grow for ever.
+inline bool keeps_tombstones(const metadata::ClusterImage& cluster, const metadata::PartitionImage& partition) {
+    return std::any_of(partition.replicas.begin(), partition.replicas.end(), [&](NodeId replica) {
+        const metadata::BrokerImage* broker = cluster.broker(replica);
+        if (partition.in_isr(replica) || broker == nullptr || broker->fenced) return false;
+        return broker->directory_online(partition.directory_of(replica).value_or(metadata::kDirectoryUnassigned));
+    });
+}
+
+/// Whether compaction removed records of these batches, or before them, from `local_end` on.
+inline bool lacks_offsets(ByteView batches, Offset local_end) {
+    record::BatchIterator walk(batches);
+    for (Offset expected = local_end; walk.next(); expected = walk.header().next_offset()) {
+        if (walk.is_legacy()) continue;  // its header has neither a first offset nor a count
+        const record::BatchView batch = walk.header();
+        if (batch.base_offset() > expected || batch.record_count() <= batch.last_offset_delta()) return true;
+    }
+    return false;
+}
+
 }  // namespace millrace::broker

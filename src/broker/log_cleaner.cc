@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "broker/follow_rules.h"
 #include "millrace/base/log.h"
 #include "millrace/broker/partition.h"
 #include "millrace/broker/shards.h"
@@ -130,6 +131,7 @@ void LogCleaner::settle_lines() {
     shard_.for_each_partition([&](Partition& partition) {
         // A damaged log keeps its line: mended, it has its gaps still.
         if (partition.offline() && !partition.log().damaged()) return;
+        if (shard_.image().topics.find(partition.topic_id()) == nullptr) return;  // its folder is about to go
         const Uuid dir = partition.directory_id();
         const auto truncated = storage::take_lowest_truncation(partition.log());
         const auto bad = uncleanable_.find({dir, partition.name()});
@@ -214,7 +216,9 @@ std::shared_ptr<LogCleaner::Work> LogCleaner::choose(Missing& missing) {
     storage::CleaningPlan best_plan;
     shard_.for_each_partition([&](Partition& partition) {
         if (partition.offline() || !partition.log().config().cleanup_compact) return;
-        if (shard_.moving_directory(partition)) return;
+        const metadata::PartitionImage* state =
+            shard_.image().topics.partition(partition.topic_id(), partition.name().partition);
+        if (state == nullptr || shard_.moving_directory(partition)) return;
         LogDir* dir = shard_.log_dirs().find(partition.directory_id());
         if (dir == nullptr || !dir->online || uncleanable_.contains({dir->id, partition.name()})) {
             return;
@@ -249,6 +253,7 @@ std::shared_ptr<LogCleaner::Work> LogCleaner::choose(Missing& missing) {
         if (best == nullptr || plan->dirty_ratio() > best_plan.dirty_ratio()) {
             best = &partition;
             best_plan = *plan;
+            best_plan.keep_tombstones = keeps_tombstones(shard_.image().cluster, *state);
         }
     });
     if (best == nullptr || best->offline() || !missing.empty()) return nullptr;

@@ -17,6 +17,7 @@ constexpr LogChannel kLog{"replica"};
 Status Partition::become_follower(const metadata::PartitionImage& image) {
     if (leader_) stop(ErrorCode::NotLeaderOrFollower);
     const bool new_epoch = image.leader_epoch != leader_epoch_ || image.leader != leader_id_;
+    if (image.leader != leader_id_) compacted_copy_.on_leader_change();
     leader_epoch_ = image.leader_epoch;
     partition_epoch_ = image.partition_epoch;
     leader_id_ = image.leader;
@@ -98,6 +99,12 @@ FollowResult Partition::on_fetched(const replication::FetchPosition& asked,
         }
         host_.high_watermarks_moved = true;
     }
+    if (const storage::LogConfig& config = *settings_->log; config.cleanup_compact) {
+        const bool caught_up = log_->log_end_offset() >= fetched.high_watermark;
+        compacted_copy_.on_answer(host_.clock.wall(), config.delete_retention_ms, caught_up);
+        const bool empty = log_->log_start_offset() == log_->log_end_offset();
+        if (empty && !caught_up) compacted_copy_.on_empty(host_.clock.wall());
+    }
     FollowResult result = FollowResult::Done;
     if (!fetched.records.empty()) {
         const storage::Room room = host_.room_for(directory_id_, copied_use(), fetched.records.size());
@@ -113,6 +120,35 @@ FollowResult Partition::on_fetched(const replication::FetchPosition& asked,
     return result;
 }
 
+bool Partition::may_miss_tombstones(ByteView batches) {
+    const WallMs now = host_.clock.wall();
+    if (log_->log_start_offset() == log_->log_end_offset()) return false;
+    if (compacted_copy_.copying() || !lacks_offsets(batches, log_->log_end_offset())) return false;
+    const auto newest = log_->max_timestamp();
+    if (!newest.ok() && newest.status().errc() != Errc::Corrupt) {
+        fail(newest.status());
+        return false;
+    }
+    return compacted_copy_.must_rebuild(now, settings_->log->delete_retention_ms,
+                                        newest.ok() && *newest ? (*newest)->timestamp : kNoTimestamp);
+}
+
+/// The leader compacted offsets that this log lacks, so they are committed and this replica is not in sync.
+FollowResult Partition::rebuild(Offset leader_start) {
+    log_warn(kLog,
+             "{}: this replica was behind for too long (delete.retention.ms), and the leader may have removed "
+             "tombstones or transaction markers after offset {}; it is copied again",
+             name_.to_string(), log_->log_end_offset().value);
+    // From the end first: a crash must leave the beginning of the log, not a log that lacks its beginning.
+    if (const Result<bool> cut = log_->truncate_to(log_->log_start_offset(), host_.clock.wall()); !cut.ok()) {
+        fail(cut.status());
+        return FollowResult::Failed;
+    }
+    const FollowResult result = start_anew_at(leader_start, "the leader's log starts there");
+    if (result == FollowResult::Done) host_.on_log_emptied(*this);
+    return result;
+}
+
 storage::SpaceUse Partition::copied_use() const {
     const bool internal = name_.topic == kOffsetsTopic || name_.topic == kTransactionsTopic;
     return internal ? storage::SpaceUse::Coordination : storage::SpaceUse::Records;
@@ -121,6 +157,8 @@ storage::SpaceUse Partition::copied_use() const {
 FollowResult Partition::append_fetched(const FetchedRecords& fetched, bool defers) {
     const Result<Buffer> bytes = fetched.records.flatten();
     if (!bytes.ok()) return FollowResult::Pause;
+    if (settings_->log->cleanup_compact && may_miss_tombstones(bytes->view())) return rebuild(fetched.log_start);
+    if (offline_) return FollowResult::Failed;
     const Offset start = std::max(log_->log_start_offset(), fetched.log_start);
     if (const auto base = begins_within(bytes->view(), start, log_->log_end_offset())) {
         if (start_anew_at(*base, "the leader's log starts within its batch there") == FollowResult::Failed) {

@@ -42,7 +42,7 @@ CleanerFilter::Verdict CleanerFilter::judge(const record::BatchView& batch, bool
     verdict.drop_records = discardable;
     if (batch.is_control()) {
         // A marker outlives its data by the time that tombstones live.
-        verdict.drop_records = discardable && batch.has_delete_horizon() &&
+        verdict.drop_records = discardable && !rules_.keep_tombstones && batch.has_delete_horizon() &&
                                batch.base_timestamp() <= rules_.now;
         verdict.marker_without_data = discardable;
     }
@@ -71,7 +71,7 @@ bool CleanerFilter::keeps(const record::BatchView& batch, const record::RecordVi
         return false;
     }
     if (offset < map_.get(*record.key)) return false;
-    return record.value.has_value() || !batch.has_delete_horizon() ||
+    return record.value.has_value() || rules_.keep_tombstones || !batch.has_delete_horizon() ||
            rules_.now < batch.base_timestamp();
 }
 

@@ -27,6 +27,7 @@ struct FilterRules {
     Offset range_end;  // the batch that ends here stays, if only as an empty one
     WallMs now;
     int64_t delete_retention_ms = 0;
+    bool keep_tombstones = false;  // and markers, although their horizon has passed
 };
 
 class CleanerFilter {

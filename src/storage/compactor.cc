@@ -247,8 +247,8 @@ Status LogCompaction::Inner::finish_map() {
     const std::vector<CleanerSegment> chosen(sources.begin(), end);
     groups = group_segments(chosen, *config, plan.first_uncleanable);
     txns.emplace(aborted_since(sources.front().base));
-    filter.emplace(FilterRules{plan.first_uncleanable, now, config->delete_retention_ms}, *map,
-                   *txns);
+    filter.emplace(FilterRules{plan.first_uncleanable, now, config->delete_retention_ms, plan.keep_tombstones},
+                   *map, *txns);
     phase = groups.empty() ? Phase::Done : Phase::Clean;
     return {};
 }
@@ -282,7 +282,7 @@ Status LogCompaction::Inner::take(const record::BatchView& batch) {
     const auto judge = [&]() -> Result<CleanerFilter::Outcome> {
         if (!record::is_legacy(batch)) return filter->apply(batch, last_records);
         MILLRACE_TRY_ASSIGN(const bool keep_tombstones, keeps_old_tombstones());
-        return filter->apply_legacy(reader->stored(), keep_tombstones);
+        return filter->apply_legacy(reader->stored(), keep_tombstones || plan.keep_tombstones);
     };
     Result<CleanerFilter::Outcome> judged = judge();
     if (!judged.ok()) {

@@ -23,6 +23,7 @@ struct CleaningPlan {
     uint64_t dirty_bytes = 0;
     bool must_clean = false;          // max.compaction.lag.ms is over
     bool checkpoint_invalid = false;  // first_dirty is to be written to the checkpoint
+    bool keep_tombstones = false;     // and transaction markers, past delete.retention.ms; the caller's choice
 
     double dirty_ratio() const;
     bool worth_it(const LogConfig& config) const;

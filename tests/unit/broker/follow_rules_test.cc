@@ -59,5 +59,40 @@ TEST(FollowRules, AnEmptyCopyBeginsAtTheBatchThatTheStartCuts) {
     EXPECT_EQ(begins_within({}, Offset(4), Offset(4)), std::nullopt);
 }
 
+TEST(FollowRules, CompactionShowsAsMissingOffsets) {
+    const auto batch_at = [](int64_t base, int32_t last_delta) {
+        record::BatchOptions options;
+        options.base_offset = Offset(base);
+        record::BatchBuilder builder;
+        builder.start(options);
+        builder.append(record::NewRecord{});
+        return std::string(builder.finish(last_delta).view().text());
+    };
+    EXPECT_FALSE(lacks_offsets(ByteView(batch_at(5, 0) + batch_at(6, 0)), Offset(5)));
+    EXPECT_TRUE(lacks_offsets(ByteView(batch_at(6, 0)), Offset(5)));
+    EXPECT_TRUE(lacks_offsets(ByteView(batch_at(5, 0) + batch_at(7, 0)), Offset(5)));
+    EXPECT_TRUE(lacks_offsets(ByteView(batch_at(5, 1)), Offset(5)));
+}
+
+TEST(FollowRules, TombstonesAreKeptForAReplicaThatIsCatchingUp) {
+    const auto kept = [](bool in_sync, bool fenced, Uuid directory) {
+        auto broker = std::make_shared<metadata::BrokerImage>();
+        broker->fenced = fenced;
+        broker->directories = {Uuid{9, 9}};
+        metadata::ClusterImage cluster;
+        cluster.brokers.set(NodeId(2), broker);
+        metadata::PartitionImage state;
+        state.replicas = {NodeId(1), NodeId(2)};
+        state.directories = {Uuid{8, 8}, directory};
+        state.isr = in_sync ? state.replicas : std::vector{NodeId(1)};
+        return keeps_tombstones(cluster, state);
+    };
+    EXPECT_TRUE(kept(false, false, Uuid{9, 9}));
+    EXPECT_TRUE(kept(false, false, metadata::kDirectoryUnassigned));
+    EXPECT_FALSE(kept(true, false, Uuid{9, 9}));
+    EXPECT_FALSE(kept(false, true, Uuid{9, 9}));
+    EXPECT_FALSE(kept(false, false, metadata::kDirectoryLost));
+}
+
 }  // namespace
 }  // namespace millrace::broker

@@ -323,5 +323,19 @@ TEST(CleanerFilter, BadBatchesAreCorrupt) {
     }
 }
 
+TEST(CleanerFilter, TombstonesAndMarkersOutliveTheirHorizonWhileAReplicaNeedsThem) {
+    World first;
+    first.know("a", 10);
+    const Buffer tombstone = first.apply(batch_of(at(10), {{0, "a", std::nullopt, 1000}})).rebuilt;
+    const Buffer marker = first.apply(marker_at(11, 900, false)).rebuilt;
+    for (const bool needed : {true, false}) {
+        World later;
+        later.rules.now = WallMs{1'000'000};
+        later.rules.keep_tombstones = needed;
+        EXPECT_EQ(later.apply(tombstone).records_kept, needed ? 1U : 0U);
+        EXPECT_EQ(later.apply(marker).records_kept, needed ? 1U : 0U);
+    }
+}
+
 }  // namespace
 }  // namespace millrace::storage
