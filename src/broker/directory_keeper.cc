@@ -133,28 +133,79 @@ void DirectoryKeeper::checkpoint(CheckpointKind kind) {
     if (!writing_) write_next_checkpoint();
 }
 
+void DirectoryKeeper::remove_stale_lines(Reply<bool> done) {
+    removals_waiting_->replies.push_back(std::move(done));
+    if (std::exchange(writing_, true)) return;
+    // In a later event: the image that deleted a topic reaches the other shards first.
+    env_.timers.post([this, alive = alive_.watch()] {
+        if (alive) write_next_checkpoint();
+    });
+}
+
 void DirectoryKeeper::write_next_checkpoint() {
+    writing_ = false;
+    if (after_write_) return std::exchange(after_write_, nullptr)();
+    if (!removals_waiting_->replies.empty()) return write_all_checkpoints();
     if (queued_.empty()) return;
     const CheckpointKind kind = queued_.front();
     queued_.erase(queued_.begin());
     writing_ = true;
-    if (kind == CheckpointKind::Cleaner) return write_checkpoint(kind, changed_cleaner_lines());
-    shards_.call_all<LinesByDir>(
-        [kind](Shard& shard) { return shard.log_dirs().lines(kind); },
-        [this, alive = alive_.watch(), kind](std::vector<LinesByDir> of_shards) {
+    if (kind == CheckpointKind::Cleaner) {
+        return write_files({{kind, changed_cleaner_lines()}},
+                           std::exchange(cleaners_waiting_, std::make_shared<Waiting>()));
+    }
+    gather({kind}, [this](Files files) { write_files(std::move(files), std::make_shared<Waiting>()); });
+}
+
+void DirectoryKeeper::write_all_checkpoints() {
+    writing_ = true;
+    std::erase_if(queued_, [](CheckpointKind kind) { return kind != CheckpointKind::Cleaner; });
+    gather({CheckpointKind::RecoveryPoint, CheckpointKind::LogStart, CheckpointKind::HighWatermark},
+           [this, waiting = std::exchange(removals_waiting_, std::make_shared<Waiting>())](Files files) {
+               keep_cleaner_lines_of(files.front().second);  // every log has a recovery point
+               files.emplace_back(CheckpointKind::Cleaner, changed_cleaner_lines());
+               write_files(std::move(files), waiting);
+           });
+}
+
+void DirectoryKeeper::gather(std::vector<CheckpointKind> kinds, MoveFunction<void(Files)> done) {
+    shards_.call_all<Files>(
+        [kinds](Shard& shard) {
+            Files own;
+            for (const CheckpointKind kind : kinds) own.emplace_back(kind, shard.log_dirs().lines(kind));
+            return own;
+        },
+        [this, alive = alive_.watch(), then = std::move(done)](std::vector<Files> of_shards) mutable {
             if (!alive) return;
-            LinesByDir all(kept_.size());
-            for (size_t dir = 0; dir < kept_.size(); ++dir) {
-                std::vector<Lines> parts;
-        parts.reserve(of_shards.size());
-                for (LinesByDir& lines : of_shards) {
-                    if (lines[dir]) parts.push_back(*std::move(lines[dir]));
+            Files all;
+            for (size_t file = 0; file < of_shards.front().size(); ++file) {
+                LinesByDir& by_dir = all.emplace_back(of_shards.front()[file].first, kept_.size()).second;
+                for (size_t dir = 0; dir < kept_.size(); ++dir) {
+                    std::vector<Lines> parts;
+                    for (Files& own : of_shards) {
+                        if (auto& lines = own[file].second[dir]) parts.push_back(*std::move(lines));
+                    }
+                    // A shard without lines has heard of a failure that is on its way here.
+                    if (parts.size() == of_shards.size()) by_dir[dir] = merged(std::move(parts));
                 }
-                // A shard without lines has heard of a failure that is on its way here.
-                if (parts.size() == of_shards.size()) all[dir] = merged(std::move(parts));
             }
-            write_checkpoint(kind, std::move(all));
+            then(std::move(all));
         });
+}
+
+/// A cleaner drops the line of a removed log only in its next round, and there may be no cleaner.
+void DirectoryKeeper::keep_cleaner_lines_of(const LinesByDir& logs) {
+    cleaner_lines();
+    for (size_t dir = 0; dir < kept_.size(); ++dir) {
+        if (!logs[dir]) continue;
+        const Uuid& id = opened_.dirs[dir].id;
+        std::set<TopicPartition> present;
+        for (const storage::CheckpointEntry& log : *logs[dir]) present.insert(log.partition);
+        const auto stale = [&](const storage::CheckpointEntry& line) { return !present.contains(line.partition); };
+        size_t removed = std::erase_if(former_cleaner_lines_[id], stale);
+        for (auto& [shard, by_dir] : cleaner_lines_) removed += std::erase_if(by_dir[id], stale);
+        if (removed > 0) cleaner_changed_.insert(id);
+    }
 }
 
 /// Two shards have a line of the same name while one makes a topic's log and the other still takes
@@ -178,39 +229,42 @@ DirectoryKeeper::Lines DirectoryKeeper::merged(std::vector<Lines> of_shards) con
     return lines;
 }
 
-void DirectoryKeeper::write_checkpoint(CheckpointKind kind, LinesByDir lines) {
+void DirectoryKeeper::write_files(Files files, std::shared_ptr<Waiting> waiting) {
     struct Write {
         size_t dir;
         storage::LogDirectory* directory;
+        CheckpointKind kind;
         Lines lines;
         Status status;
     };
     auto writes = std::make_shared<std::vector<Write>>();
-    for (size_t dir = 0; dir < kept_.size(); ++dir) {
-        if (!kept_[dir].online || !lines[dir]) continue;
-        writes->push_back({dir, kept_[dir].directory.get(), *std::move(lines[dir]), {}});
+    for (auto& [kind, lines] : files) {
+        for (size_t dir = 0; dir < kept_.size(); ++dir) {
+            if (!kept_[dir].online || !lines[dir]) continue;
+            writes->push_back({dir, kept_[dir].directory.get(), kind, *std::move(lines[dir]), {}});
+        }
     }
-    auto waiting = std::make_shared<Waiting>();
-    if (kind == CheckpointKind::Cleaner) waiting.swap(waiting_);
     env_.background.run(
-        [writes, kind] {
+        [writes] {
+            std::set<size_t> failed;
             for (Write& write : *writes) {
-                write.status = write.directory->write_checkpoint(kind, write.lines);
+                if (failed.contains(write.dir)) continue;
+                write.status = write.directory->write_checkpoint(write.kind, write.lines);
+                if (!write.status.ok()) failed.insert(write.dir);
             }
         },
-        [this, writes, waiting] {
-            writing_ = false;
+        [this, writes, answered = std::move(waiting)] {
             for (const Write& write : *writes) {
                 if (!write.status.ok()) fail(write.dir, write.status);
             }
-            for (Reply<bool>& done : waiting->cleaners) done.send(true);
-            if (!writing_) write_next_checkpoint();
+            for (Reply<bool>& done : answered->replies) done.send(true);
+            write_next_checkpoint();
         });
 }
 
 /// Only a node that goes away lets somebody wait.
 DirectoryKeeper::Waiting::~Waiting() {
-    for (Reply<bool>& done : cleaners) done.abandon();
+    for (Reply<bool>& done : replies) done.abandon();
 }
 
 const DirectoryKeeper::CleanerLines& DirectoryKeeper::cleaner_lines() {
@@ -237,7 +291,7 @@ void DirectoryKeeper::write_cleaner_lines(ShardId from, CleanerLines lines, Repl
         known[dir] = std::move(some);
     }
     if (cleaner_lines_.size() == shards_.count()) former_cleaner_lines_.clear();
-    waiting_->cleaners.push_back(std::move(done));
+    cleaners_waiting_->replies.push_back(std::move(done));
     checkpoint(CheckpointKind::Cleaner);
 }
 
@@ -278,10 +332,14 @@ void DirectoryKeeper::close(int64_t broker_epoch, MoveFunction<void()> done) {
              broker_epoch](std::vector<ClosedDir> closed) {
                 closing->of_shards[i] = std::move(closed);
                 if (--closing->missing > 0 || !alive) return;
-                for (size_t dir = 0; dir < kept_.size(); ++dir) {
-                    end_close(dir, broker_epoch, closing->of_shards);
-                }
-                closing->done();
+                after_write_ = [this, closing, broker_epoch] {
+                    for (size_t dir = 0; dir < kept_.size(); ++dir) {
+                        end_close(dir, broker_epoch, closing->of_shards);
+                    }
+                    closing->done();
+                };
+                // A write in the background would replace the final files with older lines.
+                if (!writing_) std::exchange(after_write_, nullptr)();
             });
     }
 }

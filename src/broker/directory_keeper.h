@@ -60,6 +60,11 @@ class DirectoryKeeper {
     /// By the place in opened().dirs.
     void fail(size_t dir, const Status& status);
     void checkpoint(storage::CheckpointKind kind);
+    /// Rewrites all checkpoint files. At `done` no online directory has a line of a log that was removed
+    /// before this call, or of a topic that the caller's image lacks.
+    void remove_stale_lines(Reply<bool> done);
+    /// Whether load() found a line without a folder.
+    bool found_stale_lines() const { return found_stale_lines_; }
 
     /// Lines of the cleaner-offset-checkpoints, by directory id.
     using CleanerLines = std::map<Uuid, std::vector<storage::CheckpointEntry>>;
@@ -81,6 +86,11 @@ class DirectoryKeeper {
     struct Loading;
     using Lines = std::vector<storage::CheckpointEntry>;
     using LinesByDir = std::vector<std::optional<Lines>>;  // nothing: the file stays as it is
+    using Files = std::vector<std::pair<storage::CheckpointKind, LinesByDir>>;
+    struct Waiting {
+        std::vector<Reply<bool>> replies;
+        ~Waiting();
+    };
 
     Status open_one(OpenedDirs::Dir& dir, Kept& kept);
     std::vector<Uuid> ids(bool online) const;
@@ -91,7 +101,10 @@ class DirectoryKeeper {
                    std::vector<LoadedLog> loaded);
     void on_handed_over(const std::shared_ptr<Loading>& loading, size_t dir);
     void write_next_checkpoint();
-    void write_checkpoint(storage::CheckpointKind kind, LinesByDir lines);
+    void gather(std::vector<storage::CheckpointKind> kinds, MoveFunction<void(Files)> done);
+    void write_all_checkpoints();
+    void keep_cleaner_lines_of(const LinesByDir& logs);
+    void write_files(Files files, std::shared_ptr<Waiting> waiting);
     LinesByDir changed_cleaner_lines();
     Lines merged(std::vector<Lines> of_shards) const;
     void end_close(size_t dir, int64_t broker_epoch,
@@ -115,11 +128,10 @@ class DirectoryKeeper {
     std::map<ShardId, CleanerLines> cleaner_lines_;
     std::set<Uuid> cleaner_changed_;                // directories whose file is to be written
     CleanerTurns cleaner_turns_;
-    struct Waiting {
-        std::vector<Reply<bool>> cleaners;
-        ~Waiting();
-    };
-    std::shared_ptr<Waiting> waiting_ = std::make_shared<Waiting>();  // for lines to be written
+    std::shared_ptr<Waiting> cleaners_waiting_ = std::make_shared<Waiting>();
+    std::shared_ptr<Waiting> removals_waiting_ = std::make_shared<Waiting>();
+    bool found_stale_lines_ = false;
+    MoveFunction<void()> after_write_;  // a close that waits for the write in the background
     Lifetime alive_;
 };
 

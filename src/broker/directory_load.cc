@@ -91,7 +91,7 @@ void DirectoryKeeper::load(Topics topics, MoveFunction<void()> done) {
 Status DirectoryKeeper::begin_load(Loading& loading, size_t dir) {
     storage::LogDirectory& directory = *kept_[dir].directory;
     const std::string& path = opened_.dirs[dir].path;
-    MILLRACE_TRY_ASSIGN(const DirCheckpoints checkpoints, read_checkpoints(directory));
+    MILLRACE_TRY_ASSIGN(DirCheckpoints checkpoints, read_checkpoints(directory));
     MILLRACE_TRY(directory.remove_clean_marker());
     const bool clean = directory.was_clean();
     for (const storage::PartitionFolder& folder : directory.folders()) {
@@ -121,6 +121,11 @@ Status DirectoryKeeper::begin_load(Loading& loading, size_t dir) {
         if (future) loading.futures.insert(input.directory);
         loading.dirs[dir].inputs.push_back(std::move(input));
         logs_found_ += 1;
+    }
+    for (auto* lines : {&checkpoints.recovery_points, &checkpoints.high_watermarks, &checkpoints.log_starts,
+                        &checkpoints.cleaned}) {
+        for (const storage::LogLoadJob::Input& input : loading.dirs[dir].inputs) lines->erase(input.partition);
+        found_stale_lines_ = found_stale_lines_ || !lines->empty();
     }
     if (const size_t live = loading.dirs[dir].inputs.size(); live > 0) {
         log_info(kLog, "{}: loading {} partitions after {} stop", path, live,

@@ -83,11 +83,12 @@ ErrorCode LogDirMoves::start(Partition& partition, LogDir& to) {
     if (partition.directory_id() == to.id) return ErrorCode::None;
     // One of these may hold a copy already.
     if (shard_.log_dirs().any_offline()) return ErrorCode::KafkaStorageError;
+    if (!shard_.log_dirs().has_files_for_log(to, storage::SpaceUse::Records)) return ErrorCode::KafkaStorageError;
     const Result<storage::Log*> future =
         to.store->create_future(partition.name(), partition.topic_id(), partition.settings().log,
                                 shard_.env().clock.wall());
     if (!future.ok()) {
-        fail(to, future.status());
+        if (future.status().errc() != Errc::NoSpace) fail(to, future.status());
         return ErrorCode::KafkaStorageError;
     }
     add(partition, to, **future);
@@ -121,6 +122,17 @@ void LogDirMoves::drop(Moves::iterator at) {
     if (!to->online) return;
     const Status status = to->store->remove_future(name, shard_.env().clock.now(), Duration{});
     if (!status.ok()) fail(*to, status);
+}
+
+void LogDirMoves::restart(const Partition& partition) {
+    const auto at = moves_.find(key_of(partition));
+    if (at == moves_.end()) return;
+    storage::Log& future = *at->second.future;
+    const WallMs now = shard_.env().clock.wall();
+    Status status = future.truncate_to(future.log_start_offset(), now).status();
+    if (status.ok()) status = future.truncate_fully_and_start_at(future.log_start_offset(), now);
+    if (!status.ok()) fail(*at->second.to, status);
+    schedule();
 }
 
 void LogDirMoves::forget(const Uuid& topic_id, PartitionIndex index) {
@@ -474,12 +486,7 @@ bool LogDirMoves::finish(const FetchKey& key, Partition& partition, Move& move) 
         !removed.ok()) {
         fail(*from, removed);
     }
-    // Stale lines would be believed after a crash.
-    for (const auto kind : {storage::CheckpointKind::RecoveryPoint,
-                            storage::CheckpointKind::HighWatermark,
-                            storage::CheckpointKind::LogStart}) {
-        shard_.log_dirs().checkpoint(kind);
-    }
+    shard_.log_dirs().remove_lines(name);
     return true;
 }
 

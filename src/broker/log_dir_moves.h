@@ -34,6 +34,8 @@ class LogDirMoves {
     /// nothing is to be corrected.
     bool on_assigned_directory(const Partition& partition, const Uuid& directory);
     bool moving(const Partition& partition) const;
+    /// The partition's log was emptied: what was copied of it goes, too.
+    void restart(const Partition& partition);
     /// The partition leaves this broker, and its copy with it.
     void forget(const Uuid& topic_id, PartitionIndex index);
     void on_directory_offline(const LogDir& dir);

@@ -145,10 +145,15 @@ Result<size_t> LogDirs::adopt(size_t dir_index, std::vector<LoadedLog> loaded) {
         if (!dir.online) return count;
         const std::string folder = log.job->input().directory;
         const storage::LoadReport report = log.job->report();
+        if (log.job->input().config->tiered) {
+            if (!log.is_future) dir.store->adopt_damaged(std::move(log.job));
+            continue;
+        }
         if (log.job->status().errc() == Errc::Corrupt) {
             if (log.is_future) {
                 log_warn(kLog, "{} is given up: {}", folder, log.job->status().message());
                 dir.store->remove_leftover(folder.substr(folder.rfind('/') + 1));
+                remove_lines(log.job->input().partition);
             } else {
                 log_error(kLog, "{} is offline: {}; its files are left as they are", folder,
                           log.job->status().message());

@@ -1,6 +1,7 @@
 // src/broker/node.cc: the start and the stop of a node, step by step.
 #include "millrace/broker/node.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "broker/controller_host.h"
@@ -8,6 +9,7 @@
 #include "broker/image_delivery.h"
 #include "broker/registration.h"
 #include "broker/running_shard.h"
+#include "broker/unserved_features.h"
 #include "millrace/base/lifetime.h"
 #include "millrace/base/log.h"
 #include "millrace/broker/shards.h"
@@ -79,6 +81,7 @@ struct Node::Impl {
     void on_directories_changed();
     void load_logs();
     void take_over_logs();
+    void create_missing_logs();
     void close_all();
 };
 
@@ -159,6 +162,7 @@ metadata::ControllerOptions Node::Impl::controller_options() const {
 }
 
 Status Node::Impl::start() {
+    MILLRACE_TRY(check_no_tiered_replicas(env.files, config));
     MILLRACE_TRY(dirs.open());
     MILLRACE_TRY_ASSIGN(quorum, quorum::QuorumDriver::open(env, quorum_config()));
     metadata::ControllerOptions options = controller_options();
@@ -221,6 +225,8 @@ void Node::Impl::on_publish(metadata::ImageLoader::Published published) {
                                                        config.unstable_feature_versions_enable);
         if (!status.ok()) return fail(status);
     }
+    const auto warnings = unserved_feature_warnings(control().image(), *published.image, published.changes);
+    for (const std::string& warning : warnings) log_warn(kLog, "{}", warning);
     images.deliver(std::move(published), registration->incarnation(),
                    [this, cordoned = control().dynamic_settings().cordoned_log_dirs](
                        const metadata::ImageLoader::Published& arrived) {
@@ -248,6 +254,9 @@ void Node::Impl::on_directories_changed() {
 }
 
 void Node::Impl::load_logs() {
+    for (uint32_t i = 0; i < shards.count(); ++i) {
+        shards.tell(ShardId{i}, [](Shard& shard) { shard.log_dirs().begin_start(); });
+    }
     DirectoryKeeper::Topics topics;
     topics.config_for = [this](const std::string& topic) {
         return control().settings_for(topic)->log;
@@ -264,8 +273,24 @@ void Node::Impl::load_logs() {
 void Node::Impl::take_over_logs() {
     if (closing) return;
     shards.call_all<bool>(
-        [this](Shard&) {
+        [this](Shard& shard) {
             here().take_over_logs();
+            return shard.log_dirs().take_removals();
+        },
+        [this, guard = alive.watch()](const std::vector<bool>& removed) {
+            if (!guard || closing) return;
+            const bool stale = dirs.found_stale_lines() || std::count(removed.begin(), removed.end(), true) > 0;
+            if (!stale) return create_missing_logs();
+            dirs.remove_stale_lines(Reply<bool>([this, guard](bool) {
+                if (guard && !closing && !dead) create_missing_logs();
+            }));
+        });
+}
+
+void Node::Impl::create_missing_logs() {
+    shards.call_all<bool>(
+        [](Shard& shard) {
+            shard.log_dirs().end_start();
             return true;
         },
         [this, guard = alive.watch()](const std::vector<bool>&) {

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "broker/directory_reports.h"
+#include "broker/full_disks.h"
 #include "broker/log_dir_moves.h"
 #include "millrace/base/log.h"
 #include "millrace/broker/coordinator_host.h"
@@ -30,6 +31,7 @@ constexpr size_t kPreferredDirsMax = 100'000;
 /// How often, and how long, a folder is looked at that another shard has yet to take away.
 constexpr Duration kFolderPause = milliseconds(10);
 constexpr Duration kFolderWaitMax = seconds(60);
+constexpr Duration kSpacePause = seconds(1);
 constexpr size_t kNoLimit = std::numeric_limits<size_t>::max();
 
 /// The controller takes this replica to have all that was acknowledged, or the most of it: it may be elected.
@@ -38,6 +40,12 @@ bool is_relied_on(const metadata::PartitionImage& state, NodeId node) {
            std::ranges::count(state.last_known_elr, node) > 0;
 }
 }  // namespace
+
+PartitionLogs::PartitionLogs(Shard& shard, FullDisks& full_disks) : shard_(shard), full_disks_(full_disks) {
+    shard_.log_dirs().on_lines_removed([this, alive = alive_.watch()] {
+        if (alive) retry_held();
+    });
+}
 
 void PartitionLogs::adopt() {
     for (const auto& dir : shard_.log_dirs().dirs()) {
@@ -53,6 +61,7 @@ void PartitionLogs::apply_all() {
     for (const auto& [id, topic] : shard_.image().topics.by_id) {
         for (const auto& [index, state] : topic->partitions) apply(*topic, index);
     }
+    held_at_start_ = !held_.empty();
 }
 
 void PartitionLogs::adopt_logs(LogDir& dir) {
@@ -100,6 +109,7 @@ void PartitionLogs::adopt_logs(LogDir& dir) {
         log_warn(kLog, "{} in {} {}; it is renamed to ...-stray and kept", name.to_string(), dir.path, why);
         const Status status = dir.store->set_aside(name);
         if (!status.ok()) shard_.log_dirs().fail(dir.path, status);
+        shard_.log_dirs().remove_lines(name);
     }
 }
 
@@ -122,6 +132,7 @@ void PartitionLogs::adopt_futures(LogDir& dir) {
         const Status status =
             dir.store->remove_future(name, shard_.env().clock.now(), Duration{});
         if (!status.ok()) shard_.log_dirs().fail(dir.path, status);
+        shard_.log_dirs().remove_lines(name);
     }
 }
 
@@ -132,11 +143,17 @@ void PartitionLogs::apply(const metadata::TopicImage& topic, PartitionIndex inde
     const std::pair<Uuid, PartitionIndex> key{topic.id, index};
     const metadata::PartitionImage* state = topic.partition(index);
     Partition* hosted = shard_.partition(topic.id, index);
+    if (const auto held = held_.extract(key); !held.empty()) waiting_.emplace(key, held.mapped());
     if (state == nullptr || !state->has_replica(shard_.config().node_id)) {
         waiting_.erase(key);
         blocked_.erase(key);
         if (hosted != nullptr) drop(topic.id, index);
         return;
+    }
+    if ((hosted != nullptr ? hosted->settings() : *shard_.settings_for(topic.name)).log->tiered) {
+        waiting_.erase(key);
+        blocked_.erase(key);
+        return withhold_tiered(topic, index, hosted);
     }
     const auto waiting = waiting_.find(key);
     const bool fresh = waiting != waiting_.end()
@@ -151,6 +168,51 @@ void PartitionLogs::apply(const metadata::TopicImage& topic, PartitionIndex inde
     waiting_.erase(key);
     if (hosted == nullptr) hosted = create(topic, index, *state, fresh);
     if (hosted != nullptr) shard_.take_role(*hosted, *state);
+}
+
+/// A replica of a tiered topic is offline here, and its files stay as they are. The controller hears that its
+/// directory is lost, takes it out of the ISR and elects a replica on another broker.
+void PartitionLogs::withhold_tiered(const metadata::TopicImage& topic, PartitionIndex index, Partition* hosted) {
+    const metadata::PartitionImage& state = *topic.partition(index);
+    if (hosted != nullptr) {
+        hosted->go_offline();
+        shard_.silence(*hosted);
+        return shard_.take_role(*hosted, state);
+    }
+    const NodeId self = shard_.config().node_id;
+    const metadata::BrokerImage* broker = shard_.image().cluster.broker(self);
+    if (broker != nullptr && !broker->directories.empty() && state.directory_of(self) != metadata::kDirectoryLost) {
+        shard_.directory_reports().add(topic.id, index, metadata::kDirectoryLost);
+    }
+}
+
+void PartitionLogs::hold(const Uuid& topic_id, PartitionIndex index, bool fresh) {
+    blocked_.erase({topic_id, index});
+    held_.emplace(std::pair(topic_id, index), fresh);
+}
+
+void PartitionLogs::wait_for_space(const metadata::TopicImage& topic, PartitionIndex index, bool fresh) {
+    hold(topic.id, index, fresh);
+    full_disks_.on_no_room_for_log(topic, index);
+    if (std::exchange(retry_armed_, true)) return;
+    shard_.env().timers.arm(shard_.env().clock.now() + kSpacePause, [this, alive = alive_.watch()] {
+        if (!alive) return;
+        retry_armed_ = false;
+        retry_held();
+    });
+}
+
+void PartitionLogs::retry_held() {
+    if (held_.empty() || !shard_.logs_taken_over()) return;
+    turns_left_ = std::exchange(held_at_start_, false) ? kNoLimit : kLogsAtOnceMax;
+    for (const auto& [key, fresh] : std::exchange(held_, {})) {
+        const metadata::TopicImage* topic = shard_.image().topics.find(key.first);
+        if (topic == nullptr) continue;
+        waiting_.emplace(key, fresh);
+        apply(*topic, key.second);
+    }
+    shard_.coordinators().on_image();
+    shard_.directory_reports().send();
 }
 
 void PartitionLogs::work_later() {
@@ -195,6 +257,10 @@ Partition* PartitionLogs::create(const metadata::TopicImage& topic, PartitionInd
         turns_left_ = std::max<size_t>(turns_left_, 1);
         drop(former->topic_id(), index);
     }
+    if (dirs.may_have_stale_lines(name)) {
+        hold(topic.id, index, fresh);
+        return nullptr;
+    }
     LogDir* dir = preferred_dir(name, state);
     if (dir == nullptr) {
         // With a directory offline a partition that is not new may live there.
@@ -211,11 +277,20 @@ Partition* PartitionLogs::create(const metadata::TopicImage& topic, PartitionInd
                   name.to_string(), dir->path);
         return nullptr;
     }
+    const bool internal = topic.name == kOffsetsTopic || topic.name == kTransactionsTopic;
+    if (!dirs.has_files_for_log(*dir, internal ? storage::SpaceUse::Coordination : storage::SpaceUse::Records)) {
+        wait_for_space(topic, index, fresh);
+        return nullptr;
+    }
     Result<storage::Log*> log = dir->store->create(
         name, topic.id, shard_.settings_for(topic.name)->log, shard_.env().clock.wall());
     const bool exists = log.status().errc() == Errc::AlreadyExists;
     if (exists && wait_for_folder(topic.id, index, fresh)) return nullptr;
     blocked_.erase({topic.id, index});
+    if (log.status().errc() == Errc::NoSpace) {
+        wait_for_space(topic, index, fresh);
+        return nullptr;
+    }
     if (!log.ok()) {
         log_error(kLog, "{}: cannot be created: {}", name.to_string(), log.status().to_string());
         dirs.fail(dir->path, log.status());
@@ -262,7 +337,9 @@ void PartitionLogs::drop(const Uuid& topic_id, PartitionIndex index) {
     Partition* hosted = shard_.partition(topic_id, index);
     if (hosted == nullptr) return;
     shard_.silence(*hosted);
+    const bool deleted = shard_.image().topics.find(topic_id) == nullptr;
     if (turns_left_ == 0 && !hosted->offline()) {
+        if (deleted) hosted->log().leave_checkpoints();
         waiting_.emplace(std::pair(topic_id, index), false);
         return work_later();
     }
@@ -275,9 +352,15 @@ void PartitionLogs::drop(const Uuid& topic_id, PartitionIndex index) {
     const Status status = dir->store->remove(name, shard_.env().clock.now(), delay);
     if (!status.ok()) return shard_.log_dirs().fail(dir->path, status);
     if (!shard_.logs_taken_over()) return;  // the end writes all lines
-    // A stale line would be believed by a topic of the same name after a crash.
-    shard_.log_dirs().checkpoint(storage::CheckpointKind::RecoveryPoint);
-    shard_.log_dirs().checkpoint(storage::CheckpointKind::LogStart);
+    if (!deleted) shard_.log_dirs().remove_lines(name);
+}
+
+void PartitionLogs::on_topic_deleted(const std::string& name) {
+    shard_.log_dirs().remove_lines_of_topic(name);
+    auto preferred = preferred_dirs_.lower_bound({name, PartitionIndex(0)});
+    while (preferred != preferred_dirs_.end() && preferred->first.topic == name) {
+        preferred = preferred_dirs_.erase(preferred);
+    }
 }
 
 void PartitionLogs::stop() {
@@ -285,6 +368,7 @@ void PartitionLogs::stop() {
     // a log that is not found then may be in there, and is not made anew: that these never were is
     // known now, and not then.
     turns_left_ = kNoLimit;
+    waiting_.merge(held_);
     for (const auto& [key, blocked] : std::exchange(blocked_, {}))
         waiting_.emplace(key, blocked.fresh);
     for (const auto& [key, fresh] : std::exchange(waiting_, {})) {

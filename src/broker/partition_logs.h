@@ -20,13 +20,14 @@
 
 namespace millrace::broker {
 
+class FullDisks;
 struct LogDir;
 class Partition;
 class Shard;
 
 class PartitionLogs {
   public:
-    explicit PartitionLogs(Shard& shard) : shard_(shard) {}
+    PartitionLogs(Shard& shard, FullDisks& full_disks);
     ~PartitionLogs() { alive_.end(); }
     PartitionLogs(const PartitionLogs&) = delete;
     PartitionLogs& operator=(const PartitionLogs&) = delete;
@@ -41,6 +42,8 @@ class PartitionLogs {
     /// shards' are no business of ours.
     void apply(const metadata::TopicImage& topic, PartitionIndex index);
     void drop(const Uuid& topic_id, PartitionIndex index);
+    /// The image deleted the topic. Every shard calls it: any of them may own the next topic of that name.
+    void on_topic_deleted(const std::string& name);
     /// Before the partitions go: what waits for its turn has it now.
     void stop();
     /// The directory in which a partition is to be made when it comes here.
@@ -53,10 +56,15 @@ class PartitionLogs {
     void work();
     Partition* create(const metadata::TopicImage& topic, PartitionIndex index,
                       const metadata::PartitionImage& state, bool fresh);
+    void withhold_tiered(const metadata::TopicImage& topic, PartitionIndex index, Partition* hosted);
+    void hold(const Uuid& topic_id, PartitionIndex index, bool fresh);
+    void wait_for_space(const metadata::TopicImage& topic, PartitionIndex index, bool fresh);
+    void retry_held();
     bool wait_for_folder(const Uuid& topic_id, PartitionIndex index, bool fresh);
     LogDir* preferred_dir(const TopicPartition& name, const metadata::PartitionImage& state);
 
     Shard& shard_;
+    FullDisks& full_disks_;
     std::map<TopicPartition, std::string> preferred_dirs_;  // of partitions not here yet
     /// Partitions of the image whose logs wait for their turn; until then clients and followers
     /// hear NOT_LEADER_OR_FOLLOWER, as from a broker whose image is older. True: the partition was
@@ -69,6 +77,10 @@ class PartitionLogs {
     };
     std::map<std::pair<Uuid, PartitionIndex>, Blocked> blocked_;
     bool unblock_armed_ = false;
+    /// Logs that wait for stale checkpoint lines to go, or for free space. The values are as in waiting_.
+    std::map<std::pair<Uuid, PartitionIndex>, bool> held_;
+    bool held_at_start_ = false;  // they are all created at once
+    bool retry_armed_ = false;
     size_t turns_left_ = 0;  // logs that this event may make or take away
     bool work_posted_ = false;
     Lifetime alive_;

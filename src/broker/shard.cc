@@ -11,6 +11,7 @@
 #include "broker/isr_changes.h"
 #include "broker/log_dir_moves.h"
 #include "broker/partition_logs.h"
+#include "broker/unserved_features.h"
 #include "millrace/base/log.h"
 #include "millrace/broker/controller_link.h"
 #include "millrace/broker/coordinator_host.h"
@@ -91,10 +92,12 @@ Shard::Shard(ShardParts parts)
               const metadata::TopicImage* topic = image_->topics.find(topic_id);
               if (topic != nullptr) logs_->apply(*topic, index);
           })),
-      logs_(std::make_unique<PartitionLogs>(*this)),
       full_disks_(std::make_unique<FullDisks>(*this)),
       client_telemetry_(std::make_unique<telemetry::ClientTelemetry>(
           telemetry_limits(parts_.config, parts_.shards.count()))) {
+    logs_ = std::make_unique<PartitionLogs>(*this, *full_disks_);
+    partition_host_->may_roll = [this](const Uuid& directory) { return parts_.log_dirs.has_files_for_roll(directory); };
+    partition_host_->on_log_emptied = [this](Partition& partition) { log_dir_moves_->restart(partition); };
     refresh_settings();
     coordinators_ = std::make_unique<CoordinatorHost>(*this);
     parts_.shards.attach(*this);
@@ -182,6 +185,7 @@ void Shard::publish(const metadata::ImageLoader::Published& published, const Uui
     client_quotas_.follow(image_);
     if (!taken_over_) return;
     for (const auto& [id, name] : published.changes.topics_deleted) {
+        logs_->on_topic_deleted(name);
         const auto hosted = topics_.find(id);
         if (hosted == topics_.end()) continue;
         const size_t count = hosted->second.by_index.size();
@@ -200,6 +204,13 @@ void Shard::publish(const metadata::ImageLoader::Published& published, const Uui
             unclean_elections_ += kind == ElectionKind::Unclean ? 1 : 0;
         }
     }
+    for (const metadata::ConfigTarget& target : published.changes.configs) {
+        if (target.type != metadata::ConfigResource::Topic) continue;
+        const metadata::TopicImage* topic = image_->topics.find(target.name);
+        const bool was_tiered = is_tiered(before->configs.of(target));
+        if (topic == nullptr || was_tiered == is_tiered(image_->configs.of(target))) continue;
+        for (const auto& [index, state] : topic->partitions) logs_->apply(*topic, index);
+    }
     const NodeId self = parts_.config.node_id;
     if (!directories_registered(*before, self) && directories_registered(*image_, self)) {
         for (const auto& [id, topic] : image_->topics.by_id) {
@@ -215,8 +226,12 @@ void Shard::publish(const metadata::ImageLoader::Published& published, const Uui
 /// Leaders wait for followers that are about to be in sync only as long as these live.
 void Shard::tell_broker_changes(const metadata::Changes& changes) {
     for (const NodeId id : changes.brokers) {
-        if (id == parts_.config.node_id) continue;
         const metadata::BrokerImage* broker = image_->cluster.broker(id);
+        if (id == parts_.config.node_id) {
+            if (broker != nullptr && !broker->fenced) continue;
+            for_each_partition([](Partition& partition) { partition.on_fenced(); });
+            continue;
+        }
         const bool eligible = broker != nullptr && broker->active();
         for_each_partition(
             [&](Partition& partition) { partition.on_broker_changed(id, eligible); });
@@ -294,9 +309,10 @@ void Shard::remove_partition(const Uuid& topic_id, PartitionIndex index) {
 void Shard::take_role(Partition& partition, const metadata::PartitionImage& state) {
     const NodeId self = parts_.config.node_id;
     const std::optional<Uuid> assigned = state.directory_of(self);
-    // A damaged log is nowhere: the controller gives its leadership to another replica.
-    const Uuid here =
-        partition.log().damaged() ? metadata::kDirectoryLost : partition.directory_id();
+    // A replica that is offline by itself, damaged or tiered, is nowhere: the controller elects another one.
+    const bool lost = partition.log().damaged() ||
+                      (partition.offline() && parts_.log_dirs.find(partition.directory_id())->online);
+    const Uuid here = lost ? metadata::kDirectoryLost : partition.directory_id();
     const bool on_its_way = assigned && log_dir_moves_->on_assigned_directory(partition, *assigned);
     if (assigned && *assigned != here && !on_its_way && directories_registered(*image_, self)) {
         directory_reports_->add(partition.topic_id(), partition.name().partition, here);

@@ -5,6 +5,8 @@
 #include <charconv>
 #include <string_view>
 
+#include "broker/unserved_features.h"
+
 namespace millrace::broker {
 
 namespace {
@@ -92,8 +94,9 @@ std::shared_ptr<const TopicSettings> make_topic_settings(const metadata::ConfigM
                                                          const config::BrokerConfig& broker) {
     auto settings = std::make_shared<TopicSettings>();
     settings->topic = config::make_topic_config(own, layers);
-    settings->log =
-        std::make_shared<storage::LogConfig>(make_log_config(settings->topic, dynamic));
+    storage::LogConfig log = make_log_config(settings->topic, dynamic);
+    log.tiered = is_tiered(own);
+    settings->log = std::make_shared<storage::LogConfig>(log);
     settings->leader_throttled = throttled(settings->topic.leader_replication_throttled_replicas);
     settings->follower_throttled =
         throttled(settings->topic.follower_replication_throttled_replicas);

@@ -36,8 +36,10 @@ class LogLoader {
 
     Result<std::unique_ptr<Log>> run() {
         Log::State& s = *state_;
-        MILLRACE_TRY(settle_stages());
         MILLRACE_TRY(read_metadata());
+        // A load would raise its start to the first local segment and drop the epochs of the remote ones.
+        if (s.config->tiered) return Status(Errc::Unsupported, input_.directory + ": its topic is tiered");
+        MILLRACE_TRY(settle_stages());
         MILLRACE_TRY(open_segments());
         MILLRACE_TRY(load_epochs());
         MILLRACE_TRY(read_recovery_point());

@@ -110,6 +110,8 @@ struct LogStore::Inner final : LogKeeper {
     Log* take_in(Logs& where, std::unique_ptr<Log> log);
     Result<Log*> make(Logs& where, const TopicPartition& partition, const std::string& folder_name,
                       Uuid topic_id, std::shared_ptr<const LogConfig> config, WallMs now);
+    Result<std::unique_ptr<Log>> make_folder(const TopicPartition& partition, const std::string& folder, Uuid topic_id,
+                                             std::shared_ptr<const LogConfig> config, WallMs now);
     std::string new_folder_name(const TopicPartition& partition, PartitionFolderKind kind);
     Status move_away(Logs& from, const TopicPartition& partition, PartitionFolderKind kind,
                      std::string& moved);
@@ -191,6 +193,15 @@ Result<Log*> LogStore::Inner::make(Logs& where, const TopicPartition& partition,
     if (there || logs.contains(partition) || futures.contains(partition)) {
         return Status(Errc::AlreadyExists, folder + ": exists");
     }
+    Result<std::unique_ptr<Log>> log = make_folder(partition, folder, topic_id, std::move(config), now);
+    if (log.ok()) return take_in(where, std::move(log).value());
+    if (log.status().errc() == Errc::NoSpace) MILLRACE_TRY(remove_folder(env.files, folder));
+    return log.status();
+}
+
+Result<std::unique_ptr<Log>> LogStore::Inner::make_folder(const TopicPartition& partition, const std::string& folder,
+                                                          Uuid topic_id, std::shared_ptr<const LogConfig> config,
+                                                          WallMs now) {
     MILLRACE_TRY(env.files.make_directories(folder));
     auto state = std::make_unique<Log::State>(partition, folder, env.files, cache,
                                               std::move(config), rng.next());
@@ -200,7 +211,7 @@ Result<Log*> LogStore::Inner::make(Logs& where, const TopicPartition& partition,
     for (const auto& segment : state->segments) segment->close_files();
     auto log = std::make_unique<Log>(std::move(state));
     if (!topic_id.is_zero()) MILLRACE_TRY(log->set_topic_id(topic_id));
-    return take_in(where, std::move(log));
+    return log;
 }
 
 LogStore::LogStore(const env::Env& env, Options options)
@@ -224,7 +235,7 @@ Result<Log*> LogStore::adopt_future(std::unique_ptr<LogLoadJob> job) {
 }
 
 Log* LogStore::adopt_damaged(std::unique_ptr<LogLoadJob> job) {
-    MILLRACE_ASSERT(job->status().errc() == Errc::Corrupt, "what is damaged did not load");
+    MILLRACE_ASSERT(!job->status().ok(), "what is damaged or tiered did not load");
     const LogLoadJob::Input& input = job->input();
     auto state = std::make_unique<Log::State>(input.partition, input.directory, inner_->env.files,
                                               inner_->cache, input.config, input.seed);
@@ -245,8 +256,11 @@ bool LogStore::any_damaged() const {
 
 Result<Log*> LogStore::create(const TopicPartition& partition, Uuid topic_id,
                               std::shared_ptr<const LogConfig> config, WallMs now) {
-    return inner_->make(inner_->logs, partition, partition.to_string(), topic_id,
-                        std::move(config), now);
+    MILLRACE_TRY_ASSIGN(Log* const log, inner_->make(inner_->logs, partition, partition.to_string(), topic_id,
+                                                     std::move(config), now));
+    // The cleaner may still have the offset of an earlier replica of this partition.
+    log->state().lowest_truncation = Offset(0);
+    return log;
 }
 
 Result<Log*> LogStore::create_future(const TopicPartition& partition, Uuid topic_id,
@@ -321,7 +335,7 @@ void LogStore::remove_leftover(const std::string& folder_name) {
 std::vector<CheckpointEntry> LogStore::recovery_points() const {
     std::vector<CheckpointEntry> entries;
     inner_->for_all([&](const TopicPartition& partition, const Log& log) {
-        entries.push_back({partition, log.recovery_point()});
+        if (log.state().checkpointed) entries.push_back({partition, log.recovery_point()});
     });
     return entries;
 }
@@ -329,7 +343,7 @@ std::vector<CheckpointEntry> LogStore::recovery_points() const {
 std::vector<CheckpointEntry> LogStore::high_watermarks() const {
     std::vector<CheckpointEntry> entries;
     inner_->for_all([&](const TopicPartition& partition, const Log& log) {
-        entries.push_back({partition, log.high_watermark()});
+        if (log.state().checkpointed) entries.push_back({partition, log.high_watermark()});
     });
     return entries;
 }
@@ -337,7 +351,9 @@ std::vector<CheckpointEntry> LogStore::high_watermarks() const {
 std::vector<CheckpointEntry> LogStore::log_starts() const {
     std::vector<CheckpointEntry> entries;
     inner_->for_all([&](const TopicPartition& partition, const Log& log) {
-        if (log.log_start_offset() > log.state().segments.front()->base()) {
+        if (!log.state().checkpointed) return;
+        // Of a tiered partition Kafka knows the start by this line alone.
+        if (log.config().tiered || log.log_start_offset() > log.state().segments.front()->base()) {
             entries.push_back({partition, log.log_start_offset()});
         }
     });

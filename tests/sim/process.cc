@@ -72,6 +72,11 @@ Process::Process(World& world, metadata::ConfigMap config, uint64_t seed, Site s
     if (const uint64_t percent = kSlowPercents[slow_rng_.below(kSlowPercents.size())]; percent > 0) {
         disk_.set_slow([this, percent](const std::string&) { return slow_rng_.chance(percent, 100); });
     }
+    // A crash right now would give the new log the offsets of an earlier one of its name.
+    disk_.set_on_new_folder([this](const std::string& folder) {
+        const std::string stale = disk_.checkpoint_naming(folder);
+        world_.check(stale.empty(), "stale line", folder + " is created while " + stale + " has a line of it");
+    });
 }
 
 Process::~Process() {
@@ -79,6 +84,7 @@ Process::~Process() {
     disk_.set_post(nullptr);
     disk_.set_cold(nullptr);
     disk_.set_slow(nullptr);
+    disk_.set_on_new_folder(nullptr);
 }
 
 Status Process::format() {

@@ -473,6 +473,7 @@ Status SimDisk::make_directories(const std::string& path) {
                 if (!node->is_directory) return failure(Errc::AlreadyExists, "mkdir", path);
             } else {
                 if (auto status = trouble(DiskOp::MakeDirectory, path, true)) return *status;
+                if (on_new_folder_) on_new_folder_(path);
                 auto made = std::make_shared<SimNode>();
                 made->is_directory = true;
                 node->change("", name, made);
@@ -672,6 +673,19 @@ std::string SimDisk::peek(const std::string& path, uint64_t offset, size_t size)
         done += piece;
     }
     return text;
+}
+
+std::string SimDisk::checkpoint_naming(const std::string& folder) const {
+    const size_t slash = folder.rfind('/');
+    const size_t dash = folder.rfind('-');
+    if (slash == std::string::npos || dash == std::string::npos || dash < slash) return {};
+    const std::string line = "\n" + folder.substr(slash + 1, dash - slash - 1) + " " + folder.substr(dash + 1) + " ";
+    for (const char* name : {"log-start-offset-checkpoint", "recovery-point-offset-checkpoint",
+                             "replication-offset-checkpoint", "cleaner-offset-checkpoint"}) {
+        std::string path = folder.substr(0, slash + 1) + name;
+        if (peek(path, 0, SIZE_MAX).find(line) != std::string::npos) return path;
+    }
+    return {};
 }
 
 std::string SimDisk::peek_last_name(const std::string& directory, const std::string& at_most,

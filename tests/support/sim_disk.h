@@ -83,6 +83,10 @@ class SimDisk final : public env::FileSystem {
     /// Runs what waits, also what that adds; returns how many ran.
     size_t run_posted();
     void set_wall(MoveFunction<WallMs()> wall) { wall_ = std::move(wall); }
+    /// Called before a folder is made.
+    void set_on_new_folder(MoveFunction<void(const std::string& path)> watcher) { on_new_folder_ = std::move(watcher); }
+    /// The checkpoint file beside a partition's folder that has a line of that partition; empty: none.
+    std::string checkpoint_naming(const std::string& folder) const;
     /// Asked at each look whether bytes are in memory: true sends the reader to load them first.
     void set_cold(MoveFunction<bool()> cold) { cold_ = std::move(cold); }
     /// Asked whether a write to that path may wait: true sends the writer to write_async.
@@ -176,6 +180,7 @@ class SimDisk final : public env::FileSystem {
     MoveFunction<void(MoveFunction<void()>)> post_;
     MoveFunction<WallMs()> wall_;
     MoveFunction<bool()> cold_;
+    MoveFunction<void(const std::string&)> on_new_folder_;
     MoveFunction<bool(const std::string&)> slow_;
     std::optional<uint64_t> waits_;
     uint64_t writes_beside_ = 0;

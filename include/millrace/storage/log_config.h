@@ -21,6 +21,8 @@ struct LogConfig {
     bool preallocate = false;
     int64_t max_message_bytes = 1'048'588;
 
+    /// remote.storage.enable: the log may start below its first local segment. It is not loaded.
+    bool tiered = false;
     bool cleanup_delete = true;
     bool cleanup_compact = false;
     int64_t retention_bytes = -1;  // -1: no limit

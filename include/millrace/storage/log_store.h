@@ -103,10 +103,12 @@ class LogStore {
     Result<Log*> adopt_future(std::unique_ptr<LogLoadJob> job);
     /// Keeps the place of a log whose load failed with Corrupt: a failed Log that guards the folder
     /// and hands on what the checkpoints said, so that the next start finds the damage again.
+    /// The same for the log of a tiered topic, whose load ends with Unsupported and changes nothing.
     Log* adopt_damaged(std::unique_ptr<LogLoadJob> job);
     /// While true no clean-shutdown marker may be written: it would vouch for these logs, too.
     bool any_damaged() const;
-    /// New empty partition with partition.metadata; AlreadyExists when the folder is there.
+    /// New empty partition with partition.metadata; AlreadyExists when the folder is there. NoSpace is no
+    /// failure of the directory: nothing was left behind.
     Result<Log*> create(const TopicPartition& partition, Uuid topic_id,
                         std::shared_ptr<const LogConfig> config, WallMs now);
     Log* find(const TopicPartition& partition);

@@ -129,5 +129,22 @@ TEST_F(FullDisk, WithoutALimitItIsFilledToTheLastByte) {
     EXPECT_EQ(w.partition("t", 0)->log().log_end_offset(), Offset(1));
 }
 
+TEST_F(FullDisk, ALogWhoseFilesCannotBeCreatedWaitsForThem) {
+    w.start();
+    w.disk.set_hook([](support::DiskOp op, const std::string& path) -> std::optional<Status> {
+        const bool refused = op == support::DiskOp::Create && path.ends_with(".timeindex");
+        return refused ? std::optional(Status(Errc::NoSpace, path)) : std::nullopt;
+    });
+    w.create_topic("t", 1, {});
+    w.run(seconds(5));
+    EXPECT_EQ(w.partition("t", 0), nullptr);
+    EXPECT_FALSE(w.disk.stat("/data/t-0")->has_value());
+    w.disk.set_hook(nullptr);
+    w.run(seconds(2));
+    ASSERT_NE(w.partition("t", 0), nullptr);
+    EXPECT_EQ(w.produce(*w.partition("t", 0), "k", "v"), ErrorCode::None);
+    EXPECT_EQ(w.fatal, "");
+}
+
 }  // namespace
 }  // namespace millrace::broker
