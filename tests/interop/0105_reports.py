@@ -2,6 +2,7 @@
 # tests/interop/0105_reports.py: what the commands report about reassignments, listeners, missing ACLs and odd groups.
 """No false alarm, no zero for what is unknown, and advice that works when it is typed."""
 import json
+import os
 import pathlib
 import re
 import struct
@@ -203,6 +204,33 @@ def test_the_wrong_protocol_is_named(world: World) -> None:
     for port, properties in ((sasl, alice("sasl_plaintext", "plain")), (both, alice("Sasl_Ssl") | trust),
                              (mutual, tls | own | {"ssl.endpoint.identification.algorithm": "HTTPS"})):
         Cli(world, port, properties)("topic", "list")
+
+
+def test_passwords_from_providers_and_jaas_files(world: World) -> None:
+    world.only_millrace()
+    node = world.broker(started=False)
+    port = add_listener(node, "SASL", "SASL_PLAINTEXT")
+    node.format().start()
+    provided = alice() | {"sasl.jaas.config": PLAIN + ' required username="alice" password="${env:PASSWORD_OF_ALICE}";',
+                          "config.providers": "env",
+                          "config.providers.env.class": "org.apache.kafka.common.config.provider.EnvVarConfigProvider"}
+    cli = Cli(world, port, provided)
+    environment = os.environ | {"PASSWORD_OF_ALICE": "secret"}
+    check_equal(cli("topic", "list", code=None, env=environment)[::2], (0, ""), "exit code and warnings")
+    command([world.millrace, "shim", "kafka-topics.sh", "--list", "--bootstrap-server", *cli.options[1:]],
+            env=environment)
+    code, _, err = cli("topic", "list", code=None)
+    check(code == 2 and "sasl.jaas.config" in err, f"without the variable: exit {code}: {err}")
+
+    jaas = world.folder / "client.jaas"
+    environment = os.environ | {"KAFKA_OPTS": f"-Xmx1g -Djava.security.auth.login.config={jaas} -Dother=1"}
+    cli = Cli(world, port, {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN"})
+    jaas.write_text(f"KafkaClient {{\n  {alice()['sasl.jaas.config']}\n}};\n")
+    cli("topic", "list", env=environment)
+    jaas.write_text(jaas.read_text().replace("KafkaClient", "KafkaServer"))
+    code, _, err = cli("topic", "list", code=None, env=environment)
+    check(code == 2 and "no section KafkaClient" in err and "secret" not in err, f"exit {code}: {err}")
+    Cli(world, port, alice())("topic", "list", env=environment)
 
 
 def test_what_a_user_may_not_see_is_unknown(world: World) -> None:

@@ -241,7 +241,7 @@ void take_command_config(const std::string& path, Context& context) {
         if (ms && *ms > 0) return *ms;
         throw Failure{kUsage, fmt::format("{}={} is no time in milliseconds", key, value), ""};
     };
-    const auto properties = read_properties(path);
+    const auto properties = with_provided_values(read_properties(path));
     take_login(properties);
     for (const auto& [key, value] : properties) {
         if (key == "security.protocol") context.security_protocol = value;

@@ -13,6 +13,7 @@
 #include "millrace/base/error_code.h"
 #include "millrace/security/client_login.h"
 #include "millrace/security/tls_settings.h"
+#include "millrace/transport/config_providers.h"
 #include "millrace/transport/kerberos.h"
 
 namespace millrace::cli {
@@ -98,6 +99,19 @@ std::string upper_case_name(std::string value) {
         if (c >= 'a' && c <= 'z') c = static_cast<char>(c - 'a' + 'A');
     }
     return value;
+}
+
+std::map<std::string, std::string> with_provided_values(const std::map<std::string, std::string>& properties) {
+    std::map<std::string, std::string, std::less<>> values(properties.begin(), properties.end());
+    const auto faults = transport::resolve_config_providers(values);
+    if (!faults.empty()) {
+        throw Failure{kUsage, faults.front().text,
+                      "correct the placeholder or the config.providers keys of the client config"};
+    }
+    std::erase_if(values, [](const auto& entry) {
+        return entry.first == "config.providers" || entry.first.starts_with("config.providers.");
+    });
+    return {values.begin(), values.end()};
 }
 
 bool is_login_key(const std::string& key) {

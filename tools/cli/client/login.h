@@ -14,6 +14,8 @@ namespace millrace::cli {
 /// Takes security.protocol, sasl.mechanism, sasl.jaas.config and ssl.* as Kafka's clients read them, and
 /// leaves the others. From then on every connection of this process is made so. Throws Failure.
 void take_login(const std::map<std::string, std::string>& properties);
+/// Replaces the placeholders of config.providers, and leaves the keys of the providers out. Throws Failure.
+std::map<std::string, std::string> with_provided_values(const std::map<std::string, std::string>& properties);
 /// True for the keys that take_login reads.
 bool is_login_key(const std::string& key);
 

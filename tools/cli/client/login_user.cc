@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "cli/cli.h"
+#include "cli/text/text_file.h"
 #include "millrace/base/ascii.h"
 #include "millrace/security/jaas.h"
 #include "millrace/transport/bearer_keeper.h"
@@ -26,6 +27,9 @@ using Properties = std::map<std::string, std::string>;
 
 constexpr const char* kMechanism = "sasl.mechanism";
 constexpr const char* kJaas = "sasl.jaas.config";
+constexpr const char* kJaasFile = "java.security.auth.login.config";
+constexpr const char* kJaasSection = "KafkaClient";
+constexpr size_t kJaasFileBytesMax = size_t{4} << 20;
 constexpr const char* kServiceName = "sasl.kerberos.service.name";
 
 /// One process, one user: its tokens serve all connections.
@@ -63,6 +67,47 @@ std::string example_of(Mechanism mechanism) {
     if (mechanism == Mechanism::Gssapi) return begin + R"(useKeyTab=true keyTab="FILE" principal="NAME@REALM";)";
     if (mechanism == Mechanism::OauthBearer) return begin + R"(clientId="..." clientSecret="...";)";
     return begin + R"(username="..." password="...";)";
+}
+
+/// The JAAS file that the properties or KAFKA_OPTS name; empty without one.
+std::string jaas_file_path(const Properties& properties) {
+    std::string path = value_of(properties, kJaasFile, "");
+    const char* const from_environment = std::getenv("KAFKA_OPTS");
+    if (!path.empty() || from_environment == nullptr) return path;
+    const std::string_view options = from_environment;
+    const std::string option = fmt::format("-D{}=", kJaasFile);
+    const size_t at = options.rfind(option);  // as in Java, the last one counts
+    if (at == std::string_view::npos) return path;
+    std::string_view value = options.substr(at + option.size());
+    if (value.starts_with('=')) value.remove_prefix(1);  // Java's way to say "only this file"
+    if (value.starts_with("file:")) value.remove_prefix(std::string_view("file:").size());
+    return std::string(value.substr(0, value.find_first_of(" \t\n")));
+}
+
+security::JaasEntry jaas_entry_in_file(const std::string& path, Mechanism mechanism) {
+    const auto refuse = [&](const std::string& why) {
+        return Failure{kUsage, fmt::format("JAAS file {}: {}", path, why),
+                       fmt::format("write {} {{ {} }}; or set {}", kJaasSection, example_of(mechanism), kJaas)};
+    };
+    const auto sections = security::parse_jaas_file(read_text_file(path, kJaasFileBytesMax));
+    if (!sections.ok()) throw refuse(sections.status().message());
+    const auto section = sections->find(kJaasSection);
+    if (section == sections->end()) throw refuse(fmt::format("it has no section {}", kJaasSection));
+    auto entry = section->second.entry_for(mechanism);
+    if (!entry.ok()) throw refuse(entry.status().message());
+    return *std::move(entry);
+}
+
+/// As in Kafka's clients, sasl.jaas.config takes precedence over a JAAS file.
+security::JaasEntry jaas_entry_of(const Properties& properties, Mechanism mechanism) {
+    const std::string text = value_of(properties, kJaas, "");
+    if (const std::string path = jaas_file_path(properties); text.empty() && !path.empty())
+        return jaas_entry_in_file(path, mechanism);
+    auto entry = security::parse_jaas(text);
+    if (entry.ok() && entry->module == module_of(mechanism)) return *std::move(entry);
+    const std::string why = entry.ok() ? fmt::format("this login module is not for {}", security::mechanism_name(mechanism))
+                                       : entry.status().message();
+    throw Failure{kUsage, fmt::format("{}: {}", kJaas, why), "write it as for Kafka's clients: " + example_of(mechanism)};
 }
 
 /// Krb5LoginModule: a keytab where it is asked for, else what kinit got.
@@ -118,26 +163,22 @@ security::SaslClient::Options read_user(const Properties& properties) {
         throw Failure{kUsage, fmt::format("{}={} is not spoken here", kMechanism, name),
                       "use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or GSSAPI"};
     }
-    const auto entry = security::parse_jaas(value_of(properties, kJaas, ""));
-    if (!entry.ok() || entry->module != module_of(*mechanism)) {
-        const std::string why = entry.ok() ? "this login module is not for " + name : entry.status().message();
-        throw Failure{kUsage, fmt::format("{}: {}", kJaas, why),
-                      "write it as for Kafka's clients: " + example_of(*mechanism)};
-    }
+    const security::JaasEntry entry = jaas_entry_of(properties, *mechanism);
     security::SaslClient::Options user;
     user.mechanism = *mechanism;
-    user.user = entry->option("username");
-    user.password = entry->option("password");
-    user.by_token = says_true(entry->option("tokenauth"));
-    if (*mechanism == Mechanism::Gssapi) user.kerberos_user = kerberos_user(properties, *entry);
-    if (*mechanism == Mechanism::OauthBearer) take_tokens(properties, *entry, user);
+    user.user = entry.option("username");
+    user.password = entry.option("password");
+    user.by_token = says_true(entry.option("tokenauth"));
+    if (*mechanism == Mechanism::Gssapi) user.kerberos_user = kerberos_user(properties, entry);
+    if (*mechanism == Mechanism::OauthBearer) take_tokens(properties, entry, user);
     return user;
 }
 
 bool is_user_key(const std::string& key) {
     constexpr std::string_view kOwnPrefix = "oauthbearer.";
     const std::string_view name = std::string_view(key).substr(key.starts_with(kOwnPrefix) ? kOwnPrefix.size() : 0);
-    return name == kMechanism || name == kJaas || name == kServiceName || name == "sasl.login.callback.handler.class" ||
+    return name == kMechanism || name == kJaas || name == kJaasFile ||
+           name == kServiceName || name == "sasl.login.callback.handler.class" ||
            name.starts_with("sasl.oauthbearer.") || name.starts_with("sasl.login.re") || name == security::kAllowedUrlsKey;
 }
 

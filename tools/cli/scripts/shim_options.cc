@@ -203,7 +203,7 @@ std::map<std::string, std::string> key_values(const std::vector<std::string>& wo
 
 Context shim_context(const std::string& servers, int timeout_ms, const std::string& client_id,
                      const std::map<std::string, std::string>& properties) {
-    take_login(properties);
+    take_login(with_provided_values(properties));
     Context context;
     context.bootstrap = servers;
     context.timeout_ms = timeout_ms;
