@@ -164,6 +164,10 @@ void change_voters(const RequestContext& context, Request request, Reply<Respons
                       [asked = asked_of(context), request = std::move(request), change](
                           broker::Shard& control, Reply<Response> answer) mutable {
         if (is_elsewhere(control, asked)) {
+            // Controllers before Kafka 4.2 serve only version 0, which has the same response.
+            if constexpr (requires { request.ack_when_committed; }) {
+                if (request.ack_when_committed) asked.version = 0;
+            }
             return ask_leader(control, asked, request, std::move(answer), [] {
                 Response response;
                 response.error_code = code(ErrorCode::NotController);

@@ -4,7 +4,9 @@ millrace_floor(broker
             partition_delete.cc partition_follow.cc partition_logs.cc partition_read.cc partition_request.cc
             partition_write.cc
             quota_counters.cc replication_quotas.cc request_times.cc shard.cc txn_markers.cc txn_remote.cc
-    SELDOM unserved_features.cc
+    SELDOM served_versions.cc
+           broker_calls.cc
+           unserved_features.cc
            log_dir_lines.cc
            broker_lifecycle.cc cluster_quotas.cc controller_absence.cc controller_forward.cc controller_host.cc
            controller_link.cc controller_proxy.cc controller_registration.cc coordinator_settings.cc

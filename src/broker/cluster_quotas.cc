@@ -11,7 +11,6 @@
 #include "millrace/broker/shards.h"
 #include "millrace/env/clock.h"
 #include "millrace/env/peers.h"
-#include "millrace/quorum/peer_call.h"
 #include "millrace/wire/gen/describe_client_quotas_request.h"
 
 namespace millrace::broker {
@@ -22,7 +21,10 @@ constexpr Duration kAnswerTime = milliseconds(500);
 }  // namespace
 
 ClusterQuotas::ClusterQuotas(Shard& shard, QuotaCounters& counters)
-    : shard_(shard), counters_(counters), machine_(counters.row()) {}
+    : shard_(shard),
+      counters_(counters),
+      machine_(counters.row()),
+      brokers_(shard, env::PeerPurpose::Quotas, "quotas") {}
 
 ClusterQuotas::~ClusterQuotas() {
     alive_.end();
@@ -66,26 +68,14 @@ void ClusterQuotas::carry_out(QuotaParts::Output out) {
 
 void ClusterQuotas::ask(const QuotaParts::Question& question) {
     const NodeId to = question.to;
-    const metadata::BrokerImage* broker = shard_.image().cluster.broker(to);
-    const metadata::Endpoint* endpoint =
-        broker == nullptr ? nullptr : broker->endpoint(shard_.config().inter_broker_listener_name);
-    if (endpoint == nullptr) {
-        // Never inside carry_out(): the machine answers with parts, and they have their order.
-        return shard_.env().timers.post([this, to, alive = alive_.watch()] {
-            if (alive) fail(to, QuotaParts::NoAnswer::Silent);
-        });
-    }
     std::vector<QuotaUse> about;
     about.reserve(question.about.size());
     for (const QuotaId& who : question.about) about.push_back({who});
     wire::DescribeClientQuotasRequest request;
     request.strict = true;  // without components: nothing matches
     request.unknown_tags.add(encode_quota_news(about));
-    quorum::call_peer<wire::DescribeClientQuotasResponse>(
-        shard_.env().peers, {endpoint->host, endpoint->port, env::PeerPurpose::Quotas},
-        {kQuotaNewsVersion, next_correlation_++,
-         "broker-" + std::to_string(shard_.config().node_id.value) + "-quotas"},
-        request, kAnswerTime,
+    brokers_.call<wire::DescribeClientQuotasResponse>(
+        to, std::move(request), {{kQuotaNewsVersion, kQuotaNewsVersion}, kAnswerTime, nullptr},
         [this, to, alive = alive_.watch()](const Result<wire::DescribeClientQuotasResponse>& response) {
             if (alive) on_answer(to, response);
         });

@@ -6,6 +6,7 @@
 
 #include <cstdint>
 
+#include "broker/broker_calls.h"
 #include "broker/quota_counters.h"
 #include "broker/quota_parts.h"
 #include "millrace/base/lifetime.h"
@@ -43,7 +44,7 @@ class ClusterQuotas {
     QuotaCounters& counters_;
     QuotaParts machine_;
     env::TimerId timer_ = env::kNoTimer;
-    int32_t next_correlation_ = 1;
+    BrokerCalls brokers_;
     Lifetime alive_;
 };
 

@@ -191,6 +191,16 @@ void ControllerHost::run_there(metadata::ControllerRequest request, metadata::Re
                 return remote_.start(std::move(call));
             }
             if constexpr (!is_own<Request>()) {
+                call.fits = [shared](int16_t common) {
+                    const int16_t version = forwarded_version<Request>(shared->who, common);
+                    wire::Writer trial;
+                    shaped_for(version, std::get<Request>(shared->request)).encode(trial, version);
+                    return trial.ok();
+                };
+                call.unsupported = [shared] {
+                    shared->reply.send(
+                        metadata::refused_reply(shared->request, ErrorCode::UnsupportedVersion));
+                };
                 call.encode = [this, shared](int32_t correlation, int16_t common) {
                     const int16_t version = forwarded_version<Request>(shared->who, common);
                     wire::EnvelopeRequest envelope;

@@ -5,11 +5,11 @@
 #include <optional>
 #include <vector>
 
+#include "broker/broker_calls.h"
 #include "broker/coordinator_runner.h"
 #include "millrace/base/lifetime.h"
 #include "millrace/broker/coordinator_host.h"
 #include "millrace/coordinator/group_request.h"
-#include "millrace/quorum/peer_call.h"
 
 namespace millrace::broker {
 
@@ -40,8 +40,6 @@ struct CoordinatorHost::Impl {
     /// Asks the broker that coordinates the transaction.
     void verify_remote(NodeId node, const Verification& what,
                        MoveFunction<void(coordinator::TxnResponse)> done);
-    std::optional<env::PeerAddress> address_of(NodeId node) const;
-    quorum::PeerCallHead call_head(int16_t version);
     /// Who leads a partition, by the image.
     NodeId leader_of(const TopicPartition& partition) const;
     void write_marker(const MarkerWrite& write, MoveFunction<void(ErrorCode)> done);
@@ -58,7 +56,7 @@ struct CoordinatorHost::Impl {
     CoordinatorRunner<coordinator::GroupCoordinator> groups;
     CoordinatorRunner<coordinator::TransactionCoordinator> txns;
     bool consumer_groups;               // group.coordinator.rebalance.protocols
-    int32_t next_correlation = 1;
+    BrokerCalls other_brokers;
     /// Over how many partitions the keys of a topic are spread: what this node saw first of it.
     /// More partitions would send a live group to a machine that knows nothing of it.
     struct KeySpace {

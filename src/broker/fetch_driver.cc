@@ -108,19 +108,30 @@ void FetchDriver::schedule() {
     shard_.env().timers.post([this, alive = alive_.watch()] {
         if (!alive) return;
         scheduled_ = false;
-        for (auto& [node, link] : links_)
+        for (auto& [node, link] : links_) {
+            give_up_if_gone(*link);
             pump(*link);
+        }
     });
+}
+
+/// A fetch to a machine that vanished is never answered. If the link waited for the timeout, it
+/// could not fetch from a broker that is back before that.
+void FetchDriver::give_up_if_gone(Link& link) {
+    if (link.fetch == 0 ||
+        BrokerCalls::locate(shard_, link.leader, env::PeerPurpose::Replication) == link.asked) {
+        return;
+    }
+    env::PeerAddress address = link.asked.address;
+    shard_.env().peers.disconnect(address);
+    address.purpose = env::PeerPurpose::ReplicaOffsets;
+    shard_.env().peers.disconnect(address);
 }
 
 std::optional<env::PeerAddress> FetchDriver::address_of(NodeId leader,
                                                         env::PeerPurpose purpose) const {
-    const metadata::BrokerImage* broker = shard_.image().cluster.broker(leader);
-    const metadata::Endpoint* endpoint =
-        broker == nullptr ? nullptr
-                          : broker->endpoint(shard_.config().inter_broker_listener_name);
-    if (endpoint == nullptr) return std::nullopt;
-    return env::PeerAddress{endpoint->host, endpoint->port, purpose};
+    const auto target = BrokerCalls::locate(shard_, leader, purpose);
+    return target ? std::optional(target->address) : std::nullopt;
 }
 
 std::string FetchDriver::client_id() const {
@@ -192,19 +203,20 @@ void FetchDriver::pump(Link& link) {
     if (stopped_ || link.fetch != 0) return;
     const Instant now = shard_.env().clock.now();
     if (waits_for_writes(link, now)) return;
-    const auto address = address_of(link.leader, env::PeerPurpose::Replication);
+    auto target = BrokerCalls::locate(shard_, link.leader, env::PeerPurpose::Replication);
     // Without an endpoint there is nobody to ask; the image that brings one comes back here.
-    if (!address.has_value()) return;
+    if (!target.has_value()) return;
     hold_throttled(link, now);
     const std::optional<FetchPlan> plan = link.machine.next(now);
     wake_link_at(link, plan.has_value() ? Instant::never() : link.machine.wake_at(now));
     if (!plan.has_value()) return;
     link.fetch = next_fetch_++;
+    link.asked = std::move(*target);
     const quorum::PeerCallHead head{
         fetch_version(shard_.image().features.metadata_version()), next_correlation_++,
         client_id()};
     quorum::call_peer<wire::FetchResponse>(
-        shard_.env().peers, *address, head, request_for(*plan),
+        shard_.env().peers, link.asked.address, head, request_for(*plan),
         milliseconds(shard_.config().replica_socket_timeout_ms),
         [this, alive = alive_.watch(), leader = link.leader,
          fetch = link.fetch](Result<wire::FetchResponse> response) {
@@ -222,7 +234,7 @@ void FetchDriver::on_answer(NodeId leader, uint64_t fetch, Result<wire::FetchRes
         log_info(kLog, "broker {} answers again", leader.value);
     }
     if (!response.ok()) {
-        if (std::exchange(link.reachable, false)) {
+        if (response.status().errc() != Errc::Cancelled && std::exchange(link.reachable, false)) {
             log_warn(kLog, "no answer from broker {}: {}", leader.value,
                      response.status().message());
         }

@@ -11,6 +11,7 @@
 #include <set>
 #include <string>
 
+#include "broker/broker_calls.h"
 #include "millrace/base/lifetime.h"
 #include "millrace/broker/partition.h"
 #include "millrace/env/env.h"
@@ -45,6 +46,7 @@ class FetchDriver {
         replication::Fetcher machine;
         env::TimerId timer = env::kNoTimer;
         uint64_t fetch = 0;      // of the request in flight
+        BrokerCalls::Target asked;  // the incarnation of the leader that it was sent to
         /// Partitions whose batches of the last answer are not in their files yet, and how long the others wait.
         std::set<replication::FetchKey> writing;
         Instant writing_until;
@@ -67,6 +69,7 @@ class FetchDriver {
     Link& link_to(NodeId leader);
     void schedule();
     void pump(Link& link);
+    void give_up_if_gone(Link& link);
     void hold_throttled(Link& link, Instant now);
     bool is_throttled(const replication::FetchKey& key, const Followed& followed) const;
     std::optional<env::PeerAddress> address_of(NodeId leader, env::PeerPurpose purpose) const;

@@ -5,8 +5,8 @@
 #include <string_view>
 #include <utility>
 
+#include "broker/broker_calls.h"
 #include "millrace/broker/shard.h"
-#include "millrace/quorum/peer_call.h"
 #include "millrace/wire/gen/consumer_group_describe_request.h"
 #include "millrace/wire/gen/consumer_group_describe_response.h"
 #include "millrace/wire/gen/describe_groups_request.h"
@@ -25,35 +25,27 @@ constexpr Duration kAnswerTime = seconds(5);
 constexpr size_t kGroupsPerRequest = 100;
 constexpr int64_t kLatest = -1;
 constexpr const char* kConsumerType = "consumer";
-// Of Kafka 3.8, whose metadata.version is the oldest that knows group types.
-constexpr int16_t kListGroupsVersion = 5;
-constexpr int16_t kOffsetFetchVersion = 8;
-constexpr int16_t kDescribeGroupsVersion = 5;
-constexpr int16_t kConsumerGroupDescribeVersion = 0;
-constexpr int16_t kListOffsetsVersion = 7;
+// The oldest versions are the first that have the fields which a survey needs.
+constexpr VersionSpan kListGroupsVersion{4, 5};
+constexpr VersionSpan kOffsetFetchVersion{8, 8};
+constexpr VersionSpan kDescribeGroupsVersion{0, 5};
+constexpr VersionSpan kConsumerGroupDescribeVersion{0, 0};
+constexpr VersionSpan kListOffsetsVersion{1, 7};
 }  // namespace
 
 /// One survey. Calls hold it weakly: it ends with its owner.
 struct GroupSurvey::Run : std::enable_shared_from_this<Run> {
-    Run(Shard& shard, std::map<TopicPartition, int64_t> looked_up, MoveFunction<void(SurveyedGroups)> when_done)
-        : control(shard), past(std::move(looked_up)), done(std::move(when_done)) {}
+    Run(Shard& shard, BrokerCalls& calls, std::map<TopicPartition, int64_t> looked_up,
+        MoveFunction<void(SurveyedGroups)> when_done)
+        : control(shard), brokers(calls), past(std::move(looked_up)), done(std::move(when_done)) {}
 
     /// A round is over when each of its questions has an answer, or none in time.
     template <class Response, class Request>
-    void ask(NodeId node, const Request& request, int16_t version,
+    void ask(NodeId node, const Request& request, VersionSpan versions,
              MoveFunction<void(const Response&)> on_answer) {
-        const metadata::BrokerImage* broker = control.image().cluster.broker(node);
-        const metadata::Endpoint* endpoint =
-            broker == nullptr || broker->fenced
-                ? nullptr
-                : broker->endpoint(control.config().inter_broker_listener_name);
-        if (endpoint == nullptr) return;
         unanswered += 1;
-        quorum::call_peer<Response>(
-            control.env().peers, {endpoint->host, endpoint->port, env::PeerPurpose::Survey},
-            {version, next_correlation++,
-             "broker-" + std::to_string(control.config().node_id.value) + "-survey"},
-            request, kAnswerTime,
+        brokers.call<Response>(
+            node, request, {versions, kAnswerTime, nullptr},
             [weak = weak_from_this(), on_answer = std::move(on_answer)](const Result<Response>& answer) mutable {
                 const std::shared_ptr<Run> self = weak.lock();
                 if (self == nullptr) return;
@@ -83,12 +75,12 @@ struct GroupSurvey::Run : std::enable_shared_from_this<Run> {
     SurveyedGroup* group(const std::string& id);
 
     Shard& control;
+    BrokerCalls& brokers;
     std::map<TopicPartition, int64_t> past;
     MoveFunction<void(SurveyedGroups)> done;
     SurveyedGroups found;
     std::map<std::string, std::string> types;  // of groups coordinated here
     size_t unanswered = 0;
-    int32_t next_correlation = 1;
     void (Run::*next_step)() = nullptr;
 };
 
@@ -248,12 +240,13 @@ void GroupSurvey::Run::read_ends() {
     }, &Run::finish);
 }
 
-GroupSurvey::GroupSurvey(Shard& control) : control_(control) {}
+GroupSurvey::GroupSurvey(Shard& control)
+    : control_(control), brokers_(std::make_unique<BrokerCalls>(control, env::PeerPurpose::Survey, "survey")) {}
 GroupSurvey::~GroupSurvey() = default;
 
 void GroupSurvey::start(std::map<TopicPartition, int64_t> past, MoveFunction<void(SurveyedGroups)> done) {
     if (run_ != nullptr && run_->done) return;
-    run_ = std::make_shared<Run>(control_, std::move(past), std::move(done));
+    run_ = std::make_shared<Run>(control_, *brokers_, std::move(past), std::move(done));
     run_->list_groups();
 }
 

@@ -2,14 +2,12 @@
 #include "broker/remote_controller.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 #include <vector>
 
 #include "millrace/base/log.h"
 #include "millrace/env/clock.h"
-#include "millrace/quorum/peer_call.h"
-#include "millrace/wire/gen/api_versions_request.h"
-#include "millrace/wire/gen/api_versions_response.h"
 
 namespace millrace::broker {
 
@@ -19,8 +17,6 @@ constexpr Duration kRetryInterval = milliseconds(100);  // KAFKA.md 3.3
 /// One attempt; longer than any command may wait for its records to be committed.
 constexpr Duration kAttemptTime = seconds(30);
 constexpr size_t kWaitingMax = 10'000;
-/// The newest that every Kafka with KRaft only knows (4.0).
-constexpr int16_t kApiVersionsVersion = 4;
 constexpr Duration kVersionsTime = seconds(2);
 /// A failover brings a few; more in a row mean that somebody has to look.
 constexpr int kFailuresToSay = 10;
@@ -54,7 +50,7 @@ void RemoteController::attempt(uint64_t id) {
     if (!leader.has_value()) return;
     leader->purpose = waiting.call.purpose;
     waiting.to = *leader;
-    if (!choose_version(waiting)) return;
+    if (!choose_version(id)) return;
     waiting.in_flight = true;
     const Duration time = std::min(kAttemptTime, waiting.call.deadline - now);
     env_.peers.send(*leader, waiting.call.encode(next_correlation_++, waiting.version), time,
@@ -82,48 +78,45 @@ void RemoteController::on_answer(uint64_t id, Result<Buffer> frame) {
     arm();
 }
 
-bool RemoteController::choose_version(Waiting& waiting) {
-    if (!waiting.call.api.has_value()) return true;
+bool RemoteController::choose_version(uint64_t id) {
+    Waiting& waiting = waiting_.at(id);
+    const Call& call = waiting.call;
+    if (!call.api.has_value()) return true;
     const auto [known, fresh] = spoken_.try_emplace({waiting.to.host, waiting.to.port});
-    if (fresh || known->second.empty()) {
+    if (!known->second) {
         if (fresh) ask_versions(waiting.to);
         return false;  // on_versions comes back to it
     }
-    const wire::ApiInfo& ours = wire::api_info(*waiting.call.api);
-    const auto theirs = known->second.find(static_cast<int16_t>(ours.key));
-    if (theirs != known->second.end()) {
-        waiting.version = std::min(ours.version_max_stable(), theirs->second.second);
-        if (waiting.version >= std::max(ours.version_min, theirs->second.first)) return true;
+    const wire::ApiInfo& ours = wire::api_info(*call.api);
+    const Result<int16_t> version =
+        known->second->choose(ours.key, {ours.version_min, ours.version_max_stable()});
+    if (version.ok() && (!call.fits || call.fits(*version))) {
+        waiting.version = *version;
+        return true;
     }
-    note_failure(waiting.to, std::string("it speaks no version of ") + ours.name +
-                                 " that this node does: all nodes have to run Kafka 4.0 or later");
+    if (call.unsupported) {
+        spoken_.erase(known);  // the client may try again after the controller was upgraded
+        waiting_.extract(id).mapped().call.unsupported();
+    } else {
+        note_failure(waiting.to, version.status().message());
+    }
     return false;
 }
 
 void RemoteController::ask_versions(const env::PeerAddress& to) {
-    wire::ApiVersionsRequest request;
-    request.client_software_name = "millrace";
-    request.client_software_version = "1";
-    const quorum::PeerCallHead head{kApiVersionsVersion, next_correlation_++, "millrace"};
-    env_.peers.send(to, quorum::encode_call(head, request), kVersionsTime,
+    env_.peers.send(to, ServedVersions::request(next_correlation_++), kVersionsTime,
                     [this, alive = alive_.watch(), to](Result<Buffer> frame) {
                         if (alive) on_versions(to, std::move(frame));
                     });
 }
 
 void RemoteController::on_versions(const env::PeerAddress& to, Result<Buffer> frame) {
-    const auto answer =
-        frame.ok() ? quorum::decode_answer<wire::ApiVersionsResponse>(*frame, kApiVersionsVersion)
-                   : Result<wire::ApiVersionsResponse>(frame.status());
-    if (!answer.ok() || answer->api_keys.empty()) {
+    Result<ServedVersions> served = ServedVersions::parse(frame);
+    if (!served.ok()) {
         spoken_.erase({to.host, to.port});
-        return note_failure(to, answer.ok() ? "it lists no API" : answer.status().message());
+        return note_failure(to, served.status().message());
     }
-    Spoken& spoken = spoken_[{to.host, to.port}];
-    spoken.clear();
-    for (const auto& api : answer->api_keys) {
-        spoken[api.api_key] = {api.min_version, api.max_version};
-    }
+    spoken_[{to.host, to.port}] = *std::move(served);
     send_idle();
 }
 
@@ -145,9 +138,23 @@ void RemoteController::arm() {
     if (timer_ != env::kNoTimer || waiting_.empty()) return;
     timer_ = env_.timers.arm(env_.clock.now() + kRetryInterval, [this] {
         timer_ = env::kNoTimer;
+        leave_former_leader();
         send_idle();
         arm();
     });
+}
+
+/// While no leader is known the requests stay: the last one may still answer them.
+void RemoteController::leave_former_leader() {
+    const std::optional<env::PeerAddress> leader = find_();
+    if (!leader.has_value() && !leads_here_()) return;
+    std::set<env::PeerAddress> former;
+    for (const auto& [id, waiting] : waiting_) {
+        const bool current =
+            leader && leader->host == waiting.to.host && leader->port == waiting.to.port;
+        if (waiting.in_flight && !current) former.insert(waiting.to);
+    }
+    for (const env::PeerAddress& address : former) env_.peers.disconnect(address);
 }
 
 void RemoteController::send_idle() {

@@ -3,7 +3,8 @@
 // Keeps what is unanswered, finds the leader again when it moved, and sends the whole request once
 // more (NodeToControllerChannelManager, KAFKA.md 3.3). Requests that fail for good are given back
 // to the caller, who answers them with NOT_CONTROLLER. Controllers may be of an older release: each
-// is asked for its versions first. Owner: ControllerHost.
+// is asked for its versions first. A request does not wait for a controller that has been replaced.
+// Owner: ControllerHost.
 #pragma once
 
 #include <cstdint>
@@ -14,6 +15,7 @@
 #include <string>
 #include <utility>
 
+#include "broker/served_versions.h"
 #include "millrace/base/lifetime.h"
 #include "millrace/base/move_function.h"
 #include "millrace/base/result.h"
@@ -39,6 +41,10 @@ class RemoteController {
         MoveFunction<bool(const Buffer&, int16_t version)> on_frame;
         /// Also when the leader turns out to be this very node.
         MoveFunction<void(bool overdue)> give_up;
+        /// For a client's request: whether a version can express it, and what ends the request when
+        /// the controller serves no such version. Without them it waits for another controller.
+        std::function<bool(int16_t version)> fits;
+        MoveFunction<void()> unsupported;
     };
     /// `find`: where the leader listens; nothing while none is known or this node leads.
     /// `leads_here`: this node is the active controller.
@@ -57,13 +63,12 @@ class RemoteController {
         int16_t version = -1;   // of this attempt
         env::PeerAddress to{};  // and whom it asks
     };
-    /// First and last version of each API that a controller serves; empty while it is asked.
-    using Spoken = std::map<int16_t, std::pair<int16_t, int16_t>>;
     using Place = std::pair<std::string, uint16_t>;
 
     void attempt(uint64_t id);
-    /// False: not yet, or never with the release that runs there.
-    bool choose_version(Waiting& waiting);
+    /// False: not yet, or never with the release that runs there; the request may be gone then.
+    bool choose_version(uint64_t id);
+    void leave_former_leader();
     void ask_versions(const env::PeerAddress& to);
     void on_versions(const env::PeerAddress& to, Result<Buffer> frame);
     void note_failure(const env::PeerAddress& to, const std::string& why);
@@ -78,7 +83,7 @@ class RemoteController {
     std::map<uint64_t, Waiting> waiting_;
     uint64_t next_id_ = 1;
     int32_t next_correlation_ = 1;
-    std::map<Place, Spoken> spoken_;
+    std::map<Place, std::optional<ServedVersions>> spoken_;  // nothing while they are asked for
     int failures_ = 0;  // since the last answer
     Instant failure_said_{};
     env::TimerId timer_ = env::kNoTimer;

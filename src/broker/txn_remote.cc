@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "broker/coordinator_host_impl.h"
-#include "millrace/quorum/peer_call.h"
 #include "millrace/wire/gen/add_partitions_to_txn_request.h"
 #include "millrace/wire/gen/add_partitions_to_txn_response.h"
 #include "millrace/wire/gen/write_txn_markers_request.h"
@@ -15,8 +14,10 @@
 namespace millrace::broker {
 
 namespace {
-constexpr int16_t kWriteMarkersVersion = 2;
-constexpr int16_t kAddPartitionsVersion = 5;
+/// Version 2 (Kafka 4.2) adds the transaction version, which only tightens the leader's epoch check.
+constexpr VersionSpan kWriteMarkersVersions{1, 2};
+/// Brokers use version 4 and later. Version 5 may answer TRANSACTION_ABORTABLE.
+constexpr VersionSpan kAddPartitionsVersions{4, 5};
 
 /// Sorted partitions as topics with their indexes; `indexes` names the member that takes them.
 template <class Topic, class Partitions>
@@ -32,29 +33,9 @@ std::vector<Topic> as_topics(const Partitions& partitions, std::vector<int32_t> 
 }
 }  // namespace
 
-std::optional<env::PeerAddress> CoordinatorHost::Impl::address_of(NodeId node) const {
-    const metadata::BrokerImage* broker = shard.image().cluster.broker(node);
-    const metadata::Endpoint* endpoint =
-        broker == nullptr ? nullptr : broker->endpoint(shard.config().inter_broker_listener_name);
-    if (endpoint == nullptr) return std::nullopt;
-    return env::PeerAddress{endpoint->host, endpoint->port, env::PeerPurpose::Transactions};
-}
-
-quorum::PeerCallHead CoordinatorHost::Impl::call_head(int16_t version) {
-    return {version, next_correlation++,
-            "broker-" + std::to_string(shard.config().node_id.value) + "-txn-marker-sender"};
-}
-
 void CoordinatorHost::Impl::send_markers(PartitionIndex index, NodeId leader,
                                          const MarkersPtr& wanted,
                                          std::vector<TopicPartition> partitions) {
-    const auto address = address_of(leader);
-    if (!address) {
-        for (const TopicPartition& partition : partitions) {
-            report_marker(index, wanted, partition, ErrorCode::NotLeaderOrFollower);
-        }
-        return;
-    }
     wire::WriteTxnMarkersRequest request;
     auto& marker = request.markers.emplace_back();
     marker.producer_id = wanted->marker.producer.id.value;
@@ -64,9 +45,14 @@ void CoordinatorHost::Impl::send_markers(PartitionIndex index, NodeId leader,
     marker.transaction_version = static_cast<int8_t>(wanted->marker.transaction_version);
     using Topic = wire::WriteTxnMarkersRequest::WritableTxnMarkerTopic;
     marker.topics = as_topics<Topic>(partitions, &Topic::partition_indexes);
-    quorum::call_peer<wire::WriteTxnMarkersResponse>(
-        shard.env().peers, *address, call_head(kWriteMarkersVersion), request,
-        milliseconds(shard.config().request_timeout_ms),
+    auto still_leads = [this, leader, partitions] {
+        return std::all_of(partitions.begin(), partitions.end(),
+                           [&](const TopicPartition& each) { return leader_of(each) == leader; });
+    };
+    other_brokers.call<wire::WriteTxnMarkersResponse>(
+        leader, std::move(request),
+        {kWriteMarkersVersions, milliseconds(shard.config().request_timeout_ms),
+         std::move(still_leads)},
         [this, guard = alive.watch(), index, wanted,
          partitions = std::move(partitions)](Result<wire::WriteTxnMarkersResponse> response) {
             if (!guard) return;
@@ -92,10 +78,6 @@ void CoordinatorHost::Impl::send_markers(PartitionIndex index, NodeId leader,
 void CoordinatorHost::Impl::verify_remote(
     NodeId node, const Verification& what,
     MoveFunction<void(coordinator::TxnResponse)> done) {
-    coordinator::TxnResponse failed;
-    failed.error = ErrorCode::CoordinatorNotAvailable;
-    const auto address = address_of(node);
-    if (!address) return done(std::move(failed));
     wire::AddPartitionsToTxnRequest request;
     auto& txn = request.transactions.emplace_back();
     txn.transactional_id = what.transactional_id;
@@ -104,9 +86,15 @@ void CoordinatorHost::Impl::verify_remote(
     txn.verify_only = !what.add;
     using Topic = wire::AddPartitionsToTxnRequest::AddPartitionsToTxnTopic;
     txn.topics = as_topics<Topic>(what.partitions, &Topic::partitions);
-    quorum::call_peer<wire::AddPartitionsToTxnResponse>(
-        shard.env().peers, *address, call_head(kAddPartitionsVersion), request,
-        milliseconds(shard.config().request_timeout_ms),
+    auto still_coordinates = [this, node, id = what.transactional_id] {
+        const PartitionIndex index =
+            shard.coordinators().partition_of(CoordinatorKind::Transaction, id);
+        return leader_of({kTransactionsTopic, index}) == node;
+    };
+    other_brokers.call<wire::AddPartitionsToTxnResponse>(
+        node, std::move(request),
+        {kAddPartitionsVersions, milliseconds(shard.config().request_timeout_ms),
+         std::move(still_coordinates)},
         [done = std::move(done)](Result<wire::AddPartitionsToTxnResponse> response) mutable {
             coordinator::TxnResponse answer;
             if (!response.ok()) {

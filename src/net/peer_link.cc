@@ -391,6 +391,7 @@ void PeerLink::lose(Errc errc, const std::string& why) {
     login_bytes_ = Buffer();
     login_again_at_ = Instant::never();
     state_ = State::BackingOff;
+    loop_.cancel(back_off_timer_);
     // The events of this turn may still name this; the owner keeps links for ever.
     back_off_timer_ = loop_.arm(loop_.now() + back_off_, [this] {
         back_off_timer_ = env::kNoTimer;
@@ -398,6 +399,24 @@ void PeerLink::lose(Errc errc, const std::string& why) {
         if (!requests_.empty()) start();
     });
     back_off_ = std::min(back_off_ * 2, kBackOffMost);
+    fail_requests(errc, why);
+}
+
+/// After a plain close the kernel would go on sending requests that were reported as failed.
+void PeerLink::reset(Errc errc, const std::string& why) {
+    const linger at_once{1, 0};
+    ::setsockopt(stream_.descriptor(), SOL_SOCKET, SO_LINGER, &at_once, sizeof(at_once));
+    lose(errc, why);
+}
+
+void PeerLink::disconnect() {
+    if (requests_.empty()) return;
+    const std::string why = "the requests to " + name() + " were given up";
+    if (stream_.is_open()) return reset(Errc::Cancelled, why);
+    fail_requests(Errc::Cancelled, why);
+}
+
+void PeerLink::fail_requests(Errc errc, const std::string& why) {
     std::deque<Request> failed;
     failed.swap(requests_);
     for (Request& request : failed) request.done(Status(errc, why));
@@ -439,7 +458,7 @@ void PeerLink::expire() {
     // One that nobody answers for so long, before anything was asked, is dead, too.
     const bool begins = login_ || state_ == State::Connecting || state_ == State::Securing;
     if ((sent_one_expired || (begins && !expired.empty())) && stream_.is_open()) {
-        lose(Errc::Disconnected, "an earlier request to " + name() + " timed out");
+        reset(Errc::Disconnected, "an earlier request to " + name() + " timed out");
     }
     arm_deadline();
 }

@@ -26,6 +26,8 @@ class PeerLink final : public SocketHandler, public std::enable_shared_from_this
     PeerLink(EventLoop& loop, env::Background& background, env::PeerAddress address, PeerSecurity security);
     ~PeerLink();
     void send(BufferChain frame, Duration timeout, MoveFunction<void(Result<Buffer>)> done);
+    /// See env::Peers::disconnect.
+    void disconnect();
     void on_socket(uint32_t events) override;
     /// Drops everything without callbacks; for the end of the process.
     void abandon();
@@ -59,6 +61,8 @@ class PeerLink final : public SocketHandler, public std::enable_shared_from_this
     bool receive_some();
     bool take_answers();
     void lose(Errc errc, const std::string& why);
+    void reset(Errc errc, const std::string& why);
+    void fail_requests(Errc errc, const std::string& why);
     void expire();
     void arm_deadline();
     std::string name() const;

@@ -32,4 +32,8 @@ void PeerLinks::send(const env::PeerAddress& to, BufferChain frame, Duration tim
     link->send(std::move(frame), timeout, std::move(done));
 }
 
+void PeerLinks::disconnect(const env::PeerAddress& to) {
+    if (const auto link = links_.find(to); link != links_.end()) link->second->disconnect();
+}
+
 }  // namespace millrace::net

@@ -22,6 +22,7 @@ class PeerLinks final : public env::Peers {
     ~PeerLinks() override;
     void send(const env::PeerAddress& to, BufferChain frame, Duration timeout,
               MoveFunction<void(Result<Buffer>)> done) override;
+    void disconnect(const env::PeerAddress& to) override;
 
   private:
     PeerSecurity security_for(const env::PeerAddress& to) const;

@@ -52,6 +52,12 @@ class PeerLink final : public Peer, public std::enable_shared_from_this<PeerLink
         }
     }
 
+    void disconnect() {
+        if (requests_.empty()) return;
+        if (state_ == State::BackingOff) return fail_requests(Errc::Cancelled, "given up");
+        lose(Errc::Cancelled, "given up");
+    }
+
     void abandon(bool told) {
         if (connection_) connection_->abandon(told);
         connection_.reset();
@@ -162,6 +168,10 @@ class PeerLink final : public Peer, public std::enable_shared_from_this<PeerLink
             connect();
         });
         back_off_ = std::min(back_off_ * 2, kBackOffMost);
+        fail_requests(errc, why);
+    }
+
+    void fail_requests(Errc errc, const std::string& why) {
         std::deque<Request> failed;
         failed.swap(requests_);
         for (Request& request : failed) world_.cancel(request.timer);
@@ -225,6 +235,11 @@ void PeerLinks::send_really(const env::PeerAddress& to, BufferChain frame, Durat
               [this, to, timeout, frame = std::move(frame), done = std::move(done)]() mutable {
                   real->send(to, std::move(frame), timeout, std::move(done));
               });
+}
+
+void PeerLinks::disconnect(const env::PeerAddress& to) {
+    if (real != nullptr) return real->disconnect(to);
+    if (const auto link = links_.find(to); link != links_.end()) link->second->disconnect();
 }
 
 void PeerLinks::abandon(bool told) {

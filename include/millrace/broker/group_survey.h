@@ -1,8 +1,9 @@
 // include/millrace/broker/group_survey.h: where the cluster's consumer groups are, and how far their topics go.
 //
 // Asks the brokers by Kafka's protocol, this one included: each for the groups it coordinates, their offsets
-// and members, then the leaders for the ends of what these groups read. Whoever does not answer in time is
-// left out. The brokers' user must be allowed to describe groups and topics, as super.users are.
+// and members, then the leaders for the ends of what these groups read. Whoever does not answer in time, or is
+// fenced meanwhile, is left out.
+// The brokers' user must be allowed to describe groups and topics, as super.users are.
 // Owner: admin, on the control shard; one survey at a time.
 #pragma once
 
@@ -18,6 +19,7 @@
 
 namespace millrace::broker {
 
+class BrokerCalls;
 class Shard;
 
 /// Groups of one survey; those of this broker come first, and what goes beyond is counted.
@@ -61,6 +63,7 @@ class GroupSurvey {
   private:
     struct Run;
     Shard& control_;
+    std::unique_ptr<BrokerCalls> brokers_;
     std::shared_ptr<Run> run_;
 };
 

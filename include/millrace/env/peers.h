@@ -70,6 +70,10 @@ class Peers {
     /// frame, or Disconnected or TimedOut. Frames to one address leave in order of the calls.
     virtual void send(const PeerAddress& to, BufferChain frame, Duration timeout,
                       MoveFunction<void(Result<Buffer>)> done) = 0;
+    /// Gives up on the requests that are open at `to`: resets the connection, so that none of them
+    /// is delivered later, and calls their `done` with Cancelled before it returns. Does nothing
+    /// without open requests or connections. REQUIRES: not called from a `done`.
+    virtual void disconnect(const PeerAddress& /*to*/) {}
 };
 
 }  // namespace millrace::env

@@ -1,8 +1,8 @@
 // include/millrace/quorum/peer_call.h: a typed request to another node and its typed answer.
 //
 // Header and body in one version, one frame out, one decoded message or a failure back. The
-// caller knows the version: the replica fetcher must not negotiate (broker/KAFKA.md 3.5), controllers are
-// asked for theirs.
+// caller knows the version: the replica fetcher from metadata.version (broker/KAFKA.md 3.5), all
+// others from the peer's ApiVersions.
 #pragma once
 
 #include <string>
@@ -17,6 +17,9 @@
 #include "millrace/wire/writer.h"
 
 namespace millrace::quorum {
+
+/// For the log, when a node is too old. config/UPGRADE.md names the same release.
+inline constexpr const char* kOldestPeerText = "all nodes have to run Kafka 4.0 or later";
 
 struct PeerCallHead {
     int16_t version = 0;

@@ -3,36 +3,17 @@
 
 #include <gtest/gtest.h>
 
-#include <deque>
 #include <string>
 
 #include "millrace/quorum/peer_call.h"
 #include "millrace/wire/gen/api_versions_response.h"
+#include "support/scripted_peers.h"
 #include "unit/quorum/quorum_world.h"
 
 namespace millrace::broker {
 namespace {
 
-struct Sent {
-    env::PeerAddress to;
-    std::string frame;
-    MoveFunction<void(Result<Buffer>)> done;
-};
-
-class ScriptedPeers final : public env::Peers {
-  public:
-    std::deque<Sent> sent;
-    void send(const env::PeerAddress& to, BufferChain frame, Duration,
-              MoveFunction<void(Result<Buffer>)> done) override {
-        sent.push_back({to, std::string(frame.flatten()->text()), std::move(done)});
-    }
-    /// Answers the oldest request.
-    void answer(Result<Buffer> frame) {
-        Sent first = std::move(sent.front());
-        sent.pop_front();
-        first.done(std::move(frame));
-    }
-};
+using support::ScriptedPeers;
 
 class RemoteControllerTest : public ::testing::Test {
   protected:
@@ -45,6 +26,7 @@ class RemoteControllerTest : public ::testing::Test {
     std::optional<env::PeerAddress> leader;
     bool leads_here = false;
     std::optional<wire::ApiKey> api;  // of the next call
+    std::optional<int16_t> needs;     // a client's call: the first version that can express it
     std::vector<std::string> events;
     RemoteController remote{env::Env{clock, timers, disk, background, shards, peers, 1},
                             [this] { return leader; }, [this] { return leads_here; }};
@@ -65,6 +47,10 @@ class RemoteControllerTest : public ::testing::Test {
         call.give_up = [this](bool overdue) {
             events.emplace_back(overdue ? "overdue" : "given up");
         };
+        if (needs) {
+            call.fits = [first = *needs](int16_t version) { return version >= first; };
+            call.unsupported = [this] { events.emplace_back("unsupported"); };
+        }
         remote.start(std::move(call));
     }
     void run(Duration time) {
@@ -141,6 +127,37 @@ TEST_F(RemoteControllerTest, SpeaksAsTheControllerDoes) {
     EXPECT_EQ(peers.sent[0].frame, "request 5 v2");
     peers.answer(Buffer::copy_of("done again"));
     EXPECT_EQ(events, (Events{"done", "done again"}));
+}
+
+TEST_F(RemoteControllerTest, RefusesAClientsRequestThatTheControllersVersionCannotExpress) {
+    leader = env::PeerAddress{"old", 1};
+    api = wire::ApiKey::BrokerHeartbeat;
+    needs = 2;
+    start(seconds(5));
+    peers.answer(versions_up_to(1));
+    EXPECT_EQ(events, Events{"unsupported"});
+    EXPECT_TRUE(peers.sent.empty());
+    start(seconds(5));
+    peers.answer(versions_up_to(2));
+    peers.answer(Buffer::copy_of("done"));
+    EXPECT_EQ(events, (Events{"unsupported", "done"}));
+}
+
+TEST_F(RemoteControllerTest, DoesNotWaitForAControllerThatWasReplaced) {
+    leader = env::PeerAddress{"hung", 1};
+    start(seconds(30));
+    leader.reset();
+    run(seconds(1));
+    ASSERT_EQ(peers.sent.size(), 1U);
+    EXPECT_EQ(peers.sent[0].to.host, "hung") << "during the election it may still answer";
+    leader = env::PeerAddress{"next", 1};
+    run(milliseconds(150));
+    ASSERT_EQ(peers.sent.size(), 1U);
+    EXPECT_EQ(peers.sent[0].to.host, "next");
+    leader.reset();
+    leads_here = true;
+    run(milliseconds(150));
+    EXPECT_EQ(events, Events{"given up"});
 }
 
 TEST_F(RemoteControllerTest, StopEndsWhatIsInFlight) {

@@ -1,0 +1,34 @@
+// src/broker/served_versions.h: the API versions that another node serves, from its ApiVersions.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <utility>
+
+#include "millrace/base/bytes.h"
+#include "millrace/base/result.h"
+#include "millrace/wire/api_key.h"
+
+namespace millrace::broker {
+
+/// The versions in which a caller can send a request, both included.
+struct VersionSpan {
+    int16_t oldest = 0;
+    int16_t newest = 0;
+};
+
+class ServedVersions {
+  public:
+    /// The ApiVersions request, with its header.
+    static BufferChain request(int32_t correlation_id);
+    /// Reads the response to request(). A failure of the connection is passed on.
+    static Result<ServedVersions> parse(const Result<Buffer>& frame);
+
+    /// The newest version in `span` that the node serves, or Errc::Unsupported.
+    Result<int16_t> choose(wire::ApiKey api, VersionSpan span) const;
+
+  private:
+    std::map<int16_t, VersionSpan> by_api_;
+};
+
+}  // namespace millrace::broker
