@@ -40,7 +40,6 @@ void handle(RequestContext&& context, wire::ConsumerGroupHeartbeatRequest reques
     if (!serves_consumer_groups(context)) {
         wire::ConsumerGroupHeartbeatResponse response;
         response.error_code = code(ErrorCode::UnsupportedVersion);
-        response.error_message = error_code_message(ErrorCode::UnsupportedVersion);
         return reply.send(std::move(response));
     }
     const std::string group = request.group_id;

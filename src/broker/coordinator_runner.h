@@ -71,7 +71,7 @@ class CoordinatorRunner {
             if (found == led_.end()) {
                 elect(*partition);
             } else {
-                set_limit(*found->second->machine, *partition);
+                describe_log(*found->second->machine, *partition);
             }
         }
     }
@@ -150,8 +150,11 @@ class CoordinatorRunner {
         return partition != nullptr && partition->is_leader() ? partition : nullptr;
     }
 
-    /// A machine that gathers must know what the topic takes.
-    static void set_limit(Machine& machine, const Partition& partition) {
+    /// Whether another replica can take over and, for a machine that gathers, what the topic takes.
+    void describe_log(Machine& machine, const Partition& partition) {
+        const metadata::PartitionImage* state =
+            shard_.image().topics.partition(partition.topic_id(), partition.name().partition);
+        machine.set_replicated(state == nullptr || state->replicas.size() > 1);
         if constexpr (requires { machine.set_message_bytes_max(size_t{}); }) {
             machine.set_message_bytes_max(
                 static_cast<size_t>(partition.settings().topic.max_message_bytes));
@@ -165,7 +168,7 @@ class CoordinatorRunner {
         led->topic_id = partition.topic_id();
         led->epoch = partition.leader_epoch();
         led->machine = hooks_.make(led->index, led->epoch);
-        set_limit(*led->machine, partition);
+        describe_log(*led->machine, partition);
         led->load_at = partition.log().log_start_offset();
         led->load_started = shard_.env().clock.now();
         led_[led->index] = led;

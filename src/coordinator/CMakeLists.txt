@@ -1,5 +1,6 @@
 millrace_floor(coordinator
-    SOURCES assignor.cc assignor_heterogeneous.cc classic_group.cc classic_join.cc classic_members.cc classic_sync.cc consumer_classic.cc
+    SOURCES unserved_groups.cc
+            assignor.cc assignor_heterogeneous.cc classic_group.cc classic_join.cc classic_members.cc classic_sync.cc consumer_classic.cc
             consumer_describe.cc consumer_heartbeat.cc consumer_migration.cc consumer_pass.cc
             consumer_protocol.cc
             consumer_records.cc consumer_regex.cc consumer_replay.cc coordinator.cc group_context.cc

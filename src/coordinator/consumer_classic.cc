@@ -175,7 +175,7 @@ void join_consumer(GroupContext& context, const Tick& tick, RequestId id, const 
     if (context.settings->consumer_migration_policy == MigrationPolicy::Disabled ||
         request.protocol_type != kConsumerProtocolType || request.protocols.empty() ||
         !has_common_protocol(group, request)) {
-        return refuse(ErrorCode::InconsistentGroupProtocol, request.member_id);
+        return refuse(ErrorCode::InconsistentGroupProtocol, "");
     }
     const std::string* mapped = instance ? group.static_members.find(*instance) : nullptr;
     const bool known = group.members.contains(request.member_id) || mapped != nullptr;
@@ -183,13 +183,9 @@ void join_consumer(GroupContext& context, const Tick& tick, RequestId id, const 
         group.members.size() >= static_cast<size_t>(context.settings->consumer_max_size)) {
         return refuse(ErrorCode::GroupMaxSizeReached, "");
     }
-    const auto subscription = parse_subscription(request.protocols.front().metadata);
-    if (!subscription) return refuse(ErrorCode::InconsistentGroupProtocol, request.member_id);
     if (instance && !request.member_id.empty()) {
-        if (mapped == nullptr) return refuse(ErrorCode::UnknownMemberId, request.member_id);
-        if (*mapped != request.member_id) {
-            return refuse(ErrorCode::FencedInstanceId, request.member_id);
-        }
+        if (mapped == nullptr) return refuse(ErrorCode::UnknownMemberId, "");
+        if (*mapped != request.member_id) return refuse(ErrorCode::FencedInstanceId, "");
     }
     std::string member_id = request.member_id;
     if (member_id.empty()) {
@@ -198,6 +194,8 @@ void join_consumer(GroupContext& context, const Tick& tick, RequestId id, const 
             return refuse(ErrorCode::MemberIdRequired, member_id);
         }
     }
+    const auto subscription = parse_subscription(request.protocols.front().metadata);
+    if (!subscription) return refuse(ErrorCode::InconsistentGroupProtocol, "");
     Pass pass;
     const std::string old = mapped != nullptr ? *mapped : "";
     pass.downgrades = mapped != nullptr && should_downgrade_replacing(context, group, old);

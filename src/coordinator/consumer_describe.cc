@@ -61,7 +61,8 @@ void describe_consumer_groups(GroupContext& context, RequestId id,
         const Group* known = context.core.committed().find(group_id);
         if (known == nullptr || !known->is_consumer()) {
             answer.error_code = code(ErrorCode::GroupIdNotFound);
-            answer.error_message = known == nullptr
+            const bool reserved = context.core.committed().reserved(group_id) != nullptr;
+            answer.error_message = known == nullptr && !reserved
                                        ? fmt::format("Group {} not found.", group_id)
                                        : fmt::format("Group {} is not a consumer group.", group_id);
             continue;

@@ -142,6 +142,10 @@ class Heartbeat {
     void run() {
         const Refusal wrong = check_shape(context_, caller_.version, request_);
         if (wrong.refused()) return refuse(wrong.error, wrong.message);
+        if (context_.state().reserved(request_.group_id) != nullptr) {
+            return refuse(ErrorCode::GroupIdNotFound,
+                          fmt::format("Group {} is not a consumer group.", request_.group_id));
+        }
         const Group* group = context_.state().find(request_.group_id);
         if (request_.member_epoch < 0) return leave(group);
         if (group == nullptr || !group->is_consumer()) {

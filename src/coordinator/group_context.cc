@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <set>
 
+#include "coordinator/group_records.h"
 #include "millrace/base/log.h"
 
 namespace millrace::coordinator {
@@ -22,7 +23,9 @@ ClassicGroup* GroupContext::classic(const std::string& group) {
     // A group that came into being by a commit of offsets alone, or whose removal was refused:
     // no members, hence no timers.
     const Group* known = state().find(group);
-    if (known == nullptr || known->is_consumer()) return nullptr;
+    if (known == nullptr || known->is_consumer() || state().reserved(group) != nullptr) {
+        return nullptr;
+    }
     ClassicGroup live;
     live.id = group;
     if (known->classic) live = ClassicGroup::from_record(group, *known->classic);
@@ -49,6 +52,11 @@ std::string GroupContext::new_member_id(const std::string& prefix) {
 
 void GroupContext::answer(const Tick& tick, RequestId id, GroupResponse response, ErrorShape shape,
                           GroupOutput& out) {
+    if (core.replicated() && is_final_refusal(response)) {
+        // No topic has an empty name, so this tombstone removes nothing.
+        return write(tick, id, {make_offset_tombstone("", {"", PartitionIndex(0)})},
+                     std::move(response), std::move(shape), out);
+    }
     if (core.committed_end() >= core.next_offset()) {  // the common case needs no continuation
         out.replies.push_back({id, std::move(response)});
         return;
@@ -112,7 +120,9 @@ void GroupContext::reconcile_classic_groups(const Tick& tick, ErrorCode error, G
     std::vector<std::string> gone;
     for (const auto& [id, group] : classic_groups) {
         const Group* known = state().find(id);
-        if (known == nullptr || known->is_consumer()) gone.push_back(id);
+        if (known == nullptr || known->is_consumer() || state().reserved(id) != nullptr) {
+            gone.push_back(id);
+        }
     }
     for (const std::string& id : gone)
         drop_classic_group(*this, tick, id, error, out);

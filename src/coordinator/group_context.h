@@ -36,6 +36,7 @@ enum class TimerKind : uint8_t {
     ClassicSync,    // classic member of a consumer group
     Regex,          // consumer group: expressions are to be resolved
     ExpireOffsets,  // the machine
+    Unserved,       // the machine: sessions of all members of share and streams groups
 };
 struct TimerKey {
     TimerKind kind = TimerKind::ExpireOffsets;
@@ -84,6 +85,13 @@ struct GroupContext {
     /// Classic groups made by a downgrade that is being written in this very event.
     std::map<std::string, ClassicGroup> downgrades;
 
+    /// Members of share and streams groups cannot send heartbeats here: one session timeout after
+    /// loading they count as gone. Their records stay until the group is deleted or converted.
+    bool unserved_members_expired = false;
+
+    bool has_members(const UnservedGroup& group) const {
+        return !unserved_members_expired && !group.members.empty();
+    }
     const GroupState& state() const { return core.state(); }
     /// The live classic group, or nullptr.
     ClassicGroup* classic(const std::string& group);
@@ -91,7 +99,8 @@ struct GroupContext {
     std::string new_member_id(const std::string& prefix);
     std::string random_uuid();
 
-    /// Answers when everything written so far is committed.
+    /// Answers when everything written so far is committed. A final refusal also waits for
+    /// proof that this node still leads (CoordinatorCore::replicated).
     void answer(const Tick& tick, RequestId id, GroupResponse response, ErrorShape shape,
                 GroupOutput& out);
     /// Answers when these records are.
@@ -149,6 +158,9 @@ void on_join_timer(GroupContext& context, const Tick& tick, const std::string& g
 void on_sync_timer(GroupContext& context, const Tick& tick, const std::string& group,
                    GroupOutput& out);
 
+/// Whether a client takes this response, which no record backs, for the last word: it fails, drops
+/// its offsets or aborts its transaction instead of looking for the coordinator again.
+bool is_final_refusal(const GroupResponse& response);
 wire::JoinGroupResponse join_refused(int16_t version, const std::string& member, ErrorCode error);
 wire::SyncGroupResponse sync_refused(ErrorCode error);
 
@@ -218,7 +230,7 @@ void list_groups(GroupContext& context, RequestId id, const wire::ListGroupsRequ
                  GroupOutput& out);
 void describe_groups(GroupContext& context, RequestId id, const GroupCaller& caller,
                      const wire::DescribeGroupsRequest& request, GroupOutput& out);
-void delete_groups(GroupContext& context, const Tick& tick, RequestId id,
+void delete_groups(GroupContext& context, const Tick& tick, RequestId id, const GroupCaller& caller,
                    const wire::DeleteGroupsRequest& request, GroupOutput& out);
 /// Tombstones of the group itself; its offsets are another matter.
 void append_group_tombstones(GroupContext& context, const std::string& group, Records& records);

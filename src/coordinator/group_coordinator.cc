@@ -29,6 +29,12 @@ class GroupCoordinator::Impl {
         context_.reconcile_classic_groups(tick, ErrorCode::NotCoordinator, out);
         arm_all_consumer_timers(context_, tick);
         arm_expiry(tick);
+        if (!context_.state().unserved.empty()) {
+            warn_of_unserved_groups(context_.state());
+            context_.timers.arm(
+                {TimerKind::Unserved, "", ""},
+                tick.now + milliseconds(context_.settings->consumer_session_timeout_ms));
+        }
         finish(out);
     }
     void on_load_failed() { context_.core.fail_loading(); }
@@ -64,6 +70,7 @@ class GroupCoordinator::Impl {
         finish(out);
     }
     void set_message_bytes_max(size_t bytes) { context_.core.set_message_bytes_max(bytes); }
+    void set_replicated(bool replicated) { context_.core.set_replicated(replicated); }
     void on_image(const Tick& tick, const metadata::ImagePtr& image, Output& out) {
         const metadata::ImagePtr before = std::exchange(context_.image, image);
         if (!before->topics.ids_by_name.same_version(image->topics.ids_by_name)) {
@@ -131,6 +138,7 @@ class GroupCoordinator::Impl {
             case TimerKind::ClassicSync: return on_session_timer(context_, tick, key, out);
             case TimerKind::Rebalance: return on_rebalance_timer(context_, tick, key, out);
             case TimerKind::Regex: return on_regex_timer(context_, tick, key.group, out);
+            case TimerKind::Unserved: context_.unserved_members_expired = true; return;
             case TimerKind::ExpireOffsets:
                 arm_expiry(tick);
                 return expire_offsets(context_, tick, out);
@@ -151,6 +159,17 @@ class GroupCoordinator::Impl {
             return refuse(id, request, caller.version, ErrorCode::InvalidSessionTimeout, out);
         }
         Records before;
+        if (const UnservedGroup* other = context_.state().reserved(request.group_id)) {
+            if (other->is_share() || context_.has_members(*other)) {
+                const auto shape = [version = caller.version](ErrorCode e) -> GroupResponse {
+                    return join_refused(version, "", e);
+                };
+                return context_.answer(tick, id, shape(ErrorCode::InconsistentGroupProtocol), shape,
+                                       out);
+            }
+            // An empty streams group becomes a classic one and keeps its offsets.
+            append_group_tombstones(context_, request.group_id, before);
+        }
         const Group* group = context_.state().find(request.group_id);
         if (group != nullptr && group->is_consumer()) {
             if (!group->consumer->members.empty()) {
@@ -241,9 +260,9 @@ class GroupCoordinator::Impl {
                const wire::DescribeGroupsRequest& request, Output& out) {
         describe_groups(context_, id, caller, request, out);
     }
-    void serve(const Tick& tick, RequestId id, const GroupCaller&,
+    void serve(const Tick& tick, RequestId id, const GroupCaller& caller,
                const wire::DeleteGroupsRequest& request, Output& out) {
-        delete_groups(context_, tick, id, request, out);
+        delete_groups(context_, tick, id, caller, request, out);
     }
     void serve(const Tick& tick, RequestId id, const GroupCaller& caller,
                const wire::ConsumerGroupHeartbeatRequest& request, Output& out) {
@@ -288,6 +307,7 @@ void GroupCoordinator::on_image(const Tick& tick, const metadata::ImagePtr& imag
     impl_->on_image(tick, image, out);
 }
 void GroupCoordinator::set_message_bytes_max(size_t bytes) { impl_->set_message_bytes_max(bytes); }
+void GroupCoordinator::set_replicated(bool replicated) { impl_->set_replicated(replicated); }
 void GroupCoordinator::run(const Tick& tick, RequestId id, const GroupCaller& caller,
                            GroupRequest request, Output& out) {
     impl_->run(tick, id, caller, std::move(request), out);

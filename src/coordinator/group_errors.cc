@@ -1,4 +1,6 @@
 // src/coordinator/group_errors.cc: one error for a whole request, in the shape of each response.
+#include <algorithm>
+
 #include "coordinator/group_context.h"
 
 namespace millrace::coordinator {
@@ -81,7 +83,43 @@ GroupResponse refuse(const wire::ConsumerGroupDescribeRequest& r, int16_t, Error
     return response;
 }
 
+bool is_fatal_for_member(int16_t error) {
+    return error == code(ErrorCode::FencedInstanceId) ||
+           error == code(ErrorCode::UnreleasedInstanceId) ||
+           error == code(ErrorCode::GroupMaxSizeReached) ||
+           error == code(ErrorCode::InconsistentGroupProtocol) ||
+           error == code(ErrorCode::GroupIdNotFound);
+}
+/// A member that gets one of the additional codes from a heartbeat only joins again.
+bool is_fatal_for_commit(int16_t error) {
+    return is_fatal_for_member(error) || error == code(ErrorCode::UnknownMemberId) ||
+           error == code(ErrorCode::IllegalGeneration) ||
+           error == code(ErrorCode::StaleMemberEpoch);
+}
+
+template <class Response>
+bool is_final(const Response& response) {
+    if constexpr (std::is_same_v<Response, wire::DeleteGroupsResponse> ||
+                  std::is_same_v<Response, wire::OffsetDeleteResponse>) {
+        return true;
+    } else if constexpr (std::is_same_v<Response, wire::OffsetCommitResponse> ||
+                         std::is_same_v<Response, wire::TxnOffsetCommitResponse>) {
+        // An error of the group is given to every partition.
+        return std::any_of(response.topics.begin(), response.topics.end(), [](const auto& topic) {
+            return !topic.partitions.empty() && is_fatal_for_commit(topic.partitions[0].error_code);
+        });
+    } else if constexpr (requires { response.error_code; }) {
+        return is_fatal_for_member(response.error_code);
+    } else {
+        return false;
+    }
+}
+
 }  // namespace
+
+bool is_final_refusal(const GroupResponse& response) {
+    return std::visit([](const auto& typed) { return is_final(typed); }, response);
+}
 
 GroupResponse group_error(const GroupRequest& request, int16_t version, ErrorCode error) {
     return std::visit([&](const auto& r) { return refuse(r, version, error); }, request);

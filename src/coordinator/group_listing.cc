@@ -14,6 +14,7 @@ namespace millrace::coordinator {
 namespace {
 
 constexpr int16_t kMissingIsAnErrorFrom = 6;  // of DescribeGroups
+constexpr int16_t kDeletionFailedFrom = 3;    // of DeleteGroups
 
 std::string lower_trimmed(const std::string& text) {
     std::string result;
@@ -69,6 +70,11 @@ wire::DescribeGroupsResponseDescribedGroup describe(const ClassicGroup& group) {
 }
 
 ErrorCode check_delete(GroupContext& context, const std::string& id) {
+    if (const UnservedGroup* other = context.state().reserved(id)) {
+        if (context.has_members(*other)) return ErrorCode::NonEmptyGroup;
+        // State that stayed in __share_group_state would fence a later group with this id.
+        return other->has_share_state ? ErrorCode::GroupDeletionFailed : ErrorCode::None;
+    }
     const Group* group = context.state().find(id);
     if (group == nullptr) return ErrorCode::GroupIdNotFound;
     if (group->is_consumer()) {
@@ -84,7 +90,24 @@ ErrorCode check_delete(GroupContext& context, const std::string& id) {
 void list_groups(GroupContext& context, RequestId id, const wire::ListGroupsRequest& request,
                  GroupOutput& out) {
     wire::ListGroupsResponse response;
-    for (const auto& [group_id, group] : context.core.committed().groups) {
+    const auto add = [&](wire::ListGroupsResponseListedGroup entry) {
+        if (passes(request.states_filter, entry.group_state) &&
+            passes(request.types_filter, entry.group_type)) {
+            response.groups.push_back(std::move(entry));
+        }
+    };
+    const GroupState& committed = context.core.committed();
+    for (const auto& [group_id, group] : committed.unserved) {
+        if (committed.reserved(group_id) == nullptr) continue;
+        wire::ListGroupsResponseListedGroup entry;
+        entry.group_id = group_id;
+        entry.group_type = group.type_name();
+        entry.protocol_type = group.type_name();
+        entry.group_state = context.has_members(group) ? "Stable" : "Empty";
+        add(std::move(entry));
+    }
+    for (const auto& [group_id, group] : committed.groups) {
+        if (committed.reserved(group_id) != nullptr) continue;
         wire::ListGroupsResponseListedGroup entry;
         entry.group_id = group_id;
         if (group.is_consumer()) {
@@ -98,9 +121,7 @@ void list_groups(GroupContext& context, RequestId id, const wire::ListGroupsRequ
             entry.protocol_type = classic->protocol_type.value_or("");
             entry.group_state = classic_state_name(classic->state);
         }
-        if (!passes(request.states_filter, entry.group_state)) continue;
-        if (!passes(request.types_filter, entry.group_type)) continue;
-        response.groups.push_back(std::move(entry));
+        add(std::move(entry));
     }
     out.replies.push_back({id, std::move(response)});
 }
@@ -116,7 +137,8 @@ void describe_groups(GroupContext& context, RequestId id, const GroupCaller& cal
             response.groups.push_back(describe(*classic));
             continue;
         }
-        const bool other_kind = group != nullptr && group->is_consumer();
+        const bool other_kind = (group != nullptr && group->is_consumer()) ||
+                                context.core.committed().reserved(group_id) != nullptr;
         response.groups.push_back(
             describe_missing(group_id, caller.version,
                              other_kind ? fmt::format("Group {} is not a classic group.", group_id)
@@ -126,6 +148,9 @@ void describe_groups(GroupContext& context, RequestId id, const GroupCaller& cal
 }
 
 void append_group_tombstones(GroupContext& context, const std::string& id, Records& records) {
+    if (const UnservedGroup* other = context.state().reserved(id)) {
+        return append_unserved_tombstones(id, *other, records);
+    }
     const Group* group = context.state().find(id);
     if (group == nullptr) return;
     if (group->is_consumer()) {
@@ -136,7 +161,7 @@ void append_group_tombstones(GroupContext& context, const std::string& id, Recor
     }
 }
 
-void delete_groups(GroupContext& context, const Tick& tick, RequestId id,
+void delete_groups(GroupContext& context, const Tick& tick, RequestId id, const GroupCaller& caller,
                    const wire::DeleteGroupsRequest& request, GroupOutput& out) {
     wire::DeleteGroupsResponse response;
     Records records;
@@ -147,6 +172,13 @@ void delete_groups(GroupContext& context, const Tick& tick, RequestId id,
         result.group_id = group;
         const ErrorCode wrong = check_delete(context, group);
         result.error_code = code(wrong);
+        if (wrong == ErrorCode::GroupDeletionFailed) {
+            result.error_message = "Share groups are not served: only Apache Kafka can delete "
+                                   "the state of this group in __share_group_state.";
+            if (caller.version < kDeletionFailedFrom) {
+                result.error_code = code(ErrorCode::UnknownServerError);
+            }
+        }
         if (wrong != ErrorCode::None) continue;
         append_offset_tombstones(context.state(), group, records);
         append_group_tombstones(context, group, records);
@@ -161,6 +193,7 @@ void delete_groups(GroupContext& context, const Tick& tick, RequestId id,
         }
         return refused;
     };
+    if (records.empty()) return context.answer(tick, id, std::move(response), shape, out);
     // A group may have more offsets than one batch holds; its own tombstones come last.
     context.core.write(
         tick, std::move(records),

@@ -84,10 +84,22 @@ TopicPartitions partitions_of(const Request& request) {
     return result;
 }
 
+/// Only tools commit to a streams group here: its members cannot have joined at this coordinator.
+ErrorCode check_unserved_commit(const GroupContext& context, const UnservedGroup& group,
+                                const Committer& who, bool transactional) {
+    if (group.is_share()) return ErrorCode::GroupIdNotFound;
+    const bool allowed =
+        (who.epoch < 0 && !context.has_members(group)) || (transactional && who.anonymous());
+    return allowed ? ErrorCode::None : ErrorCode::UnknownMemberId;
+}
+
 ErrorCode check_commit(GroupContext& context, const Tick& tick, int16_t version,
                        const wire::OffsetCommitRequest& request) {
     const Committer who{request.generation_id_or_member_epoch, request.member_id,
                         request.group_instance_id};
+    if (const UnservedGroup* other = context.state().reserved(request.group_id)) {
+        return check_unserved_commit(context, *other, who, false);
+    }
     const Group* group = context.state().find(request.group_id);
     if (group == nullptr) {
         if (who.epoch < 0) return ErrorCode::None;  // a simple group is made by its first offset
@@ -105,6 +117,9 @@ ErrorCode check_txn_commit(GroupContext& context, int16_t version,
                            const wire::TxnOffsetCommitRequest& request) {
     const Committer who{request.generation_id_or_member_epoch, request.member_id,
                         request.group_instance_id};
+    if (const UnservedGroup* other = context.state().reserved(request.group_id)) {
+        return check_unserved_commit(context, *other, who, true);
+    }
     const bool consumer_errors = version >= kTxnConsumerProtocolFrom;
     const Group* group = context.state().find(request.group_id);
     if (group == nullptr) {
@@ -209,6 +224,9 @@ wire::OffsetDeleteResponse delete_refused(ErrorCode error) {
 }
 
 ErrorCode check_delete(GroupContext& context, const std::string& id, const Group* group) {
+    if (const UnservedGroup* other = context.state().reserved(id)) {
+        return other->is_share() ? ErrorCode::GroupIdNotFound : ErrorCode::None;
+    }
     if (group == nullptr) return ErrorCode::GroupIdNotFound;
     if (group->is_consumer()) return ErrorCode::None;
     const ClassicGroup& classic = *context.classic(id);
@@ -219,8 +237,12 @@ ErrorCode check_delete(GroupContext& context, const std::string& id, const Group
     return consumers ? ErrorCode::None : ErrorCode::NonEmptyGroup;
 }
 
-bool subscribed(GroupContext& context, const std::string& id, const Group& group,
-                const std::string& topic) {
+bool subscribed(GroupContext& context, const std::string& id, const std::string& topic) {
+    // The topology of a streams group is not read: its members may use any topic.
+    if (const UnservedGroup* other = context.state().reserved(id)) {
+        return context.has_members(*other);
+    }
+    const Group& group = *context.state().find(id);
     if (!group.is_consumer()) return context.classic(id)->subscribes_to(topic);
     for (const auto& [member_id, member] : group.consumer->members) {
         const auto& names = member->metadata.subscribed_topic_names;
@@ -249,7 +271,7 @@ void delete_offsets(GroupContext& context, const Tick& tick, RequestId id,
     for (const auto& topic : request.topics) {
         auto& into = response.topics.emplace_back();
         into.name = topic.name;
-        const bool busy = subscribed(context, request.group_id, *group, topic.name);
+        const bool busy = subscribed(context, request.group_id, topic.name);
         for (const auto& partition : topic.partitions) {
             auto& answer = into.partitions.emplace_back();
             answer.partition_index = partition.partition_index;

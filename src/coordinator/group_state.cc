@@ -138,6 +138,13 @@ const OffsetTable& GroupState::offsets_of(const std::string& group) const {
     return table == nullptr ? kNone : **table;
 }
 
+const UnservedGroup* GroupState::reserved(const std::string& group) const {
+    const UnservedGroup* found = unserved.find(group);
+    if (found == nullptr) return nullptr;
+    const Group* served = find(group);
+    return served != nullptr && (served->classic || served->consumer) ? nullptr : found;
+}
+
 Status GroupState::replay(const ReplayedRecord& record) {
     wire::Reader reader(record.key);
     const int16_t type = reader.i16();
@@ -152,7 +159,8 @@ Status GroupState::replay(const ReplayedRecord& record) {
     if (is_consumer_record(type)) {
         return replay_consumer_record(*this, type, reader, record.value);
     }
-    // A newer release wrote it, or it is of a kind of group not served here: it stays in the log.
+    if (is_unserved_record(type)) replay_unserved_record(*this, type, reader, record.value);
+    // Any other type is of a newer release, and stays in the log.
     return Status();
 }
 

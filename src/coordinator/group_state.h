@@ -12,6 +12,7 @@
 #include <string>
 #include <utility>
 
+#include "coordinator/unserved_groups.h"
 #include "millrace/base/persistent_map.h"
 #include "millrace/base/uuid.h"
 #include "millrace/coordinator/coordinator.h"
@@ -123,8 +124,13 @@ class GroupState {
 
     PersistentMap<std::string, Group> groups;
     PersistentMap<std::string, OffsetTablePtr> offsets;
+    /// Share and streams groups. In `groups` they have at most the entry that their offsets made.
+    PersistentMap<std::string, UnservedGroup> unserved;
 
     const Group* find(const std::string& group) const { return groups.find(group); }
+    /// The share or streams group that holds this id. Null also where an earlier release let a
+    /// classic or consumer group take the id: that group goes on working.
+    const UnservedGroup* reserved(const std::string& group) const;
     /// Never null; an empty table for a group without offsets.
     const OffsetTable& offsets_of(const std::string& group) const;
     /// The open transactions that hold pending offsets: which groups they touch.

@@ -77,8 +77,11 @@ void expire_offsets(GroupContext& context, const Tick& tick, GroupOutput& out) {
     Records records;
     std::vector<std::string> dead;
     const auto groups = context.state().groups;
-    for (const auto& [id, group] : groups)
+    for (const auto& [id, group] : groups) {
+        // The offsets of a streams group are kept for Kafka, or for its conversion.
+        if (context.state().reserved(id) != nullptr) continue;
         expire_group(context, tick, id, group, records, dead);
+    }
     for (const std::string& id : dead)
         drop_classic_group(context, tick, id, ErrorCode::UnknownMemberId, out);
     context.write(tick, std::move(records), out, false);

@@ -41,6 +41,10 @@ Response refused(const std::string& group, ErrorCode error) {
 /// KIP-848: a member of a consumer group says who it is.
 ErrorCode check_member(const GroupState& state,
                        const wire::OffsetFetchRequestOffsetFetchRequestGroup& request) {
+    if (const UnservedGroup* other = state.reserved(request.group_id)) {
+        const bool as_member = request.member_id || request.member_epoch >= 0;
+        return as_member && !other->is_share() ? ErrorCode::UnknownMemberId : ErrorCode::None;
+    }
     const Group* group = state.find(request.group_id);
     if (group == nullptr || !group->is_consumer()) return ErrorCode::None;
     if (!request.member_id && request.member_epoch < 0) return ErrorCode::None;
@@ -106,8 +110,10 @@ void fetch_offsets(GroupContext& context, const Tick& tick, RequestId id, const 
         GroupAnswer& answer = response.groups.emplace_back();
         answer.group_id = group.group_id;
         static const OffsetTable kNone;
-        const OffsetTable& table =
-            state.find(group.group_id) == nullptr ? kNone : state.offsets_of(group.group_id);
+        const UnservedGroup* other = state.reserved(group.group_id);
+        const bool has_offsets =
+            other != nullptr ? !other->is_share() : state.find(group.group_id) != nullptr;
+        const OffsetTable& table = has_offsets ? state.offsets_of(group.group_id) : kNone;
         if (group.topics) {
             answer_named(table, stable, group, answer);
         } else {

@@ -43,6 +43,19 @@ void TransactionCoordinator::reply(RequestId id, TxnResponse response,
     if (id != kNobody) out.replies.push_back({id, std::move(response)});
 }
 
+void TransactionCoordinator::refuse(const Tick& tick, RequestId id, TxnResponse response,
+                                    Output& out) {
+    if (id == kNobody || !core_.replicated()) return reply(id, std::move(response), out);
+    // No transactional id is empty, so this tombstone removes nothing, and no entry becomes pending.
+    core_.write(
+        tick, {transaction_tombstone("")},
+        [this, id, refusal = std::move(response)](const Tick&, ErrorCode error,
+                                                  CoordinatorOutput<TxnResponse>& output) {
+            reply(id, error == ErrorCode::None ? refusal : failed(error), output);
+        },
+        out);
+}
+
 void TransactionCoordinator::need_id(NeedsId command, Output& out) {
     const ProducerIdTicket ticket = next_ticket_++;
     needs_id_.emplace(ticket, std::move(command));
@@ -148,7 +161,7 @@ void TransactionCoordinator::init_with(const Tick& tick, RequestId id,
         expects && command.expected.id == txn.previous_producer_id && epoch_exhausted(expected);
     if (expects && txn.producer_epoch != kNoProducerEpoch &&
         command.expected.id != txn.producer_id && !rotation_lost) {
-        return reply(id, failed(ErrorCode::ProducerFenced), out);
+        return refuse(tick, id, failed(ErrorCode::ProducerFenced), out);
     }
     if (txn.state == TxnState::PrepareCommit || txn.state == TxnState::PrepareAbort) {
         return reply(id, failed(ErrorCode::ConcurrentTransactions), out);
@@ -168,7 +181,7 @@ void TransactionCoordinator::init_with(const Tick& tick, RequestId id,
         next = with_new_producer_id(txn, *fresh, expects ? txn.producer_epoch : kNoProducerEpoch,
                                     timeout, tick.wall);
     } else if (!next_epoch(txn, command.expected, timeout, tick.wall, next)) {
-        return reply(id, failed(ErrorCode::ProducerFenced), out);
+        return refuse(tick, id, failed(ErrorCode::ProducerFenced), out);
     }
     const Producer answer{next.producer_id, next.producer_epoch};
     write(
@@ -189,25 +202,36 @@ void TransactionCoordinator::add_partitions(const Tick& tick, RequestId id,
         reply(id, failed(error), out);
         finish(tick, out);
     };
+    const auto reject = [&](TxnResponse response) {
+        refuse(tick, id, std::move(response), out);
+        finish(tick, out);
+    };
     if (command.transactional_id.empty()) return answer(ErrorCode::InvalidRequest);
     if (core_.not_ready() != ErrorCode::None) return answer(core_.not_ready());
     const auto found = entries_.find(command.transactional_id);
-    if (found == entries_.end()) return answer(ErrorCode::InvalidProducerIdMapping);
+    if (found == entries_.end()) return reject(failed(ErrorCode::InvalidProducerIdMapping));
     const Entry& entry = found->second;
     const Transaction& txn = *entry.txn;
     if (entry.pending && !command.verify_only) return answer(ErrorCode::ConcurrentTransactions);
-    if (txn.producer_id != command.producer.id) return answer(ErrorCode::InvalidProducerIdMapping);
-    if (txn.producer_epoch != command.producer.epoch) return answer(ErrorCode::ProducerFenced);
+    if (txn.producer_id != command.producer.id) {
+        return reject(failed(ErrorCode::InvalidProducerIdMapping));
+    }
+    if (txn.producer_epoch != command.producer.epoch) {
+        return reject(failed(ErrorCode::ProducerFenced));
+    }
     if (txn.state == TxnState::PrepareCommit || txn.state == TxnState::PrepareAbort) {
         return answer(ErrorCode::ConcurrentTransactions);
     }
     if (command.verify_only) {
         TxnResponse response;
+        bool all_added = true;
         for (const TopicPartition& partition : command.partitions) {
-            response.partitions[partition] = txn.partitions.contains(partition)
-                                                 ? ErrorCode::None
-                                                 : ErrorCode::TransactionAbortable;
+            const bool added = txn.partitions.contains(partition);
+            response.partitions[partition] =
+                added ? ErrorCode::None : ErrorCode::TransactionAbortable;
+            all_added = all_added && added;
         }
+        if (!all_added) return reject(std::move(response));
         reply(id, std::move(response), out);
         return finish(tick, out);
     }
@@ -328,14 +352,17 @@ void TransactionCoordinator::end_with(const Tick& tick, RequestId id, End end,
                                       std::optional<ProducerId> fresh, Output& out) {
     const auto found = entries_.find(end.transactional_id);
     if (found == entries_.end()) {
-        return reply(id, failed(ErrorCode::InvalidProducerIdMapping), out);
+        return refuse(tick, id, failed(ErrorCode::InvalidProducerIdMapping), out);
     }
     Entry& entry = found->second;
     const bool epoch_bump = end.version >= kEpochBumpVersion;
     const Verdict verdict = epoch_bump ? judge_end(entry, end) : judge_end_old(entry, end);
     if (verdict.error != ErrorCode::None || verdict.retried) {
         TxnResponse response = failed(verdict.error);
-        if (!verdict.retried) return reply(id, std::move(response), out);
+        if (verdict.error == ErrorCode::ConcurrentTransactions) {
+            return reply(id, std::move(response), out);
+        }
+        if (!verdict.retried) return refuse(tick, id, std::move(response), out);
         if (epoch_bump) response.producer = {entry.txn->producer_id, entry.txn->producer_epoch};
         // The state is written once more, and the answer waits for it: a coordinator that was
         // deposed and does not know it may mean an earlier transaction. Kafka answers from memory.

@@ -92,6 +92,11 @@ class CoordinatorCore {
     void set_message_bytes_max(size_t bytes) {
         message_bytes_max_ = std::min(bytes, options_.batch_bytes_max);
     }
+    /// Whether the partition has other replicas. One of them may lead by now, unknown to this
+    /// node, and the state may be stale. A refusal that a client takes as final must then wait for
+    /// the commit of a record that changes nothing: only the real leader can commit it.
+    bool replicated() const { return replicated_; }
+    void set_replicated(bool has_others) { replicated_ = has_others; }
     Offset next_offset() const { return next_offset_; }
     Offset committed_end() const { return committed_end_; }
     /// Continuations that wait for a commit.
@@ -324,6 +329,7 @@ class CoordinatorCore {
 
     CoordinatorOptions options_;
     size_t message_bytes_max_;
+    bool replicated_ = false;
     Phase phase_ = Phase::Initial;
     State state_;                          // newest, speculative part included
     State committed_;                      // at committed_end_

@@ -96,6 +96,8 @@ class GroupCoordinator {
     void on_image(const Tick& tick, const metadata::ImagePtr& image, Output& out);
     /// max.message.bytes of the partition's topic, at election and whenever it changes.
     void set_message_bytes_max(size_t bytes);
+    /// Whether the partition has other replicas, at election and whenever that changes.
+    void set_replicated(bool replicated);
 
     /// One request, in any phase.
     void run(const Tick& tick, RequestId id, const GroupCaller& caller, GroupRequest request,

@@ -109,6 +109,8 @@ class TransactionCoordinator {
     void on_marker(const Tick& tick, const std::string& transactional_id, const Marker& marker,
                    const TopicPartition& partition, ErrorCode error, bool gone, Output& out);
     void set_transaction_version(int16_t level) { options_.transaction_version = level; }
+    /// Whether the partition has other replicas, at election and whenever that changes.
+    void set_replicated(bool replicated) { core_.set_replicated(replicated); }
 
     // --- CoordinatorMachine
     void on_elected(const Tick& tick, LeaderEpoch epoch, Output& out);
@@ -166,6 +168,9 @@ class TransactionCoordinator {
     void arm_retry(const Tick& tick, const std::string& id);
     void forget_retry(const std::string& id);
     void reply(RequestId id, TxnResponse response, CoordinatorOutput<TxnResponse>& out) const;
+    /// A refusal that follows from the state and ends a producer or its transaction. It leaves only
+    /// when this node has proved that it still leads (CoordinatorCore::replicated).
+    void refuse(const Tick& tick, RequestId id, TxnResponse response, Output& out);
     /// Every event ends here.
     void finish(const Tick& tick, Output& out);
 

@@ -143,7 +143,7 @@ inline std::string record_text(const CoordinatorRecord& record) {
     const int16_t type = reader.i16();
     const std::string name = type < 9 ? kNames[type] : type == 16 ? "regex" : std::to_string(type);
     std::string key = reader.string(false);
-    if (type == 5 || type == 7 || type == 8 || type == 16) key += "/" + reader.string(false);
+    if (type != 1 && reader.remaining() > 0) key += "/" + reader.string(false);
     if (type == 1) {
         key += "/" + reader.string(false);
         key += "-" + std::to_string(reader.i32());

@@ -14,7 +14,8 @@
 //   cgh g= id= epoch= [inst= topics=foo,bar regex= sees=foo,bar owned=7:0+1 rebalance= assignor=
 //        v=]; `sees`: what the sender may describe
 //   wait ms=   wall ms= (the wall clock jumps)   hold on=1   refuse error=19   restart
-//   leave-office   machine (its debug line)
+//   leave-office   machine (its debug line)   replicas count=3
+//   put g= types=11,10/member [value=HEX | gone=1]   records of these types, then a restart
 #include <gtest/gtest.h>
 
 #include <sstream>

@@ -56,6 +56,7 @@ class GroupWorld {
     void commit();
     void request(const Words& words);
     void topic(const Words& words);
+    void put(const Words& words);
     void transaction_ends(const Words& words);
     GroupRequest make_request(const Words& words) const;
     void wait(int64_t ms);
@@ -74,6 +75,7 @@ class GroupWorld {
     Offset log_end_{0};
     Offset high_watermark_{0};
     bool holding_ = false;                // the high watermark does not move
+    bool replicated_ = false;             // the partition has other replicas
     ErrorCode refuse_ = ErrorCode::None;  // the next append
     Instant now_{0};
     Instant wake_at_ = Instant::never();

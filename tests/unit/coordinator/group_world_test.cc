@@ -117,6 +117,7 @@ void GroupWorld::start() {
     unanswered_.clear();  // the connections went with the machine
     machine_ = std::make_unique<GroupCoordinator>(settings_, seed_++);
     out_.clear();
+    machine_->set_replicated(replicated_);
     machine_->on_elected(tick(), LeaderEpoch(1), out_);
     machine_->on_image(tick(), image_, out_);
     Offset end{0};
@@ -139,6 +140,27 @@ void GroupWorld::start() {
     carry_out();
 }
 
+/// Records as another broker left them in the log, which is then loaded again.
+void GroupWorld::put(const Words& words) {
+    CoordinatorBatch batch{log_end_, tick().wall, {}, {}, {}};
+    for (const std::string& type : words.list("types")) {
+        const std::vector<std::string> parts = split(type, '/');
+        wire::Writer key;
+        key.i16(static_cast<int16_t>(std::stoi(parts[0])));
+        key.string(words.text("g"), false);
+        if (parts.size() > 1) key.string(parts[1], false);
+        std::string value;
+        const std::string hex = words.text("value", "00");
+        for (size_t at = 0; at < hex.size(); at += 2) {
+            value += static_cast<char>(std::stoi(hex.substr(at, 2), nullptr, 16));
+        }
+        batch.records.push_back({key.finish_flat(), std::nullopt});
+        if (!words.has("gone")) batch.records.back().value = Buffer::copy_of(value);
+    }
+    log_.push_back(std::move(batch));
+    start();
+}
+
 std::string GroupWorld::run(const std::string& line) {
     printed_.clear();
     std::string plain;
@@ -158,6 +180,11 @@ std::string GroupWorld::run(const std::string& line) {
         settle();
     } else if (words.verb() == "refuse") {
         refuse_ = static_cast<ErrorCode>(words.number("error", 0));
+    } else if (words.verb() == "replicas") {
+        replicated_ = words.number("count", 1) > 1;
+        machine_->set_replicated(replicated_);
+    } else if (words.verb() == "put") {
+        put(words);
     } else if (words.verb() == "machine") {
         print(machine_->debug_line());
     } else if (words.verb() == "restart") {

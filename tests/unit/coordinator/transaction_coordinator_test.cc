@@ -136,7 +136,7 @@ class World {
         TransactionTable table;
         const std::string name(record.key.text().substr(4));
         if (!record.value) {
-            trace_ += fmt::format("record: {} tombstone\n", name);
+            trace_ += fmt::format("record: {} tombstone\n", name.empty() ? "(no id)" : name);
             return;
         }
         ASSERT_TRUE(table.replay({Offset(0), {}, record.key.view(), record.value->view()}).ok());
@@ -217,6 +217,8 @@ class World {
             if (args.contains("error"))
                 ids_error_ = static_cast<ErrorCode>(number(args, "error", 0));
             next_id_ = number(args, "next", next_id_);
+        } else if (verb == "replicas") {
+            machine_->set_replicated(std::stoi(name()) > 1);
         } else if (verb == "hold") {
             hold_ = true;
         } else if (verb == "replicate") {
