@@ -2,6 +2,7 @@
 find_package(CLI11 REQUIRED)
 find_package(nlohmann_json REQUIRED)
 add_library(millrace_cli STATIC
+    cluster/doctor_unserved_groups.cc
     cluster/doctor_unserved.cc
     cluster/unknowns.cc
     cluster/reassignments.cc
