@@ -10,21 +10,22 @@ import socket
 import threading
 
 from golang import FETCHES_OTHERS, NEEDED, go, toolchain
-from harness import CACHE, HERE, READY_SECONDS, Failure, check_equal, command, main, wait_for
+from harness import CACHE, HERE, READY_SECONDS, Failure, check_equal, command, main, skip, wait_for
 
 PACKAGE = "github.com/twmb/franz-go/pkg/kfake"
 SECONDS = int(os.environ.get("MILLRACE_KFAKE_SECONDS", 200))
 PARALLEL = {"millrace": 4, "kafka": 1}
 
-# What a test uses that no broker offers its clients, or that is not served: the first that fits is the
-# reason why it does not run.
+# What a test uses that no broker offers its clients, that is not served, or that on_a_node.go does not set
+# up: the first that fits is the reason why it does not run.
 NOT_RUN = (
     ("makes a fault on the wire", r"\.(Control|ControlKey|KeepControl|SleepControl|DropControl|CurrentNode|Fault)\("),
     ("moves partitions or nodes at will",
      r"\.(MoveTopicPartition|SetFollowers|AddNode|RemoveNode|ShufflePartitionLeaders|RehashCoordinators)\("),
     ("runs a cleaner at will", r"\.(Compact|ApplyRetention)\("),
     ("share groups, which are not served", r"[sS]hare(Group|Consumer|Fetch|Ack)|Share\w*Request"),
-    ("ACLs and SASL, which are not served", r"\b(EnableACLs|EnableSASL|Superuser|SCRAM|User)\b"),
+    ("the fake's users and ACLs, which on_a_node.go does not configure",
+     r"\b(EnableACLs|EnableSASL|Superuser|SCRAM|User)\b"),
     ("TLS, a listener or versions of its own", r"(?<!kgo\.)\b(TLS|ListenFn|Ports|MaxVersions|ClusterID)\("),
     ("the fake's own files", r"\b(DataDir|SyncWrites|withFS|newMemFS|newTestMemFS|memFS)\b"),
     ("the fake's own modes", r"\b(SyntheticFetch|BlackholeProduce|SleepOutOfOrder|WithLogger)\("),
@@ -63,9 +64,9 @@ DIFFERS = {
     "TestTxnNonTransactionalProduceDuringTx": "a plain batch of a transactional producer is taken",
 }
 CLUSTER = r"\b(NewCluster|MustCluster|new\w*Cluster)\("
-# The fake has written a transaction's markers when it answers EndTxn, and its tests count on that. Kafka writes
-# them afterwards and says CONCURRENT_TRANSACTIONS meanwhile; so do we, where they go to another shard.
-ENDS_TRANSACTIONS = r"EndTxn|EndTransaction|TransactSession|TransactionalID"
+# Tests that look at the outcome of a transaction right after its end, without a retry.
+READS_OUTCOME = (r"ListCommittedOffsets|ListEndOffsets|PartitionInfo\(|OffsetFetch|FetchOffsets|GroupInfo\("
+                 r"|DescribeProducers|ListTransactions\(")
 
 
 def tests_of(folder):
@@ -87,7 +88,18 @@ def why_not_run(text):
                 None if re.search(CLUSTER, text) else NOT_RUN[-1][0])
 
 
-def prepared(source):
+def with_late_markers(text, tests):
+    """A file of tests whose calls go through late_markers.go."""
+    def settle(function):
+        if not re.search(READS_OUTCOME, tests.get(function[1], "")):
+            return function[0]
+        body = re.sub(r"(?<![\w.])(\w+)\.EndTransaction\(", r"settling(\1).EndTransaction(", function[0])
+        return re.sub(r"(\bendReq\.RequestWith\(ctx, )(\w+)\)", r"\1settling(\2))", body)
+    text = re.sub(r"^func (Test\w+)\(.*?^}$", settle, text, flags=re.M | re.S)
+    return re.sub(r"(\.RequestWith\(\w+, )(\w+|settling\(\w+\))\)", r"\1retrying(\2))", text)
+
+
+def prepared(source, part, tests):
     """A copy of the module in which our functions stand in place of its own of the same names."""
     ours = HERE / "franz_go/kfake/on_a_node.go"
     names = re.findall(r"^func (?:\(c \*Cluster\) )?([A-Z]\w*)\(", ours.read_text(), re.M)
@@ -98,11 +110,15 @@ def prepared(source):
         for name in names if file.parent == source and not file.name.endswith("_test.go") else ():
             text, count = re.subn(rf"^(func (?:\(c \*Cluster\) )?){name}\(", rf"\1fake{name}(", text, flags=re.M)
             replaced |= {name} if count else set()
+        if file.parent == source / part and file.name.endswith("_test.go"):
+            text = with_late_markers(text, tests)
         copy = folder / file.relative_to(source)
         copy.parent.mkdir(parents=True, exist_ok=True)
         copy.write_text(text)
     check_equal(replaced, set(names), "functions of kfake that are replaced")
     shutil.copy(ours, folder)
+    (folder / part / "late_markers_test.go").write_text(
+        ours.with_name("late_markers.go").read_text().replace("package kfake\n", f"package {part or 'kfake'}\n"))
     modfile = folder.parent / "go.mod"
     modfile.write_text((HERE / "franz_go/go.mod").read_text() + f"\nreplace {PACKAGE} => {folder}\n")
     shutil.copy(HERE / "franz_go/go.sum", modfile.with_suffix(".sum"))
@@ -114,7 +130,7 @@ class Nodes:
     with the thread that is their parent. Others wait for them to be ready."""
 
     def __init__(self, world):
-        self.world, self.running, self.settings = world, {}, {}
+        self.world, self.running = world, {}
         self.path = world.folder / "nodes.sock"
         self.socket = socket.socket(socket.AF_UNIX)
         self.socket.bind(str(self.path))
@@ -133,7 +149,7 @@ class Nodes:
             broker = None
             if "start" in request:
                 broker = self.world.broker(started=False)
-                broker.settings.update(request["start"], **self.settings)
+                broker.settings.update(request["start"])
                 broker.write_config()
                 broker.format().start(wait=False)
                 self.running[broker.server] = broker
@@ -156,8 +172,7 @@ class Nodes:
 
 def run(world, part):
     if toolchain() is None:
-        print(f"not run: kfake needs Go 1.{NEEDED}, or one from 1.{FETCHES_OTHERS} on that fetches it")
-        return
+        skip(f"kfake needs Go 1.{NEEDED}, or one from 1.{FETCHES_OTHERS} on that fetches it")
     # `list -m` knows no folder until somebody has fetched the module.
     source = pathlib.Path(json.loads(go("mod", "download", "-json", PACKAGE))["Dir"])
     tests = tests_of(source / part)
@@ -172,17 +187,14 @@ def run(world, part):
     for name in sorted(DIFFERS.keys() & reasons.keys()):
         print(f"not run, not Kafka's way: {name}: {DIFFERS[name]}")
     program = CACHE / f"kfake/{part or 'kfake'}.test"
-    go("test", "-c", f"-modfile={prepared(source)}", "-o", program, f"{PACKAGE}/{part}".rstrip("/"))
+    go("test", "-c", f"-modfile={prepared(source, part, tests)}", "-o", program, f"{PACKAGE}/{part}".rstrip("/"))
     nodes = Nodes(world)
-    with_transactions = {name for name in wanted if re.search(ENDS_TRANSACTIONS, tests[name])}
-    for names, settings in ((set(wanted) - with_transactions, {}), (with_transactions, {"shards": "1"})):
-        nodes.settings = settings
-        _, out, err = command([program, "-test.v", f"-test.run=^({'|'.join(sorted(names))})$",
-                               f"-test.parallel={PARALLEL[world.kind]}", f"-test.timeout={SECONDS}s"],
-                              timeout=SECONDS + 20, code=None, env={**os.environ, "MILLRACE_NODES": str(nodes.path)})
-        failed = names - set(re.findall(r"^--- PASS: (\w+)", out, re.M))
-        said = "".join(line for line in out.splitlines(keepends=True) if not re.match(r"\s*(=== |--- PASS)", line))
-        check_equal(failed, set(), f"tests that did not pass:\n{said[-30000:]}{err}")
+    _, out, err = command([program, "-test.v", f"-test.run=^({'|'.join(wanted)})$",
+                           f"-test.parallel={PARALLEL[world.kind]}", f"-test.timeout={SECONDS}s"],
+                          timeout=SECONDS + 20, code=None, env={**os.environ, "MILLRACE_NODES": str(nodes.path)})
+    failed = set(wanted) - set(re.findall(r"^--- PASS: (\w+)", out, re.M))
+    said = "".join(line for line in out.splitlines(keepends=True) if not re.match(r"\s*(=== |--- PASS)", line))
+    check_equal(failed, set(), f"tests that did not pass:\n{said[-30000:]}{err}")
     print(f"kfake {part}: {len(wanted)} passed")
 
 
