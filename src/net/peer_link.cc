@@ -26,6 +26,7 @@ constexpr size_t kReceiveStep = 64U << 10;
 constexpr size_t kKeptReceiveBytes = 1U << 20;  // a larger receive buffer is given back when idle
 constexpr size_t kAnswerBytesMax = 256U << 20;
 constexpr size_t kRequestsMax = 10'000;
+constexpr int32_t kTlsAlertStart = 0x1503;  // record type and major version
 
 /// Disconnected says that a process is not there; a network in between says nothing about it.
 Errc errc_of_connect(int error) {
@@ -344,6 +345,10 @@ bool PeerLink::take_answers() {
     while (received_filled_ - at >= kPrefixBytes) {
         const int32_t size = load_big<int32_t>(received_.data() + at);
         if (size < 4 || static_cast<size_t>(size) > kAnswerBytesMax) {
+            if (size >> 16 == kTlsAlertStart) {
+                say_problem(name() + " uses TLS, but this node connects without it: compare "
+                                     "listener.security.protocol.map on both nodes");
+            }
             lose(Errc::Corrupt, name() + " sent an answer of " + std::to_string(size) + " bytes");
             return false;
         }
@@ -383,6 +388,8 @@ bool PeerLink::take_answers() {
 // Ends the connection, fails all its requests, and waits a little before the next try.
 void PeerLink::lose(Errc errc, const std::string& why) {
     const std::shared_ptr<PeerLink> alive = shared_from_this();
+    // With TLS 1.3 a refused certificate shows only at the first read or write.
+    if (stream_.is_open() && stream_.problem().starts_with("TLS handshake: ")) say_problem(why);
     loop_.forget_socket(stream_.descriptor());
     stream_.close();
     received_filled_ = 0;
@@ -458,6 +465,9 @@ void PeerLink::expire() {
     // One that nobody answers for so long, before anything was asked, is dead, too.
     const bool begins = login_ || state_ == State::Connecting || state_ == State::Securing;
     if ((sent_one_expired || (begins && !expired.empty())) && stream_.is_open()) {
+        if (state_ == State::Securing && security_.tls != nullptr) {
+            say_problem("connect to " + name() + ": no answer to the TLS handshake in time");
+        }
         reset(Errc::Disconnected, "an earlier request to " + name() + " timed out");
     }
     arm_deadline();
