@@ -3,7 +3,7 @@
 // Source: KAFKA.md 5.4, 5.6; GroupMetadataManager.listGroups, describeGroups.
 #include <fmt/core.h>
 
-#include <algorithm>
+#include <set>
 
 #include "coordinator/consumer_group.h"
 #include "coordinator/group_context.h"
@@ -29,12 +29,15 @@ std::string lower_trimmed(const std::string& text) {
     return result.substr(from);
 }
 
+std::set<std::string> filter_of(const std::vector<std::string>& names) {
+    std::set<std::string> filter;
+    for (const std::string& name : names) filter.insert(lower_trimmed(name));
+    return filter;
+}
+
 /// Nothing given: everything passes. A name nobody knows matches nothing.
-bool passes(const std::vector<std::string>& filter, const std::string& name) {
-    if (filter.empty()) return true;
-    const std::string wanted = lower_trimmed(name);
-    return std::any_of(filter.begin(), filter.end(),
-                       [&](const std::string& f) { return lower_trimmed(f) == wanted; });
+bool passes(const std::set<std::string>& filter, const std::string& name) {
+    return filter.empty() || filter.contains(lower_trimmed(name));
 }
 
 wire::DescribeGroupsResponseDescribedGroup describe_missing(const std::string& id, int16_t version,
@@ -90,9 +93,10 @@ ErrorCode check_delete(GroupContext& context, const std::string& id) {
 void list_groups(GroupContext& context, RequestId id, const wire::ListGroupsRequest& request,
                  GroupOutput& out) {
     wire::ListGroupsResponse response;
+    const std::set<std::string> states = filter_of(request.states_filter);
+    const std::set<std::string> types = filter_of(request.types_filter);
     const auto add = [&](wire::ListGroupsResponseListedGroup entry) {
-        if (passes(request.states_filter, entry.group_state) &&
-            passes(request.types_filter, entry.group_type)) {
+        if (passes(states, entry.group_state) && passes(types, entry.group_type)) {
             response.groups.push_back(std::move(entry));
         }
     };
