@@ -85,7 +85,7 @@ def test_refusals_of_a_consumer_group(world):
 def three_nodes(world):
     if world.kind == "kafka":
         skip("Apache Kafka answers from stale state and waits for its timeouts")
-    nodes = start_nodes(world, [None] * 3, [1, 2, 3], **REPLICATED)
+    nodes = start_nodes(world, [None] * 3, **REPLICATED)
     return nodes, {i: Client(world, node) for i, node in nodes.items()}
 
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # tests/interop/0095_oldest_kafka.py: a mixed cluster with the oldest Kafka that the docs promise.
-"""Two brokers, one of each kind. Each kind is the controller once, and coordinates groups
-and transactions whose partitions the other leads."""
+"""Two nodes, one of each kind, both broker and voter. Each kind is the active controller once, and coordinates
+groups and transactions whose partitions the other leads."""
 import re
 import struct
 
@@ -55,8 +55,9 @@ def hand_over(clients, topic, old, new):
 
 
 def mixed_cluster(world, controller):
-    nodes = start_nodes(world, [None, OLDER_KAFKA], [controller], "--release-version", RELEASE)
+    nodes = start_nodes(world, [None, OLDER_KAFKA], "--release-version", RELEASE, controller=controller)
     clients = {i: Client(world, node) for i, node in nodes.items()}
+    check_equal(clients[OURS].active_controller(), controller, "the active controller")
     internal = ("__consumer_offsets", "__transaction_state")
     for topic in internal:
         check_equal(clients[OURS].assign(topic, [OURS, THEIRS]), 0, f"creating {topic}")

@@ -19,19 +19,19 @@ def compact_array(items):
     return bytes([len(items) + 1]) + b"".join(items)
 
 
-def start_nodes(world, releases, voters, *format_arguments, **settings):
-    """Brokers 1 to N by id. `releases`: a release of Kafka for each, or None for the kind under test.
-    The ids in `voters` are controllers too."""
+def start_nodes(world, releases, *format_arguments, controller=None, **settings):
+    """Nodes 1 to N by id, each a broker and a voter. `releases`: a release of Kafka for each, or None for the
+    kind under test. `controller`: the only node that starts an election."""
     nodes = {i: world.broker(kind="kafka" if release else None, name=f"node{i}", started=False, node_id=i, **settings)
              for i, release in enumerate(releases, 1)}
     for i, node in nodes.items():
         node.release = releases[i - 1]
         del node.settings["controller.quorum.bootstrap.servers"]
         node.settings["controller.quorum.voters"] = ",".join(
-            f"{voter}@127.0.0.1:{nodes[voter].controller_port}" for voter in voters)
+            f"{number}@127.0.0.1:{voter.controller_port}" for number, voter in nodes.items())
         node.settings["advertised.listeners"] = f"PLAINTEXT://{node.server}"
-        if i not in voters:
-            node.settings.update({"process.roles": "broker", "listeners": f"PLAINTEXT://{node.server}"})
+        if controller not in (None, i):
+            node.settings.update({f"controller.quorum.{wait}.timeout.ms": "600000" for wait in ("election", "fetch")})
         node.write_config()
         node.format(*format_arguments, static=True).start(wait=False)
     for node in nodes.values():
@@ -68,6 +68,12 @@ class Client(wire.Connection):
         """The leader and the sorted ISR of partition 0."""
         partitions = self.metadata([topic])["topics"][topic][1]
         return (partitions[0][2], sorted(partitions[0][4])) if partitions else (-1, [])
+
+    def active_controller(self):
+        reader = self.ask(55, 0, compact_array([compact("__cluster_metadata") + compact_array([bytes(5)]) + b"\0"])
+                          + b"\0", header=2)
+        reader.take("bhB19sB")
+        return reader.take("ihi")[2]
 
     def coordinator(self, key, kind):
         """The node's id, or -1."""

@@ -73,6 +73,7 @@ class BrokerCallsTest : public ::testing::Test {
             timers.fire_next();
         }
         clock.advance(end - clock.now());
+        timers.run_posted();
     }
 };
 

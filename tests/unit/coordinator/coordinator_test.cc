@@ -72,7 +72,7 @@ class CoordinatorTest : public testing::Test {
 
     Core core{{milliseconds(5000), 300}};
     Core::Output out;
-    Tick tick{{0}, WallMs(1000)};
+    Tick tick{{0}, WallMs{1000}};
 };
 
 TEST_F(CoordinatorTest, ARecordShowsAtOnceAndItsReplyWaitsForTheCommit) {
@@ -83,7 +83,7 @@ TEST_F(CoordinatorTest, ARecordShowsAtOnceAndItsReplyWaitsForTheCommit) {
     EXPECT_EQ(replies(), "");
     ASSERT_EQ(out.append.size(), 1u);
     EXPECT_EQ(out.append[0].base_offset, Offset(0));
-    EXPECT_EQ(out.append[0].timestamp, WallMs(1000));
+    EXPECT_EQ(out.append[0].timestamp, WallMs{1000});
     core.on_high_watermark(tick, Offset(1), out);
     EXPECT_EQ(core.committed().at("a"), "1");
     EXPECT_EQ(replies(), "1=0 ");
