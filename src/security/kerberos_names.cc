@@ -1,11 +1,12 @@
 // src/security/kerberos_names.cc: rules parsed, and tried one after the other.
 #include "millrace/security/kerberos_names.h"
 
-#include <re2/re2.h>
-
 #include <algorithm>
 #include <optional>
 #include <utility>
+
+#include "security/java_regex.h"
+#include "security/letter_case.h"
 
 namespace millrace::security {
 
@@ -13,16 +14,14 @@ struct KerberosNames::Rule {
     bool is_default = false;
     size_t components = 0;  // of the principal, without its realm
     std::string format;
-    std::shared_ptr<const RE2> match;  // null: everything fits
-    std::shared_ptr<const RE2> from;   // null: nothing is replaced
-    std::string to;                    // as RE2 writes replacements
-    bool everywhere = false;
-    char letters = 0;  // 'L' or 'U': changed to small or capital ones
+    std::optional<JavaRegex> match;  // none: everything fits
+    std::optional<JavaRegex> from;   // none: nothing is replaced
+    std::string to;
+    JavaRegex::Matches replaced = JavaRegex::Matches::First;
+    LetterCase letters = LetterCase::Unchanged;
 };
 
 namespace {
-
-constexpr int64_t kRegexMemoryMax = 1 << 20;
 
 Status fault(std::string text) { return {Errc::InvalidInput, std::move(text)}; }
 
@@ -51,26 +50,9 @@ class Cursor {
 
 bool is_digit(char c) { return c >= '0' && c <= '9'; }
 
-/// Java writes $1 where RE2 writes \1; a backslash makes the next character plain.
-std::string rewrite_of(std::string_view java) {
-    std::string result;
-    for (size_t i = 0; i < java.size(); ++i) {
-        if (java[i] == '$' && i + 1 < java.size() && is_digit(java[i + 1])) {
-            result += '\\';
-            continue;
-        }
-        if (java[i] == '\\' && i + 1 < java.size()) ++i;
-        if (java[i] == '\\') result += '\\';
-        result += java[i];
-    }
-    return result;
-}
-
-std::shared_ptr<const RE2> compile(std::string_view text) {
-    RE2::Options options;
-    options.set_log_errors(false);
-    options.set_max_mem(kRegexMemoryMax);
-    return std::make_shared<const RE2>(re2::StringPiece(text.data(), text.size()), options);
+std::optional<JavaRegex> compile(std::string_view text) {
+    auto regex = JavaRegex::compile(text);
+    return regex.ok() ? std::optional(*std::move(regex)) : std::nullopt;
 }
 
 std::optional<KerberosNames::Rule> parse_rule(std::string_view text) {
@@ -90,22 +72,24 @@ std::optional<KerberosNames::Rule> parse_rule(std::string_view text) {
         const auto match = cursor.until(')');
         if (!match) return std::nullopt;
         rule.match = compile(*match);
+        if (!rule.match) return std::nullopt;
     }
     if (cursor.take("s/")) {
         const auto from = cursor.until('/');
         const auto to = from ? cursor.until('/') : std::nullopt;
         if (!to) return std::nullopt;
         rule.from = compile(*from);
-        rule.to = rewrite_of(*to);
-        rule.everywhere = cursor.take("g");
+        if (!rule.from || !rule.from->has_groups_of(*to)) return std::nullopt;
+        rule.to = *to;
+        if (cursor.take("g")) rule.replaced = JavaRegex::Matches::All;
     }
     (void)cursor.take("/");
-    if (cursor.take("L")) rule.letters = 'L';
-    if (rule.letters == 0 && cursor.take("U")) rule.letters = 'U';
-    std::string problem;
-    const bool good = (!rule.match || rule.match->ok()) &&
-                      (!rule.from || (rule.from->ok() && rule.from->CheckRewriteString(rule.to, &problem)));
-    return good && cursor.at_end() ? std::optional(std::move(rule)) : std::nullopt;
+    if (cursor.take("L")) {
+        rule.letters = LetterCase::Lower;
+    } else if (cursor.take("U")) {
+        rule.letters = LetterCase::Upper;
+    }
+    return cursor.at_end() ? std::optional(std::move(rule)) : std::nullopt;
 }
 
 /// The realm, and what stands before it between slashes.
@@ -142,27 +126,27 @@ std::optional<std::string> fill_in(const std::string& format, const std::vector<
     return result;
 }
 
-void change_letters(std::string& text, char letters) {
-    constexpr char kDistance = 'a' - 'A';
-    for (char& c : text) {
-        if (letters == 'L' && c >= 'A' && c <= 'Z') c = static_cast<char>(c + kDistance);
-        if (letters == 'U' && c >= 'a' && c <= 'z') c = static_cast<char>(c - kDistance);
-    }
-}
-
-/// Nothing when the rule is for others.
-std::optional<std::string> apply(const KerberosNames::Rule& rule, const std::vector<std::string>& parts,
-                                 std::string_view default_realm) {
+/// NotFound when the rule is for others.
+Result<std::string> apply_rule(const KerberosNames::Rule& rule, const std::vector<std::string>& parts,
+                               std::string_view default_realm) {
+    const Status other(Errc::NotFound, "the rule does not apply");
     if (rule.is_default) {
-        return parts[0] == default_realm ? std::optional(parts[1]) : std::nullopt;
+        if (parts[0] != default_realm) return other;
+        return parts[1];
     }
-    if (parts.size() - 1 != rule.components) return std::nullopt;
+    if (parts.size() - 1 != rule.components) return other;
     auto name = fill_in(rule.format, parts);
-    if (!name || (rule.match && !RE2::FullMatch(*name, *rule.match))) return std::nullopt;
-    if (rule.from && rule.everywhere) RE2::GlobalReplace(&*name, *rule.from, rule.to);
-    if (rule.from && !rule.everywhere) RE2::Replace(&*name, *rule.from, rule.to);
-    change_letters(*name, rule.letters);
-    return name;
+    if (!name) return other;
+    if (rule.match) {
+        MILLRACE_TRY_ASSIGN(const bool applies, rule.match->matches(*name));
+        if (!applies) return other;
+    }
+    if (rule.from) {
+        MILLRACE_TRY_ASSIGN(name, rule.from->replace(*name, rule.to, rule.replaced));
+    }
+    auto mapped = in_case(*name, rule.letters);
+    if (!mapped) return Status(Errc::LimitExceeded, "no memory");
+    return *std::move(mapped);
 }
 
 }  // namespace
@@ -183,8 +167,11 @@ Result<std::string> KerberosNames::local_name(std::string_view principal,
     if (!parts) return fault("a malformed Kerberos name");
     if (principal.find('@') == std::string_view::npos) return parts->back();  // it is short already
     for (const auto& rule : rules_) {
-        const auto name = apply(*rule, *parts, default_realm);
-        if (!name) continue;
+        const auto name = apply_rule(*rule, *parts, default_realm);
+        if (name.status().errc() == Errc::NotFound) continue;
+        if (!name.ok()) {
+            return fault("a rule of sasl.kerberos.principal.to.local.rules fails: " + name.status().message());
+        }
         if (name->empty() || name->find_first_of("/@") != std::string::npos) {
             return fault("a rule of sasl.kerberos.principal.to.local.rules leaves a name with '/' or '@'");
         }

@@ -18,7 +18,7 @@ namespace millrace::security {
 class CertificateNames {
   public:
     /// "DEFAULT", "RULE:pattern/replacement/[LU],..."; empty rules name nobody. InvalidInput for what is
-    /// no rule, and for patterns with look-around or references to groups, which are not served.
+    /// no rule. Patterns and replacements have Java's syntax.
     static Result<CertificateNames> parse(std::string_view rules);
 
     /// `subject` as Java prints it (RFC 2253). Nothing: no rule fits, and the peer must not come in.

@@ -1,7 +1,7 @@
 // include/millrace/security/kerberos_names.h: short names for Kerberos principals.
 //
 // sasl.kerberos.principal.to.local.rules: DEFAULT, or RULE:[n:format](regex)s/from/to/g/L. The first
-// that applies counts. Expressions are RE2's: without look-around and references back.
+// that applies counts. Expressions have Java's syntax.
 // Source: KerberosShortNamer, KerberosRule, KerberosName (KIP-110).
 #pragma once
 

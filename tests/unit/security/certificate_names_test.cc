@@ -26,8 +26,32 @@ TEST(CertificateNames, AreKafkas) {
     EXPECT_EQ(name_by(" RULE:^OU=(.*)$/$1/ , RULE:^CN=(.*?),.*$/a\\/$1/ "), "a/kafka1.ex.com");
 }
 
+TEST(CertificateNames, AnyWhiteSpaceSeparatesRules) {
+    EXPECT_EQ(name_by("\n\tRULE:^OU=.*$/x/\t,\r\n RULE:^CN=(.*?),.*$/$1/,\nDEFAULT\n"), "kafka1.ex.com");
+    EXPECT_EQ(name_by(",RULE:^OU=.*$/x/,,DEFAULT,"), kSubject);
+}
+
+TEST(CertificateNames, PatternsHaveJavasSyntax) {
+    EXPECT_EQ(name_by("RULE:^CN=(?<cn>[^,]+).*$/${cn}-$1/", "CN=a,O=b"), "a-a");
+    EXPECT_EQ(name_by("RULE:^CN=(?!admin)(.*)$/$1/,DEFAULT", "CN=alice"), "alice");
+    EXPECT_EQ(name_by("RULE:^CN=(?!admin)(.*)$/$1/,DEFAULT", "CN=admin"), "CN=admin");
+}
+
+TEST(CertificateNames, LetterCaseIsUnicodes) {
+    EXPECT_EQ(name_by("RULE:^CN=(.*)$/$1/L", "CN=ÉQUIPE"), "équipe");
+    EXPECT_EQ(name_by("RULE:^CN=(.*)$/$1/U", "CN=straße"), "STRASSE");
+    EXPECT_EQ(name_by("RULE:^CN=(.*)$/$1/L", "CN=ΟΔΟΣ"), "οδος");
+    EXPECT_EQ(name_by("RULE:^CN=(.*)$/$1/L", "CN=İ"), "i\u0307");
+}
+
+TEST(CertificateNames, ARuleThatGivesUpLetsNoLaterRuleApply) {
+    const std::string subject = "CN=" + std::string(60, 'a') + "!";
+    EXPECT_EQ(name_by("RULE:^CN=(a|aa)+$/x/,DEFAULT", subject.c_str()), "(nobody)");
+}
+
 TEST(CertificateNames, WhatIsNoRuleIsRefused) {
-    for (const char* rules : {"CN", "RULE:^CN", "RULE:^CN=(.*)/$1", "DEFAULT DEFAULT", "RULE:(?=x)/y/", "RULE:(/x/"}) {
+    for (const char* rules : {"CN", "RULE:^CN", "RULE:^CN=(.*)/$1", "DEFAULT DEFAULT", "RULE:[a/y/", "RULE:(/x/",
+                              "RULE:x/y/l"}) {
         EXPECT_FALSE(CertificateNames::parse(rules).ok()) << rules;
     }
 }
