@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 #include <optional>
 
+#include "millrace/base/json_limits.h"
 #include "millrace/security/base64.h"
 #include "millrace/security/json_web_token.h"
 
@@ -28,7 +29,9 @@ std::string encode_part(const Json& object) {
     return encode_url_base64(ByteView(text));
 }
 
+/// Null for a text beyond the limits.
 Json parse_json(std::string_view text) {
+    if (!exceeded_json_limit(text).empty()) return {};
     return Json::parse(text.begin(), text.end(), nullptr, /*allow_exceptions=*/false);
 }
 
@@ -131,6 +134,7 @@ Result<std::string> make_assertion(const TokenAssertion& assertion, std::string_
     Json claims = Json::object();
     for (const auto& [name, value] : assertion.claims) claims[name] = value;
     if (!more.empty()) {
+        if (const std::string limit = exceeded_json_limit(more); !limit.empty()) return fault("it " + limit);
         const Json given = parse_json(more);
         const auto add = [&](const char* part, Json& to) {
             const auto found = given.is_object() ? given.find(part) : given.end();
@@ -176,6 +180,9 @@ TokenRequest make_token_request(const BearerSource& source, std::string_view ass
 }
 
 Result<std::string> token_in_answer(std::string_view body) {
+    if (const std::string limit = exceeded_json_limit(body); !limit.empty()) {
+        return fault("the issuer's answer " + limit);
+    }
     const Json answer = parse_json(body);
     for (const char* name : {"access_token", "id_token"}) {
         if (std::string token = trimmed(text_in(answer, name)); !token.empty()) return token;

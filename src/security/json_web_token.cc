@@ -7,6 +7,7 @@
 #include <optional>
 #include <utility>
 
+#include "millrace/base/json_limits.h"
 #include "millrace/security/base64.h"
 #include "security/public_key.h"
 
@@ -38,7 +39,9 @@ std::optional<std::vector<uint8_t>> decode_url(std::string_view text) {
     return decode_base64(plain);
 }
 
+/// Null for a text beyond the limits.
 Json parse_json(std::string_view text) {
+    if (!exceeded_json_limit(text).empty()) return {};
     return Json::parse(text.begin(), text.end(), nullptr, /*allow_exceptions=*/false);
 }
 
@@ -61,17 +64,49 @@ std::string text_or_empty(const Json& object, std::string_view name) {
     return text == nullptr ? std::string() : *text;
 }
 
+/// A part of a key. Issuers write it in either base64 alphabet, with or without
+/// padding and line breaks, and Kafka reads them all.
 std::vector<uint8_t> bytes_of(const Json& object, std::string_view name) {
-    const std::string* text = text_of(object, name);
-    return text == nullptr ? std::vector<uint8_t>() : decode_url(*text).value_or(std::vector<uint8_t>());
+    std::string text = text_or_empty(object, name);
+    std::erase_if(text, [](char c) { return c == ' ' || c == '\t' || c == '\r' || c == '\n'; });
+    std::replace(text.begin(), text.end(), '-', '+');
+    std::replace(text.begin(), text.end(), '_', '/');
+    return decode_base64(text).value_or(std::vector<uint8_t>());
+}
+
+/// Without the leading zeros that some issuers write.
+std::vector<uint8_t> key_number_of(const Json& object, std::string_view name) {
+    std::vector<uint8_t> bytes = bytes_of(object, name);
+    bytes.erase(bytes.begin(), std::find_if(bytes.begin(), bytes.end(), [](uint8_t byte) { return byte != 0; }));
+    return bytes;
+}
+
+/// RFC 7517, 4.2 and 4.3: "use" and "key_ops" each restrict a key if they are present.
+bool may_verify(const Json& entry) {
+    const std::string use = text_or_empty(entry, "use");
+    if (!use.empty() && use != "sig") return false;
+    const auto operations = entry.find("key_ops");
+    if (operations == entry.end() || operations->is_null()) return true;
+    return operations->is_array() && std::any_of(operations->begin(), operations->end(), [](const Json& one) {
+               const auto* text = one.get_ptr<const std::string*>();
+               return text != nullptr && *text == "verify";
+           });
+}
+
+/// The one algorithm that a key is restricted to; empty for none. Some issuers put the key's type into "alg".
+std::string algorithm_of(const Json& entry) {
+    std::string algorithm = text_or_empty(entry, "alg");
+    if (algorithm == text_or_empty(entry, "kty")) algorithm.clear();
+    return algorithm;
 }
 
 std::optional<PublicKey> read_key(const Json& entry) {
     const std::string kind = text_or_empty(entry, "kty");
-    auto key = kind == "RSA"  ? PublicKey::rsa(bytes_of(entry, "n"), bytes_of(entry, "e"))
-               : kind == "EC" ? PublicKey::elliptic(text_or_empty(entry, "crv"), bytes_of(entry, "x"),
-                                                    bytes_of(entry, "y"))
-                              : Result<PublicKey>(Status(Errc::Unsupported, "no public key"));
+    const std::string curve = text_or_empty(entry, "crv");
+    auto key = kind == "RSA"   ? PublicKey::rsa(key_number_of(entry, "n"), key_number_of(entry, "e"))
+               : kind == "EC"  ? PublicKey::elliptic(curve, key_number_of(entry, "x"), key_number_of(entry, "y"))
+               : kind == "OKP" ? PublicKey::edwards(curve, bytes_of(entry, "x"))
+                               : Result<PublicKey>(Status(Errc::Unsupported, "no public key"));
     return key.ok() ? std::optional(*std::move(key)) : std::nullopt;
 }
 
@@ -155,17 +190,30 @@ bool has_scopes(const Json& claims, const TokenRules& rules) {
 int64_t skew_ms(const TokenRules& rules) { return rules.clock_skew.millis(); }
 
 Status check_dates(const Json& claims, const TokenRules& rules, WallMs expires, WallMs now) {
-    if (rules.is_signed && !time_of(claims, "iat")) return fault("the token does not say when it was issued");
-    if (const auto begins = time_of(claims, "nbf"); begins && now.value + skew_ms(rules) < begins->value) {
+    for (const char* name : {"iat", "nbf"}) {
+        const auto found = claims.find(name);
+        if (found == claims.end() || found->is_null() || time_of(claims, name)) continue;
+        return fault("the token's claim '" + std::string(name) + "' is not a number of seconds since 1970");
+    }
+    const auto issued = time_of(claims, "iat");
+    const auto begins = time_of(claims, "nbf");
+    if (rules.is_signed && !issued) return fault("the token does not say when it was issued");
+    const int64_t latest = now.value + skew_ms(rules);
+    // Kafka compares "iat" with the clock only for unsigned tokens.
+    if ((begins && latest < begins->value) || (!rules.is_signed && issued && latest < issued->value)) {
         return fault("the token is not valid yet");
     }
     if (now.value >= expires.value + skew_ms(rules)) return fault("the token is over");
+    if ((issued && expires < *issued) || (begins && expires < *begins)) {
+        return fault("the token expires before it begins");
+    }
     return {};
 }
 
 }  // namespace
 
 Result<JsonWebKeys> JsonWebKeys::parse(std::string_view text) {
+    if (const std::string limit = exceeded_json_limit(text); !limit.empty()) return fault("it " + limit);
     const Json document = parse_json(text);
     const auto list = document.is_object() ? document.find("keys") : document.end();
     if (list == document.end() || !list->is_array()) {
@@ -174,16 +222,14 @@ Result<JsonWebKeys> JsonWebKeys::parse(std::string_view text) {
     if (list->size() > kKeysMax) return fault("more than " + std::to_string(kKeysMax) + " keys");
     JsonWebKeys result;
     for (const Json& entry : *list) {
-        if (!entry.is_object()) continue;
-        const std::string use = text_or_empty(entry, "use");
-        if (!use.empty() && use != "sig") continue;
+        if (!entry.is_object() || !may_verify(entry)) continue;
         if (auto key = read_key(entry)) {
             result.keys_.push_back(std::make_shared<const Key>(
-                Key{text_or_empty(entry, "kid"), text_or_empty(entry, "alg"), *std::move(key)}));
+                Key{text_or_empty(entry, "kid"), algorithm_of(entry), *std::move(key)}));
         }
     }
     if (result.keys_.empty()) {
-        return fault("it has no key for signatures: RSA of 2048 bits or more, P-256, P-384 or P-521");
+        return fault("it has no key for signatures: RSA of 2048 bits or more, P-256, P-384, P-521, Ed25519 or Ed448");
     }
     return result;
 }

@@ -136,7 +136,19 @@ Result<PublicKey> PublicKey::elliptic(std::string_view curve, const std::vector<
     return PublicKey(key, size);
 }
 
+Result<PublicKey> PublicKey::edwards(std::string_view curve, const std::vector<uint8_t>& x) {
+    const ErrorsCleared cleared;
+    if (curve != "Ed25519" && curve != "Ed448") return Status(Errc::Unsupported, "a curve that is not served");
+    EVP_PKEY* key = EVP_PKEY_new_raw_public_key(curve == "Ed448" ? EVP_PKEY_ED448 : EVP_PKEY_ED25519, nullptr,
+                                                x.data(), x.size());
+    if (key == nullptr) return Status(Errc::InvalidInput, "the key does not have the size of its curve");
+    PublicKey made(key, 0);
+    made.is_edwards_ = true;
+    return made;
+}
+
 bool PublicKey::serves(std::string_view algorithm) const {
+    if (is_edwards_) return algorithm == "EdDSA";
     if (coordinate_bytes_ == 0) {
         return (algorithm.starts_with("RS") || algorithm.starts_with("PS")) &&
                digest_of(algorithm) != nullptr;
@@ -150,8 +162,8 @@ bool PublicKey::proves(std::string_view algorithm, ByteView text, ByteView signa
     const ErrorsCleared cleared;
     const DigestContext context(EVP_MD_CTX_new());
     EVP_PKEY_CTX* key_context = nullptr;
-    if (!context || EVP_DigestVerifyInit(context.get(), &key_context, digest_of(algorithm), nullptr,
-                                         key_.get()) != 1) {
+    const EVP_MD* digest = is_edwards_ ? nullptr : digest_of(algorithm);
+    if (!context || EVP_DigestVerifyInit(context.get(), &key_context, digest, nullptr, key_.get()) != 1) {
         return false;
     }
     std::vector<uint8_t> der;

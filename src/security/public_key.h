@@ -1,7 +1,7 @@
 // src/security/public_key.h: one public key, and the signatures of JSON web tokens that it proves.
 //
-// RS, PS and ES with SHA-256, -384 and -512 (RFC 7518, section 3), by libcrypto. The kind of the key
-// decides which of them it may prove: a token cannot choose another one.
+// RS, PS and ES with SHA-256, -384 and -512 (RFC 7518, section 3) and EdDSA (RFC 8037), by libcrypto.
+// The kind of the key decides which of them it may prove: a token cannot choose another one.
 #pragma once
 
 #include <memory>
@@ -23,6 +23,8 @@ class PublicKey {
     /// "P-256", "P-384" or "P-521", and the coordinates of its point.
     static Result<PublicKey> elliptic(std::string_view curve, const std::vector<uint8_t>& x,
                                       const std::vector<uint8_t>& y);
+    /// "Ed25519" or "Ed448", and the bytes of its key.
+    static Result<PublicKey> edwards(std::string_view curve, const std::vector<uint8_t>& x);
 
     /// Whether signatures of this name ("RS256") can be this key's.
     bool serves(std::string_view algorithm) const;
@@ -33,7 +35,8 @@ class PublicKey {
     PublicKey(evp_pkey_st* key, size_t coordinate_bytes);
 
     std::shared_ptr<evp_pkey_st> key_;
-    size_t coordinate_bytes_ = 0;  // 0: RSA
+    size_t coordinate_bytes_ = 0;  // of an elliptic key, else 0
+    bool is_edwards_ = false;
 };
 
 }  // namespace millrace::security

@@ -1,6 +1,6 @@
 // include/millrace/security/json_web_token.h: what a signed token says, and whose signature it has.
 //
-// Pure: keys, rules and the time come in. Only RS, PS and ES signatures count, and the key's own kind
+// Pure: keys, rules and the time come in. Only RS, PS, ES and EdDSA signatures count, and the key's own kind
 // decides which of them; keys named inside a token (jku, jwk, x5u) are never looked at.
 // Sources: RFC 7515, 7517, 7519; BrokerJwtValidator, OAuthBearerUnsecuredJws (KIP-255, 768).
 #pragma once

@@ -8,6 +8,7 @@
 #include <openssl/evp.h>
 #include <openssl/rsa.h>
 
+#include <algorithm>
 #include <memory>
 #include <string>
 #include <vector>
@@ -172,7 +173,17 @@ TEST(JsonWebToken, WhatItMustSay) {
         {common + R"(,"sub":"bob","exp":1700000001.5)", "good for bob"},
         {common + R"(,"sub":"bob","exp":1699999971)", "good for bob"},  // within the skew
         {common + R"(,"sub":"bob","exp":1699999970)", "the token is over"},
-        {common + R"(,"sub":"bob","exp":1700000001,"nbf":1700000030)", "good for bob"},
+        {common + R"(,"sub":"bob","exp":1700000060,"nbf":1700000030)", "good for bob"},
+        {common + R"(,"sub":"bob","exp":1700000001,"nbf":1700000030)", "the token expires before it begins"},
+        {common + R"(,"sub":"bob","exp":1700000001,"nbf":null)", "good for bob"},
+        {common + R"(,"sub":"bob","exp":1700000001,"nbf":"1")",
+         "the token's claim 'nbf' is not a number of seconds since 1970"},
+        {common + R"(,"sub":"bob","exp":1700000001,"nbf":1700086400000)",
+         "the token's claim 'nbf' is not a number of seconds since 1970"},
+        {R"("iss":"https://issuer","aud":"kafka","sub":"bob","exp":1700000001,"iat":1700000002)",
+         "the token expires before it begins"},
+        {common + R"(,"sub":"bob","exp":1700000001,"x":)" + std::string(100, '[') + std::string(100, ']'),
+         "the token does not parse"},
         {common + R"(,"sub":"bob","exp":1700000001,"nbf":1700000031)", "the token is not valid yet"},
         {common + R"(,"sub":"bob")", "the token does not say when it is over"},
         {common + R"(,"sub":"bob","exp":"1700000001")", "the token does not say when it is over"},
@@ -208,8 +219,66 @@ TEST(JsonWebToken, Unsigned) {
     EXPECT_EQ(said(token(kNone, R"({"sub":"a","exp":1700000060,"scope":["kafka"]})")), "good for a");
     EXPECT_EQ(said(token(kNone, R"({"sub":"a","exp":1700000060,"scope":"kafkas"})")),
               "the token lacks a required scope");
+    EXPECT_EQ(said(token(kNone, R"({"sub":"a","iat":1700000001,"exp":1700000060,"scope":"kafka"})")),
+              "the token is not valid yet");
+    EXPECT_EQ(said(token(kNone, R"({"sub":"a","iat":"1","exp":1700000060,"scope":"kafka"})")),
+              "the token's claim 'iat' is not a number of seconds since 1970");
     EXPECT_NE(said(token(R"({"alg":"RS256"})", R"({"sub":"a","exp":1700000060,"scope":"kafka"})")), "good for a");
     EXPECT_NE(said(token(kNone, R"({"sub":"a","exp":1700000060,"scope":"kafka"})") + "eA"), "good for a");
+}
+
+TEST(JsonWebToken, SignedWithEd25519) {
+    const std::unique_ptr<EVP_PKEY, void (*)(EVP_PKEY*)> key(EVP_PKEY_Q_keygen(nullptr, nullptr, "ED25519"),
+                                                             EVP_PKEY_free);
+    std::vector<uint8_t> bytes(64);
+    size_t size = bytes.size();
+    ASSERT_EQ(EVP_PKEY_get_raw_public_key(key.get(), bytes.data(), &size), 1);
+    const auto keys =
+        JsonWebKeys::parse(R"({"keys":[{"kty":"OKP","crv":"Ed25519","x":")" + url64({bytes.data(), size}) + "\"}]}");
+    ASSERT_TRUE(keys.ok());
+    const std::string text =
+        url64(ByteView(std::string_view(R"({"alg":"EdDSA"})"))) + "." + url64(ByteView(std::string_view(kClaims)));
+    const std::unique_ptr<EVP_MD_CTX, void (*)(EVP_MD_CTX*)> context(EVP_MD_CTX_new(), EVP_MD_CTX_free);
+    ASSERT_EQ(EVP_DigestSignInit(context.get(), nullptr, nullptr, nullptr, key.get()), 1);
+    size = bytes.size();
+    ASSERT_EQ(EVP_DigestSign(context.get(), bytes.data(), &size, ByteView(text).data, text.size()), 1);
+    EXPECT_EQ(fault_of(check_token(text + "." + url64({bytes.data(), size}), *keys, rules(), kNow)), "good for alice");
+    bytes[0] ^= 1U;
+    EXPECT_EQ(fault_of(check_token(text + "." + url64({bytes.data(), size}), *keys, rules(), kNow)),
+              "the token's signature is wrong");
+}
+
+TEST(JsonWebKeys, NumbersInAnyBase64) {
+    for (const Issuer& issuer : {Issuer("RS256"), Issuer("ES256", "P-256")}) {
+        // The number with a zero in front, in the standard alphabet, padded and broken into lines.
+        const bool is_rsa = issuer.entry("k1").find("RSA") != std::string::npos;
+        const std::string usual = issuer.number(is_rsa ? OSSL_PKEY_PARAM_RSA_N : OSSL_PKEY_PARAM_EC_PUB_X);
+        std::string standard = usual;
+        std::replace(standard.begin(), standard.end(), '-', '+');
+        std::replace(standard.begin(), standard.end(), '_', '/');
+        std::vector<uint8_t> bytes = *decode_base64(standard);
+        bytes.insert(bytes.begin(), 2, 0);
+        std::string entry = issuer.entry("k1");
+        entry.replace(entry.find(usual), usual.size(), encode_base64({bytes.data(), bytes.size()}).insert(8, "\\n"));
+        const auto keys = JsonWebKeys::parse(R"({"keys":[)" + entry + "]}");
+        ASSERT_TRUE(keys.ok()) << entry;
+        EXPECT_EQ(fault_of(check_token(issuer.token(kClaims), *keys, rules(), kNow)), "good for alice");
+    }
+}
+
+TEST(JsonWebKeys, AKeyServesOnlyWhatItIsFor) {
+    const Issuer issuer("ES256", "P-256");
+    const auto verifies = [&](const std::string& members) {
+        const auto keys = JsonWebKeys::parse(R"({"keys":[{)" + members + "," + issuer.entry("k1").substr(1) + "]}");
+        return keys.ok() && check_token(issuer.token(kClaims), *keys, rules(), kNow).ok();
+    };
+    for (const char* good : {R"("key_ops":["sign","verify"])", R"("alg":"ES256")", R"("alg":"EC")"}) {
+        EXPECT_TRUE(verifies(good)) << good;
+    }
+    for (const char* bad : {R"("key_ops":["encrypt"])", R"("key_ops":[])", R"("key_ops":"verify")",
+                            R"("use":"enc")", R"("alg":"ECDH-ES")"}) {
+        EXPECT_FALSE(verifies(bad)) << bad;
+    }
 }
 
 TEST(JsonWebKeys, WhatIsNoSetOfKeys) {
@@ -220,7 +289,7 @@ TEST(JsonWebKeys, WhatIsNoSetOfKeys) {
         EXPECT_FALSE(JsonWebKeys::parse(text).ok()) << text;
     }
     const std::string nested(100'000, '[');
-    EXPECT_FALSE(JsonWebKeys::parse(nested).ok());
+    EXPECT_TRUE(JsonWebKeys::parse(nested).status().message().starts_with("it is nested deeper"));
     const auto mixed = JsonWebKeys::parse(R"({"keys":[{"kty":"oct"},)" + issuer.entry("a") + "]}");
     ASSERT_TRUE(mixed.ok());
     EXPECT_TRUE(mixed->has("a"));
