@@ -74,6 +74,10 @@ void Connection::close() {
 bool Connection::shake_hands() {
     const transport::StreamState state = stream_->shake_hands();
     if (state == transport::StreamState::Blocked) return false;
+    if (state == transport::StreamState::Ended) {  // a TCP probe, which is not worth a log line
+        close();
+        return false;
+    }
     std::string problem = stream_->problem();
     if (state == transport::StreamState::Open) {
         const auto subject = stream_->peer_subject();

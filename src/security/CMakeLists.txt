@@ -2,7 +2,8 @@ find_package(OpenSSL 3.0 REQUIRED)
 find_package(nlohmann_json REQUIRED)
 millrace_floor(security
     SOURCES authorizer.cc base64.cc bearer_source.cc bearer_tokens.cc host.cc sasl.cc sasl_bearer.cc scram_text.cc
-    SELDOM letter_case.cc
+    SELDOM certificate_status.cc
+           letter_case.cc
            java_regex_syntax.cc
            java_regex.cc
            certificate_names.cc client_login.cc connection_string.cc issuer_keys.cc jaas.cc json_web_token.cc

@@ -61,9 +61,9 @@ struct StoreTexts {
 };
 
 Result<TlsClientAuth> client_auth_of(const std::string& text) {
-    if (text.empty() || text == "none") return TlsClientAuth::None;
-    if (text == "requested") return TlsClientAuth::Requested;
-    if (text == "required") return TlsClientAuth::Required;
+    if (text.empty() || same_but_case(text, "none")) return TlsClientAuth::None;
+    if (same_but_case(text, "requested")) return TlsClientAuth::Requested;
+    if (same_but_case(text, "required")) return TlsClientAuth::Required;
     return fault("ssl.client.auth=" + text + " is none of required, requested and none");
 }
 
@@ -103,6 +103,11 @@ Result<TlsSettings> read_tls_settings(const KeyText& text_of) {
                      " is not known: https compares names, nothing switches that off");
     }
     settings.checks_host_name = !identification.empty();
+    const std::string weak = text("ssl.allow.weak.certificates");
+    settings.allows_weak_certificates = same_but_case(weak, "true");
+    if (!weak.empty() && !settings.allows_weak_certificates && !same_but_case(weak, "false")) {
+        return fault("ssl.allow.weak.certificates=" + weak + " is neither true nor false");
+    }
     const std::string factory = text("ssl.engine.factory.class");
     if (!factory.empty() && factory != "org.apache.kafka.common.security.ssl.DefaultSslEngineFactory" &&
         factory != "org.apache.kafka.common.security.ssl.CommonNameLoggingSslEngineFactory") {

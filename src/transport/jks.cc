@@ -124,7 +124,7 @@ Result<KeyOwner> open_key(ByteView sealed, std::string_view password) {
 
 }  // namespace
 
-Result<KeyStore> parse_jks(ByteView bytes, const StorePasswords& passwords) {
+Result<KeyStore> parse_jks(ByteView bytes, const StorePasswords& passwords, StoreUse use) {
     if (bytes.size < 12 + kShaBytes) return corrupt();
     const ByteView body = bytes.sub(0, bytes.size - kShaBytes);
     if (passwords.store) {  // Java reads trusted certificates without one, and then checks nothing
@@ -165,7 +165,9 @@ Result<KeyStore> parse_jks(ByteView bytes, const StorePasswords& passwords) {
         }
         const std::string& password =
             passwords.key ? *passwords.key : passwords.store ? *passwords.store : std::string();
-        MILLRACE_TRY_ASSIGN(entry.key, open_key(sealed, password));
+        if (use == StoreUse::Keys) {
+            MILLRACE_TRY_ASSIGN(entry.key, open_key(sealed, password));
+        }
         store.keys.push_back(std::move(entry));
     }
     return store;

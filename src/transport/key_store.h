@@ -26,16 +26,28 @@ struct StoredKey {
 struct KeyStore {
     std::vector<StoredKey> keys;
     std::vector<CertificateOwner> trusted;  // certificates without a key
+    bool is_truncated = false;              // PEM text that ends inside a block
 };
+
+/// The private keys of a trust store are not opened: StoredKey::key is null there.
+enum class StoreUse : uint8_t { Keys, Trust };
 
 struct StorePasswords {
     std::optional<std::string> store;
     std::optional<std::string> key;  // nothing: that of the store
 };
 
+/// Blocks. The Status does not name the file.
+Result<std::string> read_store_file(const std::string& path);
+
 /// Corrupt for what cannot be read, Permission for a wrong password. Messages name no secret.
 Result<KeyStore> parse_key_store(ByteView bytes, const StorePasswords& passwords);
-/// JKS alone.
-Result<KeyStore> parse_jks(ByteView bytes, const StorePasswords& passwords);
+/// Only `trusted` is filled, with what Java trusts: every certificate of a PEM file; of other stores the
+/// certificate entries, and the first certificate of each key entry, but not its issuers.
+Result<KeyStore> parse_trust_store(ByteView bytes, const std::optional<std::string>& password);
+
+/// One format each.
+Result<KeyStore> parse_jks(ByteView bytes, const StorePasswords& passwords, StoreUse use);
+Result<KeyStore> parse_pkcs12(ByteView bytes, const StorePasswords& passwords, StoreUse use);
 
 }  // namespace millrace::transport

@@ -19,6 +19,8 @@
 
 #include "millrace/transport/tls_context.h"
 #include "transport/distinguished_name.h"
+#include "transport/host_name.h"
+#include "transport/peer_trust.h"
 #include "transport/tls_problem.h"
 
 namespace millrace::transport {
@@ -34,6 +36,13 @@ constexpr uint8_t kHandshakeRecord = 22;
 constexpr uint8_t kClientHello = 1;
 
 bool would_block(int error) { return error == EAGAIN || error == EWOULDBLOCK; }
+
+/// Whether the peer closed or reset the connection without having sent a byte that is still unread.
+bool left_in_silence(int descriptor) {
+    char byte = 0;
+    const ssize_t n = ::recv(descriptor, &byte, 1, MSG_PEEK);
+    return n == 0 || (n < 0 && errno == ECONNRESET);
+}
 
 /// What a client's first message says of its size, once that is there: OpenSSL takes as much memory at once. 0 for
 /// what is none; it finds out by itself.
@@ -94,6 +103,7 @@ void Stream::close() {
     context_.reset();
     sealed_ = {};
     sealed_sent_ = 0;
+    awaits_verdict_ = false;
     problem_.clear();
     if (descriptor_ >= 0) ::close(descriptor_);
     descriptor_ = -1;
@@ -119,19 +129,12 @@ Status Stream::encrypt(std::shared_ptr<const TlsContext> context, const std::str
         return {};
     }
     SSL_set_connect_state(tls_);
+    const std::string name = certificate_form_of(peer_name);
     std::array<uint8_t, sizeof(in6_addr)> address{};
-    const bool is_address = ::inet_pton(AF_INET, peer_name.c_str(), address.data()) == 1 ||
-                            ::inet_pton(AF_INET6, peer_name.c_str(), address.data()) == 1;
-    if (!is_address && !peer_name.empty()) SSL_set_tlsext_host_name(tls_, peer_name.c_str());
-    if (!context_->checks_host_name()) return {};
-    X509_VERIFY_PARAM* rules = SSL_get0_param(tls_);
-    X509_VERIFY_PARAM_set_hostflags(rules, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
-    const int known = is_address ? X509_VERIFY_PARAM_set1_ip_asc(rules, peer_name.c_str())
-                                 : X509_VERIFY_PARAM_set1_host(rules, peer_name.c_str(), 0);
-    if (known != 1 || peer_name.empty()) {
-        return {Errc::InvalidInput, "'" + peer_name + "' is no name that a certificate can hold"};
-    }
-    return {};
+    const bool is_address = ::inet_pton(AF_INET, name.c_str(), address.data()) == 1 ||
+                            ::inet_pton(AF_INET6, name.c_str(), address.data()) == 1;
+    if (!is_address && !name.empty()) SSL_set_tlsext_host_name(tls_, name.c_str());
+    return context_->checks_host_name() ? expect_host(tls_, peer_name) : Status();
 }
 
 /// What a call of OpenSSL without success means.
@@ -144,8 +147,22 @@ StreamState Stream::fail_tls(int result, const char* doing) {
         case SSL_ERROR_SYSCALL:
             return fail(std::string(doing) + ": " +
                         (error == 0 ? "the peer closed the connection" : std::strerror(error)));
-        default: return fail(std::string(doing) + ": " + tls_problem(tls_));
+        default: return fail(std::string(awaits_verdict_ ? "TLS handshake" : doing) + ": " + tls_problem(tls_));
     }
+}
+
+/// A server that refuses this client's certificate sends an alert and closes, so a write can fail before
+/// the alert is read.
+StreamState Stream::fail_send(int error) {
+    if (awaits_verdict_ && !problem_.empty()) return StreamState::Broken;
+    if (awaits_verdict_) {
+        char byte = 0;
+        size_t bytes = 0;
+        ERR_clear_error();
+        const int result = SSL_peek_ex(tls_, &byte, 1, &bytes);
+        if (result != 1 && SSL_get_error(tls_, result) == SSL_ERROR_SSL) return fail_tls(result, "write");
+    }
+    return fail(std::strerror(error));
 }
 
 StreamState Stream::shake_hands() {
@@ -153,6 +170,9 @@ StreamState Stream::shake_hands() {
     if (SSL_in_before(tls_) == 1 && context_->side() == TlsSide::Server) {
         const std::optional<size_t> size = hello_bytes(descriptor_);
         if (!size) return StreamState::Blocked;
+        if (*size == 0 && BIO_number_read(SSL_get_rbio(tls_)) == 0 && left_in_silence(descriptor_)) {
+            return StreamState::Ended;
+        }
         if (*size > static_cast<size_t>(SSL_get_max_cert_list(tls_))) {
             return fail("TLS handshake: a ClientHello of " + std::to_string(*size) + " bytes");
         }
@@ -163,11 +183,16 @@ StreamState Stream::shake_hands() {
     StreamState state = result == 1 ? StreamState::Open : fail_tls(result, "TLS handshake");
     // Not before: who is nobody yet gets room for one record.
     if (state == StreamState::Open) SSL_set_default_read_buffer_len(tls_, kReadBytes);
+    awaits_verdict_ = state == StreamState::Open && context_->side() == TlsSide::Client;
     // An alert tells the peer why.
     const std::string problem = problem_;
     const StreamState sent = flush();
     if (state == StreamState::Broken) problem_ = problem;
     if (state == StreamState::Ended) state = fail("TLS handshake: the peer closed the connection");
+    if (state == StreamState::Broken && context_->side() == TlsSide::Client &&
+        BIO_number_read(SSL_get_rbio(tls_)) == 0) {
+        problem_ += "; it has sent nothing, so it is stopping, refuses connections or does not use TLS on this port";
+    }
     return sent == StreamState::Broken ? sent : state;
 }
 
@@ -210,6 +235,7 @@ Stream::Moved Stream::read_sealed(const iovec* parts, size_t count) {
                 if (sealed_.size() > sealed_sent_) static_cast<void>(flush());
                 return moved;
             }
+            awaits_verdict_ = false;
             at += bytes;
             moved.bytes += bytes;
         }
@@ -300,7 +326,7 @@ StreamState Stream::flush() {
             continue;
         }
         if (errno == EINTR) continue;
-        return would_block(errno) ? StreamState::Blocked : fail(std::strerror(errno));
+        return would_block(errno) ? StreamState::Blocked : fail_send(errno);
     }
     sealed_sent_ = 0;
     if (sealed_.capacity() > kSealedBytesKept) {

@@ -6,15 +6,16 @@
 #include <openssl/x509v3.h>
 
 #include <algorithm>
-#include <cerrno>
 #include <cstring>
-#include <fstream>
+#include <limits>
 #include <optional>
 #include <utility>
 
 #include "millrace/base/sha2.h"
+#include "transport/certificate_dates.h"
 #include "transport/distinguished_name.h"
 #include "transport/key_store.h"
+#include "transport/peer_trust.h"
 #include "transport/tls_problem.h"
 
 namespace millrace::transport {
@@ -28,24 +29,48 @@ constexpr long kHandshakeMessageBytesMax = 32L << 10;
 
 struct Protocol {
     const char* name;
-    uint64_t switched_off;
+    int version;
 };
-constexpr Protocol kProtocols[] = {{"TLSv1", SSL_OP_NO_TLSv1},
-                                   {"TLSv1.1", SSL_OP_NO_TLSv1_1},
-                                   {"TLSv1.2", SSL_OP_NO_TLSv1_2},
-                                   {"TLSv1.3", SSL_OP_NO_TLSv1_3}};
+constexpr Protocol kProtocols[] = {{"TLSv1.3", TLS1_3_VERSION},  // the newest first
+                                   {"TLSv1.2", TLS1_2_VERSION},
+                                   {"TLSv1.1", TLS1_1_VERSION},
+                                   {"TLSv1", TLS1_VERSION}};
 
-Result<std::string> read_file(const std::string& path) {
-    std::ifstream file(path, std::ios::binary);
-    std::string text;
-    if (file) {
-        text.resize(kStoreBytesMax + 1);
-        file.read(text.data(), static_cast<std::streamsize>(text.size()));
-        text.resize(static_cast<size_t>(file.gcount()));
+/// The bytes of one store, and its name in messages.
+struct StoreText {
+    std::string name;
+    std::string bytes;
+
+    Status named(const Status& status) const { return {status.errc(), name + ": " + status.message()}; }
+};
+
+Result<StoreText> read_store(const std::string& key, const std::string& location, const std::string& inlined) {
+    if (location.empty()) return StoreText{"the PEM text of " + key, inlined};
+    StoreText store{key + ".location=" + location, {}};
+    auto read = read_store_file(location);
+    if (!read.ok()) return store.named(read.status());
+    store.bytes = *std::move(read);
+    return store;
+}
+
+struct StoreTexts {
+    StoreText keys;
+    StoreText trust;
+
+    std::string fingerprint() const {
+        const std::string all = std::to_string(keys.bytes.size()) + ":" + keys.bytes + trust.bytes;
+        const std::vector<uint8_t> digest = sha2(ShaKind::Sha256, ByteView(all));
+        return {digest.begin(), digest.end()};
     }
-    if (!file.is_open() || file.bad()) return {Errc::NotFound, std::strerror(errno)};
-    if (text.size() > kStoreBytesMax) return {Errc::LimitExceeded, "it is too large for a store of keys"};
-    return text;
+};
+
+Result<StoreTexts> read_texts(const TlsSettings& settings) {
+    StoreTexts texts;
+    MILLRACE_TRY_ASSIGN(texts.keys, read_store("ssl.keystore", settings.keystore_location,
+                                               settings.keystore_certificate_chain + settings.keystore_key));
+    MILLRACE_TRY_ASSIGN(texts.trust, read_store("ssl.truststore", settings.truststore_location,
+                                                settings.truststore_certificates));
+    return texts;
 }
 
 /// Both stores as they were read, and the hash of their bytes.
@@ -53,59 +78,33 @@ struct Stores {
     KeyStore keys;
     KeyStore trust;
     std::string fingerprint;
+    std::string truncated;  // the name of one that is
 };
 
-Result<KeyStore> read_store(const char* key, const std::string& location, const std::string& inlined,
-                            const StorePasswords& passwords, std::string& all_bytes) {
-    if (location.empty() && inlined.empty()) return KeyStore();
-    const std::string where = location.empty() ? std::string("the PEM text of ") + key
-                                               : std::string(key) + ".location=" + location;
-    std::string text = inlined;
-    if (!location.empty()) {
-        auto read = read_file(location);
-        if (!read.ok()) return {read.status().errc(), where + ": " + read.status().message()};
-        text = *std::move(read);
-    }
-    all_bytes += std::to_string(text.size()) + ":" + text;
-    auto store = parse_key_store(ByteView(text), passwords);
-    if (!store.ok()) return {store.status().errc(), where + ": " + store.status().message()};
-    return store;
-}
-
 Result<Stores> read_stores(const TlsSettings& settings) {
+    MILLRACE_TRY_ASSIGN(const StoreTexts texts, read_texts(settings));
     Stores stores;
-    std::string bytes;
-    MILLRACE_TRY_ASSIGN(
-        stores.keys,
-        read_store("ssl.keystore", settings.keystore_location,
-                   settings.keystore_certificate_chain + settings.keystore_key,
-                   {settings.keystore_password, settings.key_password}, bytes));
-    if (settings.has_keystore() && stores.keys.keys.empty()) {
-        return {Errc::Corrupt, "ssl.keystore: it holds certificates, but no private key"};
+    stores.fingerprint = texts.fingerprint();
+    if (settings.has_keystore()) {
+        auto keys = parse_key_store(ByteView(texts.keys.bytes), {settings.keystore_password, settings.key_password});
+        if (!keys.ok()) return texts.keys.named(keys.status());
+        if (keys->keys.empty()) return {Errc::Corrupt, "ssl.keystore: it holds certificates, but no private key"};
+        if (keys->is_truncated) stores.truncated = texts.keys.name;
+        stores.keys = *std::move(keys);
     }
-    MILLRACE_TRY_ASSIGN(stores.trust, read_store("ssl.truststore", settings.truststore_location,
-                                                 settings.truststore_certificates,
-                                                 {settings.truststore_password, std::nullopt}, bytes));
-    if (settings.has_truststore() && stores.trust.trusted.empty()) {
-        // A file with a key says whom its owner trusts, too.
-        for (StoredKey& entry : stores.trust.keys) {
-            for (auto& certificate : entry.chain) stores.trust.trusted.push_back(std::move(certificate));
-        }
-        if (stores.trust.trusted.empty()) {
-            return {Errc::Corrupt, "ssl.truststore: it holds no certificate"};
-        }
+    if (settings.has_truststore()) {
+        auto trusted = parse_trust_store(ByteView(texts.trust.bytes), settings.truststore_password);
+        if (!trusted.ok()) return texts.trust.named(trusted.status());
+        if (trusted->is_truncated) stores.truncated = texts.trust.name;
+        stores.trust = *std::move(trusted);
     }
-    const std::vector<uint8_t> digest = sha2(ShaKind::Sha256, ByteView(bytes));
-    stores.fingerprint.assign(digest.begin(), digest.end());
     return stores;
 }
 
+/// OpenSSL's clients offer one range of versions. A list with a gap keeps the part above the gap; the
+/// rest is older than TLS 1.2, which Java does not use either.
 Status allow_protocols(SSL_CTX* context, const std::vector<std::string>& names) {
     if (names.empty()) return {};
-    uint64_t off = 0;
-    for (const Protocol& protocol : kProtocols) {
-        if (std::find(names.begin(), names.end(), protocol.name) == names.end()) off |= protocol.switched_off;
-    }
     for (const std::string& name : names) {
         const bool known = std::any_of(std::begin(kProtocols), std::end(kProtocols),
                                        [&](const Protocol& one) { return name == one.name; });
@@ -114,7 +113,15 @@ Status allow_protocols(SSL_CTX* context, const std::vector<std::string>& names) 
                                         "TLSv1.3 are"};
         }
     }
-    SSL_CTX_set_options(context, off);
+    const auto is_listed = [&](const Protocol& one) {
+        return std::find(names.begin(), names.end(), one.name) != names.end();
+    };
+    const Protocol* newest = std::find_if(std::begin(kProtocols), std::end(kProtocols), is_listed);
+    const Protocol* oldest = std::find_if_not(newest, std::end(kProtocols), is_listed) - 1;
+    SSL_CTX_set_max_proto_version(context, newest->version);
+    if (oldest->version > SSL_CTX_get_min_proto_version(context)) {
+        SSL_CTX_set_min_proto_version(context, oldest->version);
+    }
     return {};
 }
 
@@ -141,6 +148,23 @@ Status allow_ciphers(SSL_CTX* context, const std::vector<std::string>& names) {
     return {};
 }
 
+/// Why OpenSSL has just refused a key entry.
+std::string refusal_of_key(const StoredKey& entry) {
+    const int reason = ERR_GET_REASON(ERR_peek_last_error());
+    if (reason == SSL_R_PRIVATE_KEY_MISMATCH) return "its private key does not belong to its certificate";
+    const bool for_key = reason == SSL_R_EE_KEY_TOO_SMALL || reason == SSL_R_CA_KEY_TOO_SMALL;
+    if (!for_key && reason != SSL_R_CA_MD_TOO_WEAK) return tls_problem();
+    const auto strength = [for_key](const CertificateOwner& certificate) {
+        if (for_key) return EVP_PKEY_get_security_bits(X509_get0_pubkey(certificate.get()));
+        int bits = 0;
+        X509_get_signature_info(certificate.get(), nullptr, nullptr, &bits, nullptr);
+        return X509_self_signed(certificate.get(), 0) == 1 ? std::numeric_limits<int>::max() : bits;
+    };
+    const auto weakest = std::min_element(entry.chain.begin(), entry.chain.end(),
+                                          [&](const auto& a, const auto& b) { return strength(a) < strength(b); });
+    return weakness_of(weakest->get(), for_key);
+}
+
 Status show_keys(SSL_CTX* context, const KeyStore& store) {
     for (const StoredKey& entry : store.keys) {
         if (entry.chain.empty()) return {Errc::Corrupt, "ssl.keystore: its private key has no certificate"};
@@ -151,20 +175,20 @@ Status show_keys(SSL_CTX* context, const KeyStore& store) {
         sk_X509_free(rest);
         if (taken == 1) continue;
         if (ERR_GET_REASON(ERR_peek_last_error()) == SSL_R_NOT_REPLACING_CERTIFICATE) continue;
-        return {Errc::Corrupt, "ssl.keystore: " + tls_problem()};
+        return {Errc::Corrupt, "ssl.keystore: " + refusal_of_key(entry)};
     }
     return {};
 }
 
-Status trust(SSL_CTX* context, const KeyStore& store, bool is_server) {
-    if (store.trusted.empty()) {
+Status trust(SSL_CTX* context, const std::vector<CertificateOwner>& anchors, bool is_server) {
+    if (anchors.empty()) {
         if (SSL_CTX_set_default_verify_paths(context) == 1) return {};
         return {Errc::NotFound, "the system has no certificates to trust (package ca-certificates)"};
     }
     X509_STORE* trusted = SSL_CTX_get_cert_store(context);
     // Java trusts what is in the store, whoever signed it.
     X509_STORE_set_flags(trusted, X509_V_FLAG_PARTIAL_CHAIN);
-    for (const CertificateOwner& certificate : store.trusted) {
+    for (const CertificateOwner& certificate : anchors) {
         if (X509_STORE_add_cert(trusted, certificate.get()) != 1) {
             return {Errc::Corrupt, "ssl.truststore: " + tls_problem()};
         }
@@ -229,11 +253,15 @@ Result<std::shared_ptr<const TlsContext>> TlsContext::make(const TlsSettings& se
     SSL_CTX_set_read_ahead(context, 1);
     SSL_CTX_set_dh_auto(context, 1);
     SSL_CTX_set_max_cert_list(context, kHandshakeMessageBytesMax);
+    made->trust_ = std::make_shared<PeerTrust>();
+    made->trust_->anchors = std::move(stores.trust.trusted);
+    made->trust_->allows_weak = settings.allows_weak_certificates;
+    install_peer_trust(context, *made->trust_);
     MILLRACE_TRY(allow_protocols(context, settings.protocols));
     MILLRACE_TRY(allow_ciphers(context, settings.cipher_suites));
     MILLRACE_TRY(show_keys(context, stores.keys));
     const int mode = verify_mode(side, settings.client_auth);
-    if (mode != SSL_VERIFY_NONE) MILLRACE_TRY(trust(context, stores.trust, is_server));
+    if (mode != SSL_VERIFY_NONE) MILLRACE_TRY(trust(context, made->trust_->anchors, is_server));
     SSL_CTX_set_verify(context, mode, nullptr);
     if (is_server) {
         // Without it a client that comes again with its certificate would be refused.
@@ -246,11 +274,17 @@ Result<std::shared_ptr<const TlsContext>> TlsContext::make(const TlsSettings& se
     }
     if (!stores.keys.keys.empty()) {
         for (const StoredKey& entry : stores.keys.keys) made->facts_.entries.push_back(entry_of(entry.chain.front().get()));
-        for (const auto& trusted : stores.keys.trusted) made->facts_.entries.push_back(entry_of(trusted.get()));
         made->facts_.subject = java_name(X509_get_subject_name(stores.keys.keys.front().chain.front().get()));
     }
+    made->facts_.dates = dates_of(stores.keys.keys, made->trust_->anchors);
+    made->facts_.truncated_store = std::move(stores.truncated);
     made->fingerprint_ = std::move(stores.fingerprint);
     return std::shared_ptr<const TlsContext>(made);
+}
+
+Result<std::string> stores_fingerprint(const TlsSettings& settings) {
+    MILLRACE_TRY_ASSIGN(const StoreTexts texts, read_texts(settings));
+    return texts.fingerprint();
 }
 
 Status try_handshake(const TlsContext& server, const TlsContext& client, const std::string& server_name) {
@@ -270,13 +304,7 @@ Status try_handshake(const TlsContext& server, const TlsContext& client, const s
     SSL_set_bio(other.get(), to_other, to_one);
     SSL_set_accept_state(one.get());
     SSL_set_connect_state(other.get());
-    if (!server_name.empty() && client.checks_host_name()) {
-        X509_VERIFY_PARAM* rules = SSL_get0_param(other.get());
-        // A number is no name, and the reverse: one of the two takes it.
-        if (X509_VERIFY_PARAM_set1_ip_asc(rules, server_name.c_str()) != 1) {
-            X509_VERIFY_PARAM_set1_host(rules, server_name.c_str(), 0);
-        }
-    }
+    if (!server_name.empty() && client.checks_host_name()) MILLRACE_TRY(expect_host(other.get(), server_name));
     for (int round = 0; round < kRoundsMax; ++round) {
         bool done = true;
         for (SSL* side : {other.get(), one.get()}) {

@@ -19,7 +19,12 @@ const char* cause_of(int reason) {
         case SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE: return "the client showed no certificate";
         case SSL_R_TLSV13_ALERT_CERTIFICATE_REQUIRED:
             return "the peer wants a certificate, and this side has none (ssl.keystore.location)";
+        case SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED:
+            return "the peer refuses this side's certificate: it has expired";
+        case SSL_R_SSLV3_ALERT_UNSUPPORTED_CERTIFICATE:
+            return "the peer refuses this side's certificate: its extended key usage does not allow this use";
         case SSL_R_TLSV1_ALERT_UNKNOWN_CA:
+            return "the peer refuses this side's certificate: the peer's trust store lacks its issuer";
         case SSL_R_SSLV3_ALERT_CERTIFICATE_UNKNOWN:
         case SSL_R_SSLV3_ALERT_BAD_CERTIFICATE:
             return "the peer refuses this side's certificate: whoever signed it, its dates, or the names in it";
@@ -34,8 +39,10 @@ std::string tls_problem(const ssl_st* tls) {
     const int reason = ERR_GET_REASON(error);
     if (tls != nullptr && ERR_GET_LIB(error) == ERR_LIB_SSL) {
         if (reason == SSL_R_CERTIFICATE_VERIFY_FAILED) {
+            const char* detail = nullptr;  // left by peer_trust.cc
+            const bool has_detail = ERR_GET_LIB(ERR_peek_error_data(&detail, nullptr)) == ERR_LIB_USER;
             return std::string("the peer's certificate is refused: ") +
-                   X509_verify_cert_error_string(SSL_get_verify_result(tls));
+                   (has_detail ? detail : X509_verify_cert_error_string(SSL_get_verify_result(tls)));
         }
         if (const char* cause = cause_of(reason)) return cause;
     }

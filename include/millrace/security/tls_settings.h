@@ -32,6 +32,7 @@ struct TlsSettings {
     std::vector<std::string> protocols;      // "TLSv1.2"; empty: what the library allows
     std::vector<std::string> cipher_suites;  // IANA's names; empty: the library's choice
     bool checks_host_name = true;            // of peers that this side connects to
+    bool allows_weak_certificates = false;   // SHA-1 signatures and RSA keys from 1,024 bits
 
     bool has_keystore() const { return !keystore_location.empty() || !keystore_key.empty(); }
     bool has_truststore() const {

@@ -52,7 +52,8 @@ class Stream {
     /// compared with the certificate where the context says so.
     Status encrypt(std::shared_ptr<const TlsContext> context, const std::string& peer_name = {});
     bool is_encrypted() const { return tls_ != nullptr; }
-    /// Goes on with the handshake: Open when it is done, which plain streams are at once.
+    /// Goes on with the handshake: Open when it is done, which plain streams are at once. Ended: a client
+    /// left before its first byte, as TCP probes do.
     StreamState shake_hands();
     /// The subject of the peer's certificate as Java prints it; nothing when it showed none.
     std::optional<std::string> peer_subject() const;
@@ -66,13 +67,15 @@ class Stream {
     /// Open when everything that write() took has left.
     StreamState flush();
 
-    /// What went wrong, in one line.
+    /// What went wrong, in one line. It begins with "TLS handshake: " also where a client learns only from a
+    /// later read or write that the server has refused its certificate, as with TLS 1.3.
     const std::string& problem() const { return problem_; }
 
   private:
     friend struct SealedOutput;
     StreamState fail(std::string problem);
     StreamState fail_tls(int result, const char* doing);
+    StreamState fail_send(int error);
     Moved read_sealed(const iovec* parts, size_t count);
     Moved write_sealed(const iovec* parts, size_t count);
 
@@ -81,6 +84,7 @@ class Stream {
     ssl_st* tls_ = nullptr;
     std::vector<char> sealed_;  // on its way to the socket
     size_t sealed_sent_ = 0;
+    bool awaits_verdict_ = false;  // a client whose handshake is done, and that has read no data yet
     std::string problem_;
 };
 

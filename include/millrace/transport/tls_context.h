@@ -13,11 +13,14 @@
 #include <vector>
 
 #include "millrace/base/result.h"
+#include "millrace/security/certificate_status.h"
 #include "millrace/security/tls_settings.h"
 
 struct ssl_ctx_st;
 
 namespace millrace::transport {
+
+struct PeerTrust;
 
 enum class TlsSide : uint8_t { Server, Client };
 
@@ -29,8 +32,10 @@ struct StoreFacts {
         std::string subject;                         // "CN=kafka1, O=Ex"
         std::vector<std::string> alternative_names;  // "[2, kafka1]": 2 for DNS, 7 for addresses; sorted
     };
-    std::vector<Entry> entries;
+    std::vector<Entry> entries;  // one for each key
     std::string subject;  // of the first key's certificate, as principals have it: "CN=kafka1,O=Ex"
+    std::vector<security::CertificateDates> dates;
+    std::string truncated_store;  // names a store whose PEM text ends inside a block; empty: none
 };
 
 class TlsContext {
@@ -57,7 +62,11 @@ class TlsContext {
     bool checks_host_name_ = true;
     StoreFacts facts_;
     std::string fingerprint_;
+    std::shared_ptr<PeerTrust> trust_;  // read by OpenSSL's callbacks
 };
+
+/// The fingerprint that a context made now would have. Reads the files, but does not parse them.
+Result<std::string> stores_fingerprint(const security::TlsSettings& settings);
 
 /// The context in force. May be asked and changed from any thread.
 class TlsContextSlot {

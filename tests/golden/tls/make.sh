@@ -23,3 +23,15 @@ cat key.pem certificate.pem > plain.pem
 openssl req -x509 -key key.pem -days 36500 -utf8 -multivalue-rdn -out names.pem \
     -subj '/C=DE/street=A 1/emailAddress=a@b.c/O=Ex+OU=K #1/UID=u;1/serialNumber=77/CN= a=b<c>"Käfer" '
 rm key.pem locked-key.pem
+# A key with its issuer, and stores that add a second key and a trusted certificate to it.
+made=(-x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 36500)
+for name in company partner; do openssl req "${made[@]}" -subj /CN=$name -keyout $name.key -out $name.crt; done
+openssl req "${made[@]}" -subj /CN=signed -CA company.crt -CAkey company.key -keyout signed.key -out signed.crt
+openssl pkcs12 -export -inkey signed.key -in signed.crt -certfile company.crt -name signed \
+    -passout pass:store-secret -out signed.p12
+cp java.p12 several.p12
+import=(-importkeystore -srcstorepass store-secret -deststorepass store-secret)
+keytool "${import[@]}" -srckeystore signed.p12 -destkeystore several.p12
+keytool -importcert -noprompt -alias partner -file partner.crt -storepass store-secret -keystore several.p12
+keytool "${import[@]}" -srckeystore several.p12 -destkeystore several.jks -deststoretype JKS
+rm ./*.key ./*.crt

@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include <fstream>
+#include <set>
 #include <sstream>
 
 #include "millrace/base/rng.h"
@@ -60,6 +61,52 @@ TEST(KeyStore, TrustStoresHoldCertificatesAlone) {
         EXPECT_EQ(subject(store->trusted.front().get()), kSubject);
     }
     EXPECT_TRUE(parse(golden("trust.jks"), {}).ok()) << "Java reads it without a password, too";
+}
+
+std::vector<std::string> subjects(const std::vector<CertificateOwner>& certificates) {
+    std::vector<std::string> names;
+    names.reserve(certificates.size());
+    for (const CertificateOwner& one : certificates) names.push_back(subject(one.get()));
+    return names;
+}
+
+TEST(KeyStore, EachKeyHasItsOwnChain) {
+    for (const char* name : {"several.p12", "several.jks"}) {
+        SCOPED_TRACE(name);
+        const auto store = parse(golden(name), {"store-secret", std::nullopt});
+        ASSERT_TRUE(store.ok()) << store.status().message();
+        std::set<std::vector<std::string>> chains;
+        for (const StoredKey& entry : store->keys) {
+            chains.insert(subjects(entry.chain));
+            EXPECT_EQ(X509_check_private_key(entry.chain.front().get(), entry.key.get()), 1);
+        }
+        EXPECT_EQ(chains, (std::set<std::vector<std::string>>{{"CN=signed", "CN=company"}, {kSubject}}));
+        EXPECT_EQ(subjects(store->trusted), std::vector<std::string>{"CN=partner"});
+    }
+}
+
+TEST(KeyStore, OfAKeyEntryOnlyItsOwnCertificateIsTrusted) {
+    const auto trusted = [](const char* name) {
+        const auto store = parse_trust_store(ByteView(golden(name)), "store-secret");
+        EXPECT_TRUE(store.ok()) << name << ": " << store.status().message();
+        const auto names = store.ok() ? subjects(store->trusted) : std::vector<std::string>();
+        return std::set<std::string>(names.begin(), names.end());
+    };
+    EXPECT_EQ(trusted("signed.p12"), std::set<std::string>{"CN=signed"});
+    for (const char* name : {"several.p12", "several.jks"}) {
+        EXPECT_EQ(trusted(name), (std::set<std::string>{"CN=signed", "CN=partner", kSubject})) << name;
+    }
+    // The password of the key is not needed.
+    EXPECT_EQ(trusted("separate.jks"), std::set<std::string>{kSubject});
+    EXPECT_EQ(trusted("locked.pem"), std::set<std::string>{kSubject});
+}
+
+TEST(KeyStore, NoticesPemThatIsCutOff) {
+    const std::string whole = golden("plain.pem") + golden("names.pem");
+    EXPECT_FALSE(parse(whole, {})->is_truncated);
+    for (const size_t missing : {3U, 30U, 300U}) {
+        EXPECT_TRUE(parse(whole.substr(0, whole.size() - missing), {})->is_truncated) << missing;
+    }
 }
 
 TEST(KeyStore, AWrongPasswordIsToldFromADamagedFile) {

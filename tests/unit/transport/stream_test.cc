@@ -151,6 +151,76 @@ TEST(Stream, RefusesStrangersAndOtherNames) {
     EXPECT_TRUE(trusted.shake_hands());
 }
 
+TEST(Stream, MatchesHostNamesAsJavaDoes) {
+    const auto accepts = [](const std::string& common_name, const std::vector<std::string>& hosts,
+                            const std::string& dialled) {
+        const Credential own = *make_certificate(authority(), common_name, hosts, validity());
+        TlsSettings server = settings("node");
+        server.keystore_key = own.key;
+        server.keystore_certificate_chain = own.certificate;
+        Pair pair;
+        pair.encrypt(server, settings("client"), dialled);
+        const bool accepted = pair.shake_hands();
+        EXPECT_EQ(try_handshake(*context(server, TlsSide::Server), *context(settings("client"), TlsSide::Client),
+                                dialled).ok(), accepted) << dialled;
+        return accepted;
+    };
+    EXPECT_TRUE(accepts("node", {"kafka-0.kafka.svc"}, "kafka-0.kafka.svc."));
+    EXPECT_TRUE(accepts("node", {"*.kafka"}, "kafka-0.kafka"));
+    EXPECT_TRUE(accepts("node", {"::1"}, "[::1]"));
+    EXPECT_TRUE(accepts("kafka", {"10.0.0.1"}, "kafka")) << "the common name counts where there is no DNS name";
+    EXPECT_FALSE(accepts("kafka", {"other"}, "kafka"));
+    EXPECT_FALSE(accepts("10.0.0.1", {}, "10.0.0.1")) << "an address must be an alternative name";
+}
+
+TEST(Stream, IgnoresTheDatesOfTrustedCertificatesOnly) {
+    const Validity past{std::time(nullptr) - int64_t{10} * 86'400, 2};
+    const Credential old_authority = *make_authority("expired authority", past);
+    const Credential expired = *make_certificate(authority(), "expired", {"localhost"}, past);
+    const auto problem = [](const Credential& own, const std::string& trusted) {
+        TlsSettings server = settings("node");
+        server.keystore_key = own.key;
+        server.keystore_certificate_chain = own.certificate;
+        TlsSettings client = settings("client");
+        client.truststore_certificates = trusted;
+        Pair pair;
+        pair.encrypt(server, client);
+        return pair.shake_hands() ? "" : pair.client.problem();
+    };
+    EXPECT_EQ(problem(*make_certificate(old_authority, "node", {"localhost"}, validity()), old_authority.certificate),
+              "");
+    EXPECT_EQ(problem(expired, expired.certificate), "");
+    EXPECT_EQ(problem(expired, authority().certificate),
+              "TLS handshake: the peer's certificate is refused: certificate has expired (subject CN=expired, "
+              "issuer CN=test authority)");
+}
+
+TEST(Stream, AClientLearnsThatItsCertificateWasRefused) {
+    TlsSettings server = settings("node");
+    server.client_auth = TlsClientAuth::Required;
+    const TlsSettings stranger = settings("client", *make_authority("another authority", validity()));
+    for (const bool writes_first : {false, true}) {
+        Pair pair;
+        pair.encrypt(server, stranger);
+        EXPECT_FALSE(pair.shake_hands());
+        pair.server.close();
+        char byte = 0;
+        const iovec part{&byte, 1};
+        EXPECT_EQ((writes_first ? pair.client.write(&part, 1) : pair.client.read(&part, 1)).state,
+                  StreamState::Broken);
+        EXPECT_EQ(pair.client.problem(), "TLS handshake: the peer refuses this side's certificate: the peer's "
+                                         "trust store lacks its issuer");
+    }
+}
+
+TEST(Stream, AClientThatLeavesWithoutAByteIsNoFailure) {
+    Pair pair;
+    ASSERT_TRUE(pair.server.encrypt(context(settings("node"), TlsSide::Server)).ok());
+    pair.client.close();
+    EXPECT_EQ(pair.server.shake_hands(), StreamState::Ended);
+    EXPECT_EQ(pair.server.problem(), "");
+}
+
 TEST(Stream, SaysWhatAPeerWithoutTlsIs) {
     Pair pair;
     ASSERT_TRUE(pair.server.encrypt(context(settings("node"), TlsSide::Server)).ok());
@@ -185,6 +255,28 @@ TEST(TlsContext, TriesWhetherOldAndNewKeysGoTogether) {
     EXPECT_TRUE(try_handshake(*one, *context(settings("client"), TlsSide::Client)).ok());
     const Credential other = *make_authority("another authority", validity());
     EXPECT_FALSE(try_handshake(*one, *context(settings("client", other), TlsSide::Client)).ok());
+}
+
+TEST(TlsContext, AnOldVersionInTheListHidesNoNewerOne) {
+    const auto meet = [](std::vector<std::string> of_server, std::vector<std::string> of_client) {
+        TlsSettings server = settings("node");
+        TlsSettings client = settings("client");
+        server.protocols = std::move(of_server);
+        client.protocols = std::move(of_client);
+        return try_handshake(*context(server, TlsSide::Server), *context(client, TlsSide::Client)).ok();
+    };
+    EXPECT_TRUE(meet({"TLSv1.2", "TLSv1"}, {"TLSv1.2", "TLSv1"}));
+    EXPECT_TRUE(meet({"TLSv1.3"}, {"TLSv1.1", "TLSv1.3"}));
+    EXPECT_FALSE(meet({"TLSv1.1", "TLSv1.3"}, {"TLSv1.2"}));
+    EXPECT_FALSE(meet({"TLSv1.2"}, {"TLSv1.3"}));
+}
+
+TEST(TlsContext, KnowsWhenItsCertificateAndItsRootExpire) {
+    const int64_t from = validity().now_seconds - 86'400;
+    const int64_t until = validity().now_seconds + int64_t{2} * 86'400;
+    EXPECT_EQ(context(settings("node"), TlsSide::Server)->facts().dates,
+              (std::vector<security::CertificateDates>{{"leaf", "CN=node", from, until},
+                                                       {"root", "CN=test authority", from, until}}));
 }
 
 TEST(TlsContext, NamesTheKeyThatIsWrong) {
