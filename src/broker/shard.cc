@@ -25,6 +25,8 @@ namespace millrace::broker {
 namespace {
 constexpr LogChannel kLog{"shard"};
 constexpr Duration kFollowerCallPause = milliseconds(20);
+/// Below this metadata.version (4.3-IV0), cordoned.log.dirs has no effect.
+constexpr int16_t kCordonsApplyFrom = 30;
 
 /// This shard's share of max.incremental.fetch.session.cache.slots.
 uint32_t session_slots(const config::BrokerConfig& config, uint32_t shard_count) {
@@ -144,6 +146,7 @@ metadata::BrokerConfigLayers Shard::config_layers() const {
 void Shard::refresh_settings() {
     const metadata::BrokerConfigLayers layers = config_layers();
     dynamic_ = config::make_dynamic_settings(layers);
+    if (image_->features.metadata_version() < kCordonsApplyFrom) dynamic_.cordoned_log_dirs.clear();
     quotas_.leader.set_bytes_per_second(dynamic_.leader_replication_throttled_rate);
     quotas_.follower.set_bytes_per_second(dynamic_.follower_replication_throttled_rate);
     quotas_.log_dirs.set_bytes_per_second(dynamic_.replica_alter_log_dirs_io_max_bytes_per_second);
@@ -240,7 +243,7 @@ void Shard::tell_broker_changes(const metadata::Changes& changes) {
 
 void Shard::apply_configs(const metadata::Changes& changes) {
     const std::string own_id = std::to_string(parts_.config.node_id.value);
-    bool broker_changed = false;
+    bool broker_changed = changes.features.contains("metadata.version");  // cordons depend on it
     for (const metadata::ConfigTarget& resource : changes.configs) {
         if (resource.type == metadata::ConfigResource::Broker &&
             (resource.name.empty() || resource.name == own_id)) {
