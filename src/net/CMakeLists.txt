@@ -1,7 +1,8 @@
 # Boost.Asio is header only; its code is compiled once, in asio_build.cc.
 find_package(Boost 1.74 REQUIRED)
 millrace_floor(net
-    SOURCES address_overrides.cc
+    SOURCES http_codec.cc
+            address_overrides.cc
             child_process.cc command_runner.cc connection.cc connections.cc event_loop.cc file_pages.cc
             mailbox.cc outbound_socket.cc page_keeper.cc peer_link.cc peer_links.cc posix_disk.cc
             runtime.cc server.cc socket_options.cc space_reserves.cc sync_threads.cc task_threads.cc timer_heap.cc

@@ -1,19 +1,14 @@
-// src/net/http_server.cc: HTTP/1.1: Boost.Beast parses, streams carry, answers leave in order.
+// src/net/http_server.cc: HTTP/1.1: connections, their share of the shard, and answers in order.
 #include "millrace/net/http_server.h"
 
 #include <fcntl.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
 
-#include <fmt/core.h>
-
 #include <boost/asio/posix/stream_descriptor.hpp>
-#include <boost/beast/http/parser.hpp>
-#include <boost/beast/http/string_body.hpp>
 #include <algorithm>
 #include <array>
 #include <cerrno>
-#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -22,54 +17,21 @@
 #include "millrace/net/runtime.h"
 #include "millrace/transport/stream.h"
 #include "net/event_loop.h"
+#include "net/http_codec.h"
 #include "net/socket_options.h"
 
 namespace millrace::net {
 namespace {
 
-namespace http = boost::beast::http;
 constexpr LogChannel kHttpLog{"net"};
 constexpr size_t kHttpReadBytes = 16U << 10;
+constexpr size_t kHttpLargeResponseBytes = kHttpUnsentBytesMax / kHttpConnectionsMax;
 constexpr int kHttpBacklog = 64;
 constexpr Duration kHttpAcceptPause = milliseconds(100);
-constexpr unsigned kHttp11 = 11;  // in Beast's numbers
-constexpr int kHttpNoContent = 204;
-/// Of a body that was refused. Who closes while the other still sends takes the answer away from him.
+/// Reads, writes and requests of one connection before other work of the shard gets its turn.
+constexpr int kHttpStepsPerTurn = 16;
+/// Of a request that was refused. Who closes while the other still sends takes the answer away from him.
 constexpr size_t kHttpPassedOverMax = 16U << 20;
-
-int status_of(const boost::beast::error_code& error) {
-    if (error == http::error::body_limit) return 413;
-    return error == http::error::header_limit ? 431 : 400;
-}
-
-std::string head_of(const admin::HttpResponse& response, bool keeps_alive, bool in_chunks) {
-    const auto reason = http::obsolete_reason(static_cast<http::status>(response.status));
-    std::string head = "HTTP/1.1 " + std::to_string(response.status) + " " + std::string(reason) + "\r\n";
-    if (!response.body.empty() || response.stream) head += "Content-Type: " + response.content_type + "\r\n";
-    if (!response.stream && response.status != kHttpNoContent) head += "Content-Length: " + std::to_string(response.body.size()) + "\r\n";
-    if (in_chunks) head += "Transfer-Encoding: chunked\r\n";
-    if (admin::header_of(response.headers, "cache-control").empty()) head += "Cache-Control: no-store\r\n";
-    for (const auto& [name, value] : response.headers) head += fmt::format("{}: {}\r\n", name, value);
-    return head + "X-Content-Type-Options: nosniff\r\nConnection: " + (keeps_alive ? "keep-alive" : "close") +
-           "\r\n\r\n";
-}
-
-/// The empty piece becomes the last chunk.
-std::string chunk_of(const std::string& piece) {
-    return fmt::format("{:x}\r\n{}\r\n", piece.size(), piece);
-}
-
-admin::HttpRequest request_of(const http::request<http::string_body>& message) {
-    admin::HttpRequest request{std::string(message.method_string()), std::string(message.target()), message.body()};
-    for (const auto& field : message) {
-        std::string name(field.name_string());
-        for (char& c : name) {
-            if (c >= 'A' && c <= 'Z') c = static_cast<char>(c + ('a' - 'A'));
-        }
-        request.headers.emplace_back(std::move(name), std::string(field.value()));
-    }
-    return request;
-}
 
 bool is_on_this_host(const Endpoint& local, const Endpoint& peer) {
     return peer.host.starts_with("127.") || peer.host == "::1" || peer.host == local.host;
@@ -86,6 +48,7 @@ struct HttpServer::Impl final : public std::enable_shared_from_this<Impl> {
     /// False when the system has no room for one more.
     bool accept_some(Descriptor& listener);
     void make_room();
+    void limit_unsent(const Connection& newest);
     void drop(const std::shared_ptr<Connection>& connection);
     void arm_sweep();
     void close();
@@ -104,7 +67,10 @@ class HttpServer::Impl::Connection final : public SocketHandler, public std::ena
   public:
     virtual ~Connection() = default;
     Connection(const std::shared_ptr<Impl>& server, int fd, const Endpoint& peer)
-        : server_(server), stream_(fd), is_from_here_(is_on_this_host(local_endpoint(fd), peer)) {}
+        : server_(server),
+          stream_(fd),
+          client_address_(peer.host),
+          is_from_here_(is_on_this_host(local_endpoint(fd), peer)) {}
 
     Status open(const std::shared_ptr<const ListenerTls>& tls) {
         if (tls != nullptr) MILLRACE_TRY(stream_.encrypt(tls->context.get()));
@@ -113,11 +79,14 @@ class HttpServer::Impl::Connection final : public SocketHandler, public std::ena
     }
     bool is_answering() const { return answering_; }
     Instant last_active() const { return last_active_; }
+    /// A response stays in memory whole until its last byte is sent.
+    size_t held_bytes() const { return output_.size(); }
     bool is_idle(Instant now) const { return !answering_ && last_active_ + kHttpIdleMax <= now; }
     void close() {
         if (!stream_.is_open()) return;
         server_->loop.forget_socket(stream_.descriptor());
         stream_.close();
+        put({});
         // It may be about to hand a piece over.
         if (body_) server_->loop.post([body = std::move(body_)] {});
         server_->drop(shared_from_this());
@@ -131,25 +100,32 @@ class HttpServer::Impl::Connection final : public SocketHandler, public std::ena
 
   private:
     void work() {
+        if (has_yielded_) return;
         const std::shared_ptr<Connection> alive = shared_from_this();
-        last_active_ = server_->loop.now();
         const transport::StreamState greeted = stream_.shake_hands();
         if (greeted == transport::StreamState::Blocked) return;
         if (greeted != transport::StreamState::Open) return close();
         while (stream_.is_open() && !answering_) {
+            if (++steps_ > kHttpStepsPerTurn) return yield();
             if (!output_.empty()) {
                 if (!send()) return;
                 continue;
             }
             if (body_) return ask_for_more();
-            if (ends_ && !is_refused_) return close();
-            if (is_refused_) {
-                passed_over_ += std::exchange(input_, {}).size();
-                if (passed_over_ > kHttpPassedOverMax) return close();
-            }
-            if (!input_.empty() && parse()) continue;
+            if (!is_refused_ && !framing_.keeps_alive) return close();
+            if (!is_refused_ && parse()) continue;
             if (!receive()) return;
         }
+    }
+
+    /// Through the mailbox, which is read after the events of other sockets; a posted task would run before them.
+    void yield() {
+        has_yielded_ = true;
+        server_->loop.post_from_any_thread([self = shared_from_this()] {
+            self->has_yielded_ = false;
+            self->steps_ = 0;
+            if (self->stream_.is_open()) self->work();
+        });
     }
 
     /// False when the socket takes no more now, or the connection was closed.
@@ -159,11 +135,13 @@ class HttpServer::Impl::Connection final : public SocketHandler, public std::ena
             const iovec rest{output_.data() + sent_, output_.size() - sent_};
             const transport::Stream::Moved moved = stream_.write(&rest, 1);
             sent_ += moved.bytes;
+            if (moved.bytes > 0) last_active_ = server_->loop.now();
             state = moved.state;
         }
         if (sent_ == output_.size() && state == transport::StreamState::Open) {
             state = stream_.flush();
             if (state == transport::StreamState::Open) put({});
+            if (output_.empty() && is_refused_) ::shutdown(stream_.descriptor(), SHUT_WR);
         }
         if (state == transport::StreamState::Broken) close();
         return state == transport::StreamState::Open;
@@ -174,38 +152,35 @@ class HttpServer::Impl::Connection final : public SocketHandler, public std::ena
         std::array<char, kHttpReadBytes> room;
         const iovec part{room.data(), room.size()};
         const transport::Stream::Moved moved = stream_.read(&part, 1);
-        input_.append(room.data(), moved.bytes);
-        if (moved.bytes > 0) return true;
-        if (moved.state != transport::StreamState::Blocked) close();
-        return false;
+        if (is_refused_) {
+            passed_over_ += moved.bytes;
+        } else if (moved.bytes > 0) {
+            // Later bytes of a request do not extend its time.
+            if (!reader_.has_begun()) last_active_ = server_->loop.now();
+            reader_.append({room.data(), moved.bytes});
+        }
+        const bool has_ended = moved.bytes == 0 && moved.state != transport::StreamState::Blocked;
+        if (has_ended || passed_over_ > kHttpPassedOverMax) close();
+        return moved.bytes > 0 && stream_.is_open();
     }
 
-    /// True when a request was complete, or there is none to be expected.
+    /// False when the reader needs more bytes.
     bool parse() {
-        if (!parser_) {
-            parser_.emplace();
-            parser_->header_limit(kHttpHeadBytesMax);
-            parser_->body_limit(kHttpBodyBytesMax);
-            parser_->eager(true);
-        }
-        boost::beast::error_code error;
-        const size_t used = parser_->put(boost::asio::buffer(input_), error);
-        input_.erase(0, used);
-        if (error == http::error::need_more) return false;
-        if (error) {
-            ends_ = true;
-            is_refused_ = error == http::error::body_limit;
-            answer({status_of(error), "text/plain", "this is no request that can be read: " + error.message() + "\n"});
+        HttpReadStep step = reader_.next();
+        if (step.kind == HttpReadStep::Kind::NeedsBytes) return false;
+        if (step.kind == HttpReadStep::Kind::Continue) {
+            put(std::string(kHttpContinue));
             return true;
         }
-        if (!parser_->is_done()) return used > 0 && !input_.empty();
-        const auto& message = parser_->get();
-        ends_ = !parser_->keep_alive();
-        is_head_ = message.method() == http::verb::head;
-        knows_chunks_ = message.version() >= kHttp11;
-        admin::HttpRequest request = request_of(message);
+        framing_ = step.framing;
+        if (step.kind == HttpReadStep::Kind::Refusal) {
+            is_refused_ = true;
+            answer(std::move(step.refusal));
+            return true;
+        }
+        admin::HttpRequest& request = step.request;
         request.is_private = stream_.is_encrypted() || is_from_here_;
-        parser_.reset();
+        request.client_address = client_address_;
         answering_ = in_handler_ = true;
         server_->handler(request, Reply<admin::HttpResponse>([self = shared_from_this()](admin::HttpResponse response) {
                              const bool later = !self->in_handler_;
@@ -219,15 +194,16 @@ class HttpServer::Impl::Connection final : public SocketHandler, public std::ena
     void answer(admin::HttpResponse response) {
         answering_ = false;
         if (!stream_.is_open()) return;
-        const bool streams = response.stream && !is_head_;
-        if (response.stream && !knows_chunks_) ends_ = true;  // its end is that of the connection
-        const bool in_chunks = streams && knows_chunks_;
-        const std::string head = head_of(response, !ends_, in_chunks);
+        const bool streams = response.stream && !framing_.is_head;
+        if (response.stream && !framing_.knows_chunks) framing_.keeps_alive = false;  // it ends with the connection
+        const bool in_chunks = streams && framing_.knows_chunks;
+        const std::string head = http_response_head(response, framing_, server_->loop.wall());
         // A page may have megabytes: it goes as it is, with the head put in front.
-        std::string text = is_head_ ? std::string()
-                           : in_chunks && !response.body.empty() ? chunk_of(response.body)
+        std::string text = framing_.is_head ? std::string()
+                           : in_chunks && !response.body.empty() ? http_chunk(response.body)
                                                                  : std::move(response.body);
         put(std::move(text.insert(0, head)));
+        server_->limit_unsent(*this);
         if (streams) body_ = std::move(response.stream);
         if (streams && peer_left_) close();
     }
@@ -237,32 +213,33 @@ class HttpServer::Impl::Connection final : public SocketHandler, public std::ena
         body_->next(Reply<std::string>([self = shared_from_this()](const std::string& piece) {
             self->answering_ = false;
             if (!self->stream_.is_open()) return;
-            self->put(self->knows_chunks_ ? chunk_of(piece) : piece);
+            self->put(self->framing_.knows_chunks ? http_chunk(piece) : piece);
             if (piece.empty()) self->server_->loop.post([body = std::move(self->body_)] {});
             self->work();
         }));
     }
 
     void put(std::string text) {
-        output_ = std::move(text);
+        output_.swap(text);  // assigning a short text would keep the memory of the last page
         sent_ = 0;
+        if (!output_.empty()) last_active_ = server_->loop.now();
     }
 
     std::shared_ptr<Impl> server_;
     transport::Stream stream_;
-    std::optional<http::request_parser<http::string_body>> parser_;
+    const std::string client_address_;
+    HttpReader reader_;
+    HttpFraming framing_{.keeps_alive = true};  // of the last request
     std::unique_ptr<admin::HttpBody> body_;  // that is being sent
-    std::string input_;
     std::string output_;
     size_t sent_ = 0;
     size_t passed_over_ = 0;
+    int steps_ = 0;  // since it last yielded
     Instant last_active_{};
     bool answering_ = false;  // somebody else has to say something first
     bool in_handler_ = false;
-    bool is_head_ = false;
-    bool ends_ = false;
+    bool has_yielded_ = false;
     bool is_refused_ = false;  // what else comes is not read
-    bool knows_chunks_ = true;
     bool peer_left_ = false;
     const bool is_from_here_;
 };
@@ -291,8 +268,23 @@ void HttpServer::Impl::make_room() {
     if (oldest) oldest->close();
 }
 
-bool HttpServer::Impl::accept_some(Descriptor& listener) {
+void HttpServer::Impl::limit_unsent(const Connection& newest) {
     for (;;) {
+        size_t held = 0;
+        std::shared_ptr<Connection> stalled;
+        for (const auto& connection : connections) {
+            held += connection->held_bytes();
+            // Closing a stream or a probe for its few bytes would not help.
+            if (connection.get() == &newest || connection->held_bytes() < kHttpLargeResponseBytes) continue;
+            if (!stalled || connection->last_active() < stalled->last_active()) stalled = connection;
+        }
+        if (held <= kHttpUnsentBytesMax || !stalled) return;
+        stalled->close();
+    }
+}
+
+bool HttpServer::Impl::accept_some(Descriptor& listener) {
+    for (int accepted = 0; accepted < kHttpBacklog; ++accepted) {
         sockaddr_storage address{};
         socklen_t size = sizeof address;
         const int fd = ::accept4(listener.native_handle(), reinterpret_cast<sockaddr*>(&address), &size,
@@ -305,6 +297,7 @@ bool HttpServer::Impl::accept_some(Descriptor& listener) {
         connections.push_back(connection);
         arm_sweep();
     }
+    return true;
 }
 
 void HttpServer::Impl::drop(const std::shared_ptr<Connection>& connection) {

@@ -29,6 +29,7 @@ struct HttpRequest {
     HttpHeaders headers{};
     /// Nobody between here and the client could read along: it is on this host, or speaks TLS.
     bool is_private = false;
+    std::string client_address{};  // numeric, of the socket's peer; no header can change it
 };
 
 /// A body that is made while it is read. The next piece is asked for when the last one has left, so a

@@ -19,9 +19,15 @@ namespace millrace::net {
 class Runtime;
 
 inline constexpr size_t kHttpConnectionsMax = 64;
+/// The request line with the header fields; also one chunk line, and the last one with the trailer.
 inline constexpr uint32_t kHttpHeadBytesMax = 16U << 10;
+inline constexpr size_t kHttpFieldsMax = 100;
 inline constexpr uint64_t kHttpBodyBytesMax = 1U << 20;
-/// Who asks nothing for so long is closed.
+/// All chunk lines of one body together.
+inline constexpr size_t kHttpChunkLinesBytesMax = 1U << 20;
+/// Responses that clients have not read yet. Beyond it, the connections that have been stalled longest are closed.
+inline constexpr size_t kHttpUnsentBytesMax = size_t{64} << 20;
+/// A connection is closed if it is idle, takes to send one request, or reads nothing for this long.
 inline constexpr Duration kHttpIdleMax = seconds(60);
 
 /// Owned by the run of a node; called on the control shard, or while no thread runs.
