@@ -45,7 +45,7 @@ PartitionHealth partition_health(broker::Shard& control) {
         for (const auto& [index, partition] : topic->partitions) {
             health.total += 1;
             health.offline += partition->has_leader() ? 0 : 1;
-            health.under_replicated += partition->isr.size() < partition->replicas.size() ? 1 : 0;
+            health.under_replicated += is_under_replicated(*partition) ? 1 : 0;
             health.under_min_isr += partition->isr.size() < needed ? 1 : 0;
             health.reassigning += partition->is_reassigning() ? 1 : 0;
         }

@@ -10,11 +10,19 @@
 
 namespace millrace::admin {
 
+/// The replicas without those that a reassignment is adding (KIP-352).
+inline size_t replication_factor(const metadata::PartitionImage& partition) {
+    return partition.replicas.size() - partition.adding.size();
+}
+inline bool is_under_replicated(const metadata::PartitionImage& partition) {
+    return partition.isr.size() < replication_factor(partition);
+}
+
 /// Partitions in each state; a partition may be in several.
 struct PartitionHealth {
     uint64_t total = 0;
     uint64_t offline = 0;           // nobody leads them
-    uint64_t under_replicated = 0;  // fewer in sync than replicas
+    uint64_t under_replicated = 0;  // fewer in sync than the replication factor
     uint64_t under_min_isr = 0;     // acks=all is refused
     uint64_t reassigning = 0;
 };

@@ -5,6 +5,7 @@
 #include <map>
 #include <string_view>
 
+#include "admin/health.h"
 #include "admin/metrics.h"
 #include "millrace/broker/log_dirs.h"
 #include "millrace/quorum/quorum_driver.h"
@@ -123,7 +124,7 @@ void add_cluster(MetricPage& page, const MetricSource& source, uint64_t bytes) {
     for (const auto& [id, topic] : image.topics.by_id) {
         const std::string partitions = std::to_string(topic->partitions.size());
         const metadata::PartitionImage* first = topic->partition(PartitionIndex(0));
-        const std::string replicas = std::to_string(first == nullptr ? 0 : first->replicas.size());
+        const std::string replicas = std::to_string(first == nullptr ? 0 : replication_factor(*first));
         const auto& config = image.configs.topic(topic->name);
         const auto policy = config.find("cleanup.policy");
         page.add(kTopicInfo,

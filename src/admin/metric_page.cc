@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cstring>
 #include <iterator>
 
 namespace millrace::admin {
@@ -51,6 +52,8 @@ std::string msk_name(const Metric& metric, std::string_view attribute) {
     return fmt::format("{}_{}_{}", words(metric.domain, false), words(metric.type, false),
                        has_attributes(metric) ? words(metric.name, false) : std::string(attribute));
 }
+
+bool is_escaped(char c) { return c == '\\' || c == '"' || c == '\n'; }
 
 void append_label(std::string& out, std::string_view name, std::string_view value) {
     out += out.empty() ? '{' : ',';
@@ -114,14 +117,34 @@ void MetricPage::fill(const std::function<void()>& add_all) {
     add_all();
 }
 
-bool MetricPage::take_room(const Labels& labels, size_t series) {
+bool MetricPage::take_bytes(const Metric& metric, const Labels& labels, size_t series) {
+    constexpr size_t kAroundLabel = 4;
+    constexpr size_t kAroundName = 32;  // the value, or the fixed words of a family's head
+    const bool is_of_client = rank_of(labels) == Rank::Client;
+    size_t& left = is_of_client ? client_bytes_left_ : long_bytes_left_;
+    size_t bytes = 0;
+    for (const auto& [name, value] : labels) bytes += std::strlen(name) + value.size() + kAroundLabel;
+    if (!is_of_client && bytes <= kLongLabelsBytes) return true;
+    if (bytes > left) return false;
+    for (const auto& [name, value] : labels) {
+        bytes += static_cast<size_t>(std::count_if(value.begin(), value.end(), is_escaped));
+    }
+    const size_t name_bytes = std::strlen(metric.name) + kAroundName;
+    bytes = (bytes + name_bytes) * series;
+    if (is_of_client && !families_.contains(metric.name)) bytes += 2 * name_bytes + std::strlen(metric.help);
+    const bool fits = bytes <= left;
+    left = fits ? left - bytes : 0;
+    return fits;
+}
+
+bool MetricPage::take_room(const Metric& metric, const Labels& labels, size_t series) {
     size_t& kept = kept_[static_cast<size_t>(rank_of(labels))];
     if (only_counts_) {
         kept += series;
         return false;
     }
     size_t& room = kept >= series ? kept : series_left_;
-    if (room < series) {
+    if (room < series || !take_bytes(metric, labels, series)) {
         dropped_ += series;
         return false;
     }
@@ -130,7 +153,7 @@ bool MetricPage::take_room(const Labels& labels, size_t series) {
 }
 
 void MetricPage::add_meter(const Metric& metric, const Labels& labels, double count) {
-    if (!take_room(labels, 1 + kMeterWindows.size())) return;
+    if (!take_room(metric, labels, 1 + kMeterWindows.size())) return;
     const std::string text = label_text(metric, dialect_, labels);
     const std::string counted = msk_name(metric, "Count");
     const Meter& meter = meters_->read(counted + text, count);
@@ -154,7 +177,7 @@ void MetricPage::add(const Metric& metric, const Labels& labels, double value) {
     if (for_msk && meters_ != nullptr && std::string_view(metric.name).ends_with("PerSec")) {
         return add_meter(metric, labels, value);
     }
-    if (!take_room(labels, 1)) return;
+    if (!take_room(metric, labels, 1)) return;
     const std::string name = !is_bean  ? metric.name
                              : for_msk ? msk_name(metric, metric.is_counter ? "Count" : "Value")
                                        : strimzi_name(metric);
@@ -165,7 +188,7 @@ void MetricPage::add(const Metric& metric, const Labels& labels, double value) {
 
 void MetricPage::add(const Metric& metric, const Labels& labels, uint64_t count,
                      const std::vector<Quantile>& quantiles) {
-    if (!take_room(labels, quantiles.size() + 1)) return;
+    if (!take_room(metric, labels, quantiles.size() + 1)) return;
     if (dialect_ == Dialect::Msk) {
         const std::string text = label_text(metric, dialect_, labels);
         for (const Quantile& quantile : quantiles) {

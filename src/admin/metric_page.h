@@ -17,6 +17,12 @@
 
 namespace millrace::admin {
 
+/// Text of a page for the series that clients push.
+inline constexpr size_t kClientSeriesBytesMax = size_t{16} << 20;
+/// Text of a page for other series whose labels exceed kLongLabelsBytes; a group id may have 32 kB.
+inline constexpr size_t kLongSeriesBytesMax = size_t{16} << 20;
+inline constexpr size_t kLongLabelsBytes = 512;
+
 enum class Dialect : uint8_t { Strimzi, Msk };
 
 struct Metric {
@@ -62,7 +68,8 @@ class MetricPage {
         std::string lines;
     };
     static constexpr size_t kRanks = 6;
-    bool take_room(const Labels& labels, size_t series);
+    bool take_room(const Metric& metric, const Labels& labels, size_t series);
+    bool take_bytes(const Metric& metric, const Labels& labels, size_t series);
     void add_meter(const Metric& metric, const Labels& labels, double count);
     void add_line(const std::string& family, const Metric& metric, const char* type, const std::string& series,
                   double value);
@@ -72,6 +79,8 @@ class MetricPage {
     MeterRates* meters_;
     bool only_counts_ = false;
     std::array<size_t, kRanks> kept_{};  // room set aside for each rank
+    size_t client_bytes_left_ = kClientSeriesBytesMax;
+    size_t long_bytes_left_ = kLongSeriesBytesMax;
     uint64_t dropped_ = 0;
     std::map<std::string, Family> families_;
 };

@@ -3,6 +3,7 @@
 #include <map>
 #include <string_view>
 
+#include "admin/health.h"
 #include "admin/metrics.h"
 
 namespace millrace::admin {
@@ -34,7 +35,7 @@ constexpr Metric kPartitionCount{"kafka.server", "ReplicaManager", "PartitionCou
 constexpr Metric kLeaderCount{"kafka.server", "ReplicaManager", "LeaderCount", false,
                               "Partitions that this broker leads."};
 constexpr Metric kUnderReplicated{"kafka.server", "ReplicaManager", "UnderReplicatedPartitions", false,
-                                  "Partitions led here with fewer replicas in sync than they have."};
+                                  "Partitions led here with fewer replicas in sync than their replication factor."};
 constexpr Metric kUnderMinIsr{"kafka.server", "ReplicaManager", "UnderMinIsrPartitionCount", false,
                               "Partitions led here that refuse acks=all."};
 constexpr Metric kMaxLag{"kafka.server", "ReplicaFetcherManager", "MaxLag", false,
@@ -43,7 +44,8 @@ constexpr Metric kAtMinIsr{"kafka.cluster", "Partition", "AtMinIsr", false,
                            "1 where the loss of one replica more would refuse acks=all."};
 constexpr Metric kPartitionUnderMinIsr{"kafka.cluster", "Partition", "UnderMinIsr", false,
                                        "1 where acks=all is refused."};
-constexpr Metric kReplicasCount{"kafka.cluster", "Partition", "ReplicasCount", false, "Replicas of a partition."};
+constexpr Metric kReplicasCount{"kafka.cluster", "Partition", "ReplicasCount", false,
+                                "Replicas of a partition, without those that a reassignment is adding."};
 constexpr Metric kTopicPartitions{"", "", "kafka_topic_partitions", false, "Partitions of a topic."};
 constexpr Metric kCurrentOffset{"", "", "kafka_topic_partition_current_offset", false,
                                 "End of a partition, by its leader."};
@@ -55,7 +57,7 @@ constexpr Metric kPartitionLeader{"", "", "kafka_topic_partition_leader", false,
 constexpr Metric kIsPreferred{"", "", "kafka_topic_partition_leader_is_preferred", false,
                               "1 where the first replica leads."};
 constexpr Metric kIsUnderReplicated{"", "", "kafka_topic_partition_under_replicated_partition", false,
-                                    "1 where fewer replicas are in sync than there are."};
+                                    "1 where fewer replicas are in sync than the replication factor."};
 
 struct Counts {
     uint64_t all = 0;
@@ -88,8 +90,8 @@ void add_led(MetricPage& page, const PartitionFacts& facts, const metadata::Topi
     page.add(kReplicas, labels, static_cast<double>(image.replicas.size()));
     page.add(kPartitionLeader, labels, image.leader.value);
     page.add(kIsPreferred, labels, !image.replicas.empty() && image.replicas.front() == image.leader ? 1 : 0);
-    page.add(kIsUnderReplicated, labels, in_sync < image.replicas.size() ? 1 : 0);
-    page.add(kReplicasCount, labels, static_cast<double>(image.replicas.size()));
+    page.add(kIsUnderReplicated, labels, is_under_replicated(image) ? 1 : 0);
+    page.add(kReplicasCount, labels, static_cast<double>(replication_factor(image)));
     page.add(kAtMinIsr, labels, in_sync == min_isr ? 1 : 0);
     page.add(kPartitionUnderMinIsr, labels, in_sync < min_isr ? 1 : 0);
     if (facts.index != 0) return;
@@ -107,7 +109,7 @@ void add_partition(MetricPage& page, broker::Shard& control, const PartitionFact
     if (!facts.leads || image == nullptr) return;
     const auto min_isr = static_cast<size_t>(control.settings_for(facts.topic)->topic.min_insync_replicas);
     counts.led += 1;
-    counts.under_replicated += image->isr.size() < image->replicas.size() ? 1 : 0;
+    counts.under_replicated += is_under_replicated(*image) ? 1 : 0;
     counts.under_min_isr += image->isr.size() < min_isr ? 1 : 0;
     add_led(page, facts, *topic, *image, min_isr);
 }

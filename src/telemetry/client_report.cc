@@ -25,6 +25,8 @@ void append_text(std::string& out, std::string_view value) {
     out += '\0';
 }
 
+std::string shortened(std::string_view text) { return utf8_repaired(text.substr(0, kClientTextMax)); }
+
 /// Sorted, each name once, and none that is taken.
 std::vector<std::pair<std::string, std::string_view>> labels_of(const std::vector<OtlpAttribute>& attributes,
                                                                 std::span<const std::string_view> taken) {
@@ -112,12 +114,15 @@ std::shared_ptr<const ClientReport> ClientReport::make(TelemetryClient client, B
     std::optional<OtlpMetrics> told = read_otlp_metrics(metrics, kPointsMax);
     if (!told) return nullptr;
     const auto report = std::make_shared<ClientReport>();
+    for (std::string* text : {&client.client_id, &client.software_name, &client.software_version, &client.principal}) {
+        shortened(*text).swap(*text);
+    }
     report->client_ = std::move(client);
     report->received_ = received;
     report->left_out_ = told->left_out;
     for (auto& [name, value] : labels_of(told->resource, kOfClients)) {
         if (name.size() + value.size() > kSampleTextMax) continue;
-        report->attributes_.emplace_back(std::move(name), utf8_repaired(value));
+        report->attributes_.emplace_back(std::move(name), shortened(value));
     }
     ReportMaker maker(*report);
     if (before != nullptr) maker.keep_deltas(*before);
@@ -145,7 +150,8 @@ size_t ClientReport::bytes() const {
     size_t bytes = sizeof *this + text_.capacity() + samples_.capacity() * sizeof(Sample) +
                    attributes_.capacity() * sizeof(std::pair<std::string, std::string>);
     for (const auto& [name, value] : attributes_) bytes += name.size() + value.size();
-    return bytes + client_.client_id.size() + client_.principal.size();
+    return bytes + client_.client_id.size() + client_.software_name.size() + client_.software_version.size() +
+           client_.principal.size();
 }
 
 }  // namespace millrace::telemetry

@@ -189,11 +189,14 @@ class MetricsReader {
         Fields fields(message);
         OtlpPoint point = like;
         std::optional<double> value;
+        constexpr uint64_t kNoRecordedValue = 1;  // DataPointFlags
+        bool is_missing = false;
         size_t attributes = 0;
         while (fields.next()) {
             switch (fields.tag()) {
                 case fixed64_field(4): value = std::bit_cast<double>(fields.fixed()); break;
                 case fixed64_field(6): value = static_cast<double>(static_cast<int64_t>(fields.fixed())); break;
+                case varint_field(8): is_missing = (fields.number() & kNoRecordedValue) != 0; break;
                 case bytes_field(7):
                     if (++attributes > kAttributesMax) break;
                     if (!read_attribute(fields.bytes(), point.attributes)) return false;
@@ -203,7 +206,7 @@ class MetricsReader {
         }
         if (attributes > kAttributesMax) {
             metrics_.left_out += 1;
-        } else if (value && std::isfinite(*value)) {
+        } else if (value && std::isfinite(*value) && !is_missing) {
             point.value = *value;
             metrics_.points.push_back(std::move(point));
         }

@@ -21,6 +21,9 @@ namespace millrace::telemetry {
 inline constexpr size_t kPointsMax = 10'000;
 /// A name, or the labels of a sample, beyond this are left out.
 inline constexpr size_t kSampleTextMax = 1'024;
+/// The client id, the group id and the other texts that describe a client are cut to this: a page repeats the ids in
+/// every series.
+inline constexpr size_t kClientTextMax = 256;
 
 /// A client as its connection shows it.
 struct TelemetryClient {

@@ -37,5 +37,18 @@ TEST(ClientMetrics, AClientThatChangedItsShardIsThereOnce) {
         << text;
 }
 
+TEST(ClientMetrics, LongIdsAreCut) {
+    const std::string id(1000, 'c');
+    const std::string push = telemetry::otlp_message({{"m", false, false, 1, {}}}, {{"group_id", id}});
+    std::vector<ShardFacts> shards(1);
+    shards[0].client_reports = {
+        telemetry::ClientReport::make({{0, 5}, id, id, id, "10.0.0.7", 1, id}, ByteView(push), nullptr, Instant{})};
+    MetricPage page(Dialect::Strimzi, 100);
+    add_clients_of(page, shards);
+    const std::string text = page.take_text();
+    EXPECT_NE(text.find(id.substr(0, telemetry::kClientTextMax)), std::string::npos);
+    EXPECT_EQ(text.find(id.substr(0, telemetry::kClientTextMax + 1)), std::string::npos);
+}
+
 }  // namespace
 }  // namespace millrace::admin

@@ -125,5 +125,18 @@ TEST(MeterRates, DoNotDependOnHowOftenTheyAreRead) {
     }
 }
 
+TEST(MetricPage, LabelsThatClientsChooseAddBoundedText) {
+    const std::string id(30'000, '"');
+    for (const char* label : {"client_instance_id", "consumergroup"}) {
+        MetricPage page(Dialect::Strimzi, 10'000);
+        for (int i = 0; i < 400; ++i) page.add(kOwn, {{label, id}}, i);
+        page.add(kLeader, {}, 3);
+        EXPECT_GT(page.dropped(), 0U);
+        const std::string text = page.take_text();
+        EXPECT_LT(text.size(), kClientSeriesBytesMax + 1000);
+        EXPECT_NE(text.find("current_leader 3"), std::string::npos);
+    }
+}
+
 }  // namespace
 }  // namespace millrace::admin

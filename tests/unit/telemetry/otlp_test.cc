@@ -109,5 +109,13 @@ TEST(Otlp, LeavesOutWhatIsTooMuchOrNoNumber) {
     EXPECT_TRUE(read(otlp_message({endless}))->points.empty());
 }
 
+TEST(Otlp, APointWithoutARecordedValueIsLeftOut) {
+    for (const uint64_t flags : {0U, 1U, 2U}) {
+        const std::string gauge = bytes_of(1, fixed_of(6, 7) + number_of(8, flags));
+        const std::string message = bytes_of(1, bytes_of(2, bytes_of(2, bytes_of(1, "m") + bytes_of(5, gauge))));
+        EXPECT_EQ(read(message).value_or(OtlpMetrics()).points.size(), flags == 1 ? 0U : 1U) << flags;
+    }
+}
+
 }  // namespace
 }  // namespace millrace::telemetry
