@@ -10,6 +10,7 @@
 #include <string_view>
 #include <utility>
 
+#include "admin/api_guard.h"
 #include "admin/api_json.h"
 #include "admin/console_files.h"
 #include "admin/health.h"
@@ -155,7 +156,7 @@ struct AdminPages::Waiting {
 
 void AdminPages::serve(const HttpRequest& request, Reply<HttpResponse> reply) {
     if (request.method != "GET" && request.method != "HEAD") {
-        return reply.send({405, "text/plain", "this page is read with GET\n"});
+        return reply.send({405, "text/plain", "this page is read with GET\n", {{"allow", "GET, HEAD"}}});
     }
     const std::string_view target = request.target;
     const std::string_view path = target.substr(0, target.find('?'));
@@ -165,6 +166,10 @@ void AdminPages::serve(const HttpRequest& request, Reply<HttpResponse> reply) {
                                                          [&](const Route& route) { return path == route.path; });
     if (!known) return waiting->send(other_page(request, path));
     if (control_ == nullptr) return waiting->send(json(false, R"({"ready":false,"why":"the node starts"})"));
+    if (path == "/metrics" || path == "/health/safe-to-stop") {  // they name topics
+        auto refusal = browser_refusal_of(request, guard_rules(control_->config()));
+        if (refusal) return waiting->send(*std::move(refusal));
+    }
     if (path == "/metrics") return metrics(waiting, target);
     for (const Route& route : kRoutes) {
         if (path != route.path) continue;
@@ -198,10 +203,15 @@ void AdminPages::metrics(const std::shared_ptr<Waiting>& waiting, std::string_vi
     if (page == pages.end()) {
         return waiting->send({400, "text/plain", "dialect is msk or kminion; without it the names are Strimzi's\n"});
     }
+    // Requests that arrive while the shards are being asked share the page.
+    auto& scrapers = scrapers_[page->name];
+    scrapers.push_back(waiting);
+    if (scrapers.size() > 1) return;
     sampler_->refresh_lags();
     control_->shards().call_all<ShardFacts>(
-        facts_of, [this, alive = alive_.watch(), waiting, page](const std::vector<ShardFacts>& shards) {
+        facts_of, [this, alive = alive_.watch(), page](const std::vector<ShardFacts>& shards) {
             if (!alive || control_ == nullptr) return;
+            const auto all = std::exchange(scrapers_[page->name], {});
             const ProcessFacts process = options_.process();
             if (page->dialect == Dialect::Msk) sampler_->meters().begin_page(control_->env().clock.now());
             MetricPage series(page->dialect, kSeriesMax, &sampler_->meters());
@@ -211,7 +221,10 @@ void AdminPages::metrics(const std::shared_ptr<Waiting>& waiting, std::string_vi
             });
             MetricPage last(Dialect::Strimzi, 1);
             last.add(kDropped, {}, static_cast<double>(series.dropped()));
-            waiting->send({200, "text/plain; version=0.0.4; charset=utf-8", series.take_text() + last.take_text()});
+            std::string text = series.take_text() + last.take_text();
+            constexpr const char* kType = "text/plain; version=0.0.4; charset=utf-8";
+            for (size_t i = 0; i + 1 < all.size(); ++i) all[i]->send({200, kType, text});
+            if (!all.empty()) all.back()->send({200, kType, std::move(text)});
         });
 }
 
@@ -224,6 +237,7 @@ void AdminPages::attach(broker::Shard& control) {
 }
 
 void AdminPages::detach() {
+    scrapers_.clear();
     sampler_.reset();
     control_ = nullptr;
 }

@@ -4,12 +4,15 @@
 #include <string>
 #include <utility>
 
+#include "admin/api_command.h"
 #include "admin/api_document.h"
 #include "admin/api_guard.h"
 #include "admin/api_json.h"
 #include "admin/api_login.h"
 #include "admin/api_routes.h"
 #include "admin/command_answer.h"
+#include "admin/host_acls.h"
+#include "admin/watched_command.h"
 
 namespace millrace::admin {
 namespace {
@@ -60,42 +63,15 @@ HttpResponse no_route(const ApiMatch& match, std::string_view path) {
     return with(api_error(405, "this path takes " + match.methods, fix), {{"allow", match.methods}});
 }
 
-CommandKind kind_of(ApiAnswer answer) {
-    if (answer == ApiAnswer::Events || answer == ApiAnswer::Samples) return CommandKind::Stream;
-    return answer == ApiAnswer::Begun ? CommandKind::Task : CommandKind::Answer;
-}
-
-/// A browser that lost a stream names the last id that it had, which says where to go on.
-void go_on(const ApiMatch& match, const HttpRequest& request, ApiFields& fields) {
-    const std::string_view last = header_of(request.headers, "last-event-id");
-    if (match.route->answer != ApiAnswer::Events || last.empty()) return;
-    std::erase_if(fields, [](const auto& field) { return field.first == "from"; });
-    fields.emplace_back("from", last);
-}
-
-/// InvalidInput says what is wrong with the request.
-Result<Command> command_of(const ApiMatch& match, const ApiTarget& target, const HttpRequest& request,
-                           const ClientAccess& access) {
-    Command command;
-    command.kind = kind_of(match.route->answer);
-    ApiFields fields = target.query;
-    if (match.route->body == ApiBody::Records) command.input = records_of_body(request.body);
-    if (match.route->body == ApiBody::Fields) {
-        MILLRACE_TRY_ASSIGN(ApiBodyFields body, fields_of_body(request.body, match.route->input));
-        fields.insert(fields.end(), body.fields.begin(), body.fields.end());
-        command.input = std::move(body.input);
-    }
-    if (match.route->answer == ApiAnswer::Node) fields.clear();  // they are the node's to read
-    go_on(match, request, fields);
-    std::vector<std::string> options{"--output=json", "--bootstrap-server=" + access.server};
-    if (!access.client_config.empty()) {
-        options.push_back(std::string("--command-config=") + kClientConfigPath);
-        command.client_config = access.client_config;
-    }
-    ApiWords found = words_of(match, fields, options);
-    if (!found.problem.empty()) return {Errc::InvalidInput, found.problem};
-    command.words = std::move(found.words);
-    return command;
+/// Calls `then` if the command's login succeeds, and answers with its failure otherwise.
+void after_login(std::unique_ptr<RunningCommand> command, Reply<HttpResponse> reply,
+                 MoveFunction<void(Reply<HttpResponse>)> then) {
+    answer_with(std::move(command), ApiAnswer::Json,
+                Reply<HttpResponse>([next = std::move(then),
+                                     asker = Asker(std::move(reply))](HttpResponse response) mutable {
+                    if (response.status != 200) return asker.send(std::move(response));
+                    next(asker.take());
+                }));
 }
 
 }  // namespace
@@ -122,22 +98,52 @@ void Api::run(const HttpRequest& request, Reply<HttpResponse> reply) {
     if (match.route->answer == ApiAnswer::Events && header_of(request.headers, "last-event-id") == kEndOfEvents) {
         return reply.send({204, "text/plain"});  // which a browser takes for "do not ask again"
     }
-    const auto access = client_access(control_->config(), control_->config_layers(), control_->image(),
-                                      parse_basic(header_of(request.headers, "authorization")));
+    const auto credentials = parse_basic(header_of(request.headers, "authorization"));
+    const auto access = client_access(control_->config(), control_->config_layers(), control_->image(), credentials);
     if (!access.ok()) return reply.send(no_access(access.status()));
-    Result<Command> command = command_of(match, *target, request, *access);
+    Result<Command> command = api_command(match, *target, request, *access);
     if (!command.ok()) return reply.send(api_error(400, command.status().message(), "see /api/v1/openapi.json"));
-    auto running = runner_.start(*std::move(command));
-    if (!running) return reply.send(later("too many others ask at the same time"));
     const ApiAnswer form = match.route->answer;
-    if (form != ApiAnswer::Node) return answer_with(std::move(running), form, std::move(reply));
-    answer_with(std::move(running), form,
-                Reply<HttpResponse>([this, alive = alive_.watch(), request,
-                                     asker = Asker(std::move(reply))](HttpResponse response) mutable {
-                    if (response.status != 200) return asker.send(std::move(response));
-                    if (!alive || !node_page_) return asker.send(later("the node stops"));
-                    node_page_(request, asker.take());
-                }));
+    // The node's own pages apply the ACLs to the client's address themselves.
+    std::optional<HttpResponse> refusal;
+    if (form != ApiAnswer::Node) refusal = host_refusal(access->principal, request.client_address);
+    auto running = runner_.start(refusal ? login_command(*access) : *std::move(command));
+    if (!running) return reply.send(later("too many others ask at the same time"));
+    if (refusal) {
+        // Only a client that knows the password learns anything about the user's ACLs.
+        return after_login(std::move(running), std::move(reply),
+                           [response = *std::move(refusal)](Reply<HttpResponse> to) mutable {
+                               to.send(std::move(response));
+                           });
+    }
+    if (form == ApiAnswer::Node) {
+        return after_login(std::move(running), std::move(reply),
+                           [this, alive = alive_.watch(), request](Reply<HttpResponse> to) {
+                               if (!alive || !node_page_) return to.send(later("the node stops"));
+                               node_page_(request, std::move(to));
+                           });
+    }
+    if (form == ApiAnswer::Events || form == ApiAnswer::Samples) {
+        running = watch_access(std::move(running), control_->env().clock, control_->env().timers,
+                               [this, alive = alive_.watch(), credentials, stored = access->stored_credential,
+                                address = request.client_address]() -> std::optional<HttpResponse> {
+            if (!alive || control_ == nullptr) return std::nullopt;  // the node stops, and ends its commands
+            const auto now = client_access(control_->config(), control_->config_layers(), control_->image(), credentials);
+            if (now.ok() && now->stored_credential == stored) return host_refusal(now->principal, address);
+            return api_error(401, "the user was removed, or its password was changed", "authenticate again");
+        });
+    }
+    answer_with(std::move(running), form, std::move(reply));
+}
+
+std::optional<HttpResponse> Api::host_refusal(const std::string& principal, const std::string& address) const {
+    const auto gained = permission_gained(control_->config(), control_->image(), principal, address,
+                                          [this] { return runner_.source_addresses(); });
+    if (!gained) return std::nullopt;
+    return api_error(403,
+                     "ACLs that name hosts withhold " + *gained + " from " + principal + " at " + address +
+                         ", and the API cannot enforce that because it connects to brokers from this node",
+                     "use the command line or a Kafka client from that host, or the API from another host");
 }
 
 }  // namespace millrace::admin

@@ -49,6 +49,22 @@ bool only_reads(const HttpRequest& request) {
     return request.method == "GET" || request.method == "HEAD" || request.method == "OPTIONS";
 }
 
+std::optional<HttpResponse> foreign_host_refusal(const HttpRequest& request, const GuardRules& rules) {
+    const std::string host = host_of(header_of(request.headers, "host"));
+    if (is_own_name(host, rules)) return std::nullopt;
+    return api_error(403, "this node is not known as '" + host + "'",
+                     "use its address, or add the name to admin.allowed.hosts");
+}
+
+/// A script may replace User-Agent, so the presence of any field that browsers add by themselves counts too.
+bool is_from_browser(const HttpRequest& request) {
+    return std::any_of(request.headers.begin(), request.headers.end(), [](const auto& field) {
+        const std::string& name = field.first;
+        return name == "accept-language" || name == "origin" || name == "referer" || name.starts_with("sec-") ||
+               (name == "user-agent" && field.second.starts_with("Mozilla/"));
+    });
+}
+
 }  // namespace
 
 GuardRules guard_rules(const config::BrokerConfig& config) {
@@ -71,11 +87,7 @@ std::optional<HttpResponse> refusal_of(const HttpRequest& request, const GuardRu
         return api_error(403, "from other hosts the API is served over TLS only",
                          "set admin.listeners=https://..., or admin.allow.plaintext=true where nobody listens in");
     }
-    const std::string host = host_of(header_of(request.headers, "host"));
-    if (!is_own_name(host, rules)) {
-        return api_error(403, "this node is not known as '" + host + "'",
-                         "use its address, or add the name to admin.allowed.hosts");
-    }
+    if (auto refusal = foreign_host_refusal(request, rules)) return refusal;
     const std::string_view origin = header_of(request.headers, "origin");
     if (!origin.empty() && !is_same_origin(request, origin)) {
         if (!only_reads(request)) {
@@ -93,6 +105,11 @@ std::optional<HttpResponse> refusal_of(const HttpRequest& request, const GuardRu
         return api_error(403, "a page elsewhere may not embed this", "open it by itself");
     }
     return std::nullopt;
+}
+
+std::optional<HttpResponse> browser_refusal_of(const HttpRequest& request, const GuardRules& rules) {
+    if (!is_from_browser(request)) return std::nullopt;
+    return foreign_host_refusal(request, rules);
 }
 
 HttpHeaders headers_for_origin(const HttpRequest& request, const GuardRules& rules) {

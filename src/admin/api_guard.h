@@ -25,6 +25,10 @@ GuardRules guard_rules(const config::BrokerConfig& config);
 /// Why the request is refused; nothing when it may go on.
 std::optional<HttpResponse> refusal_of(const HttpRequest& request, const GuardRules& rules);
 
+/// For pages that need no authentication but name topics or groups. A browser must address the node by one of its
+/// own names; scrapers and probes may use any name that resolves to it.
+std::optional<HttpResponse> browser_refusal_of(const HttpRequest& request, const GuardRules& rules);
+
 /// What a page elsewhere needs to read the answer; empty for pages of this node.
 HttpHeaders headers_for_origin(const HttpRequest& request, const GuardRules& rules);
 

@@ -1,8 +1,16 @@
 // src/admin/api_json.cc: bodies become parameters, lines become lists.
+//
+// A body is validated by the library and then split as text. A parsed document would round numbers, and costs
+// more than linear time to build, before the client has authenticated.
 #include "admin/api_json.h"
 
 #include <algorithm>
 #include <nlohmann/json.hpp>
+#include <optional>
+#include <set>
+#include <vector>
+
+#include "millrace/base/json_limits.h"
 
 namespace millrace::admin {
 namespace {
@@ -22,8 +30,69 @@ int exit_code_of(int status) {
     }
 }
 
-std::string text_of(const Json& json) {
-    return json.is_string() ? json.get<std::string>() : json.dump(-1, ' ', false, Json::error_handler_t::replace);
+Status check_body_limits(const std::string& body) {
+    const std::string exceeded = exceeded_json_limit(body);
+    return exceeded.empty() ? Status() : Status(Errc::InvalidInput, "the body " + exceeded);
+}
+
+/// The index behind the string that begins at `at`, in valid JSON.
+size_t end_of_string(std::string_view json, size_t at) {
+    for (++at; json[at] != '"'; ++at) {
+        if (json[at] == '\\') ++at;
+    }
+    return at + 1;
+}
+
+/// The document without white space between its tokens; nothing if it is not valid JSON.
+std::optional<std::string> compact_json(const std::string& body) {
+    constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";
+    // The library takes a zero byte for the end of the text.
+    if (body.find('\0') != std::string::npos || !Json::accept(body)) return std::nullopt;
+    std::string compact;
+    for (size_t at = body.starts_with(kByteOrderMark) ? kByteOrderMark.size() : 0; at < body.size();) {
+        const size_t end = body[at] == '"' ? end_of_string(body, at) : at + 1;
+        if (static_cast<unsigned char>(body[at]) > ' ') compact.append(body, at, end - at);
+        at = end;
+    }
+    return compact;
+}
+
+/// The elements of a compact array, or the keys and values of a compact object in turn.
+std::vector<std::string_view> parts_of(std::string_view json) {
+    std::vector<std::string_view> parts;
+    size_t begin = 1;
+    size_t depth = 0;
+    for (size_t at = 1; at + 1 < json.size(); at = json[at] == '"' ? end_of_string(json, at) : at + 1) {
+        const char c = json[at];
+        if (c == '[' || c == '{') ++depth;
+        if (c == ']' || c == '}') --depth;
+        if (depth > 0 || (c != ',' && c != ':')) continue;
+        parts.push_back(json.substr(begin, at - begin));
+        begin = at + 1;
+    }
+    if (begin + 1 < json.size()) parts.push_back(json.substr(begin, json.size() - 1 - begin));
+    return parts;
+}
+
+/// The content of a string; any other value as it is written.
+std::string text_of(std::string_view json) {
+    return json.starts_with('"') ? Json::parse(std::string(json), nullptr, false).get<std::string>() : std::string(json);
+}
+
+Status add_values(const std::string& name, std::string_view value, ApiFields& fields) {
+    if (value == "null") return {};
+    const bool is_object = value.starts_with('{');
+    const auto parts = is_object || value.starts_with('[') ? parts_of(value) : std::vector{value};
+    for (size_t i = 0; i < parts.size(); i += is_object ? 2 : 1) {
+        if (fields.size() == kApiValuesMax) {
+            return {Errc::InvalidInput, "the body has more than " + std::to_string(kApiValuesMax) + " values"};
+        }
+        std::string text = text_of(parts[i]);
+        if (is_object) text += "=" + text_of(parts[i + 1]);
+        if (text.find('\0') != std::string::npos) return {Errc::InvalidInput, name + " has a zero in it"};
+        fields.emplace_back(name, std::move(text));
+    }
+    return {};
 }
 
 }  // namespace
@@ -42,6 +111,7 @@ HttpResponse api_error(int status, std::string_view error, std::string_view fix)
 }
 
 std::string usual_error(const std::string& printed, int exit_code) {
+    if (!exceeded_json_limit(printed).empty()) return printed;
     const Json json = Json::parse(printed, nullptr, false);
     if (!json.is_object() || !json.contains("error") || !json["error"].is_object()) return printed;
     const Json& refusal = json["error"];
@@ -61,31 +131,34 @@ std::pair<std::string, std::string> log_in_header() {
 Result<ApiBodyFields> fields_of_body(const std::string& body, std::string_view input) {
     ApiBodyFields found;
     if (body.find_first_not_of(" \t\r\n") == std::string::npos) return found;
-    const Json json = Json::parse(body, nullptr, false);
-    if (!json.is_object()) return {Errc::InvalidInput, "the body is no JSON object"};
-    for (const auto& [name, value] : json.items()) {
-        if (!input.empty() && name == input) {
-            found.input = text_of(value);
-        } else if (value.is_object()) {
-            for (const auto& [key, inner] : value.items()) found.fields.emplace_back(name, key + "=" + text_of(inner));
-        } else if (value.is_array()) {
-            for (const Json& one : value) found.fields.emplace_back(name, text_of(one));
-        } else if (!value.is_null()) {
-            found.fields.emplace_back(name, text_of(value));
+    MILLRACE_TRY(check_body_limits(body));
+    const auto json = compact_json(body);
+    if (!json || !json->starts_with('{')) return {Errc::InvalidInput, "the body is no JSON object"};
+    const auto parts = parts_of(*json);
+    std::set<std::string> names;
+    for (size_t i = parts.size(); i > 0; i -= 2) {  // of equal keys the last one counts
+        const std::string name = text_of(parts[i - 2]);
+        if (name.size() > kApiNameBytesMax) {
+            return {Errc::InvalidInput,
+                    "the name of a parameter is longer than " + std::to_string(kApiNameBytesMax) + " bytes"};
         }
-    }
-    for (const auto& [name, value] : found.fields) {
-        if (value.find('\0') != std::string::npos) return {Errc::InvalidInput, name + " has a zero in it"};
+        if (!names.insert(name).second) continue;
+        if (!input.empty() && name == input) {
+            found.input = text_of(parts[i - 1]);
+        } else {
+            MILLRACE_TRY(add_values(name, parts[i - 1], found.fields));
+        }
     }
     return found;
 }
 
-std::string records_of_body(const std::string& body) {
-    const Json json = Json::parse(body, nullptr, false);
-    if (json.is_discarded()) return body;
-    if (!json.is_array()) return json.dump(-1, ' ', false, Json::error_handler_t::replace) + "\n";
+Result<std::string> records_of_body(const std::string& body) {
+    MILLRACE_TRY(check_body_limits(body));
+    const auto json = compact_json(body);
+    if (!json) return body;
+    if (!json->starts_with('[')) return *json + "\n";
     std::string lines;
-    for (const Json& record : json) lines += record.dump(-1, ' ', false, Json::error_handler_t::replace) + "\n";
+    for (const std::string_view record : parts_of(*json)) lines.append(record) += '\n';
     return lines;
 }
 

@@ -25,11 +25,12 @@ struct ApiBodyFields {
     std::string input;  // the field of that name: a text as it is, else as JSON
 };
 /// Parameters in a JSON object: a list repeats one, an object gives key=value for each member. An empty body
-/// has none. InvalidInput says what cannot be read.
+/// has none. InvalidInput says what cannot be read, or which limit it exceeds.
 Result<ApiBodyFields> fields_of_body(const std::string& body, std::string_view input);
 
-/// One record a line, as `produce --json` reads them, of one record, a list, or such lines.
-std::string records_of_body(const std::string& body);
+/// One record a line, as `produce --json` reads them, of one record, a list, or such lines. Numbers
+/// keep their digits. InvalidInput names the limit that the body exceeds.
+Result<std::string> records_of_body(const std::string& body);
 
 /// {"apiVersion":"v1","kind":KIND,"items":[...]} of lines of JSON.
 std::string list_of_lines(std::string_view kind, const std::string& lines);

@@ -21,6 +21,7 @@ using security::Mechanism;
 struct Entrance {
     const Listener* listener = nullptr;
     Mechanism mechanism = Mechanism::Plain;
+    std::string stored_credential;
 };
 
 /// Where clients connect; first the one at which nodes meet, which all of them can reach.
@@ -37,13 +38,27 @@ std::vector<const Listener*> broker_listeners(const config::BrokerConfig& config
     return found;
 }
 
-bool knows_user(const config::SaslListener& sasl, Mechanism mechanism, const metadata::Image& image,
-                const std::string& user) {
+/// Nothing if the listener does not know the user by this mechanism.
+std::optional<std::string> stored_credential(const config::SaslListener& sasl, Mechanism mechanism,
+                                             const metadata::Image& image, const std::string& user) {
     constexpr int8_t kSha256 = 1;
     constexpr int8_t kSha512 = 2;
-    if (mechanism == Mechanism::Plain) return sasl.plain_users.contains(user);
+    if (mechanism == Mechanism::Plain) {
+        const auto found = sasl.plain_users.find(user);
+        if (found == sasl.plain_users.end()) return std::nullopt;
+        return "PLAIN " + found->second;
+    }
     const int8_t type = mechanism == Mechanism::ScramSha256 ? kSha256 : kSha512;
-    return image.scram.contains(metadata::ScramKey(type, user));
+    const auto* found = image.scram.find(metadata::ScramKey(type, user));
+    if (found == nullptr) return std::nullopt;
+    return "SCRAM " + std::string((*found)->stored_key.begin(), (*found)->stored_key.end());
+}
+
+/// A SASL_SSL listener may require a client certificate as well, and a command has none.
+bool requires_certificate(const Listener& listener, const metadata::BrokerConfigLayers& layers) {
+    if (listener.protocol != SecurityProtocol::SaslSsl) return false;
+    const auto tls = config::make_tls_listener(layers, listener.name, listener.protocol);
+    return tls.ok() && tls->settings.client_auth == security::TlsClientAuth::Required;
 }
 
 /// The entrance that knows the user; else the first one, which refuses him in its own time.
@@ -52,14 +67,14 @@ std::optional<Entrance> find_entrance(const std::vector<const Listener*>& listen
                                       const std::string& user) {
     std::optional<Entrance> first;
     for (const Listener* listener : listeners) {
-        if (!config::uses_sasl(listener->protocol)) continue;
+        if (!config::uses_sasl(listener->protocol) || requires_certificate(*listener, layers)) continue;
         const auto sasl = config::make_sasl_listener(layers, listener->name);
         if (!sasl.ok()) continue;
         for (const auto& offer : sasl->offers) {
             if (!security::has_password(offer.mechanism)) continue;
-            const Entrance entrance{listener, offer.mechanism};
-            if (knows_user(*sasl, offer.mechanism, image, user)) return entrance;
-            if (!first) first = entrance;
+            const auto stored = stored_credential(*sasl, offer.mechanism, image, user);
+            if (stored) return Entrance{listener, offer.mechanism, *stored};
+            if (!first) first = Entrance{listener, offer.mechanism, {}};
         }
     }
     return first;
@@ -102,7 +117,8 @@ std::string jaas_text(const std::string& text) {
 std::string tls_properties(const Listener& listener, const metadata::BrokerConfigLayers& layers) {
     std::string text;
     for (const char* key : {"ssl.truststore.type", "ssl.truststore.location", "ssl.truststore.password",
-                            "ssl.truststore.certificates", "ssl.endpoint.identification.algorithm"}) {
+                            "ssl.truststore.certificates", "ssl.endpoint.identification.algorithm",
+                            "ssl.enabled.protocols", "ssl.cipher.suites"}) {
         auto value = metadata::effective_broker_value(layers, config::listener_prefix(listener.name) + key);
         if (!value) value = metadata::effective_broker_value(layers, key);
         if (value) text += property(key, *value);
@@ -147,11 +163,13 @@ Result<ClientAccess> client_access(const config::BrokerConfig& config, const met
                                         [](const Listener* one) { return config::uses_sasl(one->protocol); });
     const Listener* listener = listeners.front();
     std::string logs_in;
+    std::string stored;
     if (has_logins) {
         const auto entrance = find_entrance(listeners, layers, image, credentials ? credentials->user : "");
-        if (!entrance) return {Errc::Unsupported, "no listener of this node takes passwords"};
+        if (!entrance) return {Errc::Unsupported, "no listener of this node takes a password without a client certificate"};
         if (!credentials) return {Errc::Permission, "the listeners of this node ask who you are"};
         listener = entrance->listener;
+        stored = entrance->stored_credential;
         const bool is_plain = entrance->mechanism == Mechanism::Plain;
         logs_in = property("sasl.mechanism", security::mechanism_name(entrance->mechanism)) +
                   property("sasl.jaas.config",
@@ -164,6 +182,7 @@ Result<ClientAccess> client_access(const config::BrokerConfig& config, const met
     }
     ClientAccess access{server_of(config, *listener), {}};
     if (has_logins && credentials) access.principal = "User:" + credentials->user;
+    access.stored_credential = std::move(stored);
     if (listener->protocol == SecurityProtocol::Plaintext) return access;
     access.client_config = property("security.protocol", security_protocol_name(listener->protocol)) + logs_in;
     if (config::uses_tls(listener->protocol)) access.client_config += tls_properties(*listener, layers);

@@ -25,6 +25,8 @@ struct ClientAccess {
     std::string server;         // "127.0.0.1:9092"
     std::string client_config;  // Kafka's client properties; empty where none are needed
     std::string principal = "User:ANONYMOUS";  // once that login has been accepted
+    /// What the listener checks the password against. It changes when the user is removed or gets a new password.
+    std::string stored_credential{};
 };
 
 /// Permission: a name and a password are needed. Unsupported: no listener can be used like this.

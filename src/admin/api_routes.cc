@@ -135,6 +135,7 @@ ApiWords words_of(const ApiMatch& match, const ApiFields& fields, const std::vec
     for (const std::string_view word : split(route.command, ' ')) found.words.emplace_back(word);
     // In front of what strangers send, so that nothing of it can be taken for their values.
     found.words.insert(found.words.end(), more_options.begin(), more_options.end());
+    found.fixed_words = found.words.size();
     ApiFields values = match.variables;  // of operands
     std::vector<std::string_view> seen;
     for (const auto& [name, value] : fields) {

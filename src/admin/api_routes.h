@@ -15,8 +15,10 @@
 namespace millrace::admin {
 
 inline constexpr std::string_view kApiRoot = "/api/v1";
-/// Longer values could not be handed to a process (Linux's MAX_ARG_STRLEN is 128 KiB).
 inline constexpr size_t kApiValueBytesMax = size_t{100} << 10;
+/// Values in one body; each element of a list counts, and repeats the parameter's name.
+inline constexpr size_t kApiValuesMax = 10'000;
+inline constexpr size_t kApiNameBytesMax = 100;
 
 enum class ParameterKind : uint8_t {
     Text,      // once
@@ -81,6 +83,7 @@ ApiMatch find_api_route(std::string_view method, std::string_view path);
 /// The words of the command, or what is wrong with the fields. `more_options` are those of every command.
 struct ApiWords {
     std::vector<std::string> words;
+    size_t fixed_words = 0;  // the first ones, which contain nothing that the client sent
     std::string problem;
 };
 ApiWords words_of(const ApiMatch& match, const ApiFields& fields, const std::vector<std::string>& more_options);

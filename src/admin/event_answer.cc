@@ -16,7 +16,10 @@ class EventText {
     explicit EventText(ApiAnswer form) : makes_events_(form == ApiAnswer::Samples) {}
     /// Empty while a line is not complete.
     std::string take(std::string piece) {
-        if (!makes_events_) return piece;
+        if (!makes_events_) {
+            is_inside_event_ = !piece.ends_with("\n\n");
+            return piece;
+        }
         rest_ += piece;
         std::string events;
         size_t at = 0;
@@ -27,9 +30,11 @@ class EventText {
         rest_.erase(0, at);
         return events;
     }
+    bool is_inside_event() const { return is_inside_event_; }
 
   private:
     bool makes_events_;
+    bool is_inside_event_ = false;
     std::string rest_;
 };
 
@@ -58,6 +63,8 @@ class EventBody final : public HttpBody {
     /// Once, and only of a command that failed.
     std::string last_words() {
         if (std::exchange(has_ended_, true)) return {};
+        // A reader discards an event that the end of the stream cuts off; more text would complete it.
+        if (events_.is_inside_event()) return {};
         HttpResponse failure = failure_of(*command_);
         if (failure.status == 200) return {};
         std::replace(failure.body.begin(), failure.body.end(), '\n', ' ');

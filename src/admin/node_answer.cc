@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "admin/api_json.h"
+#include "admin/api_login.h"
 #include "admin/api_routes.h"
 #include "millrace/quorum/quorum_driver.h"
 
@@ -71,7 +72,7 @@ HttpResponse node_answer(const broker::Shard& control, const Sampler& sampler, c
     const auto access = client_access(control.config(), control.config_layers(), control.image(),
                                       parse_basic(header_of(request.headers, "authorization")));
     if (!access.ok()) return api_error(403, access.status().message(), "ask again");
-    const Viewer viewer(control.config(), control.image(), *access);
+    const Viewer viewer(control.config(), control.image(), access->principal, request.client_address);
     if (target && target->path == "/readers") {
         const bool names_one = target->query.size() == 1 && target->query[0].first == "topic";
         if (!names_one) return api_error(400, "no topic is named", "?topic=NAME");

@@ -8,7 +8,8 @@
 #include <string>
 #include <string_view>
 
-#include "admin/api_login.h"
+#include "millrace/config/config.h"
+#include "millrace/metadata/image.h"
 #include "millrace/security/authorizer.h"
 
 namespace millrace::admin {
@@ -17,8 +18,8 @@ class Viewer {
   public:
     /// Of a cluster without an authorizer: sees everything.
     Viewer() = default;
-    /// He comes from where his commands do. Where that is known by name only, rules for single hosts deny and never allow.
-    Viewer(const config::BrokerConfig& config, const metadata::Image& image, const ClientAccess& access);
+    Viewer(const config::BrokerConfig& config, const metadata::Image& image, std::string principal,
+           std::string_view client_address);
 
     bool sees_cluster() const { return sees(security::ResourceType::Cluster, security::kClusterResource); }
     bool sees_topic(std::string_view name) const { return sees(security::ResourceType::Topic, name); }

@@ -1,9 +1,7 @@
 #!/usr/bin/env python3
 # tests/interop/0081_api.py: /api/v1 of the admin listener beside the commands whose answers it gives.
 """Every route must say what its command says; then bad requests, pages of strangers, and many at once."""
-import base64
 import concurrent.futures
-import http.client
 import importlib
 import json
 import os
@@ -11,6 +9,7 @@ import re
 import typing
 
 from harness import ROOT, Broker, World, check, check_equal, check_in, command, free_ports, main, wait_for
+from http_api import Api, Stream, children
 
 import wire
 
@@ -23,81 +22,6 @@ STREAMS_MAX = 16
 # Times, ages and rates differ between two looks.
 VOLATILE = re.compile(
     r"(metadata_offset|_ms|Ms|seconds|Seconds|At|age|Age|Bytes|bytes|time|Time|uptime|Fetch|free|used|usage)$")
-
-
-class Api:
-    """One node's API as a client sees it."""
-
-    def __init__(self, port: int, user: str = "", password: str = "") -> None:
-        self.port = port
-        self.headers: dict[str, str] = {}
-        if user:
-            secret = base64.b64encode(f"{user}:{password}".encode()).decode()
-            self.headers["Authorization"] = f"Basic {secret}"
-
-    def ask(self, method: str, path: str, body: typing.Any = None,
-            **headers: str) -> tuple[int, typing.Any, dict[str, str]]:
-        """Status, JSON and headers."""
-        connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=60)
-        text = None if body is None else body if isinstance(body, (str, bytes)) else json.dumps(body)
-        named = {name.replace("_", "-"): value for name, value in headers.items()}
-        connection.request(method, f"/api/v1{path}", text, {**self.headers, **named})
-        answer = connection.getresponse()
-        content = answer.read().decode()
-        connection.close()
-        found = {name.lower(): value for name, value in answer.getheaders()}
-        is_json = found.get("content-type") == "application/json"
-        return answer.status, json.loads(content) if is_json else content, found
-
-    def get(self, path: str, status: int = OK, **headers: str) -> typing.Any:
-        found, content, _ = self.ask("GET", path, **headers)
-        check_equal(found, status, f"status of {path} ({content})")
-        return content
-
-
-class Stream:
-    """Server-Sent Events of one request."""
-
-    def __init__(self, api: Api, path: str, **headers: str) -> None:
-        self.connection = http.client.HTTPConnection("127.0.0.1", api.port, timeout=60)
-        named = {name.replace("_", "-"): value for name, value in headers.items()}
-        self.connection.request("GET", f"/api/v1{path}", headers={**api.headers, **named})
-        self.answer = self.connection.getresponse()
-        self.status = self.answer.status
-        self.last_id = ""
-
-    def event(self) -> tuple[str, typing.Any]:
-        """The next name and data; empty names at the end."""
-        name, data = "", None
-        while line := self.answer.readline().decode():
-            field, _, value = line.rstrip("\n").partition(": ")
-            if field == "id":
-                self.last_id = value
-            elif field == "event":
-                name = value
-            elif field == "data":
-                data = json.loads(value)
-            elif not field and name:
-                return name, data
-        return "", None
-
-    def values(self, count: int) -> list[str]:
-        found = []
-        for _ in range(count):
-            name, record = self.event()
-            check_equal(name, "record", f"event after {len(found)} records")
-            found.append(record["value"])
-        return found
-
-    def close(self) -> None:
-        self.answer.close()
-        self.connection.close()
-
-
-def children(node: Broker) -> list[str]:
-    """Command lines of the processes that the node has started."""
-    listed = command(["ps", "--ppid", node.process.pid, "-o", "args="], code=None)[1]
-    return [line for line in listed.splitlines() if line.strip()]
 
 
 def steady(value: typing.Any) -> typing.Any:
@@ -345,7 +269,7 @@ def test_what_the_node_remembers_obeys_acls(world: World) -> None:
     check_equal(groups(bob, "/readers?topic=orders", "items"), ["bobs"], "readers")
     bob.get("/readers?topic=salaries", FORBIDDEN)
     run("acl", "add", "bob", "describe", "group:bobs", "--deny", "--host", "127.0.0.1")
-    wait_for(lambda: not groups(bob, "/history"), "a rule for the host that his commands come from")
+    wait_for(lambda: not groups(bob, "/history"), "a rule for the client's address")
     node.stop()
 
 

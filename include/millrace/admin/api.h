@@ -4,6 +4,8 @@
 // user who asks, and its JSON is the answer. So a page may do what its user may do, and nothing else.
 #pragma once
 
+#include <optional>
+#include <string>
 #include <string_view>
 
 #include "millrace/admin/command_runner.h"
@@ -34,6 +36,8 @@ class Api {
 
   private:
     void run(const HttpRequest& request, Reply<HttpResponse> reply);
+    /// Nothing if a command gives the user no more than the ACLs allow at the client's address.
+    std::optional<HttpResponse> host_refusal(const std::string& principal, const std::string& address) const;
 
     CommandRunner& runner_;
     NodePage node_page_;

@@ -53,5 +53,15 @@ TEST(ApiGuardTest, OtherHostsNeedTls) {
     EXPECT_EQ(status_of("GET", {}, false, rules), kAllowed);
 }
 
+TEST(ApiGuardTest, BrowsersReadMetricsOnlyUnderOwnNames) {
+    const auto is_refused = [](HttpHeaders headers) {
+        return browser_refusal_of({"GET", "/metrics", "", std::move(headers)}, {}).has_value();
+    };
+    EXPECT_TRUE(is_refused({{"host", "pages.example"}, {"user-agent", "Mozilla/5.0"}}));
+    EXPECT_TRUE(is_refused({{"host", "pages.example"}, {"user-agent", "Prometheus/3"}, {"accept-language", ""}}));
+    EXPECT_FALSE(is_refused({{"host", "localhost:9644"}, {"user-agent", "Mozilla/5.0"}}));
+    EXPECT_FALSE(is_refused({{"host", "kafka-0.kafka.svc:9644"}, {"user-agent", "Prometheus/3"}}));
+}
+
 }  // namespace
 }  // namespace millrace::admin

@@ -108,5 +108,22 @@ TEST(ApiLoginTest, CertificatesAloneLetNobodyIn) {
     EXPECT_EQ(value_of(found->client_config, "security.protocol"), "SSL");
 }
 
+TEST(ApiLoginTest, AListenerThatAlsoRequiresACertificateIsPassedOver) {
+    auto raw = node_config("BOTH://127.0.0.1:9094,OTHER://127.0.0.1:9095", "BOTH:SASL_SSL,OTHER:SASL_SSL");
+    raw["inter.broker.listener.name"] = "BOTH";
+    raw["sasl.enabled.mechanisms"] = "PLAIN";
+    raw["sasl.mechanism.inter.broker.protocol"] = "PLAIN";
+    raw["listener.name.both.plain.sasl.jaas.config"] = kPlain;
+    raw["listener.name.other.plain.sasl.jaas.config"] = kPlain;
+    raw["ssl.keystore.type"] = "PEM";
+    raw["ssl.keystore.location"] = "/tmp/node.pem";
+    raw["listener.name.both.ssl.client.auth"] = "required";
+    const auto found = access(raw, Credentials{"alice", "a"});
+    ASSERT_TRUE(found.ok()) << found.status().message();
+    EXPECT_EQ(found->server, "127.0.0.1:9095");
+    raw["listener.name.other.ssl.client.auth"] = "required";
+    EXPECT_EQ(access(raw, Credentials{"alice", "a"}).status().errc(), Errc::Unsupported);
+}
+
 }  // namespace
 }  // namespace millrace::admin
