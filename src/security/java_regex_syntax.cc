@@ -64,7 +64,11 @@ class PatternRewriter {
     /// One byte, one escape or one quoted text.
     std::string element(bool in_class) {
         if (take("\\Q")) return "\\Q" + take_until("\\E") + "\\E";
-        if (take("\\u")) return "\\x{" + take_bytes(4) + "}";
+        if (take("\\u")) {
+            const size_t digits =
+                std::min(rest_.find_first_not_of("0123456789abcdefABCDEF"), rest_.size());
+            return digits < 4 ? "\\u" : "\\x{" + take_bytes(4) + "}";  // PCRE2 refuses the former
+        }
         if (take("\\0")) return "\\o{" + octal_digits() + "}";
         if (take("\\p{")) return property(take_until("}"), false, in_class);
         if (take("\\P{")) return property(take_until("}"), true, in_class);
