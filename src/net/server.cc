@@ -114,12 +114,16 @@ struct Server::Impl final : public std::enable_shared_from_this<Impl> {
         return !open.has_room(listener.use, options.limits.max_connections, options.limits.sockets_max) ||
                listener.counted->open >= listener.options.max_connections;
     }
+    PerAddressLimit& per_address(const Listener& listener) {
+        return listener.use == ListenerUse::Controller ? controller_addresses : broker_addresses;
+    }
     void resume_accepting();
     void stop();
 
     EventLoop& loop;
     ServerOptions options;
-    PerAddressLimit per_address;
+    PerAddressLimit broker_addresses;
+    PerAddressLimit controller_addresses;
     AddressOverrides overrides;
     AddressRates address_rates;
     std::set<int> held;  // accepted, and closed without being served
@@ -218,7 +222,8 @@ void Server::Impl::accepted(Listener& listener, int fd, const Endpoint& peer) {
     if (wait.nanos > 0) pause(listener, wait);
     const Duration address_wait = address_rates.add(peer.host, loop.now());
     if (address_wait.nanos > 0) return hold_unserved(fd, address_wait);
-    if (!per_address.add(peer.host, overrides.limit_of(peer.host).value_or(options.limits.max_connections_per_ip))) {
+    const uint32_t address_limit = overrides.limit_of(peer.host).value_or(options.limits.max_connections_per_ip);
+    if (!per_address(listener).add(peer.host, address_limit)) {
         ::close(fd);
         refused_count += 1;
         log_info(kLog, "refused {}: max.connections.per.ip reached", peer.host);
@@ -340,7 +345,7 @@ void Server::Impl::on_refused(size_t place, size_t listener, const api::Connecti
 }
 
 void Server::Impl::on_closed(size_t place, size_t listener, const std::string& peer_host) {
-    per_address.remove(peer_host);
+    per_address(*listeners[listener]).remove(peer_host);
     listeners[listener]->counted->open -= 1;
     count(place, listener, false);
     open.remove(listeners[listener]->use);

@@ -52,7 +52,7 @@ struct ListenerOptions {
     uint32_t max_creation_rate = 0x7fffffff;     // listener.name.x.max.connection.creation.rate
 };
 
-/// May change while the server runs. The first two apply to the broker's listeners together, and separately to the
+/// May change while the server runs. Kafka's limits apply to the broker's listeners together, and separately to the
 /// controller's.
 struct ServerLimits {
     uint32_t max_connections = 0x7fffffff;

@@ -352,6 +352,23 @@ TEST_F(ServerTest, ClientsThatFillMaxConnectionsLeaveRoomForOtherNodes) {
     EXPECT_TRUE(is_served(newer) && is_served(voter));
 }
 
+TEST_F(ServerTest, ClientsOnTheHostOfAVoterDoNotUseUpItsConnections) {
+    ServerOptions options;
+    options.limits.max_connections_per_ip = 1;
+    run_at_once = false;
+    start(options);
+    ListenerOptions controller = local_listener();
+    controller.port = 0;
+    controller.kind = api::ListenerKind::Controller;
+    const uint16_t controller_port = *server->listen(controller);
+    run();
+    const Client client(port);
+    EXPECT_TRUE(is_served(client));
+    const Client voter(controller_port);
+    EXPECT_TRUE(is_served(voter));
+    EXPECT_TRUE(Client(controller_port).at_end());
+}
+
 TEST_F(ServerTest, AnErrorOfOneConnectionDoesNotPauseTheListener) {
     start();
     // A pause after each of them would take longer than the client waits.
