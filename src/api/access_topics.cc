@@ -218,6 +218,7 @@ void finish_metadata(const Context& context, const wire::MetadataRequest& asked,
 
 bool admit(const Context& context, wire::MetadataRequest& request,
            Reply<wire::MetadataResponse>& reply) {
+    constexpr int16_t kNamelessFrom = 12;
     const bool everything =
         !request.topics || (context.version == 0 && request.topics->empty());
     wire::MetadataResponse refused;
@@ -237,6 +238,7 @@ bool admit(const Context& context, wire::MetadataRequest& request,
             auto& entry = refused.topics.emplace_back();
             entry.error_code = kTopicDenied;
             entry.name = topic.name;
+            if (!entry.name && context.version < kNamelessFrom) entry.name.emplace();
             entry.topic_id = topic.topic_id;
             entry.is_internal = topic.name && is_internal_topic(*topic.name);
         }

@@ -7,7 +7,7 @@
 # Three rules are Millrace's own, so that every request that decodes is answered in bounded memory:
 # see is_dropped(), is_error_message() and repeated_names().
 from header import element_type, has_records, is_nullable, null_default, number_text, owns_memory
-from schema import NUMBERS, intersect
+from schema import INFINITY, NUMBERS, intersect
 
 READS = {"bool": "boolean", "int8": "i8", "int16": "i16", "uint16": "u16", "int32": "i32",
          "uint32": "u32", "int64": "i64", "float64": "f64", "uuid": "uuid"}
@@ -123,9 +123,11 @@ def presence(field):
 
 def is_dropped(scope, field):
     """Whether a value is left out in a version that lacks the field. A client of an older version
-    is better served without a detail than with a closed connection; an error code or a list is
-    more than a detail."""
-    is_detail = not field.array and not field.name.endswith("error_code")
+    is better served without a detail than with a closed connection. A list is more than a
+    detail, and so is an error code that newer versions have moved. One that they added is not:
+    the older versions have it in each entry."""
+    is_moved_error = field.name.endswith("error_code") and field.versions[1] != INFINITY
+    is_detail = not field.array and not is_moved_error
     return field.ignorable or (scope.message.kind == "response" and is_detail)
 
 
