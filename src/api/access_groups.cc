@@ -195,7 +195,6 @@ bool admit(const Context& context, wire::OffsetFetchRequest& request,
     std::vector<bool> everything;
     for (auto& group : request.groups) {
         auto& extra = extras.emplace_back();
-        extra.group_id = group.group_id;
         everything.push_back(!group.topics.has_value());
         if (!group.topics) continue;
         refuse_offsets(extra, take_out(*group.topics, [&](const auto& topic) {
@@ -204,18 +203,16 @@ bool admit(const Context& context, wire::OffsetFetchRequest& request,
     }
     amend(reply, [context, extras = std::move(extras), everything = std::move(everything),
                   refused = std::move(refused)](wire::OffsetFetchResponse& response) mutable {
-        for (auto& group : response.groups) {
-            for (size_t i = 0; i < extras.size(); ++i) {
-                if (extras[i].group_id != group.group_id) continue;
-                if (everything[i]) {
-                    std::erase_if(group.topics, [&](const auto& topic) {
-                        return is_denied(context, topic, Operation::Describe, true);
-                    });
-                }
-                if (group.error_code != 0) continue;
-                for (auto& topic : extras[i].topics) group.topics.push_back(std::move(topic));
-                extras[i].topics.clear();
+        MILLRACE_ASSERT(response.groups.size() == extras.size(), "each group is answered in its place");
+        for (size_t i = 0; i < extras.size(); ++i) {
+            auto& group = response.groups[i];
+            if (everything[i]) {
+                std::erase_if(group.topics, [&](const auto& topic) {
+                    return is_denied(context, topic, Operation::Describe, true);
+                });
             }
+            if (group.error_code != 0) continue;
+            for (auto& topic : extras[i].topics) group.topics.push_back(std::move(topic));
         }
         for (auto& group : refused.groups) response.groups.push_back(std::move(group));
     });

@@ -6,6 +6,7 @@
 #include <string_view>
 #include <utility>
 
+#include "api/repeats.h"
 #include "api/served_apis.h"
 #include "millrace/api/dispatch.h"
 #include "millrace/base/reply.h"
@@ -56,6 +57,7 @@ void serve(ServeCall&& call) {
         context.slot.close("the body does not parse: " + reader.error_text());
         return;
     }
+    drop_repeats(request);
     const AnswerHead head{context.correlation_id, context.api_key, context.version,
                           context.charged};
     Reply<Response> reply([slot = context.slot, head](Response response) {

@@ -1,6 +1,7 @@
 // src/metadata/acl_control.cc: CreateAcls and DeleteAcls.
 #include <fmt/core.h>
 
+#include <map>
 #include <set>
 
 #include "metadata/acl_host.h"
@@ -109,6 +110,27 @@ bool matches(const Filter& filter, const AclImage& acl) {
     return filter.permission_type == kAny || filter.permission_type == acl.permission;
 }
 
+/// The ACLs that a filter may match, in the order of their ids. Tools delete many ACLs with one filter for each, which
+/// names its resource.
+class Candidates {
+  public:
+    using List = std::vector<std::pair<Uuid, const AclImage*>>;
+    explicit Candidates(const Image& image) {
+        for (const auto& [id, acl] : image.acls) {
+            all_.emplace_back(id, &*acl);
+            by_name_[acl->resource_name].push_back(all_.back());
+        }
+    }
+    const List& of(const Filter& filter) {
+        const bool is_exact = filter.resource_name_filter && filter.pattern_type_filter != kPatternMatch;
+        return is_exact ? by_name_[*filter.resource_name_filter] : all_;
+    }
+
+  private:
+    List all_;
+    std::map<std::string_view, List> by_name_;
+};
+
 }  // namespace
 
 std::optional<std::vector<AclPtr>> find_acls(const Image& image, const Filter& filter) {
@@ -156,13 +178,14 @@ CommandResult run_command(const CommandContext& context, const wire::DeleteAclsR
     CommandResult result;
     wire::DeleteAclsResponse response;
     std::set<Uuid> removed;  // one record each, though several filters may match
+    Candidates candidates(context.image());
     for (const Filter& filter : request.filters) {
         auto& answer = response.filter_results.emplace_back();
         const ApiError error = check_filter(filter);
         answer.error_code = error.number();
         answer.error_message = error.message;
         if (error.failed()) continue;
-        for (const auto& [id, acl] : context.image().acls) {
+        for (const auto& [id, acl] : candidates.of(filter)) {
             if (!matches(filter, *acl)) continue;
             removed.insert(id);
             auto& match = answer.matching_acls.emplace_back();

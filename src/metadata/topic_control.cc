@@ -159,13 +159,21 @@ ApiError check_no_null_config(const CreatableTopic& topic) {
     return {ErrorCode::InvalidConfig, "Null value not supported for topic configs: " + nulls};
 }
 
+/// The configs of the last topic that was created. The topics of one request mostly have the same, and they cost
+/// far more than the rest of a topic.
+struct LastConfigs {
+    ConfigMap own;
+    std::vector<ConfigEntry> entries;
+};
+
 void describe_created(const CommandContext& context, const CreatableTopic& topic,
-                      const std::vector<PartitionImage>& partitions, CreatedTopic& result) {
+                      const std::vector<PartitionImage>& partitions, LastConfigs& last, CreatedTopic& result) {
     ConfigMap own;
     for (const auto& config : topic.configs)
         own[config.name] = *config.value;
+    if (last.entries.empty() || last.own != own) last = {own, created_topic_entries(own, context.layers())};
     result.configs.emplace();
-    for (const ConfigEntry& entry : created_topic_entries(own, context.layers())) {
+    for (const ConfigEntry& entry : last.entries) {
         auto& config = result.configs->emplace_back();
         config.name = entry.name;
         config.value = entry.sensitive ? std::nullopt : entry.value;
@@ -184,7 +192,7 @@ ApiError over_quota() {
 /// One topic of the request: its records, or why not.
 ApiError create_topic(const CommandContext& context, ReplicaPlacer& placer,
                       MutationAccount& account, const CreatableTopic& topic, CreatedTopic& result,
-                      std::vector<Record>& records) {
+                      LastConfigs& last, std::vector<Record>& records) {
     ApiError error = check_new_name(context, topic);
     if (!error.failed()) error = check_no_null_config(topic);
     if (error.failed()) return error;
@@ -212,7 +220,7 @@ ApiError create_topic(const CommandContext& context, ReplicaPlacer& placer,
     if (error.failed()) return error;
     if (!account.charge(partitions.size())) return over_quota();
     result.topic_id = context.random_uuid();
-    describe_created(context, topic, partitions, result);
+    describe_created(context, topic, partitions, last, result);
 
     wire::TopicRecord topic_record;
     topic_record.name = topic.name;
@@ -304,6 +312,7 @@ CommandResult run_command(const CommandContext& context, const wire::CreateTopic
     wire::CreateTopicsResponse response;
     ReplicaPlacer placer(context.image().cluster, context.state.indexes, context.rng);
     MutationAccount account = context.mutation_account(kCreateTopicsStrictFrom);
+    LastConfigs last;
     for (const auto& topic : request.topics) {
         ApiError error;
         CreatedTopic created;
@@ -315,7 +324,7 @@ CommandResult run_command(const CommandContext& context, const wire::CreateTopic
             error = {ErrorCode::InvalidRequest,
                      "Creation of internal topic __cluster_metadata is prohibited."};
         } else {
-            error = create_topic(context, placer, account, topic, created, result.records);
+            error = create_topic(context, placer, account, topic, created, last, result.records);
         }
         created.error_code = error.number();
         created.error_message = error.message;
