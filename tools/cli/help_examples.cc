@@ -45,6 +45,7 @@ constexpr Row kRows[] = {
      "millrace topic trim orders -p 3 --before latest --yes"},
     {"produce",
      "echo hello | millrace produce orders\n"
+     "echo paid | millrace produce orders --key user1\n"
      "millrace produce orders -k : --file orders.txt\n"
      "millrace consume orders -e -o json | millrace produce copy --json"},
     {"consume",

@@ -101,5 +101,18 @@ TEST(CliRefusedFiles, OffsetsNameFileAndLine) {
               "o.csv line 2: 't,1,x' is no line of a reset plan");
 }
 
+TEST(CliRefusedFiles, OffsetsAreFoundByTheirHeadings) {
+    const OffsetPlans wanted = {{"g", {{{"t", 1}, 5}}}};
+    for (const char* text :
+         {"offset,partition,topic\n5,1,t\n", "topic;partition;offset;lag\nt;1;5;9\n",
+          "Topic,Partition,Offset,Remarks\nt,1,5,\n", "topic,group,partition,offset\nt,g,1,5\n",
+          "TOPIC,Group ID,PARTITION,CURRENT-OFFSET,NEW-OFFSET\nt,g,1,9,5\n"})
+        EXPECT_EQ(parse_reset_csv(text, "g"), wanted) << text;
+    for (const char* text :
+         {"topic,offset,partition,offset,x\nt,5,1,6,x\n", "topic,offset,partition\nt,5\n",
+          "topic,offset,partition\nt,1,500,0\n", ",1,5\n"})
+        EXPECT_THROW(parse_reset_csv(text, "g"), Failure) << text;
+}
+
 }  // namespace
 }  // namespace millrace::cli

@@ -10,6 +10,7 @@
 #include "cli/failures.h"
 #include "cli/text/number_text.h"
 #include "cli/text/output.h"
+#include "cli/text/plain_number.h"
 #include "millrace/wire/gen/delete_records_request.h"
 #include "millrace/wire/gen/delete_records_response.h"
 
@@ -63,7 +64,7 @@ struct TrimOptions {
 /// -1 stands for the high watermark, as in DeleteRecords.
 int64_t offset_of(const std::string& text) {
     if (text == "latest" || text == "end") return -1;
-    const auto offset = number_of<int64_t>(text);
+    const auto offset = number_of<int64_t>(without_grouping(text));
     if (offset && *offset >= 0) return *offset;
     throw Failure{kUsage, fmt::format("'{}' is no offset", text),
                   "give --before N or --before latest"};

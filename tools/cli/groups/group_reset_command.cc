@@ -99,7 +99,12 @@ std::set<TopicPartition> scope_of(GroupClient& groups, const ResetOptions& optio
         throw Failure{kUsage, "which topics to reset is not given",
                       "--topic orders, --topic orders:0,2 or --all-topics"};
     }
-    check_partitions(groups.client(), partitions);
+    try {
+        check_partitions(groups.client(), partitions);
+    } catch (Failure& failure) {
+        if (spec.kind == ResetKind::FromFile) failure.error = options.from_file + ": " + failure.error;
+        throw;
+    }
     return partitions;
 }
 

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cctype>
+#include <utility>
 
 #include "cli/groups/group_reset.h"
 #include "cli/text/number_text.h"
@@ -57,15 +58,44 @@ char separator_of(std::string_view line) {
     return kSeparators.front();
 }
 
+std::string heading_word(std::string text) {
+    std::transform(text.begin(), text.end(), text.begin(),
+                   [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
+    return text;
+}
+
 /// "topic,partition,offset", as spreadsheets and tables have it above the rows.
 bool is_heading(const std::vector<std::string>& fields) {
-    if (fields.size() < 3) return false;
-    const auto lower = [](std::string text) {
-        std::transform(text.begin(), text.end(), text.begin(),
-                       [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
-        return text;
-    };
-    return lower(fields[fields.size() - 2]) == "partition" && lower(fields.back()).ends_with("offset");
+    return fields.size() >= 3 && heading_word(fields[fields.size() - 2]) == "partition" &&
+           heading_word(fields.back()).ends_with("offset");
+}
+
+/// The columns of group (if there is one), topic, partition and offset, where a heading names each
+/// once, in any order and among others. Else empty.
+std::vector<size_t> named_columns(const std::vector<std::string>& heading) {
+    std::vector<size_t> columns;
+    for (const std::string name : {"group", "topic", "partition", "offset"}) {
+        const size_t before = columns.size();
+        for (size_t i = 0; i < heading.size(); ++i) {
+            const std::string word = heading_word(heading[i]);
+            // "Group ID" too: rows of other groups must not be taken for this one's.
+            const bool is_group = name == "group" && word.find(name) != std::string::npos;
+            if (is_group || word == name || (name == "offset" && word == "new-offset"))
+                columns.push_back(i);
+        }
+        const size_t found = columns.size() - before;
+        if (found > 1 || (found == 0 && name != "group")) return {};
+    }
+    return columns;
+}
+
+std::vector<std::string> fields_in(const std::vector<size_t>& columns,
+                                   const std::vector<std::string>& fields) {
+    std::vector<std::string> chosen;
+    chosen.reserve(columns.size());
+    for (const size_t column : columns)
+        chosen.push_back(column < fields.size() ? fields[column] : "");
+    return chosen;
 }
 
 /// "1.000" is one or a thousand, by the country of the spreadsheet.
@@ -102,6 +132,8 @@ OffsetPlans parse_reset_csv(const std::string& text, const std::string& group,
     OffsetPlans plans;
     char separator = '\0';
     bool first = true;
+    std::vector<size_t> columns;  // empty: they stand in the usual order
+    size_t width = 0;
     size_t number = 0;
     const auto refuse = [&](const std::string& line, const std::string& why) {
         const std::string file = path == "-" ? "standard input " : path.empty() ? "" : path + " ";
@@ -124,9 +156,16 @@ OffsetPlans parse_reset_csv(const std::string& text, const std::string& group,
         if (separator == '\0') separator = separator_of(line);
         std::vector<std::string> fields = fields_of(line, separator);
         drop_empty_end(fields);
-        const bool heading = first && is_heading(fields);
-        first = false;
-        if (heading) continue;
+        if (std::exchange(first, false)) {
+            columns = named_columns(fields);
+            width = fields.size();
+            const bool reordered = !std::is_sorted(columns.begin(), columns.end());
+            if (width <= 4 && is_heading(fields) && !reordered) columns.clear();
+            if (!columns.empty() || is_heading(fields)) continue;
+        }
+        if (!columns.empty() && fields.size() > width)
+            throw refuse(line, "has more fields than the heading");
+        if (!columns.empty()) fields = fields_in(columns, fields);
         if (fields.size() == 3 && !group.empty()) fields.insert(fields.begin(), group);
         const auto partition =
             fields.size() == 4 ? whole<int32_t>(fields[2]) : std::optional<int32_t>();
@@ -138,6 +177,7 @@ OffsetPlans parse_reset_csv(const std::string& text, const std::string& group,
             throw refuse(line, std::any_of(fields.begin(), fields.end(), is_shortened)
                                    ? "has a number that a spreadsheet has shortened"
                                    : "is no line of a reset plan");
+        if (fields[1].empty()) throw refuse(line, "has no topic");
         const auto [there, added] = plans[fields[0]].try_emplace({fields[1], *partition}, *offset);
         if (!added && there->second != *offset)
             throw refuse(line, fmt::format("contradicts a line above, where the offset is {}",

@@ -110,6 +110,8 @@ void send_lines(const Options& options, const RecordInputOptions& form, int desc
             failure.error = fmt::format("{}line {} is no record: {}", file, number, failure.error);
             throw;
         }
+        if (number == 1 && !form.json && input.read_ahead().empty() && line->find('\r') != std::string_view::npos)
+            warning = "a carriage return without a line feed does not end a record";
         if (!warning.empty() && ++warnings == 1) {
             progress.clear();
             std::cerr << fmt::format("warning: {}line {}: {}\n", file, number, warning);
