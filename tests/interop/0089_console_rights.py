@@ -119,7 +119,7 @@ def test_somebody_with_few_rights(world: World) -> None:
         view.shows("may not see the cluster's health", "header")
 
         view.open("/topics/orders")
-        view.shows(r"1\s+partition")
+        view.shows(r"1\s+partition\s+1\s+records\s+–\s+in each copy")  # sizes take DESCRIBE on the cluster
         delete = page.get_by_role("button", name="Delete topic")
         wait_for(delete.is_disabled, "a button that would be refused")
         check_in("DELETE", delete.get_attribute("title"), "why")
