@@ -43,7 +43,8 @@ struct Watched : NodeWorld {
     size_t strays() {
         size_t count = 0;
         for (const std::string& dir : config->log_dirs) {
-            for (const env::DirectoryEntry& entry : *disk.list(dir)) {
+            const auto entries = disk.list(dir);
+            for (const env::DirectoryEntry& entry : *entries) {
                 count += entry.name.ends_with("-stray") ? 1 : 0;
             }
         }

@@ -410,6 +410,7 @@ TEST(Cleaner, TruncationOvertakesItAndLowersTheCheckpoint) {
     while (work.step(500)->progress != LogCompaction::Progress::GroupReady) {
     }
     EXPECT_FALSE(work.overtaken());
+    EXPECT_EQ(take_lowest_truncation(*w.log), Offset(0)) << "a new log voids an earlier one's line";
     EXPECT_FALSE(take_lowest_truncation(*w.log).has_value());
     ASSERT_TRUE(w.log->truncate_to(Offset(50), w.world.clock.wall()).value());
     ASSERT_TRUE(w.log->truncate_to(Offset(30), w.world.clock.wall()).value());
