@@ -1,6 +1,7 @@
 // src/api/issuer_documents.cc: documents of issuers, from a file or by https, in the background.
 #include "api/issuer_documents.h"
 
+#include <algorithm>
 #include <memory>
 #include <utility>
 
@@ -13,6 +14,8 @@ namespace millrace::api {
 namespace {
 
 constexpr LogChannel kLog{"api"};
+constexpr Duration kIssuerRefreshPauseMin = seconds(1);
+constexpr Duration kIssuerProblemInterval = seconds(60);
 
 Result<std::string> read_file(env::FileSystem& files, const std::string& path) {
     MILLRACE_TRY_ASSIGN(const auto file, files.open(path, env::OpenMode::ReadOnly));
@@ -27,12 +30,16 @@ Result<std::string> read_file(env::FileSystem& files, const std::string& path) {
 
 }  // namespace
 
+IssuerDocuments::Issuer::Issuer(const config::BearerListener& listener)
+    : keys(listener.reading, listener.keys_file.empty() ? security::IssuerKeys::Refresh::InBackground
+                                                        : security::IssuerKeys::Refresh::AtLogin) {}
+
 std::string IssuerDocuments::name_of(const config::BearerListener& listener) {
     return listener.keys_file + "\n" + listener.keys_url + "\n" + listener.authorities_file;
 }
 
 IssuerDocuments::Issuer& IssuerDocuments::issuer_of(const config::BearerListener& listener) {
-    return issuers_.try_emplace(name_of(listener), listener.reading).first->second;
+    return issuers_.try_emplace(name_of(listener), listener).first->second;
 }
 
 const security::JsonWebKeys& IssuerDocuments::keys(const config::BearerListener& listener) {
@@ -44,12 +51,15 @@ bool IssuerDocuments::wait(const config::BearerListener& listener, std::string_v
     Issuer& issuer = issuer_of(listener);
     if (!issuer.keys.wants_reading(key_id, env_.clock.now())) return false;
     issuer.waiting.push_back(std::move(then));
-    if (!issuer.keys.reading()) read(listener, issuer);
+    read(listener);
     return true;
 }
 
-void IssuerDocuments::read(const config::BearerListener& listener, Issuer& issuer) {
-    issuer.keys.on_reading();
+void IssuerDocuments::read(const config::BearerListener& listener) {
+    security::IssuerKeys& state = issuer_of(listener).keys;
+    if (state.reading()) return;
+    state.on_reading();
+    if (ask_reader_) return ask_reader_(listener);
     auto document = std::make_shared<Result<std::string>>(
         Status(Errc::Unsupported, "documents cannot be fetched by https here"));
     const bool is_file = !listener.keys_file.empty();
@@ -61,22 +71,33 @@ void IssuerDocuments::read(const config::BearerListener& listener, Issuer& issue
                 *document = fetch(listener.keys_url, listener.authorities_file);
             }
         },
-        [this, document, &issuer, name = name_of(listener),
-         place = is_file ? listener.keys_file : listener.keys_url, alive = alive_.watch()] {
+        [this, document, listener, alive = alive_.watch()] {
             if (!alive) return;
-            if (on_read(place, issuer, *document)) news_(name, document);
-            go_on(issuer);
+            news_(name_of(listener), document);
+            on_read(listener, *document);
         });
 }
 
-bool IssuerDocuments::on_read(const std::string& place, Issuer& issuer,
-                              const Result<std::string>& document) {
-    const Status status = issuer.keys.on_read(document, env_.clock.now());
-    if (!status.ok()) {
-        log_warn(kLog, "the keys of a token issuer at {} are not read: {}{}", place, status.message(),
+void IssuerDocuments::on_read(const config::BearerListener& listener, const Result<std::string>& document) {
+    Issuer& issuer = issuer_of(listener);
+    const Instant now = env_.clock.now();
+    const Status status = issuer.keys.on_read(document, now);
+    if (!status.ok() &&
+        (status.message() != issuer.logged_problem || now - issuer.logged_at >= kIssuerProblemInterval)) {
+        issuer.logged_at = now;
+        log_warn(kLog, "the keys of a token issuer at {} are not read: {}{}",
+                 listener.keys_file.empty() ? listener.keys_url : listener.keys_file, status.message(),
                  issuer.keys.keys().all().empty() ? "" : "; the last ones stay in use");
     }
-    return status.ok();
+    issuer.logged_problem = status.message();
+    if (listener.keys_file.empty()) {
+        env_.timers.cancel(issuer.refresh_timer);
+        issuer.refresh_timer = env_.timers.arm(std::max(issuer.keys.refresh_at(), now + kIssuerRefreshPauseMin),
+                                               [this, listener, alive = alive_.watch()] {
+                                                   if (alive) read(listener);
+                                               });
+    }
+    go_on(issuer);
 }
 
 void IssuerDocuments::take(const std::string& issuer, const Result<std::string>& document) {

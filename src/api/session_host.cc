@@ -35,11 +35,21 @@ void SessionHost::attach(broker::Shard* shard) {
     shard_ = shard;
     if (shard == nullptr) return;
     access_rules_ = AccessRules::of(shard->config());
+    IssuerDocuments::AskReader ask_reader;
+    if (!hosts_.empty() && hosts_.front() != this) {
+        ask_reader = [this](const config::BearerListener& listener) {
+            if (shard_ == nullptr) return;
+            shard_->shards().tell(ShardId(0), [reader = hosts_.front(), listener](broker::Shard&) {
+                if (reader->issuer_documents_) reader->issuer_documents_->read(listener);
+            });
+        };
+    }
     issuer_documents_ = std::make_unique<IssuerDocuments>(
         shard->env(), options_.fetch,
         [this](const std::string& issuer, std::shared_ptr<const Result<std::string>> document) {
-            tell_document(issuer, document);
-        });
+            if (shard_ != nullptr) tell_document(issuer, document);
+        },
+        std::move(ask_reader));
     kept_metadata_ = std::make_unique<KeptMetadata>();
     const std::string tokens = shard->config().text("delegation.token.secret.key");
     if (!tokens.empty()) {

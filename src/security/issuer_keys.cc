@@ -6,10 +6,18 @@
 namespace millrace::security {
 
 bool IssuerKeys::wants_reading(std::string_view key_id, Instant now) {
-    const bool is_old = !read_at_ || now - *read_at_ >= settings_.refresh_interval;
+    const bool is_old =
+        !read_at_ || (refresh_ == Refresh::AtLogin && now - *read_at_ >= settings_.refresh_interval);
     if (is_old) return reading_ || now >= retry_at_;
     if (key_id.empty() || keys_.has(key_id)) return false;
     return reading_ || may_read_early(key_id, now);
+}
+
+Instant IssuerKeys::refresh_at() const {
+    // Keeps the sum in range for an interval that is set to "never".
+    constexpr Duration kIntervalMax = seconds(int64_t{365} * 86'400);
+    if (!read_at_ || failures_ > 0) return retry_at_;
+    return *read_at_ + std::min(settings_.refresh_interval, kIntervalMax);
 }
 
 bool IssuerKeys::may_read_early(std::string_view key_id, Instant now) {

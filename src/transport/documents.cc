@@ -95,6 +95,9 @@ Result<Answer> ask(const std::string& url, const std::string& authorities_file, 
         set(CURLOPT_TIMEOUT_MS, static_cast<long>(times.all.millis())) &&
         set(CURLOPT_WRITEFUNCTION, &take) && set(CURLOPT_WRITEDATA, static_cast<void*>(&answer.body)) &&
         (authorities_file.empty() || set(CURLOPT_CAINFO, authorities_file.c_str()));
+    // The file alone counts: libcurl would add its built-in directory. A TLS backend that has none refuses
+    // the option.
+    if (!authorities_file.empty()) (void)set(CURLOPT_CAPATH, static_cast<const char*>(nullptr));
     if (!ready) return Status(Errc::Unsupported, "this libcurl is too old: 7.85 is needed");
     const CURLcode done = library.perform(request.get());
     if (done == CURLE_WRITE_ERROR) return Status(Errc::LimitExceeded, "the document is too large");

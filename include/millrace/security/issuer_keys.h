@@ -32,7 +32,12 @@ class IssuerKeys {
         Duration retry_min;  // after a failure; doubled up to the other one
         Duration retry_max;
     };
-    explicit IssuerKeys(Settings settings) : settings_(settings) {}
+    /// What renews keys that are older than the refresh interval.
+    enum class Refresh : uint8_t {
+        AtLogin,       // the next login, which waits: for files
+        InBackground,  // a timer of the driver, at refresh_at(); a login with a known key never waits
+    };
+    IssuerKeys(Settings settings, Refresh refresh) : settings_(settings), refresh_(refresh) {}
 
     /// Whether a token with this key (empty: it names none) had better wait until the document was
     /// read: it is to be read now, or is being read.
@@ -41,6 +46,8 @@ class IssuerKeys {
     /// The status says what is wrong with the document, or that there is none.
     Status on_read(const Result<std::string>& document, Instant now);
 
+    /// When the document is due again: after the refresh interval, or after the backoff of a failure.
+    Instant refresh_at() const;
     bool reading() const { return reading_; }
     /// Empty before the first good document.
     const JsonWebKeys& keys() const { return keys_; }
@@ -49,6 +56,7 @@ class IssuerKeys {
     bool may_read_early(std::string_view key_id, Instant now);
 
     Settings settings_;
+    Refresh refresh_;
     JsonWebKeys keys_;
     bool reading_ = false;
     std::optional<Instant> read_at_;  // the last good one

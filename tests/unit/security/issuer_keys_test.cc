@@ -19,7 +19,7 @@ class IssuerKeysTest : public ::testing::Test {
         (void)keys.on_read(document, now);
         return true;
     }
-    IssuerKeys keys{{seconds(3600), milliseconds(100), seconds(10)}};
+    IssuerKeys keys{{seconds(3600), milliseconds(100), seconds(10)}, IssuerKeys::Refresh::AtLogin};
     Instant now{1'000'000'000};
 };
 
@@ -68,6 +68,23 @@ TEST_F(IssuerKeysTest, WhoComesWhileItIsReadWaitsToo) {
     EXPECT_TRUE(keys.wants_reading("k2", now));
     ASSERT_TRUE(keys.on_read(std::string(kDocument), now).ok());
     EXPECT_FALSE(keys.wants_reading("k1", now));
+}
+
+TEST(IssuerKeysInBackground, AKnownKeyNeverWaits) {
+    IssuerKeys keys({seconds(3600), milliseconds(100), seconds(10)}, IssuerKeys::Refresh::InBackground);
+    Instant now{1'000'000'000};
+    EXPECT_TRUE(keys.wants_reading("k1", now)) << "there are no keys yet";
+    ASSERT_TRUE(keys.on_read(std::string(kDocument), now).ok());
+    EXPECT_EQ(keys.refresh_at(), now + seconds(3600));
+    now = now + seconds(7200);
+    EXPECT_FALSE(keys.wants_reading("k1", now));
+    keys.on_reading();
+    EXPECT_FALSE(keys.wants_reading("k1", now));
+    EXPECT_FALSE(keys.wants_reading("", now));
+    EXPECT_TRUE(keys.wants_reading("k2", now));
+    EXPECT_FALSE(keys.on_read(Status(Errc::Disconnected, "gone"), now).ok());
+    EXPECT_EQ(keys.refresh_at(), now + milliseconds(100));
+    EXPECT_FALSE(keys.wants_reading("k1", now + seconds(1)));
 }
 
 }  // namespace
