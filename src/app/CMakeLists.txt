@@ -3,7 +3,8 @@ if(MILLRACE_FUZZ)
     set(MILLRACE_UNITY OFF)  # the linker then leaves out what speaks the forms of tools/cli
 endif()
 millrace_floor(app
-    SELDOM startup_probes.cc
+    SELDOM store_succession.cc
+           startup_probes.cc
            ready_probe.cc
            image_script.cc
            image_bitnami.cc

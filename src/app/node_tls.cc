@@ -4,9 +4,9 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <ctime>
 #include <utility>
 
-#include "millrace/base/ascii.h"
 #include "millrace/base/log.h"
 #include "millrace/config/admin_listener.h"
 #include "millrace/config/listener_prefix.h"
@@ -25,62 +25,29 @@ using ContextPointer = std::shared_ptr<const TlsContext>;
 
 constexpr LogChannel kLog{"tls"};
 
-Status refused(std::string why) { return {Errc::InvalidInput, std::move(why)}; }
+/// A refusal that lasts is logged this often.
+constexpr Duration kReloadProblemInterval = seconds(600);
 
-std::string list_text(const std::vector<std::string>& items) {
-    std::string text = "[";
-    for (const std::string& item : items) text += (text.size() > 1 ? ", " : "") + item;
-    return text + "]";
-}
+int64_t seconds_now() { return std::time(nullptr); }
 
-/// SslFactory.CertificateEntries.ensureCompatible, its words included.
-Status check_entries(const transport::StoreFacts& before, const transport::StoreFacts& after, bool allows_other_name,
-                     bool allows_fewer_hosts) {
-    if (allows_other_name && allows_fewer_hosts) return {};
-    if (before.entries.size() != after.entries.size()) {
-        return refused(fmt::format("Keystore entries do not match, existing store contains {} entries, new store "
-                                   "contains {} entries",
-                                   before.entries.size(), after.entries.size()));
+/// What to say about certificates that are out of date, or soon will be.
+std::vector<std::string> date_warnings(const transport::StoreFacts& facts) {
+    std::vector<std::string> warnings;
+    const int64_t now = seconds_now();
+    for (const security::CertificateDates& dates : facts.dates) {
+        if (dates.is_valid_at(now) && !dates.expires_soon_at(now)) continue;
+        warnings.push_back(dates.describe_at(now) +
+                           (dates.role == security::kRootRole
+                                ? "; Java and Millrace ignore the dates of a trusted certificate, other clients do not"
+                                : "; replace it in the key store"));
     }
-    for (size_t i = 0; i < before.entries.size(); ++i) {
-        const auto& old_one = before.entries[i];
-        const auto& new_one = after.entries[i];
-        if (!allows_other_name && !same_but_case(old_one.subject, new_one.subject)) {
-            return refused(fmt::format("Keystore DistinguishedName does not match:  existing={{alias={}, DN={}}}, "
-                                       "new={{alias={}, DN={}}}",
-                                       old_one.alias, old_one.subject, new_one.alias, new_one.subject));
-        }
-        const auto& hosts = new_one.alternative_names;
-        if (!allows_fewer_hosts && !std::includes(hosts.begin(), hosts.end(), old_one.alternative_names.begin(),
-                                                  old_one.alternative_names.end())) {
-            return refused(fmt::format("Keystore SubjectAltNames do not match:  existing={{alias={}, SAN={}}}, "
-                                       "new={{alias={}, SAN={}}}",
-                                       old_one.alias, list_text(old_one.alternative_names), new_one.alias,
-                                       list_text(hosts)));
-        }
-    }
-    return {};
-}
-
-/// SslFactory.createNewSslEngineFactory: a mistake must not open a door, nor lock everybody out.
-Status check_presence(const security::TlsSettings& before, const security::TlsSettings& after) {
-    if (!before.has_keystore() && after.has_keystore()) {
-        return refused("Cannot add SSL keystore to an existing listener for which no keystore was configured.");
-    }
-    if (before.has_keystore() && !after.has_keystore()) {
-        return refused("Cannot remove the SSL keystore from an existing listener for which a keystore was configured.");
-    }
-    if (!before.has_truststore() && after.has_truststore()) {
-        return refused("Cannot add SSL truststore to an existing listener for which no truststore was configured.");
-    }
-    return {};
+    return warnings;
 }
 
 }  // namespace
 
 NodeTls::NodeTls(const config::BrokerConfig& config)
-    : allows_other_name_(config.text("ssl.allow.dn.changes") == "true"),
-      allows_fewer_hosts_(config.text("ssl.allow.san.changes") == "true") {
+    : rules_{config.text("ssl.allow.dn.changes") == "true", config.text("ssl.allow.san.changes") == "true"} {
     const config::LinkListeners links = config::link_listeners(config);
     for (const config::Listener& listener : config.listeners) {
         const bool connects = listener.name == links.controllers.name || listener.name == links.brokers.name;
@@ -117,6 +84,14 @@ void NodeTls::add(const config::BrokerConfig& config, const std::string& name, S
         auto context = TlsContext::make(entry->config.settings, TlsSide::Client, name);
         if (!context.ok()) return problems_.push_back({name, context.status()});
         entry->client = std::make_shared<transport::TlsContextSlot>(*std::move(context));
+    }
+    const ListenerStores stores = stores_of(*entry);
+    for (std::string& warning : date_warnings(stores.facts())) {
+        doubts_.push_back({name, {Errc::InvalidInput, std::move(warning)}});
+    }
+    if (!stores.facts().truncated_store.empty()) {
+        doubts_.push_back({name, {Errc::Corrupt, stores.facts().truncated_store +
+                                                     ": it ends inside a PEM block, which is ignored"}});
     }
     if (listens && connects) doubt(config, *entry);
 }
@@ -161,7 +136,8 @@ void NodeTls::follow(const env::Env& env, std::function<metadata::BrokerConfigLa
     if (entries_.empty()) return;
     env_ = &env;
     layers_ = std::move(layers);
-    files_at_ = env.clock.now() + kTlsFilesInterval;
+    files_at_ = env.clock.now() + kTlsConfigInterval;
+    rotation_at_ = env.clock.now() + kTlsTicketKeyInterval;
     arm();
 }
 
@@ -170,77 +146,103 @@ void NodeTls::arm() {
 }
 
 void NodeTls::look() {
-    const bool files_are_due = env_->clock.now() >= files_at_;
-    if (files_are_due) files_at_ = env_->clock.now() + kTlsFilesInterval;
-    std::vector<std::pair<std::shared_ptr<Entry>, config::TlsListener>> due;
+    const Instant now = env_->clock.now();
+    const bool files_are_due = now >= files_at_;
+    if (files_are_due) files_at_ = now + kTlsFilesInterval;
+    const bool rotates = now >= rotation_at_;
+    if (rotates) rotation_at_ = now + kTlsTicketKeyInterval;
+    std::vector<Reload> due;
     for (const auto& entry : entries_) {
         auto wanted = config::make_tls_listener(layers_(), entry->name, entry->protocol);
         if (!wanted.ok()) continue;  // the change was refused where it was asked for
-        if (files_are_due || !(wanted->settings == entry->config.settings)) {
-            due.emplace_back(entry, *std::move(wanted));
+        const bool was_asked = entry->was_asked.exchange(false) || !(wanted->settings == entry->config.settings);
+        if (!was_asked && !files_are_due && !rotates && !entry->is_settling) continue;
+        entry->config.settings = std::move(wanted->settings);
+        entry->needs_new_ticket_key |= rotates;
+        due.push_back({entry, was_asked});
+        if (!rotates) continue;
+        for (const std::string& warning : date_warnings(stores_of(*entry).facts())) {
+            log_warn(kLog, "listener {}: {}", entry->name, warning);
         }
     }
     if (due.empty()) return arm();
     env_->background.run(
-        [this, due = std::move(due)] {
-            for (const auto& [entry, wanted] : due) renew(*entry, wanted);
+        [this, now, due = std::move(due)] {
+            for (const Reload& one : due) reload(*one.entry, one.was_asked, now);
         },
         [this] { arm(); });
 }
 
-NodeTls::Contexts NodeTls::contexts_of(const Entry& entry) {
-    return {entry.server ? entry.server->context.get() : nullptr, entry.client ? entry.client->get() : nullptr};
+ListenerStores NodeTls::stores_of(const Entry& entry) const {
+    const std::lock_guard lock(mutex_);
+    return {entry.in_force, entry.server ? entry.server->context.get() : nullptr,
+            entry.client ? entry.client->get() : nullptr};
 }
 
-Result<NodeTls::Contexts> NodeTls::open(const Entry& entry, const security::TlsSettings& wanted) {
-    Contexts made;
+Result<ListenerStores> NodeTls::open(const Entry& entry, const security::TlsSettings& wanted) {
+    ListenerStores made;
+    made.settings = wanted;
     if (entry.server) {
         MILLRACE_TRY_ASSIGN(made.server, TlsContext::make(wanted, TlsSide::Server, entry.name));
     }
     if (entry.client) {
         MILLRACE_TRY_ASSIGN(made.client, TlsContext::make(wanted, TlsSide::Client, entry.name));
     }
+    if (made.server && made.client && made.server->fingerprint() != made.client->fingerprint()) {
+        return Status(Errc::Corrupt, "ssl.keystore or ssl.truststore changed while it was read");
+    }
     return made;
 }
 
-/// While nodes are renewed one by one, old and new ones meet.
-Status NodeTls::check_meeting(const Entry& entry, const Contexts& made) {
-    const Contexts old = contexts_of(entry);
-    if (!made.server || !made.client) return {};
-    MILLRACE_TRY(transport::try_handshake(*made.server, *made.client));
-    MILLRACE_TRY(transport::try_handshake(*made.server, *old.client));
-    return transport::try_handshake(*old.server, *made.client);
+bool NodeTls::is_current(const ListenerStores& stores, const security::TlsSettings& wanted,
+                         const Result<std::string>& fingerprint) {
+    return fingerprint.ok() && wanted == stores.settings &&
+           (!stores.server || stores.server->fingerprint() == *fingerprint) &&
+           (!stores.client || stores.client->fingerprint() == *fingerprint);
 }
 
-Status NodeTls::check_successor(const Entry& entry, const security::TlsSettings& wanted, const Contexts& made) const {
-    {
-        const std::lock_guard lock(mutex_);
-        MILLRACE_TRY(check_presence(entry.in_force, wanted));
-    }
-    return check_entries(contexts_of(entry).either().facts(), made.either().facts(), allows_other_name_,
-                         allows_fewer_hosts_);
-}
-
-/// Runs where nobody else touches the entry's config: the next look waits for its end.
-void NodeTls::renew(Entry& entry, const config::TlsListener& wanted) {
-    const bool same_settings = wanted.settings == entry.config.settings;
-    entry.config = wanted;  // a refusal is said once, not each second
-    const auto take = [&]() -> Status {
-        MILLRACE_TRY_ASSIGN(const Contexts made, open(entry, wanted.settings));
-        if (same_settings && made.either().fingerprint() == contexts_of(entry).either().fingerprint()) return {};
-        MILLRACE_TRY(check_successor(entry, wanted.settings, made));
-        MILLRACE_TRY(check_meeting(entry, made));
-        if (made.server) entry.server->context.set(made.server);
-        if (made.client) entry.client->set(made.client);
-        const std::lock_guard lock(mutex_);
-        entry.in_force = wanted.settings;
-        log_info(kLog, "listener {} has new keys or certificates; open connections keep the old ones", entry.name);
-        return {};
-    };
-    const Status status = take();
-    if (status.ok()) return;
+/// Runs in the background; the next look waits for its end.
+void NodeTls::reload(Entry& entry, bool was_asked, Instant now) {
+    const Result<std::string> fingerprint = transport::stores_fingerprint(entry.config.settings);
+    const bool is_unchanged = is_current(stores_of(entry), entry.config.settings, fingerprint);
+    // Files that nobody has asked for are used once two reads agree: their writer may not be done.
+    const std::string seen = fingerprint.ok() ? *fingerprint : fingerprint.status().message();
+    entry.is_settling = std::exchange(entry.last_seen, seen) != seen && !is_unchanged && !was_asked;
+    if (entry.is_settling) return;
+    const Status status = is_unchanged && !entry.needs_new_ticket_key ? Status() : replace(entry, is_unchanged);
+    const std::lock_guard lock(mutex_);
+    const bool is_known = std::exchange(entry.reload_problem, status.message()) == status.message();
+    if (status.ok() || (is_known && now - entry.problem_logged_at < kReloadProblemInterval)) return;
+    entry.problem_logged_at = now;
     log_error(kLog, "listener {} keeps its old keys and certificates, the new ones are refused: {}", entry.name,
               status.message());
+}
+
+Status NodeTls::replace(Entry& entry, bool is_unchanged) {
+    const ListenerStores old_stores = stores_of(entry);
+    MILLRACE_TRY_ASSIGN(const ListenerStores made, open(entry, entry.config.settings));
+    MILLRACE_TRY(check_successor(old_stores, made, rules_, seconds_now()));
+    const TrialHandshakes trials = try_handshakes(old_stores, made);
+    if (trials.breaks_working_links()) return trials.new_with_new;
+    {
+        const std::lock_guard lock(mutex_);
+        if (made.server) entry.server->context.set(made.server);
+        if (made.client) entry.client->set(made.client);
+        entry.in_force = made.settings;
+    }
+    entry.needs_new_ticket_key = false;  // every context has a key of its own
+    if (is_unchanged) return {};
+    log_info(kLog, "listener {} has new keys or certificates; open connections keep the old ones", entry.name);
+    if (!trials.new_with_new.ok()) {
+        log_warn(kLog, "listener {}: other nodes with these stores could not connect: {}", entry.name,
+                 trials.new_with_new.message());
+    } else if (trials.splits_the_cluster()) {
+        // Refusing would leave every node on its old certificate until that expires.
+        log_warn(kLog, "listener {}: new connections with nodes that still have the old stores fail until those "
+                       "are replaced too: {}",
+                 entry.name, trials.old_with_new.message());
+    }
+    return {};
 }
 
 metadata::ConfigCheck NodeTls::check(const metadata::ConfigMap& config) const {
@@ -248,6 +250,7 @@ metadata::ConfigCheck NodeTls::check(const metadata::ConfigMap& config) const {
     layers.static_file = &config;
     for (const auto& entry : entries_) {
         if (auto refusal = check(*entry, layers)) return refusal;
+        entry->was_asked = true;  // naming the same file again is how scripts have a replaced file read
     }
     return std::nullopt;
 }
@@ -256,10 +259,8 @@ metadata::ConfigCheck NodeTls::check(const Entry& entry, const metadata::BrokerC
     const auto wanted = config::make_tls_listener(layers, entry.name, entry.protocol);
     if (!wanted.ok()) return std::nullopt;  // the rules of the config have refused it
     const security::TlsSettings& settings = wanted->settings;
-    {
-        const std::lock_guard lock(mutex_);
-        if (settings == entry.in_force) return std::nullopt;
-    }
+    const ListenerStores old_stores = stores_of(entry);
+    if (settings == old_stores.settings) return std::nullopt;
     const auto made = open(entry, settings);
     if (!made.ok()) {
         const std::string& why = made.status().message();  // begins with the key that names the store
@@ -272,13 +273,15 @@ metadata::ConfigCheck NodeTls::check(const Entry& entry, const metadata::BrokerC
                         type ? *type : metadata::effective_broker_value(layers, key).value_or("")),
             why);
     }
-    const Status successor = check_successor(entry, settings, *made);
+    const Status successor = check_successor(old_stores, *made, rules_, seconds_now());
     if (!successor.ok()) {
         return config::refuse_stores("org.apache.kafka.common.config.ConfigException: " + successor.message(), "");
     }
-    const Status met = check_meeting(entry, *made);
-    if (met.ok()) return std::nullopt;
-    return config::refuse_stores("javax.net.ssl.SSLHandshakeException: " + met.message(), "");
+    // A change of the config is refused, as in Kafka, where it would cut this node off from the others.
+    const TrialHandshakes trials = try_handshakes(old_stores, *made);
+    if (!trials.breaks_working_links() && !trials.splits_the_cluster()) return std::nullopt;
+    const Status& failed = trials.new_with_new.ok() ? trials.old_with_new : trials.new_with_new;
+    return config::refuse_stores("javax.net.ssl.SSLHandshakeException: " + failed.message(), "");
 }
 
 }  // namespace millrace::app

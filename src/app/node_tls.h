@@ -1,15 +1,17 @@
 // src/app/node_tls.h: the keys and certificates of a node: read at its start, and renewed while it runs.
 //
 // Kafka reads stores anew when a dynamic config names them (KIP-226); here their files are also looked at
-// once a minute, so that whoever renews a certificate only has to replace the file. What cannot take the place
+// every few seconds, so that whoever renews a certificate only has to replace the file. What cannot take the place
 // of the stores in use is refused to whoever asks for it, or else said in the log.
 #pragma once
 
+#include <atomic>
 #include <memory>
 #include <mutex>
 #include <string>
 #include <vector>
 
+#include "app/store_succession.h"
 #include "millrace/config/config.h"
 #include "millrace/config/tls.h"
 #include "millrace/env/env.h"
@@ -19,7 +21,9 @@
 namespace millrace::app {
 
 inline constexpr Duration kTlsConfigInterval = seconds(1);
-inline constexpr Duration kTlsFilesInterval = seconds(60);
+inline constexpr Duration kTlsFilesInterval = seconds(5);
+/// A listener gets a new key for its session tickets this often; older tickets are then void.
+inline constexpr Duration kTlsTicketKeyInterval = seconds(int64_t{12} * 3600);
 
 /// One store that cannot be used as it is.
 struct TlsProblem {
@@ -52,17 +56,22 @@ class NodeTls final : public config::StoreCheck {
     struct Entry {
         std::string name;
         SecurityProtocol protocol = SecurityProtocol::Ssl;
-        config::TlsListener config;      // the last that was tried; of the look alone
-        security::TlsSettings in_force;  // under NodeTls::mutex_
         std::shared_ptr<net::ListenerTls> server;           // where this node listens
         std::shared_ptr<transport::TlsContextSlot> client;  // where it connects
+        std::atomic<bool> was_asked = false;                // a request has named one of its keys
+        // Under NodeTls::mutex_:
+        security::TlsSettings in_force;
+        std::string reload_problem;
+        // Used by look() and reload(), which take turns:
+        config::TlsListener config;  // the last that was tried
+        std::string last_seen;       // the fingerprint of the files at the last read
+        bool is_settling = false;    // they had changed then
+        bool needs_new_ticket_key = false;
+        Instant problem_logged_at{};
     };
-    using Entries = std::vector<std::shared_ptr<Entry>>;
-    /// Null where the entry has none.
-    struct Contexts {
-        std::shared_ptr<const transport::TlsContext> server;
-        std::shared_ptr<const transport::TlsContext> client;
-        const transport::TlsContext& either() const { return server ? *server : *client; }
+    struct Reload {
+        std::shared_ptr<Entry> entry;
+        bool was_asked = false;
     };
 
     void add(const config::BrokerConfig& config, const std::string& name, SecurityProtocol protocol, bool listens,
@@ -70,22 +79,23 @@ class NodeTls final : public config::StoreCheck {
     void doubt(const config::BrokerConfig& config, const Entry& entry);
     void arm();
     void look();
-    void renew(Entry& entry, const config::TlsListener& wanted);
-    static Contexts contexts_of(const Entry& entry);
-    static Result<Contexts> open(const Entry& entry, const security::TlsSettings& wanted);
-    static Status check_meeting(const Entry& entry, const Contexts& made);
-    Status check_successor(const Entry& entry, const security::TlsSettings& wanted, const Contexts& made) const;
+    void reload(Entry& entry, bool was_asked, Instant now);
+    Status replace(Entry& entry, bool is_unchanged);
+    ListenerStores stores_of(const Entry& entry) const;
+    static Result<ListenerStores> open(const Entry& entry, const security::TlsSettings& wanted);
+    static bool is_current(const ListenerStores& stores, const security::TlsSettings& wanted,
+                           const Result<std::string>& fingerprint);
     metadata::ConfigCheck check(const Entry& entry, const metadata::BrokerConfigLayers& layers) const;
 
     mutable std::mutex mutex_;
-    Entries entries_;
+    std::vector<std::shared_ptr<Entry>> entries_;
     std::vector<TlsProblem> problems_;
     std::vector<TlsProblem> doubts_;
-    bool allows_other_name_ = false;   // ssl.allow.dn.changes
-    bool allows_fewer_hosts_ = false;  // ssl.allow.san.changes
+    SuccessionRules rules_;
     const env::Env* env_ = nullptr;
     std::function<metadata::BrokerConfigLayers()> layers_;
-    Instant files_at_{};  // when the files are looked at next
+    Instant files_at_{};     // when the files are looked at next
+    Instant rotation_at_{};  // when the ticket keys are replaced next
 };
 
 }  // namespace millrace::app
