@@ -118,7 +118,7 @@ std::string tls_properties(const Listener& listener, const metadata::BrokerConfi
     std::string text;
     for (const char* key : {"ssl.truststore.type", "ssl.truststore.location", "ssl.truststore.password",
                             "ssl.truststore.certificates", "ssl.endpoint.identification.algorithm",
-                            "ssl.enabled.protocols", "ssl.cipher.suites"}) {
+                            "ssl.enabled.protocols", "ssl.cipher.suites", "ssl.allow.weak.certificates"}) {
         auto value = metadata::effective_broker_value(layers, config::listener_prefix(listener.name) + key);
         if (!value) value = metadata::effective_broker_value(layers, key);
         if (value) text += property(key, *value);

@@ -53,26 +53,29 @@ def test_requests_beyond_a_limit_are_refused(world: World) -> None:
 
 
 def test_pipelined_requests_do_not_hold_the_shard(world: World) -> None:
-    """Counts responses instead of time: Kafka requests are served while most of them are still to come."""
+    """Counts responses instead of time: Kafka requests are served at many points of one long pipeline."""
     node, port = node_with_admin(world, shards="1")
-    requests, answered = 30_000, [0]
+    requests, points_wanted, answered = 300_000, 100, [0]
     with socket.create_connection(("127.0.0.1", port), 60) as probe, wire.Connection(node.port, 60) as kafka:
         def read() -> None:
-            for line in probe.makefile("rb"):
-                answered[0] += b"HTTP/1.1 200" in line
+            with contextlib.suppress(OSError):
+                while piece := probe.recv(MIB):
+                    answered[0] += piece.count(b"HTTP/1.1 200")
 
-        pipeline = b"GET /readyz HTTP/1.1\r\nHost: a\r\n\r\n" * (requests - 1) + b"GET /readyz HTTP/1.0\r\n\r\n"
-        threads = [threading.Thread(target=read), threading.Thread(target=probe.sendall, args=(pipeline,))]
+        def send() -> None:
+            with contextlib.suppress(OSError):
+                probe.sendall(b"GET /readyz HTTP/1.1\r\nHost: a\r\n\r\n" * requests + b"GET /readyz HTTP/1.0\r\n\r\n")
+        threads = [threading.Thread(target=read), threading.Thread(target=send)]
         for thread in threads:
             thread.start()
-        served_between = set()
-        while threads[0].is_alive():
+        points = set()
+        while threads[0].is_alive() and len(points) < points_wanted:
             kafka.metadata([])
-            served_between.add(answered[0] * 10 // requests)
-        threads[1].join()
-    check_equal(answered[0], requests, "responses")
-    check(len(served_between - {0, 10}) >= 3, f"Kafka requests were served in the tenths {served_between} only")
-    node.stop()
+            points.add(answered[0])
+        node.stop()
+        for thread in threads:
+            thread.join()
+    check_equal(len(points), points_wanted, "points of the pipeline at which a Kafka request was served")
 
 
 def test_unread_responses_are_bounded(world: World) -> None:

@@ -1,8 +1,6 @@
 #!/usr/bin/env python3
 # tests/interop/0097_api_security.py: the API gives a user nothing that the Kafka listeners withhold.
 """ACLs for hosts, quotas, removed users, secrets in process arguments, and TLS files. 127.0.0.2 is another host."""
-import pathlib
-
 from harness import Broker, World, check, check_equal, check_in, command, free_ports, main, wait_for
 from http_api import Api, Stream, children
 
@@ -79,8 +77,13 @@ def test_acls_apply_to_the_clients_address(world: World) -> None:
 
 
 def test_a_users_quota_applies(world: World) -> None:
-    """The command uses the inter-broker listener. The records are an hour's worth of the quota."""
+    """The command uses the inter-broker one of two listeners. The records are an hour's worth of the quota."""
     node, admin = secure_node(world)
+    clients = f",CLIENTS://127.0.0.1:{free_ports(1)[0]}"
+    node.settings["listeners"] += clients
+    node.settings["advertised.listeners"] += clients
+    node.settings["listener.security.protocol.map"] += ",CLIENTS:PLAINTEXT"
+    node.write_config()
     start_with_topic(node, admin)
     change(admin, "PATCH", "/quotas", {"user": "alice", "limit": "consumer_byte_rate=100"})
     allow(admin, "alice", "read", "topic:t")
@@ -93,7 +96,7 @@ def test_a_users_quota_applies(world: World) -> None:
     change(admin, "PATCH", "/configs/brokers/1", {"change": {"listener.name.plaintext.plain.sasl.jaas.config":
                                                              JAAS.replace(' user_alice="alice-pw"', "")}})
     records = 0
-    while throttled.event()[0] == "record":
+    while records < 19 and throttled.event()[0] == "record":
         records += 1
     check(records < 19, f"alice read all {records} records before her removal ended the stream")
     node.stop()
@@ -130,7 +133,7 @@ def test_no_parameter_is_in_the_arguments_of_a_process(world: World) -> None:
 def test_stores_with_relative_paths(world: World) -> None:
     node, admin = secure_node(world, "SASL_SSL", ssl_keystore_type="PEM", ssl_keystore_location="node.pem",
                               ssl_truststore_type="PEM", ssl_truststore_location="node.crt")
-    key, certificate = pathlib.Path(node.directory, "node.key"), pathlib.Path(node.directory, "node.crt")
+    key, certificate = node.directory / "node.key", node.directory / "node.crt"
     command(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "2",
              "-subj", "/CN=node", "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", key, "-out", certificate])
     (node.directory / "node.pem").write_text(key.read_text() + certificate.read_text())
