@@ -99,3 +99,58 @@ tests:
             exp_annotations:
               summary: "a leaves 500 series out: sums over partitions are too low"
               fix: "fewer partitions or client metrics on this node; the series of the node itself are all there"
+
+  - name: a certificate is reported in the last quarter of a short life, and once more when it has expired
+    interval: 1m
+    input_series:
+      - {series: 'millrace_tls_certificate_not_before_seconds{job="millrace", instance="a", listener="TLS", role="leaf"}', values: "0x70"}
+      - {series: 'millrace_tls_certificate_not_after_seconds{job="millrace", instance="a", listener="TLS", role="leaf"}', values: "3600x70"}
+    alert_rule_test:
+      - {eval_time: 45m, alertname: CertificateExpiresSoon}
+      - eval_time: 55m
+        alertname: CertificateExpiresSoon
+        exp_alerts:
+          - exp_labels: {severity: warning, job: millrace, instance: a, listener: TLS, role: leaf}
+            exp_annotations:
+              summary: "a: the leaf certificate of listener TLS is due for renewal"
+              fix: "millrace doctor shows its subject and date; replace the store's file, no restart is needed"
+      - {eval_time: 55m, alertname: CertificateExpired}
+      - {eval_time: 65m, alertname: CertificateExpiresSoon}
+      - eval_time: 65m
+        alertname: CertificateExpired
+        exp_alerts:
+          - exp_labels: {severity: critical, job: millrace, instance: a, listener: TLS, role: leaf}
+            exp_annotations:
+              summary: "a: the leaf certificate of listener TLS has expired"
+              fix: "replace the file of ssl.keystore.location, no restart is needed"
+
+  - name: a certificate of a year is reported 14 days ahead, and an expired root is only a warning
+    interval: 1m
+    input_series:
+      - {series: 'millrace_tls_certificate_not_before_seconds{job="millrace", instance="a", listener="TLS", role="leaf"}', values: "-30000000x30"}
+      - {series: 'millrace_tls_certificate_not_after_seconds{job="millrace", instance="a", listener="TLS", role="leaf"}', values: "1300000x30"}
+      - {series: 'millrace_tls_certificate_not_before_seconds{job="millrace", instance="a", listener="TLS", role="root"}', values: "-30000000x30"}
+      - {series: 'millrace_tls_certificate_not_after_seconds{job="millrace", instance="a", listener="TLS", role="root"}', values: "60x30"}
+    alert_rule_test:
+      - {eval_time: 20m, alertname: CertificateExpired}
+      - eval_time: 20m
+        alertname: CertificateExpiresSoon
+        exp_alerts:
+          - exp_labels: {severity: warning, job: millrace, instance: a, listener: TLS, role: root}
+            exp_annotations:
+              summary: "a: the root certificate of listener TLS is due for renewal"
+              fix: "millrace doctor shows its subject and date; replace the store's file, no restart is needed"
+
+  - name: stores that are replaced one after the other are no alert, a refusal that lasts is
+    interval: 1m
+    input_series:
+      - {series: 'millrace_tls_reload_failed{job="millrace", instance="a", listener="TLS"}', values: "0 1 1 0x10 1x20"}
+    alert_rule_test:
+      - {eval_time: 12m, alertname: CertificateNotReloaded}
+      - eval_time: 26m
+        alertname: CertificateNotReloaded
+        exp_alerts:
+          - exp_labels: {severity: warning, job: millrace, instance: a, listener: TLS}
+            exp_annotations:
+              summary: "a refuses the new key store or trust store of listener TLS"
+              fix: "millrace doctor and the node's log name the cause"

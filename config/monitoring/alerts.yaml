@@ -101,3 +101,32 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} leaves {{ $value }} series out: sums over partitions are too low"
           fix: "fewer partitions or client metrics on this node; the series of the node itself are all there"
+
+      # In the last quarter of its life, and at most 14 days before its end. A root stays at this level after
+      # its end: Millrace and Java go on trusting it, but clients built on OpenSSL do not.
+      - alert: CertificateExpiresSoon
+        expr: |
+          (millrace_tls_certificate_not_after_seconds{job="millrace"} - time())
+            < clamp_max((millrace_tls_certificate_not_after_seconds{job="millrace"}
+                          - millrace_tls_certificate_not_before_seconds{job="millrace"}) / 4, 14 * 86400)
+            unless (millrace_tls_certificate_not_after_seconds{job="millrace", role!="root"} < time())
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: the {{ $labels.role }} certificate of listener {{ $labels.listener }} is due for renewal"
+          fix: "millrace doctor shows its subject and date; replace the store's file, no restart is needed"
+
+      - alert: CertificateExpired
+        expr: millrace_tls_certificate_not_after_seconds{job="millrace", role!="root"} < time()
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }}: the {{ $labels.role }} certificate of listener {{ $labels.listener }} has expired"
+          fix: "replace the file of ssl.keystore.location, no restart is needed"
+
+      - alert: CertificateNotReloaded
+        expr: millrace_tls_reload_failed{job="millrace"} > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} refuses the new key store or trust store of listener {{ $labels.listener }}"
+          fix: "millrace doctor and the node's log name the cause"

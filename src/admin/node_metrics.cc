@@ -47,6 +47,12 @@ constexpr Metric kReceived{"", "", "millrace_received_bytes_total", true, "Bytes
 constexpr Metric kSent{"", "", "millrace_sent_bytes_total", true, "Bytes written to them."};
 constexpr Metric kParts{"", "", "millrace_partition_requests_total", true,
                         "Partitions that requests asked for: of the connection's own shard, or of another."};
+constexpr Metric kCertificateStart{"", "", "millrace_tls_certificate_not_before_seconds", false,
+                                   "Start of the validity of a listener's certificate, since 1970."};
+constexpr Metric kCertificateEnd{"", "", "millrace_tls_certificate_not_after_seconds", false,
+                                 "Expiry of a listener's certificate, since 1970."};
+constexpr Metric kReloadFailed{"", "", "millrace_tls_reload_failed", false,
+                               "1 while a listener refuses its new key store or trust store."};
 constexpr Metric kBuild{"", "", "millrace_build_info", false, "1, with the version as a label."};
 
 std::vector<Quantile> quantiles_of(const TimeHistogram& times) {
@@ -101,6 +107,17 @@ void add_parts(MetricPage& page, const std::vector<ShardFacts>& shards) {
     page.add(kParts, {{"shard", "other"}}, static_cast<double>(away));
 }
 
+void add_certificates(MetricPage& page, const std::vector<security::ListenerCertificates>& listeners) {
+    for (const security::ListenerCertificates& one : listeners) {
+        page.add(kReloadFailed, {{"listener", one.listener}}, one.reload_problem.empty() ? 0 : 1);
+        for (const security::CertificateDates& dates : one.certificates) {
+            const Labels labels{{"listener", one.listener}, {"role", dates.role}};
+            page.add(kCertificateStart, labels, static_cast<double>(dates.not_before));
+            page.add(kCertificateEnd, labels, static_cast<double>(dates.not_after));
+        }
+    }
+}
+
 void add_process(MetricPage& page, const ProcessFacts& facts, const std::string& version) {
     page.add(kCpu, {}, facts.cpu_seconds);
     page.add(kStart, {}, facts.start_time_seconds);
@@ -138,6 +155,7 @@ void add_disks(MetricPage& page, broker::Shard& control) {
 
 void add_node_metrics(MetricPage& page, const MetricSource& source) {
     add_process(page, source.process, source.version);
+    add_certificates(page, source.process.certificates);
     add_requests(page, source.shards);
     add_purgatories(page, source.shards);
     add_parts(page, source.shards);

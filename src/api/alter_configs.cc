@@ -245,21 +245,29 @@ bool sets_cordon_of_another(const Request& request, const std::string& own) {
     return false;
 }
 
-/// All values of this node as they would be, where the request changes those of TLS on a listener.
+struct TlsChange {
+    metadata::ConfigMap config;     // all values of this node as they would be
+    std::vector<std::string> keys;  // of TLS, which the request names
+};
+
+/// Nothing unless the request names TLS keys of this node.
 template <class Request>
-std::optional<metadata::ConfigMap> config_with_new_stores(broker::Shard& shard, const Request& request) {
+std::optional<TlsChange> config_with_new_stores(broker::Shard& shard, const Request& request) {
     const std::string own = std::to_string(shard.config().node_id.value);
     for (const auto& resource : request.resources) {
-        const bool names_stores =
-            is_of(resource, own) && std::any_of(resource.configs.begin(), resource.configs.end(), [](const auto& config) {
-                return config.name.starts_with("listener.name.") && config.name.find(".ssl.") != std::string::npos;
-            });
-        if (!names_stores) continue;
+        if (!is_of(resource, own)) continue;
+        std::vector<std::string> keys;
+        for (const auto& config : resource.configs) {
+            const bool of_listener =
+                config.name.starts_with("listener.name.") && config.name.find(".ssl.") != std::string::npos;
+            if (of_listener || config.name.starts_with("ssl.")) keys.push_back(config.name);
+        }
+        if (keys.empty()) continue;
         metadata::ConfigMap proposed;
         if (propose(resource, is_incremental(request), shard.image().configs.broker(own), proposed)) continue;
         metadata::BrokerConfigLayers layers = shard.config_layers();
         layers.per_broker = &proposed;
-        return metadata::merge_broker_layers(layers);
+        return TlsChange{metadata::merge_broker_layers(layers), std::move(keys)};
     }
     return std::nullopt;
 }
@@ -327,7 +335,9 @@ void alter(RequestContext&& context, Request request, Reply<Response> reply) {
     auto held = std::make_shared<HeldChange<Request, Response>>(std::move(who), std::move(forward),
                                                                 std::move(response), std::move(reply));
     shard.env().background.run(
-        [held, stores = context.stores, config = *std::move(config)] { held->found = stores->check(config); },
+        [held, stores = context.stores, change = *std::move(config)] {
+            held->found = stores->check(change.config, change.keys);
+        },
         [held, &shard] {
             if (held->found) held->refuse(std::to_string(shard.config().node_id.value), *std::move(held->found));
             pass_on(shard, std::move(held->who), std::move(held->forward), std::move(held->response),

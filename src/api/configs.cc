@@ -13,6 +13,7 @@
 #include "api/lookup.h"
 #include "millrace/api/request_context.h"
 #include "millrace/base/reply.h"
+#include "millrace/config/tls.h"
 #include "millrace/metadata/config_schema.h"
 #include "millrace/metadata/topic_name.h"
 #include "millrace/wire/gen/describe_configs_request.h"
@@ -148,6 +149,24 @@ void fill(std::vector<ConfigEntry> entries, const Request& request,
     }
 }
 
+/// An entry that is no config, for a request that names it: the certificates that this node uses.
+void add_certificate_status(const config::StoreCheck& stores, const Request::DescribeConfigsResource& resource,
+                            Response::DescribeConfigsResult& out) {
+    const auto& keys = resource.configuration_keys;
+    if (resource.resource_type != static_cast<int8_t>(ConfigResource::Broker) || resource.resource_name.empty() ||
+        out.error_code != 0 || !keys ||
+        std::find(keys->begin(), keys->end(), security::kCertificateStatusKey) == keys->end()) {
+        return;
+    }
+    constexpr size_t kValueBytesMax = 32'000;  // a string on the wire has at most 32,767
+    auto& entry = out.configs.emplace_back();
+    entry.name = security::kCertificateStatusKey;
+    entry.value = security::encode_certificate_status(stores.certificates()).substr(0, kValueBytesMax);
+    entry.read_only = true;
+    entry.config_source = static_cast<int8_t>(metadata::ConfigSource::Default);
+    entry.documentation.reset();
+}
+
 /// Topics without configs of their own all have the same: the first that is described stands for those
 /// behind it, of which a request may name thousands.
 class PlainTopics {
@@ -203,6 +222,7 @@ void handle(RequestContext&& context, Request request, Reply<Response> reply) {
         out.error_code = code(described.error);
         out.error_message = std::move(described.message);
         fill(std::move(described.entries), request, out);
+        if (context.stores != nullptr) add_certificate_status(*context.stores, resource, out);
         if (all_known) plain.note(resource, out);
     }
     reply.send(std::move(response));

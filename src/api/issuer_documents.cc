@@ -35,7 +35,8 @@ IssuerDocuments::Issuer::Issuer(const config::BearerListener& listener)
                                                         : security::IssuerKeys::Refresh::AtLogin) {}
 
 std::string IssuerDocuments::name_of(const config::BearerListener& listener) {
-    return listener.keys_file + "\n" + listener.keys_url + "\n" + listener.authorities_file;
+    return listener.keys_file + "\n" + listener.keys_url + "\n" + listener.trust.location + "\n" +
+           listener.trust.certificates + "\n" + listener.trust.password.value_or("");
 }
 
 IssuerDocuments::Issuer& IssuerDocuments::issuer_of(const config::BearerListener& listener) {
@@ -68,7 +69,7 @@ void IssuerDocuments::read(const config::BearerListener& listener) {
             if (is_file) {
                 *document = read_file(*files, listener.keys_file);
             } else if (fetch != nullptr) {
-                *document = fetch(listener.keys_url, listener.authorities_file);
+                *document = fetch(listener.keys_url, listener.trust);
             }
         },
         [this, document, listener, alive = alive_.watch()] {

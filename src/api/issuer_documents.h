@@ -53,6 +53,7 @@ class IssuerDocuments {
         Instant logged_at{};
     };
 
+    /// Never to be printed: it holds the password of the trust store.
     static std::string name_of(const config::BearerListener& listener);
     Issuer& issuer_of(const config::BearerListener& listener);
     void on_read(const config::BearerListener& listener, const Result<std::string>& document);

@@ -28,6 +28,10 @@ constexpr LogChannel kLog{"tls"};
 /// A refusal that lasts is logged this often.
 constexpr Duration kReloadProblemInterval = seconds(600);
 
+/// Keys that a node reads only at its start, although the config rules accept them with a listener prefix.
+constexpr std::string_view kStartOnlyKeys[] = {"ssl.principal.mapping.rules", "ssl.allow.dn.changes",
+                                               "ssl.allow.san.changes"};
+
 int64_t seconds_now() { return std::time(nullptr); }
 
 /// What to say about certificates that are out of date, or soon will be.
@@ -47,7 +51,8 @@ std::vector<std::string> date_warnings(const transport::StoreFacts& facts) {
 }  // namespace
 
 NodeTls::NodeTls(const config::BrokerConfig& config)
-    : rules_{config.text("ssl.allow.dn.changes") == "true", config.text("ssl.allow.san.changes") == "true"} {
+    : start_config_(config.raw),
+      rules_{config.text("ssl.allow.dn.changes") == "true", config.text("ssl.allow.san.changes") == "true"} {
     const config::LinkListeners links = config::link_listeners(config);
     for (const config::Listener& listener : config.listeners) {
         const bool connects = listener.name == links.controllers.name || listener.name == links.brokers.name;
@@ -245,22 +250,54 @@ Status NodeTls::replace(Entry& entry, bool is_unchanged) {
     return {};
 }
 
-metadata::ConfigCheck NodeTls::check(const metadata::ConfigMap& config) const {
+std::vector<security::ListenerCertificates> NodeTls::certificates() const {
+    std::vector<security::ListenerCertificates> all;
+    for (const auto& entry : entries_) {
+        const ListenerStores stores = stores_of(*entry);
+        const std::lock_guard lock(mutex_);
+        all.push_back({entry->name, stores.facts().dates, entry->reload_problem});
+    }
+    return all;
+}
+
+metadata::ConfigCheck NodeTls::check(const metadata::ConfigMap& config, const std::vector<std::string>& named) const {
     metadata::BrokerConfigLayers layers;
     layers.static_file = &config;
     for (const auto& entry : entries_) {
-        if (auto refusal = check(*entry, layers)) return refusal;
-        entry->was_asked = true;  // naming the same file again is how scripts have a replaced file read
+        const std::string prefix = config::listener_prefix(entry->name);
+        bool is_named = false;
+        for (const std::string& key : named) {
+            if (!key.starts_with(prefix)) continue;
+            is_named = true;
+            const std::string_view base = std::string_view(key).substr(prefix.size());
+            const auto value = config.find(key);
+            const auto at_start = start_config_.find(key);
+            const bool changes =
+                value != config.end() && (at_start == start_config_.end() || at_start->second != value->second);
+            if (!changes || std::find(std::begin(kStartOnlyKeys), std::end(kStartOnlyKeys), base) ==
+                                std::end(kStartOnlyKeys)) {
+                continue;
+            }
+            return metadata::ConfigRefusal{ErrorCode::InvalidRequest,
+                                           "Cannot update these configs dynamically: [" + key + "]"};
+        }
+        if (auto refusal = check(*entry, layers, is_named)) return refusal;
+        if (is_named) entry->was_asked = true;
     }
     return std::nullopt;
 }
 
-metadata::ConfigCheck NodeTls::check(const Entry& entry, const metadata::BrokerConfigLayers& layers) const {
+metadata::ConfigCheck NodeTls::check(const Entry& entry, const metadata::BrokerConfigLayers& layers,
+                                     bool is_named) const {
     const auto wanted = config::make_tls_listener(layers, entry.name, entry.protocol);
     if (!wanted.ok()) return std::nullopt;  // the rules of the config have refused it
     const security::TlsSettings& settings = wanted->settings;
     const ListenerStores old_stores = stores_of(entry);
-    if (settings == old_stores.settings) return std::nullopt;
+    const bool same_settings = settings == old_stores.settings;
+    // Naming the same file again is how scripts have a replaced file read.
+    if (same_settings && (!is_named || is_current(old_stores, settings, transport::stores_fingerprint(settings)))) {
+        return std::nullopt;
+    }
     const auto made = open(entry, settings);
     if (!made.ok()) {
         const std::string& why = made.status().message();  // begins with the key that names the store
@@ -279,7 +316,7 @@ metadata::ConfigCheck NodeTls::check(const Entry& entry, const metadata::BrokerC
     }
     // A change of the config is refused, as in Kafka, where it would cut this node off from the others.
     const TrialHandshakes trials = try_handshakes(old_stores, *made);
-    if (!trials.breaks_working_links() && !trials.splits_the_cluster()) return std::nullopt;
+    if (!trials.breaks_working_links() && (same_settings || !trials.splits_the_cluster())) return std::nullopt;
     const Status& failed = trials.new_with_new.ok() ? trials.old_with_new : trials.new_with_new;
     return config::refuse_stores("javax.net.ssl.SSLHandshakeException: " + failed.message(), "");
 }

@@ -31,7 +31,7 @@ struct TlsProblem {
     Status status;
 };
 
-/// Owned by the run of a node; called on the control shard, but for check().
+/// Owned by the run of a node; called on the control shard, but for check() and certificates().
 class NodeTls final : public config::StoreCheck {
   public:
     explicit NodeTls(const config::BrokerConfig& config);
@@ -49,7 +49,9 @@ class NodeTls final : public config::StoreCheck {
 
     /// From now on follows the files and the config in force, which `layers` gives.
     void follow(const env::Env& env, std::function<metadata::BrokerConfigLayers()> layers);
-    metadata::ConfigCheck check(const metadata::ConfigMap& config) const override;
+    metadata::ConfigCheck check(const metadata::ConfigMap& config,
+                                const std::vector<std::string>& named) const override;
+    std::vector<security::ListenerCertificates> certificates() const override;
 
   private:
     /// The contexts of one listener name.
@@ -85,12 +87,14 @@ class NodeTls final : public config::StoreCheck {
     static Result<ListenerStores> open(const Entry& entry, const security::TlsSettings& wanted);
     static bool is_current(const ListenerStores& stores, const security::TlsSettings& wanted,
                            const Result<std::string>& fingerprint);
-    metadata::ConfigCheck check(const Entry& entry, const metadata::BrokerConfigLayers& layers) const;
+    metadata::ConfigCheck check(const Entry& entry, const metadata::BrokerConfigLayers& layers,
+                                bool is_named) const;
 
     mutable std::mutex mutex_;
     std::vector<std::shared_ptr<Entry>> entries_;
     std::vector<TlsProblem> problems_;
     std::vector<TlsProblem> doubts_;
+    metadata::ConfigMap start_config_;
     SuccessionRules rules_;
     const env::Env* env_ = nullptr;
     std::function<metadata::BrokerConfigLayers()> layers_;

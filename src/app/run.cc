@@ -437,6 +437,7 @@ class Run {
         facts.received_bytes = counters.received_bytes;
         facts.sent_bytes = counters.sent_bytes;
         facts.connections_by_listener = counters.open_by_listener;
+        facts.certificates = tls_->certificates();
         return facts;
     }
 

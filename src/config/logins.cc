@@ -202,7 +202,7 @@ Result<BearerListener> signed_tokens(const ListenerKeys& keys, const security::J
         std::end(kOwnValidators)) {
         return fault(fmt::format("'sasl.oauthbearer.jwt.validator.class' cannot be {} here", validator));
     }
-    MILLRACE_TRY_ASSIGN(result.authorities_file, security::authorities_of(entry));
+    MILLRACE_TRY_ASSIGN(result.trust, security::authorities_of(entry));
     result.rules.audiences = metadata::split_config_list(keys.text("sasl.oauthbearer.expected.audience"));
     result.rules.issuer = keys.text("sasl.oauthbearer.expected.issuer");
     result.rules.subject_claim = keys.text("sasl.oauthbearer.sub.claim.name");

@@ -202,7 +202,7 @@ Result<BearerSource> issued_source(const JaasEntry& entry, const Reader& reader)
     MILLRACE_TRY(check_issuer_url(kUrlKey, url, reader.text(kAllowedUrlsKey)));
     source.url = url;
     source.trades_assertion = found->second == Retriever::JwtBearer;
-    MILLRACE_TRY_ASSIGN(source.authorities_file, authorities_of(entry));
+    MILLRACE_TRY_ASSIGN(source.trust, authorities_of(entry));
     MILLRACE_TRY_ASSIGN(source.connect_time_max, reader.time_limit("sasl.login.connect.timeout.ms"));
     MILLRACE_TRY_ASSIGN(source.read_time_max, reader.time_limit("sasl.login.read.timeout.ms"));
     MILLRACE_TRY(read_credentials(reader, source));
@@ -233,13 +233,17 @@ Result<BearerSource> read_bearer_source(const JaasEntry& entry, const KeyText& t
                  std::string(kTokenHandler) + " is built in");
 }
 
-Result<std::string> authorities_of(const JaasEntry& entry) {
-    const std::string location(entry.option("ssl.truststore.location"));
-    if (!location.empty() && entry.option("ssl.truststore.type") != "PEM") {
-        return fault("the truststore of OAuthBearerLoginModule must be PEM here: set its option "
-                     "ssl.truststore.type=\"PEM\"");
+Result<IssuerTrust> authorities_of(const JaasEntry& entry) {
+    IssuerTrust trust;
+    trust.location = entry.option("ssl.truststore.location");
+    trust.certificates = entry.option("ssl.truststore.certificates");
+    const std::string_view password = entry.option("ssl.truststore.password");
+    if (!password.empty()) trust.password = password;
+    if (!trust.location.empty() && !trust.certificates.empty()) {
+        return fault("OAuthBearerLoginModule has both ssl.truststore.location and ssl.truststore.certificates: "
+                     "leave one out");
     }
-    return location;
+    return trust;
 }
 
 Status check_issuer_url(std::string_view key, std::string_view url, std::string_view allowed) {

@@ -83,7 +83,7 @@ Result<std::string> BearerKeeper::fetch() const {
         MILLRACE_TRY_ASSIGN(assertion, signed_assertion(*source_->assertion));
     }
     const security::TokenRequest request = make_token_request(*source_, assertion);
-    const auto answer = post_token_request(source_->url, source_->authorities_file, request, times_of(*source_));
+    const auto answer = post_token_request(source_->url, source_->trust, request, times_of(*source_));
     if (!answer.ok()) return Status(answer.status().errc(), source_->url + ": " + answer.status().message());
     return security::token_in_answer(*answer);
 }

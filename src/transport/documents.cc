@@ -3,11 +3,13 @@
 
 #include <curl/curl.h>
 #include <dlfcn.h>
+#include <openssl/pem.h>
 
 #include <memory>
 #include <mutex>
 
 #include "millrace/security/issuer_keys.h"
+#include "transport/key_store.h"
 #include "transport/library_function.h"
 
 namespace millrace::transport {
@@ -59,13 +61,34 @@ size_t take(char* data, size_t size, size_t count, void* text) {
     return bytes;
 }
 
+/// Empty where no trust store is named.
+Result<std::string> authorities_in_pem(const security::IssuerTrust& trust) {
+    if (trust.location.empty() && trust.certificates.empty()) return std::string();
+    const auto named = [&](const Status& status) {
+        return Status(status.errc(), "the trust store " + trust.location + ": " + status.message());
+    };
+    const auto bytes = trust.location.empty() ? Result<std::string>(trust.certificates) : read_store_file(trust.location);
+    if (!bytes.ok()) return named(bytes.status());
+    const auto store = parse_trust_store(ByteView(*bytes), trust.password);
+    if (!store.ok()) return named(store.status());
+    const BioOwner text(BIO_new(BIO_s_mem()));
+    for (const CertificateOwner& certificate : store->trusted) {
+        if (text == nullptr || PEM_write_bio_X509(text.get(), certificate.get()) != 1) {
+            return Status(Errc::LimitExceeded, "no memory for TLS");
+        }
+    }
+    char* data = nullptr;
+    const long size = BIO_get_mem_data(text.get(), &data);
+    return std::string(data, static_cast<size_t>(size));
+}
+
 struct Answer {
     long code = 0;
     std::string body;
 };
 
 /// A GET, or a POST where there is a form.
-Result<Answer> ask(const std::string& url, const std::string& authorities_file, const security::TokenRequest* form,
+Result<Answer> ask(const std::string& url, const security::IssuerTrust& trust, const security::TokenRequest* form,
                    DocumentTimes times) {
     const Curl& library = curl();
     if (!library.loaded) {
@@ -73,6 +96,11 @@ Result<Answer> ask(const std::string& url, const std::string& authorities_file, 
     }
     const std::unique_ptr<CURL, void (*)(CURL*)> request(library.init(), library.cleanup);
     if (!request) return Status(Errc::IoError, "libcurl does not start");
+    std::string authorities;
+    if (!url.starts_with("http://")) {
+        MILLRACE_TRY_ASSIGN(authorities, authorities_in_pem(trust));
+    }
+    curl_blob blob{authorities.data(), authorities.size(), CURL_BLOB_COPY};
     Answer answer;
     const auto set = [&](CURLoption option, auto value) {
         return library.set(request.get(), option, value) == CURLE_OK;
@@ -94,10 +122,13 @@ Result<Answer> ask(const std::string& url, const std::string& authorities_file, 
         set(CURLOPT_CONNECTTIMEOUT_MS, static_cast<long>(times.connect.millis())) &&
         set(CURLOPT_TIMEOUT_MS, static_cast<long>(times.all.millis())) &&
         set(CURLOPT_WRITEFUNCTION, &take) && set(CURLOPT_WRITEDATA, static_cast<void*>(&answer.body)) &&
-        (authorities_file.empty() || set(CURLOPT_CAINFO, authorities_file.c_str()));
-    // The file alone counts: libcurl would add its built-in directory. A TLS backend that has none refuses
-    // the option.
-    if (!authorities_file.empty()) (void)set(CURLOPT_CAPATH, static_cast<const char*>(nullptr));
+        (authorities.empty() || set(CURLOPT_CAINFO_BLOB, &blob));
+    if (!authorities.empty()) {
+        // The store alone counts: libcurl would add its built-in file and directory. A TLS backend that has
+        // none refuses these options.
+        (void)set(CURLOPT_CAINFO, static_cast<const char*>(nullptr));
+        (void)set(CURLOPT_CAPATH, static_cast<const char*>(nullptr));
+    }
     if (!ready) return Status(Errc::Unsupported, "this libcurl is too old: 7.85 is needed");
     const CURLcode done = library.perform(request.get());
     if (done == CURLE_WRITE_ERROR) return Status(Errc::LimitExceeded, "the document is too large");
@@ -108,15 +139,15 @@ Result<Answer> ask(const std::string& url, const std::string& authorities_file, 
 
 }  // namespace
 
-Result<std::string> fetch_document(const std::string& url, const std::string& authorities_file) {
-    MILLRACE_TRY_ASSIGN(Answer answer, ask(url, authorities_file, nullptr, {}));
+Result<std::string> fetch_document(const std::string& url, const security::IssuerTrust& trust) {
+    MILLRACE_TRY_ASSIGN(Answer answer, ask(url, trust, nullptr, {}));
     if (answer.code == kOk) return std::move(answer.body);
     return Status(Errc::NotFound, "the server answers " + std::to_string(answer.code));
 }
 
-Result<std::string> post_token_request(const std::string& url, const std::string& authorities_file,
+Result<std::string> post_token_request(const std::string& url, const security::IssuerTrust& trust,
                                        const security::TokenRequest& request, DocumentTimes times) {
-    MILLRACE_TRY_ASSIGN(Answer answer, ask(url, authorities_file, &request, times));
+    MILLRACE_TRY_ASSIGN(Answer answer, ask(url, trust, &request, times));
     if (answer.code == kOk || answer.code == kCreated) return std::move(answer.body);
     const std::string why = security::problem_in_answer(answer.body);
     return Status(Errc::Permission, "the issuer answers " + std::to_string(answer.code) + (why.empty() ? "" : ", " + why));

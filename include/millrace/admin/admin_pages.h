@@ -14,6 +14,7 @@
 #include "millrace/base/lifetime.h"
 #include "millrace/base/reply.h"
 #include "millrace/broker/shard.h"
+#include "millrace/security/certificate_status.h"
 
 namespace millrace::admin {
 
@@ -35,6 +36,7 @@ struct ProcessFacts {
     std::map<std::string, std::vector<uint32_t>> connections_by_listener;  // by shard
     uint64_t disk_read_bytes = 0;  // past the page cache
     uint64_t disk_written_bytes = 0;
+    std::vector<security::ListenerCertificates> certificates;
 };
 
 class Sampler;

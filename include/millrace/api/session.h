@@ -31,6 +31,7 @@ namespace millrace::config {
 struct SaslListener;
 }
 namespace millrace::security {
+struct IssuerTrust;
 struct SaslStep;
 }
 
@@ -91,10 +92,9 @@ struct SessionLimits {
     size_t unsent_answer_bytes_max = 4U << 20;    // above it no further request is served
 };
 
-/// Fetches a small document by https, within limits of time and size. `authorities_file`: PEM, whom to
-/// believe; empty: whom the system does. It blocks, from any thread: for env::Background.
-using FetchDocument = Result<std::string> (*)(const std::string& url,
-                                              const std::string& authorities_file);
+/// Fetches a small document by https, within limits of time and size. It blocks, from any thread: for
+/// env::Background.
+using FetchDocument = Result<std::string> (*)(const std::string& url, const security::IssuerTrust& trust);
 
 /// What all sessions of one shard share: receive memory, byte budgets and the way to the broker.
 /// Owned by the shard (net's ShardThread, or the simulator's world); outlives its sessions.

@@ -16,6 +16,7 @@
 #include "millrace/config/config.h"
 #include "millrace/metadata/config_schema.h"
 #include "millrace/security/issuer_keys.h"
+#include "millrace/security/issuer_trust.h"
 #include "millrace/security/kerberos_names.h"
 #include "millrace/security/json_web_token.h"
 #include "millrace/security/sasl.h"
@@ -32,7 +33,7 @@ struct BearerListener {
     // One of them, where tokens are signed:
     std::string keys_file;
     std::string keys_url;          // "https://..."
-    std::string authorities_file;  // PEM: whom to believe behind https; empty: whom the system does
+    security::IssuerTrust trust;   // for https
     security::IssuerKeys::Settings reading{};
 };
 

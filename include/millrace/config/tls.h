@@ -6,10 +6,12 @@
 
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "millrace/base/result.h"
 #include "millrace/base/security_protocol.h"
 #include "millrace/config/config.h"
+#include "millrace/security/certificate_status.h"
 #include "millrace/security/tls_settings.h"
 
 namespace millrace::config {
@@ -43,8 +45,11 @@ LinkListeners link_listeners(const BrokerConfig& config);
 class StoreCheck {
   public:
     /// Whether the stores that `config` names, all of this node's values, could take the place of those in use.
-    /// Blocks; from any thread.
-    virtual metadata::ConfigCheck check(const metadata::ConfigMap& config) const = 0;
+    /// `named`: the ssl.* keys in the request; the files of their listeners are read again. Blocks; from any thread.
+    virtual metadata::ConfigCheck check(const metadata::ConfigMap& config,
+                                        const std::vector<std::string>& named) const = 0;
+    /// Those in use, listener by listener. From any thread.
+    virtual std::vector<security::ListenerCertificates> certificates() const = 0;
 
   protected:
     ~StoreCheck() = default;

@@ -13,6 +13,7 @@
 
 #include "millrace/base/result.h"
 #include "millrace/base/time.h"
+#include "millrace/security/issuer_trust.h"
 #include "millrace/security/jaas.h"
 #include "millrace/security/tls_settings.h"
 
@@ -49,7 +50,7 @@ struct BearerSource {
     Kind kind = Kind::Unsigned;
     std::string file;              // File
     std::string url;               // Endpoint: "https://...", or what check_issuer_url() lets pass
-    std::string authorities_file;  // Endpoint: PEM, whom to believe; empty: whom the system does
+    IssuerTrust trust;             // Endpoint
     // Endpoint: how long to wait for a connection, and then for the answer; zero: as long as for any document.
     Duration connect_time_max;
     Duration read_time_max;
@@ -72,8 +73,8 @@ struct BearerSource {
 /// InvalidInput names the key or option that is missing, wrong, or not served here.
 Result<BearerSource> read_bearer_source(const JaasEntry& entry, const KeyText& text_of);
 
-/// The PEM file that the ssl.truststore.* options of a JAAS entry name; empty: whom the system trusts.
-Result<std::string> authorities_of(const JaasEntry& entry);
+/// What the ssl.truststore.* options of a JAAS entry say.
+Result<IssuerTrust> authorities_of(const JaasEntry& entry);
 /// A key here, a property of the JVM at Kafka: addresses that count although they are not safe.
 inline constexpr std::string_view kAllowedUrlsKey = "org.apache.kafka.sasl.oauthbearer.allowed.urls";
 /// Keys and tokens come by https; by http only from an address that `allowed` lists, as it is. InvalidInput

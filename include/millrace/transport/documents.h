@@ -21,10 +21,9 @@ struct DocumentTimes {
     Duration all = kDocumentTimeMax;  // from the start to the last byte
 };
 
-/// Both block; from any thread. `authorities_file`: PEM, whom to believe; empty: whom the system does. The
-/// Status never quotes the document.
-Result<std::string> fetch_document(const std::string& url, const std::string& authorities_file);
-Result<std::string> post_token_request(const std::string& url, const std::string& authorities_file,
+/// Both block; from any thread. The Status never quotes the document.
+Result<std::string> fetch_document(const std::string& url, const security::IssuerTrust& trust);
+Result<std::string> post_token_request(const std::string& url, const security::IssuerTrust& trust,
                                        const security::TokenRequest& request, DocumentTimes times);
 
 }  // namespace millrace::transport

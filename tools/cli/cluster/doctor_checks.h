@@ -7,6 +7,7 @@
 namespace millrace::cli {
 
 void check_coordinator_topics(Client& client, const ClusterState& state, Findings& findings);
+void check_certificates(Client& client, const ClusterState& state, Findings& findings);
 void check_reassignments(Client& client, const ClusterState& state, Findings& findings);
 void check_throttles(Client& client, const ClusterState& state, Findings& findings);
 void check_unserved_groups(Client& client, const ClusterState& state, Findings& findings);
@@ -15,6 +16,7 @@ void check_unserved_features(Client& client, const ClusterState& state, Findings
 inline constexpr DoctorCheck kDoctorChecks[] = {
     {"groups, transactions", check_coordinator_topics},
     {"group types", check_unserved_groups},
+    {"certificates", check_certificates},
     {"moves", check_reassignments},
     {"left-over throttles", check_throttles},
     {"unsupported features", check_unserved_features},
