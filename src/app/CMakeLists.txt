@@ -3,15 +3,10 @@ if(MILLRACE_FUZZ)
     set(MILLRACE_UNITY OFF)  # the linker then leaves out what speaks the forms of tools/cli
 endif()
 millrace_floor(app
-    SELDOM store_succession.cc
-           startup_probes.cc
-           ready_probe.cc
-           image_script.cc
-           image_bitnami.cc
-           config_sources.cc
-           config_file.cc config_properties.cc config_reference.cc config_yaml.cc config_zookeeper.cc process_limits.cc
-           data_directories.cc dev_layout.cc dev_security.cc environment.cc first_start.cc format.cc host_name.cc pid_file.cc roll_call.cc
-           node_size.cc service_manager.cc
+    SELDOM config_file.cc config_properties.cc config_reference.cc config_sources.cc config_yaml.cc
+           config_zookeeper.cc data_directories.cc dev_layout.cc dev_security.cc environment.cc first_start.cc
+           format.cc host_name.cc image_bitnami.cc image_script.cc node_size.cc pid_file.cc process_limits.cc
+           ready_probe.cc roll_call.cc service_manager.cc startup_probes.cc store_succession.cc
     DEPS base security transport metadata config format broker env net
     LIBRARIES yaml-cpp)
 # format.cc speaks the forms of tools/cli; whoever runs it links millrace_cli. A dependency of the

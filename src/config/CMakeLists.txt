@@ -1,5 +1,4 @@
 millrace_floor(config
-    SELDOM security_keys.cc
-           admin_listener.cc config.cc config_change.cc config_checks.cc config_listeners.cc config_reader.cc
-           config_topic.cc logins.cc tls.cc
+    SELDOM admin_listener.cc config.cc config_change.cc config_checks.cc config_listeners.cc config_reader.cc
+           config_topic.cc logins.cc security_keys.cc tls.cc
     DEPS base record security metadata)

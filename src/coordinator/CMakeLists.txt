@@ -1,11 +1,9 @@
 millrace_floor(coordinator
-    SOURCES unserved_groups.cc
-            assignor.cc assignor_heterogeneous.cc classic_group.cc classic_join.cc classic_members.cc classic_sync.cc consumer_classic.cc
-            consumer_describe.cc consumer_heartbeat.cc consumer_migration.cc consumer_pass.cc
-            consumer_protocol.cc
-            consumer_records.cc consumer_regex.cc consumer_replay.cc coordinator.cc group_context.cc
-            group_coordinator.cc group_errors.cc group_listing.cc group_offsets.cc group_records.cc
-            group_state.cc offset_expiry.cc offset_fetch.cc reconcile.cc regex.cc topic_hash.cc
-            transaction.cc transaction_coordinator.cc transaction_markers.cc
+    SOURCES assignor.cc assignor_heterogeneous.cc classic_group.cc classic_join.cc classic_members.cc classic_sync.cc
+            consumer_classic.cc consumer_describe.cc consumer_heartbeat.cc consumer_migration.cc consumer_pass.cc
+            consumer_protocol.cc consumer_records.cc consumer_regex.cc consumer_replay.cc coordinator.cc
+            group_context.cc group_coordinator.cc group_errors.cc group_listing.cc group_offsets.cc group_records.cc
+            group_state.cc offset_expiry.cc offset_fetch.cc reconcile.cc regex.cc topic_hash.cc transaction.cc
+            transaction_coordinator.cc transaction_markers.cc unserved_groups.cc
     DEPS base wire metadata
     LIBRARIES re2)

@@ -1,12 +1,10 @@
 # Boost.Asio is header only; its code is compiled once, in asio_build.cc.
 find_package(Boost 1.74 REQUIRED)
 millrace_floor(net
-    SOURCES http_codec.cc
-            address_overrides.cc
-            child_process.cc command_runner.cc connection.cc connections.cc event_loop.cc file_pages.cc
-            mailbox.cc outbound_socket.cc page_keeper.cc peer_link.cc peer_links.cc posix_disk.cc
-            runtime.cc server.cc socket_options.cc space_reserves.cc sync_threads.cc task_threads.cc timer_heap.cc
-            asio_build.cc http_server.cc move_grants.cc
+    SOURCES address_overrides.cc asio_build.cc child_process.cc command_runner.cc connection.cc connections.cc
+            event_loop.cc file_pages.cc http_codec.cc http_server.cc mailbox.cc move_grants.cc outbound_socket.cc
+            page_keeper.cc peer_link.cc peer_links.cc posix_disk.cc runtime.cc server.cc socket_options.cc
+            space_reserves.cc sync_threads.cc task_threads.cc timer_heap.cc
     DEPS base env wire security transport api admin
     LIBRARIES Boost::headers Threads::Threads)
 target_compile_definitions(millrace_net PRIVATE BOOST_ASIO_NO_DEPRECATED

@@ -1,4 +1,4 @@
 millrace_floor(replication
-    SOURCES compacted_copy.cc
-            ack_waiters.cc directory_move.cc fetch_session.cc fetcher.cc follower.cc leader.cc quota.cc replica_selector.cc
+    SOURCES ack_waiters.cc compacted_copy.cc directory_move.cc fetch_session.cc fetcher.cc follower.cc leader.cc
+            quota.cc replica_selector.cc
     DEPS base)

@@ -2,54 +2,45 @@
 find_package(CLI11 REQUIRED)
 find_package(nlohmann_json REQUIRED)
 add_library(millrace_cli STATIC
-    cluster/doctor_unserved_groups.cc
-    cluster/doctor_unserved.cc
-    cluster/unknowns.cc
-    cluster/reassignments.cc
-    cluster/doctor_rules.cc
+    cli.cc command.cc completion.cc completion_names.cc failures.cc help.cc help_examples.cc interrupt.cc man_pages.cc
+    parser_words.cc usual_fix.cc usual_words.cc version.cc
+    client/alter_configs.cc client/client.cc client/connection_diagnosis.cc client/cordoned_dirs.cc client/fetcher.cc
+    client/find_coordinator.cc client/login.cc client/login_user.cc client/offsets.cc client/reassign_client.cc
     client/visibility.cc
-    client/connection_diagnosis.cc
-    text/json_text.cc
-    cluster/doctor_reassignments.cc
-    cluster/doctor_internal_topics.cc
-    cli.cc command.cc completion.cc completion_names.cc failures.cc help.cc help_examples.cc
-    interrupt.cc man_pages.cc parser_words.cc usual_fix.cc usual_words.cc version.cc
-    client/alter_configs.cc client/client.cc client/cordoned_dirs.cc client/fetcher.cc client/find_coordinator.cc
-    client/login.cc client/login_user.cc client/offsets.cc client/reassign_client.cc
-    cluster/broker_commands.cc cluster/cluster.cc cluster/cluster_grid.cc cluster/cluster_heat.cc cluster/cluster_losses.cc
-    cluster/cluster_state.cc cluster/config_values.cc cluster/coordinator_topics.cc
-    cluster/doctor.cc cluster/feature_commands.cc cluster/full_disks.cc cluster/leader_elect.cc cluster/quorum_commands.cc
-    cluster/quorum_state.cc cluster/rack_commands.cc cluster/rack_file.cc cluster/topic_change.cc
-    cluster/top.cc cluster/top_flow.cc cluster/top_reader.cc
-    cluster/top_text.cc cluster/topic_describe.cc cluster/topic_list.cc cluster/topic_placement.cc
-    cluster/topic_racks.cc cluster/topic_removal.cc
+    cluster/broker_commands.cc cluster/cluster.cc cluster/cluster_grid.cc cluster/cluster_heat.cc
+    cluster/cluster_losses.cc cluster/cluster_state.cc cluster/config_values.cc cluster/coordinator_topics.cc
+    cluster/doctor.cc cluster/doctor_certificates.cc cluster/doctor_internal_topics.cc cluster/doctor_reassignments.cc
+    cluster/doctor_rules.cc cluster/doctor_unserved.cc cluster/doctor_unserved_groups.cc cluster/feature_commands.cc
+    cluster/full_disks.cc cluster/leader_elect.cc cluster/quorum_commands.cc cluster/quorum_state.cc
+    cluster/rack_commands.cc cluster/rack_file.cc cluster/reassignments.cc cluster/top.cc cluster/top_flow.cc
+    cluster/top_reader.cc cluster/top_text.cc cluster/topic_change.cc cluster/topic_describe.cc cluster/topic_list.cc
+    cluster/topic_placement.cc cluster/topic_racks.cc cluster/topic_removal.cc cluster/unknowns.cc
     groups/group_client.cc groups/group_consumer.cc groups/group_delete.cc groups/group_describe.cc
-    groups/group_lag.cc groups/group_list.cc groups/group_member_classic.cc
-    groups/group_member_consumer.cc groups/group_reset.cc groups/group_reset_command.cc
-    groups/reset_csv.cc groups/txn_client.cc groups/txn_commands.cc groups/txn_hanging.cc
-    plans/broker_drain.cc plans/cluster_snapshot.cc plans/cordon.cc plans/dead_hosts.cc
-    plans/plan_driver.cc plans/plan_file.cc plans/plan_list.cc plans/plan_output.cc
-    plans/plan_progress.cc plans/plan_request.cc plans/plan_state.cc plans/plan_stop.cc
-    plans/plan_store.cc plans/plan_targets.cc plans/plan_throttle.cc plans/reassign_commands.cc
-    plans/reassign_json.cc plans/rebalance.cc plans/rebalance_execute.cc plans/rebalance_live.cc
-    plans/snapshot_file.cc
-    records/consume.cc records/control_text.cc records/log_dump.cc records/log_dump_json.cc
-    records/log_file.cc records/log_place.cc records/log_verify.cc records/produce.cc
-    records/record_events.cc records/record_filter.cc records/record_format.cc records/record_input.cc records/record_json.cc
-    records/record_printer.cc records/record_sender.cc
+    groups/group_lag.cc groups/group_list.cc groups/group_member_classic.cc groups/group_member_consumer.cc
+    groups/group_reset.cc groups/group_reset_command.cc groups/reset_csv.cc groups/txn_client.cc
+    groups/txn_commands.cc groups/txn_hanging.cc
+    plans/broker_drain.cc plans/cluster_snapshot.cc plans/cordon.cc plans/dead_hosts.cc plans/plan_driver.cc
+    plans/plan_file.cc plans/plan_list.cc plans/plan_output.cc plans/plan_progress.cc plans/plan_request.cc
+    plans/plan_state.cc plans/plan_stop.cc plans/plan_store.cc plans/plan_targets.cc plans/plan_throttle.cc
+    plans/reassign_commands.cc plans/reassign_json.cc plans/rebalance.cc plans/rebalance_execute.cc
+    plans/rebalance_live.cc plans/snapshot_file.cc
+    records/consume.cc records/control_text.cc records/log_dump.cc records/log_dump_json.cc records/log_file.cc
+    records/log_place.cc records/log_verify.cc records/produce.cc records/record_events.cc records/record_filter.cc
+    records/record_format.cc records/record_input.cc records/record_json.cc records/record_printer.cc
+    records/record_sender.cc
     scripts/shim.cc scripts/shim_broker_api_versions.cc scripts/shim_console_consumer.cc
     scripts/shim_console_producer.cc scripts/shim_consumer_groups.cc scripts/shim_formatter.cc
-    scripts/shim_get_offsets.cc scripts/shim_groups_describe.cc scripts/shim_groups_reset.cc
-    scripts/shim_java.cc scripts/shim_options.cc scripts/shim_reassign.cc
-    scripts/shim_reassign_execute.cc scripts/shim_reassign_generate.cc scripts/shim_reassign_text.cc
-    scripts/shim_topic_filter.cc scripts/shim_topics.cc scripts/shim_topics_describe.cc
-    security/acl_check.cc security/acl_client.cc security/acl_commands.cc security/acl_rules.cc
-    security/own_rights.cc security/password_input.cc security/quota_client.cc security/quota_commands.cc
-    security/quota_rules.cc security/scram_users.cc security/token_client.cc
-    security/token_commands.cc security/user_commands.cc security/user_describe.cc
-    text/jackson.cc text/jackson_number.cc text/line_input.cc text/output.cc text/plain_number.cc
-    text/list_page.cc text/live_screen.cc text/progress.cc text/shown_text.cc text/standard_output.cc text/table.cc text/terminal.cc
-    text/text_file.cc text/time_text.cc)
+    scripts/shim_get_offsets.cc scripts/shim_groups_describe.cc scripts/shim_groups_reset.cc scripts/shim_java.cc
+    scripts/shim_options.cc scripts/shim_reassign.cc scripts/shim_reassign_execute.cc
+    scripts/shim_reassign_generate.cc scripts/shim_reassign_text.cc scripts/shim_topic_filter.cc
+    scripts/shim_topics.cc scripts/shim_topics_describe.cc
+    security/acl_check.cc security/acl_client.cc security/acl_commands.cc security/acl_rules.cc security/own_rights.cc
+    security/password_input.cc security/quota_client.cc security/quota_commands.cc security/quota_rules.cc
+    security/scram_users.cc security/token_client.cc security/token_commands.cc security/user_commands.cc
+    security/user_describe.cc
+    text/jackson.cc text/jackson_number.cc text/json_text.cc text/line_input.cc text/list_page.cc text/live_screen.cc
+    text/output.cc text/plain_number.cc text/progress.cc text/shown_text.cc text/standard_output.cc text/table.cc
+    text/terminal.cc text/text_file.cc text/time_text.cc)
 millrace_unity(millrace_cli)
 target_include_directories(millrace_cli PUBLIC "${CMAKE_SOURCE_DIR}/tools")
 target_link_libraries(millrace_cli PUBLIC millrace_base millrace_record millrace_wire
