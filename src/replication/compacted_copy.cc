@@ -18,7 +18,8 @@ void CompactedCopy::on_answer(WallMs now, int64_t delete_retention_ms, bool caug
     const int64_t pause_ms = now.value - last_answer_.value;
     if (caught_up || pause_ms > std::max(kCopyPauseMinMs, safe_lag_ms(delete_retention_ms)))
         copying_ = false;
-    // The answer may have waited in a socket while the process was stopped; it was requested after the last one.
+    // The answer may have waited in a socket while the process was stopped; it was requested after
+    // the last one.
     if (caught_up) caught_up_at_ = last_answer_;
     last_answer_ = now;
 }

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # tests/interop/0093_full_directory.py: a disk without inodes; the first group beside a full disk.
 """Each small disk is a tmpfs, so these tests need the right to mount."""
+
 import importlib
 import os
 import shutil
@@ -68,8 +69,9 @@ def test_no_inodes_left(world):
         wait_for(lambda: logged(node, "too few inodes are free"), "the cause in the log")
         wait_for(lambda: connection.produce("kept", record)[0] == KAFKA_STORAGE_ERROR, "records to be refused")
         end = connection.list_offset("kept")[2]
-        command([world.millrace, "topic", "alter", "expiring", "-c", "retention.ms=1",
-                 "--bootstrap-server", node.server])
+        command(
+            [world.millrace, "topic", "alter", "expiring", "-c", "retention.ms=1", "--bootstrap-server", node.server]
+        )
         wait_for(lambda: any(expired(connection)), "retention to begin")
         check(not all(expired(connection)), "retention found inodes for every partition")
     node.kill().start()
@@ -88,11 +90,19 @@ def test_the_first_group_and_transaction_beside_a_full_disk(world):
         if name == "node1":
             mount(world, node.data, "size=96m")
         return node
+
     world.broker = with_small_disk
-    cluster = clusters.Cluster(world, **{
-        "offsets.topic.replication.factor": "3", "offsets.topic.num.partitions": "6", "min.insync.replicas": "2",
-        "transaction.state.log.replication.factor": "3", "transaction.state.log.min.isr": "2",
-        "replica.lag.time.max.ms": "120000"})
+    cluster = clusters.Cluster(
+        world,
+        **{
+            "offsets.topic.replication.factor": "3",
+            "offsets.topic.num.partitions": "6",
+            "min.insync.replicas": "2",
+            "transaction.state.log.replication.factor": "3",
+            "transaction.state.log.min.isr": "2",
+            "replica.lag.time.max.ms": "120000",
+        },
+    )
     full, other = cluster.node(1), cluster.node(2)
     with wire.Connection(other.port) as connection:
         check_equal(connection.create_topic("t", 1, [], 3)[0], 0, "error of CreateTopics")
@@ -105,8 +115,10 @@ def test_the_first_group_and_transaction_beside_a_full_disk(world):
         wait_for(lambda: takes_no_third_replica(connection), "the controller to know of it")
 
     def read():
-        return command(["kcat", "-b", other.server, "-G", "readers", "-q", "-e", "-X", "auto.offset.reset=earliest",
-                        "t"]).split()
+        return command(
+            ["kcat", "-b", other.server, "-G", "readers", "-q", "-e", "-X", "auto.offset.reset=earliest", "t"]
+        ).split()
+
     command(["kcat", "-b", other.server, "-P", "-t", "t", "-X", "transactional.id=first"], stdin="1\n2\n")
     check_equal(read(), ["1", "2"], "what the group reads")
     check_equal(read(), [], "what it reads after its commit")

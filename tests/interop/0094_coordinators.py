@@ -2,6 +2,7 @@
 # tests/interop/0094_coordinators.py: groups of types that are not served, deposed coordinators, hung peers.
 """Ids of share and streams groups stay reserved; a coordinator that was replaced gives no fatal error;
 requests between nodes do not wait for a node that hangs."""
+
 import signal
 import struct
 
@@ -12,24 +13,46 @@ from harness import check, check_equal, check_in, command, main, skip, wait_for
 INCONSISTENT_GROUP_PROTOCOL, UNSUPPORTED_VERSION, NON_EMPTY_GROUP, GROUP_ID_NOT_FOUND = 23, 35, 68, 69
 MEMBER_ID_REQUIRED = 79
 # Requests between nodes time out only after the test has given up, so none can succeed by a timeout.
-REPLICATED = {"broker_session_timeout_ms": 3000, "broker_heartbeat_interval_ms": 500, "request_timeout_ms": 300000,
-              "offsets_topic_replication_factor": 3, "transaction_state_log_replication_factor": 3}
+REPLICATED = {
+    "broker_session_timeout_ms": 3000,
+    "broker_heartbeat_interval_ms": 500,
+    "request_timeout_ms": 300000,
+    "offsets_topic_replication_factor": 3,
+    "transaction_state_log_replication_factor": 3,
+}
 
 
 def write_groups(client):
     """A share group and two streams groups, one with a member, in Kafka's record formats."""
+
     def key(kind, *names):
         return struct.pack(">h", kind) + b"".join(map(wire.string, names))
+
     group = struct.pack(">hiq", 0, 1, 0) + b"\0"
-    member = (b"\0\0\0\0" + compact("app") + compact("/127.0.0.1") + struct.pack(">ii", 300000, 0)
-              + compact("process") + b"\xff\1\0")
-    records = [(key(11, "share"), group), (key(17, "idle"), group), (key(19, "busy", "m"), member),
-               (key(17, "busy"), group)]
+    member = (
+        b"\0\0\0\0"
+        + compact("app")
+        + compact("/127.0.0.1")
+        + struct.pack(">ii", 300000, 0)
+        + compact("process")
+        + b"\xff\1\0"
+    )
+    records = [
+        (key(11, "share"), group),
+        (key(17, "idle"), group),
+        (key(19, "busy", "m"), member),
+        (key(17, "busy"), group),
+    ]
     payload = b"".join(wire.record(i, value, name) for i, (name, value) in enumerate(records))
     batch = wire.batch(records, payload=payload)
-    reader = client.ask(wire.PRODUCE, 8, wire.nullable(None) + struct.pack(">hi", -1, 30000) + wire.array(
-        [wire.string("__consumer_offsets") + wire.array([struct.pack(">ii", 0, len(batch)) + batch])]),
-        client="__admin_client")
+    reader = client.ask(
+        wire.PRODUCE,
+        8,
+        wire.nullable(None)
+        + struct.pack(">hi", -1, 30000)
+        + wire.array([wire.string("__consumer_offsets") + wire.array([struct.pack(">ii", 0, len(batch)) + batch])]),
+        client="__admin_client",
+    )
     reader.take("i")
     reader.string()
     check_equal(reader.take("iih")[2], 0, "Produce to __consumer_offsets")
@@ -44,8 +67,11 @@ def test_ids_of_share_and_streams_groups_stay_reserved(world):
     write_groups(client)
     client = Client(world, node.stop().start())
     listed = wait_for(client.group_types, "the groups to be loaded")
-    check_equal({name: entry[:2] for name, entry in listed.items()},
-                {"share": ("share",) * 2, "idle": ("streams",) * 2, "busy": ("streams",) * 2}, "ListGroups")
+    check_equal(
+        {name: entry[:2] for name, entry in listed.items()},
+        {"share": ("share",) * 2, "idle": ("streams",) * 2, "busy": ("streams",) * 2},
+        "ListGroups",
+    )
     for name in listed:
         check_equal(client.join_consumer(name, "birds")[0], GROUP_ID_NOT_FOUND, f"a consumer in {name}")
     for name in ("share", "busy"):
@@ -66,8 +92,11 @@ def test_ids_of_share_and_streams_groups_stay_reserved(world):
     node.stop().kind = "kafka"
     client = Client(world, node.start())
     listed = wait_for(client.group_types, "Kafka to load the groups")
-    check_equal({name: entry[0] for name, entry in listed.items()},
-                {"share": "consumer", "idle": "classic", "busy": "streams"}, "Kafka's ListGroups")
+    check_equal(
+        {name: entry[0] for name, entry in listed.items()},
+        {"share": "consumer", "idle": "classic", "busy": "streams"},
+        "Kafka's ListGroups",
+    )
     check_equal(client.committed("idle", "birds"), (0, 7), "the offset of the former streams group")
 
 

@@ -2,6 +2,7 @@
 # tests/interop/0095_oldest_kafka.py: a mixed cluster with the oldest Kafka that the docs promise.
 """Two nodes, one of each kind, both broker and voter. Each kind is the active controller once, and coordinates
 groups and transactions whose partitions the other leads."""
+
 import re
 import struct
 
@@ -22,8 +23,13 @@ def test_the_docs_and_the_log_name_this_release(_):
 def reassign(client, topic, replicas, keep_factor=False):
     """AlterPartitionReassignments of partition 0; only version 1 (Kafka 4.1) can forbid a new replication factor."""
     part = struct.pack(">i", 0) + compact_array([struct.pack(">i", i) for i in replicas]) + b"\0"
-    reader = client.ask_flexible(45, int(keep_factor), struct.pack(">i", 30000) + b"\0" * keep_factor
-                                 + compact_array([compact(topic) + compact_array([part]) + b"\0"]))
+    reader = client.ask_flexible(
+        45,
+        int(keep_factor),
+        struct.pack(">i", 30000)
+        + b"\0" * keep_factor
+        + compact_array([compact(topic) + compact_array([part]) + b"\0"]),
+    )
     return reader.take("bh")[1] if keep_factor else reader.take("h")
 
 
@@ -67,8 +73,9 @@ def mixed_cluster(world, controller):
             hand_over(clients, topic, old, new)
         work_across(clients, new, old, step)
         check_equal(clients[new].group_types()[f"consumers{step - 1}"][0], "consumer", "the other kind's group")
-    complaints = re.findall(r".*(?:unsupported version|UnsupportedVersion|InvalidRequestException).*",
-                            nodes[THEIRS].log.read_text(), re.I)
+    complaints = re.findall(
+        r".*(?:unsupported version|UnsupportedVersion|InvalidRequestException).*", nodes[THEIRS].log.read_text(), re.I
+    )
     check_equal(complaints, [], "Kafka's log")
     return clients
 
@@ -80,8 +87,11 @@ def test_under_our_controller(world):
 def test_under_kafkas_controller(world):
     clients = mixed_cluster(world, THEIRS)
     if world.kind == "millrace":
-        check_equal(reassign(clients[OURS], "birds-0", [OURS], keep_factor=True), UNSUPPORTED_VERSION,
-                    "an option that the controller does not know")
+        check_equal(
+            reassign(clients[OURS], "birds-0", [OURS], keep_factor=True),
+            UNSUPPORTED_VERSION,
+            "an option that the controller does not know",
+        )
         check_equal(clients[OURS].state("birds-0")[1], [OURS, THEIRS], "the replicas after it")
 
 

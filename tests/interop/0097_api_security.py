@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # tests/interop/0097_api_security.py: the API gives a user nothing that the Kafka listeners withhold.
 """ACLs for hosts, quotas, removed users, secrets in process arguments, and TLS files. 127.0.0.2 is another host."""
+
 from harness import Broker, World, check, check_equal, check_in, command, free_ports, main, wait_for
 from http_api import Api, Stream, children
 
@@ -13,13 +14,16 @@ def secure_node(world: World, protocol: str = "SASL_PLAINTEXT", **settings: str)
     world.only_millrace()
     port = free_ports(1)[0]
     node = world.broker(started=False, admin_listeners=f"http://127.0.0.1:{port}", **settings)
-    node.settings.update({
-        "listener.security.protocol.map": f"PLAINTEXT:{protocol},CONTROLLER:PLAINTEXT",
-        "sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256",
-        "sasl.mechanism.inter.broker.protocol": "PLAIN",
-        "listener.name.plaintext.plain.sasl.jaas.config": JAAS,
-        "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-        "super.users": "User:admin;User:ANONYMOUS"})
+    node.settings.update(
+        {
+            "listener.security.protocol.map": f"PLAINTEXT:{protocol},CONTROLLER:PLAINTEXT",
+            "sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256",
+            "sasl.mechanism.inter.broker.protocol": "PLAIN",
+            "listener.name.plaintext.plain.sasl.jaas.config": JAAS,
+            "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+            "super.users": "User:admin;User:ANONYMOUS",
+        }
+    )
     node.write_config()
     return node, Api(port, "admin", "admin-pw")
 
@@ -37,6 +41,7 @@ def start_with_topic(node: Broker, admin: Api) -> None:
             return admin.ask("GET", "/topics")[0] == 200
         except OSError:
             return False
+
     wait_for(is_up, "the API", 60)
     change(admin, "POST", "/topics", {"name": "t"})
     change(admin, "POST", "/topics/t/records", {"value": "x"})
@@ -93,8 +98,12 @@ def test_a_users_quota_applies(world: World) -> None:
     throttled = Stream(alice, "/topics/t/stream")
     for _ in range(3):
         check_equal(len(Stream(admin, "/topics/t/stream?exit=true").values(19)), 19, "records without a quota")
-    change(admin, "PATCH", "/configs/brokers/1", {"change": {"listener.name.plaintext.plain.sasl.jaas.config":
-                                                             JAAS.replace(' user_alice="alice-pw"', "")}})
+    change(
+        admin,
+        "PATCH",
+        "/configs/brokers/1",
+        {"change": {"listener.name.plaintext.plain.sasl.jaas.config": JAAS.replace(' user_alice="alice-pw"', "")}},
+    )
     records = 0
     while records < 19 and throttled.event()[0] == "record":
         records += 1
@@ -131,11 +140,37 @@ def test_no_parameter_is_in_the_arguments_of_a_process(world: World) -> None:
 
 
 def test_stores_with_relative_paths(world: World) -> None:
-    node, admin = secure_node(world, "SASL_SSL", ssl_keystore_type="PEM", ssl_keystore_location="node.pem",
-                              ssl_truststore_type="PEM", ssl_truststore_location="node.crt")
+    node, admin = secure_node(
+        world,
+        "SASL_SSL",
+        ssl_keystore_type="PEM",
+        ssl_keystore_location="node.pem",
+        ssl_truststore_type="PEM",
+        ssl_truststore_location="node.crt",
+    )
     key, certificate = node.directory / "node.key", node.directory / "node.crt"
-    command(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "2",
-             "-subj", "/CN=node", "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", key, "-out", certificate])
+    command(
+        [
+            "openssl",
+            "req",
+            "-x509",
+            "-newkey",
+            "ec",
+            "-pkeyopt",
+            "ec_paramgen_curve:P-256",
+            "-nodes",
+            "-days",
+            "2",
+            "-subj",
+            "/CN=node",
+            "-addext",
+            "subjectAltName=IP:127.0.0.1",
+            "-keyout",
+            key,
+            "-out",
+            certificate,
+        ]
+    )
     (node.directory / "node.pem").write_text(key.read_text() + certificate.read_text())
     start_with_topic(node, admin)
     node.stop()

@@ -3,6 +3,7 @@
 """The requests are made from the schemas and the node's ApiVersions, so new APIs and versions are covered. Each is
 sent with names that exist, with names that do not, with empty lists, with nulls and with the longest strings.
 Then single requests whose answer depends on the listener or the metadata.version."""
+
 import socket
 import struct
 
@@ -17,8 +18,17 @@ INVALID_CONFIG, POLICY_VIOLATION = 40, 44
 BROKER = 4
 STRING_BYTES_MAX = 32_767
 # A denied user gets an answer without an error from these: they need no permission, or leave out what is hidden.
-OPEN_TO_ALL = {"ApiVersions", "DescribeCluster", "DescribeDelegationToken", "ExpireDelegationToken",
-               "GetTelemetrySubscriptions", "ListGroups", "ListTransactions", "PushTelemetry", "RenewDelegationToken"}
+OPEN_TO_ALL = {
+    "ApiVersions",
+    "DescribeCluster",
+    "DescribeDelegationToken",
+    "ExpireDelegationToken",
+    "GetTelemetrySubscriptions",
+    "ListGroups",
+    "ListTransactions",
+    "PushTelemetry",
+    "RenewDelegationToken",
+}
 # On a listener with SASL these two start another authentication.
 OF_SASL = ("SaslHandshake", "SaslAuthenticate")
 
@@ -35,6 +45,7 @@ class Empty(Sample):
 
 class Nulls(Sample):
     """Null wherever the version allows it, except in filters, where that would delete every ACL."""
+
     of_lists = False
 
     def field(self, field, path, number):
@@ -75,15 +86,22 @@ def requests(node, client):
 def in_envelope(client, user, request):
     """The inner response; None where the controller refuses the Envelope."""
     principal = b"\0\0\x05User" + bytes([len(user) + 1]) + user.encode() + b"\0\0"
-    answer = client.call("Envelope", 0, request_data=request, request_principal=principal,
-                         client_host_address=socket.inet_aton("127.0.0.1"))
+    answer = client.call(
+        "Envelope",
+        0,
+        request_data=request,
+        request_principal=principal,
+        client_host_address=socket.inet_aton("127.0.0.1"),
+    )
     return answer["response_data"] if answer["error_code"] == 0 else None
 
 
 def ask_everything(node, listener, user, enveloped=False):
     """What got no answer, and the APIs that answered with an authorization error."""
+
     def connect():
         return node.connect(listener, "allowed" if enveloped else user, timeout=20)
+
     client, faults, refusing = connect(), [], set()
     plain_port = node.broker.port if listener == "broker" else node.broker.controller_port
     for api, version, kind, request in requests(node, client):
@@ -96,8 +114,10 @@ def ask_everything(node, listener, user, enveloped=False):
             if frame is not None and error_codes(decode_response(api, version, frame)) & AUTHORIZATION_ERRORS:
                 refusing.add(api)
         except (wire.Closed, OSError, struct.error) as error:
-            faults.append(f"{api} v{version} ({kind}) of {user} on the {listener} listener"
-                          f"{' in an Envelope' if enveloped else ''}: {type(error).__name__}")
+            faults.append(
+                f"{api} v{version} ({kind}) of {user} on the {listener} listener"
+                f"{' in an Envelope' if enveloped else ''}: {type(error).__name__}"
+            )
             check(node.broker.alive(), f"the node ended: {faults[-1]}")
             client.socket.close()
             client = connect()
@@ -129,14 +149,16 @@ def test_allowed_and_denied(world):
 def test_without_an_authorizer(world):
     world.only_millrace()
     node = Node(world, 2, authorizer=False)
-    check_answered([fault for listener in ("broker", "controller")
-                    for fault in ask_everything(node, listener, "allowed")[0]])
+    check_answered(
+        [fault for listener in ("broker", "controller") for fault in ask_everything(node, listener, "allowed")[0]]
+    )
 
 
 def test_records_that_cannot_be_stored_are_refused(world):
     world.only_millrace()
     node = Node(world, 1)
     with node.connect("broker", "denied") as client, Client(node.broker.port) as admin:
+
         def create_token(renewers):
             longest = {"principal_type": "User", "principal_name": "x" * (STRING_BYTES_MAX - len("User:"))}
             return client.call("CreateDelegationToken", 3, renewers=[longest] * renewers)["error_code"]
@@ -144,6 +166,7 @@ def test_records_that_cannot_be_stored_are_refused(world):
         def epoch():
             quorum = admin.call("DescribeQuorum", 0, topics=[{"topic_name": "__cluster_metadata", "partitions": [{}]}])
             return quorum["topics"][0]["partitions"][0]["leader_epoch"]
+
         before = epoch()
         check_equal(create_token(1), 0, "a token with the longest renewer")
         check_equal(create_token(300), POLICY_VIOLATION, "a token that is larger than a batch of the metadata log")
@@ -153,9 +176,17 @@ def test_records_that_cannot_be_stored_are_refused(world):
 
 def cordon(port, broker_id, value):
     with Client(port) as client:
-        return client.call("IncrementalAlterConfigs", 1, resources=[{
-            "resource_type": BROKER, "resource_name": str(broker_id),
-            "configs": [{"name": "cordoned.log.dirs", "value": value}]}])["responses"][0]["error_code"]
+        return client.call(
+            "IncrementalAlterConfigs",
+            1,
+            resources=[
+                {
+                    "resource_type": BROKER,
+                    "resource_name": str(broker_id),
+                    "configs": [{"name": "cordoned.log.dirs", "value": value}],
+                }
+            ],
+        )["responses"][0]["error_code"]
 
 
 def test_a_controller_does_not_widen_the_cordon_of_another_broker(world):
@@ -170,11 +201,14 @@ def test_cordons_apply_from_their_metadata_version(world):
     broker = world.broker(started=False, cordoned_log_dirs="*")
     broker.format("--standalone", "--release-version", "4.2-IV1").start()
     with Client(broker.port) as client:
+
         def is_cordoned():
             return client.call("DescribeLogDirs", 5, topics=[])["results"][0]["is_cordoned"]
+
         check(not is_cordoned(), "a directory is cordoned at 4.2-IV1")
-        answer = client.call("UpdateFeatures", 2,
-                             feature_updates=[{"feature": "metadata.version", "max_version_level": 30}])
+        answer = client.call(
+            "UpdateFeatures", 2, feature_updates=[{"feature": "metadata.version", "max_version_level": 30}]
+        )
         check_equal(answer["error_code"], 0, "the upgrade to 4.3-IV0")
         wait_for(is_cordoned, "the directory to be cordoned at 4.3-IV0")
 

@@ -6,6 +6,7 @@ allow nothing. The lists are taken from the schemas, so new APIs are covered. In
 the load of the machine.
 
 MILLRACE_APIS=Metadata,Fetch in the environment limits the test to these APIs and prints what was counted."""
+
 import itertools
 import math
 import os
@@ -34,10 +35,19 @@ COSTLY = {
 TRIES = 3
 ONLY = [name for name in os.environ.get("MILLRACE_APIS", "").split(",") if name]
 # Nothing happens by itself for an hour.
-QUIET = dict.fromkeys((
-    "broker_heartbeat_interval_ms", "log_flush_offset_checkpoint_interval_ms", "log_initial_task_delay_ms",
-    "log_flush_start_offset_checkpoint_interval_ms", "replica_high_watermark_checkpoint_interval_ms",
-    "log_cleaner_backoff_ms", "metadata_max_idle_interval_ms", "replica_lag_time_max_ms"), 3_600_000)
+QUIET = dict.fromkeys(
+    (
+        "broker_heartbeat_interval_ms",
+        "log_flush_offset_checkpoint_interval_ms",
+        "log_initial_task_delay_ms",
+        "log_flush_start_offset_checkpoint_interval_ms",
+        "replica_high_watermark_checkpoint_interval_ms",
+        "log_cleaner_backoff_ms",
+        "metadata_max_idle_interval_ms",
+        "replica_lag_time_max_ms",
+    ),
+    3_600_000,
+)
 
 
 class Counter:
@@ -50,9 +60,22 @@ class Counter:
         self.broker.stop()
         with self.broker.log.open("ab") as log:
             self.broker.process = subprocess.Popen(
-                ["valgrind", "--tool=callgrind", "--dump-before=getsockname", "--dump-line=no", "--vgdb=no",
-                 f"--callgrind-out-file={self.output}", self.broker.world.millrace, "start", self.broker.config],
-                stdin=subprocess.DEVNULL, stdout=log, stderr=log, preexec_fn=die_with_parent)
+                [
+                    "valgrind",
+                    "--tool=callgrind",
+                    "--dump-before=getsockname",
+                    "--dump-line=no",
+                    "--vgdb=no",
+                    f"--callgrind-out-file={self.output}",
+                    self.broker.world.millrace,
+                    "start",
+                    self.broker.config,
+                ],
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+                preexec_fn=die_with_parent,
+            )
         wait_for(self.broker.ready, "the node to be ready under callgrind", 300)
         with Client(self.broker.port, timeout=300) as admin:
             node.wait_until_served(admin)
@@ -139,16 +162,28 @@ def requests_of(node, api, version, paths, items):
     def request_of(numbers):
         listed = [0] * len(numbers) if items == "repeated" else numbers
         return Sample(node, api, version, dict.fromkeys(paths, listed), known=items != "unknown").encoded()
+
     return request_of
 
 
 def with_list_value(operation):
     """A list that is inside a string."""
+
     def request_of(numbers):
-        config = {"name": "leader.replication.throttled.replicas", "config_operation": operation,
-                  "value": ",".join(f"{number}:1" for number in numbers)}
-        return encode_request("IncrementalAlterConfigs", 1, {"validate_only": True, "resources": [
-            {"resource_type": TOPIC, "resource_name": WIDE, "configs": [config]}]})
+        config = {
+            "name": "leader.replication.throttled.replicas",
+            "config_operation": operation,
+            "value": ",".join(f"{number}:1" for number in numbers),
+        }
+        return encode_request(
+            "IncrementalAlterConfigs",
+            1,
+            {
+                "validate_only": True,
+                "resources": [{"resource_type": TOPIC, "resource_name": WIDE, "configs": [config]}],
+            },
+        )
+
     return request_of
 
 
@@ -161,18 +196,26 @@ def test_every_list(world):
     node = Node(world, FEW + MANY + 1, shards=1, admin_listeners="none", broker_session_timeout_ms=7_200_000, **QUIET)
     counter, faults = Counter(node), []
     clients = {who: node.connect(*who, timeout=300) for who in itertools.product(node.ports, ("allowed", "denied"))}
-    _, yardstick, _ = counter.per_item(clients["broker", "allowed"],
-                                       requests_of(node, "Metadata", 12, [("topics",)], "unknown"))
+    _, yardstick, _ = counter.per_item(
+        clients["broker", "allowed"], requests_of(node, "Metadata", 12, [("topics",)], "unknown")
+    )
     for operation in (0, 2, 3):
-        faults += counter.fault(f"a config value with commas, operation {operation}", clients["broker", "allowed"],
-                                with_list_value(operation))
+        faults += counter.fault(
+            f"a config value with commas, operation {operation}",
+            clients["broker", "allowed"],
+            with_list_value(operation),
+        )
     for listener, api, version, paths in cases(node):
         if ONLY and api not in ONLY:
             continue
         for user, items in (("denied", "known"), ("allowed", "unknown"), ("allowed", "repeated"), ("allowed", "known")):
             what = f"{api} v{version}, {' and '.join('.'.join(path) for path in paths)}, {items}, {user}"
-            faults += counter.fault(what, clients[listener, user], requests_of(node, api, version, paths, items),
-                                    math.inf if (api, items) in COSTLY else YARDSTICKS_MAX * yardstick)
+            faults += counter.fault(
+                what,
+                clients[listener, user],
+                requests_of(node, api, version, paths, items),
+                math.inf if (api, items) in COSTLY else YARDSTICKS_MAX * yardstick,
+            )
     check(not faults, "the cost is not linear:\n" + "\n".join(faults))
 
 

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # tests/interop/0100_tls_renewal.py: certificates that expire, and stores that are replaced in a disorderly way.
 """Renewal on the inter-broker listener, by file and by request; expiry in the log, in metrics and in `doctor`."""
+
 import json
 import struct
 import urllib.request
@@ -17,8 +18,9 @@ INVALID_REQUEST = 42
 
 def alter(node: TlsNode, changes: dict[str, object]) -> tuple[int, str]:
     """Sets keys of the listener TLS; returns the error code and the message."""
-    entries = [wire.string(f"listener.name.tls.{key}") + b"\0" + wire.string(str(value))
-               for key, value in changes.items()]
+    entries = [
+        wire.string(f"listener.name.tls.{key}") + b"\0" + wire.string(str(value)) for key, value in changes.items()
+    ]
     resource = struct.pack(">b", BROKER_RESOURCE) + wire.string("1") + wire.array(entries)
     with wire.Connection(node.broker.port) as connection:
         answer = connection.ask(INCREMENTAL_ALTER_CONFIGS, 0, wire.array([resource]) + b"\0")
@@ -47,8 +49,9 @@ def test_an_expired_certificate_is_reported_and_replaced(world: World) -> None:
     authority = Certificate(world, "ca")
     expired, renewed = Certificate(world, "node", authority, (-2 * DAY, -DAY)), Certificate(world, "node", authority)
     client, admin_port = TlsClient(Certificate(world, "client", authority)), free_ports(1)[0]
-    node = TlsNode(world, expired, authority, inter_broker_listener_name="TLS",
-                   admin_listeners=f"http://127.0.0.1:{admin_port}").start()
+    node = TlsNode(
+        world, expired, authority, inter_broker_listener_name="TLS", admin_listeners=f"http://127.0.0.1:{admin_port}"
+    ).start()
     expiry = 'millrace_tls_certificate_not_after_seconds{listener="TLS",role="leaf"}'
     check_in("the leaf certificate CN=node expired at", node.log(), "the log")
     check_equal(metric(admin_port, expiry), expired.not_after, "the expiry in the metrics")

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # tests/interop/0101_tls_trust.py: which peers and token issuers a node trusts, and what it logs about them.
 """Weak certificates, resumed sessions, TCP probes, refused nodes, and an issuer with its own authority that hangs."""
+
 import base64
 import http.server
 import json
@@ -25,8 +26,10 @@ def test_weak_certificates_need_their_key(world: World) -> None:
     world.only_millrace()
     authority = Certificate(world, "ca", rsa_bits=2048)
     own, signed_by_sha1 = Certificate(world, "node", authority), Certificate(world, "old", authority, digest="sha1")
-    weak = {"CN=old is signed with the weak digest SHA1": signed_by_sha1,
-            "CN=small has a weak key of 1024 bits": Certificate(world, "small", authority, rsa_bits=1024)}
+    weak = {
+        "CN=old is signed with the weak digest SHA1": signed_by_sha1,
+        "CN=small has a weak key of 1024 bits": Certificate(world, "small", authority, rsa_bits=1024),
+    }
     strict = TlsNode(world, own, authority).start()
     for cause, certificate in weak.items():
         advice = f"{cause}; replace the certificate, or set {WEAK_KEY}=true"
@@ -39,9 +42,11 @@ def test_weak_certificates_need_their_key(world: World) -> None:
     lenient = TlsNode(world, signed_by_sha1, authority, **{WEAK_KEY: "true"}).start()
     for cause, certificate in weak.items():
         check(TlsClient(certificate).ask(lenient.port) == signed_by_sha1.der, f"refused with the key: {cause}")
-    too_weak = {"MD5": Certificate(world, "md5", authority, digest="md5"),
-                "RSA-768": Certificate(world, "tiny", authority, rsa_bits=768),
-                "another authority": Certificate(world, "other", Certificate(world, "ca"), digest="sha1")}
+    too_weak = {
+        "MD5": Certificate(world, "md5", authority, digest="md5"),
+        "RSA-768": Certificate(world, "tiny", authority, rsa_bits=768),
+        "another authority": Certificate(world, "other", Certificate(world, "ca"), digest="sha1"),
+    }
     for cause, certificate in too_weak.items():
         check(TlsClient(certificate).ask(lenient.port) is None, f"accepted with the key: {cause}")
 
@@ -91,15 +96,24 @@ def test_probes_are_silent_and_refused_nodes_are_not(world: World) -> None:
     # It trusts the controller, which does not trust it: with TLS 1.3 it learns that after its handshake.
     stranger = TlsNode(world, Certificate(world, "stranger", other), authority, **protocols).broker
     places = f"PLAINTEXT://{stranger.server}"
-    stranger.settings.update({
-        "process.roles": "broker", "node.id": "2", "listeners": places, "advertised.listeners": places,
-        "controller.quorum.bootstrap.servers": f"127.0.0.1:{node.broker.controller_port}"})
+    stranger.settings.update(
+        {
+            "process.roles": "broker",
+            "node.id": "2",
+            "listeners": places,
+            "advertised.listeners": places,
+            "controller.quorum.bootstrap.servers": f"127.0.0.1:{node.broker.controller_port}",
+        }
+    )
     stranger.write_config()
     stranger.format(static=True).start(wait=False)
-    wait_for(lambda: "(subject CN=stranger, issuer CN=other); the trust store lacks its issuer" in node.log(),
-             "the cause in the controller's log")
-    wait_for(lambda: "the peer's trust store lacks its issuer" in stranger.log.read_text(),
-             "the cause in the broker's log")
+    wait_for(
+        lambda: "(subject CN=stranger, issuer CN=other); the trust store lacks its issuer" in node.log(),
+        "the cause in the controller's log",
+    )
+    wait_for(
+        lambda: "the peer's trust store lacks its issuer" in stranger.log.read_text(), "the cause in the broker's log"
+    )
 
 
 def url64(data: bytes) -> str:
@@ -140,11 +154,14 @@ class Issuer:
 
     def token(self) -> str:
         now = int(time.time())
-        parts = ({"alg": "RS256", "kid": self.entry["kid"]},
-                 {"iss": "issuer", "aud": "kafka", "sub": "alice", "iat": now, "exp": now + 600})
+        parts = (
+            {"alg": "RS256", "kid": self.entry["kid"]},
+            {"iss": "issuer", "aud": "kafka", "sub": "alice", "iat": now, "exp": now + 600},
+        )
         text = ".".join(url64(json.dumps(part).encode()) for part in parts)
-        signed = subprocess.run(["openssl", "dgst", "-sha256", "-sign", str(self.key)], input=text.encode(),
-                                capture_output=True, check=True)
+        signed = subprocess.run(
+            ["openssl", "dgst", "-sha256", "-sign", str(self.key)], input=text.encode(), capture_output=True, check=True
+        )
         return f"{text}.{url64(signed.stdout)}"
 
     def node(self, world: World, options: str) -> tuple[Broker, int]:
@@ -154,12 +171,17 @@ class Issuer:
             node.settings[key] += f",SASL://127.0.0.1:{port}"
         node.settings["listener.security.protocol.map"] += ",SASL:SASL_PLAINTEXT"
         prefix = "listener.name.sasl.oauthbearer.sasl."
-        node.settings.update({
-            "sasl.enabled.mechanisms": "OAUTHBEARER", "sasl.oauthbearer.jwks.endpoint.url": self.url,
-            "sasl.oauthbearer.jwks.endpoint.refresh.ms": "1000",
-            "sasl.oauthbearer.expected.audience": "kafka", "sasl.oauthbearer.expected.issuer": "issuer",
-            prefix + "jaas.config": f"{OAUTH}.OAuthBearerLoginModule required {options};",
-            prefix + "server.callback.handler.class": f"{OAUTH}.OAuthBearerValidatorCallbackHandler"})
+        node.settings.update(
+            {
+                "sasl.enabled.mechanisms": "OAUTHBEARER",
+                "sasl.oauthbearer.jwks.endpoint.url": self.url,
+                "sasl.oauthbearer.jwks.endpoint.refresh.ms": "1000",
+                "sasl.oauthbearer.expected.audience": "kafka",
+                "sasl.oauthbearer.expected.issuer": "issuer",
+                prefix + "jaas.config": f"{OAUTH}.OAuthBearerLoginModule required {options};",
+                prefix + "server.callback.handler.class": f"{OAUTH}.OAuthBearerValidatorCallbackHandler",
+            }
+        )
         node.write_config()
         return node.format().start(), port
 

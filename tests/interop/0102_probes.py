@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # tests/interop/0102_probes.py: health probes while a node starts, and the image's health check.
 """Probes are answered before any wait of the start; the image's check needs no credentials."""
+
 import http.client
 import signal
 
@@ -42,17 +43,40 @@ def test_a_voter_that_waits_for_the_others_is_alive(world: World) -> None:
 
 def test_the_health_check_with_authentication_and_tls(world: World) -> None:
     key, certificate = world.folder / "node.key", world.folder / "node.crt"
-    command(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
-             "-days", "2", "-subj", "/CN=node", "-keyout", key, "-out", certificate])
+    command(
+        [
+            "openssl",
+            "req",
+            "-x509",
+            "-newkey",
+            "ec",
+            "-pkeyopt",
+            "ec_paramgen_curve:P-256",
+            "-nodes",
+            "-days",
+            "2",
+            "-subj",
+            "/CN=node",
+            "-keyout",
+            key,
+            "-out",
+            certificate,
+        ]
+    )
     for scheme in ("http", "https"):
         node = EnvironmentNode(world, "SASL_SSL")
         node.variables |= {
             "MILLRACE_ADMIN_LISTENERS": f"{scheme}://127.0.0.1:{node.admin_port}",
-            "KAFKA_SSL_KEYSTORE_TYPE": "PEM", "KAFKA_SSL_KEYSTORE_KEY": key.read_text().replace("\n", "\\n"),
-            "KAFKA_SSL_KEYSTORE_CERTIFICATE_CHAIN": certificate.read_text(), "KAFKA_SSL_TRUSTSTORE_TYPE": "PEM",
-            "KAFKA_SSL_TRUSTSTORE_LOCATION": str(certificate), "KAFKA_SSL_ENDPOINT_IDENTIFICATION_ALGORITHM": "",
-            "KAFKA_SASL_ENABLED_MECHANISMS": "PLAIN", "KAFKA_SASL_MECHANISM_INTER_BROKER_PROTOCOL": "PLAIN",
-            "KAFKA_LISTENER_NAME_CLIENTS_PLAIN_SASL_JAAS_CONFIG": f"{PLAIN} \\\n  username=n password=p user_n=p;\n"}
+            "KAFKA_SSL_KEYSTORE_TYPE": "PEM",
+            "KAFKA_SSL_KEYSTORE_KEY": key.read_text().replace("\n", "\\n"),
+            "KAFKA_SSL_KEYSTORE_CERTIFICATE_CHAIN": certificate.read_text(),
+            "KAFKA_SSL_TRUSTSTORE_TYPE": "PEM",
+            "KAFKA_SSL_TRUSTSTORE_LOCATION": str(certificate),
+            "KAFKA_SSL_ENDPOINT_IDENTIFICATION_ALGORITHM": "",
+            "KAFKA_SASL_ENABLED_MECHANISMS": "PLAIN",
+            "KAFKA_SASL_MECHANISM_INTER_BROKER_PROTOCOL": "PLAIN",
+            "KAFKA_LISTENER_NAME_CLIENTS_PLAIN_SASL_JAAS_CONFIG": f"{PLAIN} \\\n  username=n password=p user_n=p;\n",
+        }
         node.start().wait_until_healthy().kill()
         check(not node.healthy(), f"healthy without a node ({scheme})")
 

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # tests/interop/0103_config_sources.py: users and secrets from JAAS files, config providers and variables.
 """A running node accepts the users that its sources name, and prints none of their passwords."""
+
 from environment_node import PLAIN, EnvironmentNode
 from harness import World, check, check_equal, check_in, command, main
 
@@ -11,8 +12,10 @@ USAGE = 2
 def logs_in(node: EnvironmentNode, mechanism: str, user: str, password: str) -> bool:
     config = node.world.folder / "client.properties"
     module = PLAIN if mechanism == "PLAIN" else SCRAM
-    config.write_text(f"security.protocol=SASL_PLAINTEXT\nsasl.mechanism={mechanism}\n"
-                      f'sasl.jaas.config={module} username="{user}" password="{password}";\n')
+    config.write_text(
+        f"security.protocol=SASL_PLAINTEXT\nsasl.mechanism={mechanism}\n"
+        f'sasl.jaas.config={module} username="{user}" password="{password}";\n'
+    )
     return node.run("topic", "list", "--command-config", config)[0] == 0
 
 
@@ -22,10 +25,12 @@ def test_a_jaas_file_that_a_provider_names(world: World) -> None:
     jaas.write_text(f'KafkaServer {{\n  {PLAIN}\n  username="n" password="s3cret" user_n="s3cret";\n}};\n')
     (world.folder / "place").write_text(f"{jaas}\n")
     node.variables |= {
-        "KAFKA_SASL_ENABLED_MECHANISMS": "PLAIN", "KAFKA_SASL_MECHANISM_INTER_BROKER_PROTOCOL": "PLAIN",
+        "KAFKA_SASL_ENABLED_MECHANISMS": "PLAIN",
+        "KAFKA_SASL_MECHANISM_INTER_BROKER_PROTOCOL": "PLAIN",
         "KAFKA_CONFIG_PROVIDERS": "dir",
         "KAFKA_CONFIG_PROVIDERS_DIR_CLASS": "org.apache.kafka.common.config.provider.DirectoryConfigProvider",
-        "KAFKA_OPTS": f"-Djava.security.auth.login.config=${{dir:{world.folder}:place}}"}
+        "KAFKA_OPTS": f"-Djava.security.auth.login.config=${{dir:{world.folder}:place}}",
+    }
     check_equal(node.run("config", "check", "environment")[0], 0, "the exit code of config check")
     node.start().wait_until_healthy()
     check(logs_in(node, "PLAIN", "n", "s3cret"), "a user of the JAAS file is refused")
@@ -36,9 +41,12 @@ def test_a_jaas_file_that_a_provider_names(world: World) -> None:
 def test_users_of_bitnamis_image(world: World) -> None:
     node = EnvironmentNode(world, "SASL_PLAINTEXT", "KAFKA_CFG_")
     node.variables |= {
-        "KAFKA_CFG_SASL_MECHANISM_INTER_BROKER_PROTOCOL": "SCRAM-SHA-256", "KAFKA_INTER_BROKER_USER": "node",
-        "KAFKA_INTER_BROKER_PASSWORD": "s3cret-n", "KAFKA_CLIENT_USERS": "a,b",
-        "KAFKA_CLIENT_PASSWORDS": "s3cret-a,s3cret-b"}
+        "KAFKA_CFG_SASL_MECHANISM_INTER_BROKER_PROTOCOL": "SCRAM-SHA-256",
+        "KAFKA_INTER_BROKER_USER": "node",
+        "KAFKA_INTER_BROKER_PASSWORD": "s3cret-n",
+        "KAFKA_CLIENT_USERS": "a,b",
+        "KAFKA_CLIENT_PASSWORDS": "s3cret-a,s3cret-b",
+    }
     node.start().wait_until_healthy()
     for mechanism in ("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"):
         check(logs_in(node, mechanism, "b", "s3cret-b"), f"a client is refused with {mechanism}")
@@ -49,8 +57,10 @@ def test_users_of_bitnamis_image(world: World) -> None:
 def test_refusals_name_the_setting_and_no_secret(world: World) -> None:
     node = EnvironmentNode(world)
     node.variables["KAFKA_SSL_KEYSTORE_PASWORD"] = "s3cret"
-    for words, named in ((["start"], "KAFKA_SSL_KEYSTORE_PASWORD"),
-                         (["start", "--override", "ssl.key.password", "s3cret"], "--override number 1")):
+    for words, named in (
+        (["start"], "KAFKA_SSL_KEYSTORE_PASWORD"),
+        (["start", "--override", "ssl.key.password", "s3cret"], "--override number 1"),
+    ):
         code, out, err = node.run(*words)
         check_equal(code, USAGE, f"the exit code of {words}")
         check_in(named, err)

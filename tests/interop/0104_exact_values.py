@@ -2,6 +2,7 @@
 # tests/interop/0104_exact_values.py: commands and the console change no value, and escape text on terminals.
 """Numbers keep their digits from produce to the browser; what one command prints another accepts; control characters
 reach pipes unchanged and terminals escaped; the console says how far it searched and what it does not know."""
+
 import contextlib
 import json
 import os
@@ -44,8 +45,9 @@ class Node:
         """What a terminal receives as standard output and standard error."""
         ours, theirs = pty.openpty()
         received = b""
-        with subprocess.Popen([self.millrace, *words], stdin=subprocess.DEVNULL, stdout=theirs, stderr=theirs,
-                              env=self.environment):
+        with subprocess.Popen(
+            [self.millrace, *words], stdin=subprocess.DEVNULL, stdout=theirs, stderr=theirs, env=self.environment
+        ):
             os.close(theirs)
             with contextlib.suppress(OSError):  # EIO when the command has ended
                 while piece := os.read(ours, 65536):
@@ -65,8 +67,9 @@ def test_numbers_keep_their_digits(world: World) -> None:
     node = Node(world)
     line = f'{{"value":{NUMBERS}}}'
     node.run("produce", "orders", "--json", stdin=line + "\n")
-    post = urllib.request.Request(f"{node.address}/api/v1/topics/orders/records", f"[\n{line}\n]".encode(),
-                                  {"Content-Type": "application/json"})
+    post = urllib.request.Request(
+        f"{node.address}/api/v1/topics/orders/records", f"[\n{line}\n]".encode(), {"Content-Type": "application/json"}
+    )
     urllib.request.urlopen(post, timeout=30).close()
     check_equal([one["value"] for one in node.records("orders")], [NUMBERS] * 2, "values of the command and the API")
     for last_digit, count in (("7", 2), ("6", 0)):
@@ -101,13 +104,21 @@ def test_terminals_get_escapes_and_pipes_bytes(world: World) -> None:
     check_equal(node.run("consume", "orders", "-g", CONTROLS, "-n", "1", "-f", "%v"), CONTROLS, "a piped value")
     check_equal(node.run("group", "list", "-o", "name"), CONTROLS + "\n", "a piped id")
     words: tuple[str, ...]
-    for words in (("consume", "orders", "-e"), ("group", "list"), ("group", "list", "-o", "name"),
-                  ("group", "describe", CONTROLS), ("group", "lag"), ("group", "describe", CONTROLS + "?")):
+    for words in (
+        ("consume", "orders", "-e"),
+        ("group", "list"),
+        ("group", "list", "-o", "name"),
+        ("group", "describe", CONTROLS),
+        ("group", "lag"),
+        ("group", "describe", CONTROLS + "?"),
+    ):
         shown = node.on_terminal(*words)
         check_in(ESCAPED.removesuffix(r"\x0aforged"), shown, " ".join(words))
         check(not any(raw in shown for raw in ("\x1b", "\x07", "\x9b", "\nforged")), f"{words}: {shown!r}")
-    for words in (("consume", "orders", "-e", "-f", "%v"),
-                  ("kafka-consumer-groups", "--bootstrap-server", node.broker.server, "--list")):
+    for words in (
+        ("consume", "orders", "-e", "-f", "%v"),
+        ("kafka-consumer-groups", "--bootstrap-server", node.broker.server, "--list"),
+    ):
         check_in(ESCAPED.replace(r"\x0a", "\n"), node.on_terminal(*words), " ".join(words))
     shown = node.on_terminal("consume", "orders", "-e", "-o", "json")
     check_equal((json.loads(shown)["value"], "\x9b" in shown), (CONTROLS, False), "JSON on a terminal")
@@ -117,10 +128,14 @@ def test_bash_completes_a_group_as_one_word(world: World) -> None:
     node = Node(world)
     node.run("produce", "orders", stdin="v\n")
     node.commit("a b;$HOME*", "orders", 0)
-    script = ('millrace() { "$0" "$@"; }; eval "$(millrace completion bash)"; COMP_WORDS=(millrace group describe a); '
-              'COMP_CWORD=3; _millrace; eval "printf %s/ ${COMPREPLY[*]}"')
-    completed = wait_for(lambda: command(["bash", "-c", script, node.millrace], env=node.environment).rstrip("/"),
-                         "a candidate within the time that completion has")
+    script = (
+        'millrace() { "$0" "$@"; }; eval "$(millrace completion bash)"; COMP_WORDS=(millrace group describe a); '
+        'COMP_CWORD=3; _millrace; eval "printf %s/ ${COMPREPLY[*]}"'
+    )
+    completed = wait_for(
+        lambda: command(["bash", "-c", script, node.millrace], env=node.environment).rstrip("/"),
+        "a candidate within the time that completion has",
+    )
     check_equal(completed, "a b;$HOME*", "the word")
 
 
@@ -133,8 +148,12 @@ def test_what_is_printed_is_accepted(world: World) -> None:
     printed_time = node.run("consume", "orders", "--from", "1,296", "-n", "1").split("  ")[1]
     plan = world.folder / "plan.csv"
     plan.write_text("orders,0,1296\n")
-    for words in (("--to-datetime", printed_time), ("--to-offset", "1,296"), ("--shift-by", "+1,296"),
-                  ("--from-file", plan)):
+    for words in (
+        ("--to-datetime", printed_time),
+        ("--to-offset", "1,296"),
+        ("--shift-by", "+1,296"),
+        ("--from-file", plan),
+    ):
         exported = node.run("group", "reset", "[a,b]", "-t", "orders", "--export", *words)
         check_equal(exported, plan.read_text(), f"the plan of {words}")
     node.run("topic", "trim", "orders", "--before", "1,296", "--dry-run")
@@ -151,8 +170,12 @@ def open_record(console: Console, offset: int) -> str:
 def test_the_console_shows_every_digit(world: World) -> None:
     node = Node(world)
     node.run("produce", "orders", stdin=f"{NUMBERS}\n{DEEP}\n")
-    fields = {"id": "long", "share": "float", "ratio": "double",
-              "at": {"type": "long", "logicalType": "timestamp-micros"}}
+    fields = {
+        "id": "long",
+        "share": "float",
+        "ratio": "double",
+        "at": {"type": "long", "logicalType": "timestamp-micros"},
+    }
     schema = {"type": "record", "name": "R", "fields": [{"name": name, "type": kind} for name, kind in fields.items()]}
     avro = wire.varint(2**62 + 1) + struct.pack("<fd", 0.1, float("nan")) + wire.varint(1_700_000_000_123_456)
     with wire.Connection(node.broker.port) as connection:
@@ -161,13 +184,20 @@ def test_the_console_shows_every_digit(world: World) -> None:
     with browser() as chromium:
         console = Console(chromium, node.address, WIDE)
         console.open("/topics/orders/messages")
-        check_equal(open_record(console, 0), '{\n  "9": 19.90,\n  "1": [\n    1234567890.123456789012,\n'
-                    '    170141183460469231731687303715884105727\n  ],\n  "none": {}\n}', "an opened record")
+        check_equal(
+            open_record(console, 0),
+            '{\n  "9": 19.90,\n  "1": [\n    1234567890.123456789012,\n'
+            '    170141183460469231731687303715884105727\n  ],\n  "none": {}\n}',
+            "an opened record",
+        )
         check_equal(open_record(console, 1), DEEP, "a record that is too deep to indent")
         console.page.get_by_label("Show as").select_option("avro")
         console.page.get_by_label("Avro schema").fill(json.dumps(schema))
-        check_equal(json.loads(open_record(console, 2)),
-                    {"id": 2**62 + 1, "share": 0.1, "ratio": "NaN", "at": "2023-11-14T22:13:20.123456Z"}, "Avro")
+        check_equal(
+            json.loads(open_record(console, 2)),
+            {"id": 2**62 + 1, "share": 0.1, "ratio": "NaN", "at": "2023-11-14T22:13:20.123456Z"},
+            "Avro",
+        )
         console.open("/groups/readers")
         console.shows("9,223,372,036,854,775,807")
         console.end()

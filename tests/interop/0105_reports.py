@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # tests/interop/0105_reports.py: what the commands report about reassignments, listeners, missing ACLs and odd groups.
 """No false alarm, no zero for what is unknown, and advice that works when it is typed."""
+
 import json
 import os
 import pathlib
@@ -42,8 +43,11 @@ class Cli:
 
     def findings(self) -> dict[str, dict[str, str]]:
         """The rows of `doctor` that are not ok, but for the disk of the machine that runs the test."""
-        return {row["check"]: row for row in self.items("doctor")
-                if row["state"] != "ok" and "(limit 85 %)" not in row["found"]}
+        return {
+            row["check"]: row
+            for row in self.items("doctor")
+            if row["state"] != "ok" and "(limit 85 %)" not in row["found"]
+        }
 
     def follow(self, advice: str, *more: str) -> None:
         for line in advice.split("; "):
@@ -80,17 +84,28 @@ def add_listener(node: Broker, name: str, protocol: str) -> int:
 
 
 def alice(protocol: str = "SASL_PLAINTEXT", mechanism: str = "PLAIN") -> dict[str, str]:
-    return {"security.protocol": protocol, "sasl.mechanism": mechanism,
-            "sasl.jaas.config": f'{PLAIN} required username="alice" password="secret";'}
+    return {
+        "security.protocol": protocol,
+        "sasl.mechanism": mechanism,
+        "sasl.jaas.config": f'{PLAIN} required username="alice" password="secret";',
+    }
 
 
 def commit(connection: wire.Connection, group: str, topic: str, offset: int) -> None:
     def committed() -> bool:
         connection.ask(FIND_COORDINATOR, 0, wire.string(group))
         partition = struct.pack(">iq", 0, offset) + wire.string("")
-        answer = connection.ask(OFFSET_COMMIT, 2, wire.string(group) + struct.pack(">i", -1) + wire.string("")
-                                + struct.pack(">q", -1) + wire.array([wire.string(topic) + wire.array([partition])]))
+        answer = connection.ask(
+            OFFSET_COMMIT,
+            2,
+            wire.string(group)
+            + struct.pack(">i", -1)
+            + wire.string("")
+            + struct.pack(">q", -1)
+            + wire.array([wire.string(topic) + wire.array([partition])]),
+        )
         return bool(answer.array(lambda: (answer.string(), answer.array(lambda: answer.take("ih"))))[0][1][0][1] == 0)
+
     wait_for(committed, f"a commit of {group}")
 
 
@@ -101,13 +116,23 @@ def sized(payload: bytes) -> bytes:
 def join(connection: wire.Connection, group: str, kind: str, assignment: bytes) -> None:
     """A classic group of one member, which assigns these bytes to itself."""
     subscription = struct.pack(">h", 0) + wire.array([wire.string("t")]) + struct.pack(">i", -1)
-    answer = connection.ask(JOIN_GROUP, 2, wire.string(group) + struct.pack(">ii", 300_000, 300_000) + wire.string("")
-                            + wire.string(kind) + wire.array([wire.string("range") + sized(subscription)]))
+    answer = connection.ask(
+        JOIN_GROUP,
+        2,
+        wire.string(group)
+        + struct.pack(">ii", 300_000, 300_000)
+        + wire.string("")
+        + wire.string(kind)
+        + wire.array([wire.string("range") + sized(subscription)]),
+    )
     _, error, generation = answer.take("ihi")
     check_equal(error, 0, f"JoinGroup of {group}")
     member = wire.string([answer.string() for _ in range(3)][-1])
-    answer = connection.ask(SYNC_GROUP, 0, wire.string(group) + struct.pack(">i", generation) + member
-                            + wire.array([member + sized(assignment)]))
+    answer = connection.ask(
+        SYNC_GROUP,
+        0,
+        wire.string(group) + struct.pack(">i", generation) + member + wire.array([member + sized(assignment)]),
+    )
     check_equal(answer.take("h"), 0, f"SyncGroup of {group}")
 
 
@@ -128,12 +153,17 @@ def test_a_drain_is_no_alarm(world: World) -> None:
         for _ in range(100):
             check_equal(connection.produce("t", big, here)[0], 0, "Produce")
     check_equal(cli.findings(), {}, "findings on two brokers without racks")
-    drain = subprocess.Popen([world.millrace, "broker", "drain", "1", "--yes", "--throttle", "20000", *cli.options],
-                             cwd=world.folder, stdout=subprocess.DEVNULL, preexec_fn=die_with_parent)  # noqa: PLW1509
+    drain = subprocess.Popen(
+        [world.millrace, "broker", "drain", "1", "--yes", "--throttle", "20000", *cli.options],
+        cwd=world.folder,
+        stdout=subprocess.DEVNULL,
+        preexec_fn=die_with_parent,
+    )  # noqa: PLW1509
     world.at_end(drain.kill)
 
     def moving() -> dict[str, Any]:
         return cli.items("topic", "describe", "t")[0]["partitions"][here]  # type: ignore[no-any-return]
+
     wait_for(lambda: moving().get("addingReplicas") == [2], "the reassignment")
     cli("health", "--wait", "30s")  # internal topics move too
     check_equal(cli.items("cluster")[0]["underReplicatedPartitions"], 0, "under-replicated in `cluster`")
@@ -161,8 +191,11 @@ def test_advice_works_when_it_is_typed(world: World) -> None:
     check_in("a third domain", of_quorum)
     cli.follow(replicate)
     cli.follow(replicate, "--execute")
-    wait_for(lambda: {name: row["do"] for name, row in cli.findings().items() if name != "leaders"}
-             == {"loss of a domain": of_quorum}, "the advice to have helped")
+    wait_for(
+        lambda: {name: row["do"] for name, row in cli.findings().items() if name != "leaders"}
+        == {"loss of a domain": of_quorum},
+        "the advice to have helped",
+    )
 
 
 def test_min_isr_above_the_replication_factor(world: World) -> None:
@@ -176,33 +209,58 @@ def test_min_isr_above_the_replication_factor(world: World) -> None:
 def test_the_wrong_protocol_is_named(world: World) -> None:
     world.only_millrace()
     key, certificate, store = (world.folder / name for name in ("key.pem", "certificate.pem", "store.pem"))
-    command(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "2",
-             "-subj", "/CN=node", "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", key, "-out", certificate])
+    command(
+        [
+            "openssl",
+            "req",
+            "-x509",
+            "-newkey",
+            "ec",
+            "-pkeyopt",
+            "ec_paramgen_curve:P-256",
+            "-nodes",
+            "-days",
+            "2",
+            "-subj",
+            "/CN=node",
+            "-addext",
+            "subjectAltName=IP:127.0.0.1",
+            "-keyout",
+            key,
+            "-out",
+            certificate,
+        ]
+    )
     store.write_text(key.read_text() + certificate.read_text())
     trust = {"ssl.truststore.type": "pem", "ssl.truststore.location": str(certificate)}
     own = {"ssl.keystore.type": "pem", "ssl.keystore.location": str(store)}
     node = world.broker(started=False)
     node.settings.update({name: "PEM" if value == "pem" else value for name, value in (trust | own).items()})
     node.settings["listener.name.mutual.ssl.client.auth"] = "required"
-    sasl, both, mutual = (add_listener(node, *one) for one in (("SASL", "SASL_PLAINTEXT"), ("BOTH", "SASL_SSL"),
-                                                               ("MUTUAL", "SSL")))
+    sasl, both, mutual = (
+        add_listener(node, *one) for one in (("SASL", "SASL_PLAINTEXT"), ("BOTH", "SASL_SSL"), ("MUTUAL", "SSL"))
+    )
     node.format().start()
     tls = {"security.protocol": "ssl"} | trust
     for port, properties, wanted, words in (
-            (sasl, {}, DENIED, "requires SASL.*security.protocol=SASL_PLAINTEXT, sasl.mechanism=PLAIN"),
-            (both, tls, DENIED, "requires SASL.*security.protocol=SASL_SSL"),
-            (mutual, {}, NO_CONNECTION, "is a TLS listener.*security.protocol=SSL"),
-            (both, alice(), NO_CONNECTION, "is a TLS listener.*security.protocol=SASL_SSL"),
-            (node.port, tls, NO_CONNECTION, "without TLS.*security.protocol=PLAINTEXT"),
-            (sasl, alice("SASL_SSL") | trust, NO_CONNECTION, "without TLS.*security.protocol=SASL_PLAINTEXT"),
-            (node.port, alice(), 1, "without SASL.*security.protocol=PLAINTEXT"),
-            (mutual, tls, NO_CONNECTION, "no client certificate"),
-            (mutual, tls | {"ssl.enabled.protocols": "TLSv1.2"}, NO_CONNECTION, "no client certificate")):
+        (sasl, {}, DENIED, "requires SASL.*security.protocol=SASL_PLAINTEXT, sasl.mechanism=PLAIN"),
+        (both, tls, DENIED, "requires SASL.*security.protocol=SASL_SSL"),
+        (mutual, {}, NO_CONNECTION, "is a TLS listener.*security.protocol=SSL"),
+        (both, alice(), NO_CONNECTION, "is a TLS listener.*security.protocol=SASL_SSL"),
+        (node.port, tls, NO_CONNECTION, "without TLS.*security.protocol=PLAINTEXT"),
+        (sasl, alice("SASL_SSL") | trust, NO_CONNECTION, "without TLS.*security.protocol=SASL_PLAINTEXT"),
+        (node.port, alice(), 1, "without SASL.*security.protocol=PLAINTEXT"),
+        (mutual, tls, NO_CONNECTION, "no client certificate"),
+        (mutual, tls | {"ssl.enabled.protocols": "TLSv1.2"}, NO_CONNECTION, "no client certificate"),
+    ):
         for asked in (["topic", "list"], ["health"]):
             code, _, err = Cli(world, port, properties)(*asked, code=None)
             check(code == wanted and re.search(words, " ".join(err.split())), f"{words}: {asked} exits {code}: {err}")
-    for port, properties in ((sasl, alice("sasl_plaintext", "plain")), (both, alice("Sasl_Ssl") | trust),
-                             (mutual, tls | own | {"ssl.endpoint.identification.algorithm": "HTTPS"})):
+    for port, properties in (
+        (sasl, alice("sasl_plaintext", "plain")),
+        (both, alice("Sasl_Ssl") | trust),
+        (mutual, tls | own | {"ssl.endpoint.identification.algorithm": "HTTPS"}),
+    ):
         Cli(world, port, properties)("topic", "list")
 
 
@@ -211,14 +269,17 @@ def test_passwords_from_providers_and_jaas_files(world: World) -> None:
     node = world.broker(started=False)
     port = add_listener(node, "SASL", "SASL_PLAINTEXT")
     node.format().start()
-    provided = alice() | {"sasl.jaas.config": PLAIN + ' required username="alice" password="${env:PASSWORD_OF_ALICE}";',
-                          "config.providers": "env",
-                          "config.providers.env.class": "org.apache.kafka.common.config.provider.EnvVarConfigProvider"}
+    provided = alice() | {
+        "sasl.jaas.config": PLAIN + ' required username="alice" password="${env:PASSWORD_OF_ALICE}";',
+        "config.providers": "env",
+        "config.providers.env.class": "org.apache.kafka.common.config.provider.EnvVarConfigProvider",
+    }
     cli = Cli(world, port, provided)
     environment = os.environ | {"PASSWORD_OF_ALICE": "secret"}
     check_equal(cli("topic", "list", code=None, env=environment)[::2], (0, ""), "exit code and warnings")
-    command([world.millrace, "shim", "kafka-topics.sh", "--list", "--bootstrap-server", *cli.options[1:]],
-            env=environment)
+    command(
+        [world.millrace, "shim", "kafka-topics.sh", "--list", "--bootstrap-server", *cli.options[1:]], env=environment
+    )
     code, _, err = cli("topic", "list", code=None)
     check(code == 2 and "sasl.jaas.config" in err, f"without the variable: exit {code}: {err}")
 
@@ -235,8 +296,12 @@ def test_passwords_from_providers_and_jaas_files(world: World) -> None:
 
 def test_what_a_user_may_not_see_is_unknown(world: World) -> None:
     world.only_millrace()
-    node = world.broker(started=False, super_users="User:ANONYMOUS", broker_rack="a",
-                        authorizer_class_name="org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+    node = world.broker(
+        started=False,
+        super_users="User:ANONYMOUS",
+        broker_rack="a",
+        authorizer_class_name="org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+    )
     user = Cli(world, add_listener(node, "SASL", "SASL_PLAINTEXT"), alice())
     admin = Cli(world, node.format().start().port)
     with wire.Connection(node.port) as connection:
@@ -251,8 +316,11 @@ def test_what_a_user_may_not_see_is_unknown(world: World) -> None:
     check_equal(admin("health"), "HEALTHY\n", "for a super user")
     check_in("as far as known", user("health"))
     health = user.items("health")[0]
-    check_equal((health["unknown"], health["fullDirectories"], health["controllersAway"]),
-                (["topics", "quorum", "logDirs"], None, None), "health")
+    check_equal(
+        (health["unknown"], health["fullDirectories"], health["controllersAway"]),
+        (["topics", "quorum", "logDirs"], None, None),
+        "health",
+    )
     cluster = user.items("cluster")[0]
     check_equal((cluster["quorumLeader"], cluster["brokers"][0]["logDirs"]), (None, None), "cluster")
     check_in("min.insync.replicas unknown   size unknown", user("topic", "describe", "t"))
@@ -262,16 +330,27 @@ def test_what_a_user_may_not_see_is_unknown(world: World) -> None:
     check_equal({row["state"] for row in found.values()}, {"unknown"}, "states of findings")
     check({"quorum", "topics", "disk", "left-over throttles", "groups, transactions"} <= set(found), str(found))
     sample = user.top()
-    check_equal((sample["trouble"], sample["topics"][0]["bytes"], sample["throughput"]["bytesInPerSecond"],
-                 sample["cluster"]["reassigningPartitions"], sample["groups"][0]["lag"]),
-                (None, None, None, None, 4), "top")
+    check_equal(
+        (
+            sample["trouble"],
+            sample["topics"][0]["bytes"],
+            sample["throughput"]["bytesInPerSecond"],
+            sample["cluster"]["reassigningPartitions"],
+            sample["groups"][0]["lag"],
+        ),
+        (None, None, None, None, 4),
+        "top",
+    )
 
     # With DESCRIBE on the cluster all groups are listed, also those whose offsets are denied.
     admin("acl", "add", "alice", "describe", "cluster")
     wait_for(lambda: "theirs" in user("group", "list"), "the ACL")
     lags = user.items("group", "lag")
-    check_equal([(row["group"], row["lag"], row["behindMs"], row["error"] is None) for row in lags],
-                [("mine", 4, None, True), ("theirs", None, None, False)], "lags")
+    check_equal(
+        [(row["group"], row["lag"], row["behindMs"], row["error"] is None) for row in lags],
+        [("mine", 4, None, True), ("theirs", None, None, False)],
+        "lags",
+    )
     check_equal(len(user.items("group", "list", "--lag")), 2, "groups")
     user("group", "lag", "mine", "--max", 4)
     user("group", "lag", "mine", "--max-behind", "1h", code=1)
@@ -283,8 +362,11 @@ def test_what_a_user_may_not_see_is_unknown(world: World) -> None:
 
 def test_a_hidden_transaction_does_not_hang(world: World) -> None:
     world.only_millrace()
-    node = world.broker(started=False, super_users="User:ANONYMOUS",
-                        authorizer_class_name="org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+    node = world.broker(
+        started=False,
+        super_users="User:ANONYMOUS",
+        authorizer_class_name="org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+    )
     user = Cli(world, add_listener(node, "SASL", "SASL_PLAINTEXT"), alice())
     admin = Cli(world, node.format().start().port)
     admin("acl", "add", "alice", "read", "topic:t")
@@ -296,13 +378,24 @@ def test_a_hidden_transaction_does_not_hang(world: World) -> None:
             answer = connection.ask(INIT_PRODUCER_ID, 0, wire.string("x") + struct.pack(">i", 600_000))
             _, error, *found = answer.take("ihqh")
             return error == 0 and found
+
         identity = wait_for(producer, "a producer id")
-        connection.ask(ADD_PARTITIONS_TO_TXN, 0, wire.string("x") + struct.pack(">qh", *identity)
-                       + wire.array([wire.string("t") + wire.array([struct.pack(">i", 0)])]))
+        connection.ask(
+            ADD_PARTITIONS_TO_TXN,
+            0,
+            wire.string("x")
+            + struct.pack(">qh", *identity)
+            + wire.array([wire.string("t") + wire.array([struct.pack(">i", 0)])]),
+        )
         an_hour_ago = int(time.time() - 3600) * 1000
         records = wire.batch([b"x"], attributes=0x10, producer=(*identity, 0), timestamp=an_hour_ago)
-        connection.ask(wire.PRODUCE, 3, wire.string("x") + struct.pack(">hi", -1, 10_000)
-                       + wire.array([wire.string("t") + wire.array([struct.pack(">i", 0) + sized(records)])]))
+        connection.ask(
+            wire.PRODUCE,
+            3,
+            wire.string("x")
+            + struct.pack(">hi", -1, 10_000)
+            + wire.array([wire.string("t") + wire.array([struct.pack(">i", 0) + sized(records)])]),
+        )
     check_in("no transaction hangs", admin("txn", "find-hanging"))
     code, out, err = user("txn", "find-hanging", code=None)
     check(code == DENIED and "abort" not in out, f"exit {code}: {out}{err}")
@@ -312,9 +405,16 @@ def test_odd_groups_leave_the_others_alone(world: World) -> None:
     world.only_millrace()
     node = world.broker()
     cli = Cli(world, node.port)
-    odd = {"blank": assigned(b"my topic"), "empty": assigned(b""), "binary": assigned(b"\xff\x1b[2J"),
-           "long": assigned(b"x" * 30_000), "negative": assigned(b"t", -5), "beyond": assigned(b"t", 99),
-           "gone": assigned(b"no-such-topic"), "garbage": b"\0\0\x7f\xff"}
+    odd = {
+        "blank": assigned(b"my topic"),
+        "empty": assigned(b""),
+        "binary": assigned(b"\xff\x1b[2J"),
+        "long": assigned(b"x" * 30_000),
+        "negative": assigned(b"t", -5),
+        "beyond": assigned(b"t", 99),
+        "gone": assigned(b"no-such-topic"),
+        "garbage": b"\0\0\x7f\xff",
+    }
     with wire.Connection(node.port) as connection:
         connection.create_topic("t")
         connection.produce("t", wire.batch([b"x"] * 5))
@@ -324,8 +424,11 @@ def test_odd_groups_leave_the_others_alone(world: World) -> None:
         join(connection, "workers", "connect", b"\0\1connectors")
     wanted = dict.fromkeys(odd) | {"readers": 4}
     check_equal({row["group"]: row["lag"] for row in cli.items("group", "lag", "--max", 4)}, wanted, "`group lag`")
-    check_equal({row["group"]: row["lag"] for row in cli.items("group", "list", "--lag")}, wanted | {"workers": None},
-                "`group list --lag`")
+    check_equal(
+        {row["group"]: row["lag"] for row in cli.items("group", "list", "--lag")},
+        wanted | {"workers": None},
+        "`group list --lag`",
+    )
     sample = cli.top()
     check_equal((sample["trouble"], sample["groups"][0]["lag"]), (None, 4), "`top`")
     check_equal(len(cli.items("group", "describe", *odd, "workers")), len(odd) + 1, "described groups")
@@ -341,13 +444,17 @@ def test_top_on_empty_and_trimmed_logs(world: World) -> None:
 
     def samples() -> list[Any]:
         return [json.loads(line) for line in path.read_text().splitlines(keepends=True) if line.endswith("\n")]
+
     with wire.Connection(node.port) as connection, path.open("w") as out:
         connection.create_topic("empty")
         connection.create_topic("trimmed")
         for _ in range(100):
             connection.produce("trimmed", records)
-        top = subprocess.Popen([world.millrace, "top", "-o", "json", "--interval", "10ms", *cli.options], stdout=out,
-                               preexec_fn=die_with_parent)  # noqa: PLW1509
+        top = subprocess.Popen(
+            [world.millrace, "top", "-o", "json", "--interval", "10ms", *cli.options],
+            stdout=out,
+            preexec_fn=die_with_parent,
+        )  # noqa: PLW1509
         world.at_end(top.kill)
         wait_for(lambda: any(sample["measured"] for sample in samples()), "two looks")
         cli("topic", "trim", "trimmed", "--before", "latest", "--yes")
@@ -355,8 +462,16 @@ def test_top_on_empty_and_trimmed_logs(world: World) -> None:
             connection.produce(topic, records)
 
             def busy(topic: str = topic) -> Any:
-                return next((row for sample in samples() for row in sample["topics"]
-                             if row["topic"] == topic and row["recordsInPerSecond"]), None)
+                return next(
+                    (
+                        row
+                        for sample in samples()
+                        for row in sample["topics"]
+                        if row["topic"] == topic and row["recordsInPerSecond"]
+                    ),
+                    None,
+                )
+
             row = wait_for(busy, f"records in {topic}")
             # Rates are rounded to whole numbers.
             low, high = (len(records) / 10 * (row["recordsInPerSecond"] + half) for half in (-0.5, 0.5))

@@ -1,5 +1,6 @@
 # tests/interop/by_schema.py: any request and response as a dict, encoded by the schemas in src/wire/schema.
 """A field that the dict lacks has its schema's default. A field that the version lacks is left out."""
+
 import struct
 import sys
 
@@ -14,8 +15,17 @@ MESSAGES = schema.load_folder(ROOT / "src/wire/schema")
 REQUESTS = {m.name.removesuffix("Request"): m for m in MESSAGES if m.kind == "request"}
 RESPONSES = {m.name.removesuffix("Response"): m for m in MESSAGES if m.kind == "response"}
 API_NAMES = {m.key: name for name, m in REQUESTS.items()}
-FORMS = {"bool": ">?", "int8": ">b", "int16": ">h", "uint16": ">H", "int32": ">i", "uint32": ">I", "int64": ">q",
-         "float64": ">d", "uuid": "16s"}
+FORMS = {
+    "bool": ">?",
+    "int8": ">b",
+    "int16": ">h",
+    "uint16": ">H",
+    "int32": ">i",
+    "uint32": ">I",
+    "int64": ">q",
+    "float64": ">d",
+    "uuid": "16s",
+}
 
 
 def within(version, versions):
@@ -160,8 +170,10 @@ class Client(wire.Connection):
 
     def advertised(self):
         """The versions of each API, by its name."""
-        return {API_NAMES[row["api_key"]]: range(row["min_version"], row["max_version"] + 1)
-                for row in self.call("ApiVersions", 0)["api_keys"]}
+        return {
+            API_NAMES[row["api_key"]]: range(row["min_version"], row["max_version"] + 1)
+            for row in self.call("ApiVersions", 0)["api_keys"]
+        }
 
 
 def error_codes(value):

@@ -1,5 +1,6 @@
 # tests/interop/certificates.py: certificates with chosen dates and strength, and nodes that use them.
 """Shared by the tests of TLS renewal and trust. Needs the command `openssl`."""
+
 import pathlib
 import ssl
 import tempfile
@@ -17,22 +18,71 @@ class Certificate:
     """Signed by `issuer`, or an authority that signs itself. `valid` is in seconds from now. `key`, `crt` and
     `pem` (both) are files."""
 
-    def __init__(self, world: World, name: str, issuer: "Certificate | None" = None,
-                 valid: tuple[int, int] = (-DAY, 365 * DAY), rsa_bits: int = 0, digest: str = "sha256") -> None:
+    def __init__(
+        self,
+        world: World,
+        name: str,
+        issuer: "Certificate | None" = None,
+        valid: tuple[int, int] = (-DAY, 365 * DAY),
+        rsa_bits: int = 0,
+        digest: str = "sha256",
+    ) -> None:
         folder = pathlib.Path(tempfile.mkdtemp(prefix=name, dir=world.folder))
         self.key, self.crt, self.pem = folder / "key", folder / "crt", folder / "pem"
         (folder / "index").touch()
-        (folder / "config").write_text(AUTHORITY_CONFIG + (
-            "subjectAltName=DNS:localhost,IP:127.0.0.1\nauthorityKeyIdentifier=none\n" if issuer
-            else "basicConstraints=critical,CA:TRUE\n"))
+        (folder / "config").write_text(
+            AUTHORITY_CONFIG
+            + (
+                "subjectAltName=DNS:localhost,IP:127.0.0.1\nauthorityKeyIdentifier=none\n"
+                if issuer
+                else "basicConstraints=critical,CA:TRUE\n"
+            )
+        )
         kind = [f"rsa:{rsa_bits}"] if rsa_bits else ["ec", "-pkeyopt", "ec_paramgen_curve:P-256"]
-        command(["openssl", "req", "-newkey", *kind, "-nodes", "-subj", f"/CN={name}", "-keyout", self.key,
-                 "-out", "request"], cwd=folder)
+        command(
+            [
+                "openssl",
+                "req",
+                "-newkey",
+                *kind,
+                "-nodes",
+                "-subj",
+                f"/CN={name}",
+                "-keyout",
+                self.key,
+                "-out",
+                "request",
+            ],
+            cwd=folder,
+        )
         self.not_before, self.not_after = (int(time.time()) + seconds for seconds in valid)
         start, end = (time.strftime("%Y%m%d%H%M%SZ", time.gmtime(at)) for at in (self.not_before, self.not_after))
         signer = ["-cert", issuer.crt, "-keyfile", issuer.key] if issuer else ["-selfsign", "-keyfile", self.key]
-        command(["openssl", "ca", "-batch", "-config", "config", "-extensions", "e", "-preserveDN", "-notext", "-md",
-                 digest, "-startdate", start, "-enddate", end, "-in", "request", "-out", self.crt, *signer], cwd=folder)
+        command(
+            [
+                "openssl",
+                "ca",
+                "-batch",
+                "-config",
+                "config",
+                "-extensions",
+                "e",
+                "-preserveDN",
+                "-notext",
+                "-md",
+                digest,
+                "-startdate",
+                start,
+                "-enddate",
+                end,
+                "-in",
+                "request",
+                "-out",
+                self.crt,
+                *signer,
+            ],
+            cwd=folder,
+        )
         self.pem.write_text(self.key.read_text() + self.crt.read_text())
         self.der = ssl.PEM_cert_to_DER_cert(self.crt.read_text())
 
@@ -50,9 +100,15 @@ class TlsNode:
         for key in ("listeners", "advertised.listeners"):
             self.broker.settings[key] += f",TLS://127.0.0.1:{self.port}"
         self.broker.settings["listener.security.protocol.map"] += ",TLS:SSL"
-        self.broker.settings.update({
-            "ssl.keystore.type": "PEM", "ssl.keystore.location": str(self.keystore), "ssl.client.auth": "required",
-            "ssl.truststore.type": "PEM", "ssl.truststore.location": str(self.truststore)})
+        self.broker.settings.update(
+            {
+                "ssl.keystore.type": "PEM",
+                "ssl.keystore.location": str(self.keystore),
+                "ssl.client.auth": "required",
+                "ssl.truststore.type": "PEM",
+                "ssl.truststore.location": str(self.truststore),
+            }
+        )
         self.broker.write_config()
 
     def start(self) -> "TlsNode":

@@ -13,8 +13,14 @@ from harness import CACHE, ROOT, check, check_equal, command, wait_for
 
 PACKAGES = ("playwright==1.66.1", "axe-playwright-python==0.1.8")
 # Without them Chromium looks for its maker's hosts.
-FLAGS = ["--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
-         "--disable-component-update", "--disable-sync"]
+FLAGS = [
+    "--disable-gpu",
+    "--disable-quic",
+    "--no-first-run",
+    "--disable-background-networking",
+    "--disable-component-update",
+    "--disable-sync",
+]
 PICTURES = ROOT / "build/console"
 MANUAL = ROOT / "tools/console/pictures"
 WIDE, NARROW = {"width": 1280, "height": 800}, {"width": 390, "height": 844}
@@ -41,8 +47,9 @@ class Console:
         self.faults: list[str] = []
         self.node_is_gone = False
         # axe-core is put into the page, which its own rules for scripts would refuse.
-        self.context = browser.new_context(viewport=size, color_scheme=scheme, bypass_csp=True, reduced_motion="reduce",
-                                           **more)
+        self.context = browser.new_context(
+            viewport=size, color_scheme=scheme, bypass_csp=True, reduced_motion="reduce", **more
+        )
         self.page = self.context.new_page()
         self.page.on("pageerror", lambda error: self.faults.append(f"{self.page.url}: {error}"))
         self.page.on("request", self.on_request)
@@ -50,8 +57,11 @@ class Console:
 
     def on_message(self, message: Any) -> None:
         """Chromium also logs each refusal of the API, which pages show in words; 500 is no refusal."""
-        is_refusal = (message.text.startswith("Failed to load resource") and "status of 500" not in message.text
-                      and message.location["url"].startswith((self.address + "/api/", self.address + "/health/")))
+        is_refusal = (
+            message.text.startswith("Failed to load resource")
+            and "status of 500" not in message.text
+            and message.location["url"].startswith((self.address + "/api/", self.address + "/health/"))
+        )
         # Whatever is on its way then fails, also the icon, for which Chromium asks again at each new address.
         is_unanswered = self.node_is_gone and message.text.startswith("Failed to load resource: net::ERR_")
         if message.type == "error" and not is_refusal and not is_unanswered:
@@ -73,8 +83,9 @@ class Console:
 
     def picture(self, name: str) -> None:
         """What a window shows, for the manual."""
-        self.page.screenshot(path=(MANUAL if os.environ.get("MILLRACE_PICTURES") else PICTURES) / f"{name}.png",
-                             animations="disabled")
+        self.page.screenshot(
+            path=(MANUAL if os.environ.get("MILLRACE_PICTURES") else PICTURES) / f"{name}.png", animations="disabled"
+        )
 
     def broker(self, node: int) -> Any:
         return self.page.locator(f"[data-broker='{node}']")
@@ -91,6 +102,7 @@ class Console:
 def browser() -> Iterator[Any]:
     python_packages()
     from playwright.sync_api import sync_playwright
+
     program = shutil.which("chromium")
     check(program, "no chromium on the PATH")
     with sync_playwright() as playwright:

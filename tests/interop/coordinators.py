@@ -1,6 +1,7 @@
 # tests/interop/coordinators.py: requests to group and transaction coordinators, and nodes to send them to.
 """Unlike a client library these functions never retry and never look for another coordinator, so a test
 decides which node gets a request and sees its error code."""
+
 import struct
 
 import wire
@@ -22,13 +23,16 @@ def compact_array(items):
 def start_nodes(world, releases, *format_arguments, controller=None, **settings):
     """Nodes 1 to N by id, each a broker and a voter. `releases`: a release of Kafka for each, or None for the
     kind under test. `controller`: the only node that starts an election."""
-    nodes = {i: world.broker(kind="kafka" if release else None, name=f"node{i}", started=False, node_id=i, **settings)
-             for i, release in enumerate(releases, 1)}
+    nodes = {
+        i: world.broker(kind="kafka" if release else None, name=f"node{i}", started=False, node_id=i, **settings)
+        for i, release in enumerate(releases, 1)
+    }
     for i, node in nodes.items():
         node.release = releases[i - 1]
         del node.settings["controller.quorum.bootstrap.servers"]
         node.settings["controller.quorum.voters"] = ",".join(
-            f"{number}@127.0.0.1:{voter.controller_port}" for number, voter in nodes.items())
+            f"{number}@127.0.0.1:{voter.controller_port}" for number, voter in nodes.items()
+        )
         node.settings["advertised.listeners"] = f"PLAINTEXT://{node.server}"
         if controller not in (None, i):
             node.settings.update({f"controller.quorum.{wait}.timeout.ms": "600000" for wait in ("election", "fetch")})
@@ -70,8 +74,9 @@ class Client(wire.Connection):
         return (partitions[0][2], sorted(partitions[0][4])) if partitions else (-1, [])
 
     def active_controller(self):
-        reader = self.ask(55, 0, compact_array([compact("__cluster_metadata") + compact_array([bytes(5)]) + b"\0"])
-                          + b"\0", header=2)
+        reader = self.ask(
+            55, 0, compact_array([compact("__cluster_metadata") + compact_array([bytes(5)]) + b"\0"]) + b"\0", header=2
+        )
         reader.take("bhB19sB")
         return reader.take("ihi")[2]
 
@@ -84,8 +89,11 @@ class Client(wire.Connection):
 
     def stable_offset(self, topic):
         """The last stable offset of partition 0, or -1."""
-        reader = self.ask(wire.LIST_OFFSETS, 2, struct.pack(">ib", -1, 1)
-                          + wire.array([wire.string(topic) + wire.array([struct.pack(">iq", 0, -1)])]))
+        reader = self.ask(
+            wire.LIST_OFFSETS,
+            2,
+            struct.pack(">ib", -1, 1) + wire.array([wire.string(topic) + wire.array([struct.pack(">iq", 0, -1)])]),
+        )
         reader.take("ii")
         reader.string()
         return reader.take("iihqq")[4]
@@ -96,14 +104,24 @@ class Client(wire.Connection):
         return None if error else tuple(producer)
 
     def add_partition(self, name, producer, topic):
-        reader = self.ask(24, 1, wire.string(name) + struct.pack(">qh", *producer)
-                          + wire.array([wire.string(topic) + wire.array([struct.pack(">i", 0)])]))
+        reader = self.ask(
+            24,
+            1,
+            wire.string(name)
+            + struct.pack(">qh", *producer)
+            + wire.array([wire.string(topic) + wire.array([struct.pack(">i", 0)])]),
+        )
         return self.first_error(reader)
 
     def produce_in(self, name, producer, topic, sequence=0):
         records = wire.batch([b"value"], attributes=0x10, producer=(*producer, sequence))
-        reader = self.ask(wire.PRODUCE, 8, wire.string(name) + struct.pack(">hi", -1, 30000) + wire.array(
-            [wire.string(topic) + wire.array([struct.pack(">ii", 0, len(records)) + records])]))
+        reader = self.ask(
+            wire.PRODUCE,
+            8,
+            wire.string(name)
+            + struct.pack(">hi", -1, 30000)
+            + wire.array([wire.string(topic) + wire.array([struct.pack(">ii", 0, len(records)) + records])]),
+        )
         reader.take("i")
         reader.string()
         return reader.take("iih")[2]
@@ -132,8 +150,14 @@ class Client(wire.Connection):
 
     def send_offset(self, group, topic, offset, generation=-1, member=""):
         part = struct.pack(">iq", 0, offset) + wire.string("")
-        self.request(8, 5, wire.string(group) + struct.pack(">i", generation) + wire.string(member)
-                     + wire.array([wire.string(topic) + wire.array([part])]))
+        self.request(
+            8,
+            5,
+            wire.string(group)
+            + struct.pack(">i", generation)
+            + wire.string(member)
+            + wire.array([wire.string(topic) + wire.array([part])]),
+        )
 
     def offset_error(self):
         return self.first_error(self.response()[1])
@@ -144,18 +168,28 @@ class Client(wire.Connection):
 
     def committed(self, group, topic):
         """(error of the group, offset of partition 0)."""
-        reader = self.ask(9, 3, wire.string(group)
-                          + wire.array([wire.string(topic) + wire.array([struct.pack(">i", 0)])]))
+        reader = self.ask(
+            9, 3, wire.string(group) + wire.array([wire.string(topic) + wire.array([struct.pack(">i", 0)])])
+        )
         reader.take("i")
-        topics = reader.array(lambda: (reader.string(), reader.array(
-            lambda: (reader.take("iq")[1], reader.string(), reader.take("h")))))
+        topics = reader.array(
+            lambda: (reader.string(), reader.array(lambda: (reader.take("iq")[1], reader.string(), reader.take("h"))))
+        )
         return reader.take("h"), topics[0][1][0][0] if topics else -1
 
     def join(self, group, member="", protocol_type="consumer", subscription=b"\0\0\0\0\0\0\xff\xff\xff\xff"):
         """JoinGroup v5; returns (error, generation, member id)."""
         protocol = wire.string("range") + struct.pack(">i", len(subscription)) + subscription
-        reader = self.ask(11, 5, wire.string(group) + struct.pack(">ii", 60000, 60000) + wire.string(member)
-                          + wire.nullable(None) + wire.string(protocol_type) + wire.array([protocol]))
+        reader = self.ask(
+            11,
+            5,
+            wire.string(group)
+            + struct.pack(">ii", 60000, 60000)
+            + wire.string(member)
+            + wire.nullable(None)
+            + wire.string(protocol_type)
+            + wire.array([protocol]),
+        )
         _, error, generation = reader.take("ihi")
         return error, generation, [reader.string() for _ in range(3)][2]
 
@@ -164,15 +198,25 @@ class Client(wire.Connection):
         member = wait_for(lambda: self.join(group)[2], "a member id")
         error, generation, _ = self.join(group, member)
         check_equal(error, 0, "JoinGroup")
-        synced = self.ask(14, 1, wire.string(group) + struct.pack(">i", generation) + wire.string(member)
-                          + wire.array([]))
+        synced = self.ask(
+            14, 1, wire.string(group) + struct.pack(">i", generation) + wire.string(member) + wire.array([])
+        )
         check_equal(synced.take("ih")[1], 0, "SyncGroup")
         return generation, member
 
     def join_consumer(self, group, topic):
         """The first ConsumerGroupHeartbeat of a member; returns (error, whether it has a message)."""
-        reader = self.ask_flexible(68, 1, compact(group) + compact("member-1") + struct.pack(">i", 0) + b"\0\0"
-                                   + struct.pack(">i", 60000) + compact_array([compact(topic)]) + b"\0\0\1")
+        reader = self.ask_flexible(
+            68,
+            1,
+            compact(group)
+            + compact("member-1")
+            + struct.pack(">i", 0)
+            + b"\0\0"
+            + struct.pack(">i", 60000)
+            + compact_array([compact(topic)])
+            + b"\0\0\1",
+        )
         error, message = reader.take("hB")
         return error, message != 0
 

@@ -1,5 +1,6 @@
 # tests/interop/http_api.py: a client of /api/v1 and of its event streams.
 """Shared by the tests of the admin listener."""
+
 import base64
 import http.client
 import json
@@ -22,8 +23,9 @@ class Api:
     def connect(self) -> http.client.HTTPConnection:
         return http.client.HTTPConnection("127.0.0.1", self.port, timeout=60, source_address=(self.source, 0))
 
-    def ask(self, method: str, path: str, body: typing.Any = None,
-            **headers: str) -> tuple[int, typing.Any, dict[str, str]]:
+    def ask(
+        self, method: str, path: str, body: typing.Any = None, **headers: str
+    ) -> tuple[int, typing.Any, dict[str, str]]:
         """Status, JSON and headers."""
         connection = self.connect()
         text = None if body is None else body if isinstance(body, (str, bytes)) else json.dumps(body)

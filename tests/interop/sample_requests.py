@@ -1,6 +1,7 @@
 # tests/interop/sample_requests.py: a node with things in it, and a request of any API that names them.
 """Requests are filled from their schemas, by the names of the fields, so a new API needs no code here to be sent.
 Add to STRINGS, NUMBERS or OF_API where it needs particular values to get past its first checks."""
+
 import itertools
 import struct
 
@@ -20,33 +21,85 @@ BATCH = wire.batch([b"value"])
 # By the name of the field, or of its list and the field: what a string names, or its value.
 TOPIC_LISTS = ("topics", "topic_data", "v3_and_below_topics")
 KINDS = {
-    **dict.fromkeys(("topic", "topic_name", "topic_names", "subscribed_topic_names", "resource_name",
-                     *(f"{name}.name" for name in TOPIC_LISTS)), "topic"),
+    **dict.fromkeys(
+        (
+            "topic",
+            "topic_name",
+            "topic_names",
+            "subscribed_topic_names",
+            "resource_name",
+            *(f"{name}.name" for name in TOPIC_LISTS),
+        ),
+        "topic",
+    ),
     **dict.fromkeys(("group_id", "groups", "group_ids", "groups_names", "key", "coordinator_keys"), "group"),
     **dict.fromkeys(("transactional_id", "transactional_ids", "v3_and_below_transactional_id"), "txn"),
 }
 STRINGS = {
-    "cluster_id": CLUSTER_ID, "host": "127.0.0.1", "creations.host": "*", "host_filter": "*",
-    "principal": "User:other", "principal_filter": "User:other", "principal_type": "User",
-    "owner_principal_type": "User", "protocol_type": "consumer", "configs.name": "retention.ms",
-    "configuration_keys": "retention.ms", "configs.value": "86400000", "ops.key": "producer_byte_rate",
-    "entity_type": "user", "states_filter": "Empty", "types_filter": "classic", "state_filters": "Empty",
-    "server_assignor": "uniform", "subscribed_topic_regex": "none.*", "transactional_id_pattern": ".*",
-    "feature": "group.version", "client_software_name": "test", "client_software_version": "1",
-    "listeners.name": "CONTROLLER", "mechanism": "PLAIN",
+    "cluster_id": CLUSTER_ID,
+    "host": "127.0.0.1",
+    "creations.host": "*",
+    "host_filter": "*",
+    "principal": "User:other",
+    "principal_filter": "User:other",
+    "principal_type": "User",
+    "owner_principal_type": "User",
+    "protocol_type": "consumer",
+    "configs.name": "retention.ms",
+    "configuration_keys": "retention.ms",
+    "configs.value": "86400000",
+    "ops.key": "producer_byte_rate",
+    "entity_type": "user",
+    "states_filter": "Empty",
+    "types_filter": "classic",
+    "state_filters": "Empty",
+    "server_assignor": "uniform",
+    "subscribed_topic_regex": "none.*",
+    "transactional_id_pattern": ".*",
+    "feature": "group.version",
+    "client_software_name": "test",
+    "client_software_version": "1",
+    "listeners.name": "CONTROLLER",
+    "mechanism": "PLAIN",
 }
 # The same in each item of a list. A host is always this machine.
 CONSTANT_STRINGS = ("host", "principal_type", "entity_type", "value")
 NUMBERS = {
-    "acks": 1, "timeout_ms": 500, "session_timeout_ms": 1_800_000, "rebalance_timeout_ms": 500,
-    "transaction_timeout_ms": 900_000, "replica_id": -1, "timestamp": -1, "partition_max_bytes": 100,
-    "num_partitions": -1, "replication_factor": -1, "resource_type": TOPIC, "resource_type_filter": TOPIC,
-    "resource_types": TOPIC, "operation": READ, "permission_type": ALLOW, "mechanism": 1, "iterations": 4096,
-    "value": 1e9, "count": 5000, "broker_id": OTHER_BROKER, "controller_id": OTHER_NODE, "voter_id": OTHER_NODE,
-    "leader_id": OTHER_NODE, "broker_ids": 1, "replicas": 1, "new_isr": 1, "max_lifetime_ms": -1,
-    "max_version_level": 1, "max_supported_version": 100, "want_fence": True, "transaction_result": True,
-    "allow_auto_topic_creation": False, "include_authorized_operations": True,
-    "include_topic_authorized_operations": True, "include_cluster_authorized_operations": True,
+    "acks": 1,
+    "timeout_ms": 500,
+    "session_timeout_ms": 1_800_000,
+    "rebalance_timeout_ms": 500,
+    "transaction_timeout_ms": 900_000,
+    "replica_id": -1,
+    "timestamp": -1,
+    "partition_max_bytes": 100,
+    "num_partitions": -1,
+    "replication_factor": -1,
+    "resource_type": TOPIC,
+    "resource_type_filter": TOPIC,
+    "resource_types": TOPIC,
+    "operation": READ,
+    "permission_type": ALLOW,
+    "mechanism": 1,
+    "iterations": 4096,
+    "value": 1e9,
+    "count": 5000,
+    "broker_id": OTHER_BROKER,
+    "controller_id": OTHER_NODE,
+    "voter_id": OTHER_NODE,
+    "leader_id": OTHER_NODE,
+    "broker_ids": 1,
+    "replicas": 1,
+    "new_isr": 1,
+    "max_lifetime_ms": -1,
+    "max_version_level": 1,
+    "max_supported_version": 100,
+    "want_fence": True,
+    "transaction_result": True,
+    "allow_auto_topic_creation": False,
+    "include_authorized_operations": True,
+    "include_topic_authorized_operations": True,
+    "include_cluster_authorized_operations": True,
 }
 PARTITION_FIELDS = ("index", "partition", "partition_index", "partitions", "partition_indexes")
 # Values that go before all others. A string with {} is another one in each request.
@@ -67,9 +120,13 @@ OF_API = {
     "DescribeTopicPartitions": {"cursor": None},
 }
 # Lists that are empty unless they are the one that is tested.
-EMPTY_LISTS = {"CreateTopics": ("assignments",), "CreatePartitions": ("assignments",),
-               "ConsumerGroupHeartbeat": ("topic_partitions",), "Fetch": ("forgotten_topics_data",),
-               "BrokerHeartbeat": ("offline_log_dirs",)}
+EMPTY_LISTS = {
+    "CreateTopics": ("assignments",),
+    "CreatePartitions": ("assignments",),
+    "ConsumerGroupHeartbeat": ("topic_partitions",),
+    "Fetch": ("forgotten_topics_data",),
+    "BrokerHeartbeat": ("offline_log_dirs",),
+}
 
 
 class Node:
@@ -89,10 +146,15 @@ class Node:
         broker.settings.update({"controller.listener.names": "CONTROLLER,TOOLS", "sasl.enabled.mechanisms": "PLAIN"})
         for name in ("clients", "tools"):
             broker.settings[f"listener.name.{name}.plain.sasl.jaas.config"] = (
-                f"org.apache.kafka.common.security.plain.PlainLoginModule required {users};")
+                f"org.apache.kafka.common.security.plain.PlainLoginModule required {users};"
+            )
         if authorizer:
-            broker.settings.update({"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-                                    "super.users": "User:ANONYMOUS"})
+            broker.settings.update(
+                {
+                    "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+                    "super.users": "User:ANONYMOUS",
+                }
+            )
         broker.write_config()
         broker.format().start()
         with Client(broker.port, timeout=300) as admin:
@@ -106,47 +168,82 @@ class Node:
 
     @staticmethod
     def allow(admin):
-        acls = [{"resource_type": kind, "resource_name": "kafka-cluster" if kind == CLUSTER else "*",
-                 "principal": "User:allowed", "host": "*", "operation": ALL, "permission_type": ALLOW}
-                for kind in range(TOPIC, USER + 1)]
+        acls = [
+            {
+                "resource_type": kind,
+                "resource_name": "kafka-cluster" if kind == CLUSTER else "*",
+                "principal": "User:allowed",
+                "host": "*",
+                "operation": ALL,
+                "permission_type": ALLOW,
+            }
+            for kind in range(TOPIC, USER + 1)
+        ]
         check(error_codes(admin.call("CreateAcls", 3, creations=acls)) == {0}, "the ACLs are refused")
 
     def fill(self, admin):
         sizes = {WIDE: self.count, **{f"topic-{i:05}": 1 for i in range(self.count)}}
-        made = admin.call("CreateTopics", 7, topics=[
-            {"name": name, "num_partitions": size, "replication_factor": 1} for name, size in sizes.items()])
+        made = admin.call(
+            "CreateTopics",
+            7,
+            topics=[{"name": name, "num_partitions": size, "replication_factor": 1} for name, size in sizes.items()],
+        )
         check(error_codes(made) == {0}, "the topics are refused")
         self.topic_ids = {topic["name"]: topic["topic_id"] for topic in made["topics"]}
         self.wait_until_served(admin)
         self.producers = {}
         for i in range(self.count):
             admin.call("OffsetCommit", 8, group_id=f"group-{i:05}", topics=[{"name": WIDE, "partitions": [{}]}])
-            self.producers[f"txn-{i:05}"] = admin.call("InitProducerId", 0, transactional_id=f"txn-{i:05}",
-                                                       transaction_timeout_ms=NUMBERS["transaction_timeout_ms"])
+            self.producers[f"txn-{i:05}"] = admin.call(
+                "InitProducerId",
+                0,
+                transactional_id=f"txn-{i:05}",
+                transaction_timeout_ms=NUMBERS["transaction_timeout_ms"],
+            )
 
     def wait_until_served(self, admin):
-        topics = [{"name": name, "partitions": [{"partition_index": i, "timestamp": -1}
-                                                for i in range(self.count if name == WIDE else 1)]}
-                  for name in self.topic_ids]
+        topics = [
+            {
+                "name": name,
+                "partitions": [
+                    {"partition_index": i, "timestamp": -1} for i in range(self.count if name == WIDE else 1)
+                ],
+            }
+            for name in self.topic_ids
+        ]
         wait_for(lambda: self.coordinators_serve(admin), "both coordinators", 300)
-        wait_for(lambda: error_codes(admin.call("ListOffsets", 1, replica_id=-1, topics=topics)) == {0},
-                 "all partitions", 300)
+        wait_for(
+            lambda: error_codes(admin.call("ListOffsets", 1, replica_id=-1, topics=topics)) == {0},
+            "all partitions",
+            300,
+        )
 
     @staticmethod
     def coordinators_serve(admin):
         answers = [admin.call("FindCoordinator", 1, key="any", key_type=kind) for kind in (0, 1)]
-        answers += [admin.call("OffsetFetch", 7, group_id="any"),
-                    admin.call("InitProducerId", 0, transactional_id="any", transaction_timeout_ms=1000)]
+        answers += [
+            admin.call("OffsetFetch", 7, group_id="any"),
+            admin.call("InitProducerId", 0, transactional_id="any", transaction_timeout_ms=1000),
+        ]
         return error_codes(answers) == {0}
 
     def register_other_broker(self):
-        features = [{"name": f"{name}.version", "max_supported_version": 100} for name in (
-            "metadata", "kraft", "group", "transaction", "eligible.leader.replicas", "share", "streams")]
+        features = [
+            {"name": f"{name}.version", "max_supported_version": 100}
+            for name in ("metadata", "kraft", "group", "transaction", "eligible.leader.replicas", "share", "streams")
+        ]
         self.features = features
         with Client(self.broker.controller_port) as client:
-            answer = client.call("BrokerRegistration", 4, broker_id=OTHER_BROKER, cluster_id=CLUSTER_ID,
-                                 incarnation_id=b"i" * 16, features=features, log_dirs=[b"d" * 16],
-                                 listeners=[{"name": "PLAINTEXT", "host": "127.0.0.1", "port": self.unused_port}])
+            answer = client.call(
+                "BrokerRegistration",
+                4,
+                broker_id=OTHER_BROKER,
+                cluster_id=CLUSTER_ID,
+                incarnation_id=b"i" * 16,
+                features=features,
+                log_dirs=[b"d" * 16],
+                listeners=[{"name": "PLAINTEXT", "host": "127.0.0.1", "port": self.unused_port}],
+            )
         check(answer["error_code"] == 0, f"broker {OTHER_BROKER} cannot register: {answer}")
         self.other_epoch = answer["broker_epoch"]
 
@@ -182,7 +279,7 @@ class Sample:
             return self.one(field, path, number)
         if path in self.items:
             listed = [self.one(field, path, each) for each in self.items[path]]
-        elif field.name in EMPTY_LISTS.get(self.api, ()) and not any(p[:len(path)] == path for p in self.items):
+        elif field.name in EMPTY_LISTS.get(self.api, ()) and not any(p[: len(path)] == path for p in self.items):
             listed = []
         else:
             listed = [self.one(field, path, None)]
