@@ -5,8 +5,9 @@
 import importlib
 import signal
 
-import wire
 from harness import check_equal, check_in, command, main, wait_for
+
+import wire
 
 clusters = importlib.import_module("0012_cluster")
 

@@ -7,8 +7,9 @@ import os
 import shutil
 import struct
 
-import wire
 from harness import check, check_equal, command, main, skip, wait_for
+
+import wire
 
 clusters = importlib.import_module("0012_cluster")
 

@@ -6,9 +6,10 @@ requests between nodes do not wait for a node that hangs."""
 import signal
 import struct
 
-import wire
 from coordinators import GROUP, RETRIABLE, TRANSACTION, Client, compact, start_nodes
 from harness import check, check_equal, check_in, command, main, skip, wait_for
+
+import wire
 
 INCONSISTENT_GROUP_PROTOCOL, UNSUPPORTED_VERSION, NON_EMPTY_GROUP, GROUP_ID_NOT_FOUND = 23, 35, 68, 69
 MEMBER_ID_REQUIRED = 79

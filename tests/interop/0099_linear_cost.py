@@ -74,7 +74,7 @@ class Counter:
                 stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=log,
-                preexec_fn=die_with_parent,
+                preexec_fn=die_with_parent,  # noqa: PLW1509
             )
         wait_for(self.broker.ready, "the node to be ready under callgrind", 300)
         with Client(self.broker.port, timeout=300) as admin:

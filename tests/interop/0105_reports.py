@@ -60,7 +60,7 @@ def two_brokers(world: World, racks: tuple[str, str] = ("", "")) -> tuple[Broker
     first, second = world.broker(started=False), world.broker(started=False, node_id=2, process_roles="broker")
     second.settings["controller.quorum.bootstrap.servers"] = f"127.0.0.1:{first.controller_port}"
     second.settings["listeners"] = second.settings["advertised.listeners"] = f"PLAINTEXT://{second.server}"
-    for node, rack in zip((first, second), racks):
+    for node, rack in zip((first, second), racks, strict=True):
         if rack:
             node.settings["broker.rack"] = rack
         node.write_config()
@@ -157,7 +157,7 @@ def test_a_drain_is_no_alarm(world: World) -> None:
         [world.millrace, "broker", "drain", "1", "--yes", "--throttle", "20000", *cli.options],
         cwd=world.folder,
         stdout=subprocess.DEVNULL,
-        preexec_fn=die_with_parent,
+        preexec_fn=die_with_parent,  # noqa: PLW1509
     )  # noqa: PLW1509
     world.at_end(drain.kill)
 
@@ -453,7 +453,7 @@ def test_top_on_empty_and_trimmed_logs(world: World) -> None:
         top = subprocess.Popen(
             [world.millrace, "top", "-o", "json", "--interval", "10ms", *cli.options],
             stdout=out,
-            preexec_fn=die_with_parent,
+            preexec_fn=die_with_parent,  # noqa: PLW1509
         )  # noqa: PLW1509
         world.at_end(top.kill)
         wait_for(lambda: any(sample["measured"] for sample in samples()), "two looks")

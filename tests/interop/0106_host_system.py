@@ -8,8 +8,9 @@ import os
 import resource
 import socket
 
-import wire
 from harness import check, check_equal, check_in, command, main, skip, wait_for
+
+import wire
 
 MEGABYTE = b"x" * 1_000_000
 

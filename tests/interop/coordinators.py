@@ -4,8 +4,9 @@ decides which node gets a request and sees its error code."""
 
 import struct
 
-import wire
 from harness import READY_SECONDS, check_equal, wait_for
+
+import wire
 
 GROUP, TRANSACTION = 0, 1
 RETRIABLE = (14, 15, 16, 51)  # loading, not available, not the coordinator, concurrent transactions

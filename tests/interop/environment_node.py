@@ -41,7 +41,7 @@ class EnvironmentNode:
                 stdout=log,
                 stdin=subprocess.DEVNULL,
                 stderr=log,
-                preexec_fn=die_with_parent,
+                preexec_fn=die_with_parent,  # noqa: PLW1509
             )
         self.world.at_end(self.kill)
         return self
