@@ -8,6 +8,7 @@
 #include <cstring>
 #include <ctime>
 #include <limits>
+#include <memory>
 #include <set>
 
 #include "millrace/base/escaped_text.h"
@@ -57,6 +58,27 @@ const char* expected_host(X509_STORE_CTX* check) {
     return X509_VERIFY_PARAM_get0_host(X509_STORE_CTX_get0_param(check), 0);
 }
 
+/// OpenSSL holds only alternative names against the name constraints of the chain. A host that was
+/// accepted by a common name or a wildcard has to be within them too.
+bool chain_permits(X509_STORE_CTX* check, const char* host) {
+    const STACK_OF(X509)* chain = X509_STORE_CTX_get0_chain(check);
+    for (int i = 1; i < sk_X509_num(chain); ++i) {
+        const std::unique_ptr<NAME_CONSTRAINTS, Freed<NAME_CONSTRAINTS_free>> constraints(
+            static_cast<NAME_CONSTRAINTS*>(
+                X509_get_ext_d2i(sk_X509_value(chain, i), NID_name_constraints, nullptr, nullptr)));
+        if (constraints == nullptr) continue;
+        const CertificateOwner of_host(X509_new());
+        if (of_host == nullptr ||
+            X509_NAME_add_entry_by_NID(
+                X509_get_subject_name(of_host.get()), NID_commonName, V_ASN1_UTF8STRING,
+                reinterpret_cast<const unsigned char*>(host), -1, -1, 0) != 1 ||
+            NAME_CONSTRAINTS_check_CN(of_host.get(), constraints.get()) != X509_V_OK) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /// Called for each step of the verification; 1 goes on.
 int on_verify_step(int passed, X509_STORE_CTX* check) {
     X509* certificate = X509_STORE_CTX_get_current_cert(check);
@@ -69,6 +91,10 @@ int on_verify_step(int passed, X509_STORE_CTX* check) {
     } else if (error == X509_V_ERR_HOSTNAME_MISMATCH) {
         const char* host = expected_host(check);
         accepted = host != nullptr && is_valid_for_host(certificate, host);
+        if (accepted && !chain_permits(check, host)) {
+            X509_STORE_CTX_set_error(check, X509_V_ERR_PERMITTED_VIOLATION);
+            return 0;
+        }
     } else if (is_weak_key_error(error) || error == X509_V_ERR_CA_MD_TOO_WEAK) {
         accepted = trust.allows_weak && is_tolerable(certificate, is_weak_key_error(error));
     }

@@ -12,7 +12,7 @@ import subprocess
 import threading
 import time
 
-from certificates import DAY, Certificate, TlsClient, TlsNode
+from certificates import AUTHORITY_EXTENSIONS, DAY, Certificate, TlsClient, TlsNode
 from harness import Broker, World, check, check_equal, check_in, command, free_ports, main, wait_for
 
 import wire
@@ -49,6 +49,28 @@ def test_weak_certificates_need_their_key(world: World) -> None:
     }
     for cause, certificate in too_weak.items():
         check(TlsClient(certificate).ask(lenient.port) is None, f"accepted with the key: {cause}")
+
+
+def test_name_constraints_bind_the_common_name(world: World) -> None:
+    """`config check` makes the handshake of a node with its own advertised name, without a connection."""
+    world.only_millrace()
+    root = Certificate(world, "root")
+    team = Certificate(
+        world, "team", root, extensions=AUTHORITY_EXTENSIONS + "nameConstraints=permitted;DNS:team.test\n"
+    )
+    for host, name, permitted in (
+        ("broker.team.test", "broker.team.test", True),
+        ("broker.other.test", "broker.other.test", False),
+        ("broker.other.test", "*.other.test", False),
+    ):
+        own = Certificate(world, name, team, extensions="basicConstraints=CA:FALSE\n")
+        own.pem.write_text(own.pem.read_text() + team.crt.read_text())
+        node = TlsNode(world, own, root, inter_broker_listener_name="TLS").broker
+        advertised = node.settings["advertised.listeners"]
+        node.settings["advertised.listeners"] = advertised.replace("TLS://127.0.0.1", f"TLS://{host}")
+        node.write_config()
+        _, out, err = command([world.millrace, "config", "check", node.config], code=None)
+        check_equal("subtree violation" not in " ".join((out + err).split()), permitted, f"{name}: {out}{err}")
 
 
 def test_two_authorities_of_one_name(world: World) -> None:

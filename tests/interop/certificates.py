@@ -12,6 +12,8 @@ import wire
 
 DAY = 86400
 AUTHORITY_CONFIG = "[ca]\ndefault_ca=d\n[d]\ndatabase=index\nnew_certs_dir=.\nrand_serial=yes\npolicy=p\n[p]\n[e]\n"
+NODE_EXTENSIONS = "subjectAltName=DNS:localhost,IP:127.0.0.1\nauthorityKeyIdentifier=none\n"
+AUTHORITY_EXTENSIONS = "basicConstraints=critical,CA:TRUE\n"
 
 
 class Certificate:
@@ -26,17 +28,13 @@ class Certificate:
         valid: tuple[int, int] = (-DAY, 365 * DAY),
         rsa_bits: int = 0,
         digest: str = "sha256",
+        extensions: str = "",
     ) -> None:
         folder = pathlib.Path(tempfile.mkdtemp(prefix=name, dir=world.folder))
         self.key, self.crt, self.pem = folder / "key", folder / "crt", folder / "pem"
         (folder / "index").touch()
         (folder / "config").write_text(
-            AUTHORITY_CONFIG
-            + (
-                "subjectAltName=DNS:localhost,IP:127.0.0.1\nauthorityKeyIdentifier=none\n"
-                if issuer
-                else "basicConstraints=critical,CA:TRUE\n"
-            )
+            AUTHORITY_CONFIG + (extensions or (NODE_EXTENSIONS if issuer else AUTHORITY_EXTENSIONS))
         )
         kind = [f"rsa:{rsa_bits}"] if rsa_bits else ["ec", "-pkeyopt", "ec_paramgen_curve:P-256"]
         command(
