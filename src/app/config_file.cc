@@ -233,6 +233,9 @@ ConfigFile read_config_file(const std::string& path) {
 
 std::vector<ConfigNote> check_config_file(const ConfigFile& file, bool strict) {
     std::vector<ConfigNote> notes = file.notes;
+    for (ConfigNote& note : notes) {
+        if (strict && note.is_unknown_key) note.level = NoteLevel::Error;
+    }
     // Unreadable, so nothing more can be said; a file that sets nothing lacks what is required.
     if (file.values.empty() && any_error(notes)) return notes;
     std::set<std::string> unknown;

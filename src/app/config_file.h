@@ -26,6 +26,7 @@ struct ConfigNote {
     std::string hint;  // printed under the line, behind the carets
     size_t width = 0;  // carets
     std::vector<std::string> lines_instead = {};  // printed below that: what to write there
+    bool is_unknown_key = false;                  // an error under --strict
 };
 
 /// The node's key for Java's property of the same name.

@@ -54,10 +54,12 @@ void parse_properties(const std::string& text, ConfigFile& file) {
         if (property.malformed) {
             add_note(file, property, NoteLevel::Error, "Malformed \\uxxxx encoding.");
         } else if (!secret.empty() && may_continue_secret(property.key)) {
-            add_note(file, property, NoteLevel::Warning,
-                     fmt::format("this line sets no known key and is ignored; if it belongs to '{}', end the "
+            const bool stops = config::concerns_security(property.key);
+            add_note(file, property, stops ? NoteLevel::Error : NoteLevel::Warning,
+                     fmt::format("this line sets no known key and {}; if it belongs to '{}', end the "
                                  "line before it with a backslash",
-                                 secret));
+                                 stops ? "looks like a security setting" : "is ignored", secret));
+            file.notes.back().is_unknown_key = true;
         } else {
             put_value(file, property.key, value_of(file, property), {property.line, property.column});
             secret = config::is_secret_key(property.key) ? property.key : "";

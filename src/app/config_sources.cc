@@ -10,6 +10,7 @@
 #include "app/image_script.h"
 #include "millrace/config/listener_prefix.h"
 #include "millrace/config/logins.h"
+#include "millrace/config/tls.h"
 #include "millrace/security/jaas.h"
 #include "millrace/transport/config_providers.h"
 
@@ -35,9 +36,26 @@ constexpr std::string_view kJvmSecurityProperties[] = {"com.sun.net.ssl.checkRev
                                                        "jdk.tls.server.protocols",
                                                        "ocsp."};
 
+bool uses_any_tls(const ImageScript& script) {
+    const auto& listeners = script.in_use.listeners;
+    const auto& values = script.file.values;
+    return std::any_of(listeners.begin(), listeners.end(),
+                       [](const auto& one) { return config::uses_tls(one.protocol); }) ||
+           std::any_of(values.begin(), values.end(), [](const auto& one) {
+               std::string value = one.second;
+               for (char& c : value)
+                   c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+               return value.find("https://") != std::string::npos;
+           });
+}
+
 void refuse_jvm_security(const ImageScript& script) {
+    const bool has_tls = uses_any_tls(script);
     for (const auto& [name, property] : script.environment.jvm_properties) {
-        if (property.value == "false") continue;
+        // "allow" and "disallow" say whether a security manager may be set; they set none.
+        if (property.value == "false" || property.value == "allow" || property.value == "disallow")
+            continue;
+        if (!has_tls && !name.starts_with("java.security.")) continue;
         for (const std::string_view beginning : kJvmSecurityProperties) {
             if (!name.starts_with(beginning)) continue;
             script.refuse(

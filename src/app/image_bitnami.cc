@@ -21,15 +21,23 @@ namespace {
 constexpr const char* kBitnamiDefault = "default of Bitnami's image";
 constexpr const char* kClientAuthVariable = "KAFKA_TLS_CLIENT_AUTH";
 /// NAME_FILE may name a file with the value of each of these.
-constexpr std::string_view kBitnamiVariables[] = {
-    "KAFKA_BROKER_PASSWORD",       "KAFKA_BROKER_USER",
-    "KAFKA_CERTIFICATE_PASSWORD",  "KAFKA_CLIENT_LISTENER",
-    "KAFKA_CLIENT_LISTENER_NAME",  "KAFKA_CLIENT_PASSWORDS",
-    "KAFKA_CLIENT_SASL_MECHANISM", "KAFKA_CLIENT_USERS",
-    "KAFKA_CONTROLLER_PASSWORD",   "KAFKA_CONTROLLER_USER",
-    "KAFKA_INITIAL_CONTROLLERS",   "KAFKA_INTER_BROKER_PASSWORD",
-    "KAFKA_INTER_BROKER_USER",     "KAFKA_TLS_CLIENT_AUTH",
-    "KAFKA_TLS_TRUSTSTORE_FILE",   "KAFKA_TLS_TYPE"};
+constexpr std::string_view kBitnamiVariables[] = {"KAFKA_BROKER_PASSWORD",
+                                                  "KAFKA_BROKER_USER",
+                                                  "KAFKA_CERTIFICATE_PASSWORD",
+                                                  "KAFKA_CLIENT_LISTENER",
+                                                  "KAFKA_CLIENT_LISTENER_NAME",
+                                                  "KAFKA_CLIENT_PASSWORDS",
+                                                  "KAFKA_CLIENT_SASL_MECHANISM",
+                                                  "KAFKA_CLIENT_USERS",
+                                                  "KAFKA_CONTROLLER_PASSWORD",
+                                                  "KAFKA_CONTROLLER_USER",
+                                                  "KAFKA_INITIAL_CONTROLLERS",
+                                                  "KAFKA_INTER_BROKER_PASSWORD",
+                                                  "KAFKA_INTER_BROKER_USER",
+                                                  "KAFKA_TLS_CLIENT_AUTH",
+                                                  "KAFKA_TLS_TRUSTSTORE_FILE",
+                                                  "KAFKA_TLS_TYPE",
+                                                  "KAFKA_KRAFT_BOOTSTRAP_SCRAM_USERS"};
 /// The image copies the first over the second.
 constexpr const char* kBitnamiConfigDirs[] = {"/bitnami/kafka/config/",
                                               "/opt/bitnami/kafka/config/"};

@@ -168,6 +168,8 @@ bool is_secret_key(std::string_view key) {
     }
 }
 
+bool concerns_security(std::string_view name) { return has_word(name, kSecurityWords); }
+
 bool may_hold_secret(std::string_view key) {
     if (is_secret_key(key)) return true;
     return !is_table_key(key) && (has_word(key, kSecretWords) || has_word(key, kSecurityWords) ||

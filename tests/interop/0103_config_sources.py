@@ -69,5 +69,20 @@ def test_refusals_name_the_setting_and_no_secret(world: World) -> None:
     check_equal((code, "'ssl.client.authn'" in err), (USAGE, True), err)
 
 
+def test_a_misspelt_security_key_after_a_password_stops_the_start(world: World) -> None:
+    world.only_millrace()
+    node = world.broker(started=False, ssl_key_password="s3cret")
+    settings = node.config.read_text()
+    for line, flags, wanted in (
+        ("ssl_client_auth=required", [], USAGE),
+        ("KAFKA_AUTHORIZER_CLASS_NAME=x", [], USAGE),
+        ("s3cret-continued", [], 0),
+        ("s3cret-continued", ["--strict"], USAGE),
+    ):
+        node.config.write_text(f"{settings}{line}\n")
+        code, out, err = command([world.millrace, "config", "check", *flags, node.config], code=None)
+        check_equal((code, "s3cret" in out + err), (wanted, False), f"{line} {flags}: {out}{err}")
+
+
 if __name__ == "__main__":
     main()

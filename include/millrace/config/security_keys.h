@@ -15,6 +15,8 @@ namespace millrace::config {
 
 /// A key of type PASSWORD, with or without a prefix (listener, mechanism, plug-in).
 bool is_secret_key(std::string_view key);
+/// Whether a word of the name, known or not, is one of TLS, authentication or ACLs.
+bool concerns_security(std::string_view name);
 /// Also a key that is not in the table and whose name suggests a secret, such as a misspelt one.
 bool may_hold_secret(std::string_view key);
 

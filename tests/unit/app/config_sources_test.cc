@@ -122,13 +122,18 @@ TEST(ApacheImage, AListenerTakesItsKeyThenItsSectionThenKafkaServer) {
 
 TEST(ApacheImage, SecuritySettingsWithoutEffectAreRefusedByName) {
     const Texts node = node_variables("KAFKA_", "OUTSIDE", "PLAINTEXT");
-    for (const auto& [name, text] :
-         Texts{{"KAFKA_SSL_CLIENT_AUTHENTICATION", "required"},
-               {"KAFKA_TLS_ENABLED", "true"},
-               {"KAFKA_OPTS", "-Djavax.net.ssl.trustStorePassword=s3cret"},
-               {"KAFKA_SSL_KEY_PASSWORD", "s3cret\\u"}}) {
+    for (const auto& [name, text] : Texts{{"KAFKA_SSL_CLIENT_AUTHENTICATION", "required"},
+                                          {"KAFKA_TLS_ENABLED", "true"},
+                                          {"KAFKA_OPTS", "-Djava.security.policy=s3cret"},
+                                          {"KAFKA_SSL_KEY_PASSWORD", "s3cret\\u"}}) {
         EXPECT_TRUE(StartedImage(node, {{name, text}}).refuses(name.c_str())) << name;
     }
+    const Texts harmless{
+        {"KAFKA_OPTS", "-Djava.security.manager=allow -Djavax.net.ssl.trustStorePassword=s3cret"}};
+    EXPECT_EQ(StartedImage(node, harmless).error, "") << "nothing of this node uses TLS";
+    Texts with_issuer = node;
+    with_issuer["KAFKA_SASL_OAUTHBEARER_JWKS_ENDPOINT_URL"] = "https://localhost/keys";
+    EXPECT_TRUE(StartedImage(with_issuer, harmless).refuses("-Djavax.net.ssl.trustStorePassword"));
     setenv("KAFKA_SSL_RACK", "r1", 1);
     const StartedImage provided(node,
                                 {{"KAFKA_CONFIG_PROVIDERS", "env"},
