@@ -144,7 +144,7 @@ Result<ApiBodyFields> fields_of_body(const std::string& body, std::string_view i
         }
         if (!names.insert(name).second) continue;
         if (!input.empty() && name == input) {
-            found.input = text_of(parts[i - 1]);
+            if (parts[i - 1] != "null") found.input = text_of(parts[i - 1]);
         } else {
             MILLRACE_TRY(add_values(name, parts[i - 1], found.fields));
         }

@@ -3,6 +3,8 @@
 
 #include <algorithm>
 
+#include "millrace/base/assert.h"
+
 namespace millrace::admin {
 namespace {
 
@@ -130,6 +132,7 @@ ApiMatch find_api_route(std::string_view method, std::string_view path) {
 }
 
 ApiWords words_of(const ApiMatch& match, const ApiFields& fields, const std::vector<std::string>& more_options) {
+    MILLRACE_ASSERT(match.route != nullptr, "the request matched a route");
     const ApiRoute& route = *match.route;
     ApiWords found;
     for (const std::string_view word : split(route.command, ' ')) found.words.emplace_back(word);

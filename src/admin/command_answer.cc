@@ -44,7 +44,8 @@ HttpResponse failure_with(int exit_code, const std::string& errors) {
     // Leaders change: nothing is broken, and the same question has an answer soon.
     for (const char* error : {"NOT_CONTROLLER", "NOT_LEADER_OR_FOLLOWER", "LEADER_NOT_AVAILABLE", "NOT_COORDINATOR",
                               "COORDINATOR_NOT_AVAILABLE", "COORDINATOR_LOAD_IN_PROGRESS", "OFFSET_NOT_AVAILABLE",
-                              "FENCED_LEADER_EPOCH", "UNKNOWN_LEADER_EPOCH", "NOT_ENOUGH_REPLICAS"}) {
+                              "FENCED_LEADER_EPOCH", "UNKNOWN_LEADER_EPOCH", "NOT_ENOUGH_REPLICAS",
+                              "THROTTLING_QUOTA_EXCEEDED"}) {
         if (response.body.find(std::string(R"("kafkaError":")") + error + '"') != std::string::npos) response.status = 503;
     }
     return response;

@@ -81,6 +81,34 @@ def test_acls_apply_to_the_clients_address(world: World) -> None:
     node.stop()
 
 
+def test_short_writes_do_not_evade_a_quota(world: World) -> None:
+    """The first record is an hour's worth of the quota."""
+    node, admin = secure_node(world)
+    start_with_topic(node, admin)
+    change(admin, "PATCH", "/quotas", {"user": "alice", "limit": "producer_byte_rate=100"})
+    allow(admin, "alice", "write", "topic:t")
+    alice = Api(admin.port, "alice", "alice-pw")
+    wait_for(lambda: alice.get("/topics")["items"], "the ACL, and the quota before it")
+    change(alice, "POST", "/topics/t/records", {"value": "x" * 360_000})
+    written = 2
+
+    def is_refused() -> bool:  # shards tell each other of usage a moment later
+        nonlocal written
+        status, answer, _ = alice.ask("POST", "/topics/t/records", {"value": "y"})
+        written += status == 200
+        return status == 503 and answer["kafkaError"] == "THROTTLING_QUOTA_EXCEEDED"
+
+    wait_for(is_refused, "a refusal")
+    change(admin, "POST", "/topics/t/records", {"value": "last"})
+    check_equal(Stream(admin, "/topics/t/stream?exit=true").values(written + 1)[-1], "last", "the record after")
+
+
+def test_a_null_password_is_no_password(world: World) -> None:
+    node, admin = secure_node(world)
+    start_with_topic(node, admin)
+    check_equal(admin.ask("POST", "/users", {"name": "carl", "password": None})[0], 400, "status")
+
+
 def test_a_users_quota_applies(world: World) -> None:
     """The command uses the inter-broker one of two listeners. The records are an hour's worth of the quota."""
     node, admin = secure_node(world)

@@ -95,6 +95,11 @@ def test_a_key_given_as_separator(world: World) -> None:
         code, _, errors = node.run("produce", "orders", "-k", separator, stdin=f"v\nk{separator}v\n", code=None)
         check_equal((code, "warning: line 1: the key separator" in errors), (0, True), errors)
     check_equal([one["key"] for one in node.records("orders")], [None, "k"] * 2, "keys")
+    check_in(
+        "--key user1",
+        node.run("produce", "orders", "-k", "user1", stdin="paid by user1\n", code=None)[2],
+        "a value with the key",
+    )
     check_in("carriage return", node.run("produce", "orders", stdin="a\rb\r", code=None)[2], "lines that end in CR")
 
 

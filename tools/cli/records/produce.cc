@@ -30,6 +30,7 @@ struct Options {
     bool json = false;
     bool null_empty = false;
     bool quiet = false;
+    bool within_quota = false;
 };
 
 RecordInputOptions input_options(const Options& options) {
@@ -76,7 +77,12 @@ void check_separator(const Options& options, const RecordInputOptions& input,
     const auto has_it = [&](std::string_view text) {
         return text.find(input.key_separator) != std::string_view::npos;
     };
-    if (!looks_like_a_key(options.key_separator) || has_it(first_line) || has_it(read_ahead)) return;
+    if (!looks_like_a_key(options.key_separator)) return;
+    if (has_it(first_line) || has_it(read_ahead)) {
+        std::cerr << fmt::format("warning: -k splits each line at '{0}'; --key {0} sets the key of every record\n",
+                                 options.key_separator);
+        return;
+    }
     throw Failure{kUsage,
                   fmt::format("-k gives the separator between key and value, and the input has no '{}'",
                               options.key_separator),
@@ -163,6 +169,7 @@ void produce(const Context& context, const Options& options) {
         options.acks == "all" ? int16_t{-1} : static_cast<int16_t>(options.acks[0] - '0');
     RecordSender sender(client, {options.topic, options.compression, acks, options.partition},
                         std::move(topic));
+    if (options.within_quota) sender.refuse_above_quota();
     int64_t sent = 0;
     sender.on_sent([&](int32_t index, int64_t offset, int64_t count) {
         sent += count;
@@ -198,6 +205,7 @@ void add_produce(Command root, Context& context) {
                         "none, gzip, snappy, lz4 or zstd");
     command->add_option("--acks", options->acks, "all, 1 or 0");
     command->add_flag("--null-empty", options->null_empty, "an empty value is null (a tombstone)");
+    command->add_flag("--within-quota", options->within_quota, "write nothing while the client is throttled");
     command->add_flag("-q,--quiet", options->quiet, "do not print offsets");
     add_connection_options(*command, context);
     command->callback([&context, options] { produce(context, *options); });

@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <array>
+#include <set>
 
 #include "cli/did_you_mean.h"
 #include "cli/records/murmur2.h"
@@ -129,6 +130,30 @@ RecordSender::RecordSender(Client& client, SenderOptions options, Topic topic)
             kNotFound,
             fmt::format("topic '{}' has no partition {}", options_.topic, options_.partition),
             fmt::format("it has 0 to {}", builders_.size() - 1)};
+    }
+}
+
+void RecordSender::refuse_above_quota() {
+    std::set<int32_t> leaders;
+    for (const auto& p : topic_.partitions) {
+        const bool used = options_.partition < 0 || p.partition_index == options_.partition;
+        if (used && p.leader_id >= 0) leaders.insert(p.leader_id);
+    }
+    for (const int32_t leader : leaders) {
+        wire::ProduceRequest empty;
+        empty.acks = 1;
+        int32_t throttle_ms = 0;
+        try {
+            Connection& connection = client_.node(leader);
+            const int16_t version = connection.version_of<wire::ProduceRequest>();
+            throttle_ms = connection.ask<wire::ProduceResponse>(empty, version, client_.deadline()).throttle_time_ms;
+        } catch (const Failure& failure) {
+            if (failure.exit_code != kNoConnection) throw;  // otherwise send() waits for a leader
+        }
+        if (throttle_ms == 0) continue;
+        throw Failure{kFailed, fmt::format("the quota on broker {} is exceeded; nothing was written", leader),
+                      fmt::format("try again in {} s, or raise the quota", throttle_ms / 1000 + 1),
+                      wire_error(ErrorCode::ThrottlingQuotaExceeded)};
     }
 }
 

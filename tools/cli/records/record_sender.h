@@ -40,6 +40,9 @@ class RecordSender {
     RecordSender(Client& client, SenderOptions options, Topic topic);
 
     void on_sent(OnSent hook) { on_sent_ = std::move(hook); }
+    /// Throws if a leader of the topic throttles this client. A broker serves the first request of every
+    /// connection, so a quota alone does not limit many short commands.
+    void refuse_above_quota();
     void add(const OutgoingRecord& record);
     void flush();
 
