@@ -30,6 +30,9 @@ using Response = wire::DescribeConfigsResponse;
 using metadata::ConfigEntry;
 using metadata::ConfigResource;
 
+/// Any group id has configs, so the size of an answer does not follow from what exists. Topics are not counted.
+constexpr size_t kDescribedEntriesMax = 100'000;
+
 struct Described {
     ErrorCode error = ErrorCode::None;
     std::string message;
@@ -202,6 +205,7 @@ void handle(RequestContext&& context, Request request, Reply<Response> reply) {
     Response response;
     response.results.reserve(request.resources.size());
     PlainTopics plain(shard.image());
+    size_t entries = 0;
     const bool all_known =
         std::all_of(request.resources.begin(), request.resources.end(),
                     [](const auto& resource) { return known_type(resource.resource_type); });
@@ -214,6 +218,12 @@ void handle(RequestContext&& context, Request request, Reply<Response> reply) {
             out.configs = plain.configs();
             continue;
         }
+        const bool counts = resource.resource_type != static_cast<int8_t>(ConfigResource::Topic);
+        if (counts && entries > kDescribedEntriesMax) {
+            out.error_code = code(ErrorCode::PolicyViolation);
+            out.error_message = "Too many resources in one request.";
+            continue;
+        }
         // One unknown type fails the whole request.
         Described described =
             all_known ? describe(shard, resource)
@@ -221,6 +231,7 @@ void handle(RequestContext&& context, Request request, Reply<Response> reply) {
                                error_code_message(ErrorCode::InvalidRequest));
         out.error_code = code(described.error);
         out.error_message = std::move(described.message);
+        if (counts) entries += described.entries.size();
         fill(std::move(described.entries), request, out);
         if (context.stores != nullptr) add_certificate_status(*context.stores, resource, out);
         if (all_known) plain.note(resource, out);

@@ -174,10 +174,27 @@ CommandResult run_command(const CommandContext& context, const wire::CreateAclsR
     return result;
 }
 
+namespace {
+CommandResult too_many_matches(const wire::DeleteAclsRequest& request) {
+    wire::DeleteAclsResponse response;
+    response.filter_results.resize(request.filters.size());
+    for (auto& answer : response.filter_results) {
+        answer.error_code = wire_error(ErrorCode::PolicyViolation);
+        answer.error_message = "Unable to perform excessively large batch operation.";
+    }
+    CommandResult result;
+    result.response = std::move(response);
+    return result;
+}
+}  // namespace
+
 CommandResult run_command(const CommandContext& context, const wire::DeleteAclsRequest& request) {
     CommandResult result;
     wire::DeleteAclsResponse response;
     std::set<Uuid> removed;  // one record each, though several filters may match
+    // The answer repeats an ACL for each filter that matches it.
+    constexpr size_t kMatchesMax = 10 * kRecordsPerBatchMax;
+    size_t match_count = 0;
     Candidates candidates(context.image());
     for (const Filter& filter : request.filters) {
         auto& answer = response.filter_results.emplace_back();
@@ -187,6 +204,7 @@ CommandResult run_command(const CommandContext& context, const wire::DeleteAclsR
         if (error.failed()) continue;
         for (const auto& [id, acl] : candidates.of(filter)) {
             if (!matches(filter, *acl)) continue;
+            if (++match_count > kMatchesMax) return too_many_matches(request);
             removed.insert(id);
             auto& match = answer.matching_acls.emplace_back();
             match.error_message = std::nullopt;
