@@ -36,10 +36,13 @@ bool names_a_broker(std::string_view client_id) {
 bool is_of_a_broker(const RequestContext& context) {
     constexpr int16_t kAddPartitionsOfBrokersFrom = 4;
     if (context.api_key == wire::ApiKey::Fetch) return false;
+    // Without an authorizer every principal may act as a broker; then only the listener tells.
+    const bool name_counts = context.access != nullptr ||
+                             context.connection->listener == context.shard().config().inter_broker_listener_name;
     const bool claims =
         context.api_key == wire::ApiKey::WriteTxnMarkers ||
         (context.api_key == wire::ApiKey::AddPartitionsToTxn && context.version >= kAddPartitionsOfBrokersFrom) ||
-        names_a_broker(context.client_id());
+        (name_counts && names_a_broker(context.client_id()));
     return claims && context.may_see(security::Operation::ClusterAction, security::ResourceType::Cluster,
                                      security::kClusterResource);
 }

@@ -14,7 +14,7 @@
 namespace millrace::broker {
 
 namespace {
-constexpr LogChannel kLog{"broker"};
+constexpr LogChannel kLog{"node"};
 constexpr Duration kVersionWarningInterval = seconds(60);
 }  // namespace
 
@@ -62,7 +62,7 @@ void BrokerCalls::start(Call entry) {
 
 void BrokerCalls::ask_versions(const Target& to, Duration timeout) {
     known_[to.address] = {to.epoch, std::nullopt};
-    env_.peers.send(to.address, ServedVersions::request(next_correlation_++), timeout,
+    env_.peers.send(to.address, ServedVersions::request(next_correlation_++, client_id_), timeout,
                     [this, alive = alive_.watch(), from = to.address](const Result<Buffer>& frame) {
                         if (alive) on_versions(from, frame);
                     });

@@ -104,7 +104,7 @@ bool RemoteController::choose_version(uint64_t id) {
 }
 
 void RemoteController::ask_versions(const env::PeerAddress& to) {
-    env_.peers.send(to, ServedVersions::request(next_correlation_++), kVersionsTime,
+    env_.peers.send(to, ServedVersions::request(next_correlation_++, "millrace"), kVersionsTime,
                     [this, alive = alive_.watch(), to](Result<Buffer> frame) {
                         if (alive) on_versions(to, std::move(frame));
                     });

@@ -16,11 +16,11 @@ namespace {
 constexpr int16_t kServedVersionsQuery = 3;
 }  // namespace
 
-BufferChain ServedVersions::request(int32_t correlation_id) {
+BufferChain ServedVersions::request(int32_t correlation_id, const std::string& client_id) {
     wire::ApiVersionsRequest query;
     query.client_software_name = "millrace";
     query.client_software_version = "1";
-    return quorum::encode_call({kServedVersionsQuery, correlation_id, "millrace"}, query);
+    return quorum::encode_call({kServedVersionsQuery, correlation_id, client_id}, query);
 }
 
 Result<ServedVersions> ServedVersions::parse(const Result<Buffer>& frame) {

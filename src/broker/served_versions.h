@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <map>
+#include <string>
 #include <utility>
 
 #include "millrace/base/bytes.h"
@@ -19,8 +20,8 @@ struct VersionSpan {
 
 class ServedVersions {
   public:
-    /// The ApiVersions request, with its header.
-    static BufferChain request(int32_t correlation_id);
+    /// The ApiVersions request, with its header. A broker's `client_id` exempts it from quotas.
+    static BufferChain request(int32_t correlation_id, const std::string& client_id);
     /// Reads the response to request(). A failure of the connection is passed on.
     static Result<ServedVersions> parse(const Result<Buffer>& frame);
 

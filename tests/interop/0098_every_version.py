@@ -7,15 +7,15 @@ Then single requests whose answer depends on the listener or the metadata.versio
 import socket
 import struct
 
-from by_schema import REQUESTS, Client, decode_response, error_codes, within
-from harness import check, check_equal, main, wait_for
+from by_schema import REQUESTS, Client, decode_response, encode_request, error_codes, within
+from harness import check, check_equal, free_ports, main, wait_for
 from sample_requests import OTHER_BROKER, USERS, Node, Sample, lists_of
 
 import wire
 
 AUTHORIZATION_ERRORS = {29, 30, 31, 53, 65}
 INVALID_CONFIG, POLICY_VIOLATION = 40, 44
-BROKER = 4
+BROKER, GROUP = 4, 32
 STRING_BYTES_MAX = 32_767
 # A denied user gets an answer without an error from these: they need no permission, or leave out what is hidden.
 OPEN_TO_ALL = {
@@ -172,6 +172,51 @@ def test_records_that_cannot_be_stored_are_refused(world):
         check_equal(create_token(300), POLICY_VIOLATION, "a token that is larger than a batch of the metadata log")
         check_equal(epoch(), before, "the controller's epoch")
     node.broker.stop().start()
+
+
+def group_configs(count):
+    return [{"resource_type": GROUP, "resource_name": f"g{i}", "configuration_keys": None} for i in range(count)]
+
+
+def test_small_requests_get_no_huge_answers(world):
+    world.only_millrace()
+    broker = world.broker(
+        authorizer_class_name="org.apache.kafka.metadata.authorizer.StandardAuthorizer", super_users="User:ANONYMOUS"
+    )
+    with Client(broker.port) as client:
+        results = client.call("DescribeConfigs", 4, resources=group_configs(20_000))["results"]
+        check_equal([results[i]["error_code"] for i in (0, 999, -1)], [0, 0, POLICY_VIOLATION], "configs of groups")
+        acl = {"resource_type": 2, "resource_pattern_type": 3, "principal": "User:a", "host": "*"}
+        acl |= {"operation": 3, "permission_type": 3}
+        client.call("CreateAcls", 3, creations=[{**acl, "resource_name": f"t{i}"} for i in range(400)])
+        every = {"resource_type_filter": 1, "pattern_type_filter": 1, "operation": 1, "permission_type": 1}
+        every |= dict.fromkeys(("resource_name_filter", "principal_filter", "host_filter"))
+        refused = client.call("DeleteAcls", 3, filters=[every] * 400)["filter_results"]
+        check_equal({one["error_code"] for one in refused}, {POLICY_VIOLATION}, "400 filters for 400 ACLs")
+        deleted = client.call("DeleteAcls", 3, filters=[every])["filter_results"]
+        check_equal(len(deleted[0]["matching_acls"]), 400, "ACLs that the refused request left")
+
+
+def test_a_brokers_client_id_evades_no_quota_on_a_client_listener(world):
+    world.only_millrace()
+    broker, port = world.broker(started=False), free_ports(1)[0]
+    for key in ("listeners", "advertised.listeners"):
+        broker.settings[key] += f",CLIENTS://127.0.0.1:{port}"
+    broker.settings["listener.security.protocol.map"] += ",CLIENTS:PLAINTEXT"
+    broker.write_config()
+    broker.format().start()
+    with Client(broker.port) as admin:
+        limit = {"key": "request_percentage", "value": 0.01, "remove": False}
+        entity = {"entity_type": "user", "entity_name": None}
+        admin.call("AlterClientQuotas", 1, entries=[{"entity": [entity], "ops": [limit]}])
+    request = encode_request("DescribeConfigs", 4, {"resources": group_configs(500)}, client=b"broker-1-app")
+
+    def throttle_on(listener_port):
+        with Client(listener_port) as client:
+            return decode_response("DescribeConfigs", 4, client.exchange(request))["throttle_time_ms"]
+
+    wait_for(lambda: throttle_on(port) > 0, "a throttle on the client listener")
+    check_equal(throttle_on(broker.port), 0, "the throttle on the inter-broker listener")
 
 
 def cordon(port, broker_id, value):
