@@ -468,7 +468,12 @@ void PeerLink::expire() {
         if (state_ == State::Securing && security_.tls != nullptr) {
             say_problem("connect to " + name() + ": no answer to the TLS handshake in time");
         }
-        reset(Errc::Disconnected, "an earlier request to " + name() + " timed out");
+        const std::string why = "an earlier request to " + name() + " timed out";
+        if (sent_one_expired) {
+            reset(Errc::Disconnected, why);
+        } else {
+            lose(Errc::Disconnected, why);
+        }
     }
     arm_deadline();
 }
