@@ -168,7 +168,7 @@ void DirectoryKeeper::write_all_checkpoints() {
            });
 }
 
-void DirectoryKeeper::gather(std::vector<CheckpointKind> kinds, MoveFunction<void(Files)> done) {
+void DirectoryKeeper::gather(const std::vector<CheckpointKind>& kinds, MoveFunction<void(Files)> done) {
     shards_.call_all<Files>(
         [kinds](Shard& shard) {
             Files own;

@@ -101,7 +101,7 @@ class DirectoryKeeper {
                    std::vector<LoadedLog> loaded);
     void on_handed_over(const std::shared_ptr<Loading>& loading, size_t dir);
     void write_next_checkpoint();
-    void gather(std::vector<storage::CheckpointKind> kinds, MoveFunction<void(Files)> done);
+    void gather(const std::vector<storage::CheckpointKind>& kinds, MoveFunction<void(Files)> done);
     void write_all_checkpoints();
     void keep_cleaner_lines_of(const LinesByDir& logs);
     void write_files(Files files, std::shared_ptr<Waiting> waiting);

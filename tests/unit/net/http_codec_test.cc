@@ -11,8 +11,8 @@
 namespace millrace::net {
 namespace {
 
-const std::string kPostHead = "POST / HTTP/1.1\r\nHost: a\r\n";
-const std::string kChunkedHead = kPostHead + "Transfer-Encoding: chunked\r\n\r\n";
+std::string post_head() { return "POST / HTTP/1.1\r\nHost: a\r\n"; }
+std::string chunked_head() { return post_head() + "Transfer-Encoding: chunked\r\n\r\n"; }
 
 HttpReadStep first_step(std::string_view bytes, size_t read_size = 4096) {
     HttpReader reader;
@@ -43,33 +43,37 @@ TEST(HttpCodecTest, EachPartIsRefusedBeforeItEnds) {
     for (const size_t size : {size_t{7}, size_t{4096}, size_t{1} << 22}) {
         EXPECT_EQ(read_status("GET /" + run, size), 414);
         EXPECT_EQ(read_status(repeated_text("\r\n", kHttpHeadBytesMax), size), 414);
-        EXPECT_EQ(read_status(kPostHead + "A: " + run, size), 431);
+        EXPECT_EQ(read_status(post_head() + "A: " + run, size), 431);
         EXPECT_EQ(
-            read_status(kPostHead + repeated_text("A: " + run.substr(0, 999) + "\r\n", 20), size),
+            read_status(post_head() + repeated_text("A: " + run.substr(0, 999) + "\r\n", 20), size),
             431);
-        EXPECT_EQ(read_status(kPostHead + repeated_text("A: b\r\n", kHttpFieldsMax) + "\r\n", size),
-                  431);
-        EXPECT_EQ(read_status(kPostHead + "Content-Length: 1048577\r\n\r\n", size), 413);
-        EXPECT_EQ(read_status(kChunkedHead + "100001\r\n", size), 413);
-        EXPECT_EQ(read_status(kChunkedHead + "1;" + run, size), 431);
-        EXPECT_EQ(read_status(kChunkedHead + "0\r\nA: " + repeated_text(run, 5) + "\r\n\r\n", size),
-                  431);
+        EXPECT_EQ(
+            read_status(post_head() + repeated_text("A: b\r\n", kHttpFieldsMax) + "\r\n", size),
+            431);
+        EXPECT_EQ(read_status(post_head() + "Content-Length: 1048577\r\n\r\n", size), 413);
+        EXPECT_EQ(read_status(chunked_head() + "100001\r\n", size), 413);
+        EXPECT_EQ(read_status(chunked_head() + "1;" + run, size), 431);
+        EXPECT_EQ(
+            read_status(chunked_head() + "0\r\nA: " + repeated_text(run, 5) + "\r\n\r\n", size),
+            431);
     }
     const std::string chunk = "1;" + run.substr(0, 16000) + "\r\nx\r\n";
-    EXPECT_EQ(read_status(kChunkedHead + repeated_text(chunk, 70)), 413);
+    EXPECT_EQ(read_status(chunked_head() + repeated_text(chunk, 70)), 413);
 }
 
 TEST(HttpCodecTest, PartsAtTheirLimitAreAccepted) {
-    const std::string value(kHttpHeadBytesMax - kPostHead.size() - 7, 'x');
-    EXPECT_EQ(read_status(kPostHead + "A: " + value + "\r\n\r\n"), 200);
-    EXPECT_EQ(read_status(kPostHead + "A: x" + value + "\r\n\r\n"), 431);
+    const std::string value(kHttpHeadBytesMax - post_head().size() - 7, 'x');
+    EXPECT_EQ(read_status(post_head() + "A: " + value + "\r\n\r\n"), 200);
+    EXPECT_EQ(read_status(post_head() + "A: x" + value + "\r\n\r\n"), 431);
     const std::string body(kHttpBodyBytesMax, 'x');
-    EXPECT_EQ(first_step(kPostHead + "Content-Length: 1048576\r\n\r\n" + body).request.body, body);
-    EXPECT_EQ(first_step(kChunkedHead + "100000\r\n" + body + "\r\n0\r\n\r\n").request.body, body);
+    EXPECT_EQ(first_step(post_head() + "Content-Length: 1048576\r\n\r\n" + body).request.body,
+              body);
+    EXPECT_EQ(first_step(chunked_head() + "100000\r\n" + body + "\r\n0\r\n\r\n").request.body,
+              body);
 }
 
 TEST(HttpCodecTest, ATrailerAddsNoHeaderField) {
-    const auto step = first_step(kChunkedHead + "2\r\n{}\r\n0\r\nAuthorization: x\r\n\r\n", 1);
+    const auto step = first_step(chunked_head() + "2\r\n{}\r\n0\r\nAuthorization: x\r\n\r\n", 1);
     EXPECT_EQ(step.request.body, "{}");
     EXPECT_EQ(admin::header_of(step.request.headers, "authorization"), "");
 }
@@ -78,11 +82,11 @@ TEST(HttpCodecTest, TheHostAndTheFramingAreUnambiguous) {
     EXPECT_EQ(read_status("GET / HTTP/1.0\r\n\r\n"), 200);
     EXPECT_EQ(read_status("\r\nGET / HTTP/1.1\r\nHost: [::1]:1\r\n\r\n", 1), 200);
     EXPECT_EQ(read_status("GET / HTTP/1.1\r\n\r\n"), 400);
-    EXPECT_EQ(read_status(kPostHead + "Host: b\r\n\r\n"), 400);
+    EXPECT_EQ(read_status(post_head() + "Host: b\r\n\r\n"), 400);
     EXPECT_EQ(read_status("GET http://a@b/ HTTP/1.1\r\nHost: a\r\n\r\n"), 400);
-    EXPECT_EQ(read_status(kPostHead + "Transfer-Encoding: gzip\r\n\r\n"), 400);
-    EXPECT_EQ(read_status(kPostHead + "Transfer-Encoding: gzip, chunked\r\n\r\n"), 400);
-    EXPECT_EQ(read_status(kPostHead + "Transfer-Encoding: chunked\r\nContent-Length: 1\r\n\r\n"),
+    EXPECT_EQ(read_status(post_head() + "Transfer-Encoding: gzip\r\n\r\n"), 400);
+    EXPECT_EQ(read_status(post_head() + "Transfer-Encoding: gzip, chunked\r\n\r\n"), 400);
+    EXPECT_EQ(read_status(post_head() + "Transfer-Encoding: chunked\r\nContent-Length: 1\r\n\r\n"),
               400);
     const auto request = first_step("GET HTTP://b:1?x HTTP/1.1\r\nHost: a\r\n\r\n").request;
     EXPECT_EQ(request.target, "/?x");
@@ -91,7 +95,7 @@ TEST(HttpCodecTest, TheHostAndTheFramingAreUnambiguous) {
 
 TEST(HttpCodecTest, AClientThatWaitsIsToldToContinueOnce) {
     HttpReader reader;
-    reader.append(kPostHead + "Expect: 100-Continue\r\nContent-Length: 2\r\n\r\n");
+    reader.append(post_head() + "Expect: 100-Continue\r\nContent-Length: 2\r\n\r\n");
     EXPECT_EQ(reader.next().kind, HttpReadStep::Kind::Continue);
     EXPECT_EQ(reader.next().kind, HttpReadStep::Kind::NeedsBytes);
     reader.append("{}");

@@ -44,6 +44,7 @@ struct SetThrottles {
 SetThrottles read_set_throttles(Client& client, const ClusterState& state) {
     SetThrottles found;
     std::vector<std::string> topics;
+    topics.reserve(state.snapshot.topics.size());
     for (const placement::Topic& topic : state.snapshot.topics)
         topics.push_back(topic.name);
     if (!topics.empty()) {

@@ -396,7 +396,7 @@ class DoctorRules {
     }
 
     std::string remedy_for_disk(int32_t id) const {
-        const std::string local =
+        std::string local =
             "free space there, lower the retention of large topics, or enlarge the disk";
         const bool space_elsewhere = std::any_of(
             state_.brokers.begin(), state_.brokers.end(), [&](const ClusterBroker& other) {

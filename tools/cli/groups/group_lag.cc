@@ -262,7 +262,7 @@ std::vector<GroupLag> lags_of(GroupClient& groups, std::span<const GroupDescript
 
 std::vector<PartitionLag> lag_of(GroupClient& groups, const GroupDescription& group) {
     GroupLag lag = std::move(lags_of(groups, {&group, 1}).front());
-    if (lag.failure) throw *lag.failure;
+    if (lag.failure) throw Failure(*lag.failure);
     return std::move(lag.rows);
 }
 
@@ -387,7 +387,7 @@ void show_lag(Context& context, const LagOptions& options) {
         const GroupDescription& group = found[i];
         const auto& rows = lags[i].rows;
         const std::optional<Failure>& failure = lags[i].failure;
-        if (failure && !options.groups.empty()) throw *failure;
+        if (failure && !options.groups.empty()) throw Failure(*failure);
         if (failure && failure->exit_code == kNotFound) continue;  // deleted since it was listed
         const LagTotal total = total_of(lags[i]);
         if (!undecided && may_be_late(total, limits)) undecided = unknown_lag(group.id, lags[i]);
@@ -418,7 +418,7 @@ void show_lag(Context& context, const LagOptions& options) {
     else
         for (const auto& item : items)
             std::cout << name_line(item["group"].get<std::string>());
-    if (undecided && context.exit_code == kDone) throw *undecided;
+    if (undecided && context.exit_code == kDone) throw Failure(*undecided);
     if (context.output == "table" && !sees_all_topics(client))
         std::cerr << "note: topics that this user may not describe are left out of the lag\n";
 }
