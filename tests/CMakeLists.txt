@@ -35,6 +35,8 @@ if(TARGET millrace)
                          interop_0050_same_records interop_0051_same_answers
                          interop_0052_same_groups interop_0053_same_tool
                          PROPERTIES RESOURCE_LOCK kafka_broker)
+    # Minutes of callgrind: started last, it would run alone.
+    set_tests_properties(interop_0099_linear_cost PROPERTIES COST 900)
     # Connections move to shards that have time, which those of a busy machine have not.
     set_tests_properties(interop_0090_shards PROPERTIES RUN_SERIAL TRUE)
 

@@ -91,6 +91,17 @@ def alice(protocol: str = "SASL_PLAINTEXT", mechanism: str = "PLAIN") -> dict[st
     }
 
 
+def coordinator_port(node: Broker, group: str) -> int:
+    def found() -> int:
+        answer = connection.ask(FIND_COORDINATOR, 0, wire.string(group))
+        error, _ = answer.take("hi")
+        answer.string()
+        return answer.take("i") if error == 0 else 0
+
+    with wire.Connection(node.port) as connection:
+        return wait_for(found, f"the coordinator of {group}")
+
+
 def commit(connection: wire.Connection, group: str, topic: str, offset: int) -> None:
     def committed() -> bool:
         connection.ask(FIND_COORDINATOR, 0, wire.string(group))
@@ -179,7 +190,7 @@ def test_advice_works_when_it_is_typed(world: World) -> None:
     world.only_millrace()
     node, cli = two_brokers(world, ("a", "b"))
     cli("topic", "create", "t", "-r", 1)
-    with wire.Connection(node.port) as connection:
+    with wire.Connection(coordinator_port(node, "g")) as connection:
         commit(connection, "g", "t", 0)
     cli("config", "set", "topic", "t", "leader.replication.throttled.replicas=*")
     cli("config", "set", "broker", 1, "replica.alter.log.dirs.io.max.bytes.per.second=1000")
