@@ -46,6 +46,7 @@ TEST(CliTop, RecordSizesFollowGrowthWhateverTheLogHeld) {
     EXPECT_DOUBLE_EQ(bytes_in_after({{0, 0, 0}, {1'000, 0, 10}, {0, 20, 20}}), 1'000) << "emptied by retention";
     EXPECT_DOUBLE_EQ(bytes_in_after({{0, 0, 0}, {1'000, 0, 10}, {1'100, 9, 20}}), 1'000) << "a segment went";
     EXPECT_DOUBLE_EQ(bytes_in_after({{1'000, 0, 0}, {1'000, 0, 10}}), 1'000) << "the size was ahead";
+    EXPECT_DOUBLE_EQ(bytes_in_after({{0, 0, 0}, {1'000, 0, 0}, {1'000, 0, 10}}), 1'000) << "it grew a look earlier";
     EXPECT_DOUBLE_EQ(bytes_in_after({{0, 0, 0, 1}, {1'000, 0, 10, 1}, {90'000, 0, 20, 2}}), 1'000) << "new leader";
 }
 

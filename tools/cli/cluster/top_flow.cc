@@ -31,7 +31,8 @@ void FlowMeter::learn(Growth& growth, const LogReading& before, const LogReading
     // Where the start moved, segments may be gone although the log is larger.
     if (after.start != before.start && growth.bytes > 0 && growth.records > 0) return;
     // A size may include records that only the next end offset counts: the sums even that out.
-    const double kept = after.end > before.end ? kOlderGrowthWeight : 1;
+    // Older growth fades only when both grew, or the bytes of such records would count half.
+    const double kept = after.end > before.end && after.bytes > before.bytes ? kOlderGrowthWeight : 1;
     growth.bytes = growth.bytes * kept + static_cast<double>(after.bytes - before.bytes);
     growth.records = growth.records * kept + static_cast<double>(after.end - before.end);
 }
