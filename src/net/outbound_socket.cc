@@ -83,6 +83,11 @@ void settle_connected(int descriptor, const std::string& system_congestion, cons
     restore_congestion(descriptor, system_congestion, local_endpoint(descriptor), peer);
 }
 
+void reset_at_close(int descriptor) {
+    const linger at_once{1, 0};
+    ::setsockopt(descriptor, SOL_SOCKET, SO_LINGER, &at_once, sizeof at_once);
+}
+
 std::string random_nonce() {
     constexpr int kWords = 4;
     std::random_device entropy;

@@ -33,6 +33,8 @@ OutboundSocket begin_connect(const HostNumber& to, uint16_t port);
 int connect_error(int descriptor);
 /// A connected socket gets what its peer's place asks for.
 void settle_connected(int descriptor, const std::string& system_congestion, const Endpoint& peer);
+/// Closing the socket resets the connection and drops what has not been sent.
+void reset_at_close(int descriptor);
 
 /// Nobody may guess it: who could, might have a login proved ahead of time.
 std::string random_nonce();

@@ -2,7 +2,6 @@
 #include "net/peer_link.h"
 
 #include <sys/epoll.h>
-#include <sys/socket.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -411,8 +410,7 @@ void PeerLink::lose(Errc errc, const std::string& why) {
 
 /// After a plain close the kernel would go on sending requests that were reported as failed.
 void PeerLink::reset(Errc errc, const std::string& why) {
-    const linger at_once{1, 0};
-    ::setsockopt(stream_.descriptor(), SOL_SOCKET, SO_LINGER, &at_once, sizeof(at_once));
+    reset_at_close(stream_.descriptor());
     lose(errc, why);
 }
 

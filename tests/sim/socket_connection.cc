@@ -155,6 +155,9 @@ int connect_error(int descriptor) { return sim::Sockets::here().find(descriptor)
 
 void settle_connected(int /*descriptor*/, const std::string& /*system_congestion*/, const Endpoint& /*peer*/) {}
 
+/// Bytes that were sent still arrive here, which is the harder case for the sender.
+void reset_at_close(int /*descriptor*/) {}
+
 std::string random_nonce() { return std::to_string(sim::Sockets::here().world().rng().next()); }
 
 }  // namespace millrace::net

@@ -26,6 +26,7 @@ Socket::Socket(World& world, Owner its_process)
       room_(kRoomLeast << world.rng().below(kRoomDoublings + 1)) {}
 
 void Socket::on_bytes(std::string_view bytes) {
+    if (error_ != 0) return;  // a socket that was reset receives nothing more
     arrived_.append(bytes);
     tell();
 }
