@@ -109,7 +109,7 @@ ThrottleKeeper::Duty ThrottleKeeper::duty_of(const std::string& id, const Plan& 
             const metadata::ConfigTarget target{type, note.name};
             const auto removal =
                 placement::removal_of(note, value_of(image.configs.of(target), note.key));
-            if (removal) duty.changes.push_back({target, note.key, removal->rest});
+            if (removal) duty.changes.push_back({target, note.key, removal->entries});
         }
     }
     return duty;

@@ -28,7 +28,7 @@ class ThrottleKeeper {
     struct Change {
         metadata::ConfigTarget target;
         std::string key;
-        std::optional<std::string> value;  // nothing: the config is deleted
+        std::optional<std::string> value;  // entries to subtract; nothing: the config is deleted
     };
     /// What is to be done about one plan: first the configs, then its records of notes go.
     struct Duty {

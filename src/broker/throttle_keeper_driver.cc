@@ -38,7 +38,7 @@ wire::IncrementalAlterConfigsRequest request_of(const ThrottleKeeper::Duty& duty
         for (const ThrottleKeeper::Change* change : changes) {
             auto& config = resource.configs.emplace_back();
             config.name = change->key;
-            const auto operation = change->value ? metadata::AlterConfigOp::Set
+            const auto operation = change->value ? metadata::AlterConfigOp::Subtract
                                                  : metadata::AlterConfigOp::Delete;
             config.config_operation = static_cast<int8_t>(operation);
             config.value = change->value;
@@ -147,7 +147,7 @@ void ThrottleKeeperDriver::carry_out(ThrottleKeeper::Duty duty) {
                 busy_ = false;
                 if (!is_done(std::get<wire::IncrementalAlterConfigsResponse>(response))) return;
                 // Its notes go when a look finds nothing set. Were the next plan's turn before this
-                // node's image has the change, its lists would bring back what was just removed.
+                // node's image has the change, it would leave an empty list behind.
                 log_info(kLog, "{}: {} throttles left behind are removed", duty.plan,
                          duty.changes.size());
             }));

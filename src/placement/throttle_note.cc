@@ -78,17 +78,6 @@ std::set<std::string> list_entries(std::string_view list) {
     return entries;
 }
 
-std::optional<std::string> list_without(std::string_view list, std::string_view own) {
-    const std::set<std::string> ours = list_entries(own);
-    std::string rest;
-    while (!list.empty()) {
-        const std::string entry(take_until(list, ','));
-        if (!ours.contains(entry)) rest += (rest.empty() ? "" : ",") + entry;
-    }
-    if (rest.empty()) return std::nullopt;
-    return rest;
-}
-
 std::optional<ThrottleRemoval> removal_of(const ThrottleNote& note,
                                           const std::optional<std::string>& set) {
     if (!set || set->empty()) return std::nullopt;
@@ -96,9 +85,19 @@ std::optional<ThrottleRemoval> removal_of(const ThrottleNote& note,
         if (!list_entries(note.value).contains(*set)) return std::nullopt;
         return ThrottleRemoval{};
     }
-    auto rest = list_without(*set, note.value);
-    if (rest == set) return std::nullopt;
-    return ThrottleRemoval{std::move(rest)};
+    const std::set<std::string> noted = list_entries(note.value);
+    std::string own;
+    bool has_others = false;
+    for (std::string_view list = *set; !list.empty();) {
+        const std::string entry(take_until(list, ','));
+        if (noted.contains(entry)) {
+            own += (own.empty() ? "" : ",") + entry;
+        } else {
+            has_others = true;
+        }
+    }
+    if (own.empty()) return std::nullopt;
+    return has_others ? ThrottleRemoval{std::move(own)} : ThrottleRemoval{};
 }
 
 }  // namespace millrace::placement

@@ -20,6 +20,7 @@ namespace {
 using placement::ThrottleNote;
 
 constexpr int kTriesMax = 300;
+constexpr int8_t kAppend = 2;  // IncrementalAlterConfigs
 constexpr const char* kRates[] = {"leader.replication.throttled.rate",
                                   "follower.replication.throttled.rate"};
 constexpr const char* kLists[] = {"leader.replication.throttled.replicas",
@@ -129,13 +130,11 @@ bool Mover::write(const Notes& notes) {
     return answer && answer->responses.at(0).partition_responses.at(0).error_code == 0;
 }
 
-void Mover::set(const metadata::Image& image, int8_t type, const Notes& notes) {
+void Mover::set(int8_t type, const Notes& notes) {
     std::map<std::string, std::vector<std::pair<std::string, std::string>>> resources;
     for (const ThrottleNote& note : notes) {
         if (note.type != type) continue;
-        const std::string* before = value_of(image, note);
-        const bool more = type == ThrottleNote::kTopic && before != nullptr && !before->empty();
-        resources[note.name].emplace_back(note.key, (more ? *before + "," : "") + note.value);
+        resources[note.name].emplace_back(note.key, note.value);
     }
     wire::IncrementalAlterConfigsRequest request;
     for (const auto& [name, configs] : resources) {
@@ -146,6 +145,7 @@ void Mover::set(const metadata::Image& image, int8_t type, const Notes& notes) {
             auto& config = resource.configs.emplace_back();
             config.name = key;
             config.value = value;
+            if (type == ThrottleNote::kTopic) config.config_operation = kAppend;
         }
     }
     if (!resources.empty()) client_.call_now<wire::IncrementalAlterConfigsResponse>(request, 1);
@@ -173,9 +173,8 @@ void Mover::act(const std::vector<TopicModel*>& topics) {
     if (notes.empty() || !write(notes)) return;
     world_.say("mover: throttles " + topic + "-" + std::to_string(partition));
     for (const int8_t type : {ThrottleNote::kTopic, ThrottleNote::kBroker}) {
-        now = image();
-        if (now == nullptr || rng_.chance(1, 8)) return;
-        set(*now, type, notes);
+        if (image() == nullptr || rng_.chance(1, 8)) return;
+        set(type, notes);
     }
     if (!rng_.chance(1, 8)) move(chosen, partition, targets);
 }

@@ -35,7 +35,7 @@ class Mover {
     Notes notes_for(const metadata::Image& image, const std::string& topic, int32_t partition,
                     const std::vector<int32_t>& targets);
     bool write(const Notes& notes);
-    void set(const metadata::Image& image, int8_t type, const Notes& notes);
+    void set(int8_t type, const Notes& notes);
     void move(const TopicModel& topic, int32_t partition, const std::vector<int32_t>& targets);
 
     World& world_;

@@ -42,12 +42,11 @@ bool is_throttles_key(std::string_view key);
 
 /// Entries of a list with commas.
 std::set<std::string> list_entries(std::string_view list);
-/// What is left of a list without the entries of `own`; nothing when that is empty.
-std::optional<std::string> list_without(std::string_view list, std::string_view own);
 
 /// What is to be done to a config so that nothing of the note is left in it.
+/// Lists change by APPEND and SUBTRACT: a SET that arrives late would undo what others did meanwhile.
 struct ThrottleRemoval {
-    std::optional<std::string> rest;  // nothing: the config is deleted
+    std::optional<std::string> entries;  // to subtract; nothing: the config is deleted
 };
 /// Nothing to be done where the config is not set, or not as noted.
 std::optional<ThrottleRemoval> removal_of(const ThrottleNote& note,

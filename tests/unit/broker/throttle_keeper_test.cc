@@ -71,7 +71,7 @@ TEST(ThrottleKeeper, ClearsWhatASilentPlanNotedAndNothingElse) {
     EXPECT_EQ(duty->plan, "r-1");
     EXPECT_EQ(duty->tombstones, std::vector<std::string>{"r-1/throttles/0"});
     ASSERT_EQ(duty->changes.size(), 2U);
-    EXPECT_EQ(duty->changes[0].value, "7:9");
+    EXPECT_EQ(duty->changes[0].value, "0:1,0:2");
     EXPECT_EQ(duty->changes[1].target, (metadata::ConfigTarget{ConfigResource::Broker, "1"}));
     EXPECT_EQ(duty->changes[1].value, std::nullopt);
     // Its own tombstone comes back from the log.

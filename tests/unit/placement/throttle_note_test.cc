@@ -81,7 +81,7 @@ TEST(ThrottleNote, TakesAwayWhatItNotesAndNothingElse) {
         const char* noted;
         std::optional<std::string> set;
         bool removes;
-        std::optional<std::string> rest;
+        std::optional<std::string> subtracted;
     };
     const Case cases[] = {
         {kBroker, "500", "500", true, std::nullopt},
@@ -89,7 +89,8 @@ TEST(ThrottleNote, TakesAwayWhatItNotesAndNothingElse) {
         {kBroker, "500", "700", false, std::nullopt},  // somebody's own by now
         {kBroker, "500", std::nullopt, false, std::nullopt},
         {kTopic, "0:1,0:2", "0:1,0:2", true, std::nullopt},
-        {kTopic, "0:1", "0:2,0:1,7:9", true, "0:2,7:9"},
+        {kTopic, "0:1,0:3", "0:2,0:1,7:9", true, "0:1"},
+        {kTopic, "0:1", "0:1,7:9,0:1", true, "0:1,0:1"},  // SUBTRACT removes one entry for each word
         {kTopic, "0:1", "7:9", false, std::nullopt},
         {kTopic, "0:1", "*", false, std::nullopt},
     };
@@ -97,7 +98,7 @@ TEST(ThrottleNote, TakesAwayWhatItNotesAndNothingElse) {
         const auto removal = removal_of({one.type, "n", "k", one.noted}, one.set);
         EXPECT_EQ(removal.has_value(), one.removes) << one.noted << " of " << one.set.value_or("-");
         if (!removal) continue;
-        EXPECT_EQ(removal->rest, one.rest) << one.noted;
+        EXPECT_EQ(removal->entries, one.subtracted) << one.noted;
     }
 }
 

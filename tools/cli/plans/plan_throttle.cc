@@ -27,6 +27,22 @@ constexpr int kSeenPollMs = 20;
 constexpr int8_t kDynamicTopic = 1;
 constexpr int8_t kDynamicBroker = 2;
 constexpr int8_t kDynamicDefaultBroker = 3;
+// IncrementalAlterConfigs
+constexpr int8_t kSet = 0;
+constexpr int8_t kDelete = 1;
+constexpr int8_t kAppend = 2;
+constexpr int8_t kSubtract = 3;
+
+/// `set`: the config's value, null where it has none.
+bool is_applied(const ConfigChange& change, const std::string* set) {
+    if (set == nullptr) return change.operation == kDelete || change.operation == kSubtract;
+    if (change.operation == kDelete) return false;
+    if (change.operation == kSet) return *set == change.value;
+    const std::set<std::string> present = placement::list_entries(*set);
+    return std::ranges::all_of(placement::list_entries(change.value), [&](const std::string& entry) {
+        return present.contains(entry) == (change.operation == kAppend);
+    });
+}
 
 bool is_own_value(int8_t source) {
     return source == kDynamicTopic || source == kDynamicBroker || source == kDynamicDefaultBroker;
@@ -128,9 +144,7 @@ class Changes {
             for (const ConfigChange& change : one.changes) {
                 const std::string* set =
                     find_value(topic ? of_topics : of_brokers, one.name, change.key);
-                const bool same = set == nullptr ? change.operation == 1
-                                                 : change.operation == 0 && *set == change.value;
-                if (!same) return false;
+                if (!is_applied(change, set)) return false;
             }
         }
         return true;
@@ -234,13 +248,8 @@ std::vector<std::string> set_throttles(Client& client, PlanStore& store, StoredP
     });
     store.note_throttles(plan);
     Changes changes;
-    for (const OwnThrottle& one : plan.throttles) {
-        std::string value = one.value;
-        const std::string* set = find_value(topics, one.name, one.key);
-        if (one.type == kTopicResource && set != nullptr && !set->empty())
-            value = *set + "," + value;
-        changes.add(one, 0, std::move(value));
-    }
+    for (const OwnThrottle& one : plan.throttles)
+        changes.add(one, one.type == kTopicResource ? kAppend : kSet, one.value);
     changes.apply(client, living);
     plan.throttle_set = plan.throttle;
     std::vector<std::string> left_alone;
@@ -265,7 +274,7 @@ void remove_throttles(Client& client, PlanStore& store, StoredPlan& plan) {
             find_value(one.type == kTopicResource ? topics : brokers, one.name, one.key);
         if (set == nullptr) continue;
         if (const auto removal = placement::removal_of(one, *set))
-            changes.add(one, removal->rest ? 0 : 1, removal->rest.value_or(""));
+            changes.add(one, removal->entries ? kSubtract : kDelete, removal->entries.value_or(""));
     }
     changes.apply(client, living);
     plan.throttles = throttles_of_absent(plan.throttles, living);
@@ -291,7 +300,7 @@ void change_throttle(Client& client, PlanStore& store, StoredPlan& plan) {
     store.note_throttles(plan);
     Changes changes;
     for (const OwnThrottle& one : changed)
-        changes.add(one, 0, rate);
+        changes.add(one, kSet, rate);
     changes.apply(client, living);
     keep_notes(plan.throttles, changed);
     store.note_throttles(plan);
