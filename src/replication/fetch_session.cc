@@ -42,7 +42,7 @@ size_t FetchTargetKeyHash::operator()(const FetchTargetKey& key) const noexcept 
 }
 
 FetchSessionCache::FetchSessionCache(uint32_t slots, uint64_t seed)
-    : slots_per_shard_(slots / kShards), rng_(seed) {}
+    : slots_per_shard_(static_cast<uint32_t>(slots / kShards)), rng_(seed) {}
 
 FetchSessionCache::CacheShard& FetchSessionCache::shard_of(int32_t id) {
     return shards_[std::min<size_t>(static_cast<size_t>(id / kIdsPerShard), kShards - 1)];
