@@ -12,7 +12,9 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <fstream>
 #include <optional>
+#include <string>
 #include <vector>
 
 namespace millrace::net {
@@ -120,6 +122,15 @@ std::optional<bool> are_on_device(int fd, ByteRange range) {
 }
 
 bool have_left_memory(int fd, ByteRange range) { return count_resident(fd, range).value_or(0) == 0; }
+
+std::optional<uint64_t> background_write_bytes() {
+    std::ifstream counters("/proc/vmstat");
+    std::string name;
+    for (uint64_t pages = 0; counters >> name >> pages;) {
+        if (name == "nr_dirty_background_threshold") return pages * static_cast<uint64_t>(::sysconf(_SC_PAGESIZE));
+    }
+    return std::nullopt;
+}
 
 void begin_loading(int fd, ByteRange range) {
     // Not for sure: wait_for_pages loads what is missing then.

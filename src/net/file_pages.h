@@ -32,6 +32,8 @@ bool are_in_memory(int fd, ByteRange range);
 std::optional<bool> are_on_device(int fd, ByteRange range);
 /// Whether no page of them is cached. Slow, but works on any file system that can map a file.
 bool have_left_memory(int fd, ByteRange range);
+/// The dirty bytes of the whole machine above which the kernel writes in the background (vm.dirty_background_*).
+std::optional<uint64_t> background_write_bytes();
 /// Asks the device for them and returns; may wait for its queue.
 void begin_loading(int fd, ByteRange range);
 /// Waits until they are in memory, or the file ends; an errno, or 0. Copies nothing.

@@ -17,6 +17,8 @@ constexpr uint64_t kNearPart = 8;        // of the bound: how far before a stret
 constexpr int kWaitingMax = 1024;        // stretches that the thread has not seen yet
 constexpr size_t kLeavingMax = 1024;     // stretches whose pages stayed; older ones are left to the kernel
 constexpr int kLeavingTriesMax = 64;     // of one of them: pages that a socket holds stay, too
+constexpr int64_t kAskKernelEveryMs = 1000;          // its threshold follows the available memory
+constexpr uint64_t kKernelBytesAssumed = 256U << 20;  // where /proc/vmstat does not tell
 
 uint64_t stretch_for(uint64_t bytes_max) {
     if (bytes_max == 0) return kStretchBytesMax;
@@ -35,10 +37,13 @@ void with_file(const PageKeeper::Stretch& stretch, Work&& work) {
 }
 
 void begin_writing(const PageKeeper::Stretch& stretch) {
+    const std::shared_ptr<FilePages> pages = stretch.pages.lock();
+    if (pages) pages->on_write_out_due();
     with_file(stretch, [&](int fd) {
         static_cast<void>(::sync_file_range(fd, static_cast<off64_t>(stretch.range.from),
                                             static_cast<off64_t>(stretch.range.size()), SYNC_FILE_RANGE_WRITE));
     });
+    if (pages) pages->on_write_out_over();
 }
 
 /// False while the device has not got all of it. Nothing where that is not known and pages stayed: the kernel
@@ -61,14 +66,19 @@ PageKeeper::PageKeeper(uint64_t bytes_max)
       thread_("pages", 1, TaskThreads::Precedence::BehindShards) {}
 
 void PageKeeper::on_written(Stretch stretch) {
-    std::shared_ptr<FilePages> pages = stretch.pages.lock();
-    if (pages == nullptr || is_far_behind()) return;
-    pages->on_write_out_due();
-    run([this, pages = std::move(pages), written = std::move(stretch)]() mutable {
-        begin_writing(written);
-        pages->on_write_out_over();
+    if (is_far_behind()) return;
+    run([this, written = std::move(stretch)]() mutable {
+        for (const Stretch& due : unwritten_.on_written(written, bytes_allowed())) begin_writing(due);
         keep(std::move(written));
     });
+}
+
+uint64_t PageKeeper::bytes_allowed() {
+    if (const int64_t now_ms = coarse_ms(); now_ms - kernel_asked_ms_ >= kAskKernelEveryMs) {
+        kernel_asked_ms_ = now_ms;
+        kernel_bytes_ = background_write_bytes().value_or(kKernelBytesAssumed);
+    }
+    return unwritten_bytes_allowed(kernel_bytes_, bytes_max_);
 }
 
 void PageKeeper::on_loaded(Stretch stretch) {

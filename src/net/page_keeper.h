@@ -2,8 +2,8 @@
 //
 // Left alone, the kernel collects seconds of writes and then writes all at once; who writes meanwhile is
 // made to wait, and so is every sync. And where a control group limits memory, whoever needs a page has
-// to free one first, on the shard's thread. So a thread of its own hands each stretch of a file to the
-// device as soon as it is full, and above a bound lets go of the oldest ones that nobody reads.
+// to free one first, on the shard's thread. So a thread of its own hands stretches of files to the
+// device when net/write_behind says so, and above a bound lets go of the oldest ones that nobody reads.
 // Owner: the file system of net/posix_disk.cc. Any thread.
 #pragma once
 
@@ -16,6 +16,7 @@
 #include "millrace/base/move_function.h"
 #include "net/file_pages.h"
 #include "net/task_threads.h"
+#include "net/write_behind.h"
 
 namespace millrace::net {
 
@@ -33,7 +34,7 @@ class PageKeeper {
         std::weak_ptr<FilePages> pages;
         ByteRange range;
     };
-    /// Until the device has been given them, the file's pages say is_written_out().
+    /// While they are handed to the device, now or later, the file's pages say is_written_out().
     void on_written(Stretch stretch);
     /// Bytes came from the device.
     void on_loaded(Stretch stretch);
@@ -44,6 +45,7 @@ class PageKeeper {
     /// A device that far behind has the kernel's own pace.
     bool is_far_behind() const;
     void run(MoveFunction<void()> work);
+    uint64_t bytes_allowed();
     void keep(Stretch stretch);
     void retry_leaving();
     bool is_read(const Stretch& stretch) const;
@@ -52,6 +54,9 @@ class PageKeeper {
     uint64_t stretch_bytes_;
     std::atomic<int> waiting_{0};
     // On the thread only.
+    WriteBehind<Stretch> unwritten_;
+    uint64_t kernel_bytes_ = 0;  // dirty bytes at which the kernel starts its write-back
+    int64_t kernel_asked_ms_ = 0;
     std::deque<Stretch> kept_;
     uint64_t kept_bytes_ = 0;
     std::deque<Stretch> leaving_;  // beyond the bound, but their pages were still in memory

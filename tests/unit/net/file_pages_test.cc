@@ -74,6 +74,36 @@ TEST_F(PagesOfAFile, LeaveMemoryWhenTheBoundIsReached) {
     keeper.stop();
 }
 
+struct Numbered {
+    int number = 0;
+    ByteRange range{0, kMiB};
+};
+
+std::vector<int> due_after(WriteBehind<Numbered>& behind, int number, uint64_t allowed) {
+    std::vector<int> numbers;
+    for (const Numbered& due : behind.on_written({number}, allowed)) numbers.push_back(due.number);
+    return numbers;
+}
+
+TEST(WriteBehind, LeavesABurstInMemoryAndThenKeepsThePaceOfTheWriter) {
+    WriteBehind<Numbered> behind;
+    for (int i = 0; i < 100; ++i) EXPECT_TRUE(due_after(behind, i, 100 * kMiB).empty()) << i;
+    for (int i = 100; i < 300; ++i) EXPECT_EQ(due_after(behind, i, 100 * kMiB), std::vector{i - 100});
+}
+
+TEST(WriteBehind, CatchesUpGraduallyWhenTheAllowanceShrinks) {
+    WriteBehind<Numbered> behind;
+    for (int i = 0; i < 10; ++i) due_after(behind, i, 10 * kMiB);
+    for (int i = 0; i < 10; ++i) EXPECT_EQ(due_after(behind, 10 + i, 0), (std::vector{2 * i, 2 * i + 1}));
+    EXPECT_EQ(due_after(behind, 20, 0), std::vector{20});
+}
+
+TEST(WriteBehind, AllowsTheLesserOfTheKernelsThresholdAndATenthOfTheCache) {
+    EXPECT_EQ(unwritten_bytes_allowed(2000, 0), 2000U);
+    EXPECT_EQ(unwritten_bytes_allowed(2000, 700), 70U);
+    EXPECT_EQ(unwritten_bytes_allowed(2000, 90'000), 2000U);
+}
+
 TEST(FilePages, WrittenBytesAreHandedOverInStretches) {
     FilePages pages;
     constexpr uint64_t kBlock = FilePages::kStretchAlignBytes;
