@@ -265,7 +265,21 @@ bool Connection::is_long_slice(const ChainPiece& piece) const {
     return piece.is_file() && piece.file.size >= sendfile_bytes_min_ && piece.file.file->descriptor() >= 0;
 }
 
+// Each sendfile ends with a packet of its own, and each packet may wake the peer. A Fetch answer has a slice
+// for every partition, so the socket is corked while they are sent.
 Connection::Sent Connection::send_output() {
+    const auto is_sent_as_file = [this](const ChainPiece& piece) { return is_long_slice(piece); };
+    if (stream_->is_encrypted() ||
+        std::none_of(output_.begin() + static_cast<ptrdiff_t>(output_at_), output_.end(), is_sent_as_file)) {
+        return send_pieces();
+    }
+    stream_->cork(true);
+    const Sent result = send_pieces();
+    stream_->cork(false);
+    return result;
+}
+
+Connection::Sent Connection::send_pieces() {
     while (output_at_ < output_.size()) {
         const ChainPiece& piece = output_[output_at_];
         const Sent result = !is_long_slice(piece)    ? send_memory()

@@ -107,6 +107,7 @@ class Connection final : public SocketHandler {
     Sent after_sending(const transport::Stream::Moved& moved);
     bool is_long_slice(const ChainPiece& piece) const;
     Sent send_output();
+    Sent send_pieces();
     Sent send_memory();
     Sent send_file(const ChainPiece& piece);
     Sent send_sealed_file(const ChainPiece& piece);

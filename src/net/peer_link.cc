@@ -4,6 +4,7 @@
 #include <sys/epoll.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <cstring>
 #include <utility>
@@ -21,8 +22,8 @@ constexpr Duration kProblemInterval = seconds(10);
 constexpr Duration kBackOffFirst = milliseconds(50);    // reconnect.backoff.ms
 constexpr Duration kBackOffMost = milliseconds(1'000);  // reconnect.backoff.max.ms
 constexpr size_t kPrefixBytes = 4;
-constexpr size_t kReceiveStep = 64U << 10;
-constexpr size_t kKeptReceiveBytes = 1U << 20;  // a larger receive buffer is given back when idle
+// The start of an answer is copied from a buffer of this size; the rest is received in place.
+constexpr size_t kReceiveBytes = 16U << 10;
 constexpr size_t kAnswerBytesMax = 256U << 20;
 constexpr size_t kRequestsMax = 10'000;
 constexpr int32_t kTlsAlertStart = 0x1503;  // record type and major version
@@ -174,7 +175,8 @@ void PeerLink::on_socket(uint32_t events) {
         events |= EPOLLIN;  // bytes may have come with the end of the handshake
     }
     if (!send_some()) return;
-    if ((events & (EPOLLIN | EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0) receive_some();
+    const bool peer_ended = (events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0;
+    if (peer_ended || (events & EPOLLIN) != 0) receive_some(peer_ended);
 }
 
 void PeerLink::on_connected() {
@@ -187,9 +189,7 @@ void PeerLink::on_connected() {
 
 /// Who only looks keeps no connection: listeners with logins end those that do not log in.
 void PeerLink::hang_up() {
-    loop_.forget_socket(stream_.descriptor());
-    stream_.close();
-    received_filled_ = 0;
+    close_stream();
     state_ = State::Idle;
 }
 
@@ -316,32 +316,43 @@ bool PeerLink::send_some() {
     return flush();
 }
 
-bool PeerLink::receive_some() {
+// `peer_ended`: the end of the stream is there already, and raises no further event.
+void PeerLink::receive_some(bool peer_ended) {
     const std::shared_ptr<PeerLink> alive = shared_from_this();
+    if (received_.empty()) received_ = Buffer::allocate(kReceiveBytes);
     for (;;) {
-        if (received_.size() - received_filled_ < kReceiveStep) {
-            received_.resize(received_filled_ + std::max(kReceiveStep, received_filled_));
-        }
-        const iovec room{received_.data() + received_filled_, received_.size() - received_filled_};
-        const transport::Stream::Moved moved = stream_.read(&room, 1);
+        const size_t missing = answer_.size() - answer_filled_;
+        const std::array<iovec, 2> room{{{answer_.mutable_data() + answer_filled_, missing},
+                                         {received_.mutable_data() + received_filled_,
+                                          received_.size() - received_filled_}}};
+        const size_t skip = missing == 0 ? 1 : 0;
+        const transport::Stream::Moved moved = stream_.read(room.data() + skip, room.size() - skip);
+        const bool drained = moved.state == transport::StreamState::Blocked;
         if (moved.bytes > 0) {
-            received_filled_ += moved.bytes;
-            if (!take_answers()) return false;
-            if (login_due() && !send_some()) return false;
+            answer_filled_ += std::min(moved.bytes, missing);
+            received_filled_ += moved.bytes - std::min(moved.bytes, missing);
+            if (!take_answers()) return;
+            if (login_due() && !send_some()) return;
+            if (drained && !peer_ended) return;
             continue;
         }
-        if (moved.state == transport::StreamState::Blocked) return true;
-        lose(Errc::Disconnected, moved.state == transport::StreamState::Ended
-                                     ? name() + " closed the connection"
-                                     : "receive from " + name() + ": " + stream_.problem());
-        return false;
+        if (drained) return;
+        return lose(Errc::Disconnected, moved.state == transport::StreamState::Ended
+                                            ? name() + " closed the connection"
+                                            : "receive from " + name() + ": " + stream_.problem());
     }
 }
 
 // Gives every complete answer to its request. False when the connection was lost meanwhile.
 bool PeerLink::take_answers() {
     size_t at = 0;
-    while (received_filled_ - at >= kPrefixBytes) {
+    for (;;) {
+        if (!answer_.empty()) {
+            if (answer_filled_ < answer_.size()) break;
+            answer_filled_ = 0;
+            if (!take_answer(std::exchange(answer_, {}))) return false;
+        }
+        if (received_filled_ - at < kPrefixBytes) break;
         const int32_t size = load_big<int32_t>(received_.data() + at);
         if (size < 4 || static_cast<size_t>(size) > kAnswerBytesMax) {
             if (size >> 16 == kTlsAlertStart) {
@@ -351,32 +362,14 @@ bool PeerLink::take_answers() {
             lose(Errc::Corrupt, name() + " sent an answer of " + std::to_string(size) + " bytes");
             return false;
         }
-        const size_t bytes = static_cast<size_t>(size);
-        if (received_filled_ - at - kPrefixBytes < bytes) break;
-        const uint8_t* answer = received_.data() + at + kPrefixBytes;
-        if (login_) {
-            at += kPrefixBytes + bytes;
-            if (!on_login_answer(Buffer::copy_of(ByteView(answer, bytes)))) return false;
-            continue;
-        }
-        if (sent_count_ == 0 || load_big<int32_t>(answer) != requests_.front().correlation_id) {
-            lose(Errc::Corrupt, name() + " answered what was not asked");
-            return false;
-        }
-        Buffer frame = Buffer::copy_of(ByteView(answer, bytes));
-        at += kPrefixBytes + bytes;
-        back_off_ = kBackOffFirst;
-        Request request = std::move(requests_.front());
-        requests_.pop_front();
-        sent_count_ -= 1;
-        request.done(std::move(frame));
+        at += kPrefixBytes;
+        answer_ = Buffer::allocate(static_cast<size_t>(size));
+        answer_filled_ = std::min(answer_.size(), received_filled_ - at);
+        std::memcpy(answer_.mutable_data(), received_.data() + at, answer_filled_);
+        at += answer_filled_;
     }
     received_filled_ -= at;
-    std::memmove(received_.data(), received_.data() + at, received_filled_);
-    if (received_filled_ == 0 && received_.size() > kKeptReceiveBytes) {
-        received_.clear();
-        received_.shrink_to_fit();
-    }
+    std::memmove(received_.mutable_data(), received_.data() + at, received_filled_);
     if (address_.purpose == env::PeerPurpose::BrokerLook && requests_.empty()) {
         hang_up();
         return false;
@@ -384,14 +377,35 @@ bool PeerLink::take_answers() {
     return true;
 }
 
+// False when the connection was lost.
+bool PeerLink::take_answer(Buffer answer) {
+    if (login_) return on_login_answer(answer);
+    if (sent_count_ == 0 || load_big<int32_t>(answer.data()) != requests_.front().correlation_id) {
+        lose(Errc::Corrupt, name() + " answered what was not asked");
+        return false;
+    }
+    back_off_ = kBackOffFirst;
+    Request request = std::move(requests_.front());
+    requests_.pop_front();
+    sent_count_ -= 1;
+    request.done(std::move(answer));
+    return stream_.is_open();  // the caller may have disconnected
+}
+
+void PeerLink::close_stream() {
+    loop_.forget_socket(stream_.descriptor());
+    stream_.close();
+    received_filled_ = 0;
+    answer_ = Buffer();
+    answer_filled_ = 0;
+}
+
 // Ends the connection, fails all its requests, and waits a little before the next try.
 void PeerLink::lose(Errc errc, const std::string& why) {
     const std::shared_ptr<PeerLink> alive = shared_from_this();
     // With TLS 1.3 a refused certificate shows only at the first read or write.
     if (stream_.is_open() && stream_.problem().starts_with("TLS handshake: ")) say_problem(why);
-    loop_.forget_socket(stream_.descriptor());
-    stream_.close();
-    received_filled_ = 0;
+    close_stream();
     sent_count_ = 0;
     login_.reset();
     login_bytes_ = Buffer();

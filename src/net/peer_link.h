@@ -58,8 +58,10 @@ class PeerLink final : public SocketHandler, public std::enable_shared_from_this
     bool flush();
     bool send_some();
     std::optional<size_t> send_bytes(const uint8_t* data, size_t size);
-    bool receive_some();
+    void receive_some(bool peer_ended);
     bool take_answers();
+    bool take_answer(Buffer answer);
+    void close_stream();
     void lose(Errc errc, const std::string& why);
     void reset(Errc errc, const std::string& why);
     void fail_requests(Errc errc, const std::string& why);
@@ -82,8 +84,10 @@ class PeerLink final : public SocketHandler, public std::enable_shared_from_this
     std::string system_congestion_;  // what a peer on another host gets back
     std::deque<Request> requests_;  // in order; the first sent_count_ are on their way
     size_t sent_count_ = 0;
-    std::vector<uint8_t> received_;
+    Buffer received_;  // bytes that belong to no answer yet
     size_t received_filled_ = 0;
+    Buffer answer_;  // the one that is arriving, without its size
+    size_t answer_filled_ = 0;
     env::TimerId deadline_timer_ = env::kNoTimer;
     Instant deadline_armed_ = Instant::never();
     env::TimerId back_off_timer_ = env::kNoTimer;

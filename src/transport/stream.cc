@@ -2,6 +2,7 @@
 #include "millrace/transport/stream.h"
 
 #include <arpa/inet.h>
+#include <netinet/tcp.h>
 #include <openssl/bio.h>
 #include <openssl/err.h>
 #include <openssl/ssl.h>
@@ -315,6 +316,11 @@ Stream::Moved Stream::send_file(int file, uint64_t offset, size_t bytes) {
     if (n > 0) return {static_cast<size_t>(n), StreamState::Open};
     if (n < 0 && would_block(errno)) return {0, StreamState::Blocked};
     return {0, fail(std::string("sendfile: ") + (n == 0 ? "end of file" : std::strerror(errno)))};
+}
+
+void Stream::cork(bool on) const {
+    const int value = on ? 1 : 0;
+    ::setsockopt(descriptor_, IPPROTO_TCP, TCP_CORK, &value, sizeof value);
 }
 
 StreamState Stream::flush() {

@@ -366,6 +366,8 @@ Stream::Moved Stream::send_file(int file, uint64_t offset, size_t bytes) {
     return {0, socket.error() != 0 ? fail(std::strerror(socket.error())) : StreamState::Blocked};
 }
 
+void Stream::cork(bool /*on*/) const {}
+
 StreamState Stream::flush() {
     if (sealed_sent_ == sealed_.size()) return StreamState::Open;
     sim::Socket& socket = *Sockets::here().find(descriptor_);

@@ -64,6 +64,8 @@ class Stream {
     Moved write(const iovec* parts, size_t count, bool more = false);
     /// Without TLS only.
     Moved send_file(int file, uint64_t offset, size_t bytes);
+    /// While it is on, only full packets leave (TCP_CORK).
+    void cork(bool on) const;
     /// Open when everything that write() took has left.
     StreamState flush();
 

@@ -891,16 +891,61 @@ TEST_F(ServerTest, PeersTimeOutAndReportRefusedConnections) {
     EXPECT_EQ(refused.get_future().get(), Errc::Disconnected);
 }
 
-/// A peer that takes the connection and says nothing would otherwise hold the link for ever.
-TEST(PeerLink, GivesUpAPeerThatIsSilentInItsHandshake) {
-    const int silent = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    sockaddr_in address{};
+int listen_on_loopback(sockaddr_in& address) {
+    const int listener = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     address.sin_family = AF_INET;
     address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
     socklen_t size = sizeof address;
-    ASSERT_EQ(::bind(silent, reinterpret_cast<sockaddr*>(&address), size), 0);
-    ASSERT_EQ(::listen(silent, 1), 0);
-    ASSERT_EQ(::getsockname(silent, reinterpret_cast<sockaddr*>(&address), &size), 0);
+    EXPECT_EQ(::bind(listener, reinterpret_cast<sockaddr*>(&address), size), 0);
+    EXPECT_EQ(::listen(listener, 1), 0);
+    EXPECT_EQ(::getsockname(listener, reinterpret_cast<sockaddr*>(&address), &size), 0);
+    return listener;
+}
+
+TEST(PeerLink, TakesAnswersOfAnySizeAndTheEndBehindThem) {
+    // Around the size of the link's own buffer, so that a size prefix is split too.
+    const std::vector<size_t> sizes{16'378, 4, 16'380, 3'000'000, 5, 16'384, 70'000, 9};
+    std::vector<std::string> answers;
+    std::string stream;
+    for (const size_t size : sizes) {
+        std::string answer(size + 4, '\0');
+        for (size_t i = 0; i < answer.size(); ++i) answer[i] = static_cast<char>(i % 251);
+        store_big(reinterpret_cast<uint8_t*>(answer.data()), static_cast<int32_t>(size));
+        store_big(reinterpret_cast<uint8_t*>(answer.data()) + 4, static_cast<int32_t>(answers.size()));
+        stream += answer;
+        answers.push_back(answer.substr(4));
+    }
+    sockaddr_in address{};
+    const int listener = listen_on_loopback(address);
+    Runtime runtime(RuntimeOptions{});
+    std::thread thread([&] { runtime.run({}); });
+    std::vector<std::promise<Result<Buffer>>> results(sizes.size() + 1);
+    runtime.loop(ShardId{0}).post_from_any_thread([&] {
+        for (size_t i = 0; i < results.size(); ++i) {
+            const Buffer frame = Buffer::copy_of(request(kMetadata, static_cast<int32_t>(i)).substr(4));
+            runtime.env(ShardId{0}).peers.send({"127.0.0.1", ntohs(address.sin_port)}, BufferChain(frame), seconds(60),
+                                               [&, i](Result<Buffer> r) { results[i].set_value(std::move(r)); });
+        }
+    });
+    const int taken = ::accept(listener, nullptr, nullptr);
+    std::string asked(results.size() * request(kMetadata, 0).size(), '\0');
+    EXPECT_EQ(::recv(taken, asked.data(), asked.size(), MSG_WAITALL), static_cast<ssize_t>(asked.size()));
+    EXPECT_EQ(::send(taken, stream.data(), stream.size(), MSG_NOSIGNAL), static_cast<ssize_t>(stream.size()));
+    ::close(taken);
+    for (size_t i = 0; i < answers.size(); ++i) {
+        const Result<Buffer> got = results[i].get_future().get();
+        EXPECT_TRUE(got.ok() && got->text() == answers[i]) << i;
+    }
+    EXPECT_EQ(results.back().get_future().get().status().errc(), Errc::Disconnected);
+    runtime.stop();
+    thread.join();
+    ::close(listener);
+}
+
+/// A peer that takes the connection and says nothing would otherwise hold the link for ever.
+TEST(PeerLink, GivesUpAPeerThatIsSilentInItsHandshake) {
+    sockaddr_in address{};
+    const int silent = listen_on_loopback(address);
 
     const auto authority = transport::make_authority("test", {std::time(nullptr), 2});
     ASSERT_TRUE(authority.ok());
