@@ -9,7 +9,8 @@ add_test(NAME unity_test COMMAND Python3::Interpreter
          "${CMAKE_CURRENT_SOURCE_DIR}/unit/dev/unity_test.py")
 add_test(NAME checks_test COMMAND Python3::Interpreter
          "${CMAKE_CURRENT_SOURCE_DIR}/unit/dev/checks_test.py")
-set_tests_properties(tidy tidy_test unity_test checks_test file_map PROPERTIES LABELS "quick" TIMEOUT 30)
+add_test(NAME bench_test COMMAND Python3::Interpreter "${CMAKE_CURRENT_SOURCE_DIR}/unit/dev/bench_test.py")
+set_tests_properties(tidy tidy_test unity_test checks_test bench_test file_map PROPERTIES LABELS "quick" TIMEOUT 30)
 
 if(MILLRACE_FUZZ)
     return()

@@ -14,7 +14,8 @@ find_package(OpenSSL REQUIRED)
 target_link_libraries(millrace_connect_load PRIVATE millrace_wire millrace_record millrace_security OpenSSL::Crypto)
 
 # Groups, offsets and transactions against any broker (dev bench).
-add_executable(millrace_group_load group_load.cc group_members.cc load_client.cc txn_load.cc frames.cc)
+add_executable(millrace_group_load group_load.cc group_members.cc load_client.cc txn_load.cc pipeline_load.cc
+               frames.cc)
 target_include_directories(millrace_group_load PRIVATE "${CMAKE_SOURCE_DIR}/tests")
 target_link_libraries(millrace_group_load PRIVATE millrace_wire millrace_record)
 

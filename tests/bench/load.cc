@@ -1,4 +1,4 @@
-// tests/bench/load.cc: raw load for any Kafka broker: batch replay, raw fetch, latency, canary.
+// tests/bench/load.cc: raw load for any Kafka broker: batch replay, raw fetch, latency.
 //
 // Client libraries cost more than the broker does, so this one sends batches that were encoded and
 // checksummed beforehand over K connections with D requests in flight each, and reads answers
@@ -9,7 +9,6 @@
 //   load fetch    --port P --topic T --partitions N --connections K --max-bytes B --mebibytes M
 //   load latency  --port P --topic T --rate R --seconds S   (open loop: from the planned send time)
 //                 --sleep 1   (between records, also where spinning is more exact: the core is needed)
-//   load canary   --connections K --depth D --batch-bytes B --mebibytes M   (bare sender/receiver)
 //   load touch    --mebibytes M   (makes the host give the guest its memory back, then frees it)
 // With --seconds S, produce and fetch spread their bytes over that time.
 // With --ca FILE, produce and fetch speak TLS to a broker whose certificate that one signed.
@@ -485,74 +484,6 @@ void run_latency(const Options& options) {
     std::printf("{\"sent_late_p99_us\":%.1f}\n", late.micros(0.99));
 }
 
-/// The physical limit of a shape on this machine: bytes in, 40 bytes back, nothing else done.
-void run_canary(const Options& options) {
-    const int listener = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    sockaddr_in address{};
-    address.sin_family = AF_INET;
-    address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    socklen_t length = sizeof address;
-    if (::bind(listener, reinterpret_cast<sockaddr*>(&address), length) != 0) die("bind");
-    ::listen(listener, 64);
-    ::getsockname(listener, reinterpret_cast<sockaddr*>(&address), &length);
-    const auto connections = static_cast<size_t>(options.number("connections", 8));
-    Options sized = options;
-    Rng rng(1);
-    const std::vector<uint8_t> frame = produce_frame(options, make_batch(options, rng), 0);
-    const pid_t server = ::fork();
-    if (server == 0) {
-        const int poll = ::epoll_create1(0);
-        std::vector<size_t> have(connections, 0);
-        std::vector<int> fds;
-        for (size_t i = 0; i < connections; ++i) {
-            const int fd = ::accept(listener, nullptr, nullptr);
-            ::setsockopt(fd, IPPROTO_TCP, TCP_CONGESTION, "cubic", 5);
-            const int on = 1;
-            ::setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-            ::fcntl(fd, F_SETFL, ::fcntl(fd, F_GETFL) | O_NONBLOCK);
-            epoll_event event{};
-            event.events = EPOLLIN;
-            event.data.u64 = i;
-            ::epoll_ctl(poll, EPOLL_CTL_ADD, fd, &event);
-            fds.push_back(fd);
-        }
-        std::vector<uint8_t> room(256 << 10);
-        uint8_t answer[40] = {0, 0, 0, 36};
-        epoll_event events[64];
-        while (true) {
-            const int count = ::epoll_wait(poll, events, 64, -1);
-            for (int i = 0; i < count; ++i) {
-                const size_t index = events[i].data.u64;
-                const ssize_t got = ::recv(fds[index], room.data(), room.size(), 0);
-                if (got == 0) ::_exit(0);
-                if (got < 0) continue;
-                have[index] += static_cast<size_t>(got);
-                while (have[index] >= frame.size()) {
-                    have[index] -= frame.size();
-                    if (::send(fds[index], answer, sizeof answer, MSG_NOSIGNAL) < 0) ::_exit(0);
-                }
-            }
-        }
-    }
-    ::close(listener);
-    const double payload = static_cast<double>(frame.size());
-    const auto requests = static_cast<uint64_t>(
-        static_cast<double>(options.number("mebibytes", 512) << 20) / payload);
-    {
-        ClosedLoop loop({{ntohs(address.sin_port), {frame}}}, connections,
-                        static_cast<size_t>(options.number("depth", 5)), false);
-        const double seconds = loop.run(requests);
-        print(options, seconds, requests, payload * static_cast<double>(requests),
-              loop.histogram(), 0);
-    }
-    ::kill(server, SIGKILL);
-    rusage usage{};
-    ::wait4(server, nullptr, 0, &usage);
-    std::printf("{\"server_cpu_s\":%.3f}\n",
-                static_cast<double>(usage.ru_utime.tv_sec + usage.ru_stime.tv_sec) +
-                    static_cast<double>(usage.ru_utime.tv_usec + usage.ru_stime.tv_usec) / 1e6);
-}
-
 /// A hypervisor that takes free pages back makes the first touch of a page twenty times dearer than
 /// the second: whoever comes next finds M mebibytes that are there.
 void run_touch(const Options& options) {
@@ -579,12 +510,10 @@ int run(int argc, char** argv) {
         run_fetch(options);
     } else if (options.mode == "latency") {
         run_latency(options);
-    } else if (options.mode == "canary") {
-        run_canary(options);
     } else if (options.mode == "touch") {
         run_touch(options);
     } else {
-        std::fprintf(stderr, "usage: load produce|fetch|latency|canary|touch [--option value ...]\n");
+        std::fprintf(stderr, "usage: load produce|fetch|latency|touch [--option value ...]\n");
         return 2;
     }
     return 0;

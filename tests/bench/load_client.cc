@@ -110,11 +110,11 @@ double Sample::quantile(double q) {
     return values_[static_cast<size_t>(std::floor(q * last + 0.5))];
 }
 
-Client::Client(int port, size_t connections) {
+Client::Client(const std::vector<int>& ports) {
     poll_ = ::epoll_create1(EPOLL_CLOEXEC);
-    peers_.resize(connections);
-    for (size_t i = 0; i < connections; ++i) {
-        peers_[i].fd = connect_to(port);
+    peers_.resize(ports.size());
+    for (size_t i = 0; i < ports.size(); ++i) {
+        peers_[i].fd = connect_to(ports[i]);
         epoll_event event{};
         event.events = EPOLLIN;
         event.data.u64 = i;
@@ -203,7 +203,6 @@ void Client::read(size_t index) {
 
 void Client::take(size_t index, const uint8_t* data, size_t size) {
     Peer& peer = peers_[index];
-    received_ += size;
     while (size > 0) {
         if (peer.in.size() < 4) {
             const size_t step = std::min(4 - peer.in.size(), size);
@@ -215,9 +214,7 @@ void Client::take(size_t index, const uint8_t* data, size_t size) {
             continue;
         }
         const size_t step = std::min(size, peer.left);
-        const size_t have = peer.in.size() - 4;
-        const size_t keep = have < keep_max_ ? std::min(step, keep_max_ - have) : 0;
-        peer.in.insert(peer.in.end(), data, data + keep);
+        peer.in.insert(peer.in.end(), data, data + step);
         data += step;
         size -= step;
         peer.left -= step;

@@ -52,7 +52,9 @@ class Sample {
 class Client {
   public:
     using Answer = std::function<void(wire::Reader&)>;
-    Client(int port, size_t connections);
+    /// One connection to each of the ports.
+    explicit Client(const std::vector<int>& ports);
+    Client(int port, size_t connections) : Client(std::vector<int>(connections, port)) {}
 
     template <class Request>
     void ask(size_t connection, int16_t version, const Request& request, Answer then) {
@@ -71,9 +73,6 @@ class Client {
     void after(int64_t nanos, std::function<void()> then);
     size_t in_flight(size_t connection) const { return peers_[connection].waiting.size(); }
     size_t connections() const { return peers_.size(); }
-    uint64_t received() const { return received_; }
-    /// What an answer has beyond that is thrown away unread (Fetch).
-    void keep_at_most(size_t bytes) { keep_max_ = bytes; }
 
   private:
     struct Waiting {
@@ -106,13 +105,12 @@ class Client {
     std::vector<size_t> dirty_;
     std::vector<Timer> timers_;  // a heap, soonest first
     std::vector<uint8_t> room_ = std::vector<uint8_t>(256 << 10);
-    size_t keep_max_ = SIZE_MAX;
-    uint64_t received_ = 0;
 };
 
 /// Asks until the coordinator of `key` (0: group, 1: transaction) answers without an error.
 void await_coordinator(Client& client, const std::string& key, int8_t type);
 
 void run_txn(const Options& options);
+void run_pipeline(const Options& options);
 
 }  // namespace millrace::bench

@@ -23,8 +23,6 @@ COUNTS = pathlib.Path(__file__).with_suffix(".json")
 MEASURED = "millrace::bench::(anonymous namespace)::measured*"
 REQUESTS = 2000
 SKIPPED = 77
-# PERFORMANCE.md compares them; a bound may be older
-TOGETHER = ("produce1k", "produce1k_away", "produce16k", "produce_lz4", "produce_zstd", "fetch1m")
 # name: mode and options of path_bench
 CASES = {
     "produce1k": ["produce", "--batch-bytes", "1024", "--record-bytes", "1024"],
@@ -99,8 +97,6 @@ def main():
         print(f"{name:17} {now:9,.0f} instructions a request"
               + (f", {change:+.1f} % against {before:,}" if before else ""), flush=True)
         counts[name] = now
-        if options.renew and name in TOGETHER:
-            known["measured_together"][name] = round(now)
         if options.renew or before is None:
             known["instructions_per_request"][name] = round(now)
         elif change > known["tolerance_percent"]:

@@ -283,11 +283,10 @@ def command_fuzz(options):
 
 def command_bench(options):
     packages.ensure("build", "test", say=say)
-    run([ROOT / "tools/dev/kafka", "prepare"], "Apache Kafka")
-    folder = build("release", ["millrace", "millrace_load", "millrace_group_load", "millrace_connect_load",
-                               "millrace_path_bench"])
-    run([sys.executable, ROOT / "tools/dev/bench.py", "--build", folder,
-         *options.arguments], "bench")
+    if "guard" not in options.arguments:
+        run([ROOT / "tools/dev/kafka", "prepare"], "Apache Kafka")
+    folder = build("release", ["millrace", "millrace_load", "millrace_group_load", "millrace_connect_load"])
+    run([sys.executable, ROOT / "tools/dev/bench.py", "--build", folder, *options.arguments], "bench", cwd=None)
 
 
 def command_chaos(options):
@@ -452,7 +451,7 @@ def parser():
     fuzz = add("fuzz", command_fuzz, "libFuzzer over every decoder, or over those named")
     fuzz.add_argument("seconds", nargs="?", type=int, default=60)
     fuzz.add_argument("names", nargs="*")
-    add("bench", command_bench, "Millrace and Apache Kafka side by side: `dev bench [NAME...] [--rounds N] [--scale X]`")
+    add("bench", command_bench, "Millrace beside Apache Kafka: `dev bench [ROW...]`; beside another build: `dev bench guard BINARY`")
     add("chaos", command_chaos, "kill -9, SIGSTOP and cut links under load, then count: "
         "`dev chaos [KILLS] [--seed N]`")
     add("races", command_races, "a node of several shards under load, watched by ThreadSanitizer").add_argument(
