@@ -69,7 +69,7 @@ class Pipeline {
             for (size_t i = 0; i < std::min(consumers, partitions.size()); ++i) {
                 consumers_.push_back({add_connection(port), {}});
                 for (size_t at = i; at < partitions.size(); at += consumers)
-                    consumers_.back().offsets[partitions[at]] = 0;
+                    consumers_.back().offsets[partitions[at]] = options.number("start-offset", 0);
             }
         }
         bytes_wanted_ = static_cast<uint64_t>(options.number("mebibytes", 512)) << 20;

@@ -32,15 +32,16 @@ import harness  # noqa: E402
 import wire  # noqa: E402
 
 GIB = 1 << 30
-HEAP = ("-Xms1g -Xmx1g -XX:+UseG1GC -XX:MaxGCPauseMillis=20 -XX:InitiatingHeapOccupancyPercent=35 "
-        "-XX:+ExplicitGCInvokesConcurrent")
-SETTINGS = {"log.segment.bytes": "1073741824", "log.segment.delete.delay.ms": "200"}
+JVM = ("-Xms{heap} -Xmx{heap} -XX:+UseG1GC -XX:MaxGCPauseMillis=20 -XX:InitiatingHeapOccupancyPercent=35 "
+       "-XX:+ExplicitGCInvokesConcurrent")
+SETTINGS = {"log.segment.bytes": "1073741824", "log.segment.delete.delay.ms": "200",
+            "offsets.topic.num.partitions": "50", "transaction.state.log.num.partitions": "50"}
 # Kafka is warmed in steps of so much load, until two steps in a row are no faster than the best one before.
 WARM_STEP_SECONDS = 4
 WARM_GAIN_MAX = 1.05
 WARM_STEPS_MAX = 40
 NEW_JVM_SECONDS = 60  # of load, before the first row of a broker
-MODULES = {"node": bench_node, "disk": bench_disk, "security": bench_security, "groups": bench_groups,
+MODULES = {"node": bench_node, "groups": bench_groups, "disk": bench_disk, "security": bench_security,
            "cluster": bench_cluster}
 SECTIONS = {name: section for section, module in MODULES.items() for name in module.ROWS}
 TEXTS = {name: text for module in MODULES.values() for name, text in module.ROWS.items()}
@@ -86,8 +87,8 @@ class Bench:
 
     # --- brokers
 
-    def new(self, kind, heap=HEAP, **settings):
-        os.environ["KAFKA_HEAP"] = heap
+    def new(self, kind, heap="1g", **settings):
+        os.environ["KAFKA_HEAP"] = JVM.format(heap=heap)
         world = self.worlds[kind]
         broker = harness.Broker(world, kind, f"{kind}-{len(world.brokers)}", {**SETTINGS, **settings})
         world.brokers.append(broker)
@@ -181,8 +182,8 @@ class Bench:
             work(broker)
             return
         rates = []
-        while len(rates) < WARM_STEPS_MAX and not (
-                stopped_rising(rates) and self.warmed_seconds[broker] >= NEW_JVM_SECONDS):
+        while not stopped_rising(rates) or self.warmed_seconds[broker] < NEW_JVM_SECONDS:
+            harness.check(len(rates) < WARM_STEPS_MAX, f"Kafka's rate is still rising: {rates}")
             step = collections.Counter()
             while step["seconds"] < WARM_STEP_SECONDS:
                 result = work(broker)
@@ -217,15 +218,21 @@ class Bench:
         self.say(f"{name}: {time.monotonic() - started:.0f} s")
         return row
 
+    def result(self):
+        return {"setup": bench_setup.describe(self.options.build / "millrace", harness.KAFKA, self.scale),
+                "rows": self.rows}
+
     def run(self, names):
         """Rows that could not be measured; one failure does not take the others along."""
         failed = []
         for name in names:
             try:
                 self.measure(name)
-            except (harness.Failure, wire.Closed, OSError) as failure:
+                if self.options.save:
+                    bench_page.save(self.result(), list(TEXTS))
+            except Exception as failure:
                 failed.append(name)
-                print(f"\n{name}: not measured: {failure}", file=sys.stderr, flush=True)
+                print(f"\n{name}: not measured: {failure!r}", file=sys.stderr, flush=True)
                 for broker in (broker for world in self.worlds.values() for broker in world.brokers):
                     if broker.process is not None and not broker.alive():
                         print(f"---- {broker.kind} ended ----\n{broker.tail()}", file=sys.stderr)
@@ -263,15 +270,13 @@ def parse_options():
     return options
 
 
-def report(options, rows):
-    run = {"setup": bench_setup.describe(options.build / "millrace", harness.KAFKA, options.scale), "rows": rows}
+def report(options, run):
+    rows = run["rows"]
     if options.output == "json":
         print(json.dumps(run, indent=1))
     elif options.output == "markdown":
         print(*(bench_page.section_table(run, section) for section in dict.fromkeys(row["section"] for row in rows)),
               sep="\n")
-    if options.save:
-        bench_page.save(run, list(TEXTS))
 
 
 def main():
@@ -288,7 +293,7 @@ def main():
         failed = bench.run([name for name in TEXTS if name in (options.names or TEXTS)])
     finally:
         bench.close()
-    report(options, bench.rows)
+    report(options, bench.result())
     if failed:
         sys.exit(f"bench: not measured: {' '.join(failed)}")
 

@@ -19,7 +19,7 @@ SETTINGS = {"default.replication.factor": "3", "min.insync.replicas": "2"}
 ROWS = {
     "rf3": "1 GiB of 16 KiB batches, 9 × 5",
     "pipeline": "512 MiB from 50 keyed producers into 288 partitions, read by 4 consumers",
-    "rf3-latency": "end to end, 1,000 records/s",
+    "rf3-latency": "end to end, 200 records/s",
     "leader-kill": "kill -9 of a leader, until the next acknowledgement",
 }
 directory_ids = importlib.import_module("0012_cluster").DIRECTORY_IDS
@@ -120,9 +120,15 @@ class Rows:
             lambda c: (c.create_topic(name, partitions, replication_factor=NODES)[0],)), f"create {name}")[0]
         harness.check(error in (0, 36), f"create {name} on {cluster.kind}: {error}")
         cluster.wait_for_isr(name, partitions)
-        for partition, port in enumerate(cluster.leaders(name)):  # Metadata knows it before the leader does
-            with wire.Connection(port) as connection:
-                harness.wait_for(lambda: connection.list_offset(name, partition)[0] == 0, f"{name}-{partition} to be led")
+        leaders = cluster.leaders(name)
+        for port in set(leaders):
+            led = [partition for partition, leader in enumerate(leaders) if leader == port]
+            with wire.Connection(port, timeout=60) as connection:
+                for partition in led:  # Metadata knows it before the leader does
+                    harness.wait_for(lambda p=partition: connection.list_offset(name, p)[0] == 0, f"{name} to be led")
+                # Followers are listed as in sync before they fetch. One record each, acknowledged by all, shows it.
+                errors = connection.produce_many(name, wire.batch([b"x"]), led)
+                harness.check_equal(set(errors.values()), {0}, f"the first records of {name} on {cluster.kind}")
         return name
 
     def in_new_topic(self, partitions, mebibytes, load):
@@ -147,12 +153,13 @@ class Rows:
     def pipeline(self):
         mebibytes = self.bench.mib(512)
         measure = self.in_new_topic(PIPELINE_PARTITIONS, mebibytes, lambda topic, leaders: self.bench.load(
-            "pipeline", None, "group_load", topic=topic, mebibytes=mebibytes, leaders=leaders))
+            "pipeline", None, "group_load", topic=topic, mebibytes=mebibytes, leaders=leaders, **{"start-offset": 1}))
         return self.bench.compare(self.clusters(), measure), THROUGHPUT
 
     def latency(self):
+        """Kafka serves one request of a connection at a time; at a higher rate its queue would be measured."""
         measure = self.in_new_topic(1, 0, lambda topic, leader: self.bench.load(
-            "latency", None, port=leader, topic=topic, partitions=1, rate=1000, seconds=4, acks=-1))
+            "latency", None, port=leader, topic=topic, partitions=1, rate=200, seconds=5, acks=-1))
         return self.bench.compare(self.clusters(), measure, 3, paced=True), (P50, P99)
 
     @staticmethod

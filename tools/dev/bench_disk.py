@@ -99,7 +99,7 @@ class Rows:
         """Each broker has the whole limit."""
         stack = contextlib.ExitStack()
         self.bench.worlds[kind].at_end(stack.close)
-        broker = self.bench.new(kind, heap="-Xms512m -Xmx512m").format()
+        broker = self.bench.new(kind, heap="512m").format()
         members = stack.enter_context(memory_limit(broker.name, LIMIT_BYTES)) / "cgroup.procs"
         stack.callback(self.bench.drop, broker)
         broker.start(limits=lambda: members.write_text(str(os.getpid())))

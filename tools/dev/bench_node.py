@@ -22,6 +22,8 @@ BATCHES_16K = {"batch-bytes": 16384, "connections": 8, "depth": 5}
 ONE_RECORD = {"batch-bytes": 1024, "record-bytes": 1024, "connections": 64, "depth": 1}
 LARGE = {"batch-bytes": 1000000, "connections": 8, "depth": 2}
 ROWS = {
+    "start": "process start to first acknowledgement",
+    "partitions": "20,000 partitions",
     "memory": "resident memory",
     "16k": "2 GiB of 16 KiB batches, 8 connections × 5 in flight",
     "1m": "2 GiB of 1 MB requests, 8 × 2",
@@ -32,8 +34,6 @@ ROWS = {
     "java": "two `kafka-producer-perf-test`, 1 KiB records",
     "fetch": "1 MiB fetches from the page cache, 2 × 1",
     "latency": "end to end, 1,000 records/s",
-    "start": "process start to first acknowledgement",
-    "partitions": "20,000 partitions",
 }
 Result = dict[str, float]
 Measured = tuple[dict[str, list[Result]], tuple[Figure, ...]]
