@@ -87,6 +87,7 @@ Status Partition::become_leader(const metadata::PartitionImage& image) {
     leader_epoch_ = image.leader_epoch;
     partition_epoch_ = image.partition_epoch;
     leader_id_ = image.leader;
+    unsynced_from_ = kNoOffset;
     if (Status status = log_->assign_leader_epoch(leader_epoch_, log_->log_end_offset());
         !status.ok()) {
         fail(status);

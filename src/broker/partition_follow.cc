@@ -42,7 +42,9 @@ std::optional<NodeId> Partition::followed_leader() const {
 }
 
 replication::FetchPosition Partition::follow_position() const {
-    return {leader_epoch_, log_->written_end_offset(), log_->latest_epoch(), log_->log_start_offset()};
+    const Offset written = log_->written_end_offset();
+    const Offset end = unsynced_from_ == kNoOffset ? written : std::min(unsynced_from_, written);
+    return {leader_epoch_, end, log_->latest_epoch(), log_->log_start_offset()};
 }
 
 FollowResult Partition::cut_to(Offset offset, const char* why) {
@@ -115,6 +117,7 @@ FollowResult Partition::on_fetched(const replication::FetchPosition& asked,
     }
     // Also without room: what was deleted at the leader is deleted here.
     follow_marks(fetched);
+    if (!offline_ && !fetched.records.empty()) flush_copy();
     if (offline_) return FollowResult::Failed;
     if (result == FollowResult::Full) host_.on_no_room(*this);
     return result;

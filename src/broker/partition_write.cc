@@ -126,6 +126,7 @@ void Partition::on_written() {
     } else {
         follow_watermark();
         if (alive && !offline_) follow_start();
+        if (alive && !offline_) flush_copy();
     }
     if (alive && !(turns_.empty() && after_write_.empty())) wake_writers();
 }
@@ -186,6 +187,17 @@ void Partition::start_flush() {
     log_->flush_async([this, alive = alive_.watch()](const Status& status) {
         if (alive) on_flushed(status);
     });
+}
+
+/// A follower's next fetch acknowledges its records. As in Kafka, a flush that is due comes first.
+void Partition::flush_copy() {
+    if (log_->deferred_bytes() > 0) return;  // the end of their write comes here again
+    if (log_->flush_due(host_.clock.wall())) {
+        if (unsynced_from_ == kNoOffset) unsynced_from_ = log_->recovery_point();
+        start_flush();
+    } else if (!flushing_) {
+        unsynced_from_ = kNoOffset;
+    }
 }
 
 void Partition::on_flushed(const Status& status) {

@@ -34,9 +34,9 @@ def slow_devices(world: World) -> collections.abc.Iterator[None]:
 
 
 @contextlib.contextmanager
-def standing_still(node: Broker) -> collections.abc.Iterator[collections.abc.Callable[[], bool]]:
-    """No write to slow-0 ends. Yields the question whether one waits."""
-    folder = os.open(node.data / "slow-0", os.O_RDONLY)
+def standing_still(node: Broker, topic: str = "slow") -> collections.abc.Iterator[collections.abc.Callable[[], bool]]:
+    """No write to slow-0 ends, or no sync of synced-0. Yields the question whether one waits."""
+    folder = os.open(node.data / f"{topic}-0", os.O_RDONLY)
     waiter = re.compile(rf"-> FLOCK .* {node.process.pid} \w+:\w+:{os.fstat(folder).st_ino} ")
     try:
         fcntl.flock(folder, fcntl.LOCK_EX)
@@ -45,8 +45,8 @@ def standing_still(node: Broker) -> collections.abc.Iterator[collections.abc.Cal
         os.close(folder)
 
 
-def produce_body(records: bytes, acks: int) -> bytes:
-    part = wire.array([wire.string("slow") + wire.array([struct.pack(">ii", 0, len(records)) + records])])
+def produce_body(records: bytes, acks: int, topic: str = "slow") -> bytes:
+    part = wire.array([wire.string(topic) + wire.array([struct.pack(">ii", 0, len(records)) + records])])
     return bytes(wire.nullable(None) + struct.pack(">hi", acks, 60000) + part)
 
 
@@ -140,6 +140,24 @@ def test_a_follower_claims_only_what_it_has_written(world: World) -> None:
             check(not has_answer(writer), "no answer to acks=all")
         check_equal(offset_of_answer(writer), end, "offset")
     cluster.wait_for_identical("slow", 1)
+
+
+def test_a_follower_syncs_before_it_acknowledges_with_flush_messages(world: World) -> None:
+    with slow_devices(world):
+        cluster = clusters.Cluster(world, log_flush_interval_messages=1)
+    cluster.assign("synced", "1:2:3")
+    cluster.wait_for_isr("synced", 3)
+    with wire.Connection(cluster.node(1).port) as writer, wire.Connection(cluster.node(1).port) as reader:
+        wait_for(lambda: writer.led("synced"), "a leader")
+        check_equal(writer.produce("synced", wire.batch([b"first"]), acks=-1)[0], 0, "error of a Produce")
+        for end, follower in ((1, cluster.node(2)), (2, cluster.node(3))):
+            with standing_still(follower, "synced") as a_sync_waits:
+                writer.request(wire.PRODUCE, 8, produce_body(wire.batch([b"waits"]), -1, "synced"))
+                wait_for(a_sync_waits, "the follower's sync")
+                check_equal(reader.fetch("synced", end)[:2], (0, end), "the high watermark, after a long poll")
+                check(not has_answer(writer), "no answer to acks=all")
+            check_equal(offset_of_answer(writer), end, "offset")
+    cluster.wait_for_identical("synced", 1)
 
 
 def test_java_sends_transactions_to_slow_nodes(world: World) -> None:

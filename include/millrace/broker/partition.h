@@ -222,8 +222,9 @@ class Partition {
     replication::FetchPosition follow_position() const;
     /// What the leader answered to a fetch at `asked`; stale answers change nothing.
     FollowResult on_fetched(const replication::FetchPosition& asked, FetchedRecords fetched);
-    /// The log's last batches are not in its file yet; follow_position() is before them.
-    bool is_writing() const { return !offline_ && log_->deferred_bytes() > 0; }
+    /// The log's last batches are not in its file yet, or a follower has to sync them; follow_position() is
+    /// before them.
+    bool is_writing() const { return !offline_ && (log_->deferred_bytes() > 0 || unsynced_from_ != kNoOffset); }
     /// Calls `done` once, when that is over, or the partition stops, or leads and has written; it may only take
     /// a note. REQUIRES: is_writing().
     void when_written(MoveFunction<void()> done);
@@ -295,6 +296,7 @@ class Partition {
     void release_written();
     void advance_to(Offset end);
     void start_flush();
+    void flush_copy();
     void on_flushed(const Status& status);
 
     void fail(const Status& status);
@@ -322,6 +324,7 @@ class Partition {
     bool giving_turns_ = false;
     Offset flush_target_ = kNoOffset;  // of the running flush
     LeaderEpoch flush_epoch_;          // and when it began
+    Offset unsynced_from_ = kNoOffset;  // while a follower's next fetch waits for a flush
     Offset told_end_ = kNoOffset;      // log end the leader machine knows
     uint64_t bytes_told_ = 0;          // size of the log when watchers were last told
     FetchWatchList watches_;
