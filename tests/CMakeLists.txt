@@ -1,8 +1,7 @@
-# tests/CMakeLists.txt: every test that is not a floor's unit test (tests/README.md lists the kinds).
+# tests/CMakeLists.txt: every test that is not a floor's unit test (docs/testing.md lists the kinds).
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 
 add_test(NAME tidy COMMAND Python3::Interpreter "${CMAKE_SOURCE_DIR}/tools/dev/tidy.py")
-add_test(NAME file_map COMMAND Python3::Interpreter "${CMAKE_SOURCE_DIR}/tools/dev/filemap.py")
 add_test(NAME tidy_test COMMAND Python3::Interpreter
          "${CMAKE_CURRENT_SOURCE_DIR}/unit/dev/tidy_test.py")
 add_test(NAME unity_test COMMAND Python3::Interpreter
@@ -10,7 +9,9 @@ add_test(NAME unity_test COMMAND Python3::Interpreter
 add_test(NAME checks_test COMMAND Python3::Interpreter
          "${CMAKE_CURRENT_SOURCE_DIR}/unit/dev/checks_test.py")
 add_test(NAME bench_test COMMAND Python3::Interpreter "${CMAKE_CURRENT_SOURCE_DIR}/unit/dev/bench_test.py")
-set_tests_properties(tidy tidy_test unity_test checks_test bench_test file_map PROPERTIES LABELS "quick" TIMEOUT 30)
+add_test(NAME docs_test COMMAND Python3::Interpreter "${CMAKE_CURRENT_SOURCE_DIR}/unit/dev/docs_test.py")
+set_tests_properties(tidy tidy_test unity_test checks_test bench_test docs_test PROPERTIES LABELS "quick" TIMEOUT 30)
+set_tests_properties(docs_test PROPERTIES SKIP_RETURN_CODE 77)
 
 if(MILLRACE_FUZZ)
     return()

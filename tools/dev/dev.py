@@ -212,11 +212,6 @@ def command_fmt(options):
     files = [pathlib.Path(name).resolve() for name in options.files] or lint.new_files(lint.FORMATTED_SINCE)
     if not lint.run_formatters(files, check=False):
         fail("a formatter failed")
-    run([sys.executable, ROOT / "tools/dev/filemap.py", "--update"], "file map")
-
-
-def command_map(_):
-    run([sys.executable, ROOT / "tools/dev/filemap.py", "--update"], "file map")
 
 
 def command_sim(options):
@@ -437,8 +432,7 @@ def parser():
     add("tidy", command_tidy, "include order, determinism bans, citations of rules; prints the size report")
     add("lint", command_lint, "clang-tidy, ruff and mypy over files that came after the first release; "
                               "the format of newer ones")
-    add("fmt", command_fmt, "format the files whose format CI checks, or those named; rewrite the file map").add_argument("files", nargs="*")
-    add("map", command_map, "rewrite the file map, src/FILES.md")
+    add("fmt", command_fmt, "format the files whose format CI checks, or those named").add_argument("files", nargs="*")
     once = add("run", command_run, "build, start one node, prove it by a round trip, stay until Ctrl-C")
     once.add_argument("--once", action="store_true", help="stop after the proof")
     once.add_argument("--port", type=int)

@@ -1,5 +1,5 @@
 # tools/dev/floors.py: the house as data: floors, who may include whom, and what each may use.
-"""Shared by tidy.py (which enforces it), filemap.py (which prints it) and dev (floor names)."""
+"""Shared by tidy.py (which enforces it), size_report.py and dev (floor names)."""
 import os
 import re
 
@@ -53,7 +53,7 @@ UNSEEN = {
 ROOMS_OPEN = {"tests/sim/": "net"}
 # Other trees, which are no floors but obey the doors too.
 TREES = {
-    "tools/cli": ("base", "record", "wire", "security", "transport", "placement", "storage", "app"),
+    "tools/cli": ("base", "record", "wire", "security", "transport", "placement"),
 }
 # From base to api nothing may know a clock, thread, socket, file or random source.
 DETERMINISTIC = tuple(f for f, (_, ring, _) in FLOORS.items() if ring != "os")

@@ -1,5 +1,5 @@
 # tools/dev/size_report.py: the numbers the tree should keep, worst first; a report, never a failure.
-"""Limits and their reasons: src/ARCHITECTURE.md, "Sizes"."""
+"""`dev tidy` prints it. The limits are the constants below and the arguments of section()."""
 import os
 import re
 
@@ -87,9 +87,7 @@ def missing_pieces(product):
     floors = [f for f in FLOORS if os.path.isdir(os.path.join(ROOT, "src", f))]
     no_readme = [(0, f"src/{f}/README.md") for f in floors
                  if not os.path.exists(os.path.join(ROOT, "src", f, "README.md"))]
-    no_format = [(0, f"src/{f}/FORMAT.md") for f in ("record", "storage") if f in floors and
-                 not os.path.exists(os.path.join(ROOT, "src", f, "FORMAT.md"))]
-    return unlisted, untested, no_readme + no_format
+    return unlisted, untested, no_readme
 
 
 def print_report(texts):

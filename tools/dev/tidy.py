@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # tools/dev/tidy.py: fails on the order of the floors, on the determinism bans, and on citations of Kafka's
 # rules that lead nowhere; nothing else.
-"""The size report of src/ARCHITECTURE.md is printed too, worst first: it is for a reviewer to act on
+"""The report of size_report.py is printed too, worst first: it is for a reviewer to act on
 and never fails. `tidy.py --quiet` prints only failures and the last line."""
 import os
 import re
