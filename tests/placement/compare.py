@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
 # tests/placement/compare.py: four placements of the same partitions, side by side.
 """`compare.py --millrace BINARY [--seeds N] [--update]`. Clusters of several shapes start from random
-replicas (RF 3, 60 partitions of one size); one is a full grid that was even before it grew. Then:
-what Apache's --generate deals, what the window algorithm of rebalance_rackaware.py gives, our plan,
-our plan with --balance. Fails when ours leaves a violation, or moves more than one that leaves none,
-or when a grown grid is not as even and as cheap as it can be: sizes of all kinds, 36 to 240
-partitions. --update rewrites the table in src/placement/COMPARISON.md."""
+replicas (60 equal partitions, replication factor 3); one is a full grid that was balanced before it grew.
+Compares Kafka's --generate, the window algorithm of rebalance_rackaware.py, and Millrace's plan with and
+without --balance. Fails if Millrace leaves a violation, or moves more than another method that leaves none.
+Also fails if the plan for a grown grid (36 to 240 partitions of mixed sizes) is uneven, or its gap exceeds
+a tenth of the bytes moved. --update rewrites the table in src/placement/COMPARISON.md."""
 import argparse
 import collections
 import itertools
@@ -158,7 +158,7 @@ def ours(*flags):
     return plan
 
 
-WAYS = [("random start", lambda d, now, r: now), ("kafka --generate", kafka_generate),
+WAYS = [("start", lambda d, now, r: now), ("kafka --generate", kafka_generate),
         ("window algorithm", window), ("Millrace", ours()),
         ("Millrace --balance --leaders all", ours("--balance", "--leaders", "all"))]
 
@@ -195,7 +195,7 @@ def compare(shape, domains, seeds):
 
 
 def table(seeds):
-    lines = ["| cluster | way | violations | copies moved | replica spread | leader spread |",
+    lines = ["| cluster | method | violations | replicas moved | replica spread | leader spread |",
              "|---|---|---:|---:|---:|---:|"]
     wrong = []
     for shape, domains in SHAPES:
