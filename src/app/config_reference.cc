@@ -1,5 +1,8 @@
-// src/app/config_reference.cc: prints config/REFERENCE.md from the table of config keys.
+// src/app/config_reference.cc: prints docs/configuration.md from the table of config keys.
 #include <fmt/core.h>
+
+#include <string_view>
+#include <vector>
 
 #include "app/config_file.h"
 
@@ -45,16 +48,25 @@ std::string default_word(const ConfigKey& key) {
     return *key.default_text == '\0' ? "(empty)" : fmt::format("`{}`", key.default_text);
 }
 
-void print_table(std::string& out, ConfigResource resource, const char* title) {
+/// The descriptions of keys that Kafka lacks begin with these words; a unit test checks that.
+bool is_own_key(const ConfigKey& key) {
+    return std::string_view(key.doc).starts_with("Ours, not Kafka's.");
+}
+
+/// Prints Millrace's own keys of a resource if `own` is set, else Kafka's; nothing without any.
+void print_table(std::string& out, ConfigResource resource, const char* title, bool own) {
+    std::vector<const ConfigKey*> keys = metadata::config_keys(resource);
+    std::erase_if(keys, [own](const ConfigKey* key) { return is_own_key(*key) != own; });
+    if (keys.empty()) return;
     const bool broker = resource == ConfigResource::Broker;
     const bool inherits = resource == ConfigResource::Topic || resource == ConfigResource::Group;
-    out += fmt::format("\n## {}\n\n", title);
-    out += fmt::format("| key | here | type | default | valid |{} what it does |\n",
+    out += fmt::format("\n## {} {}\n\n", own ? "Millrace's own" : "Kafka's", title);
+    out += fmt::format("| key | effect | type | default | valid values |{} description |\n",
                        broker     ? " dynamic |"
                        : inherits ? " broker key |"
                                   : "");
     out += fmt::format("|---|---|---|---|---|{}---|\n", broker || inherits ? "---|" : "");
-    for (const ConfigKey* key : metadata::config_keys(resource)) {
+    for (const ConfigKey* key : keys) {
         std::string extra;
         if (broker) extra = fmt::format(" {} |", mode_word(*key));
         if (inherits) extra = fmt::format(" {} |", key->broker_synonyms);
@@ -70,11 +82,11 @@ struct Section {
     const char* name;
     const char* title;
 };
-constexpr Section kSections[] = {{ConfigResource::Broker, "broker", "Nodes"},
-                                 {ConfigResource::Topic, "topic", "Topics"},
-                                 {ConfigResource::Group, "group", "Groups"},
+constexpr Section kSections[] = {{ConfigResource::Broker, "broker", "node keys"},
+                                 {ConfigResource::Topic, "topic", "topic keys"},
+                                 {ConfigResource::Group, "group", "group keys"},
                                  {ConfigResource::ClientMetrics, "client-metrics",
-                                  "Client metrics"}};
+                                  "client metrics keys"}};
 
 }  // namespace
 
@@ -100,19 +112,25 @@ std::vector<ConfigReferenceRow> config_reference_rows() {
 }
 
 std::string config_reference() {
-    std::string out =
-        "# Configuration reference\n\n"
-        "Made by `millrace config reference` from the table in src/metadata; do not edit. The "
-        "keys,\n"
-        "types, defaults and limits are those of Apache Kafka 4.4.0. The column *here* says what\n"
-        "setting a key does in Millrace: **works**; **no effect**: accepted, stored and shown, so "
-        "that\n"
-        "tools and existing files do not break; **refused**: any value but the default is an "
-        "error,\n"
-        "because ignoring it would change what the operator means. *dynamic*: whether the key can "
-        "be\n"
-        "changed while the node runs, cluster-wide (yes) or on one node only (per broker).\n";
-    for (const Section& section : kSections) print_table(out, section.resource, section.title);
+    std::string out = R"(# Configuration reference
+
+`millrace config reference` generates this page; do not edit it. `millrace config reference KEY`
+shows one key. Millrace's own keys come first. All other keys have the names, types, defaults and
+limits of Apache Kafka 4.4.0.
+
+| column | value | meaning |
+|---|---|---|
+| effect | works | Millrace applies the key. |
+| effect | no effect | Millrace accepts, stores and shows the key, but does not apply it. |
+| effect | refused | Any value but the default is an error, because ignoring it would mislead. |
+| dynamic | yes | The key can be changed at run time, for one node or for the whole cluster. |
+| dynamic | per broker | The key can be changed at run time, for one node at a time. |
+| dynamic | (blank) | A change needs a restart. |
+| broker key | key names | These node keys supply the default, in order of precedence. |
+)";
+    for (const bool own : {true, false}) {
+        for (const Section& section : kSections) print_table(out, section.resource, section.title, own);
+    }
     return out;
 }
 

@@ -11,6 +11,7 @@ import signal
 import socket
 import ssl
 import subprocess
+import textwrap
 import typing
 
 from harness import (
@@ -217,11 +218,10 @@ def test_all_links_of_three_nodes(world: World) -> None:
 
 
 def blocks_of_manual(title: str) -> list[str]:
-    """The indented texts of a section of config/SECURITY.md."""
-    page = (pathlib.Path(__file__).parents[2] / "config/SECURITY.md").read_text()
+    """The code blocks of a section of docs/security.md."""
+    page = (pathlib.Path(__file__).parents[2] / "docs/security.md").read_text()
     section = page.split(f"## {title}\n")[1].split("\n## ")[0]
-    return [re.sub("^    ", "", block, flags=re.M) for block in re.split(r"\n\n(?!    )|\n\n(?=    )", section)
-            if block.startswith("    ")]
+    return [textwrap.dedent(block) for block in re.findall(r"```\w+\n(.*?)\n *```", section, flags=re.S)]
 
 
 def test_the_cluster_of_the_manual(world: World) -> None:
@@ -232,7 +232,7 @@ def test_the_cluster_of_the_manual(world: World) -> None:
 
     def moved(text: str) -> str:
         return re.sub(r"localhost:([123]|\$\{n\})909", rf"localhost:2\g<1>{taken:02}", text)
-    cluster, nodes, client, topic = map(moved, blocks_of_manual("Three nodes, from nothing"))
+    cluster, nodes, client, topic = map(moved, blocks_of_manual("Three nodes with mutual TLS"))
     (world.folder / "cluster.properties").write_text(cluster)
     (world.folder / "node.client").write_text(client)
     environment = {**os.environ, "PATH": f"{pathlib.Path(world.millrace).parent}:{os.environ['PATH']}"}

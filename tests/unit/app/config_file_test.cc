@@ -324,11 +324,11 @@ TEST(SampleConfigs, AllParseAndWouldStart) {
 }
 
 TEST(ConfigReference, IsFresh) {
-    std::ifstream in(support::source_dir() + "/config/REFERENCE.md");
+    std::ifstream in(support::source_dir() + "/docs/configuration.md");
     std::ostringstream text;
     text << in.rdbuf();
     EXPECT_TRUE(text.str() == config_reference())
-        << "run: millrace config reference > config/REFERENCE.md";
+        << "run: millrace config reference > docs/configuration.md";
 }
 
 }  // namespace
