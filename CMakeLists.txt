@@ -5,7 +5,7 @@ project(millrace VERSION 0.1.0 LANGUAGES CXX)
 list(APPEND CMAKE_MODULE_PATH "${CMAKE_SOURCE_DIR}/tools/dev/cmake")
 include(millrace_build)
 
-# Floors bottom up (src/ARCHITECTURE.md). A floor may link only what its own CMakeLists.txt names.
+# Floors bottom up (docs/architecture.md). A floor may link only what its own CMakeLists.txt names.
 set(MILLRACE_FLOORS base env record wire security transport raft placement storage metadata quorum config
                     replication coordinator telemetry format broker api admin net app)
 foreach(floor IN LISTS MILLRACE_FLOORS)

@@ -2,7 +2,7 @@
 #   millrace storage format --standalone -t $(millrace storage random-uuid) -c config/combined.yaml
 #   (or let `start` do it)
 #   millrace start config/combined.yaml
-# Keys are Kafka's; every one of them is in REFERENCE.md. Nested keys mean the same as dotted ones.
+# Keys are Kafka's; every one of them is in docs/configuration.md. Nested keys mean the same as dotted ones.
 process.roles: [broker, controller]
 node.id: 1
 

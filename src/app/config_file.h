@@ -95,7 +95,7 @@ struct ConfigReferenceRow {
     std::string text;
 };
 std::vector<ConfigReferenceRow> config_reference_rows();
-/// config/REFERENCE.md: every key of the table in Markdown.
+/// docs/configuration.md: every key of the table in Markdown.
 std::string config_reference();
 
 }  // namespace millrace::app

@@ -20,7 +20,7 @@
 
 namespace millrace::net {
 
-/// Ours, ignored by Kafka. Named in src/storage/FORMAT.md.
+/// Ours, ignored by Kafka. Named in docs/formats.md.
 inline constexpr const char* kSpaceReserveFile = "space-reserve";
 
 class SpaceReserves {

@@ -16,7 +16,7 @@ UNSUPPORTED_VERSION = 35
 
 
 def test_the_docs_and_the_log_name_this_release(_):
-    for path in ("config/UPGRADE.md", "include/millrace/quorum/peer_call.h"):
+    for path in ("docs/kafka.md", "include/millrace/quorum/peer_call.h"):
         check_in(f"Kafka {RELEASE} or later", (ROOT / path).read_text(), path)
 
 

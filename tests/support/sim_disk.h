@@ -2,7 +2,7 @@
 //
 // The simulator's disk, and the disk of storage's crash tests. Every file and directory has two
 // images: the present one, which reads see, and the durable one, which a crash falls back to.
-// Fault model (tests/README.md):
+// Fault model:
 //  - crash: per 4 KiB page written since the last sync, the new contents, the old ones, or a mix of
 //    512-byte sectors survive; a file's size falls back to any size between the two; of a
 //    directory's unsynced creations, removals and renames a prefix survives (as with a journal),

@@ -46,6 +46,7 @@ PACKAGES = {
         ("default-jdk-headless", "javac", "Apache Kafka and its clients, the oracle of every test"),
         ("maven", "mvn", "fetches Apache Kafka's jars from Maven Central"),
         ("golang-go", "go", "franz-go, an independent client"),
+        ("curl", "curl", "the HTTP examples of the manual"),
         ("kcat", "kcat", "an independent command line client"),
         ("librdkafka-dev", "", "an independent C client"),
         ("python3-yaml", "", "reads the compose files of docker/ in a test"),

@@ -1,7 +1,7 @@
 // include/millrace/base/result.h: how a call into the outside world reports failure.
 //
 // Status and Result<T> carry failures of disk, network and limits ("world failed", the third of
-// the four error kinds in src/ARCHITECTURE.md). Outcomes of the Kafka protocol travel as ErrorCode
+// the four error kinds in docs/architecture.md). Outcomes of the Kafka protocol travel as ErrorCode
 // instead. Both types are nodiscard: a failure is handled or passed on, never dropped.
 #pragma once
 

@@ -2,7 +2,7 @@
 //
 // One row per key that Apache Kafka 4.3.1 defines for brokers, topics, groups and client metrics,
 // plus our own few. The table feeds validation on the controller, DescribeConfigs, the start-up
-// check of a broker, and config/REFERENCE.md. It is constant data, shared by every shard; nobody
+// check of a broker, and docs/configuration.md. It is constant data, shared by every shard; nobody
 // owns it. Sources of the rules: org.apache.kafka.common.config.ConfigDef, KafkaConfig,
 // LogConfig, GroupConfig, ClientMetricsConfigs, DynamicBrokerConfig.
 #pragma once

@@ -18,7 +18,7 @@
 
 namespace millrace::quorum {
 
-/// For the log, when a node is too old. config/UPGRADE.md names the same release.
+/// For the log, when a node is too old. docs/kafka.md names the same release.
 inline constexpr const char* kOldestPeerText = "all nodes have to run Kafka 4.0 or later";
 
 struct PeerCallHead {

@@ -4,7 +4,7 @@
 // broker lives on and can be cured by its own commands: below the first no records of producers and
 // leaders are taken, below the second those of groups and transactions neither. The metadata log,
 // checkpoints and what frees space go on to the last byte, and then into blocks set aside in a file
-// (env::SpaceReserve), because other processes know nothing of bounds. README.md has the whole.
+// (env::SpaceReserve), because other processes know nothing of bounds. See docs/operations.md.
 #pragma once
 
 #include <cstdint>

@@ -38,7 +38,7 @@ bool is_foreign_entry(std::string_view name);
 ///
 /// Owned by the node's control shard, also when several shards have logs in it: their LogStores
 /// give the lines, this writes the file. Blocking calls, some with a sync: run them at start, at
-/// stop, or as work on env::Background (calls do not overlap each other). Formats: FORMAT.md.
+/// stop, or as work on env::Background (calls do not overlap each other). Formats: docs/formats.md.
 class LogDirectory {
   public:
     /// Makes the directory when missing and locks it. Busy: another process has it. InvalidInput:
