@@ -82,8 +82,8 @@ if(EXISTS /usr/share/doc/node-preact/copyright)
     file(READ /usr/share/doc/node-preact/copyright preact)
     file(APPEND "${made}/copyright" "\nThe web console contains Preact:\n\n${preact}")
 endif()
-put("${documents}" "${made}/copyright" "${MILLRACE_SOURCE_DIR}/config/REFERENCE.md"
-    "${MILLRACE_SOURCE_DIR}/config/UPGRADE.md")
+file(GLOB manual "${MILLRACE_SOURCE_DIR}/docs/*.md")
+put("${documents}" "${made}/copyright" ${manual})
 file(INSTALL DESTINATION "${documents}/examples" TYPE DIRECTORY
      FILES "${MILLRACE_SOURCE_DIR}/config/"
      FILE_PERMISSIONS OWNER_READ OWNER_WRITE GROUP_READ WORLD_READ

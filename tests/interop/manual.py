@@ -1,0 +1,110 @@
+# tests/interop/manual.py: runs the commands of the manual's pages on machines that are directories.
+"""Commands run as the page has them, with these exceptions: host names and ports become free loopback ports, absolute
+paths move into the machine's directory, `sudo` is dropped, and `systemctl` starts and stops a child process."""
+
+import os
+import re
+import socket
+import subprocess
+import textwrap
+from concurrent.futures import Future, ThreadPoolExecutor
+
+from containers import ENDS_WITH_TEST
+from harness import READY_SECONDS, ROOT, Broker, World, check, check_equal, command
+
+BLOCK = re.compile(r"^ *```sh\n(.*?)^ *```$", re.M | re.S)
+COMMAND = re.compile(r"[^\n]*<<EOF\n.*?\nEOF\n|(?:[^\n]*\\\n)*[^\n]+\n", re.S)
+COMMAND_SECONDS = 120
+
+
+def sections(page: str) -> dict[str, list[str]]:
+    """The shell blocks of a page, by heading."""
+    parts = (ROOT / "docs" / page).read_text().split("\n## ")
+    return {part.split("\n")[0]: [textwrap.dedent(block) for block in BLOCK.findall(part)] for part in parts}
+
+
+class Site:
+    """The machines node1 to node4, and the shell variables of their operator."""
+
+    def __init__(self, world: World) -> None:
+        world.only_millrace()
+        self.world = world
+        self.nodes: dict[int, Broker] = {n: world.broker(name=f"node{n}", started=False) for n in (1, 2, 3, 4)}
+        for node in self.nodes.values():
+            node.config = node.directory / "millrace.yaml"
+        programs = world.folder / "bin"
+        programs.mkdir()
+        (programs / "millrace").symlink_to(world.millrace)
+        self.variables = {**os.environ, "PATH": f"{programs}:{os.environ['PATH']}"}
+        self.seen: set[tuple[str, str, int]] = set()
+        self.background = ThreadPoolExecutor(1)
+        world.at_end(lambda: self.background.shutdown(wait=False))
+
+    def run(self, page: str, heading: str, *blocks: int, on: int = 1, swap: tuple[str, str] | None = None) -> str:
+        """Runs some blocks of a section, or all, on one machine. `swap` replaces an example value."""
+        found = sections(page)[heading]
+        output = ""
+        for index in blocks or range(len(found)):
+            self.seen.add((page, heading, index))
+            text = found[index]
+            if swap:
+                check(swap[0] in text, f"{page}, {heading}: no {swap[0]} in block {index}")
+                text = text.replace(*swap)
+            output += "".join(self.shell(line, on) for line in COMMAND.findall(text))
+        return output
+
+    def begin(self, page: str, heading: str, block: int, swap: tuple[str, str]) -> "Future[str]":
+        """The same in another terminal."""
+        return self.background.submit(self.run, page, heading, block, swap=swap)
+
+    def check_all_were_run(self, page: str) -> None:
+        blocks = {(page, heading, i) for heading, found in sections(page).items() for i in range(len(found))}
+        check_equal(sorted(blocks - self.seen), [], "blocks that no test runs")
+
+    def shell(self, line: str, on: int = 1) -> str:
+        node = self.nodes[on]
+        line = re.sub(r"^sudo (-u millrace )?", "", line)
+        if line.startswith("systemctl "):
+            self.systemctl(line.split()[1], node)
+            return ""
+        line = line.replace("/etc/millrace", str(node.directory)).replace("/var/lib/millrace", str(node.data))
+        line = self.on_loopback(line.replace("node$N:", f"node{on}:").replace("://:", f"://node{on}:"))
+        assignment = re.match(r"(?:export )?([A-Z_]+)=", line)
+        if assignment:
+            line += f'printf %s "${assignment[1]}"'
+        output = command(
+            ["bash", "-eo", "pipefail", "-c", line],
+            cwd=self.world.folder,
+            env={**self.variables, "N": str(on)},
+            timeout=COMMAND_SECONDS,
+        )
+        if assignment:
+            self.variables[assignment[1]] = self.on_loopback(output)
+        return str(output)
+
+    def on_loopback(self, text: str) -> str:
+        for n, node in self.nodes.items():
+            text = text.replace(f"node{n}:9092", node.server)
+            text = text.replace(f"node{n}:9093", f"127.0.0.1:{node.controller_port}")
+        return text
+
+    def systemctl(self, verb: str, node: Broker) -> None:
+        """Like the unit, a start returns when the node reports READY=1, which may be before it serves clients."""
+        check(verb in ("start", "stop", "restart", "enable", "disable"), f"systemctl {verb}")
+        if verb in ("stop", "restart", "disable"):
+            node.stop()
+        if verb in ("stop", "disable"):
+            return
+        address = f"millrace-manual-{node.port}"
+        with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager, node.log.open("ab") as log:
+            manager.bind(f"\0{address}")
+            manager.settimeout(READY_SECONDS)
+            node.process = subprocess.Popen(
+                [*ENDS_WITH_TEST, self.world.millrace, "start", node.config, "--override", "admin.listeners=none"],
+                env={**os.environ, "NOTIFY_SOCKET": f"@{address}"},
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+            )
+            while b"READY=1" not in manager.recv(4096):
+                pass
