@@ -4,7 +4,7 @@
 #   docker run --rm -p 9092:9092 millrace
 #
 # The image stands in for apache/kafka, and mostly for Confluent's and Bitnami's: the same variables,
-# mounted files, volumes and paths of scripts (docker/README.md).
+# mounted files, volumes and paths of scripts (docs/install.md).
 FROM debian:bookworm AS build
 RUN apt-get update && apt-get install -y --no-install-recommends python3 && rm -rf /var/lib/apt/lists/*
 WORKDIR /src

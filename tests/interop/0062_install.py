@@ -84,7 +84,7 @@ def test_the_package(world: World) -> None:
     for page in ("millrace", "millrace-topic", "kafka-topics.sh"):
         check_in(f"/usr/share/man/man1/{page}.1.gz\n", command(["dpkg-deb", "-c", package]))
     contents = command(["dpkg-deb", "-c", package])
-    for name in ("configuration.md", *(path.name for path in (ROOT / "docs").glob("*.md"))):
+    for name in (path.name for path in (ROOT / "docs").glob("*.md")):
         check_in(f"/usr/share/doc/millrace/{name}\n", contents)
     announced = int(str(command(["dpkg-deb", "--field", package, "Installed-Size"])))  # KiB
     binary = int(str(command(["dpkg-deb", "-c", package])).split(" ./usr/bin/millrace\n")[0].split()[-3])

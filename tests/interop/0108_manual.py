@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # tests/interop/0108_manual.py: the procedures of the manual, with the commands taken from its pages.
-"""Every shell block of deploy.md, topics.md, operations.md and placement.md runs, and has the effect described."""
+"""Every shell block of the pages on deployment, topics, operations and placement has the effect described."""
 
 import contextlib
 import json
@@ -21,7 +21,7 @@ CONTROL = "Control a running plan"
 
 def deployed(world: World) -> Site:
     site = Site(world)
-    section = ("deploy.md", "Three nodes with racks")
+    section = ("docs/deploy.md", "Three nodes with racks")
     site.run(*section, 0)
     for n in (1, 2, 3):
         site.run(*section, 1, 2, on=n)
@@ -78,7 +78,7 @@ def test_deploy(world: World) -> None:
     check_in("losing any one fault domain takes no partition offline", site.shell("millrace cluster"))
     site.nodes[1].stop()
     check_records(site)
-    site.check_all_were_run("deploy.md")
+    site.check_all_were_run("docs/deploy.md")
 
 
 def open_transaction(site: Site, name: str) -> int:
@@ -107,7 +107,7 @@ def check_aborted(site: Site, marker: str) -> None:
 
 
 def test_topics(world: World) -> None:
-    site, page = deployed(world), "topics.md"
+    site, page = deployed(world), "docs/topics.md"
     site.run(page, "Create a topic")
     check_in('user1 {"total":42}', site.run(page, "Produce and consume"))
 
@@ -139,7 +139,7 @@ def test_topics(world: World) -> None:
 
 
 def test_operations(world: World) -> None:
-    site, page = deployed(world), "operations.md"
+    site, page = deployed(world), "docs/operations.md"
     fill(site)
     site.run(page, "Check the cluster")
     site.run(page, "Add a broker", on=4)
@@ -185,8 +185,8 @@ def test_operations(world: World) -> None:
 
 
 def slow_plan(site: Site) -> "Future[str]":
-    site.run("placement.md", PLANS, 0)
-    running = site.begin("placement.md", PLANS, 1, swap=("50MB/s", "1000"))
+    site.run("docs/placement.md", PLANS, 0)
+    running = site.begin("docs/placement.md", PLANS, 1, swap=("50MB/s", "1000"))
     wait_for(lambda: running.done() or any(len(r) > 3 for r in replicas(site).values()), "a reassignment")
     check(not running.done(), f"the plan ended early: {running.done() and running.result()}")
     return running
@@ -199,8 +199,8 @@ def wait_until_stopped(running: "Future[str]") -> None:
 
 
 def test_placement(world: World) -> None:
-    site, page = deployed(world), "placement.md"
-    site.run("operations.md", "Add a broker", 0, 1, on=4)
+    site, page = deployed(world), "docs/placement.md"
+    site.run("docs/operations.md", "Add a broker", 0, 1, on=4)
     fill(site)
     site.run(page, "Set domains", on=4)
     before = replicas(site)

@@ -28,7 +28,7 @@ from harness import (
 
 def section(page: str, title: str) -> str:
     """The text under a heading, up to the next heading."""
-    text = (ROOT / "docs" / page).read_text()
+    text = (ROOT / page).read_text()
     return re.split(r"\n#+ ", text.split(f"# {title}\n")[1])[0]
 
 
@@ -85,31 +85,31 @@ def plain_node(world: World) -> Shell:
 
 def test_monitoring_page(world: World) -> None:
     shell = plain_node(world)
-    health, _, top = shell.example("monitoring.md", "Commands")
+    health, _, top = shell.example("docs/monitoring.md", "Commands")
     check_in("HEALTHY", health)
     check(json.loads(top), "top printed no sample")
     unused = free_ports(1)[0]
     shell(f"millrace health --timeout 1s -b 127.0.0.1:{unused}", code=3)
 
-    check_equal(json.loads(shell.example("monitoring.md", "Probes")[0]), {"ready": True}, "readiness")
-    for path in re.findall(r"`(/[\w/-]+)`", section("monitoring.md", "Probes")):
+    check_equal(json.loads(shell.example("docs/monitoring.md", "Probes")[0]), {"ready": True}, "readiness")
+    for path in re.findall(r"`(/[\w/-]+)`", section("docs/monitoring.md", "Probes")):
         # The only controller is never safe to stop.
         wanted = ["503"] if path == "/health/safe-to-stop" else ["200", "204"]
         _, status, _ = shell(f"curl -o /dev/null -w '%{{http_code}}' localhost:9644{path}", code=None)
         check_in(status, wanted, f"the statuses of {path}")
 
-    _, listed, _ = shell.example("monitoring.md", "Client metrics")
+    _, listed, _ = shell.example("docs/monitoring.md", "Client metrics")
     check_in("slow-producers", listed)
 
     shell("millrace topic create orders; echo one | millrace produce orders")
     shell("millrace group reset readers --topic orders --to-earliest --execute --yes")
-    metrics = section("monitoring.md", "Metrics")
+    metrics = section("docs/monitoring.md", "Metrics")
     names = re.findall(r"`((?:kafka|kminion|millrace)_\w+)`", metrics)
     # These need TLS (0100_tls_renewal.py) or several shards (0090_shards.py).
     names = [name for name in names if not name.startswith(("millrace_tls_", "millrace_partition_requests"))]
 
     def all_are_served() -> bool:
-        served = "".join(shell.example("monitoring.md", "Metrics"))
+        served = "".join(shell.example("docs/monitoring.md", "Metrics"))
         return all(re.search(rf"^{name}[ {{]", served, flags=re.M) for name in names)
 
     wait_for(all_are_served, f"all of {names}")
@@ -117,14 +117,14 @@ def test_monitoring_page(world: World) -> None:
 
 def test_http_api_page(world: World) -> None:
     shell = plain_node(world)
-    _, topic, _, groups, document = map(json.loads, shell.example("http-api.md", "HTTP API"))
+    _, topic, _, groups, document = map(json.loads, shell.example("docs/http-api.md", "HTTP API"))
     check_in('"orders"', json.dumps(topic))
     check_equal(groups["total"], 0, "groups")
-    (stream,) = shell.example("http-api.md", "Streams")
+    (stream,) = shell.example("docs/http-api.md", "Streams")
     check_equal(re.findall(r"^event: ?(\w+)", stream, flags=re.M), ["record", "end"], "events")
 
     documented = {("GET", "/openapi.json")}
-    for paths, methods in re.findall(r"^\| (`/.*?) \| (.*?) \|", section("http-api.md", "Routes"), flags=re.M):
+    for paths, methods in re.findall(r"^\| (`/.*?) \| (.*?) \|", section("docs/http-api.md", "Routes"), flags=re.M):
         path = ""
         for name in re.findall(r"`(.*?)`", paths):
             path = path.rpartition("/")[0] + name[1:] if name.startswith("…") else name
@@ -141,7 +141,7 @@ def test_scram_node_and_api_authentication(world: World) -> None:
     world.only_millrace()
     port, controller_port, admin_port = free_ports(3)
     shell = Shell(world, port, admin_port)
-    config, start, alice, first_use = blocks(section("security.md", "One node with SCRAM"))
+    config, start, alice, first_use = blocks(section("docs/security.md", "One node with SCRAM"))
     config = config.replace("//:9092", f"//127.0.0.1:{port}").replace(":9093", f":{controller_port}")
     config = config.replace("/var/lib/millrace", str(world.folder / "data"))
     more = f"\nadmin.listeners=http://{shell.admin}\ndelegation.token.secret.key=long-and-secret\n"
@@ -164,11 +164,11 @@ def test_scram_node_and_api_authentication(world: World) -> None:
     shell.wait_until_ready()
     shell(first_use)
     for title in ("Users and ACLs", "Quotas"):
-        for line in lines(blocks(section("security.md", title))[0]):
+        for line in lines(blocks(section("docs/security.md", title))[0]):
             shell(f"{line} --command-config admin.properties", stdin="a password\n")
-    check_in("orders", shell.example("security.md", "Delegation tokens")[1])
+    check_in("orders", shell.example("docs/security.md", "Delegation tokens")[1])
 
-    check(json.loads(shell.example("http-api.md", "Authentication")[0]), "no permissions in the response")
+    check(json.loads(shell.example("docs/http-api.md", "Authentication")[0]), "no permissions in the response")
     _, status, _ = shell("curl -o /dev/null -w '%{http_code}' localhost:9644/api/v1/rights", code=None)
     check_equal(status, "401", "the status without a password")
     shell("curl localhost:9644/metrics")

@@ -19,7 +19,7 @@ COMMAND_SECONDS = 120
 
 def sections(page: str) -> dict[str, list[str]]:
     """The shell blocks of a page, by heading."""
-    parts = (ROOT / "docs" / page).read_text().split("\n## ")
+    parts = (ROOT / page).read_text().split("\n## ")
     return {part.split("\n")[0]: [textwrap.dedent(block) for block in BLOCK.findall(part)] for part in parts}
 
 
