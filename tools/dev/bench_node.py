@@ -11,8 +11,9 @@ from collections.abc import Callable
 from typing import Any
 
 import harness
-import wire
 from bench_report import CPU, P50, P99, SPEED, THROUGHPUT, Figure
+
+import wire
 
 START_SECONDS_MAX = 120
 JAVA_PRODUCERS = 2
