@@ -40,3 +40,6 @@ add_test(NAME sim_zoo COMMAND millrace_sim --zoo acks-one votes-for-all isr-earl
 set_tests_properties(sim_seeds sim_cluster sim_secure sim_cluster_of_five sim_zoo
                      sim_cluster_determinism sim_smoke sim_determinism sim_crash_steps PROPERTIES
                      LABELS "sim" TIMEOUT 600)
+if(MILLRACE_SANITIZE)  # instrumented runs take several times as long
+    set_tests_properties(sim_cluster sim_smoke PROPERTIES TIMEOUT 1800)
+endif()

@@ -176,7 +176,7 @@ class ShardsWorld {
                 size_t taken = 0;
                 for (const MutableByteView part : room.parts) {
                     const size_t bytes = std::min(part.size, to_send.size() - taken);
-                    std::memcpy(part.data, to_send.data() + taken, bytes);
+                    if (bytes > 0) std::memcpy(part.data, to_send.data() + taken, bytes);
                     taken += bytes;
                 }
                 if (taken == 0) break;

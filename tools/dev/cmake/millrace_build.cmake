@@ -158,5 +158,8 @@ function(millrace_floor name)
         endif()
         add_test(NAME unit_${name} COMMAND millrace_${name}_test --gtest_brief=1)
         set_tests_properties(unit_${name} PROPERTIES LABELS "unit;quick" TIMEOUT 120)
+        if(MILLRACE_SANITIZE)  # instrumented tests run several times as long
+            set_tests_properties(unit_${name} PROPERTIES TIMEOUT 900)
+        endif()
     endif()
 endfunction()
