@@ -2,7 +2,7 @@
 # tools/dev/bench.py: Apache Kafka and Millrace on the same work, alternately, in one run.
 """Measures the rows of docs/performance.md, which also describes the method.
 
-    dev bench                  every row, in about an hour
+    dev bench                  every row, in about two hours
     dev bench 16k small        some rows; dev bench --list names them
     dev bench --save           also rewrites the tables in docs/performance.md and README.md
     dev bench --earlier FILE   with a third broker: the binary of another build
@@ -247,7 +247,7 @@ def parse_options():
     parser.add_argument("names", nargs="*", help="rows; none: all")
     parser.add_argument("--build", type=path, default=ROOT / "build/release")
     parser.add_argument("--quick", action="store_true", help="3 rounds of half the work")
-    parser.add_argument("--rounds", type=int, help="at most so many (default 5)")
+    parser.add_argument("--rounds", type=int, help="at most so many (default 5; for guard 3)")
     parser.add_argument("--scale", type=float, help="factor on the amount of work (default 1)")
     parser.add_argument("-o", "--output", choices=("text", "json", "markdown"), default="text")
     parser.add_argument("--save", action="store_true", help="publish the figures; rows of another build or day go")
@@ -263,7 +263,7 @@ def parse_options():
         sys.exit(f"error: there is no row '{unknown[0]}'\nfix: use one of: {' '.join(TEXTS)}")
     if options.earlier and not (options.earlier.is_file() and os.access(options.earlier, os.X_OK)):
         sys.exit(f"error: {options.earlier} is not an executable file\nfix: name the millrace binary of another build")
-    options.rounds = options.rounds or (3 if options.quick else 5)
+    options.rounds = options.rounds or (3 if options.quick or options.guard else 5)
     options.scale = options.scale or (0.5 if options.quick else 1.0)
     if options.save and (options.guard or options.scale != 1):
         sys.exit("error: the published rows state their sizes\nfix: use --save without guard, --quick and --scale")

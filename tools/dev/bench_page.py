@@ -35,11 +35,12 @@ def section_table(run: Run, section: str) -> str:
             bench_report.cell(row, "kafka"),
             bench_report.cell(row, "millrace"),
             bench_report.ratio_cell(row, "kafka"),
+            str(len(row["figures"][0]["values"]["millrace"])),
         ]
         for row in run["rows"]
         if row["section"] == section
     ]
-    return table(["Workload", "Kafka", "Millrace", "Millrace ÷ Kafka"], lines)
+    return table(["Workload", "Kafka", "Millrace", "Millrace ÷ Kafka", "Rounds"], lines) if lines else ""
 
 
 def headline_table(run: Run) -> str:

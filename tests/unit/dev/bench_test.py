@@ -49,7 +49,8 @@ class Pages(unittest.TestCase):
 
     def test_the_tables_are_those_of_the_saved_run(self):
         run = json.loads(bench_page.RESULTS.read_text())
-        self.assertEqual({one["name"]: one["text"] for one in run["rows"]}, bench.TEXTS)
+        for one in run["rows"]:
+            self.assertEqual(one["text"], bench.TEXTS[one["name"]], "the row describes other work now")
         for page in bench_page.PAGES:
             text = page.read_text()
             self.assertRegex(text, bench_page.BLOCK)
