@@ -31,7 +31,8 @@ Status Partition::become_follower(const metadata::PartitionImage& image) {
         }
     }
     follower_watches_.notify(kWakeEveryFetch);
-    return {};
+    flush_copy();  // the first fetch also acknowledges what this replica wrote as leader
+    return offline_ ? Status(Errc::IoError, name_.to_string() + " cannot be flushed") : Status();
 }
 
 std::optional<NodeId> Partition::followed_leader() const {
@@ -113,11 +114,12 @@ FollowResult Partition::on_fetched(const replication::FetchPosition& asked,
         const bool defers = room == storage::Room::Plenty && log_->write_may_wait();
         result = room == storage::Room::None ? FollowResult::Full : append_fetched(fetched, defers);
         if (is_writing()) write_later();
+        if (!offline_) flush_copy();
+        if (offline_) return FollowResult::Failed;
         if (result != FollowResult::Done && result != FollowResult::Full) return result;
     }
     // Also without room: what was deleted at the leader is deleted here.
     follow_marks(fetched);
-    if (!offline_ && !fetched.records.empty()) flush_copy();
     if (offline_) return FollowResult::Failed;
     if (result == FollowResult::Full) host_.on_no_room(*this);
     return result;

@@ -126,7 +126,8 @@ void Partition::on_written() {
     } else {
         follow_watermark();
         if (alive && !offline_) follow_start();
-        if (alive && !offline_) flush_copy();
+        // Not while a fetch is in flight: its answer would be dropped.
+        if (alive && !offline_ && (unsynced_from_ != kNoOffset || !after_write_.empty())) flush_copy();
     }
     if (alive && !(turns_.empty() && after_write_.empty())) wake_writers();
 }
@@ -192,10 +193,12 @@ void Partition::start_flush() {
 /// A follower's next fetch acknowledges its records. As in Kafka, a flush that is due comes first.
 void Partition::flush_copy() {
     if (log_->deferred_bytes() > 0) return;  // the end of their write comes here again
-    if (log_->flush_due(host_.clock.wall())) {
+    // The flush that ended may have begun before the records came.
+    const bool owed = unsynced_from_ != kNoOffset && log_->recovery_point() < log_->written_end_offset();
+    if (owed || log_->flush_due(host_.clock.wall())) {
         if (unsynced_from_ == kNoOffset) unsynced_from_ = log_->recovery_point();
         start_flush();
-    } else if (!flushing_) {
+    } else {
         unsynced_from_ = kNoOffset;
     }
 }
