@@ -50,6 +50,7 @@ class CleanerWorld : public LogWorld {
     CleanerMemory memory;
     uint64_t step_bytes = 1'000;
     CleanerStats stats;
+    LeaderEpoch write_epoch{0};
 
     CleanerWorld() {
         config->cleanup_delete = false;
@@ -79,7 +80,7 @@ class CleanerWorld : public LogWorld {
         }
         AppendInput input;
         input.batch = builder.finish();
-        input.leader_epoch = LeaderEpoch(0);
+        input.leader_epoch = write_epoch;
         input.now = world.clock.wall();
         MILLRACE_TRY_ASSIGN(const AppendOutcome done, log->append(std::move(input)));
         EXPECT_EQ(done.error, ErrorCode::None);
@@ -568,6 +569,23 @@ TEST(Cleaner, ACrashAfterAnyStepLosesNothing) {
             w.check();
         }
     }
+}
+
+TEST(Cleaner, RecoveryKeepsTheStartOfAnEpochWhoseFirstBatchesAreGone) {
+    CleanerWorld w;
+    ASSERT_TRUE(w.create().ok());
+    ASSERT_TRUE(w.write({{"stays", "0"}}).ok());
+    for (const int32_t epoch : {1, 1, 2, 2}) {
+        w.write_epoch = LeaderEpoch(epoch);
+        ASSERT_TRUE(w.write({{"replaced", "1"}}).ok());
+    }
+    ASSERT_TRUE(w.seal().ok());
+    ASSERT_TRUE(w.clean(std::nullopt).ok());
+    ASSERT_EQ(records_of(w.read_all()).size(), 2U);
+    // The checkpoint of the recovery point is older than the cleaning.
+    ASSERT_TRUE(w.load({.recovery_point = 0}).ok());
+    EXPECT_EQ(w.log->end_offset_for(LeaderEpoch(0)).end_offset, Offset(1));
+    EXPECT_EQ(w.log->end_offset_for(LeaderEpoch(1)).end_offset, Offset(3));
 }
 
 TEST(Cleaner, ADiskErrorIsReportedWhereverItHappens) {
