@@ -1,0 +1,28 @@
+// src/objects/documents.h: the XML and JSON that stores and identity services return.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "millrace/env/object_store.h"
+#include "millrace/objects/store_url.h"
+
+namespace millrace::objects {
+
+/// The texts of a small document by their names: of XML at any depth, of JSON the members. The
+/// first of a name counts. Empty if the document does not parse.
+using DocumentFields = std::map<std::string, std::string>;
+DocumentFields fields_of(std::string_view document);
+
+struct ListingPage {
+    std::vector<env::ObjectEntry> entries;  // with whole keys; no folders
+    std::string next_page;
+};
+
+/// Nothing unless it is a whole listing.
+std::optional<ListingPage> parse_listing(std::string_view document, StoreKind kind);
+
+}  // namespace millrace::objects
