@@ -1,0 +1,24 @@
+// src/columns/field_ids.h: which ids a field takes, and which fields are fixed.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+
+#include "millrace/columns/schema.h"
+
+namespace millrace::columns {
+
+/// For a top-level field of a table of records.
+inline bool is_fixed(const Field& field) { return field.id <= kValueOrExtraId; }
+
+/// Gives the field this id, and the following ones to its elements, keys and values. Delta's schema
+/// has no place for those. Members of structs are left alone. Returns the last id used.
+int32_t number_field(Field& field, int32_t id);
+
+/// Gives ids to the field, and to all fields inside it, that have none.
+void number_new_fields(Field& field, int32_t& last_id);
+
+/// How many more leaf columns the table may get.
+size_t leaves_left(const Schema& schema);
+
+}  // namespace millrace::columns

@@ -1,0 +1,119 @@
+// src/columns/fit.cc: converts a value to its column's type if nothing is lost.
+#include "columns/fit.h"
+
+#include <charconv>
+#include <cmath>
+#include <limits>
+#include <optional>
+
+#include "columns/column_edits.h"
+#include "columns/scalars.h"
+#include "millrace/base/utf8.h"
+
+namespace millrace::columns {
+namespace {
+
+std::optional<int64_t> as_long(const Node& value) {
+    if (value.tag == Tag::Number || value.tag == Tag::Decimal) return whole(value.text());
+    if (value.tag == Tag::Integer) return value.integer;
+    if (value.tag == Tag::Real && value.real >= -0x1p63 && value.real < 0x1p63 &&
+        value.real == std::trunc(value.real))
+        return static_cast<int64_t>(value.real);
+    return {};
+}
+
+template <class T>
+bool push_within(Column& column, std::optional<int64_t> value,
+                 int64_t lowest = std::numeric_limits<T>::min(),
+                 int64_t highest = std::numeric_limits<T>::max()) {
+    if (!value || *value < lowest || *value > highest) return false;
+    push_number(column, static_cast<T>(*value));
+    return true;
+}
+
+/// A number with a fraction or an exponent becomes the nearest T. An integer must be exact.
+template <class T>
+bool push_floating(Column& column, const Node& value) {
+    constexpr int64_t kExactMax = int64_t{1} << std::numeric_limits<T>::digits;
+    if (value.tag == Tag::Real) {
+        const auto narrowed = static_cast<T>(value.real);
+        if (narrowed != value.real && !std::isnan(value.real)) return false;
+        push_number(column, narrowed);
+        return true;
+    }
+    if (value.tag != Tag::Number || is_plain_integer(value.text()))
+        return push_within<T>(column, as_long(value), -kExactMax, kExactMax);
+    T nearest = 0;
+    if (std::from_chars(value.data, value.data + value.size, nearest).ec != std::errc())
+        return false;
+    push_number(column, nearest);
+    return true;
+}
+
+bool push_decimal(Column& column, const Type& type, const Node& value) {
+    std::optional<Int128> unscaled;
+    if (value.tag == Tag::Integer)
+        unscaled = scaled(std::to_string(value.integer), type.precision, type.scale);
+    else if (value.tag == Tag::Number || value.tag == Tag::Decimal ||
+             (value.tag == Tag::Text && is_number(value.text())))
+        unscaled = scaled(value.text(), type.precision, type.scale);
+    if (unscaled) push_number(column, *unscaled);
+    return unscaled.has_value();
+}
+
+std::optional<int64_t> as_micros(const Node& value) {
+    if (value.tag == Tag::Timestamp) return value.integer;
+    if (value.tag == Tag::Text) return parse_timestamp(value.text());
+    if (value.tag != Tag::Number) return {};
+    const std::optional<Int128> micros = scaled(value.text(), 18, 3);  // of milliseconds
+    if (!micros) return {};
+    return static_cast<int64_t>(*micros);
+}
+
+std::optional<int64_t> as_days(const Node& value) {
+    if (value.tag == Tag::Date) return value.integer;
+    if (value.tag == Tag::Text) return parse_date(value.text());
+    return {};
+}
+
+bool push_binary(Column& column, const Node& value, Format format) {
+    if (value.tag != Tag::Text && value.tag != Tag::Bytes) return false;
+    if (format != Format::Json) {
+        push_bytes(column, value.text());
+        return true;
+    }
+    const std::optional<std::string> bytes = parse_base64(value.text());
+    if (bytes) push_bytes(column, *bytes);
+    return bytes.has_value();
+}
+
+}  // namespace
+
+bool push_if_fits(Column& column, const Type& type, const Node& value, Format format) {
+    switch (type.kind) {
+        case Kind::String:
+            if (value.tag != Tag::Text && (value.tag != Tag::Bytes || !is_utf8(value.text())))
+                return false;
+            push_bytes(column, value.text());
+            return true;
+        case Kind::Boolean:
+            if (value.tag != Tag::Boolean) return false;
+            push_bit(column.values, column.length, value.integer != 0);
+            end_value(column);
+            return true;
+        case Kind::Byte: return push_within<int8_t>(column, as_long(value), -128, 127);
+        case Kind::Short: return push_within<int16_t>(column, as_long(value));
+        case Kind::Integer: return push_within<int32_t>(column, as_long(value));
+        case Kind::Long: return push_within<int64_t>(column, as_long(value));
+        case Kind::Float: return push_floating<float>(column, value);
+        case Kind::Double: return push_floating<double>(column, value);
+        case Kind::Decimal: return push_decimal(column, type, value);
+        case Kind::Binary: return push_binary(column, value, format);
+        case Kind::Date: return push_within<int32_t>(column, as_days(value), kFirstDay, kLastDay);
+        case Kind::Timestamp:
+            return push_within<int64_t>(column, as_micros(value), kFirstMicros, kLastMicros);
+        default: return false;
+    }
+}
+
+}  // namespace millrace::columns

@@ -1,0 +1,14 @@
+// src/columns/fit.h: which single values fit which columns.
+#pragma once
+
+#include "millrace/columns/batch.h"
+#include "millrace/columns/schema.h"
+#include "millrace/columns/value.h"
+
+namespace millrace::columns {
+
+/// Appends the value if it fits. In format Json, text for a binary column is Base64.
+/// REQUIRES: the type is not nested, and the value is not null.
+bool push_if_fits(Column& column, const Type& type, const Node& value, Format format);
+
+}  // namespace millrace::columns

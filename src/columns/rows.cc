@@ -1,0 +1,245 @@
+// src/columns/rows.cc: decides what becomes of each record, and writes the fixed columns.
+#include "millrace/columns/rows.h"
+
+#include <set>
+#include <utility>
+
+#include "columns/column_edits.h"
+#include "columns/field_ids.h"
+#include "columns/inference.h"
+#include "columns/scalars.h"
+#include "columns/value_columns.h"
+#include "millrace/base/utf8.h"
+#include "millrace/columns/value.h"
+
+namespace millrace::columns {
+namespace {
+
+constexpr int32_t kHeaderKeyId = 8;
+constexpr int32_t kHeaderValueId = 9;
+constexpr size_t kFixedBytesPerRow = 36;
+constexpr size_t kCheckedSchemasMax = 1024;
+constexpr size_t kErrorBytesMax = 1024;
+
+using Bytes = std::optional<std::string_view>;
+
+Bytes bytes_of(const std::optional<ByteView>& view) { return view ? Bytes(view->text()) : Bytes(); }
+
+bool is_text(std::string_view bytes) { return is_ascii(bytes) || is_utf8(bytes); }
+
+/// This and the next return the bytes that they appended.
+size_t push_optional(Column& column, const Type& type, Bytes bytes) {
+    if (bytes)
+        push_bytes(column, *bytes);
+    else
+        push_null(column, type);
+    return bytes ? bytes->size() : 0;
+}
+
+size_t push_headers(Column& list, const Type& type, record::HeaderIterator headers) {
+    Column& entry = list.children[0];
+    const std::vector<Field>& members = type.children[0].type.children;
+    size_t bytes = 0;
+    std::string repaired;
+    for (record::HeaderView header; headers.next(header);) {
+        if (!is_text(header.key)) header.key = repaired = utf8_repaired(header.key);
+        for (size_t i = 0; i < members.size(); ++i) {
+            Bytes content;
+            if (members[i].id == kHeaderKeyId) content = header.key;
+            if (members[i].id == kHeaderValueId) content = bytes_of(header.value);
+            bytes += sizeof(int32_t) + push_optional(entry.children[i], members[i].type, content);
+        }
+        end_value(entry);
+    }
+    end_entries(list);
+    return bytes;
+}
+
+/// Writes the fixed columns, and a null into each column that has no value for this row yet.
+void end_row(Batch& batch, const Schema& schema, const Record& record, Bytes value_or_extra,
+             Bytes error = {}) {
+    const Bytes key = bytes_of(record.key);
+    const bool text_key = key && is_text(*key);
+    const int64_t millis = record.timestamp.value;
+    size_t bytes = kFixedBytesPerRow;
+    for (size_t i = 0; i < schema.fields.size(); ++i) {
+        Column& column = batch.columns[i];
+        if (column.length > batch.rows) continue;
+        const Type& type = schema.fields[i].type;
+        switch (schema.fields[i].id) {
+            case kPartitionId: push_number(column, record.partition); break;
+            case kOffsetId: push_number(column, record.offset); break;
+            case kTimestampId:
+                if (millis >= 0 && millis <= kLastMicros / 1000)
+                    push_number<int64_t>(column, millis * 1000);
+                else
+                    push_null(column, type);
+                break;
+            case kKeyId: bytes += push_optional(column, type, text_key ? key : Bytes()); break;
+            case kKeyBytesId: bytes += push_optional(column, type, text_key ? Bytes() : key); break;
+            case kHeadersId: bytes += push_headers(column, type, record.headers); break;
+            case kValueOrExtraId: bytes += push_optional(column, type, value_or_extra); break;
+            default:  // kErrorId in dead letters; otherwise a column of another writer
+                bytes += sizeof(int64_t) + push_optional(column, type, error);
+        }
+    }
+    batch.bytes += bytes;
+    ++batch.rows;
+}
+
+bool is_full(const Batch& batch) {
+    return batch.rows >= kBatchRowsMax || batch.bytes >= kBatchBytesMax;
+}
+
+}  // namespace
+
+class RowBuilder::Impl {
+  public:
+    explicit Impl(RowOptions options) : options_(std::move(options)) {
+        MILLRACE_ASSERT(options_.format != Format::Registry || options_.decoder != nullptr,
+                        "format registry needs a decoder");
+        reset_batch(dead_letters, dead_letter_schema_);
+    }
+
+    void use_schema(const Schema& next) {
+        MILLRACE_ASSERT(rows.rows == 0, "rows of the old schema must be written first");
+        schema = next;
+        reset_batch(rows, schema);
+        value_columns_.emplace(schema, rows, options_.format);
+        declared_checked_ = false;
+        checked_.clear();
+    }
+
+    Added add(std::span<const Record> records) {
+        if (!records.empty() && !declared_checked_) {
+            if (lacks(options_.declared)) return {0, Stop::NeedsColumns};
+            declared_checked_ = true;
+        }
+        for (size_t i = 0; i < records.size(); ++i) {
+            if (is_full(rows) || is_full(dead_letters)) return {i, Stop::Full};
+            if (const Stop stop = add_first(records.subspan(i)); stop != Stop::Done)
+                return {i, stop};
+        }
+        return {records.size(), Stop::Done};
+    }
+
+    void clear() {
+        reset_batch(rows, schema);
+        reset_batch(dead_letters, dead_letter_schema_);
+    }
+
+    Schema schema;
+    Batch rows;
+    Batch dead_letters;
+    RowCounts counts;
+    std::vector<Field> wanted;
+    Status failure;
+
+  private:
+    /// Whether committing these fields would change the schema. They are then `wanted`.
+    bool lacks(const std::vector<Field>& fields) {
+        if (fields.empty()) return false;
+        Schema trial = schema;
+        if (!add_columns(trial, fields)) return false;
+        wanted = fields;
+        return true;
+    }
+
+    Stop add_first(std::span<const Record> records) {
+        const Record& record = records.front();
+        if (options_.format == Format::Raw) {
+            ++counts.rows;
+            end_row(rows, schema, record, bytes_of(record.value));
+            return Stop::Done;
+        }
+        if (record.value)
+            return options_.format == Format::Json ? add_json(records) : add_decoded(record);
+        value_columns_->put_nulls();
+        return keep_row(record);
+    }
+
+    Stop add_json(std::span<const Record> records) {
+        const Record& record = records.front();
+        if (const Status parsed = value_.parse_json(record.value->text()); !parsed.ok()) {
+            const bool limit = parsed.errc() == Errc::LimitExceeded;
+            return reject(
+                record, (limit ? "the value has " : "the value is not JSON: ") + parsed.message());
+        }
+        if (value_.root().tag != Tag::Object)
+            return reject(record, "the value is JSON, but not an object");
+        value_columns_->put(value_.root());
+        if (value_columns_->has_new_field() && lacks(infer_columns(schema, records))) {
+            value_columns_->undo();
+            return Stop::NeedsColumns;
+        }
+        return keep_row(record);
+    }
+
+    Stop add_decoded(const Record& record) {
+        value_.clear();
+        const RecordDecoder::Decoded decoded = options_.decoder->decode(record, value_);
+        if (value_.overflowed())
+            return reject(record, "the decoded value is too large or too deep");
+        if (decoded.status.errc() == Errc::Corrupt) return reject(record, decoded.status.message());
+        if (!decoded.status.ok()) {
+            failure = decoded.status;
+            return Stop::Unavailable;
+        }
+        if (!value_.complete() || value_.root().tag != Tag::Object)
+            return reject(record, "the decoded value is not an object");
+        if (decoded.fields && !checked_.contains(decoded.fields)) {
+            if (lacks(*decoded.fields)) return Stop::NeedsColumns;
+            if (checked_.size() == kCheckedSchemasMax) checked_.clear();
+            checked_.insert(decoded.fields);
+        }
+        value_columns_->put(value_.root());
+        return keep_row(record);
+    }
+
+    Stop keep_row(const Record& record) {
+        const std::string& extra = value_columns_->extra();
+        rows.bytes += value_columns_->bytes();
+        end_row(rows, schema, record, extra.empty() ? Bytes() : Bytes(extra));
+        ++counts.rows;
+        if (!extra.empty()) ++counts.misfit_rows;
+        for (const std::string& path : value_columns_->misfit_paths())
+            if (counts.misfits.size() < kMisfitPathsMax || counts.misfits.contains(path))
+                ++counts.misfits[path];
+        return Stop::Done;
+    }
+
+    Stop reject(const Record& record, std::string_view error) {
+        counts.last_error = utf8_repaired(error.substr(0, kErrorBytesMax));
+        ++counts.dead_letters;
+        end_row(dead_letters, dead_letter_schema_, record, bytes_of(record.value),
+                counts.last_error);
+        return Stop::Done;
+    }
+
+    RowOptions options_;
+    Schema dead_letter_schema_ = dead_letter_schema();
+    std::optional<ValueColumns> value_columns_;
+    Value value_;
+    bool declared_checked_ = false;
+    /// The decoder's lists that the schema has all columns for. Only looked up, never walked.
+    std::set<std::shared_ptr<const std::vector<Field>>> checked_;
+};
+
+RowBuilder::RowBuilder(RowOptions options, const Schema& schema)
+    : impl_(std::make_unique<Impl>(std::move(options))) {
+    impl_->use_schema(schema);
+}
+
+RowBuilder::~RowBuilder() = default;
+
+Added RowBuilder::add(std::span<const Record> records) { return impl_->add(records); }
+const std::vector<Field>& RowBuilder::wanted() const { return impl_->wanted; }
+const Status& RowBuilder::failure() const { return impl_->failure; }
+void RowBuilder::use_schema(const Schema& schema) { impl_->use_schema(schema); }
+const Schema& RowBuilder::schema() const { return impl_->schema; }
+const Batch& RowBuilder::rows() const { return impl_->rows; }
+const Batch& RowBuilder::dead_letters() const { return impl_->dead_letters; }
+void RowBuilder::clear() { impl_->clear(); }
+const RowCounts& RowBuilder::counts() const { return impl_->counts; }
+
+}  // namespace millrace::columns

@@ -1,0 +1,46 @@
+// src/columns/scalars.h: numbers, times and bytes to and from text, without rounding.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "millrace/columns/value_sink.h"
+
+namespace millrace::columns {
+
+inline constexpr int64_t kMicrosPerDay = 86'400'000'000;
+/// 0001-01-01 and 9999-12-31. Readers cannot show times outside them.
+inline constexpr int64_t kFirstDay = -719'162;
+inline constexpr int64_t kLastDay = 2'932'896;
+inline constexpr int64_t kFirstMicros = kFirstDay * kMicrosPerDay;
+inline constexpr int64_t kLastMicros = (kLastDay + 1) * kMicrosPerDay - 1;
+
+inline bool is_digit(char c) { return c >= '0' && c <= '9'; }
+
+/// The end of the JSON number that begins at `at`, or nullptr.
+const char* skip_number(const char* at, const char* end);
+bool is_number(std::string_view text);
+/// Whether a JSON number has neither fraction nor exponent.
+bool is_plain_integer(std::string_view number);
+
+/// number * 10^scale, if that is whole and has at most `precision` digits. REQUIRES: is_number.
+std::optional<Int128> scaled(std::string_view number, int precision, int scale);
+/// If the number is whole and within 64 bits. REQUIRES: is_number.
+std::optional<int64_t> whole(std::string_view number);
+std::string decimal_text(Int128 unscaled, int scale);
+
+/// "2026-12-26" as days.
+std::optional<int64_t> parse_date(std::string_view text);
+/// RFC 3339 as microseconds. Further digits of the fraction are cut off.
+std::optional<int64_t> parse_timestamp(std::string_view text);
+/// REQUIRES: within the years 1 to 9999. A timestamp has three or six digits after the point.
+std::string date_text(int64_t days);
+std::string timestamp_text(int64_t micros);
+
+void append_base64(std::string& out, std::string_view bytes);
+/// The standard alphabet, with padding.
+std::optional<std::string> parse_base64(std::string_view text);
+
+}  // namespace millrace::columns

@@ -1,0 +1,199 @@
+// src/columns/schema.cc: the fixed columns, and the rules by which columns are added.
+#include "millrace/columns/schema.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "columns/field_ids.h"
+#include "millrace/base/ascii.h"
+#include "millrace/base/utf8.h"
+
+namespace millrace::columns {
+namespace {
+
+constexpr size_t kColumnNameBytesMax = 128;
+
+/// Iceberg and Spark use these for top-level columns of their own.
+constexpr std::string_view kReservedNames[] = {
+    "_file",     "_pos",         "_deleted",        "_spec_id",          "_partition",
+    "_metadata", "_change_type", "_commit_version", "_commit_timestamp", "_row_id"};
+
+void append_fixed(Schema& schema, const char* name, Type type) {
+    schema.fields.push_back(Field::wanted(name, std::move(type)));
+    number_new_fields(schema.fields.back(), schema.last_id);
+}
+
+size_t count_leaves(const Type& type) {
+    size_t count = type.nested() ? 0 : 1;
+    for (const Field& child : type.children)
+        count += count_leaves(child.type);
+    return count;
+}
+
+/// One '_' for each character that is no ASCII letter or digit.
+std::string plain_name(std::string_view source) {
+    std::string name;
+    for (; !source.empty() && name.size() < kColumnNameBytesMax;
+         source.remove_prefix(utf8_piece(source).bytes)) {
+        const char c = source.front();
+        const bool kept = (c >= '0' && c <= '9') || ((c | 0x20) >= 'a' && (c | 0x20) <= 'z');
+        name += kept ? c : '_';
+    }
+    return name.empty() ? "_" : name;
+}
+
+std::string free_name(std::string_view source, const std::vector<Field>& siblings, size_t level) {
+    const auto taken = [&](std::string_view name) {
+        for (const std::string_view reserved : kReservedNames)
+            if (level == 1 && same_but_case(reserved, name)) return true;
+        return std::any_of(siblings.begin(), siblings.end(),
+                           [&](const Field& field) { return same_but_case(field.name, name); });
+    };
+    const std::string plain = plain_name(source);
+    std::string name = plain;
+    for (int suffix = 2; taken(name); ++suffix)
+        name.assign(plain).append("_").append(std::to_string(suffix));
+    return name;
+}
+
+/// Adds fields without ids while leaves are left.
+class ColumnAdder {
+  public:
+    explicit ColumnAdder(size_t leaves) : leaves_(leaves) {}
+
+    void merge(std::vector<Field>& fields, const std::vector<Field>& wanted, size_t level) {
+        for (const Field& want : wanted) {
+            if (leaves_ == 0) return;
+            const auto known = std::find_if(fields.begin(), fields.end(), [&](const Field& field) {
+                return field.source == want.source &&
+                       (level > 1 || field.id == 0 || !is_fixed(field));
+            });
+            if (known != fields.end()) {
+                extend(known->type, want.type, level);
+                continue;
+            }
+            if (want.source.size() > kSourceNameBytesMax || !is_utf8(want.source)) continue;
+            std::optional<Type> type = within_limits(want.type, level);
+            if (!type) continue;
+            Field field = Field::wanted(want.source, std::move(*type));
+            field.name = free_name(want.source, fields, level);
+            fields.push_back(std::move(field));
+        }
+    }
+
+  private:
+    void extend(Type& type, const Type& wanted, size_t level) {
+        if (type.kind != wanted.kind || !type.nested()) return;
+        if (type.kind == Kind::Struct)
+            merge(type.children, wanted.children, level + 1);
+        else
+            extend(type.children.back().type, wanted.children.back().type, level + 1);
+    }
+
+    std::optional<Type> within_limits(const Type& wanted, size_t level) {
+        if (level > kLevelsMax || leaves_ == 0) return {};
+        if (!wanted.nested()) {
+            --leaves_;
+            return wanted;
+        }
+        if (wanted.kind == Kind::Struct) {
+            Type type = Type::of(Kind::Struct);
+            merge(type.children, wanted.children, level + 1);
+            if (type.children.empty()) return {};
+            return type;
+        }
+        const size_t keys = wanted.kind == Kind::Map ? 1 : 0;
+        leaves_ -= keys;
+        std::optional<Type> inner = within_limits(wanted.children.back().type, level + 1);
+        if (!inner) {
+            leaves_ += keys;
+            return {};
+        }
+        return keys > 0 ? Type::map_of(std::move(*inner)) : Type::array_of(std::move(*inner));
+    }
+
+    size_t leaves_;
+};
+
+Status check_fields(const std::vector<Field>& expected, const std::vector<Field>& found,
+                    const std::string& prefix) {
+    for (const Field& field : expected) {
+        const std::string path = prefix + field.name;
+        const auto same = std::find_if(found.begin(), found.end(),
+                                       [&](const Field& f) { return f.name == field.name; });
+        if (same == found.end()) return {Errc::Unsupported, "column " + path + " is missing"};
+        const Type& type = same->type;
+        if (type.kind != field.type.kind || type.precision != field.type.precision ||
+            type.scale != field.type.scale) {
+            std::string message = "column " + path;
+            message.append(" has type ").append(type_name(type));
+            return {Errc::Unsupported,
+                    message.append(" instead of ").append(type_name(field.type))};
+        }
+        if (same->id != field.id) return {Errc::Unsupported, "column " + path + " has another id"};
+        MILLRACE_TRY(check_fields(field.type.children, type.children, path + "."));
+    }
+    return {};
+}
+
+}  // namespace
+
+int32_t number_field(Field& field, int32_t id) {
+    field.id = id;
+    if (field.type.kind == Kind::Struct) return id;
+    for (Field& child : field.type.children)
+        id = number_field(child, id + 1);
+    return id;
+}
+
+void number_new_fields(Field& field, int32_t& last_id) {
+    if (field.id == 0) last_id = number_field(field, last_id + 1);
+    for (Field& child : field.type.children)
+        number_new_fields(child, last_id);
+}
+
+size_t leaves_left(const Schema& schema) {
+    size_t used = 0;
+    for (const Field& field : schema.fields)
+        if (!is_fixed(field)) used += count_leaves(field.type);
+    return kLeafColumnsMax - std::min(used, kLeafColumnsMax);
+}
+
+Schema initial_schema(Format format) {
+    const Type text = Type::of(Kind::String);
+    const Type binary = Type::of(Kind::Binary);
+    Schema schema;
+    append_fixed(schema, "kafka_partition", Type::of(Kind::Integer));
+    append_fixed(schema, "kafka_offset", Type::of(Kind::Long));
+    append_fixed(schema, "kafka_timestamp", Type::of(Kind::Timestamp));
+    append_fixed(schema, "kafka_key", text);
+    append_fixed(schema, "kafka_key_bytes", binary);
+    append_fixed(schema, "kafka_headers",
+                 Type::array_of(Type::struct_of(
+                     {Field::wanted("key", text), Field::wanted("value", binary)})));
+    if (format == Format::Raw)
+        append_fixed(schema, "value", binary);
+    else
+        append_fixed(schema, "kafka_extra", text);
+    return schema;
+}
+
+Schema dead_letter_schema() {
+    Schema schema = initial_schema(Format::Raw);
+    append_fixed(schema, "error", Type::of(Kind::String));
+    return schema;
+}
+
+bool add_columns(Schema& schema, const std::vector<Field>& wanted) {
+    const int32_t before = schema.last_id;
+    ColumnAdder(leaves_left(schema)).merge(schema.fields, wanted, 1);
+    for (Field& field : schema.fields)
+        number_new_fields(field, schema.last_id);
+    return schema.last_id != before;
+}
+
+Status check_columns(const Schema& expected, const Schema& found) {
+    return check_fields(expected.fields, found.fields, "");
+}
+
+}  // namespace millrace::columns

@@ -1,0 +1,209 @@
+// src/columns/value.cc: keeps a decoder's events as nodes, and prints nodes as JSON.
+#include "millrace/columns/value.h"
+
+#include <algorithm>
+#include <charconv>
+#include <cmath>
+
+#include "columns/scalars.h"
+#include "millrace/base/utf8.h"
+
+namespace millrace::columns {
+namespace {
+
+constexpr size_t kTextBlockBytes = size_t{64} << 10;
+
+void append_real(std::string& out, double value) {
+    if (!std::isfinite(value)) {
+        out += std::isnan(value) ? "\"NaN\"" : value > 0 ? "\"Infinity\"" : "\"-Infinity\"";
+        return;
+    }
+    char digits[32];
+    out.append(digits, std::to_chars(digits, digits + sizeof digits, value).ptr);
+}
+
+/// Outside the years 1 to 9999, the number of days or microseconds.
+void append_time(std::string& out, const Node& node) {
+    const int64_t value = node.integer;
+    if (node.tag == Tag::Date && value >= kFirstDay && value <= kLastDay)
+        append_json_string(out, date_text(value));
+    else if (node.tag == Tag::Timestamp && value >= kFirstMicros && value <= kLastMicros)
+        append_json_string(out, timestamp_text(value));
+    else
+        out += std::to_string(value);
+}
+
+void append_nested(std::string& out, const Node& node) {
+    const bool object = node.tag == Tag::Object;
+    out += object ? '{' : '[';
+    for (const Node* at = &node + 1; at != node.next(); at = at->next()) {
+        if (at != &node + 1) out += ',';
+        if (object) {
+            append_json_string(out, at->text());
+            out += ':';
+            ++at;
+        }
+        append_json(out, *at);
+    }
+    out += object ? '}' : ']';
+}
+
+}  // namespace
+
+const Node* Node::member(std::string_view name) const {
+    if (tag != Tag::Object) return nullptr;
+    const Node* found = nullptr;
+    for (const Node* key = this + 1; key != next(); key = key[1].next())
+        if (key->text() == name) found = key + 1;
+    return found;
+}
+
+void append_json_string(std::string& out, std::string_view text) {
+    out += '"';
+    for (const char c : text) {
+        if (c == '"' || c == '\\') {
+            out += '\\';
+            out += c;
+        } else if (static_cast<uint8_t>(c) >= ' ') {
+            out += c;
+        } else if (c == '\n' || c == '\t' || c == '\r') {
+            out += c == '\n' ? "\\n" : c == '\t' ? "\\t" : "\\r";
+        } else {
+            out += c < 16 ? "\\u000" : "\\u001";
+            out += "0123456789abcdef"[c & 15];
+        }
+    }
+    out += '"';
+}
+
+void append_json(std::string& out, const Node& node) {
+    switch (node.tag) {
+        case Tag::Null: out += "null"; break;
+        case Tag::Boolean: out += node.integer != 0 ? "true" : "false"; break;
+        case Tag::Integer: out += std::to_string(node.integer); break;
+        case Tag::Real: append_real(out, node.real); break;
+        case Tag::Number:
+        case Tag::Decimal: out += node.text(); break;
+        case Tag::Text: append_json_string(out, node.text()); break;
+        case Tag::Bytes:
+            append_base64(out += '"', node.text());
+            out += '"';
+            break;
+        case Tag::Timestamp:
+        case Tag::Date: append_time(out, node); break;
+        case Tag::Object:
+        case Tag::Array: append_nested(out, node); break;
+    }
+}
+
+void Value::clear() {
+    nodes_.clear();
+    open_.clear();
+    if (blocks_.size() == 1 && blocks_.front().capacity() <= kTextBlockBytes)
+        blocks_.front().clear();
+    else
+        blocks_.clear();
+    kept_bytes_ = 0;
+    json_text_depth_ = 0;
+    overflowed_ = false;
+}
+
+std::string Value::to_json() const {
+    std::string out;
+    if (complete()) append_json(out, root());
+    return out;
+}
+
+const char* Value::keep(std::string_view value) {
+    if (blocks_.empty() || blocks_.back().capacity() - blocks_.back().size() < value.size())
+        blocks_.emplace_back().reserve(std::max(kTextBlockBytes, value.size()));
+    std::vector<char>& block = blocks_.back();
+    block.insert(block.end(), value.begin(), value.end());
+    return block.data() + block.size() - value.size();
+}
+
+Node* Value::push(Tag tag) {
+    overflowed_ |= nodes_.size() >= kValueNodesMax;
+    if (overflowed_) return nullptr;
+    Node& node = nodes_.emplace_back();
+    node.tag = tag;
+    return &node;
+}
+
+void Value::push_integer(Tag tag, int64_t value) {
+    if (Node* node = push(tag)) node->integer = value;
+}
+
+void Value::push_text(Tag tag, std::string_view value) {
+    kept_bytes_ += value.size();
+    overflowed_ |= kept_bytes_ > kValueBytesMax;
+    if (Node* node = push(tag)) {
+        node->data = keep(value);
+        node->size = static_cast<uint32_t>(value.size());
+    }
+}
+
+void Value::begin_nested(Tag tag) {
+    overflowed_ |= open_.size() >= kValueDepthMax;
+    if (push(tag) != nullptr) open_.push_back(static_cast<uint32_t>(nodes_.size() - 1));
+}
+
+void Value::end_nested() {
+    if (overflowed_) return;
+    MILLRACE_ASSERT(!open_.empty(), "an end without a begin");
+    nodes_[open_.back()].size = static_cast<uint32_t>(nodes_.size() - open_.back() - 1);
+    open_.pop_back();
+}
+
+void Value::null() { push(Tag::Null); }
+void Value::boolean(bool value) { push_integer(Tag::Boolean, value ? 1 : 0); }
+void Value::integer(int64_t value) { push_integer(Tag::Integer, value); }
+void Value::timestamp(int64_t micros) { push_integer(Tag::Timestamp, micros); }
+void Value::date(int32_t days) { push_integer(Tag::Date, days); }
+void Value::bytes(std::string_view value) { push_text(Tag::Bytes, value); }
+void Value::begin_object() { begin_nested(Tag::Object); }
+void Value::end_object() { end_nested(); }
+void Value::begin_array() { begin_nested(Tag::Array); }
+void Value::end_array() { end_nested(); }
+
+void Value::real(double value) {
+    if (Node* node = push(Tag::Real)) node->real = value;
+}
+
+void Value::decimal(Int128 unscaled, int scale) {
+    push_text(Tag::Decimal, decimal_text(unscaled, scale));
+}
+
+void Value::number(std::string_view json) {
+    if (is_number(json))
+        push_text(Tag::Number, json);
+    else
+        text(json);
+}
+
+void Value::text(std::string_view value) {
+    push_text(is_ascii(value) || is_utf8(value) ? Tag::Text : Tag::Bytes, value);
+}
+
+void Value::key(std::string_view name) {
+    if (is_ascii(name))
+        push_text(Tag::Text, name);
+    else
+        push_text(Tag::Text, utf8_repaired(name));
+}
+
+void Value::begin_json_text() {
+    if (json_text_depth_++ == 0) json_text_start_ = nodes_.size();
+}
+
+void Value::end_json_text() {
+    if (--json_text_depth_ > 0 || overflowed_) return;
+    MILLRACE_ASSERT(json_text_start_ < nodes_.size(), "JSON text needs a value");
+    if (nodes_[json_text_start_].tag == Tag::Null) return;
+    std::string json;
+    append_json(json, nodes_[json_text_start_]);
+    nodes_.resize(json_text_start_);
+    push_text(Tag::Text, json);
+}
+
+}  // namespace millrace::columns
