@@ -1,0 +1,34 @@
+// src/schema/proto.h: the parts of Protobuf support. The library's descriptors are the schema.
+#pragma once
+
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "schema/formats.h"
+
+namespace google::protobuf {
+class Descriptor;
+class FileDescriptor;
+}  // namespace google::protobuf
+
+namespace millrace::schema {
+
+namespace pb = google::protobuf;
+
+/// Only the library's own files get such a path, so their messages have the known fields.
+inline constexpr std::string_view kProtoLibraryPath = "google/protobuf/";
+
+/// Null if the library has no such file.
+const pb::FileDescriptor* library_proto(std::string_view path);
+/// The text of a file of google/type/ or confluent/, which serializers import without a reference.
+/// Empty for any other path.
+std::string builtin_proto(std::string_view path);
+/// As a .proto file in which every message keeps its index.
+std::string proto_text(const pb::FileDescriptor& file);
+std::vector<std::string> proto_cannot_read(const pb::FileDescriptor& reader,
+                                           const pb::FileDescriptor& writer);
+std::unique_ptr<Decoder> make_proto_decoder(const pb::Descriptor& message);
+
+}  // namespace millrace::schema

@@ -1,0 +1,252 @@
+// src/schema/proto_parse.cc: from .proto texts or serialized descriptors to a pool of descriptors.
+#include <fmt/core.h>
+#include <google/protobuf/compiler/parser.h>
+#include <google/protobuf/descriptor.h>
+#include <google/protobuf/descriptor.pb.h>
+#include <google/protobuf/io/tokenizer.h>
+#include <google/protobuf/io/zero_copy_stream_impl_lite.h>
+
+#include <algorithm>
+#include <array>
+#include <map>
+#include <set>
+
+#include "millrace/base/escaped_text.h"
+#include "millrace/security/base64.h"
+#include "schema/proto.h"
+
+namespace millrace::schema {
+namespace {
+
+/// The library's parser recurses without a limit of its own.
+constexpr size_t kProtoBracketsMax = 40;
+constexpr size_t kProtoMessagesMax = 5000;  // of one file
+constexpr size_t kProtoProblemBytesMax = 500;
+constexpr const char* kProtoFileName = "default";  // as in other registries
+
+/// Keeps the first error.
+class ProtoErrors final : public pb::io::ErrorCollector, public pb::DescriptorPool::ErrorCollector {
+  public:
+    void AddError(int line, int column, const std::string& message) override {
+        note(fmt::format("line {}, column {}: {}", line + 1, column + 1, message));
+    }
+    void AddError(const std::string& /*file*/, const std::string& element,
+                  const pb::Message* /*descriptor*/, ErrorLocation /*location*/,
+                  const std::string& message) override {
+        note(element == kProtoFileName ? message : fmt::format("{}: {}", element, message));
+    }
+    Status status() const { return first_.empty() ? Status() : Status(Errc::InvalidInput, first_); }
+
+  private:
+    void note(std::string_view text) {
+        if (text.ends_with('.')) text.remove_suffix(1);
+        if (first_.empty()) first_ = with_controls_escaped(text.substr(0, kProtoProblemBytesMax));
+    }
+    std::string first_;
+};
+
+Status check_proto_brackets(const std::string& text) {
+    constexpr std::string_view kBrackets = "{}<>[]";
+    ProtoErrors errors;
+    pb::io::ArrayInputStream stream(text.data(), static_cast<int>(text.size()));
+    pb::io::Tokenizer tokens(&stream, &errors);
+    std::array<size_t, 3> open{};
+    while (tokens.Next()) {
+        if (tokens.current().type != pb::io::Tokenizer::TYPE_SYMBOL) continue;
+        const size_t bracket = kBrackets.find(tokens.current().text);
+        if (bracket == std::string_view::npos) continue;
+        size_t& depth = open[bracket / 2];
+        depth = bracket % 2 == 0 ? depth + 1 : std::max<size_t>(depth, 1) - 1;
+        if (depth <= kProtoBracketsMax) continue;
+        return {Errc::InvalidInput,
+                fmt::format("the schema is nested deeper than {} levels", kProtoBracketsMax)};
+    }
+    return errors.status();
+}
+
+Status check_proto_option(const pb::UninterpretedOption& option) {
+    if (static_cast<size_t>(option.name_size()) <= kProtoBracketsMax)
+        return check_proto_brackets(option.aggregate_value());
+    return {Errc::InvalidInput,
+            fmt::format("the name of an option has more than {} parts", kProtoBracketsMax)};
+}
+
+/// Checks a part of a file descriptor for what would exhaust the library's stack or memory.
+Status check_proto_part(const pb::Message& part, size_t name_bytes) {
+    if (const auto* option = pb::DynamicCastToGenerated<pb::UninterpretedOption>(&part))
+        return check_proto_option(*option);
+    const pb::Reflection& reflection = *part.GetReflection();
+    if (const pb::FieldDescriptor* name = part.GetDescriptor()->FindFieldByName("name"))
+        name_bytes += reflection.GetString(part, name).size();
+    if (name_bytes > kFullNameBytesMax) {
+        return {Errc::InvalidInput,
+                fmt::format("the schema has a name of more than {} bytes", kFullNameBytesMax)};
+    }
+    std::vector<const pb::FieldDescriptor*> fields;
+    reflection.ListFields(part, &fields);
+    for (const pb::FieldDescriptor* field : fields) {
+        if (field->message_type() == nullptr) continue;
+        if (!field->is_repeated()) {
+            MILLRACE_TRY(check_proto_part(reflection.GetMessage(part, field), name_bytes));
+            continue;
+        }
+        for (int i = 0; i < reflection.FieldSize(part, field); ++i) {
+            MILLRACE_TRY(
+                check_proto_part(reflection.GetRepeatedMessage(part, field, i), name_bytes));
+        }
+    }
+    return {};
+}
+
+Status read_proto_file(const std::string& text, pb::FileDescriptorProto& file) {
+    if (text.find_first_not_of(" \t\r\n") == std::string::npos)
+        return {Errc::InvalidInput, "the schema is empty"};
+    if (const auto bytes = security::decode_base64(text)) {
+        if (file.ParseFromArray(bytes->data(), static_cast<int>(bytes->size()))) return {};
+        return {Errc::InvalidInput, "the schema is neither a .proto file nor a file descriptor"};
+    }
+    MILLRACE_TRY(check_proto_brackets(text));
+    ProtoErrors errors;
+    pb::io::ArrayInputStream stream(text.data(), static_cast<int>(text.size()));
+    pb::io::Tokenizer tokens(&stream, &errors);
+    if (tokens.Next() && tokens.current().text == "edition")
+        return {Errc::InvalidInput, "Protobuf editions are not supported; use proto2 or proto3"};
+    pb::compiler::Parser parser;
+    parser.RecordErrorsTo(&errors);
+    if (!parser.Parse(&tokens, &file)) errors.AddError(0, 0, "not a .proto file");
+    return errors.status();
+}
+
+/// Some generators spell out the JSON name that every field has anyway. Returns the messages.
+size_t drop_default_json_names(pb::RepeatedPtrField<pb::DescriptorProto>& messages) {
+    auto count = static_cast<size_t>(messages.size());
+    for (pb::DescriptorProto& message : messages) {
+        count += drop_default_json_names(*message.mutable_nested_type());
+        for (pb::FieldDescriptorProto& field : *message.mutable_field()) {
+            std::string camel;
+            char before = 0;
+            for (const char c : field.name()) {
+                const bool raises = before == '_' && c >= 'a' && c <= 'z';
+                if (c != '_') camel += raises ? static_cast<char>(c - 'a' + 'A') : c;
+                before = c;
+            }
+            if (field.json_name() == camel) field.clear_json_name();
+        }
+    }
+    return count;
+}
+
+class ProtoSchema final : public Schema {
+  public:
+    Status load(const SchemaSource& source) {
+        pb::FileDescriptorProto file;
+        MILLRACE_TRY(read_proto_file(source.text, file));
+        std::set<std::string> begun{kProtoFileName};
+        MILLRACE_TRY(build(kProtoFileName, file, source, begun));
+        file_ = pool_.FindFileByName(kProtoFileName);
+        return {};
+    }
+
+    SchemaType type() const override { return SchemaType::Protobuf; }
+
+    Result<Decoder*> decoder(std::span<const int32_t> path) override {
+        static constexpr int32_t kFirst[] = {0};
+        const pb::Descriptor* message = nullptr;
+        for (const int32_t index : path.empty() ? std::span<const int32_t>(kFirst) : path) {
+            const bool is_top = message == nullptr;
+            if (index < 0 ||
+                index >= (is_top ? file_->message_type_count() : message->nested_type_count())) {
+                return {Errc::Corrupt, fmt::format("the schema has no message at index {}", index)};
+            }
+            message = is_top ? file_->message_type(index) : message->nested_type(index);
+        }
+        MILLRACE_ASSERT(message != nullptr, "the path has at least one index");
+        return decoder_of(*message);
+    }
+
+    Result<Decoder*> decoder_named(std::string_view name) override {
+        if (name.empty()) return decoder({});
+        const std::string in_package = fmt::format("{}.{}", file_->package(), name);
+        const pb::Descriptor* message = pool_.FindMessageTypeByName(in_package);
+        if (message == nullptr) message = pool_.FindMessageTypeByName(std::string(name));
+        if (message != nullptr) return decoder_of(*message);
+        return {Errc::NotFound, "the schema has no message " + quoted_name(name)};
+    }
+
+    std::string canonical() const override { return proto_text(*file_); }
+    std::string normalized() const override { return canonical(); }
+    std::string serialized() const override {
+        pb::FileDescriptorProto file;
+        file_->CopyTo(&file);
+        return security::encode_base64(ByteView(file.SerializeAsString()));
+    }
+    std::vector<std::string> cannot_read(const Schema& writer) const override {
+        return proto_cannot_read(*file_, *static_cast<const ProtoSchema&>(writer).file_);
+    }
+
+  private:
+    Decoder* decoder_of(const pb::Descriptor& message) {
+        std::unique_ptr<Decoder>& found = decoders_[&message];
+        if (!found) found = make_proto_decoder(message);
+        return found.get();
+    }
+
+    static Status read_import(const std::string& path, const SchemaSource& source,
+                              pb::FileDescriptorProto& file) {
+        if (path.starts_with(kProtoLibraryPath)) {
+            const pb::FileDescriptor* known = library_proto(path);
+            if (known == nullptr) return {Errc::InvalidInput, "Protobuf has no such file"};
+            known->CopyTo(&file);
+            return {};
+        }
+        const auto found =
+            std::ranges::find(source.references, path, &worker_link::ReferencedSchema::name);
+        if (found != source.references.end()) return read_proto_file(found->text, file);
+        const std::string builtin = builtin_proto(path);
+        if (builtin.empty())
+            return {Errc::InvalidInput, "the schema has no reference of this name"};
+        return read_proto_file(builtin, file);
+    }
+
+    Status build(const std::string& path, pb::FileDescriptorProto& file, const SchemaSource& source,
+                 std::set<std::string>& begun) {
+        for (const std::string& import : file.dependency()) {
+            if (pool_.FindFileByName(import) != nullptr) continue;
+            pb::FileDescriptorProto imported;
+            Status status = begun.insert(import).second
+                                ? read_import(import, source, imported)
+                                : Status(Errc::InvalidInput, "the file imports itself");
+            if (status.ok()) status = build(import, imported, source, begun);
+            if (status.ok()) continue;
+            return {Errc::InvalidInput,
+                    fmt::format("import {}: {}", quoted_name(import), status.message())};
+        }
+        if (drop_default_json_names(*file.mutable_message_type()) > kProtoMessagesMax) {
+            return {Errc::InvalidInput,
+                    fmt::format("the schema has more than {} messages", kProtoMessagesMax)};
+        }
+        file.clear_source_code_info();
+        file.clear_name();
+        MILLRACE_TRY(check_proto_part(file, file.package().size()));
+        file.set_name(path);
+        ProtoErrors errors;
+        if (pool_.BuildFileCollectingErrors(file, &errors) != nullptr) return {};
+        MILLRACE_TRY(errors.status());
+        return {Errc::InvalidInput, "the file descriptor is invalid"};
+    }
+
+    pb::DescriptorPool pool_;
+    const pb::FileDescriptor* file_ = nullptr;
+    std::map<const pb::Descriptor*, std::unique_ptr<Decoder>> decoders_;
+};
+
+}  // namespace
+
+Result<std::unique_ptr<Schema>> parse_protobuf(const SchemaSource& source) {
+    const pb::LogSilencer silence;  // the library would write its warnings to standard error
+    auto schema = std::make_unique<ProtoSchema>();
+    MILLRACE_TRY(schema->load(source));
+    return std::unique_ptr<Schema>(std::move(schema));
+}
+
+}  // namespace millrace::schema
