@@ -1,0 +1,6 @@
+millrace_floor(table
+    SELDOM actions.cc delta_load.cc delta_log.cc table.cc
+           data_files.cc expiry.cc iceberg_manifests.cc iceberg_metadata.cc iceberg_view.cc keeper.cc
+    DEPS base env columns
+    LIBRARIES lib::boost-json)
+target_compile_definitions(millrace_table_seldom PRIVATE MILLRACE_VERSION="${PROJECT_VERSION}")

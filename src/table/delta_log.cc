@@ -1,0 +1,335 @@
+// src/table/delta_log.cc: committing to a Delta log, and the tables that Millrace may write.
+#include "millrace/table/delta_log.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <charconv>
+#include <utility>
+
+#include "millrace/base/crc32c.h"
+
+namespace millrace::table {
+namespace {
+
+constexpr std::string_view kCureSeparator = "\nfix: ";
+constexpr const char* kLastColumnIdKey = "millrace.lastColumnId";
+constexpr const char* kColumnTypesKey = "millrace.columnTypes";
+constexpr const char* kAnotherNameCure = "set table.name to a folder that is not in use";
+constexpr const char* kUndoCure = "undo that change, or set table.name to build a new table";
+constexpr int kProbeAttemptsMax = 5;
+constexpr int64_t kCommitPauseMaxMs = 1000;
+/// Pages of a folder that are searched for another program's files before a table is made there.
+constexpr int kFolderPagesMax = 10;
+
+/// A checksum of the ids and types of the columns up to `last_id`. It lets a node that never saw
+/// the earlier schema notice that another writer dropped a column or changed its type.
+std::string column_types_checksum(const columns::Schema& schema, int32_t last_id) {
+    std::map<int32_t, std::string> types;
+    std::vector<const columns::Field*> open;
+    open.reserve(schema.fields.size());
+    for (const columns::Field& field : schema.fields)
+        open.push_back(&field);
+    while (!open.empty()) {
+        const columns::Field& field = *open.back();
+        open.pop_back();
+        if (field.id > last_id) continue;
+        const columns::Kind kind = field.type.kind;
+        types[field.id] = kind == columns::Kind::Struct  ? "struct"
+                          : kind == columns::Kind::Array ? "array"
+                          : kind == columns::Kind::Map   ? "map"
+                                                         : columns::type_name(field.type);
+        for (const columns::Field& child : field.type.children)
+            open.push_back(&child);
+    }
+    std::string text;
+    for (const auto& [id, type] : types)
+        text += fmt::format("{}:{};", id, type);
+    return fmt::format("{:08x}", crc32c(ByteView(text)));
+}
+
+void put_columns(Metadata& metadata, const columns::Schema& schema) {
+    metadata.schema_string = columns::to_schema_string(schema);
+    metadata.configuration[kLastColumnIdKey] = std::to_string(schema.last_id);
+    metadata.configuration[kColumnTypesKey] = column_types_checksum(schema, schema.last_id);
+}
+
+std::map<std::string, std::string> owner_properties(const Owner& owner) {
+    return {{"millrace.cluster", owner.cluster},
+            {"millrace.topic", owner.topic},
+            {"millrace.format", owner.format}};
+}
+
+Status check_table_owner(const std::string& folder, const Metadata& metadata, const Owner& owner) {
+    for (const auto& [name, value] : owner_properties(owner)) {
+        const auto found = metadata.configuration.find(name);
+        if (found == metadata.configuration.end()) {
+            return failure(Errc::AlreadyExists,
+                           fmt::format("the folder {} holds a Delta table that Millrace did not "
+                                       "make: it has no property {}",
+                                       folder, name),
+                           kAnotherNameCure);
+        }
+        if (found->second == value) continue;
+        return failure(
+            Errc::AlreadyExists,
+            fmt::format("the table {} has {}={}, not {}", folder, name, found->second, value),
+            name == "millrace.format"
+                ? "set table.format back, or set table.name to build a new table"
+                : kAnotherNameCure);
+    }
+    return {};
+}
+
+/// Why the commit protocol is not safe on this table, or "".
+std::string unsupported_table_feature(const Snapshot& snapshot) {
+    const Protocol ours;
+    if (snapshot.protocol.reader > ours.reader || snapshot.protocol.writer > ours.writer) {
+        return fmt::format(
+            "needs Delta reader version {} and writer version {}; Millrace has {} "
+            "and {}",
+            snapshot.protocol.reader, snapshot.protocol.writer, ours.reader, ours.writer);
+    }
+    if (!snapshot.metadata.partition_columns.empty()) return "has partition columns";
+    if (snapshot.metadata.configuration.contains("delta.setTransactionRetentionDuration")) {
+        return "has the property delta.setTransactionRetentionDuration, with which other writers "
+               "drop the captured offsets";
+    }
+    return {};
+}
+
+bool is_own_file_name(std::string_view name) {
+    constexpr size_t kLength = 49;  // part-UUID.parquet
+    return name.size() == kLength && name.starts_with("part-") && name.ends_with(".parquet") &&
+           name[13] == '-';
+}
+
+}  // namespace
+
+Status failure(Errc errc, const std::string& cause, const std::string& cure) {
+    return {errc, cure.empty() ? cause : fmt::format("{}{}{}", cause, kCureSeparator, cure)};
+}
+
+Status failure(const env::ObjectResponse& response) {
+    Errc errc = Errc::Disconnected;
+    const char* cure = "check the store with `millrace store check URL`; capture goes on by itself";
+    switch (response.outcome) {
+        case env::ObjectOutcome::Cancelled: return {Errc::Cancelled, response.problem};
+        case env::ObjectOutcome::NotFound: errc = Errc::NotFound; break;
+        case env::ObjectOutcome::Conflict: errc = Errc::AlreadyExists; break;
+        case env::ObjectOutcome::Denied: errc = Errc::Permission; break;
+        case env::ObjectOutcome::NoStore:
+        case env::ObjectOutcome::Invalid: errc = Errc::InvalidInput; break;
+        default: break;
+    }
+    return failure(errc, response.problem, response.fix.empty() ? cure : response.fix);
+}
+
+Paused explain(const Status& status) {
+    const std::string& text = status.message();
+    const size_t at = text.rfind(kCureSeparator);
+    if (at == std::string::npos) return {text, {}};
+    return {text.substr(0, at), text.substr(at + kCureSeparator.size())};
+}
+
+std::string random_uuid(Rng& rng) {
+    const uint64_t high = (rng.next() & ~uint64_t{0xf000}) | 0x4000;
+    const uint64_t low = (rng.next() >> 2) | (uint64_t{1} << 63);
+    return fmt::format("{:08x}-{:04x}-{:04x}-{:04x}-{:012x}", high >> 32, (high >> 16) & 0xffff,
+                       high & 0xffff, low >> 48, low & 0xffff'ffff'ffff);
+}
+
+std::string new_file_name(Rng& rng) { return fmt::format("part-{}.parquet", random_uuid(rng)); }
+
+DeltaLog::DeltaLog(std::string folder, Owner owner)
+    : folder_(std::move(folder)), owner_(std::move(owner)) {}
+
+std::string DeltaLog::key(std::string_view path) const {
+    return fmt::format("{}/{}", folder_, path);
+}
+
+std::string DeltaLog::entry_key(int64_t version) const {
+    return fmt::format("{}/_delta_log/{:020}.json", folder_, version);
+}
+
+std::string DeltaLog::checkpoint_key(int64_t version) const {
+    return fmt::format("{}/_delta_log/{:020}.checkpoint.parquet", folder_, version);
+}
+
+std::string DeltaLog::last_checkpoint_key() const { return key("_delta_log/_last_checkpoint"); }
+
+void DeltaLog::note_checkpoint(int64_t version, WallMs removed_since) {
+    checkpoint_version_ = std::max(checkpoint_version_, version);
+    std::erase_if(snapshot_.removed,
+                  [&](const auto& file) { return file.second.deleted < removed_since; });
+}
+
+Status DeltaLog::check_table() {
+    if (snapshot_.version < 0) return {};
+    const Metadata& metadata = snapshot_.metadata;
+    MILLRACE_TRY(check_table_owner(folder_, metadata, owner_));
+    const auto refuse = [this](const std::string& why) {
+        return failure(Errc::Unsupported, fmt::format("the table {} {}", folder_, why), kUndoCure);
+    };
+    if (const std::string why = unsupported_table_feature(snapshot_); !why.empty()) {
+        return refuse(why);
+    }
+    if (metadata == schema_source_) return {};
+
+    const auto property = [&](const char* name) {
+        const auto found = metadata.configuration.find(name);
+        return found == metadata.configuration.end() ? std::string() : found->second;
+    };
+    const std::string last_text = property(kLastColumnIdKey);
+    int32_t last_id = 0;
+    std::from_chars(last_text.data(), last_text.data() + last_text.size(), last_id);
+    if (last_id <= 0) return refuse(fmt::format("has no valid property {}", kLastColumnIdKey));
+    auto schema = columns::parse_schema_string(metadata.schema_string, last_id);
+    if (!schema) return refuse("has a schema that cannot be written: " + schema.status().message());
+    const std::string checksum = property(kColumnTypesKey);
+    if (!checksum.empty() && checksum != column_types_checksum(*schema, last_id)) {
+        const Status named = columns::check_columns(schema_, *schema);
+        return refuse("has a column that another writer removed or gave another type" +
+                      (named.ok() ? "" : ": " + named.message()));
+    }
+    ids_committed_ = schema->last_id == last_id;
+    schema_ = std::move(*schema);
+    schema_source_ = metadata;
+    return {};
+}
+
+Status DeltaLog::check_folder(Io& io) const {
+    env::ObjectRequest request = env::ObjectRequest::list(key(""));
+    for (int page = 0; page < kFolderPagesMax; ++page) {
+        const env::ObjectResponse response = io.store(request);
+        if (!response.ok()) return failure(response);
+        for (const env::ObjectEntry& entry : response.entries) {
+            const std::string_view name = std::string_view(entry.key).substr(request.key.size());
+            const bool hidden = name.starts_with('_') || name.starts_with('.');
+            if (hidden || entry.size == 0 || is_own_file_name(name)) continue;
+            return failure(Errc::AlreadyExists,
+                           fmt::format("the folder {} holds files of another program, such as {}",
+                                       folder_, name),
+                           kAnotherNameCure);
+        }
+        if (response.next_page.empty()) break;
+        request.page = response.next_page;
+    }
+    return {};
+}
+
+Status DeltaLog::probe(Io& io) {
+    // The object stays: if a node removed it, both puts of another node could succeed.
+    int written = 0;
+    for (int attempt = 1; !probed_; ++attempt) {
+        const env::ObjectResponse response = io.store(env::ObjectRequest::put_if_absent(
+            key("_millrace_probe"), "Millrace tests conditional writes with this object.\n"));
+        probed_ = response.outcome == env::ObjectOutcome::Conflict;
+        if (response.ok() && ++written == 2) {
+            return failure(Errc::Unsupported,
+                           "the store overwrites objects in spite of If-None-Match, so commits "
+                           "could be lost",
+                           "upgrade the store, or use one that supports conditional writes");
+        }
+        const bool again =
+            response.outcome == env::ObjectOutcome::Unclear && attempt < kProbeAttemptsMax;
+        if (!probed_ && !response.ok() && !again) return failure(response);
+    }
+    return {};
+}
+
+Result<Outcome> DeltaLog::commit(Io& io, const Proposal& proposal, WallMs written) {
+    MILLRACE_TRY(refresh(io));
+    Result<Outcome> outcome = propose(io, proposal, written);
+    own_.reset();
+    return outcome;
+}
+
+Result<Outcome> DeltaLog::propose(Io& io, const Proposal& proposal, WallMs written) {
+    for (int attempt = 0; attempt < kCommitAttemptsMax; ++attempt) {
+        std::optional<Actions> actions = proposal(snapshot_);
+        // Only version 0 may be put where there is no table, as after the folder was deleted.
+        if (!actions || (snapshot_.version < 0 && !actions->protocol)) return Outcome::GivenUp;
+        MILLRACE_TRY(probe(io));
+        const WallMs now = io.wall();
+        if (!actions->adds.empty() || (actions->info && actions->info->dead_letters)) {
+            if (now.value - written.value > kUncommittedAgeMaxMs) {
+                return failure(Errc::TimedOut, "files were not committed within an hour",
+                               "check the speed of the store; the records are written again");
+            }
+        }
+        if (!actions->info) actions->info.emplace();
+        actions->info->timestamp = now;
+        actions->info->id = random_uuid(io.rng());
+        MILLRACE_TRY_ASSIGN(const bool committed, put_next(io, action_lines(*actions), attempt));
+        if (committed) return Outcome::Committed;
+    }
+    return failure(Errc::Busy,
+                   fmt::format("{} attempts to commit to {} lost to other writers or had no answer",
+                               kCommitAttemptsMax, folder_),
+                   "check the store, or raise table.commit.interval.ms");
+}
+
+Result<bool> DeltaLog::put_next(Io& io, const std::string& entry, int attempt) {
+    // An entry that cannot be read back would end the table for every reader and writer.
+    if (const auto parsed = parse_actions(entry); !parsed) return parsed.status();
+    const int64_t version = snapshot_.version + 1;
+    // An earlier put of this version may still arrive, so its text is remembered too.
+    if (!own_ || own_->version != version) own_ = OwnEntry{version, {}, false};
+    own_->texts.push_back(entry);
+
+    const auto response = io.store(env::ObjectRequest::put_if_absent(entry_key(version), entry));
+    if (response.outcome == env::ObjectOutcome::Conflict ||
+        response.outcome == env::ObjectOutcome::Unclear) {
+        const int64_t most = std::min(kCommitPauseMaxMs, int64_t{10} << std::min(attempt, 10));
+        io.pause(milliseconds(io.rng().between(0, most)));
+    } else if (!response.ok()) {
+        return failure(response);
+    }
+
+    // Whatever the answer was, the log decides. The refresh also finds out whether the version
+    // before is still there.
+    MILLRACE_TRY(refresh(io));
+    if (!own_->read) return false;
+    // A cleaner that deletes out of order can leave the version before. It needs a checkpoint.
+    const auto last = last_checkpoint(io);
+    if (last && *last < version) return true;
+    anchor_.reset();
+    own_.reset();
+    if (!last) return last.status();
+    MILLRACE_TRY(refresh(io));
+    return false;
+}
+
+Status DeltaLog::create(Io& io, const columns::Schema& schema) {
+    MILLRACE_TRY(refresh(io));
+    if (snapshot_.version >= 0) return {};
+    MILLRACE_TRY(check_folder(io));
+    Actions first;
+    first.info.emplace().operation = "CREATE TABLE";
+    first.protocol.emplace();
+    Metadata& metadata = first.metadata.emplace();
+    metadata.id = random_uuid(io.rng());
+    metadata.created = io.wall();
+    metadata.configuration = owner_properties(owner_);
+    put_columns(metadata, schema);
+    const auto unless_there = [&](const Snapshot& snapshot) -> std::optional<Actions> {
+        if (snapshot.version >= 0) return std::nullopt;
+        return first;
+    };
+    return commit(io, unless_there, io.wall()).status();
+}
+
+Result<Outcome> DeltaLog::add_columns(Io& io, const std::vector<columns::Field>& wanted) {
+    const auto missing = [&](const Snapshot& snapshot) -> std::optional<Actions> {
+        columns::Schema schema = schema_;
+        if (!columns::add_columns(schema, wanted) && ids_committed_) return std::nullopt;
+        Actions actions;
+        actions.info.emplace().operation = "ADD COLUMNS";
+        put_columns(actions.metadata.emplace(snapshot.metadata), schema);
+        return actions;
+    };
+    return commit(io, missing, io.wall());
+}
+
+}  // namespace millrace::table

@@ -1,0 +1,319 @@
+// src/table/keeper.cc: the steps of a keeper's round, and when each is due.
+#include "millrace/table/keeper.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <map>
+#include <set>
+#include <utility>
+
+#include "millrace/base/ascii.h"
+#include "table/data_files.h"
+#include "table/expiry.h"
+#include "table/iceberg_view.h"
+
+namespace millrace::table {
+namespace {
+
+/// While nothing changes, rounds are at least this far apart, however short the interval.
+constexpr Duration kIdleRoundMin = seconds(1);
+/// A merge that failed is tried again after a pause that doubles between these.
+constexpr Duration kMergePauseMin = seconds(1);
+constexpr Duration kMergePauseMax = seconds(600);
+constexpr size_t kBadSourcesMax = 1000;
+constexpr size_t kExpiredFilesMax = 10'000;  // in one commit
+
+bool has_passed(const std::optional<Instant>& since, int64_t ms, Instant now) {
+    return !since || now - *since >= milliseconds(ms);
+}
+
+/// Keeps the first failure of a round's steps.
+class FirstFailure {
+  public:
+    /// Whether the next step is worth trying: not while the store is away.
+    bool note(const Status& status) {
+        if (first_.ok() || status.errc() == Errc::Cancelled) first_ = status;
+        return status.errc() != Errc::Cancelled && status.errc() != Errc::Disconnected;
+    }
+    const Status& status() const { return first_; }
+
+  private:
+    Status first_;
+};
+
+bool all_live(const Snapshot& snapshot, const std::vector<AddFile>& files) {
+    return std::all_of(files.begin(), files.end(),
+                       [&](const AddFile& file) { return snapshot.files.contains(file.path); });
+}
+
+}  // namespace
+
+/// The work on one Delta table, and what is remembered of it between rounds.
+class Keeper::Folder {
+  public:
+    struct Round {
+        Io& io;
+        DeltaLog& log;
+        KeeperFiles& files;
+        const KeeperSettings& settings;
+        KeeperProgress& progress;
+        int64_t settled;  // no entry up to this version has pending dead letters
+    };
+
+    /// REQUIRES: the log was just refreshed. False: the round should end.
+    bool keep(const Round& round, FirstFailure& failures) {
+        // Iceberg comes first because readers wait for it, and again for the keeper's own commits.
+        for (const auto step : {&Folder::commit_ids, &Folder::publish, &Folder::apply_retention,
+                                &Folder::merge, &Folder::publish_again, &Folder::checkpoint,
+                                &Folder::delete_old_metadata, &Folder::delete_old_files}) {
+            if (round.log.snapshot().version < 0) return true;
+            if (!failures.note((this->*step)(round))) return false;
+        }
+        return true;
+    }
+    int64_t iceberg_version() const { return iceberg_.version(); }
+
+  private:
+    Status commit_ids(const Round& round) {
+        if (round.log.ids_committed()) return {};
+        return round.log.add_columns(round.io, {}).status();
+    }
+
+    Status publish(const Round& round) {
+        publish_tried_ = round.log.snapshot().version;
+        if (!round.log.ids_committed()) return {};
+        return iceberg_.publish(round.io, round.log, round.settings);
+    }
+
+    Status publish_again(const Round& round) {
+        return round.log.snapshot().version == publish_tried_ ? Status() : publish(round);
+    }
+
+    Status apply_retention(const Round& round);
+    Status merge(const Round& round);
+    Status merge_files(const Round& round, const std::vector<AddFile>& sources);
+    Status checkpoint(const Round& round);
+    Status delete_old_metadata(const Round& round);
+    Status delete_old_files(const Round& round);
+
+    IcebergView iceberg_;
+    int64_t publish_tried_ = -1;
+    std::optional<Instant> retained_;
+    std::optional<Instant> expired_;
+    std::optional<Instant> vacuumed_;
+    /// Files that a merge could not read. They are left out until the next expiry.
+    std::map<std::string, Status> bad_sources_;
+    Status merge_failure_;
+    Instant merge_after_;
+    Duration merge_pause_;
+};
+
+Status Keeper::Folder::apply_retention(const Round& round) {
+    const int64_t retention_ms = round.settings.retention_ms;
+    const Instant began = round.io.now();
+    const int64_t every_ms =
+        std::min(round.settings.limits.expiry_every_ms, retention_ms / kRetentionParts);
+    if (retention_ms < 0 || !has_passed(retained_, every_ms, began)) return {};
+    const WallMs now = round.io.wall();
+    const WallMs before{std::max<int64_t>(now.value, 0) - retention_ms};
+    size_t removed = 0;
+    bool forbidden = false;
+    const Proposal proposal = [&](const Snapshot& snapshot) -> std::optional<Actions> {
+        Actions actions;
+        for (const auto& [path, file] : snapshot.files) {
+            if (actions.removes.size() == kExpiredFilesMax) break;
+            if (newest_record(file) < before) actions.removes.push_back({path, now, true});
+        }
+        removed = actions.removes.size();
+        const auto append_only = snapshot.metadata.configuration.find("delta.appendOnly");
+        forbidden = removed > 0 && append_only != snapshot.metadata.configuration.end() &&
+                    says_true(append_only->second);
+        if (removed == 0 || forbidden) return std::nullopt;
+        actions.info.emplace().operation = "DELETE";
+        return actions;
+    };
+    if (proposal(round.log.snapshot())) {
+        MILLRACE_TRY_ASSIGN(const Outcome outcome, round.log.commit(round.io, proposal, now));
+        if (outcome == Outcome::Committed) {
+            round.progress.files_expired += static_cast<int64_t>(removed);
+        }
+    }
+    if (forbidden) {
+        return failure(Errc::Unsupported,
+                       fmt::format("table.retention.ms cannot remove files of {}, because the "
+                                   "table has delta.appendOnly=true",
+                                   round.log.folder()),
+                       "remove the table property, or set table.retention.ms=-1");
+    }
+    if (removed < kExpiredFilesMax) retained_ = began;
+    return {};
+}
+
+Status Keeper::Folder::merge(const Round& round) {
+    if (!round.log.ids_committed()) return {};
+    if (round.io.now() < merge_after_) return merge_failure_;
+    std::erase_if(bad_sources_,
+                  [&](const auto& bad) { return !round.log.snapshot().files.contains(bad.first); });
+    std::set<std::string> left_out;
+    for (const auto& [path, status] : bad_sources_)
+        left_out.insert(path);
+    // One merge a round: the next turn waits for it.
+    const auto sources = choose_merge(round.log.snapshot(), round.settings, left_out);
+    merge_failure_ = sources.empty() ? Status() : merge_files(round, sources);
+    if (!merge_failure_.ok()) {
+        merge_pause_ = std::clamp(merge_pause_ * 2, kMergePauseMin, kMergePauseMax);
+        merge_after_ = round.io.now() + merge_pause_;
+        Status failed = merge_failure_;
+        // While it waits, its failure must not end later rounds.
+        merge_failure_ = Status(Errc::Busy, failed.message());
+        return failed;
+    }
+    merge_pause_ = {};
+    return bad_sources_.empty() ? Status() : bad_sources_.begin()->second;
+}
+
+Status Keeper::Folder::merge_files(const Round& round, const std::vector<AddFile>& sources) {
+    std::vector<MergeSource> inputs;
+    inputs.reserve(sources.size());
+    for (const AddFile& source : sources)
+        inputs.push_back({round.log.key(plain_path(source.path)), file_facts(source.stats).rows});
+    const WallMs began = round.io.wall();
+    const std::string name = new_file_name(round.io.rng());
+    const Merged merged = round.files.merge(inputs, round.log.schema(), round.log.key(name));
+    if (!merged.status.ok()) {
+        if (!merged.bad_source || bad_sources_.size() >= kBadSourcesMax) return merged.status;
+        // It is forgotten at once if another writer has replaced it.
+        MILLRACE_TRY(round.log.refresh(round.io));
+        const AddFile& bad = sources.at(*merged.bad_source);
+        if (round.log.snapshot().files.contains(bad.path)) {
+            bad_sources_[bad.path] =
+                failure(Errc::Corrupt,
+                        fmt::format("{} cannot be merged: {}", round.log.key(bad.path),
+                                    explain(merged.status).cause),
+                        "restore the file, or set table.name to build a new table");
+        }
+        return {};
+    }
+    const Proposal proposal = [&](const Snapshot& snapshot) -> std::optional<Actions> {
+        if (!all_live(snapshot, sources)) return std::nullopt;
+        Actions actions;
+        actions.info.emplace().operation = "OPTIMIZE";
+        // deltalake 1.6 does not notice that a merge has taken the sources of its own OPTIMIZE, and
+        // doubles their rows. It does give up after any metaData action, also an unchanged one.
+        actions.metadata = snapshot.metadata;
+        for (const AddFile& source : sources)
+            actions.removes.push_back({source.path, round.io.wall(), false});
+        actions.adds.push_back({name, merged.size, began, false, merged.stats});
+        return actions;
+    };
+    MILLRACE_TRY(round.log.commit(round.io, proposal, began).status());
+    if (round.log.snapshot().files.contains(name)) ++round.progress.merges;
+    return {};
+}
+
+Status Keeper::Folder::checkpoint(const Round& round) {
+    DeltaLog& log = round.log;
+    const auto due = [&] {
+        // Checkpoints stay for the whole history, so large ones are written less often.
+        constexpr int64_t kRowsPerVersion = 200;
+        const Snapshot& snapshot = log.snapshot();
+        const int64_t rows = std::ssize(snapshot.files) + std::ssize(snapshot.removed);
+        return snapshot.version - std::max<int64_t>(log.checkpoint_version(), 0) >=
+               std::max(round.settings.limits.checkpoint_versions, rows / kRowsPerVersion);
+    };
+    if (!due()) return {};
+    // An earlier step may have failed in the middle of loading the log.
+    MILLRACE_TRY(log.refresh(round.io));
+    if (!due()) return {};
+    const int64_t version = log.snapshot().version;
+    const WallMs since{std::max<int64_t>(round.io.wall().value, 0) - round.settings.history_ms};
+    const std::string lines = action_lines(log.snapshot().checkpoint(since));
+    MILLRACE_TRY_ASSIGN(std::string bytes, round.files.write_checkpoint(lines));
+    const std::string key = log.checkpoint_key(version);
+    const auto put = round.io.store(env::ObjectRequest::put_if_absent(key, std::move(bytes)));
+    if (!put.ok() && put.outcome != env::ObjectOutcome::Conflict) return failure(put);
+    // If the folder was deleted meanwhile, the checkpoint would become part of its next table.
+    const auto entry = round.io.store(env::ObjectRequest::head(log.entry_key(version)));
+    if (entry.outcome == env::ObjectOutcome::NotFound) {
+        return put.ok() ? delete_objects(round.io, {key}, false).status() : Status();
+    }
+    if (!entry.ok()) return failure(entry);
+    const auto pointed = round.io.store(env::ObjectRequest::put(
+        log.last_checkpoint_key(), fmt::format(R"({{"version":{},"size":{}}})", version,
+                                               std::count(lines.begin(), lines.end(), '\n'))));
+    if (!pointed.ok()) return failure(pointed);
+    log.note_checkpoint(version, since);
+    ++round.progress.checkpoints;
+    return {};
+}
+
+Status Keeper::Folder::delete_old_metadata(const Round& round) {
+    const Instant began = round.io.now();
+    if (!has_passed(expired_, round.settings.limits.expiry_every_ms, began)) return {};
+    MILLRACE_TRY_ASSIGN(const Deleted delta,
+                        expire_log(round.io, round.log, round.settled, round.settings));
+    MILLRACE_TRY_ASSIGN(const Deleted iceberg,
+                        iceberg_.expire(round.io, round.log, round.settings.limits));
+    round.progress.objects_deleted += delta.objects + iceberg.objects;
+    if (delta.more || iceberg.more) return {};
+    if (expired_) bad_sources_.clear();
+    expired_ = began;
+    return {};
+}
+
+Status Keeper::Folder::delete_old_files(const Round& round) {
+    const Instant began = round.io.now();
+    if (round.settled < 0 || !has_passed(vacuumed_, round.settings.limits.vacuum_every_ms, began)) {
+        return {};
+    }
+    MILLRACE_TRY_ASSIGN(const Deleted deleted, vacuum(round.io, round.log, round.settings));
+    round.progress.objects_deleted += deleted.objects;
+    if (!deleted.more) vacuumed_ = began;
+    return {};
+}
+
+Keeper::Keeper() : rows_(std::make_unique<Folder>()), dead_letters_(std::make_unique<Folder>()) {}
+Keeper::Keeper(Keeper&&) noexcept = default;
+Keeper& Keeper::operator=(Keeper&&) noexcept = default;
+Keeper::~Keeper() = default;
+
+Instant Keeper::next_round(Table& table, const KeeperSettings& settings) const {
+    if (!last_began_) return Instant{};
+    const bool idle = idle_ && table.log().snapshot().version == version_seen_;
+    return *last_began_ + (idle ? std::max(settings.interval, kIdleRoundMin) : settings.interval);
+}
+
+Status Keeper::round(Io& io, Table& table, KeeperFiles& files, const KeeperSettings& settings) {
+    last_began_ = io.now();
+    Status status = keep_both(io, table, files, settings);
+    const int64_t version = table.log().snapshot().version;
+    idle_ = std::exchange(version_seen_, version) == version;
+    progress_.iceberg_version = rows_->iceberg_version();
+    progress_.problem = status.ok() ? std::nullopt : std::optional(explain(status));
+    return status;
+}
+
+Status Keeper::keep_both(Io& io, Table& table, KeeperFiles& files, const KeeperSettings& settings) {
+    FirstFailure failures;
+    DeltaLog& log = table.log();
+    Status settling = table.settle_dead_letters(io);
+    if (!failures.note(settling)) return settling;
+    // The fault may lie in the dead-letter table alone.
+    if (!settling.ok()) MILLRACE_TRY(log.refresh(io));
+    const int64_t settled = settling.ok() ? log.snapshot().version : -1;
+    const bool has_dead_letters = log.snapshot().txn("millrace:errors").has_value();
+    if (!rows_->keep({io, log, files, settings, progress_, settled}, failures) ||
+        !has_dead_letters || !settling.ok()) {
+        return failures.status();
+    }
+    DeltaLog& errors = table.dead_letter_log();
+    const Status refreshed = errors.refresh(io);
+    if (failures.note(refreshed) && refreshed.ok()) {
+        dead_letters_->keep({io, errors, files, settings, progress_, errors.snapshot().version},
+                            failures);
+    }
+    return failures.status();
+}
+
+}  // namespace millrace::table

@@ -1,0 +1,370 @@
+// src/table/table.cc: a table's turns: when they begin, what they read, and what they commit.
+#include "millrace/table/table.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <utility>
+
+namespace millrace::table {
+namespace {
+
+constexpr const char* kDeadLettersTxn = "millrace:errors";
+constexpr int kUploadAttemptsMax = 3;
+/// Commits of column ids in a row, each of which another writer's new column can outdate.
+constexpr int kColumnIdCommitsMax = 3;
+constexpr size_t kWaitingNotesMax = 100;
+/// A partition that could not be read is tried again after this time, or the interval if shorter.
+constexpr Duration kUnreadLookMax = seconds(2);
+/// Longer than a change of leaders takes.
+constexpr Duration kUnknownEpochMax = seconds(60);
+
+Result<AddFile> upload_spooled(Io& io, const DeltaLog& log, SpooledFile file) {
+    const std::string path = new_file_name(io.rng());
+    const auto request = env::ObjectRequest::put_file(log.key(path), file.bytes);
+    for (int attempt = 1;; ++attempt) {
+        const env::ObjectResponse response = io.store(request);
+        if (response.ok()) break;
+        if (response.outcome != env::ObjectOutcome::Unclear || attempt == kUploadAttemptsMax) {
+            return failure(response);
+        }
+    }
+    return AddFile{path, static_cast<int64_t>(file.bytes.size), io.wall(), true,
+                   std::move(file.stats)};
+}
+
+/// Names the last commit with dead letters, or is empty.
+std::string dead_letters_mark(const Snapshot& snapshot) {
+    const auto version = snapshot.txn(kDeadLettersTxn);
+    return version ? fmt::format("{}:{}", snapshot.metadata.id, *version) : std::string();
+}
+
+}  // namespace
+
+struct Table::Turn {
+    std::string table_id;
+    WallMs began;
+    std::vector<Range> ranges;
+    columns::Schema schema;  // of the last file
+    std::vector<AddFile> files;
+    std::optional<AddFile> dead_letters;
+    std::map<int32_t, Position> reached;  // only of partitions that moved
+    bool more = false;
+    bool table_replaced = false;
+    std::vector<std::string> notes;
+    int64_t skipped = 0;
+    int64_t repeated = 0;
+};
+
+Table::Table(TableSettings settings)
+    : settings_(std::move(settings)),
+      log_(settings_.name, settings_.owner),
+      errors_(settings_.name + "__errors",
+              {settings_.owner.cluster, settings_.owner.topic, "errors"}) {}
+
+std::string Table::offset_txn(int32_t partition) const {
+    return fmt::format("millrace:{}:{}", settings_.topic_id.to_string(), partition);
+}
+
+std::optional<Position> Table::stored(const Snapshot& snapshot, int32_t partition) const {
+    const std::string id = offset_txn(partition);
+    const auto offset = snapshot.txn(id);
+    if (!offset) return std::nullopt;
+    const int64_t epoch = snapshot.txn(id + ":epoch").value_or(-1);
+    return Position{*offset, static_cast<int32_t>(std::clamp<int64_t>(epoch, -1, INT32_MAX))};
+}
+
+const Table::Checked* Table::checked(const LedPartition& partition) const {
+    const auto found = checked_.find(partition.partition);
+    if (found == checked_.end() || found->second.leader_epoch != partition.leader_epoch) {
+        return nullptr;
+    }
+    return &found->second;
+}
+
+Instant Table::next_turn(const std::vector<LedPartition>& led, Duration interval) const {
+    if (led.empty()) return Instant::never();
+    if (progress_.paused) return last_turn_ + std::min(interval, kPausedLookMax);
+    const Instant soon = last_turn_ + std::min(interval, kUnreadLookMax);
+    Instant due = Instant::never();
+    int64_t bytes = 0;
+    for (const LedPartition& partition : led) {
+        const Checked* known = checked(partition);
+        if (known == nullptr) return last_turn_;
+        if (!known->from) {
+            due = std::min(due, soon);
+        } else if (partition.stable > std::max(*known->from, partition.log_start)) {
+            bytes += partition.waiting_bytes;
+            const bool at_once = pace_ == Pace::AtOnce || bytes >= kWaitingBytesMax;
+            due = std::min(due, pace_ == Pace::Soon ? soon
+                                : at_once           ? last_turn_
+                                                    : last_turn_ + interval);
+        }
+    }
+    return due;
+}
+
+Progress Table::progress(const std::vector<LedPartition>& led) const {
+    Progress progress = progress_;
+    progress.version = log_.snapshot().version;
+    progress.rows = log_.snapshot().rows;
+    progress.files = std::ssize(log_.snapshot().files);
+    progress.dead_letters = errors_.snapshot().rows;
+    for (const LedPartition& partition : led) {
+        const Checked* known = checked(partition);
+        if (known == nullptr || !known->from) continue;
+        progress.captured[partition.partition] = std::max(*known->from, partition.log_start);
+    }
+    return progress;
+}
+
+void Table::note(std::string text) {
+    if (notes_.size() < kWaitingNotesMax) notes_.push_back(std::move(text));
+}
+
+std::vector<std::string> Table::take_notes() { return std::exchange(notes_, {}); }
+
+Status Table::turn(Io& io, const std::vector<LedPartition>& led, Source& source) {
+    last_turn_ = io.now();
+    pace_ = Pace::Interval;
+    Status status = capture(io, led, source);
+    if (status.ok()) {
+        progress_.paused.reset();
+    } else if (status.errc() != Errc::Cancelled) {
+        progress_.paused = explain(status);
+        last_turn_ = io.now();  // a store that fails slowly must leave time for other tables
+    }
+    return status;
+}
+
+Status Table::capture(Io& io, const std::vector<LedPartition>& led, Source& source) {
+    MILLRACE_TRY(log_.create(io, settings_.first_columns));
+    MILLRACE_TRY(log_.probe(io));
+    Turn turn;
+    MILLRACE_TRY(plan(io, led, source, turn));
+    MILLRACE_TRY(forward_dead_letters(io));
+    if (!turn.ranges.empty()) {
+        MILLRACE_TRY(write_files(io, source, turn));
+        if (turn.reached.empty()) {
+            pace_ = Pace::Soon;
+        } else {
+            MILLRACE_TRY(commit_turn(io, turn));
+        }
+    }
+    for (const auto& [partition, known] : checked_) {
+        if (known.from || io.now() - known.since < kUnknownEpochMax) continue;
+        return failure(Errc::Unsupported,
+                       fmt::format("the table has records of partition {} from leader epoch {}, "
+                                   "which this node's log does not know",
+                                   partition, known.stored->epoch),
+                       "check that this node reaches the controller; if the cluster was restored "
+                       "from a backup, set table.name to build a new table");
+    }
+    return {};
+}
+
+Status Table::plan(Io& io, const std::vector<LedPartition>& led, Source& source, Turn& turn) {
+    turn.table_id = log_.snapshot().metadata.id;
+    turn.began = io.wall();
+    std::map<int32_t, Checked> all;
+    for (const LedPartition& partition : led) {
+        Checked next{partition.leader_epoch, stored(log_.snapshot(), partition.partition),
+                     std::nullopt, io.now()};
+        // A deposed leader can commit at any time, so every new position is compared with the log.
+        const Checked* known = checked(partition);
+        if (known != nullptr && known->stored == next.stored) next = *known;
+        if (!next.stored) {
+            next.from = partition.log_start;
+        } else if (!next.from && next.stored->epoch <= partition.leader_epoch) {
+            int64_t end = next.stored->offset;
+            if (next.stored->epoch >= 0 && next.stored->epoch < partition.leader_epoch) {
+                MILLRACE_TRY_ASSIGN(end, source.end_of_epoch(partition, next.stored->epoch));
+            }
+            if (end >= 0) next.from = std::min(end, next.stored->offset);
+        }
+        all[partition.partition] = next;
+        if (!next.from) continue;
+        const int64_t from = std::max(*next.from, partition.log_start);
+        if (from >= partition.stable) continue;
+        turn.ranges.push_back(
+            {partition.partition, partition.leader_epoch, from, partition.stable});
+    }
+    checked_ = std::move(all);
+    return {};
+}
+
+Status Table::prepare_columns(Io& io, const std::vector<columns::Field>& wanted, Turn& turn) {
+    if (!wanted.empty()) MILLRACE_TRY(log_.add_columns(io, wanted).status());
+    for (int commits = 0; !log_.ids_committed() && commits < kColumnIdCommitsMax; ++commits) {
+        MILLRACE_TRY(log_.add_columns(io, {}).status());
+    }
+    turn.table_replaced = log_.snapshot().metadata.id != turn.table_id;
+    if (turn.table_replaced) return {};
+    if (!log_.ids_committed()) return {Errc::Busy, "another writer keeps adding columns"};
+    const Status kept = columns::check_columns(
+        turn.schema.fields.empty() ? settings_.first_columns : turn.schema, log_.schema());
+    if (!kept.ok()) {
+        return failure(kept.errc(), fmt::format("the table {}: {}", log_.folder(), kept.message()),
+                       "undo that change, or set table.name to build a new table");
+    }
+    turn.schema = log_.schema();
+    return {};
+}
+
+Status Table::write_files(Io& io, Source& source, Turn& turn) {
+    MILLRACE_TRY(source.begin(turn.ranges));
+    Piece piece;
+    for (int pieces = 0; !piece.last; ++pieces) {
+        if (pieces == kTurnPiecesMax) {
+            return {Errc::LimitExceeded, fmt::format("a turn has more than {} files", pieces)};
+        }
+        MILLRACE_TRY(prepare_columns(io, piece.wanted, turn));
+        if (turn.table_replaced) return {};
+        MILLRACE_TRY_ASSIGN(piece, source.read(turn.schema));
+        if (!piece.rows) continue;
+        MILLRACE_TRY_ASSIGN(AddFile file, upload_spooled(io, log_, std::move(*piece.rows)));
+        turn.files.push_back(std::move(file));
+    }
+    if (piece.dead_letters) {
+        MILLRACE_TRY_ASSIGN(turn.dead_letters,
+                            upload_spooled(io, errors_, std::move(*piece.dead_letters)));
+    }
+    turn.more = piece.more;
+    for (const Range& range : turn.ranges) {
+        const auto found = piece.reached.find(range.partition);
+        if (found == piece.reached.end() || found->second.offset <= range.from) continue;
+        Position& reached = turn.reached[range.partition] = found->second;
+        const Checked& known = checked_[range.partition];
+        if (!known.stored) continue;
+        if (reached.epoch < 0) reached.epoch = known.stored->epoch;
+        const int64_t captured = known.stored->offset;
+        if (*known.from < captured) {
+            turn.repeated += captured - *known.from;
+            turn.notes.push_back(fmt::format(
+                "partition {} lost offsets {} to {} after they were captured; the table keeps "
+                "those rows, and the offsets repeat",
+                range.partition, *known.from, captured - 1));
+        }
+        if (range.from > *known.from) {
+            turn.skipped += range.from - *known.from;
+            turn.notes.push_back(fmt::format(
+                "offsets {} to {} of partition {} were deleted before they were captured",
+                *known.from, range.from - 1, range.partition));
+        }
+    }
+    return {};
+}
+
+bool Table::still_follows(const Snapshot& snapshot, const Turn& turn) const {
+    if (snapshot.metadata.id != turn.table_id) return false;
+    for (const auto& [partition, position] : turn.reached) {
+        if (stored(snapshot, partition) != checked_.at(partition).stored) return false;
+    }
+    return columns::check_columns(turn.schema, log_.schema()).ok();
+}
+
+Status Table::commit_turn(Io& io, Turn& turn) {
+    bool others_pending = false;
+    const auto proposal = [&](const Snapshot& snapshot) -> std::optional<Actions> {
+        if (!still_follows(snapshot, turn)) return std::nullopt;
+        const std::string mark = dead_letters_mark(snapshot);
+        others_pending = turn.dead_letters && !mark.empty() && mark != settled_;
+        if (others_pending) return std::nullopt;
+        const WallMs now = io.wall();
+        Actions actions;
+        actions.info = CommitInfo{now, {}, kAppendOperation, turn.notes, turn.dead_letters};
+        actions.adds = turn.files;
+        for (const auto& [partition, position] : turn.reached) {
+            actions.txns.push_back({offset_txn(partition), position.offset, now});
+            actions.txns.push_back({offset_txn(partition) + ":epoch", position.epoch, now});
+        }
+        if (turn.dead_letters) actions.txns.push_back({kDeadLettersTxn, snapshot.version + 1, now});
+        return actions;
+    };
+    Outcome outcome = Outcome::GivenUp;
+    for (int attempt = 0; attempt < kCommitAttemptsMax; ++attempt) {
+        others_pending = false;
+        MILLRACE_TRY_ASSIGN(outcome, log_.commit(io, proposal, turn.began));
+        if (!others_pending) break;
+        MILLRACE_TRY(forward_dead_letters(io));
+    }
+    if (outcome == Outcome::GivenUp) {
+        ++progress_.turns_given_up;
+        pace_ = Pace::AtOnce;
+        return {};
+    }
+
+    for (const auto& [partition, position] : turn.reached) {
+        checked_[partition].stored = position;
+        checked_[partition].from = position.offset;
+    }
+    if (turn.more) pace_ = Pace::AtOnce;
+    ++progress_.commits;
+    progress_.last_commit = io.wall();
+    progress_.offsets_skipped += turn.skipped;
+    progress_.offsets_repeated += turn.repeated;
+    for (const AddFile& file : turn.files) {
+        progress_.rows_written += record_count(file).value_or(0);
+        progress_.bytes_written += file.size;
+    }
+    for (std::string& text : turn.notes)
+        note(std::move(text));
+    return forward_dead_letters(io);
+}
+
+Status Table::settle_dead_letters(Io& io) {
+    MILLRACE_TRY(log_.refresh(io));
+    return forward_dead_letters(io);
+}
+
+Result<std::optional<AddFile>> Table::dead_letters_of(Io& io, int64_t version) const {
+    const std::optional<AddFile> gone;
+    const auto entry = io.store(env::ObjectRequest::get(log_.entry_key(version)));
+    if (entry.outcome == env::ObjectOutcome::NotFound) return gone;
+    if (!entry.ok()) return failure(entry);
+    const auto actions = parse_actions(entry.bytes);
+    if (!actions || !actions->info || !actions->info->dead_letters) return gone;
+    const auto file =
+        io.store(env::ObjectRequest::head(errors_.key(actions->info->dead_letters->path)));
+    if (file.outcome == env::ObjectOutcome::NotFound) return gone;
+    if (!file.ok()) return failure(file);
+    return actions->info->dead_letters;
+}
+
+Status Table::forward_dead_letters(Io& io) {
+    const std::string mark = dead_letters_mark(log_.snapshot());
+    if (mark.empty() || mark == settled_) return {};
+    const int64_t version = *log_.snapshot().txn(kDeadLettersTxn);
+    // Versions begin again in a main table that was deleted and made anew, so its id counts too.
+    const std::string id = fmt::format("{}:{}", kDeadLettersTxn, log_.snapshot().metadata.id);
+    const auto forwarded = [&](const Snapshot& snapshot) {
+        return snapshot.txn(id).value_or(-1) >= version;
+    };
+    MILLRACE_TRY(errors_.create(io, settings_.dead_letter_columns));
+    if (!forwarded(errors_.snapshot())) {
+        const WallMs found = io.wall();
+        MILLRACE_TRY_ASSIGN(const std::optional<AddFile> file, dead_letters_of(io, version));
+        const auto proposal = [&](const Snapshot& snapshot) -> std::optional<Actions> {
+            if (forwarded(snapshot)) return std::nullopt;
+            Actions actions;
+            actions.info.emplace().operation = kAppendOperation;
+            if (file) actions.adds.push_back(*file);
+            actions.txns = {{kDeadLettersTxn, version, io.wall()}, {id, version, io.wall()}};
+            return actions;
+        };
+        MILLRACE_TRY_ASSIGN(const Outcome outcome, errors_.commit(io, proposal, found));
+        if (!forwarded(errors_.snapshot())) {
+            return {Errc::Busy, fmt::format("{} was deleted during a commit", errors_.folder())};
+        }
+        if (!file && outcome == Outcome::Committed) {
+            note(
+                fmt::format("the dead letters of version {} are not in {}: another program "
+                            "deleted their file or their log entry",
+                            version, errors_.folder()));
+        }
+    }
+    settled_ = mark;
+    return {};
+}
+
+}  // namespace millrace::table
