@@ -1,0 +1,94 @@
+// src/worker/table_work.h: one table in this process: its turns, its keeper and its status.
+//
+// The scheduler holds its lock for every call except run(). While a job runs, only that thread
+// touches the table and the keeper.
+#pragma once
+
+#include <array>
+#include <atomic>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "millrace/base/rng.h"
+#include "millrace/columns/rows.h"
+#include "millrace/env/object_store.h"
+#include "millrace/objects/store_url.h"
+#include "millrace/table/keeper.h"
+#include "millrace/table/table.h"
+#include "millrace/worker_link/table_messages.h"
+#include "worker/node_client.h"
+#include "worker/partition_watch.h"
+
+namespace millrace::worker {
+
+Instant steady_now();
+WallMs wall_now();
+
+/// What all tables share. It does not change.
+struct Lake {
+    worker_link::WorkerSetup setup;
+    objects::StoreUrl url;
+    env::ObjectStore& store;
+};
+
+enum class JobKind : uint8_t { Turn, Keep };
+
+struct Job {
+    JobKind kind = JobKind::Turn;
+    worker_link::TableAssignment assignment;
+    std::vector<table::LedPartition> led;
+
+    // Of a turn that has run:
+    columns::RowCounts counts;
+    int64_t bytes = 0;
+    std::optional<table::Paused> read_problem;
+};
+
+class TableWork {
+  public:
+    TableWork(const Lake& lake, const worker_link::TableAssignment& assignment);
+
+    /// Whether this is the same table. Another one needs a new object.
+    bool continues(const worker_link::TableAssignment& assignment) const;
+    void assign(const worker_link::TableAssignment& assignment);
+    const worker_link::TableAssignment& assignment() const { return assignment_; }
+    void observe(const std::vector<table::LedPartition>& seen);
+    /// A running job ends soon.
+    void cancel() { cancelled_ = true; }
+
+    /// Never while a job runs. Not before the last job of this kind ended, so that a table with a
+    /// backlog lets others go first.
+    Instant due(JobKind kind);
+    Job begin(JobKind kind);
+    void run(Job& job, NodeClient& node, Rng& rng);
+    void end(const Job& job);
+
+    /// Nothing unless it differs from the last one.
+    std::optional<worker_link::TableStatus> changed_status();
+
+  private:
+    std::vector<table::LedPartition> led() const;
+    table::KeeperSettings keeper_settings(const worker_link::TableAssignment& assignment) const;
+    void end_turn(const Job& job, const table::Progress& progress);
+    void show_pause();
+
+    const Lake& lake_;
+    table::Table table_;
+    table::Keeper keeper_;
+    std::atomic<bool> cancelled_ = false;
+
+    worker_link::TableAssignment assignment_;
+    std::map<int32_t, PartitionWatch> partitions_;
+    bool running_ = false;
+    std::array<Instant, 2> ended_{};  // by JobKind
+    int64_t bytes_per_offset_ = 0;    // in the last turn
+    std::optional<table::Paused> config_problem_;
+    std::optional<table::Paused> table_problem_;
+    std::optional<table::Paused> read_problem_;
+    worker_link::TableStatus status_;
+    worker_link::TableStatus reported_;
+};
+
+}  // namespace millrace::worker

@@ -1,0 +1,66 @@
+// src/worker/topic_source.h: turns the records of one turn into spooled Parquet files.
+#pragma once
+
+#include <atomic>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "millrace/columns/rows.h"
+#include "millrace/table/table.h"
+#include "millrace/transport/object_client.h"
+#include "millrace/worker_link/table_messages.h"
+#include "worker/parquet_writer.h"
+#include "worker/turn_reader.h"
+
+namespace millrace::worker {
+
+/// Made for one turn, so that a table holds no memory between its turns.
+class TopicSource final : public table::Source {
+  public:
+    /// The references outlive it. Once `cancelled` is set, reading fails.
+    TopicSource(TopicReads& node, const worker_link::TableAssignment& assignment,
+                columns::RowOptions options, std::string spool_directory,
+                const std::atomic<bool>& cancelled);
+
+    Result<int64_t> end_of_epoch(const table::LedPartition& partition, int32_t epoch) override;
+    Status begin(const std::vector<table::Range>& ranges) override;
+    Result<table::Piece> read(const columns::Schema& schema) override;
+
+    /// Null if the turn did not get that far.
+    const TurnReader* reader() const { return reader_.get(); }
+    const columns::RowCounts* counts() const { return rows_ ? &rows_->counts() : nullptr; }
+
+  private:
+    /// A file that is begun with its first row.
+    struct OpenFile {
+        std::shared_ptr<transport::SpoolFile> spool;
+        std::unique_ptr<ParquetWriter> writer;
+    };
+
+    Status write(OpenFile& file, const columns::Schema& schema, const columns::Batch& batch);
+    Status write_rows();
+    Result<std::optional<table::SpooledFile>> finish(OpenFile& file) const;
+    Result<table::Piece> end_piece();
+    Result<table::Piece> end_turn(bool more);
+    Status spool_failure(const Status& cause) const;
+
+    TopicReads& node_;
+    const worker_link::TableAssignment& assignment_;
+    columns::RowOptions options_;
+    std::string spool_directory_;
+    const std::atomic<bool>& cancelled_;
+    const columns::Schema dead_letter_schema_ = columns::dead_letter_schema();
+
+    std::unique_ptr<columns::RecordDecoder> decoder_;
+    std::unique_ptr<TurnReader> reader_;
+    std::unique_ptr<columns::RowBuilder> rows_;
+    std::span<const columns::Record> pending_;  // of the reader's chunk
+    OpenFile data_;
+    OpenFile dead_letters_;
+    int pieces_ = 0;
+};
+
+}  // namespace millrace::worker
