@@ -6,8 +6,12 @@ list(APPEND CMAKE_MODULE_PATH "${CMAKE_SOURCE_DIR}/tools/dev/cmake")
 include(millrace_build)
 
 # Floors bottom up (docs/architecture.md). A floor may link only what its own CMakeLists.txt names.
-set(MILLRACE_FLOORS base env record wire security transport raft placement plans balancer storage metadata quorum
-                    config replication coordinator telemetry format control broker api services admin node net app)
+set(MILLRACE_FLOORS base env record wire worker_link dedup columns security objects transport raft placement plans
+                    balancer registry table storage metadata tiering quorum config replication coordinator telemetry
+                    format control broker api services admin node net app)
+if(MILLRACE_WITH_WORKER)
+    list(APPEND MILLRACE_FLOORS schema worker)
+endif()
 foreach(floor IN LISTS MILLRACE_FLOORS)
     if(EXISTS "${CMAKE_SOURCE_DIR}/src/${floor}/CMakeLists.txt")
         add_subdirectory(src/${floor})

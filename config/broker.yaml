@@ -13,5 +13,9 @@ advertised.listeners: PLAINTEXT://broker-101:9092
 # Use one log directory per disk. If a disk fails, only the replicas on that disk go offline.
 log.dirs: [/data/1/millrace, /data/2/millrace]
 
+# Keep old segments in an object store (docs/tiered-storage.md). Controllers need the first key too.
+# remote.log.storage.system.enable: true
+# remote.log.storage.url: abfss://tier@account.dfs.core.windows.net/cluster-a
+
 # Fill new brokers, replace lost ones, and keep replicas and leaders even (docs/placement.md).
 balancer.mode: continuous

@@ -141,6 +141,88 @@ tests:
               summary: "a: the root certificate of listener TLS is due for renewal"
               fix: "Replace the key store or trust store file. No restart is needed. See the subject and expiry date: millrace doctor"
 
+  - name: a paused table and a table that is behind are one alert each
+    interval: 5m
+    input_series:
+      - {series: 'millrace_table_paused{job="millrace", instance="a", topic="t"}', values: "1x5 0x20"}
+      - {series: 'millrace_table_lag_seconds{job="millrace", instance="a", topic="t"}', values: "900x12 50x13"}
+      - {series: 'millrace_table_commit_interval_seconds{job="millrace", instance="a", topic="t"}', values: "60x26"}
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: TablePaused
+        exp_alerts:
+          - exp_labels: {severity: critical, topic: t}
+            exp_annotations:
+              summary: "The table of t is paused, so retention deletes nothing new"
+              fix: "See the cause: millrace table status t"
+      - {eval_time: 20m, alertname: TableBehind}
+      - {eval_time: 55m, alertname: TablePaused}
+      - eval_time: 55m
+        alertname: TableBehind
+        exp_alerts:
+          - exp_labels: {severity: warning, topic: t}
+            exp_annotations:
+              summary: "The table of t is more than ten commit intervals behind"
+              fix: "Check the store's speed and table.threads: millrace table status t"
+      - {eval_time: 90m, alertname: TableBehind}
+
+  - name: an upload that waits is an alert, unless a config delays it
+    interval: 5m
+    input_series:
+      - {series: 'millrace_tier_upload_wait_seconds{job="millrace", topic="t", reason="store"}', values: "0+300x6 0x4"}
+      - {series: 'millrace_tier_upload_wait_seconds{job="millrace", topic="u", reason="copy-lag"}', values: "0+300x11"}
+    alert_rule_test:
+      - {eval_time: 15m, alertname: TierUploadsStalled}
+      - eval_time: 25m
+        alertname: TierUploadsStalled
+        exp_alerts:
+          - exp_labels: {severity: critical, topic: t}
+            exp_annotations:
+              summary: "Closed segments of t are not uploaded, so they stay on disk"
+              fix: "See the cause: millrace tier status t"
+      - {eval_time: 45m, alertname: TierUploadsStalled}
+
+  - name: failures of tiered storage are alerts only if they last
+    interval: 1m
+    input_series:
+      - {series: 'kafka_server_brokertopicmetrics_remotefetcherrors_total{job="millrace", topic="t"}', values: "0+1x90"}
+      - {series: 'kafka_server_brokertopicmetrics_remotefetcherrors_total{job="millrace", topic="u"}', values: "0 9x90"}
+      - {series: 'kafka_server_brokertopicmetrics_remotedeleteerrors_total{job="millrace", topic="t"}', values: "0+1x90"}
+      - {series: 'millrace_tier_catalogs_not_ready{job="millrace", instance="a"}', values: "3x90"}
+      - {series: 'millrace_tier_backup_errors_total{job="millrace", instance="a"}', values: "0+1x90"}
+    alert_rule_test:
+      - eval_time: 12m
+        alertname: TierReadsFail
+        exp_alerts:
+          - exp_labels: {severity: critical, topic: t}
+            exp_annotations:
+              summary: "Consumers cannot read remote records of t"
+              fix: "See the brokers' logs. Check the store with millrace tier check, and its objects with millrace tier verify."
+      - {eval_time: 12m, alertname: TierMetadataNotRead}
+      - {eval_time: 20m, alertname: TierBackupsFail}
+      - {eval_time: 50m, alertname: TierDeletionsFail}
+      - eval_time: 70m
+        alertname: TierDeletionsFail
+        exp_alerts:
+          - exp_labels: {severity: warning, topic: t}
+            exp_annotations:
+              summary: "Remote segments of t cannot be deleted"
+              fix: "See the cause: millrace tier status"
+      - eval_time: 70m
+        alertname: TierMetadataNotRead
+        exp_alerts:
+          - exp_labels: {severity: warning, job: millrace, instance: a}
+            exp_annotations:
+              summary: "a cannot read __remote_log_metadata, so it serves no remote records"
+              fix: "See the cause: millrace doctor"
+      - eval_time: 70m
+        alertname: TierBackupsFail
+        exp_alerts:
+          - exp_labels: {severity: warning, job: millrace, instance: a}
+            exp_annotations:
+              summary: "a cannot back up metadata or group offsets to the object store"
+              fix: "See the broker's log, and check the store: millrace tier check -c FILE"
+
   - name: a balancer that is blocked or paused for long is an alert
     interval: 5m
     input_series:

@@ -70,6 +70,66 @@ groups:
           summary: "{{ $labels.instance }}: {{ $value | humanizePercentage }} of {{ $labels.path }} is free"
           fix: "Shorten retention, or move replicas off the broker: millrace rebalance-rackaware --away-from ID"
 
+      - alert: TablePaused
+        expr: max by (topic) (millrace_table_paused{job="millrace"}) == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The table of {{ $labels.topic }} is paused, so retention deletes nothing new"
+          fix: "See the cause: millrace table status {{ $labels.topic }}"
+
+      - alert: TableBehind
+        expr: >-
+          max by (topic) (millrace_table_lag_seconds{job="millrace"})
+          > clamp_min(10 * max by (topic) (millrace_table_commit_interval_seconds{job="millrace"}), 10)
+          unless max by (topic) (millrace_table_paused{job="millrace"}) == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The table of {{ $labels.topic }} is more than ten commit intervals behind"
+          fix: "Check the store's speed and table.threads: millrace table status {{ $labels.topic }}"
+
+      - alert: TierUploadsStalled
+        expr: >-
+          max by (topic) (millrace_tier_upload_wait_seconds{job="millrace", reason!~"none|copy-lag|copy-disabled"}) > 600
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Closed segments of {{ $labels.topic }} are not uploaded, so they stay on disk"
+          fix: "See the cause: millrace tier status {{ $labels.topic }}"
+
+      - alert: TierReadsFail
+        expr: sum by (topic) (rate(kafka_server_brokertopicmetrics_remotefetcherrors_total{job="millrace"}[5m])) > 0
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "Consumers cannot read remote records of {{ $labels.topic }}"
+          fix: "See the brokers' logs. Check the store with millrace tier check, and its objects with millrace tier verify."
+
+      - alert: TierDeletionsFail
+        expr: sum by (topic) (rate(kafka_server_brokertopicmetrics_remotedeleteerrors_total{job="millrace"}[10m])) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "Remote segments of {{ $labels.topic }} cannot be deleted"
+          fix: "See the cause: millrace tier status"
+
+      - alert: TierMetadataNotRead
+        expr: millrace_tier_catalogs_not_ready{job="millrace"} > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot read __remote_log_metadata, so it serves no remote records"
+          fix: "See the cause: millrace doctor"
+
+      - alert: TierBackupsFail
+        expr: rate(millrace_tier_backup_errors_total{job="millrace"}[10m]) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot back up metadata or group offsets to the object store"
+          fix: "See the broker's log, and check the store: millrace tier check -c FILE"
+
       - alert: BalancerBlocked
         expr: millrace_balancer_state{job="millrace", state="blocked"} == 1
         for: 15m

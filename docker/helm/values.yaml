@@ -61,6 +61,7 @@ faultDomain:
 # Configuration keys for all nodes, such as `log.retention.ms: 7d`. A change restarts the pods one at a time.
 # The keys are stored in a ConfigMap, so pass passwords through `extraEnv`.
 # The chart sets `balancer.mode: continuous`. To move replicas only by command, set it to `off`.
+# For tiered storage, set `remote.log.storage.system.enable: true` and `remote.log.storage.url`.
 config: {}
 
 tls:
@@ -107,6 +108,8 @@ serviceMonitor:
   # Labels by which your Prometheus selects ServiceMonitors.
   labels: {}
 
+# For an object store's workload identity: azure.workload.identity/client-id or eks.amazonaws.com/role-arn.
+serviceAccountAnnotations: {}
 podAnnotations: {}
 podLabels: {}
 priorityClassName: ""

@@ -14,9 +14,11 @@
 #include "admin/console_sessions.h"
 #include "admin/host_acls.h"
 #include "admin/read_only.h"
+#include "admin/registry_api.h"
 #include "admin/session_route.h"
 #include "admin/watched_command.h"
 #include "millrace/env/clock.h"
+#include "millrace/registry/route.h"
 
 namespace millrace::admin {
 namespace {
@@ -112,7 +114,9 @@ void after_login(std::unique_ptr<RunningCommand> command, Reply<HttpResponse> re
 }  // namespace
 
 Api::Api(CommandRunner& runner, std::string secret)
-    : runner_(runner), sessions_(std::make_unique<ConsoleSessions>(std::move(secret))) {}
+    : runner_(runner),
+      registry_(std::make_unique<RegistryApi>(runner, control_, "registry " + secret)),
+      sessions_(std::make_unique<ConsoleSessions>(std::move(secret))) {}
 Api::~Api() = default;
 
 bool Api::serves(std::string_view target) { return target.starts_with(kApiRoot); }
@@ -128,6 +132,19 @@ void Api::serve(const HttpRequest& request, Reply<HttpResponse> reply) {
             if (is_browser) replace_basic_challenge(response);
             asker.send(with(std::move(response), std::move(headers)));
         }));
+}
+
+bool Api::serves_registry(const config::BrokerConfig& config, std::string_view target) {
+    return config.schema_registry_enable && registry::is_registry_path(target);
+}
+
+void Api::serve_registry(const HttpRequest& request, Reply<HttpResponse> reply) {
+    const auto refuse = [&reply](HttpResponse refusal) { reply.send(as_registry_error(std::move(refusal))); };
+    if (control_ == nullptr) return refuse(later("the node is starting or stopping"));
+    if (auto refusal = refusal_of(request, guard_rules(control_->config()))) return refuse(*std::move(refusal));
+    const auto access = access_of(request);
+    if (auto refusal = access_refusal(request, access)) return refuse(*std::move(refusal));
+    registry_->serve(request, *access, std::move(reply));
 }
 
 void Api::run(const HttpRequest& request, Reply<HttpResponse> reply) {

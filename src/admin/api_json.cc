@@ -124,6 +124,15 @@ std::string usual_error(const std::string& printed, int exit_code) {
     return form.dump(-1, ' ', false, Json::error_handler_t::replace) + "\n";
 }
 
+std::string error_and_fix(const std::string& body) {
+    if (!exceeded_json_limit(body).empty()) return body;
+    const Json json = Json::parse(body, nullptr, false);
+    const auto text = [&json](const char* name) {
+        return json.contains(name) && json[name].is_string() ? json[name].get<std::string>() : "";
+    };
+    return text("error").empty() ? body : text("error") + ". " + text("fix");
+}
+
 std::pair<std::string, std::string> log_in_header() {
     return {"www-authenticate", "Basic realm=\"millrace\", charset=\"UTF-8\""};
 }

@@ -17,6 +17,9 @@ HttpResponse api_error(int status, std::string_view error, std::string_view fix)
 /// are put into the usual one.
 std::string usual_error(const std::string& printed, int exit_code);
 
+/// An error of that form as one text.
+std::string error_and_fix(const std::string& body);
+
 /// Of answers with status 401: a browser asks its user for a name and a password.
 std::pair<std::string, std::string> log_in_header();
 

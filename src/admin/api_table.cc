@@ -103,6 +103,7 @@ constexpr ApiParameter kStream[] = {
     {"exit", kFlag, "Stop at the current end of the log"},
     {"committed", kFlag, "Read only committed records (isolation.level=read_committed)"},
     {"skipOffline", kFlag, "Report unavailable partitions in missing events and continue with the others"},
+    {"decode", kText, "Decode records that name a schema of the registry: auto (default), always or never"},
 };
 constexpr ApiParameter kRecordSearch[] = {
     {"where", kList, "Record filter, such as key=abc, headers.trace~12 or value.user.id=42"},
@@ -113,6 +114,7 @@ constexpr ApiParameter kRecordSearch[] = {
     {"partition", kText, "Search only this partition"},
     {"limit", kText, "Maximum number of records on the page, at most 10000 (default: 100)"},
     {"committed", kFlag, "Read only committed records (isolation.level=read_committed)"},
+    {"decode", kText, "Decode records that name a schema of the registry: auto (default), always or never"},
 };
 constexpr ApiParameter kResend[] = {
     {"partition", kText, "Partition of the record"},
@@ -330,6 +332,10 @@ constexpr ApiRoute kRoutes[] = {
      "Restore the replica assignment from before a reassignment", kRollback, kBegun, kFields},
     {"POST", "/reassignments/{id}/throttle", "reassign-partitions throttle", "{rate} {id}",
      "Change the throttle of a reassignment", kRate, kJson, kFields},
+    {"GET", "/tables", "table status", "", "List the data lake tables with their rows, lag and dead letters"},
+    {"GET", "/tables/{topic}", "table status", "{topic}", "Get the status of a topic's table"},
+    {"GET", "/tiers", "tier status", "", "List the tiered topics with their local and remote bytes"},
+    {"GET", "/tiers/{topic}", "tier status", "{topic}", "Get the offsets, bytes and upload lag of a tiered topic"},
     {"GET", "/balancer", "balancer status", "", "Get what the balancer does or waits for"},
     {"POST", "/balancer/pause", "balancer pause", "", "Pause the balancer and cancel its plan", {}, kJson, kFields},
     {"POST", "/balancer/resume", "balancer resume", "", "Resume the balancer", kBalancerResume, kJson, kFields},

@@ -29,6 +29,8 @@ void add_cluster_metrics(MetricPage& page, const MetricSource& source);
 void add_node_metrics(MetricPage& page, const MetricSource& source);
 /// The plan runner, the balancer and other background services.
 void add_service_metrics(MetricPage& page, const MetricSource& source);
+/// De-duplication by message id.
+void add_dedup_metrics(MetricPage& page, const MetricSource& source);
 /// What clients push of themselves.
 void add_client_metrics(MetricPage& page, const MetricSource& source);
 void add_clients_of(MetricPage& page, const std::vector<ShardFacts>& shards);

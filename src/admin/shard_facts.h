@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "millrace/broker/dedup_windows.h"
 #include "millrace/broker/partition.h"
 #include "millrace/broker/request_times.h"
 #include "millrace/broker/shard.h"
@@ -33,6 +34,7 @@ struct ShardFacts {
     uint64_t parked_deletions = 0;
     uint64_t parts_at_home = 0;
     uint64_t parts_away = 0;
+    broker::DedupFiguresByTopic dedup;
     telemetry::TelemetryCounts telemetry;
     std::vector<std::shared_ptr<const telemetry::ClientReport>> client_reports;
 };

@@ -78,6 +78,18 @@ bool admit(const Context& context, wire::CreateTopicsRequest& request,
         result.error_code = code(ErrorCode::TopicAuthorizationFailed);
         result.error_message = "Authorization failed.";
     }
+    // A mount makes the brokers read a URL with their own credentials.
+    const auto is_mount_key = [](const auto& config) { return config.name.starts_with("remote.mount."); };
+    for (const auto& topic : take_out(request.topics, [&](const auto& wanted) {
+             return !repeated.contains(wanted.name) &&
+                    std::any_of(wanted.configs.begin(), wanted.configs.end(), is_mount_key) &&
+                    !may_on_cluster(context, Operation::Alter);
+         })) {
+        auto& result = refused.topics.emplace_back();
+        result.name = topic.name;
+        result.error_code = code(ErrorCode::ClusterAuthorizationFailed);
+        result.error_message = "Mounting a topic needs Alter on the cluster.";
+    }
     amend(reply, [context, refused = std::move(refused)](wire::CreateTopicsResponse& response) mutable {
         for (auto& topic : response.topics) {
             if (topic.error_code != 0 || context.may_see(Operation::DescribeConfigs,

@@ -2,7 +2,8 @@
 //
 // Served: v4-18.
 // Behavior: session, names, reads, then an answer or a long poll (KAFKA.md C.1-C.5). Records
-// are slices of segment files, never read here.
+// are slices of segment files, never read here. Those below a tiered log's local start come from
+// the tier service in a second step (broker/tier_reads.h).
 // Version notes: v7 sessions (KIP-227), v11 the nearest replica (KIP-392), v12 divergence
 // (KIP-595), v13 topic ids, v16 leader hints.
 // Followers (replica id >= 0) read up to the log end, and their position counts for the ISR; the
@@ -22,6 +23,7 @@
 #include "millrace/broker/long_poll.h"
 #include "millrace/broker/partition_request.h"
 #include "millrace/broker/shards.h"
+#include "millrace/broker/tier_reads.h"
 #include "millrace/env/clock.h"
 #include "millrace/quorum/quorum_driver.h"
 #include "millrace/wire/gen/fetch_request.h"
@@ -53,6 +55,7 @@ struct FetchOperation final : broker::PartitionRequest<broker::ReadRecords>,
     int64_t min_bytes = 0;
     Instant deadline;
     bool may_wait = false;
+    bool asked_store = false;
     uint64_t follower_calls = 0;  // of the shard, when it looked last
     broker::LongPoll poll;
 
@@ -70,6 +73,7 @@ struct ReadSummary {
     int64_t bytes = 0;
     bool readable = false;  // some partition can give data now or later
     bool answer_now = false;
+    bool remote = false;    // the records of some partition are in the store
     Instant end_unknown_until;  // of some partition
 };
 
@@ -163,13 +167,34 @@ ReadSummary summarize(const std::vector<broker::ReadRecords::Part>& parts) {
     for (const broker::ReadRecords::Part& part : parts) {
         if (unresolved(part)) continue;
         summary.readable = true;
-        summary.answer_now |= part.read.error != ErrorCode::None || part.read.diverging.has_value() ||
-                              part.nearer != kNoNode;
+        summary.answer_now |= part.read.error != ErrorCode::None || part.nearer != kNoNode;
+        if (part.read.extras) [[unlikely]] {
+            summary.remote |= part.read.is_remote();
+            summary.answer_now |= part.read.diverges() || part.read.is_remote();
+        }
         summary.bytes += static_cast<int64_t>(part.read.records.size());
         summary.end_unknown_until =
             std::max(summary.end_unknown_until, part.read.end_unknown_until);
     }
     return summary;
+}
+
+[[gnu::cold, gnu::noinline]] void add_extra_facts(const broker::ReadExtras& extras, FetchAnswerFacts& facts) {
+    facts.must_tell = extras.diverging.has_value();
+    const wire::CapturedOffset& captured = extras.captured;
+    if (captured.offset < 0) return;
+    constexpr uint64_t kSpread = 0x9E3779B97F4A7C15;
+    const uint64_t scope = (uint64_t{captured.table} << 32U) | static_cast<uint32_t>(captured.leader_epoch);
+    const uint64_t mixed = ((scope + 1) * kSpread + static_cast<uint64_t>(captured.offset)) * kSpread;
+    facts.log_start_offset = static_cast<int64_t>(static_cast<uint64_t>(facts.log_start_offset) ^ mixed);
+}
+
+template <class Data>
+[[gnu::cold, gnu::noinline]] void add_extras(const broker::ReadExtras& extras, Data& data) {
+    if (extras.captured.offset >= 0) data.unknown_tags.add(wire::encode_captured_offset(extras.captured));
+    if (!extras.diverging) return;
+    data.diverging_epoch.epoch = extras.diverging->epoch.value;
+    data.diverging_epoch.end_offset = extras.diverging->end_offset.value;
 }
 
 FetchAnswerFacts facts_of(const broker::PartitionRead& read) {
@@ -178,7 +203,7 @@ FetchAnswerFacts facts_of(const broker::PartitionRead& read) {
     facts.high_watermark = read.high_watermark;
     facts.log_start_offset = read.log_start_offset;
     facts.has_records = !read.records.empty();
-    facts.must_tell = read.diverging.has_value();
+    if (read.extras) add_extra_facts(*read.extras, facts);
     return facts;
 }
 
@@ -219,10 +244,7 @@ void add_partition(FetchOperation& operation, size_t index, Response& response) 
             entry.first_offset = aborted.first_offset.value;
         }
     }
-    if (read.diverging) {
-        data.diverging_epoch.epoch = read.diverging->epoch.value;
-        data.diverging_epoch.end_offset = read.diverging->end_offset.value;
-    }
+    if (read.extras) add_extras(*read.extras, data);
     if (operation.context.version >= kHintsFrom &&
         (error == ErrorCode::NotLeaderOrFollower || error == ErrorCode::FencedLeaderEpoch)) {
         add_leader_hint(operation.context, topic_of(operation.context.shard(), target),
@@ -269,10 +291,8 @@ bool answered_throttled(FetchOperation& operation) {
     return true;
 }
 
-void fetch_finish(FetchOperation& operation) {
-    broker::Shard& shard = operation.context.shard();
-    if (operation.terms.replica.value >= 0) count_throttled(operation);
-    if (operation.context.charged && answered_throttled(operation)) return;
+replication::FetchFinish finish_session(FetchOperation& operation) {
+    if (operation.session.kind == FetchContext::Kind::Sessionless) return {};
     std::vector<FetchAnswerFacts> facts;
     facts.reserve(operation.parts.size());
     for (const broker::ReadRecords::Part& part : operation.parts) {
@@ -280,8 +300,15 @@ void fetch_finish(FetchOperation& operation) {
         // Where to read instead is told in every answer, like a divergence.
         facts.back().must_tell |= part.nearer != kNoNode;
     }
-    const replication::FetchFinish finish =
-        shard.fetch_sessions().finish(operation.session, facts, shard.env().clock.now());
+    broker::Shard& shard = operation.context.shard();
+    return shard.fetch_sessions().finish(operation.session, facts, shard.env().clock.now());
+}
+
+void fetch_finish(FetchOperation& operation) {
+    broker::Shard& shard = operation.context.shard();
+    if (operation.terms.replica.value >= 0) count_throttled(operation);
+    if (operation.context.charged && answered_throttled(operation)) return;
+    const replication::FetchFinish finish = finish_session(operation);
     if (shard.shards().count() > 1) operation.context.slot.note_fetch_session(finish.session_id);
     Response response;
     response.error_code = code(finish.error);
@@ -347,6 +374,13 @@ Instant look_again_at(FetchOperation& operation, Instant now) {
     return std::min(operation.deadline, operation.context.shard().replication_quotas().leader.allowed_at(now));
 }
 
+/// The store is waited for once, whatever min_bytes says, as in Kafka.
+[[gnu::cold, gnu::noinline]] void fetch_remote(FetchOperation& operation) {
+    operation.may_wait = false;
+    operation.asked_store = true;
+    broker::read_remote(operation.context.shard(), operation.shared_from_this(), operation.deadline);
+}
+
 void FetchOperation::on_answered() {
     broker::Shard& shard = context.shard();
     const bool is_full = shard.shards().count() > 1 && keep_within(terms.max_bytes, parts);
@@ -355,6 +389,8 @@ void FetchOperation::on_answered() {
     const Instant now = shard.env().clock.now();
     const bool in_time = may_wait && !called && now < deadline;
     if (!in_time || !summary.readable || summary.answer_now || !context.connected()) {
+        if (summary.remote && context.connected()) return fetch_remote(*this);
+        if (asked_store) keep_within(terms.max_bytes, parts);
         fetch_finish(*this);
     } else if (now < summary.end_unknown_until) {
         // Who takes an empty answer for the end of the log would miss acknowledged records.

@@ -3,7 +3,7 @@
 // Served: ListOffsets v1-11, OffsetForLeaderEpoch v2-4.
 // Behavior: KAFKA.md D.1 and D.2; a partition named twice in a ListOffsets request is refused.
 // Version notes: specials -3 from v7, -4 from v8, -5 from v9, -6 from v11 (KIP-405, KIP-734).
-// Not done: tiered storage; its specials answer "nothing", as Kafka without tiering does.
+// TimeoutMs from v10 (KIP-1075) bounds look-ups in the store of a tiered topic.
 #include <algorithm>
 #include <map>
 #include <string_view>
@@ -107,6 +107,7 @@ void handle(RequestContext&& context, wire::ListOffsetsRequest request,
     broker::FindOffsets terms;
     terms.replica = NodeId(request.replica_id);
     terms.read_committed = request.isolation_level == 1;
+    terms.timeout = milliseconds(std::max(0, request.timeout_ms));
     call_partitions(
         context, terms, std::move(parts), std::move(reply),
         [response = std::move(response), version](const auto& answered) mutable {

@@ -18,10 +18,12 @@
 #include "api/txn_verification.h"
 #include "millrace/api/request_context.h"
 #include "millrace/base/reply.h"
+#include "millrace/broker/conditional_append.h"
 #include "millrace/broker/coordinator_host.h"
 #include "millrace/broker/partition_request.h"
 #include "millrace/record/batch.h"
 #include "millrace/record/batch_validate.h"
+#include "millrace/wire/expected_offset.h"
 #include "millrace/wire/gen/produce_request.h"
 #include "millrace/wire/gen/produce_response.h"
 
@@ -98,6 +100,11 @@ void refuse(Part& part, ErrorCode error, std::optional<std::string> message = st
 Buffer single_buffer(std::optional<BufferChain>& records) {
     if (!records || records->empty()) return {};
     // A decoded request's records are one slice of its frame.
+    if (records->pieces().size() == 1 && !records->pieces().front().is_file()) {
+        Buffer only = records->pieces().front().memory;
+        records.reset();
+        return only;
+    }
     Result<Buffer> flat = records->flatten();
     records.reset();
     return flat.ok() ? std::move(*flat) : Buffer{};
@@ -140,7 +147,7 @@ Shapes split(ProduceOperation& operation, Request& request) {
         auto& answers = operation.response.responses.emplace_back();
         answers.name = std::move(topic.name);
         answers.topic_id = topic.topic_id;
-        answers.partition_responses.resize(topic.partition_data.size());
+        answers.partition_responses = std::vector<PartitionAnswer>(topic.partition_data.size());
         for (auto& data : topic.partition_data) {
             Part& part = operation.parts.emplace_back();
             if (known != nullptr) part.topic_id = known->id;
@@ -176,6 +183,36 @@ void append_parts(const ProduceOperationPtr& operation) {
     broker::ask_partitions<broker::AppendRecords>(operation->context.shard(), operation);
     // Every batch has its offset, or is on the way that the next ones take; acks are awaited.
     if (operation->waits()) operation->context.allow_next();
+}
+
+/// False if the request has no condition (wire/expected_offset.h).
+[[gnu::cold, gnu::noinline]] bool append_on_condition(const ProduceOperationPtr& operation,
+                                                      const wire::UnknownTags& tags,
+                                                      bool transactional) {
+    const Result<std::optional<int64_t>> expected = wire::find_expected_offset(tags);
+    if (expected.ok() && !*expected) return false;
+    std::vector<Part>& parts = operation->parts;
+    if (!expected.ok() || parts.size() != 1 || transactional) {
+        for (Part& part : parts) {
+            refuse(part, ErrorCode::InvalidRequest,
+                   expected.ok() ? "An expected offset needs one partition and no transaction"
+                                 : expected.status().message());
+        }
+    }
+    if (parts.empty() || parts.front().answered) {
+        operation->on_answered();
+        return true;
+    }
+    Part asked;
+    asked.topic_id = parts.front().topic_id;
+    asked.partition = parts.front().partition;
+    asked.batch = std::move(parts.front().batch);
+    broker::append_if_at(operation->context.shard(), std::move(asked), operation->terms,
+                         Offset(**expected), [operation](broker::ProduceOutcome outcome) {
+                             operation->parts.front().outcome = std::move(outcome);
+                             operation->on_answered();
+                         });
+    return true;
 }
 
 // --- step 8: transactional batches pass the transaction's coordinator first (KIP-890)
@@ -341,6 +378,9 @@ void handle(RequestContext&& context, Request request, Reply<Response> reply) {
     operation->terms.timeout = milliseconds(std::max(0, request.timeout_ms));
     const Shapes shapes = split(*operation, request);
     refuse_whole_request(request, shapes, operation->parts);
+    if (!request.unknown_tags.empty()) [[unlikely]] {
+        if (append_on_condition(operation, request.unknown_tags, shapes.transactional)) return;
+    }
     if (!shapes.transactional || !request.transactional_id) return append_parts(operation);
     verify_and_append(operation, *std::move(request.transactional_id));
 }

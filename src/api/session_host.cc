@@ -33,7 +33,7 @@ SessionHost::~SessionHost() { MILLRACE_ASSERT(waiting_.empty(), "sessions go bef
 
 void SessionHost::attach(broker::Shard* shard) {
     shard_ = shard;
-    if (shard == nullptr) return;
+    if (shard == nullptr || options_.trusted) return;
     access_rules_ = AccessRules::of(shard->config());
     IssuerDocuments::AskReader ask_reader;
     if (!hosts_.empty() && hosts_.front() != this) {

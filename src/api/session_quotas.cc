@@ -65,7 +65,8 @@ void Session::serve_charged(ServeCall&& call, void (*handler)(ServeCall&&)) {
         wait = quotas.charge_produce(quota_client(*facts_), call.context.request_bytes);
         // As for nearly all: the answer has nothing to add.
         if (wait.nanos == 0 && !quotas.counts_time()) return handler(std::move(call));
-    } else if (facts_->kind == ListenerKind::Controller || is_of_a_broker(call.context)) {
+    } else if (facts_->kind == ListenerKind::Controller || host_.options_.trusted ||
+               is_of_a_broker(call.context)) {
         return handler(std::move(call));
     }
     serve_measured(std::move(call), handler, wait);

@@ -6,7 +6,8 @@ millrace_floor(app
            config_zookeeper.cc data_directories.cc dev_layout.cc dev_security.cc environment.cc first_start.cc
            format.cc host_name.cc image_bitnami.cc image_script.cc node_size.cc pid_file.cc process_limits.cc
            ready_probe.cc roll_call.cc service_manager.cc startup_probes.cc store_succession.cc
-           cloud_domains.cc instance_metadata.cc plain_http.cc
+           cloud_domains.cc instance_metadata.cc plain_http.cc dev_tables.cc tier_store.cc
+           tier_restore.cc
     DEPS base security transport metadata config format broker node env net
     LIBRARIES lib::yaml-cpp)
 # format.cc speaks the forms of tools/cli; whoever runs it links millrace_cli. A dependency of the
@@ -18,7 +19,7 @@ endif()
 
 # The program. tools/cli is a library of commands; what runs a node is here.
 add_executable(millrace main.cc dev_cluster.cc dev_signals.cc node_commands.cc node_tls.cc node_tokens.cc
-               process_facts.cc run.cc)
+               process_facts.cc run.cc tier_check.cc)
 millrace_unity(millrace)
 target_include_directories(millrace PRIVATE "${CMAKE_SOURCE_DIR}/src" "${CMAKE_SOURCE_DIR}/tools")
 # The linker keeps the first copy of a template. So those that serve requests come first: app and the command line

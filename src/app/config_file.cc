@@ -12,9 +12,11 @@
 #include "app/config_sources.h"
 #include "app/config_zookeeper.h"
 #include "app/instance_metadata.h"
+#include "app/tier_store.h"
 #include "millrace/base/plain_text.h"
 #include "millrace/config/listener_prefix.h"
 #include "millrace/config/security_keys.h"
+#include "millrace/objects/store_url.h"
 
 namespace millrace::app {
 namespace {
@@ -127,6 +129,7 @@ void check_unknown_keys(const ConfigFile& file, bool strict, std::set<std::strin
     for (const auto& [key, value] : file.values) {
         if (unknown.contains(key) || metadata::find_config_key(ConfigResource::Broker, key) != nullptr) continue;
         if (key.starts_with("listener.name.") || key.starts_with("config.providers.")) continue;
+        if (config::is_tiered_plugin_key(file.values, key)) continue;
         if (key == "zookeeper.connect") continue;  // a broken rule says more
         // Kafka's authorizer reads these two by itself; config_warnings knows when in vain.
         if (key == "super.users" || key == "allow.everyone.if.no.acl.found") continue;
@@ -138,6 +141,24 @@ void check_unknown_keys(const ConfigFile& file, bool strict, std::set<std::strin
                                               error ? "" : " is ignored, as in Kafka"));
         suggest_key(key, note);
         notes.push_back(std::move(note));
+    }
+}
+
+void check_tier_store(const ConfigFile& file, const config::BrokerConfig& config, std::vector<ConfigNote>& notes) {
+    if (!needs_tier_store(config)) {
+        if (config.remote_log_storage_system_enable || config.remote_log_storage_url.empty()) return;
+        notes.push_back(note_at(file, "remote.log.storage.url", NoteLevel::Warning,
+                                "'remote.log.storage.url' has no effect without remote.log.storage.system.enable=true"));
+        return;
+    }
+    const Result<TierStore> store = load_tier_store(config);
+    if (!store.ok()) {
+        const std::string& fault = store.status().message();
+        notes.push_back(note_at(file, key_named_in(file, fault), NoteLevel::Error, fault));
+        return;
+    }
+    for (const std::string& key : store->settings.unused_keys) {
+        notes.push_back(note_at(file, key, NoteLevel::Warning, fmt::format("'{}' has no effect in Millrace", key)));
     }
 }
 
@@ -257,6 +278,12 @@ std::vector<ConfigNote> check_config_file(const ConfigFile& file, bool strict) {
                                                                                    : kDomainSourceUrlKey;
             notes.push_back(note_at(file, key, NoteLevel::Error, fault));
         }
+        // The note has no hint, so the line is not printed. It may hold a secret.
+        if (const auto url = objects::parse_store_url(made->table_url); !made->table_url.empty() && !url.ok()) {
+            notes.push_back(
+                note_at(file, "table.url", NoteLevel::Error, "'table.url' is invalid: " + url.status().message()));
+        }
+        check_tier_store(file, *made, notes);
     }
     for (const config::ConfigWarning& w : warnings) {
         if (unknown.contains(w.key)) continue;

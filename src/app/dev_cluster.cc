@@ -15,6 +15,7 @@
 
 #include "app/dev_layout.h"
 #include "app/dev_security.h"
+#include "app/dev_tables.h"
 #include "app/dev_signals.h"
 #include "app/format.h"
 #include "app/pid_file.h"
@@ -221,6 +222,7 @@ void print_ready(const std::vector<DevNode>& nodes, const std::string& data, con
         }
         std::cout << fmt::format("  Metrics     {}/metrics (each node has its own)\n", admin);
     }
+    std::cout << describe_dev_tables(read_dev_config(nodes.front()));
     if (!clients.admin.empty()) std::cout << describe_client_configs(clients);
     const std::string login = clients.admin.empty() ? "" : " --command-config " + clients.admin;
     std::cout << fmt::format(
@@ -261,6 +263,7 @@ int run_dev_cluster(const DevClusterOptions& options) {
     if (nodes.empty()) {
         nodes = lay_out_dev_nodes(options);
         create(nodes);
+        make_dev_table_folder(read_dev_config(nodes.front()), options.data);
     } else {
         check_dev_nodes(nodes, options);
         // Its certificate is made anew, or it would end one day.

@@ -16,6 +16,7 @@
 
 #include "app/config_file.h"
 #include "app/dev_security.h"
+#include "app/dev_tables.h"
 #include "app/format.h"
 #include "app/process_limits.h"
 #include "cli/text/output.h"
@@ -104,7 +105,7 @@ std::pair<std::string, std::string> split_override(const std::string& text) {
 
 std::string config_text(const DevNode& node, const std::vector<DevNode>& nodes,
                         const std::string& host, const std::vector<std::string>& overrides,
-                        const metadata::ConfigMap& security) {
+                        const metadata::ConfigMap& security, const std::string& data) {
     const auto count = static_cast<int>(nodes.size());
     std::string servers;
     for (const DevNode& other : nodes) {
@@ -136,6 +137,7 @@ std::string config_text(const DevNode& node, const std::vector<DevNode>& nodes,
     // They share the machine.
     if (count > 1) map["shards"] = std::to_string(std::max(1U, core_count() / static_cast<uint32_t>(count)));
     for (const auto& [key, value] : security) map[key] = value;
+    add_dev_table_url(map, data);
     if (!node.rack.empty()) map["broker.rack"] = node.rack;
     for (const std::string& override : overrides) {
         const auto [key, typed] = split_override(override);
@@ -199,7 +201,7 @@ std::vector<DevNode> lay_out_dev_nodes(const DevClusterOptions& options) {
     const metadata::ConfigMap security =
         options.secure ? make_dev_security(options.data, dev_advertised_host(host)).keys : metadata::ConfigMap();
     for (DevNode& node : nodes) {
-        node.config = config_text(node, nodes, host, options.overrides, security);
+        node.config = config_text(node, nodes, host, options.overrides, security, options.data);
         const auto config =
             config::make_broker_config(parse_config_text(node.config_path, node.config).values);
         if (!config.ok())

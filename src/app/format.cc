@@ -11,6 +11,7 @@
 #include "app/config_sources.h"
 #include "app/data_directories.h"
 #include "app/environment.h"
+#include "app/tier_restore.h"
 #include "cli/text/output.h"
 #include "millrace/base/uuid.h"
 #include "millrace/env/disk.h"
@@ -35,23 +36,8 @@ struct Flags {
     std::optional<std::string> release_version;
     std::vector<std::string> features;
     std::vector<std::string> scram;
+    RestoreFlags restore;
 };
-
-config::BrokerConfig load_config(const std::string& path) {
-    ConfigFile file = path == kEnvironmentPath ? own_container_config() : read_config_file(path);
-    if (path != kEnvironmentPath) complete_config(file);
-    if (!file.readable()) {
-        throw Failure{cli::kUsage, first_error(file, file.notes),
-                      "Correct the file, then run: millrace config check " + path};
-    }
-    auto config = config::make_broker_config(file.values);
-    if (config.ok()) {
-        unify_directories(*config);
-        return *std::move(config);
-    }
-    throw Failure{cli::kUsage, path + ": " + config.status().message(),
-                  "Correct the file. To list all errors, run: millrace config check " + path};
-}
 
 /// What to do about a refusal of format_storage.
 std::string cure(const Status& status) {
@@ -65,6 +51,7 @@ std::string cure(const Status& status) {
     if (text.starts_with("You cannot specify controller.quorum.voters")) {
         return "Remove controller.quorum.voters from the config, or omit the option.";
     }
+    if (text.starts_with("A restore needs")) return "Move that data away, or use other directories.";
     if (text.starts_with("Invalid cluster.id") || text.starts_with("Stored node id")) {
         return "Set log.dirs to empty directories, or use the id that the directories were formatted with.";
     }
@@ -107,7 +94,8 @@ void format_command(const Context& context, const Flags& flags) {
         throw Failure{cli::kUsage, "--cluster-id is required",
                       "Use the same cluster id on all nodes. To generate one, run: millrace storage random-uuid"};
     }
-    format::StorageFormatOptions options = format_options(load_config(flags.config));
+    const config::BrokerConfig config = load_node_config(flags.config);
+    format::StorageFormatOptions options = format_options(config);
     options.cluster_id = flags.cluster_id;
     options.standalone = flags.standalone;
     options.no_initial_controllers = flags.no_initial_controllers;
@@ -116,6 +104,11 @@ void format_command(const Context& context, const Flags& flags) {
     options.release_version = flags.release_version;
     options.features = flags.features;
     options.scram = flags.scram;
+    std::optional<NodeRestore> restore;
+    if (flags.restore != RestoreFlags()) {
+        restore.emplace(flags.restore, config, flags.cluster_id);
+        options.restore = [&restore] { return restore->begin(); };
+    }
     const auto files = net::make_posix_file_system(nullptr);
     const auto now = std::chrono::system_clock::now().time_since_epoch();
     Rng rng = system_rng();
@@ -123,6 +116,8 @@ void format_command(const Context& context, const Flags& flags) {
     const Status status = format::format_storage(
         *files, WallMs{std::chrono::duration_cast<std::chrono::milliseconds>(now).count()}, rng,
         options, [&](const std::string& line) { lines.push_back(line); });
+    if (restore) restore->check();
+    if (restore && status.ok()) restore->describe(lines);
     if (status.ok() || !context.json()) print_lines(context, "StorageFormat", lines);
     if (!status.ok()) refused(status);
 }
@@ -160,7 +155,7 @@ void print_info_json(const std::vector<std::string>& lines) {
 }
 
 void info_command(Context& context, const Flags& flags) {
-    const config::BrokerConfig config = load_config(flags.config);
+    const config::BrokerConfig config = load_node_config(flags.config);
     const auto files = net::make_posix_file_system(nullptr);
     const format::StorageInfo info = format::describe_storage(*files, config.all_directories());
     if (context.json()) {
@@ -225,11 +220,28 @@ void add_format(cli::Command storage, Context& context, const std::shared_ptr<Fl
                         "Add a SCRAM user: SCRAM-SHA-256=[name=alice,password=secret]; repeatable")
         ->type_name("CREDENTIAL")
         ->allow_extra_args(false);
+    add_restore_options(*command, flags->restore);
     cli::add_output_option(*command, context);
     command->callback([&context, flags] { format_command(context, *flags); });
 }
 
 }  // namespace
+
+config::BrokerConfig load_node_config(const std::string& path) {
+    ConfigFile file = path == kEnvironmentPath ? own_container_config() : read_config_file(path);
+    if (path != kEnvironmentPath) complete_config(file);
+    if (!file.readable()) {
+        throw Failure{cli::kUsage, first_error(file, file.notes),
+                      "Correct the file, then run: millrace config check " + path};
+    }
+    auto config = config::make_broker_config(file.values);
+    if (config.ok()) {
+        unify_directories(*config);
+        return *std::move(config);
+    }
+    throw Failure{cli::kUsage, path + ": " + config.status().message(),
+                  "Correct the file. To list all errors, run: millrace config check " + path};
+}
 
 Rng system_rng() {
     std::random_device device;

@@ -7,6 +7,9 @@
 
 namespace millrace::app {
 
+/// Throws a usage error if the file is not a valid config.
+config::BrokerConfig load_node_config(const std::string& path);
+
 /// What the config says about formatting; the command line's part is left at its defaults.
 format::StorageFormatOptions format_options(const config::BrokerConfig& config);
 

@@ -22,12 +22,15 @@
 #include "app/dev_cluster.h"
 #include "app/dev_security.h"
 #include "app/dev_signals.h"
+#include "app/dev_tables.h"
 #include "app/environment.h"
 #include "app/format.h"
 #include "app/node_tls.h"
 #include "app/node_tokens.h"
 #include "app/ready_probe.h"
 #include "app/run.h"
+#include "app/tier_check.h"
+#include "app/tier_restore.h"
 #include "cli/cluster/feature_commands.h"
 #include "cli/did_you_mean.h"
 #include "cli/profiles/profile_choice.h"
@@ -213,6 +216,7 @@ metadata::ConfigMap dev_config(const DevClusterOptions& options, int port) {
             map[key] = value;
         }
     }
+    add_dev_table_url(map, options.data);
     ConfigFile file;
     file.values = std::move(map);
     apply_overrides(file, options.overrides);
@@ -255,7 +259,8 @@ void print_ready(const config::BrokerConfig& config, int port, const std::string
     if (!clients.admin.empty()) server += " --command-config " + clients.admin;
     const std::string admin = config.text("admin.listeners");
     const std::string pages =
-        admin == "none" ? "" : fmt::format("  Console     {0}/\n  Metrics     {0}/metrics\n", admin);
+        (admin == "none" ? "" : fmt::format("  Console     {0}/\n  Metrics     {0}/metrics\n", admin)) +
+        describe_dev_tables(config);
     std::cout << cli::paragraph(
                      fmt::format("millrace {} · single node · data in {}{}", cli::kVersion, data,
                                  temporary ? " (deleted on exit; keep it with --data DIR)" : ""),
@@ -287,12 +292,28 @@ std::string dev_data(const DevClusterOptions& options, std::unique_ptr<Scratch>&
     return options.data;
 }
 
+/// A single node that had it keeps it. The nodes of a cluster have it in their config files.
+void add_dev_tiered_storage(DevClusterOptions& options) {
+    std::error_code error;
+    // Only hidden folders may stand beside partitions.
+    const std::filesystem::path folder = std::filesystem::canonical(options.data, error) / ".tiered";
+    if (!options.tiered && (is_dev_cluster(options) || !std::filesystem::exists(folder, error))) return;
+    std::filesystem::create_directory(folder, error);  // `tier status` shows a failure
+    std::string url = "remote.log.storage.url=file://";
+    for (const char c : folder.string()) {
+        const bool plain = c > ' ' && c < 0x7f && c != '%' && c != '?' && c != '$';
+        url += plain ? std::string(1, c) : fmt::format("%{:02X}", static_cast<unsigned char>(c));
+    }
+    options.overrides.insert(options.overrides.begin(), {"remote.log.storage.system.enable=true", url});
+}
+
 void dev(Context& context, DevClusterOptions options) {
     const auto started = std::chrono::steady_clock::now();
     cli::go_on_without_output();
     std::unique_ptr<Scratch> scratch;
     options.data = dev_data(options, scratch);
     options.json = context.json();
+    add_dev_tiered_storage(options);
     if (is_dev_cluster(options)) {
         context.exit_code = run_dev_cluster(options);
         return;
@@ -305,6 +326,7 @@ void dev(Context& context, DevClusterOptions options) {
         throw Failure{cli::kUsage, config.status().message(), "Correct --host or --override."};
     }
     take_cloud_domains(*config);
+    make_dev_table_folder(*config, options.data);
     RunOptions run;
     run.quiet = true;
     run.format_if_empty = true;
@@ -529,6 +551,7 @@ void add_node_commands(cli::Command root, Context& context) {
                       "Number of brokers, one process each (default: one per rack)")
         ->between(1, kDevBrokersMax);
     quick->add_flag("--secure", dev_options->secure, "Enable TLS, authentication and ACLs");
+    quick->add_flag("--tiered", dev_options->tiered, "Enable tiered storage, with a folder as the store");
     quick->add_option("--racks", dev_options->racks, "Racks as fault domains x update domains, for example 3x2");
     cli::add_output_option(*quick, context);
     add_dev_signals(*quick, context, dev_options);
@@ -537,8 +560,10 @@ void add_node_commands(cli::Command root, Context& context) {
     });
 
     add_storage_commands(root, context);
+    add_tier_restore(root.subcommand("tier"), context);
     cli::add_feature_commands(root, context, {release_levels, format::metadata_version_name});
     add_config_file_commands(root, context);
+    add_tier_check(root.subcommand("tier"), context);
     cli::add_rack_file_commands(root, context, config_text);
 }
 

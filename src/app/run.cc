@@ -27,6 +27,7 @@
 #include "app/process_limits.h"
 #include "app/service_manager.h"
 #include "app/startup_probes.h"
+#include "app/tier_store.h"
 #include "cli/report.h"
 #include "millrace/admin/admin_pages.h"
 #include "millrace/admin/api.h"
@@ -45,11 +46,14 @@
 #include "millrace/metadata/client_quota.h"
 #include "millrace/net/command_runner.h"
 #include "millrace/net/http_server.h"
+#include "millrace/net/object_threads.h"
 #include "millrace/net/runtime.h"
 #include "millrace/net/server.h"
+#include "millrace/net/worker_processes.h"
 #include "millrace/node/node.h"
 #include "millrace/transport/documents.h"
 #include "millrace/transport/kerberos.h"
+#include "millrace/transport/worker_program.h"
 
 namespace millrace::app {
 
@@ -139,8 +143,8 @@ std::string fix_for(const Status& status, const config::BrokerConfig& node_confi
         case Errc::Corrupt: return fix_of(status.errc());
         case Errc::Unsupported:
             if (status.message().find("remote.storage.enable") == std::string::npos) return fix_of(status.errc());
-            return "Start Kafka on this directory again. Then reassign these topics to other Kafka brokers, or "
-                   "disable tiered storage for them, which deletes their remote records.";
+            return "Set remote.log.storage.system.enable=true, and name the cluster's store in "
+                   "remote.log.storage.url or with the rsm.config keys of the other brokers.";
         default: return "See the log lines above for the cause.";
     }
 }
@@ -279,6 +283,20 @@ api::SessionHost::Options session_options(const config::BrokerConfig& config, co
     return options;
 }
 
+api::SessionHost::Options worker_session_options() {
+    api::SessionHost::Options options;
+    options.trusted = true;
+    options.pool_free_bytes_max = api::kPoolFreeBytesMin;
+    return options;
+}
+
+Result<registry::Response> ask_outside_registry(const std::string& url, const std::string& user_info) {
+    constexpr Duration kTimeMax = seconds(5);
+    MILLRACE_TRY_ASSIGN(transport::RestResponse response,
+                        transport::call_rest_api({"GET", url, user_info}, {kTimeMax, kTimeMax}));
+    return registry::Response{response.status, std::move(response.body)};
+}
+
 std::string random_secret() {
     std::random_device entropy;
     std::string secret;
@@ -340,6 +358,7 @@ class Run {
     int run() {
         // First, because every step below may wait: for a disk, for other voters, for a name server.
         if (const int code = listen_for_admin(); code != kExitOk) return code;
+        if (!has_worker_program() || !open_tier_store()) return kExitFailed;
         try {
             unify_directories(config_);
         } catch (const cli::Failure& failure) {
@@ -358,6 +377,9 @@ class Run {
             std::move(shards), config_,
             node::NodeEvents{[this] { on_ready(); },
                                [this](const Status& cause) { on_fatal(cause); }});
+        node_->use_workers(*workers_);
+        if (objects_) node_->use_objects(*objects_);
+        node_->use_http(ask_outside_registry);
         runtime_.run([this](ShardId shard) {
             if (shard == broker::kControlShard) start();
         });
@@ -384,6 +406,30 @@ class Run {
         options.logins.controllers = {tls.link(links.controllers.name), std::move(logins.controllers)};
         options.logins.brokers = {tls.link(links.brokers.name), std::move(logins.brokers)};
         return options;
+    }
+
+    /// Without it tables would never be written, and their topics would fill the disk.
+    bool has_worker_program() const {
+        const bool has_tables = !config_.table_url.empty();
+        if (!config_.broker_role || (!has_tables && !config_.schema_registry_enable)) return true;
+        const Result<std::string> program = transport::find_worker_program();
+        if (program.ok()) return true;
+        const std::string key = has_tables ? "table.url" : "schema.registry.enable";
+        print_error(key + " is set, but " + program.status().message(),
+                    "Install the package millrace-table, or remove " + key + " from the config.");
+        return false;
+    }
+
+    /// A store that does not respond keeps no node from starting.
+    bool open_tier_store() {
+        if (!needs_tier_store(config_)) return true;
+        Result<TierStore> store = load_tier_store(config_);
+        if (!store.ok()) {
+            print_error(store.status().message(), "Correct the config, then run: millrace config check FILE");
+            return false;
+        }
+        objects_ = net::make_object_threads(runtime_, std::move(store->settings), store->cipher, core_count());
+        return true;
     }
 
     /// Users of SCRAM are made with the directories, or by somebody who is logged in already.
@@ -555,6 +601,7 @@ class Run {
             return;
         }
         sessions_.front()->attach(&node_->shard());
+        worker_sessions_.attach(&node_->shard());
         for (uint32_t i = 1; i < size_.shards; ++i) {
             const ShardId shard{i};
             runtime_.env(broker::kControlShard).shards.post(shard, [this, shard] {
@@ -660,9 +707,15 @@ class Run {
     admin::Api api_{*commands_, random_secret()};
     net::HttpServer http_{runtime_, [this](const admin::HttpRequest& request, Reply<admin::HttpResponse> reply) {
                               if (admin::Api::serves(request.target)) return api_.serve(request, std::move(reply));
+                              if (admin::Api::serves_registry(config_, request.target)) {
+                                  return api_.serve_registry(request, std::move(reply));
+                              }
                               pages_.serve(request, std::move(reply));
                           }};
     std::unique_ptr<StartupProbes> probes_;  // until the control shard answers
+    api::SessionHost worker_sessions_{nullptr, worker_session_options()};
+    std::unique_ptr<env::Workers> workers_ = net::make_worker_processes(runtime_, worker_sessions_);
+    std::unique_ptr<env::AsyncObjects> objects_;  // null without tiered storage
     std::unique_ptr<node::Node> node_;
     decltype(metadata::Image::client_quotas) quotas_followed_;  // by the server
     std::vector<int> ports_;

@@ -9,6 +9,7 @@
 
 #include "broker/follow_rules.h"
 #include "broker/peer_versions.h"
+#include "broker/tiered_starts.h"
 #include "millrace/base/log.h"
 #include "millrace/broker/shard.h"
 #include "millrace/broker/shards.h"
@@ -31,6 +32,9 @@ constexpr int64_t kEarliest = -2;
 constexpr Duration kFullPause = seconds(5);
 /// So long a link waits for the writes of its last answer; then it goes on without those partitions.
 constexpr Duration kWritePatience = milliseconds(200);
+/// A partition that starts after its remote segments waits for the fetch of the others. If that is
+/// long, the leader deletes the segment at the new start meanwhile, and the partition starts again.
+constexpr int32_t kWaitMsBesideStart = 10;
 
 /// A closed port is no silence: the controller detects that itself (control/session_watch).
 bool ends_silence(const Status& failure) {
@@ -61,6 +65,7 @@ void FetchDriver::stop() {
     shard_.env().timers.cancel(std::exchange(silence_timer_, env::kNoTimer));
     links_.clear();
     followed_.clear();
+    tiered_starts_.reset();
 }
 
 Partition* FetchDriver::partition(const FetchKey& key) const {
@@ -90,12 +95,14 @@ void FetchDriver::update(Partition& partition) {
         if (same) return;
         links_.at(known->second.leader)->machine.unfollow(key);
         followed_.erase(known);
+        if (tiered_starts_) tiered_starts_->forget(key);
     }
     if (leader.has_value()) {
         link_to(*leader).machine.follow(key, partition.follow_position());
         followed_[key] = {*leader, partition.leader_epoch(), caught_up};
         // An answer that comes meanwhile is of no use, and a session would not say its watermark again.
         if (partition.is_writing()) wait_for_write(link_to(*leader), key, caught_up ? kNoOffset : Offset(INT64_MAX));
+        if (partition.is_tiered() && TieredStarts::asks_first(shard_, partition)) start_tiered(link_to(*leader), key);
     }
     schedule();
 }
@@ -104,6 +111,7 @@ void FetchDriver::forget(const Uuid& topic_id, PartitionIndex index) {
     const auto known = followed_.find({topic_id, index});
     if (known == followed_.end()) return;
     links_.at(known->second.leader)->machine.unfollow(known->first);
+    if (tiered_starts_) tiered_starts_->forget(known->first);
     followed_.erase(known);
     schedule();
 }
@@ -187,6 +195,9 @@ wire::FetchRequest FetchDriver::request_for(const FetchPlan& plan) const {
     if (plan.pause_ends != Instant::never()) {
         const int64_t paused_ms = std::max<int64_t>((plan.pause_ends - shard_.env().clock.now()).millis(), 0) + 1;
         request.max_wait_ms = static_cast<int32_t>(std::min<int64_t>(request.max_wait_ms, paused_ms));
+    }
+    if (tiered_starts_ && tiered_starts_->ends_soon()) {
+        request.max_wait_ms = std::min(request.max_wait_ms, kWaitMsBesideStart);
     }
     request.min_bytes = config.replica_fetch_min_bytes;
     // Every shard asks this leader: each takes its share, but what one partition may bring at least.
@@ -323,6 +334,9 @@ void FetchDriver::take(Link& link, const FetchKey& key,
                 fetched.diverging = {LeaderEpoch(answer.diverging_epoch.epoch),
                                      Offset(answer.diverging_epoch.end_offset)};
             }
+            if (!answer.unknown_tags.empty()) {
+                if (const auto captured = wire::find_captured_offset(answer.unknown_tags)) here->set_captured(*captured);
+            }
             const FollowResult result = here->on_fetched(*asked, std::move(fetched));
             note_position(link, key, Offset(answer.high_watermark));
             if (here->is_writing()) wait_for_write(link, key, Offset(answer.high_watermark));
@@ -336,6 +350,7 @@ void FetchDriver::take(Link& link, const FetchKey& key,
             link.machine.pause(now, key);
             break;
         case replication::FetchVerdict::AskOffsets: ask_offsets(link, key); break;
+        case replication::FetchVerdict::StartTiered: start_tiered(link, key); break;
         case replication::FetchVerdict::WaitForImage: link.machine.suspend(key); break;
     }
     link.machine.on_position(key, here->follow_position());
@@ -394,6 +409,25 @@ void FetchDriver::wake_link_at(Link& link, Instant when) {
         link.timer = env::kNoTimer;
         pump(link);
     });
+}
+
+void FetchDriver::start_tiered(Link& link, const FetchKey& key) {
+    link.machine.suspend(key);
+    if (!tiered_starts_) {
+        tiered_starts_ = std::make_unique<TieredStarts>(
+            shard_, [this](const FetchKey& started, bool moved) { on_tiered_start(started, moved); });
+    }
+    tiered_starts_->add(*partition(key));
+}
+
+void FetchDriver::on_tiered_start(const FetchKey& key, bool moved) {
+    const auto followed = followed_.find(key);
+    const Partition* here = partition(key);
+    if (followed == followed_.end() || here == nullptr || here->offline()) return;
+    replication::Fetcher& machine = links_.at(followed->second.leader)->machine;
+    machine.follow(key, here->follow_position());
+    if (!moved) machine.pause(shard_.env().clock.now(), key);
+    schedule();
 }
 
 void FetchDriver::ask_offsets(Link& link, const FetchKey& key) {

@@ -25,6 +25,7 @@
 namespace millrace::broker {
 
 class Shard;
+class TieredStarts;
 
 class FetchDriver {
   public:
@@ -89,11 +90,14 @@ class FetchDriver {
     void ask_offsets(Link& link, const replication::FetchKey& key);
     void ask_offset(NodeId leader, const std::shared_ptr<Offsets>& offsets, bool latest);
     void on_offsets(NodeId leader, const Offsets& offsets);
+    void start_tiered(Link& link, const replication::FetchKey& key);
+    void on_tiered_start(const replication::FetchKey& key, bool moved);
     Partition* partition(const replication::FetchKey& key) const;
 
     Shard& shard_;
     std::map<NodeId, std::unique_ptr<Link>> links_;
     std::map<replication::FetchKey, Followed> followed_;
+    std::unique_ptr<TieredStarts> tiered_starts_;  // made for the first one
     /// One for all links, and never moved: an answered fetch does not touch it.
     env::TimerId silence_timer_ = env::kNoTimer;
     int32_t next_correlation_ = 1;

@@ -9,6 +9,7 @@
 #include "millrace/broker/long_poll.h"
 #include "millrace/broker/partition_request.h"
 #include "millrace/broker/shard.h"
+#include "millrace/broker/tier_reads.h"
 #include "millrace/env/clock.h"
 #include "millrace/wire/gen/fetch_request.h"
 #include "millrace/wire/gen/fetch_response.h"
@@ -72,16 +73,19 @@ class LocalRead final : public PartitionRequest<ReadRecords>,
     void on_answered() override {
         if (!alive_) return;
         const PartitionRead& read = parts.front().read;
+        if (read.is_remote()) {
+            wanted_.may_wait = false;
+            return read_remote(shard_, shared_from_this(), Instant::never());
+        }
         const bool nothing =
-            read.error == ErrorCode::None && !read.diverging && read.records.empty();
+            read.error == ErrorCode::None && !read.diverges() && read.records.empty();
         if (nothing && std::exchange(wanted_.may_wait, false)) {
             return poll_.start(shard_, parts, {1, shard_.env().clock.now() + kLocalWaitMax},
                                shared_from_this(), [this] { ask(); });
         }
         Result<Buffer> batches = read.records.flatten();
         if (!batches.ok()) return done_({ErrorCode::KafkaStorageError});
-        done_({read.error, read.diverging.has_value(), Offset(read.high_watermark),
-               *std::move(batches)});
+        done_({read.error, read.diverges(), Offset(read.high_watermark), *std::move(batches)});
     }
 
     Shard& shard_;
@@ -169,8 +173,27 @@ void LeaderReads::read(LeaderRead wanted, MoveFunction<void(LeaderRecords)> done
             ->ask();
     }
     const auto [link, is_new] = links_.try_emplace(leader);
+    if (link->second.long_poll && !wanted.may_wait) return read_at_once(wanted, std::move(done));
     link->second.waiting.push_back({std::move(wanted), std::move(done)});
     if (is_new) fetch_later(leader);
+}
+
+/// On the connection of ordinary requests, so that a new follower does not wait for the others.
+void LeaderReads::read_at_once(const LeaderRead& wanted, MoveFunction<void(LeaderRecords)> done) {
+    wire::FetchRequest request;
+    request.max_bytes = kReadBytesMax;
+    add_to_fetch(wanted, request);
+    auto leads = [this, partition = wanted.partition, leader = wanted.route.leader] {
+        return cluster_.leader_of(partition) == leader;
+    };
+    cluster_.call<wire::FetchResponse>(
+        wanted.route.leader, std::move(request),
+        {kFollowFetchVersions, kReadTimeout, std::move(leads)},
+        [key = fetched_partition(wanted),
+         then = std::move(done)](const Result<wire::FetchResponse>& response) mutable {
+            const LeaderRecords none{ErrorCode::NetworkException};
+            then(std::move(records_in(response).try_emplace(key, none).first->second));
+        });
 }
 
 void LeaderReads::find(const TopicPartition& partition, const LeaderRoute& route, Edge edge,
@@ -226,6 +249,7 @@ void LeaderReads::fetch(NodeId leader) {
         if (fits) add_to_fetch(pending.wanted, request);
         (fits ? link.sent : link.waiting).push_back(std::move(pending));
     }
+    link.long_poll = request.max_wait_ms > 0;
     fetches_.send(
         leader, EncodedRequest::of(std::move(request)),
         {kFollowFetchVersions, kReadTimeout, [this, leader] { return still_leads(leader); }},
@@ -245,6 +269,7 @@ bool LeaderReads::still_leads(NodeId leader) const {
 
 void LeaderReads::on_fetched(NodeId leader, const Result<wire::FetchResponse>& response) {
     std::map<FetchedPartition, LeaderRecords> found = records_in(response);
+    links_.at(leader).long_poll = false;
     std::vector<Pending> sent = std::exchange(links_.at(leader).sent, {});
     const auto answer_to = [&](const Pending& pending) -> LeaderRecords& {
         const LeaderRecords none{ErrorCode::NetworkException};

@@ -72,8 +72,10 @@ class LeaderReads {
     struct Link {
         std::vector<Pending> sent;
         std::vector<Pending> waiting;
+        bool long_poll = false;  // the Fetch in flight waits for records
     };
 
+    void read_at_once(const LeaderRead& wanted, MoveFunction<void(LeaderRecords)> done);
     void fetch_later(NodeId leader);
     void fetch(NodeId leader);
     bool still_leads(NodeId leader) const;

@@ -235,6 +235,7 @@ bool LogDirMoves::align(Partition& partition, Move& move) {
     storage::Log& log = partition.log();
     storage::Log& future = *move.future;
     const WallMs now = shard_.env().clock.wall();
+    future.set_config(partition.settings().log);
     Status status;
     if (const LeaderEpoch epoch = future.latest_epoch(); epoch != kNoLeaderEpoch) {
         const storage::EpochEnd theirs = log.end_offset_for_copy(epoch);
@@ -248,7 +249,20 @@ bool LogDirMoves::align(Partition& partition, Move& move) {
     } else if (future.log_end_offset() > log.log_end_offset()) {
         status = future.truncate_to(log.log_end_offset(), now).status();
     }
-    if (status.ok() && future.log_end_offset() < log.log_start_offset()) {
+    const bool has_remote = log.local_start_offset() > log.log_start_offset();
+    if (status.ok() && has_remote && future.log_end_offset() < log.local_start_offset()) {
+        const Result<storage::LogBeginning> beginning = log.local_beginning(now);
+        if (!beginning.ok()) {
+            fail(*shard_.log_dirs().find(partition.directory_id()), beginning.status());
+            return false;
+        }
+        status = future.begin_at(*beginning, now);
+        if (!status.ok() && !future.failed()) {
+            log_error(kLog, "{}: cannot copy the log: {}", partition.name().to_string(), status.message());
+            drop_later(key_of(partition), move.id);
+            return false;
+        }
+    } else if (status.ok() && future.log_end_offset() < log.log_start_offset()) {
         status = future.truncate_fully_and_start_at(log.log_start_offset(), now);
     } else if (status.ok() && ends_unconfirmed({future.latest_epoch(), future.high_watermark(), future.log_end_offset()},
                                                log.latest_epoch(), log.log_start_offset())) {

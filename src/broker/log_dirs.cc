@@ -145,7 +145,7 @@ Result<size_t> LogDirs::adopt(size_t dir_index, std::vector<LoadedLog> loaded) {
         if (!dir.online) return count;
         const std::string folder = log.job->input().directory;
         const storage::LoadReport report = log.job->report();
-        if (log.job->input().config->tiered) {
+        if (log.job->input().config->withheld) {
             if (!log.is_future) dir.store->adopt_damaged(std::move(log.job));
             continue;
         }

@@ -80,7 +80,11 @@ void LogMaintenance::on_timer() {
 }
 
 void LogMaintenance::delete_when_full(Instant now) {
-    if (now < next_when_full_ || !shard_.log_dirs().any_full()) return;
+    if (now < next_when_full_) return;
+    const auto runs_short = [](const auto& dir) { return dir->online && dir->space.runs_short(); };
+    const bool gives_up_uploaded =
+        shard_.config().remote_log_storage_system_enable && std::ranges::any_of(shard_.log_dirs().dirs(), runs_short);
+    if (!gives_up_uploaded && !shard_.log_dirs().any_full()) return;
     next_when_full_ = now + kWhenFullInterval;
     delete_old_segments();
 }

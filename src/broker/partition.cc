@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "broker/partition_dedup.h"
 #include "broker/refused_batches.h"
 #include "millrace/base/assert.h"
 #include "millrace/base/log.h"
@@ -39,10 +40,13 @@ Partition::~Partition() {
 void Partition::set_settings(std::shared_ptr<const TopicSettings> settings) {
     settings_ = std::move(settings);
     log_->set_config(settings_->log);
+    hold_uncaptured();
     const NodeId self = host_.node_id;
     leader_throttled_ = settings_->leader_throttled.contains(name_.partition, self);
     follower_throttled_ = settings_->follower_throttled.contains(name_.partition, self);
     if (leader_) leader_->set_min_insync_replicas(settings_->topic.min_insync_replicas);
+    update_dedup();
+    update_tier();
 }
 
 void Partition::switch_log(storage::Log& log, Uuid directory_id) {
@@ -50,6 +54,8 @@ void Partition::switch_log(storage::Log& log, Uuid directory_id) {
     log_ = &log;
     directory_id_ = directory_id;
     log_->set_config(settings_->log);
+    hold_uncaptured();
+    update_tier();
     bytes_told_ = log_->size_bytes();
     // A flush of the old log says nothing about this one, and a write posted for it is done: its
     // bytes were copied. Those who wait are told by a new one.
@@ -70,6 +76,7 @@ Offset Partition::high_watermark() const {
 Status Partition::apply(const metadata::PartitionImage& image) {
     if (offline_) return {};
     adding_ = image.adding;
+    on_tier_change();
     if (image.leader != host_.node_id) return become_follower(image);
     if (!leader_ || image.leader_epoch != leader_epoch_) return become_leader(image);
     if (image.partition_epoch != partition_epoch_) {
@@ -83,10 +90,13 @@ Status Partition::apply(const metadata::PartitionImage& image) {
 }
 
 Status Partition::become_leader(const metadata::PartitionImage& image) {
+    std::unique_ptr<PartitionDedup> window = std::move(dedup_);  // a new epoch leaves the log as it is
     if (leader_) stop(ErrorCode::NotLeaderOrFollower);
+    dedup_ = std::move(window);
     leader_epoch_ = image.leader_epoch;
     partition_epoch_ = image.partition_epoch;
     leader_id_ = image.leader;
+    hold_uncaptured();
     unsynced_from_ = kNoOffset;
     if (Status status = log_->assign_leader_epoch(leader_epoch_, log_->log_end_offset());
         !status.ok()) {
@@ -110,6 +120,7 @@ Status Partition::become_leader(const metadata::PartitionImage& image) {
     bytes_told_ = log_->size_bytes();
     log_->set_high_watermark(leader_->high_watermark());
     host_.high_watermarks_moved = true;
+    update_dedup();
     if (leader_->has_followers()) {
         // Arms the check of who falls behind.
         leader_->on_tick(host_.clock.now(), output_);
@@ -119,6 +130,8 @@ Status Partition::become_leader(const metadata::PartitionImage& image) {
 }
 
 void Partition::stop(ErrorCode error) {
+    dedup_.reset();
+    on_tier_change();
     if (leader_) {
         leader_->on_resign(error, output_);
         leader_.reset();
@@ -190,6 +203,11 @@ void Partition::produce(AppendRecords::Part& part, int16_t acks) {
     traffic_.records_in += records;
 }
 
+[[gnu::cold, gnu::noinline]] static void refuse_mounted(ProduceOutcome& outcome) {
+    outcome.error = ErrorCode::PolicyViolation;
+    outcome.error_message = "The topic is read-only: it is mounted from the store of another cluster.";
+}
+
 void Partition::append_of_client(AppendRecords::Part& part, int16_t acks) {
     ProduceOutcome& outcome = part.outcome;
     ErrorCode closed = check_epoch(-1, true);
@@ -204,6 +222,7 @@ void Partition::append_of_client(AppendRecords::Part& part, int16_t acks) {
     const WallMs now = host_.clock.wall();
     if (!part.checked) AppendRecords::check(part, settings_->produce, name_, now, host_.scratch);
     if (outcome.error != ErrorCode::None) {
+        if (!settings_->topic.remote_mount_url.empty()) return refuse_mounted(outcome);
         // MESSAGE_TOO_LARGE and CORRUPT_MESSAGE are found before Kafka knows the log's start.
         if (outcome.error != ErrorCode::MessageTooLarge &&
             outcome.error != ErrorCode::CorruptMessage) {
@@ -245,12 +264,17 @@ void Partition::append(storage::AppendInput input, ProduceOutcome& outcome) {
     const auto refused = [&](const RefusedBatches::Key& key) {
         if (!refused_) refused_ = std::make_unique<RefusedBatches>();
         refused_->note(host_.clock.now(), key);
+        refused_->for_space = true;
         refuse_for_space(outcome);
     };
     const auto key = RefusedBatches::key_of(record::BatchView(input.batch.view()));
     const storage::Room room = host_.room_for(directory_id_, use, input.batch.size());
     if (room == storage::Room::None) return refused(key);
-    if (refused_ && refused_->overtakes(host_.clock.now(), key)) return refuse_for_space(outcome);
+    if (refused_ && refused_->overtakes(host_.clock.now(), key)) {
+        if (refused_->for_space) return refuse_for_space(outcome);
+        outcome.error = ErrorCode::RequestTimedOut;
+        return;
+    }
     if (of_client && overtakes_first(key.producer, key.sequence)) {
         outcome.error = ErrorCode::NotLeaderOrFollower;
         outcome.log_start_offset = log_->log_start_offset().value;
@@ -305,6 +329,11 @@ ProduceOutcome Partition::append_marker(const MarkerAppend& marker) {
     outcome.error = check_epoch(-1, true);
     if (outcome.error == ErrorCode::None) outcome.error = leader_->check_acks_all();
     if (outcome.error != ErrorCode::None) return outcome;
+    if (!settings_->topic.remote_mount_url.empty()) {
+        // The transaction has no records here, and the next offset belongs to the other cluster.
+        outcome.required = Offset(0);
+        return outcome;
+    }
     storage::AppendInput input;
     input.now = host_.clock.wall();
     input.batch = record::make_end_txn_batch(marker.producer_id, marker.producer_epoch,

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "broker/hosted_partition.h"
+#include "broker/remote_reads.h"
 #include "millrace/broker/coordinator_host.h"
 #include "millrace/broker/shards.h"
 #include "millrace/env/clock.h"
@@ -33,9 +34,10 @@ namespace {
 
 using AppendRequest = std::shared_ptr<PartitionRequest<AppendRecords>>;
 
+template <auto kProduce>
 void append_part(Shard& owner, const AppendRequest& request, AppendRecords::Part& part, Partition& partition) {
     const int16_t acks = request->terms.acks;
-    partition.produce(part, acks);
+    (partition.*kProduce)(part, acks);
     if (part.outcome.error != ErrorCode::None || !partition.must_wait(part.outcome.required, acks)) return;
     request->hold();
     partition.when_acked(part.outcome.required, acks, owner.env().clock.now() + request->terms.timeout,
@@ -46,10 +48,11 @@ void append_part(Shard& owner, const AppendRequest& request, AppendRecords::Part
 }
 
 void append_in_turn(Shard& owner, const AppendRequest& request, AppendRecords::Part& part, Partition& partition) {
+    if (partition.takes_now(part)) return append_part<&Partition::produce_once>(owner, request, part, partition);
     request->hold();
-    partition.when_its_turn(part, [&owner, request, &part, &partition](ErrorCode error) {
+    partition.when_its_turn(part, request->terms.timeout, [&owner, request, &part, &partition](ErrorCode error) {
         if (error == ErrorCode::None) {
-            append_part(owner, request, part, partition);
+            append_part<&Partition::produce_once>(owner, request, part, partition);
         } else {
             part.outcome = {};
             part.outcome.error = error;
@@ -69,8 +72,8 @@ void AppendRecords::serve(Shard& owner, const AppendRequest& request) {
             part.outcome.error = hosted.error;
             continue;
         }
-        if (hosted.partition->takes_now(part)) {
-            append_part(owner, request, part, *hosted.partition);
+        if (hosted.partition->takes_plainly(part)) {
+            append_part<&Partition::produce>(owner, request, part, *hosted.partition);
         } else {
             append_in_turn(owner, request, part, *hosted.partition);
         }
@@ -203,13 +206,14 @@ void read_part(Shard& owner, const ReadRequest& request, ReadRecords::Part& part
     }
     fetch.may_wait = part.loads == kLoadsMax;
     part.read = partition.read(fetch);
-    if (part.read.missing.file != nullptr) return load_and_read(owner, request, part);
+    if (part.read.misses_bytes()) return load_and_read(owner, request, part);
     part.mark = partition.watch_mark(terms.replica.value >= 0);
     room.take(part);
 }
 
 void load_and_read(Shard& owner, const ReadRequest& request, ReadRecords::Part& part) {
-    load_for(owner, request, part, std::exchange(part.read.missing, {}), [&owner, request, &part] {
+    const std::unique_ptr<ReadExtras> extras = std::move(part.read.extras);
+    load_for(owner, request, part, extras->missing, [&owner, request, &part] {
         RoomLeft room{request->terms.max_bytes, request->terms.throttled_max};
         for (const ReadRecords::Part& other : request->parts) room.take(other);
         read_part(owner, request, part, room);
@@ -226,7 +230,10 @@ void find_offset(Shard& owner, const std::shared_ptr<PartitionRequest<FindOffset
     part.found = partition.list_offset(part.timestamp, part.current_leader_epoch, request->terms.replica,
                                        request->terms.read_committed,
                                        part.loads > 0 && part.loads >= partition.log().loads_max());
-    if (part.found.missing.file == nullptr) return;
+    if (part.found.missing.file == nullptr) {
+        if (partition.is_tiered()) find_remote_offset(owner, request, part, partition);
+        return;
+    }
     load_for(owner, request, part, std::exchange(part.found.missing, {}),
              [&owner, request, &part] { find_offset(owner, request, part); });
 }

@@ -96,6 +96,7 @@ void Partition::delete_old_segments() {
         if (const Status status = log_->roll(host_.clock.wall()); !status.ok()) return fail(status);
     }
     if (!retention_waits_) apply_retention(0);
+    apply_local_retention();
 }
 
 /// `loads`: how many it took so far.

@@ -21,6 +21,7 @@ Status Partition::become_follower(const metadata::PartitionImage& image) {
     leader_epoch_ = image.leader_epoch;
     partition_epoch_ = image.partition_epoch;
     leader_id_ = image.leader;
+    hold_uncaptured();
     if (!new_epoch) return {};
     leader_mark_ = leader_start_ = kNoOffset;
     // Without epochs the leader cannot tell where the logs part: only what is committed is sure.
@@ -230,8 +231,10 @@ FollowResult Partition::reposition(Offset leader_start, Offset leader_end) {
     switch (where.kind) {
         case Kind::Keep: return FollowResult::Pause;  // the leader may think better of it
         case Kind::Truncate:
-            return cut_to(std::max(where.offset, log_->log_start_offset()),
-                          "the leader's log ends at that offset");
+            if (where.offset < log_->log_start_offset()) {  // after an unclean election
+                return start_anew_at(leader_start, "the leader's log ends below the local log start offset");
+            }
+            return cut_to(where.offset, "the leader's log ends at that offset");
         case Kind::StartAt: break;
     }
     return start_anew_at(where.offset, "the leader's log starts at that offset, after the local log end offset");

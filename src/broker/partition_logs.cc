@@ -150,7 +150,7 @@ void PartitionLogs::apply(const metadata::TopicImage& topic, PartitionIndex inde
         if (hosted != nullptr) drop(topic.id, index);
         return;
     }
-    if ((hosted != nullptr ? hosted->settings() : *shard_.settings_for(topic.name)).log->tiered) {
+    if ((hosted != nullptr ? hosted->settings() : *shard_.settings_for(topic.name)).log->withheld) {
         waiting_.erase(key);
         blocked_.erase(key);
         return withhold_tiered(topic, index, hosted);
@@ -170,8 +170,8 @@ void PartitionLogs::apply(const metadata::TopicImage& topic, PartitionIndex inde
     if (hosted != nullptr) shard_.take_role(*hosted, *state);
 }
 
-/// A replica of a tiered topic is offline here, and its files stay as they are. The controller hears that its
-/// directory is lost, takes it out of the ISR and elects a replica on another broker.
+/// Without tiered storage a replica of a tiered topic is offline, and its files stay as they are. The controller
+/// hears that its directory is lost, takes it out of the ISR and elects a replica on another broker.
 void PartitionLogs::withhold_tiered(const metadata::TopicImage& topic, PartitionIndex index, Partition* hosted) {
     const metadata::PartitionImage& state = *topic.partition(index);
     if (hosted != nullptr) {

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "broker/remote_reads.h"
 #include "millrace/base/log.h"
 #include "millrace/broker/partition.h"
 #include "millrace/env/clock.h"
@@ -23,6 +24,11 @@ constexpr NodeId kConsumer{-1};
 /// later on an idle machine. Where none comes, readers of other partitions are not held up for longer.
 constexpr Duration kInheritedWatermarkMax = seconds(2);
 }  // namespace
+
+[[gnu::cold, gnu::noinline]] ReadExtras& PartitionRead::add_extras() {
+    if (!extras) extras = std::make_unique<ReadExtras>();
+    return *extras;
+}
 
 Offset Partition::upper_bound(const PartitionFetch& fetch) const {
     if (fetch.replica.value >= 0) return log_->log_end_offset();
@@ -47,7 +53,7 @@ std::optional<storage::EpochEnd> Partition::divergence(const PartitionFetch& fet
 
 PartitionRead Partition::read(const PartitionFetch& fetch) {
     PartitionRead result = read_records(fetch);
-    if (result.missing.file != nullptr) return result;
+    if (result.misses_bytes()) return result;
     if (fetch.replica.value >= 0) {
         const size_t bytes = result.records.size();
         traffic_.replicated_bytes_out += bytes;
@@ -72,10 +78,11 @@ PartitionRead Partition::read_records(const PartitionFetch& fetch) {
     const int64_t stable = log_->last_stable_offset().value;
     const int64_t start = log_->log_start_offset().value;
     if (fetch.last_fetched_epoch >= 0) {
-        result.diverging = divergence(fetch, result.error);
+        const std::optional<storage::EpochEnd> diverging = divergence(fetch, result.error);
         if (result.error != ErrorCode::None) return result;
+        if (diverging) result.add_extras().diverging = diverging;
     }
-    if (!result.diverging) {
+    if (!result.extras) {
         storage::ReadInput input;
         input.start_offset = Offset(fetch.fetch_offset);
         input.max_bytes = static_cast<size_t>(std::max(0, fetch.max_bytes));
@@ -90,7 +97,7 @@ PartitionRead Partition::read_records(const PartitionFetch& fetch) {
             return result;
         }
         if (read->missing.file != nullptr) {
-            result.missing = std::move(read->missing);
+            result.add_extras().missing = std::move(read->missing);
             return result;
         }
         if (read->error == ErrorCode::None && fetch.replica.value >= 0 && fetch.progress) {
@@ -98,6 +105,7 @@ PartitionRead Partition::read_records(const PartitionFetch& fetch) {
         }
         if (read->error != ErrorCode::None) {
             result.error = read->error;
+            if (result.error == ErrorCode::OffsetOutOfRange && is_tiered()) read_below_local(fetch, result);
             return result;
         }
         result.records = std::move(read->records);
@@ -107,7 +115,9 @@ PartitionRead Partition::read_records(const PartitionFetch& fetch) {
     result.high_watermark = fetch.replica.value >= 0 ? high_watermark().value : high_watermark_now;
     result.last_stable_offset = stable;
     result.log_start_offset = start;
-    if (fetch.replica.value < 0 && result.records.empty() && inherits_watermark()) {
+    if (fetch.replica.value >= 0) {
+        if (captured_.offset >= 0) result.add_extras().captured = captured_;
+    } else if (result.records.empty() && inherits_watermark()) {
         result.end_unknown_until = led_since_ + kInheritedWatermarkMax;
     }
     return result;
@@ -157,6 +167,10 @@ OffsetLookup Partition::list_offset(int64_t timestamp, int32_t current_leader_ep
     OffsetLookup result;
     result.error = check_epoch(current_leader_epoch, replica != NodeId(-2));
     if (result.error != ErrorCode::None) return result;
+    if (timestamp <= kEarliestLocal && is_tiered()) {
+        if (timestamp == kEarliestLocal) return local_start_of(*this);
+        return timestamp == kLatestTiered ? tiered_end_of(*this) : pending_upload_of(*this);
+    }
     if (timestamp == kEarliest || timestamp == kEarliestLocal) {
         result.offset = log_->log_start_offset().value;
         const auto first = log_->leader_epochs().earliest();
@@ -203,6 +217,8 @@ OffsetLookup Partition::list_offset(int64_t timestamp, int32_t current_leader_ep
         result.leader_epoch = place->leader_epoch.value;
     } else if (uncertain) {
         result.error = ErrorCode::OffsetNotAvailable;
+    } else if (place && timestamp == kMaxTimestamp && is_tiered()) {
+        result.timestamp = place->timestamp.value;  // for find_remote_offset, which removes it
     }
     return result;
 }

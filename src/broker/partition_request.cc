@@ -6,8 +6,10 @@
 
 #include "broker/hosted_partition.h"
 #include "millrace/base/reply.h"
+#include "millrace/broker/captured_offsets.h"
 #include "millrace/broker/log_dirs.h"
 #include "millrace/broker/shards.h"
+#include "millrace/broker/tier_requests.h"
 
 namespace millrace::broker {
 
@@ -65,7 +67,10 @@ template <class Kind>
 void ask_other_owners(Shard& here, const std::shared_ptr<PartitionRequest<Kind>>& request) {
     const Shards& shards = here.shards();
     const ShardId home = shards.here();
-    std::vector<PartsOfOwner<typename Kind::Part>> by_owner(shards.count());
+    // Most requests have one other owner at most, and need no table.
+    PartsOfOwner<typename Kind::Part> of_first;
+    ShardId first = home;
+    std::vector<PartsOfOwner<typename Kind::Part>> by_owner;
     Shards::PartCounts& counts = shards.part_counts();
     for (size_t i = 0; i < request->parts.size(); ++i) {
         auto& part = request->parts[i];
@@ -76,10 +81,20 @@ void ask_other_owners(Shard& here, const std::shared_ptr<PartitionRequest<Kind>>
         if constexpr (requires { Kind::before_leaving(here, part); }) {
             Kind::before_leaving(here, part);
         }
-        by_owner[owner.value].parts.push_back(std::move(part));
-        by_owner[owner.value].places.push_back(i);
+        if (first == home) {
+            first = owner;
+            of_first.parts.reserve(request->parts.size() - i);
+            of_first.places.reserve(request->parts.size() - i);
+        }
+        if (owner != first) by_owner.resize(shards.count());
+        auto& asked = owner == first ? of_first : by_owner[owner.value];
+        asked.parts.push_back(std::move(part));
+        asked.places.push_back(i);
         request->parts[i].answered = true;
     }
+    if (first == home) return;
+    if (by_owner.empty()) return ask_owner(here, request, first, std::move(of_first));
+    by_owner[first.value] = std::move(of_first);
     for (uint32_t i = 0; i < shards.count(); ++i) {
         if (by_owner[i].parts.empty()) continue;
         ask_owner(here, request, ShardId{i}, std::move(by_owner[i]));
@@ -97,11 +112,17 @@ void ask_partitions(Shard& here, const std::shared_ptr<PartitionRequest<Kind>>& 
 }
 
 template void ask_partitions(Shard&, const std::shared_ptr<PartitionRequest<AppendRecords>>&);
+template void ask_partitions(Shard&, const std::shared_ptr<PartitionRequest<BeginLogs>>&);
 template void ask_partitions(Shard&, const std::shared_ptr<PartitionRequest<DeleteRecords>>&);
 template void ask_partitions(Shard&, const std::shared_ptr<PartitionRequest<FindEpochEnds>>&);
 template void ask_partitions(Shard&, const std::shared_ptr<PartitionRequest<FindOffsets>>&);
+template void ask_partitions(Shard&, const std::shared_ptr<PartitionRequest<InspectReplicas>>&);
 template void ask_partitions(Shard&, const std::shared_ptr<PartitionRequest<ListProducers>>&);
+template void ask_partitions(Shard&, const std::shared_ptr<PartitionRequest<OpenSegments>>&);
+template void ask_partitions(Shard&, const std::shared_ptr<PartitionRequest<RaiseLogStarts>>&);
 template void ask_partitions(Shard&, const std::shared_ptr<PartitionRequest<ReadRecords>>&);
+template void ask_partitions(Shard&, const std::shared_ptr<PartitionRequest<SetCapturedOffsets>>&);
+template void ask_partitions(Shard&, const std::shared_ptr<PartitionRequest<SetTieredEnds>>&);
 template void ask_partitions(Shard&, const std::shared_ptr<PartitionRequest<StartVerification>>&);
 template void ask_partitions(Shard&, const std::shared_ptr<PartitionRequest<WriteMarkers>>&);
 

@@ -6,6 +6,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "broker/partition_dedup.h"
+#include "broker/refused_batches.h"
 #include "millrace/broker/partition.h"
 #include "millrace/env/clock.h"
 
@@ -19,21 +21,34 @@ constexpr size_t kDeferredBytesMax = 256U << 10;
 constexpr size_t kWaitingBytesMax = 256U << 20;
 // Between the tries of a leader's write that found no space.
 constexpr Duration kOutOfSpacePause = seconds(1);
+// A request that needs no acknowledgement of followers may have any timeout.
+constexpr Duration kWindowWaitMin = seconds(1);
 }  // namespace
+
+bool Partition::takes_now(AppendRecords::Part& part) {
+    return (!reads_window() && turns_.empty() && log_->deferred_bytes() == 0) || !has_to_wait(part);
+}
 
 /// The check gives the batch its time, which may end a segment. One that fails it needs no turn.
 bool Partition::has_to_wait(AppendRecords::Part& part) {
     if (!part.checked) AppendRecords::check(part, settings_->produce, name_, host_.clock.wall(), host_.scratch);
-    return part.outcome.error == ErrorCode::None && (!turns_.empty() || would_wait(part.batch));
+    return part.outcome.error == ErrorCode::None && (reads_window() || !turns_.empty() || would_wait(part.batch)) &&
+           leader_;
 }
 
 bool Partition::would_wait(const Buffer& batch) const {
     return log_->append_would_wait(record::BatchView(batch.view()), host_.clock.wall());
 }
 
-void Partition::when_its_turn(const AppendRecords::Part& part, MoveFunction<void(ErrorCode)> done) {
+void Partition::when_its_turn(const AppendRecords::Part& part, Duration timeout,
+                              MoveFunction<void(ErrorCode)> done) {
+    if (reads_window() && host_.waiting_bytes > kWaitingBytesMax) {
+        note_timed_out(refused_, host_.clock.now(), part.batch);
+        return done(ErrorCode::RequestTimedOut);
+    }
     host_.waiting_bytes += part.batch.size();
-    turns_.push_back({&part.batch, std::move(done)});
+    turns_.push_back({&part.batch, host_.clock.now() + std::max(timeout, kWindowWaitMin), std::move(done)});
+    if (reads_window()) return dedup_->wake_at(turns_.back().deadline);
     if (host_.waiting_bytes <= kWaitingBytesMax || giving_turns_ || log_->is_out_of_space()) return;
     if (const Status status = log_->write_out(); !status.ok()) return fail(status);
     on_written();  // of a lack of space the end of the write that was under way, or due, tells
@@ -42,7 +57,7 @@ void Partition::when_its_turn(const AppendRecords::Part& part, MoveFunction<void
 void Partition::give_turns() {
     if (turns_.empty() || std::exchange(giving_turns_, true)) return;
     const Lifetime::Watch alive = alive_.watch();
-    while (!turns_.empty() && !would_wait(*turns_.front().batch)) {
+    while (!turns_.empty() && !reads_window() && !would_wait(*turns_.front().batch)) {
         end_first_turn(ErrorCode::None);
         if (!alive) return;
     }

@@ -8,6 +8,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <memory>
 #include <vector>
 
 #include "millrace/base/ids.h"
@@ -42,6 +43,9 @@ class RefusedBatches {
         known->until = now + kPatience;
     }
 
+    /// Of the last refusal. False: the batch waited too long for a window of message ids.
+    bool for_space = true;
+
     /// An earlier batch of the same producer has not come again yet.
     bool overtakes(Instant now, const Key& key) {
         if (refused_.empty()) return false;
@@ -65,5 +69,12 @@ class RefusedBatches {
     }
     std::vector<Refused> refused_;
 };
+
+/// REQUIRES: the batch has passed validation.
+inline void note_timed_out(std::unique_ptr<RefusedBatches>& refused, Instant now, const Buffer& batch) {
+    if (!refused) refused = std::make_unique<RefusedBatches>();
+    refused->note(now, RefusedBatches::key_of(record::BatchView(batch.view())));
+    refused->for_space = false;
+}
 
 }  // namespace millrace::broker

@@ -13,7 +13,9 @@
 #include "broker/partition_logs.h"
 #include "millrace/base/log.h"
 #include "millrace/broker/coordinator_host.h"
+#include "millrace/broker/dedup_windows.h"
 #include "millrace/broker/shards.h"
+#include "millrace/broker/tier_port.h"
 #include "millrace/broker/unserved_features.h"
 #include "millrace/control/controller_link.h"
 #include "millrace/env/clock.h"
@@ -57,6 +59,7 @@ bool directories_registered(const metadata::Image& image, NodeId id) {
 Shard::Shard(ShardParts parts)
     : parts_(parts),
       image_(metadata::empty_image()),
+      dedup_windows_(std::make_unique<DedupWindows>(*this)),
       partition_host_(std::make_unique<PartitionHost>(PartitionHost{
           parts_.config.node_id,
           parts_.env.clock,
@@ -100,6 +103,22 @@ Shard::Shard(ShardParts parts)
     logs_ = std::make_unique<PartitionLogs>(*this, *full_disks_);
     partition_host_->may_roll = [this](const Uuid& directory) { return parts_.log_dirs.has_files_for_roll(directory); };
     partition_host_->on_log_emptied = [this](Partition& partition) { log_dir_moves_->restart(partition); };
+    partition_host_->dedup_windows = dedup_windows_.get();
+    partition_host_->is_short_of_space = [this](const Uuid& directory) {
+        const LogDir* dir = parts_.log_dirs.find(directory);
+        return dir != nullptr && dir->space.runs_short();
+    };
+    partition_host_->on_tiered_replica = [this](ReplicaState state) {
+        parts_.shards.tell(kControlShard, [state = std::move(state)](Shard& control) mutable {
+            if (control.tier != nullptr) control.tier->on_replica(std::move(state));
+        });
+    };
+    partition_host_->on_tiered_replica_gone = [this, alive = alive_.watch()](const Uuid& id, PartitionIndex index) {
+        if (!alive || !taken_over_) return;  // the node stops
+        parts_.shards.tell(kControlShard, [id, index](Shard& control) {
+            if (control.tier != nullptr) control.tier->on_replica_gone(id, index);
+        });
+    };
     refresh_settings();
     coordinators_ = std::make_unique<CoordinatorHost>(*this);
     parts_.shards.attach(*this);
@@ -158,7 +177,7 @@ std::shared_ptr<const TopicSettings> Shard::settings_for(std::string_view topic)
     const metadata::ConfigMap& own = image_->configs.topic(topic);
     if (own.empty()) return default_settings_;
     std::shared_ptr<const TopicSettings>& known = own_settings_[std::string(topic)];
-    if (!known) known = make_topic_settings(own, config_layers(), dynamic_, parts_.config);
+    if (!known) known = make_topic_settings(own, config_layers(), dynamic_, parts_.config, topic);
     return known;
 }
 

@@ -7,9 +7,11 @@
 #include <utility>
 
 #include "broker/hosted_partition.h"
+#include "millrace/broker/conditional_append.h"
 #include "millrace/broker/shards.h"
 #include "millrace/env/clock.h"
 #include "millrace/record/batch_builder.h"
+#include "millrace/wire/expected_offset.h"
 #include "millrace/wire/gen/produce_request.h"
 #include "millrace/wire/gen/produce_response.h"
 
@@ -94,7 +96,11 @@ void TopicAppends::add(const TopicPartition& partition, const std::vector<TopicR
     }
     bytes_ += batch.size();
     const uint64_t id = next_id_++;
-    Append append{partition, std::move(batch), options.as_leader_in, std::move(done),
+    Append append{partition,
+                  std::move(batch),
+                  options.as_leader_in,
+                  options.expected_offset,
+                  std::move(done),
                   env.clock.now() + options.timeout};
     append.deadline_timer =
         env.timers.arm(append.deadline, [this, id] { finish(id, {ErrorCode::RequestTimedOut}); });
@@ -149,17 +155,23 @@ void TopicAppends::append_here(uint64_t id, const LeaderRoute& route) {
     part.batch = Buffer::copy_of(append.batch.view());  // the log edits it
     Shards& shards = shard_.shards();
     const ShardId owner = shards.owner(part.topic_id, part.partition);
-    auto work = [asked = std::move(part), epoch = route.epoch,
-                 timeout = append.deadline - shard_.env().clock.now()](
-                    Shard& there, Reply<Appended> reply) mutable {
-        OwnerAppend::start(there, std::move(asked), epoch, timeout, std::move(reply));
-    };
+    const Duration timeout = append.deadline - shard_.env().clock.now();
     auto done = [this, alive = alive_.watch(), id](Appended outcome) {
         if (!alive) return;
         // A partition of this shard answers in the middle of its own work.
         shard_.env().timers.post([this, alive, id, outcome] {
             if (alive) on_outcome(id, outcome);
         });
+    };
+    if (append.expected_offset) {
+        return append_if_at(shard_, std::move(part), {kAcksOfAll, timeout}, *append.expected_offset,
+                            [done](const ProduceOutcome& outcome) {
+                                done({outcome.error, Offset(outcome.base_offset)});
+                            });
+    }
+    auto work = [asked = std::move(part), epoch = route.epoch, timeout](
+                    Shard& there, Reply<Appended> reply) mutable {
+        OwnerAppend::start(there, std::move(asked), epoch, timeout, std::move(reply));
     };
     shards.ask<Appended>(owner, std::move(work), std::move(done));
 }
@@ -172,6 +184,9 @@ void TopicAppends::produce(uint64_t id, const LeaderRoute& route) {
     // The leader gives up first: a response keeps the connection, a timeout here resets it.
     request.timeout_ms = static_cast<int32_t>(
         std::min<int64_t>(timeout.millis() / 10 * 9, std::numeric_limits<int32_t>::max()));
+    if (append.expected_offset) {
+        request.unknown_tags.add(wire::encode_expected_offset(append.expected_offset->value));
+    }
     auto& topic = request.topic_data.emplace_back();
     topic.name = append.partition.topic;
     topic.topic_id = route.topic_id;

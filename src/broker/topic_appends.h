@@ -35,6 +35,7 @@ class TopicAppends {
         TopicPartition partition;
         Buffer batch;
         std::optional<LeaderEpoch> as_leader_in;
+        std::optional<Offset> expected_offset;
         MoveFunction<void(Appended)> done;
         Instant deadline;
         RetryDelay delay{};

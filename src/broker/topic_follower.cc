@@ -32,7 +32,9 @@ std::optional<std::string> copy_of_field(const std::optional<ByteView>& bytes) {
 /// before the end of the batch. `bytes` counts the memory that the update has used.
 bool take_batch(const record::BatchView& batch, FollowUpdate& update, size_t& bytes) {
     const size_t before = update.records.size();
-    if (!batch.is_control() && batch.valid_crc()) {
+    if (!batch.valid_crc()) {
+        update.damaged = batch.base_offset();
+    } else if (!batch.is_control()) {
         auto records = record::BatchRecords::open(batch, ClusterClient::kFollowedBatchBytesMax);
         record::RecordView one;
         while (records.ok() && records->next(one)) {
@@ -46,6 +48,7 @@ bool take_batch(const record::BatchView& batch, FollowUpdate& update, size_t& by
         }
         if (!records.ok() || records->end_reason() == record::RecordsEnd::Malformed) {
             update.records.resize(before);
+            update.damaged = batch.base_offset();
             bytes = ClusterClient::kFollowUpdateBytes;  // decompressing it may have taken long
         }
     }
@@ -170,7 +173,8 @@ void Following::on_records(const LeaderRecords& read) {
     FollowUpdate update = take(read);
     const bool advanced = std::exchange(next_, update.next) != update.next;
     const bool caught_up = update.caught_up;
-    if (restarted_ || !update.records.empty() || (caught_up && !announced_)) {
+    if (restarted_ || !update.records.empty() || update.damaged != kNoOffset ||
+        (caught_up && (advanced || !announced_))) {
         update.restarted = std::exchange(restarted_, false);
         announced_ = caught_up;
         on_update_(std::move(update));

@@ -29,11 +29,26 @@ storage::LogConfig make_log_config(const config::TopicConfig& topic,
     log.min_compaction_lag_ms = topic.min_compaction_lag_ms;
     log.max_compaction_lag_ms = topic.max_compaction_lag_ms;
     log.min_cleanable_dirty_ratio = topic.min_cleanable_dirty_ratio;
+    if (!topic.dedup_header.empty()) log.dedup_window_ms = topic.dedup_window_ms;
     log.flush_messages = topic.flush_messages;
     log.flush_ms = topic.flush_ms;
     log.producer_id_expiration_ms = dynamic.producer_id_expiration_ms;
     log.transaction_verification = dynamic.transaction_partition_verification_enable;
     return log;
+}
+
+void make_tiered(storage::LogConfig& log, const config::TopicConfig& topic, const metadata::ConfigMap& own) {
+    constexpr int64_t kAsRetention = -2;
+    constexpr int64_t kTieredSegmentBytes = int64_t{128} << 20;  // bounds what a move copies
+    log.tiered = true;
+    log.cleanup_compact = false;  // a broker's default may ask for it later
+    log.remote_copy_disabled = topic.remote_log_copy_disable;
+    log.local_retention_bytes =
+        topic.local_retention_bytes == kAsRetention ? topic.retention_bytes : topic.local_retention_bytes;
+    log.local_retention_ms = topic.local_retention_ms == kAsRetention ? topic.retention_ms : topic.local_retention_ms;
+    if (!own.contains("segment.bytes") && !own.contains("internal.segment.bytes")) {
+        log.segment_bytes = std::min(log.segment_bytes, std::max(kTieredSegmentBytes, log.max_message_bytes));
+    }
 }
 
 record::ProduceRules make_produce_rules(const config::TopicConfig& topic,
@@ -55,7 +70,7 @@ record::ProduceRules make_produce_rules(const config::TopicConfig& topic,
     rules.levels.gzip = topic.compression_gzip_level;
     rules.levels.lz4 = topic.compression_lz4_level;
     rules.levels.zstd = topic.compression_zstd_level;
-    rules.compressed_validation = broker.compressed_batch_validation_header_only
+    rules.compressed_validation = broker.compressed_batch_validation_header_only && topic.dedup_header.empty()
                                       ? record::CompressedValidation::Header
                                       : record::CompressedValidation::Full;
     return rules;
@@ -91,16 +106,22 @@ bool ThrottledReplicas::contains(PartitionIndex partition, NodeId broker) const 
 std::shared_ptr<const TopicSettings> make_topic_settings(const metadata::ConfigMap& own,
                                                          const metadata::BrokerConfigLayers& layers,
                                                          const config::DynamicSettings& dynamic,
-                                                         const config::BrokerConfig& broker) {
+                                                         const config::BrokerConfig& broker,
+                                                         std::string_view name) {
     auto settings = std::make_shared<TopicSettings>();
     settings->topic = config::make_topic_config(own, layers);
     storage::LogConfig log = make_log_config(settings->topic, dynamic);
-    log.tiered = is_tiered(own);
+    if (is_tiered(own) && may_be_tiered(name)) {
+        make_tiered(log, settings->topic, own);
+        log.withheld = !broker.remote_log_storage_system_enable;
+    }
     settings->log = std::make_shared<storage::LogConfig>(log);
     settings->leader_throttled = throttled(settings->topic.leader_replication_throttled_replicas);
     settings->follower_throttled =
         throttled(settings->topic.follower_replication_throttled_replicas);
     settings->produce = make_produce_rules(settings->topic, broker);
+    // No batch fits a mounted topic. Partition::append_of_client names the reason.
+    if (!settings->topic.remote_mount_url.empty()) settings->produce.max_message_bytes = 0;
     return settings;
 }
 

@@ -11,6 +11,7 @@
 #include "millrace/metadata/record.h"
 #include "millrace/quorum/quorum_driver.h"
 #include "millrace/record/batch_iterator.h"
+#include "millrace/storage/log_directory.h"
 #include "millrace/storage/metadata_snapshot.h"
 
 namespace millrace::broker {
@@ -26,12 +27,13 @@ constexpr size_t kTieredNamesMax = 5;
 struct FeatureTopic {
     const char* name;
     const char* consequence;
+    bool of_tiering = false;
 };
 constexpr FeatureTopic kFeatureTopics[] = {
     {"__remote_log_metadata",
-     "tiered storage is enabled in this cluster, and Millrace does not implement it. Keep the "
-     "replicas of topics "
-     "with remote.storage.enable=true on Kafka brokers"},
+     "tiered storage is enabled in this cluster, but not on this node. Set "
+     "remote.log.storage.system.enable=true before it gets a replica of a tiered topic",
+     true},
     {"__share_group_state",
      "this cluster uses share groups (share.version), and Millrace does not implement them. Share "
      "consumers "
@@ -125,11 +127,26 @@ bool is_tiered(const metadata::ConfigMap& topic_configs) {
     return metadata::normal_config_text(*key, found->second) == "true";
 }
 
+bool may_be_tiered(std::string_view topic) {
+    return topic != "__consumer_offsets" && topic != "__transaction_state" &&
+           topic != "__share_group_state" && topic != "__remote_log_metadata";
+}
+
 Status check_no_tiered_replicas(env::FileSystem& files, const config::BrokerConfig& config) {
+    if (config.remote_log_storage_system_enable) return {};
     const std::string folder = config.metadata_log_dir + "/" + quorum::kClusterMetadataDirectory;
     const auto mark = files.stat(folder + "/" + kMillraceMarkFile);
-    if (!mark.ok() || mark->has_value()) return {};
-    const std::set<std::string> tiered = read_tiered_topics(files, folder);
+    if (!mark.ok()) return {};
+    // Other replicas that this node had before they became tiered only stay offline.
+    std::set<std::string> remote;
+    for (const std::string& directory : config.log_dirs) {
+        remote.merge(storage::topics_starting_remotely(files, directory));
+    }
+    if (mark->has_value() && remote.empty()) return {};
+    std::set<std::string> tiered = read_tiered_topics(files, folder);
+    std::erase_if(tiered, [&](const std::string& topic) {
+        return !may_be_tiered(topic) || (mark->has_value() && !remote.contains(topic));
+    });
     if (tiered.empty()) return {};
     for (const std::string& directory : config.log_dirs) {
         const auto entries = files.list(directory);
@@ -143,8 +160,9 @@ Status check_no_tiered_replicas(env::FileSystem& files, const config::BrokerConf
         }
         if (here.empty()) continue;
         return {Errc::Unsupported, fmt::format("{} holds replicas of tiered topics ({}=true): {}. "
-                                               "Millrace does not implement tiered "
-                                               "storage. Nothing was changed",
+                                               "This node does not have "
+                                               "remote.log.storage.system.enable=true. "
+                                               "Nothing was changed",
                                                directory, kTieredKey, list_of_topics(here))};
     }
     return {};
@@ -152,14 +170,17 @@ Status check_no_tiered_replicas(env::FileSystem& files, const config::BrokerConf
 
 std::vector<std::string> unserved_feature_warnings(const metadata::Image& before,
                                                    const metadata::Image& after,
-                                                   const metadata::Changes& changes) {
+                                                   const metadata::Changes& changes,
+                                                   bool serves_tiered) {
     std::vector<std::string> warnings;
     for (const FeatureTopic& topic : kFeatureTopics) {
         if (changes.topics_created.empty()) break;
+        if (topic.of_tiering && serves_tiered) continue;
         const std::string_view name = topic.name;
         if (after.topics.find(name) == nullptr || before.topics.find(name) != nullptr) continue;
         warnings.push_back(fmt::format("the topic {} exists: {}", name, topic.consequence));
     }
+    if (serves_tiered) return warnings;
     std::set<std::string> tiered;
     for (const metadata::ConfigTarget& target : changes.configs) {
         if (target.type != metadata::ConfigResource::Topic) continue;
@@ -168,11 +189,10 @@ std::vector<std::string> unserved_feature_warnings(const metadata::Image& before
     }
     if (!tiered.empty()) {
         warnings.push_back(
-            fmt::format("tiered topics ({}=true): {}. Millrace does not implement tiered storage: "
-                        "their replicas on a Millrace "
-                        "broker are offline, and their files are not changed. Reassign them to "
-                        "Kafka brokers, or disable tiering "
-                        "and restart the broker",
+            fmt::format("tiered topics ({}=true): {}. Tiered storage is off on this node: its "
+                        "replicas of these topics are offline, and their files are not changed. "
+                        "Set remote.log.storage.system.enable=true and remote.log.storage.url, "
+                        "and restart it",
                         kTieredKey, list_of_topics(tiered)));
     }
     return warnings;

@@ -7,6 +7,7 @@
 #include "config/config_checks.h"
 #include "config/config_listeners.h"
 #include "config/config_reader.h"
+#include "config/config_tiered.h"
 #include "config/directory_path.h"
 
 namespace millrace::config {
@@ -117,6 +118,11 @@ void read_topics(const ConfigReader& r, BrokerConfig& c) {
     c.unstable_api_versions_enable = r.flag("unstable.api.versions.enable");
     c.unstable_feature_versions_enable = r.flag("unstable.feature.versions.enable");
     c.compressed_batch_validation_header_only = r.text("compressed.batch.validation") == "header";
+    c.dedup_memory_bytes = r.number("dedup.memory.bytes");
+    c.table_url = r.text("table.url");
+    c.table_threads = r.number32("table.threads");
+    c.schema_registry_enable = r.flag("schema.registry.enable");
+    c.schema_registry_url = r.text("schema.registry.url");
 }
 
 void read_replicas(const ConfigReader& r, BrokerConfig& c) {
@@ -162,6 +168,7 @@ Result<BrokerConfig> make_broker_config(const metadata::ConfigMap& raw,
     read_logs(reader, config);
     read_topics(reader, config);
     read_replicas(reader, config);
+    read_tiered_storage(reader, config);
     config.listeners = std::move(plan.listeners);
     config.advertised_listeners = std::move(plan.advertised_brokers);
     config.controller_listeners = std::move(plan.controller_listeners);

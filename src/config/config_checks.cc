@@ -8,10 +8,12 @@
 #include <set>
 
 #include "config/cleaner_threads.h"
+#include "config/config_tiered.h"
 #include "config/directory_path.h"
 #include "millrace/config/admin_listener.h"
 #include "millrace/config/listener_prefix.h"
 #include "millrace/config/logins.h"
+#include "millrace/config/security_keys.h"
 #include "millrace/config/tls.h"
 #include "millrace/record/batch.h"
 #include "millrace/security/authorizer.h"
@@ -97,6 +99,8 @@ class Rules {
             broken_.push_back(plan.status().message());
         }
         sockets();
+        registry();
+        for (std::string& fault : tiered_storage_faults(reader_)) broken_.push_back(std::move(fault));
         ours(plan.ok() ? &*plan : nullptr);
     }
 
@@ -116,6 +120,21 @@ class Rules {
         const char* key = given != keys.end() ? *given : *keys.begin();
         refuse(fmt::format("requirement failed: {}", kafka),
                fmt::format("'{}' must be {}, not {}", key, valid, reader_.text(key)));
+    }
+
+    void registry() {
+        const std::string url = reader_.text("schema.registry.url");
+        if (url.empty()) return;
+        if (reader_.flag("schema.registry.enable")) {
+            broken_.emplace_back("'schema.registry.enable' and 'schema.registry.url' exclude each other; remove one");
+        }
+        if (!url.starts_with("http://") && !url.starts_with("https://")) {
+            broken_.emplace_back("'schema.registry.url' must start with http:// or https://");
+        }
+        if (url.find('@') != std::string::npos) {
+            broken_.emplace_back("'schema.registry.url' must not contain a user or password; put them in "
+                                 "'schema.registry.basic.auth.user.info'");
+        }
     }
 
     void logs() {
@@ -642,6 +661,7 @@ std::vector<ConfigWarning> config_warnings(const ConfigReader& reader) {
     std::vector<ConfigWarning> warnings;
     for (const auto& [name, text] : reader.raw()) {
         if (name.starts_with("listener.name.") || name.starts_with("config.providers.")) continue;
+        if (is_tiered_plugin_key(reader.raw(), name)) continue;
         if (name == kSuperUsers || name == kAllowWithoutAcl) {
             if (!reader.text("authorizer.class.name").empty()) continue;
             warnings.push_back({name, std::string("has no effect without authorizer.class.name=") + kAuthorizer});

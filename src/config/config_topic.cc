@@ -32,6 +32,11 @@ class TopicValues {
     int32_t number32(const char* name) const { return static_cast<int32_t>(number(name)); }
     double real(const char* name) const { return std::get<double>(value(name)); }
     std::string text(const char* name) const { return std::get<std::string>(value(name)); }
+    std::string text_or_empty(const char* name) const {
+        const ConfigValue found = value(name);
+        const std::string* given = std::get_if<std::string>(&found);
+        return given != nullptr ? *given : std::string();
+    }
     std::vector<std::string> list(const char* name) const {
         return std::get<std::vector<std::string>>(value(name));
     }
@@ -65,6 +70,21 @@ void read_storage_keys(const TopicValues& v, TopicConfig& c) {
     c.segment_ms = v.number("segment.ms");
 }
 
+void read_pipeline_keys(const TopicValues& v, TopicConfig& c) {
+    c.dedup_header = v.text_or_empty("dedup.header");
+    c.dedup_window_ids = v.number32("dedup.window.ids");
+    c.dedup_window_ms = v.number("dedup.window.ms");
+    c.remote_mount_topic = v.text_or_empty("remote.mount.topic");
+    c.remote_mount_url = v.text_or_empty("remote.mount.url");
+    c.table_commit_interval_ms = v.number("table.commit.interval.ms");
+    c.table_enable = v.flag("table.enable");
+    c.table_format = v.text("table.format");
+    c.table_history_ms = v.number("table.history.ms");
+    c.table_name = v.text_or_empty("table.name");
+    c.table_retention_ms = v.number("table.retention.ms");
+    c.table_schema = v.text_or_empty("table.schema");
+}
+
 }  // namespace
 
 TopicConfig make_topic_config(const ConfigMap& own, const BrokerConfigLayers& layers) {
@@ -77,6 +97,7 @@ TopicConfig make_topic_config(const ConfigMap& own, const BrokerConfigLayers& la
         c.cleanup_delete = c.cleanup_delete || policy == "delete";
     }
     read_storage_keys(v, c);
+    read_pipeline_keys(v, c);
     c.compression_type = v.text("compression.type");
     c.compression_gzip_level = v.number32("compression.gzip.level");
     c.compression_lz4_level = v.number32("compression.lz4.level");
@@ -89,10 +110,16 @@ TopicConfig make_topic_config(const ConfigMap& own, const BrokerConfigLayers& la
     c.message_timestamp_before_max_ms = v.number("message.timestamp.before.max.ms");
     c.message_timestamp_log_append_time = v.text("message.timestamp.type") == "LogAppendTime";
     c.min_insync_replicas = v.number32("min.insync.replicas");
+    c.remote_copy_lag_bytes = v.number("remote.copy.lag.bytes");
+    c.remote_copy_lag_ms = v.number("remote.copy.lag.ms");
     c.remote_log_copy_disable = v.flag("remote.log.copy.disable");
     c.remote_log_delete_on_disable = v.flag("remote.log.delete.on.disable");
     c.remote_storage_enable = v.flag("remote.storage.enable");
     c.unclean_leader_election_enable = v.flag("unclean.leader.election.enable");
+    if (!c.remote_mount_url.empty()) {  // the cluster that owns the segments expires them
+        c.retention_bytes = c.retention_ms = -1;
+        c.local_retention_bytes = c.local_retention_ms = -1;
+    }
     return c;
 }
 
@@ -125,6 +152,17 @@ DynamicSettings make_dynamic_settings(const BrokerConfigLayers& layers) {
     s.replica_alter_log_dirs_io_max_bytes_per_second =
         r.number("replica.alter.log.dirs.io.max.bytes.per.second");
     s.cordoned_log_dirs = directory_paths(r.list("cordoned.log.dirs"));
+    if (const char* key = "follower.fetch.last.tiered.offset.enable"; r.set(key)) {
+        s.follower_fetch_last_tiered_offset_enable = r.flag(key);
+    }
+    s.remote_fetch_max_wait_ms = r.number32("remote.fetch.max.wait.ms");
+    s.remote_list_offsets_request_timeout_ms = r.number("remote.list.offsets.request.timeout.ms");
+    s.remote_log_manager_copier_thread_pool_size =
+        r.number32("remote.log.manager.copier.thread.pool.size");
+    s.remote_log_manager_copy_max_bytes_per_second =
+        r.number("remote.log.manager.copy.max.bytes.per.second");
+    s.remote_log_manager_fetch_max_bytes_per_second =
+        r.number("remote.log.manager.fetch.max.bytes.per.second");
     return s;
 }
 

@@ -173,7 +173,20 @@ bool concerns_security(std::string_view name) { return has_word(name, kSecurityW
 bool may_hold_secret(std::string_view key) {
     if (is_secret_key(key)) return true;
     return !is_table_key(key) && (has_word(key, kSecretWords) || has_word(key, kSecurityWords) ||
-                                  key.starts_with("user_"));
+                                  key.starts_with("user_") || key.ends_with("connection.string"));
+}
+
+bool is_tiered_plugin_key(const metadata::ConfigMap& raw, std::string_view key) {
+    metadata::BrokerConfigLayers layers;
+    layers.static_file = &raw;
+    const auto text = [&](const char* name) {
+        const auto* row = metadata::find_config_key(metadata::ConfigResource::Broker, name);
+        const std::string given = metadata::effective_broker_value(layers, name).value_or("");
+        return metadata::normal_config_text(*row, given).value_or(row->default_text);
+    };
+    return !is_table_key(key) && text("remote.log.storage.system.enable") == "true" &&
+           (key.starts_with(text("remote.log.storage.manager.impl.prefix")) ||
+            key.starts_with(text("remote.log.metadata.manager.impl.prefix")));
 }
 
 std::optional<ListenersInUse> listeners_in_use(const metadata::ConfigMap& raw) {

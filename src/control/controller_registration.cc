@@ -5,6 +5,7 @@
 
 #include "millrace/base/log.h"
 #include "millrace/metadata/features.h"
+#include "millrace/metadata/pipeline_features.h"
 
 namespace millrace::control {
 
@@ -74,6 +75,7 @@ wire::ControllerRegistrationRequest ControllerRegistration::make_request() const
         feature.min_supported_version = range.min;
         feature.max_supported_version = range.max;
     }
+    metadata::announce_feature(request, metadata::kTopicKeysFeature);
     return request;
 }
 

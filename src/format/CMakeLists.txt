@@ -1,4 +1,4 @@
 millrace_floor(format
     SELDOM bootstrap_records.cc node_identity.cc release_features.cc scram_argument.cc
-           storage_format.cc
-    DEPS base env record wire raft storage metadata quorum config)
+           restored_logs.cc storage_format.cc
+    DEPS base env record wire raft storage metadata quorum config tiering)

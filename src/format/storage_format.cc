@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "format/release_features.h"
+#include "format/restored_logs.h"
 #include "format/scram_argument.h"
 #include "millrace/env/disk.h"
 #include "millrace/metadata/record.h"
@@ -27,6 +28,7 @@ using storage::MetaProperties;
 using storage::MetaPropertiesEnsemble;
 
 constexpr int16_t kMetadataVersionWithScram = 11;
+constexpr size_t kCheckpointBatchRecordsMax = 1000;
 
 /// What a directory becomes, in Kafka's words (Formatter.DirectoryType).
 enum class DirectoryKind { Data, StaticMetadata, DynamicNonVoter, DynamicVoter };
@@ -217,6 +219,7 @@ struct FormatPlan {
     FeatureLevels levels;
     std::optional<raft::VoterSet> voters;
     std::vector<metadata::Record> records;  // what the first controller writes
+    std::optional<tiering::RestorePlan> restored;
 };
 
 Result<FormatPlan> make_plan(const StorageFormatOptions& options, Rng& rng) {
@@ -297,13 +300,16 @@ Status write_checkpoint(MetadataSnapshotWriter& writer, const quorum::SnapshotHe
     const LeaderEpoch epoch{0};
     const Buffer first = quorum::encode_snapshot_header(header, epoch, now);
     MILLRACE_TRY(writer.append(first));
-    const Offset base = record::BatchView(first.view()).next_offset();
+    Offset base = record::BatchView(first.view()).next_offset();
     std::vector<Buffer> values;
-    for (const metadata::Record& record : plan.records)
+    for (const metadata::Record& record : plan.records) {
         values.push_back(encode_record(record));
-    MILLRACE_TRY(writer.append(quorum::encode_snapshot_records(base, epoch, values, now)));
-    const Offset footer = base + static_cast<int64_t>(values.size());
-    return writer.append(quorum::encode_snapshot_footer(footer, epoch, now));
+        if (values.size() < kCheckpointBatchRecordsMax && &record != &plan.records.back()) continue;
+        MILLRACE_TRY(writer.append(quorum::encode_snapshot_records(base, epoch, values, now)));
+        base = base + static_cast<int64_t>(values.size());
+        values.clear();
+    }
+    return writer.append(quorum::encode_snapshot_footer(base, epoch, now));
 }
 
 /// What Kafka up to 4.3 starts from. Newer ones look at the first snapshot before.
@@ -369,6 +375,7 @@ Status format_directory(env::FileSystem& files, const std::string& log_dir, Wall
                                   ? plan.voters->find(options.node_id)->key.directory_id
                                   : ensemble.make_directory_id(rng);
     MILLRACE_TRY(make_durable_directories(files, log_dir));
+    if (plan.restored) MILLRACE_TRY(write_restored_logs(files, log_dir, options, *plan.restored));
     MILLRACE_TRY(write_bootstrap(files, log_dir, plan, now));
     if (kind != DirectoryKind::Data) {
         MILLRACE_TRY(write_first_snapshot(files, log_dir, plan, now, rng.next()));
@@ -376,6 +383,18 @@ Status format_directory(env::FileSystem& files, const std::string& log_dir, Wall
     // Last: from here on the directory counts as formatted.
     MILLRACE_TRY(storage::write_meta_properties(files, log_dir, properties, now));
     ensemble.log_dirs[log_dir] = std::move(properties);
+    return plan.restored ? end_restore(files, log_dir) : Status();
+}
+
+Status add_restore(env::FileSystem& files, const std::set<std::string>& log_dirs,
+                   const StorageFormatOptions& options, FormatPlan& plan) {
+    for (const std::string& log_dir : log_dirs)
+        MILLRACE_TRY(check_restore_target(files, log_dir));
+    MILLRACE_TRY_ASSIGN(plan.restored, options.restore());
+    metadata::FeaturesImage features;
+    features.levels.insert(plan.levels.begin(), plan.levels.end());
+    for (metadata::Record& record : tiering::restored_records(*plan.restored, features))
+        plan.records.push_back(std::move(record));
     return {};
 }
 
@@ -410,6 +429,7 @@ Status format_storage(env::FileSystem& files, WallMs now, Rng& rng,
     }
     print(bootstrap_line(plan));
     const std::set<std::string> empty = ensemble.empty_log_dirs;
+    if (options.restore) MILLRACE_TRY(add_restore(files, empty, options, plan));
     for (const std::string& log_dir : empty) {
         print(fmt::format("Formatting {} {} with {} {}.",
                           description(kind_of(log_dir, options, plan)), log_dir,

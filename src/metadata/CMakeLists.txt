@@ -4,9 +4,9 @@ millrace_floor(metadata
             partition_election.cc partition_indexes.cc placement.cc reassignment.cc record.cc repair.cc replay.cc
             replay_settings.cc snapshot.cc topic_control.cc
     SELDOM acl_control.cc activation.cc config_check.cc config_control.cc config_def.cc config_describe.cc
-           config_layers.cc config_parse.cc config_rows_coordinator.cc config_rows_log.cc config_rows_node.cc
+           config_layers.cc config_parse.cc config_rows_coordinator.cc config_rows_log.cc config_rows_node.cc config_rows_pipeline.cc pipeline_control.cc
            config_rows_replica.cc config_rows_resource.cc config_rows_security.cc error_replies.cc
            feature_control.cc java_pattern.cc maintenance_control.cc
-           quota_control.cc scram_control.cc token_control.cc topic_name.cc
+           quota_control.cc scram_control.cc tiered_control.cc token_control.cc topic_name.cc
            silence_control.cc
     DEPS base wire placement)

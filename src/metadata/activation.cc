@@ -1,6 +1,8 @@
 // src/metadata/activation.cc: the records a new active controller writes first.
 #include <fmt/core.h>
 
+#include <algorithm>
+
 #include "metadata/commands.h"
 #include "metadata/features.h"
 #include "metadata/make_records.h"
@@ -28,6 +30,13 @@ int16_t level_in(const std::vector<Record>& records, std::string_view feature) {
     return 0;
 }
 
+/// The records of a restored cluster do.
+bool sets_cluster_min_isr(const Record& record) {
+    const auto* config = std::get_if<wire::ConfigRecord>(&record.body);
+    return config != nullptr && config->resource_name.empty() &&
+           config->name == "min.insync.replicas";
+}
+
 Result<std::vector<Record>> bootstrap(const CommandContext& context, bool transaction_open,
                                       bool& atomic) {
     const std::vector<Record> given = context.options.bootstrap.empty()
@@ -45,7 +54,7 @@ Result<std::vector<Record>> bootstrap(const CommandContext& context, bool transa
     if (transaction_open) records.push_back(abort_transaction());
     if (in_transaction) records.push_back(begin_transaction());
     records.insert(records.end(), given.begin(), given.end());
-    if (level_in(given, kElrFeature) > 0) {
+    if (level_in(given, kElrFeature) > 0 && std::ranges::none_of(given, sets_cluster_min_isr)) {
         // ELR is defined by a cluster-wide min.insync.replicas, so there must be one.
         const auto it = context.options.static_config.find("min.insync.replicas");
         records.push_back(

@@ -7,6 +7,7 @@
 
 #include "metadata/config_text.h"
 #include "metadata/java_pattern.h"
+#include "millrace/base/ascii.h"
 #include "millrace/base/pattern_limits.h"
 #include "millrace/metadata/config_schema.h"
 
@@ -132,7 +133,8 @@ ConfigCheck check_topic_configs(const ConfigMap& own, const BrokerConfigLayers& 
     }
     const auto remote =
         effective_value(own, layers, *find_config_key(kTopic, "remote.storage.enable"));
-    if (remote == "true") {
+    const auto system = effective_broker_value(layers, "remote.log.storage.system.enable");
+    if (says_true(remote.value_or("")) && !says_true(system.value_or(""))) {
         return invalid_config(
             "Tiered Storage functionality is disabled in the broker. Topic "
             "cannot be configured with remote log storage.");

@@ -9,6 +9,8 @@
 #include "metadata/commands.h"
 #include "metadata/maintenance_control.h"
 #include "metadata/make_records.h"
+#include "metadata/pipeline_control.h"
+#include "metadata/tiered_control.h"
 #include "millrace/metadata/topic_name.h"
 
 namespace millrace::metadata {
@@ -163,6 +165,21 @@ ConfigMap live_configs(const CommandContext& context, const ConfigTarget& target
     return live;
 }
 
+/// On all stored configs: a topic stays tiered even if this controller lacks the system switch.
+ApiError check_tiered_change(const CommandContext& context, const ConfigTarget& target,
+                             const std::vector<Record>& altered, const std::vector<Record>& deleted) {
+    const ConfigMap& stored = context.image().configs.of(target);
+    ConfigMap wanted = stored;
+    for (const auto* changes : {&altered, &deleted}) {
+        for (const Record& change : *changes) {
+            const wire::ConfigRecord& record = config_of(change);
+            wanted.erase(record.name);
+            if (record.value) wanted.emplace(record.name, *record.value);
+        }
+    }
+    return from_check(check_tiered_configs(stored, wanted, context.layers()));
+}
+
 /// What the resource would hold, checked (ConfigurationControlManager.validateAlterConfig).
 ApiError validate_change(const CommandContext& context, const ConfigTarget& target,
                          const std::vector<Record>& altered, const std::vector<Record>& deleted,
@@ -189,7 +206,13 @@ ApiError validate_change(const CommandContext& context, const ConfigTarget& targ
         all.erase(config_of(change).name);
     }
     ApiError error = check_values(context, target, all);
+    if (!error.failed() && target.type == ConfigResource::Topic) {
+        error = check_tiered_change(context, target, altered, deleted);
+    }
     if (!error.failed() && !newly_created) error = check_exists(context, target);
+    if (!error.failed() && target.type == ConfigResource::Topic) {
+        error = check_pipeline_configs(context, target.name, all);
+    }
     return error;
 }
 

@@ -52,8 +52,10 @@ const std::vector<const ConfigKey*>& config_keys(ConfigResource resource) {
                 {kSecurityKeys, kSecurityKeysCount},
                 {kCoordinatorKeys, kCoordinatorKeysCount},
                 {kNodeKeys, kNodeKeysCount},
+                {kPipelineKeys, kPipelineKeysCount},
                 {kReplicaKeys, kReplicaKeysCount}});
-    static const std::vector<const ConfigKey*> topic = joined({{kTopicKeys, kTopicKeysCount}});
+    static const std::vector<const ConfigKey*> topic =
+        joined({{kTopicKeys, kTopicKeysCount}, {kPipelineTopicKeys, kPipelineTopicKeysCount}});
     static const std::vector<const ConfigKey*> group = joined({{kGroupKeys, kGroupKeysCount}});
     static const std::vector<const ConfigKey*> client_metrics =
         joined({{kClientMetricsKeys, kClientMetricsKeysCount}});

@@ -110,12 +110,12 @@ const ConfigKey kLogKeys[] = {
      "Maximum size of a segment's index file. Default for the topic config segment.index.bytes."},
     {"log.initial.task.delay.ms", kLong, "30000", at_least(0), kLow, kReadOnly, kWorks,
      "Delay after start-up before the first retention, flush and checkpoint tasks run.", "", true},
-    {"log.local.retention.bytes", kLong, "-2", at_least(-2), kMedium, kClusterWide, kNoEffect,
-     "Retention size of local data with tiered storage. -2 uses the total retention size. Millrace "
-     "does not support tiered storage."},
-    {"log.local.retention.ms", kLong, "-2", at_least(-2), kMedium, kClusterWide, kNoEffect,
-     "Retention time of local data with tiered storage. -2 uses the total retention time. Millrace "
-     "does not support tiered storage."},
+    {"log.local.retention.bytes", kLong, "-2", at_least(-2), kMedium, kClusterWide, kWorks,
+     "Size to which a tiered partition's local log is cut. Only uploaded segments are deleted. "
+     "-2 uses the total retention size."},
+    {"log.local.retention.ms", kLong, "-2", at_least(-2), kMedium, kClusterWide, kWorks,
+     "Time for which a tiered partition keeps segments on local disk. Only uploaded segments are "
+     "deleted. -2 uses the total retention time."},
     {"log.message.timestamp.after.max.ms", kLong, "3600000", at_least(0), kMedium, kClusterWide,
      kWorks,
      "Maximum time by which a record's timestamp may be ahead of the broker's clock. Default for "
@@ -131,12 +131,12 @@ const ConfigKey kLogKeys[] = {
     {"log.preallocate", kBoolean, "false", any(), kMedium, kClusterWide, kWorks,
      "Allocate the full size of a segment file when it is created. Default for the topic config "
      "preallocate."},
-    {"log.remote.copy.lag.bytes", kLong, "-1", at_least(-1), kMedium, kClusterWide, kNoEffect,
-     "Bytes by which uploads to tiered storage stay behind the end of the log. Millrace does not "
-     "support tiered storage."},
-    {"log.remote.copy.lag.ms", kLong, "0", at_least(-1), kMedium, kClusterWide, kNoEffect,
-     "Minimum age of a segment before it is uploaded to tiered storage. Millrace does not support "
-     "tiered storage."},
+    {"log.remote.copy.lag.bytes", kLong, "-1", at_least(-1), kMedium, kClusterWide, kWorks,
+     "A closed segment is uploaded when this many bytes follow it, or when its time lag has "
+     "passed. -1 uses the local retention size. 0 uploads at once."},
+    {"log.remote.copy.lag.ms", kLong, "0", at_least(-1), kMedium, kClusterWide, kWorks,
+     "A closed segment is uploaded when its last record is this old, or when its byte lag is "
+     "reached. -1 uses the local retention time. 0 uploads at once."},
     {"log.retention.bytes", kLong, "-1", any(), kHigh, kClusterWide, kWorks,
      "Retention size per partition. Above it, the oldest segments are deleted. -1 means no limit. "
      "Default for the topic config retention.bytes."},

@@ -11,9 +11,9 @@ const ConfigKey kReplicaKeys[] = {
      kReadOnly, kWorks,
      "Length of each sample for the throttle on replica moves between log directories."},
     {"follower.fetch.last.tiered.offset.enable", kBoolean, "false", any(), kMedium, kClusterWide,
-     kNoEffect,
-     "Let an empty follower start replicating at the last offset in tiered storage. Millrace does "
-     "not support tiered storage."},
+     kWorks,
+     "Let an empty follower of a tiered partition copy only what is not uploaded yet. Millrace "
+     "takes the key as true unless it is set to false."},
     {"kafka.metrics.polling.interval.secs", kInt, "10", at_least(1), kLow, kReadOnly, kNoEffect,
      "Polling interval of kafka.metrics.reporters. Millrace serves its own Prometheus metrics at "
      "/metrics instead."},
@@ -42,104 +42,118 @@ const ConfigKey kReplicaKeys[] = {
      "Number of samples for client quotas."},
     {"quota.window.size.seconds", kInt, "1", at_least(1), kLow, kReadOnly, kWorks,
      "Length of each sample for client quotas."},
-    {"remote.fetch.max.wait.ms", kInt, "500", at_least(1), kMedium, kClusterWide, kNoEffect,
-     "Maximum wait for a fetch from remote storage. Millrace does not support tiered storage."},
+    {"remote.fetch.max.wait.ms", kInt, "500", at_least(1), kMedium, kClusterWide, kWorks,
+     "Maximum time for which a fetch waits for the object store. The read goes on, and serves "
+     "the next fetch."},
     {"remote.list.offsets.request.timeout.ms", kLong, "30000", at_least(1), kMedium, kClusterWide,
-     kNoEffect,
-     "Timeout for a ListOffsets request that reads remote storage. Millrace does not support "
-     "tiered storage."},
+     kWorks,
+     "Timeout for a ListOffsets request that reads the object store and has no timeout of its "
+     "own."},
     {"remote.log.index.file.cache.total.size.bytes", kLong, "1073741824", at_least(1), kLow,
      kClusterWide, kNoEffect,
-     "Size of the cache for remote index files. Millrace does not support tiered storage."},
+     "Size of Kafka's cache for remote index files. Millrace keeps indexes in memory; see "
+     "remote.log.read.buffer.bytes."},
     {"remote.log.index.file.cache.ttl.ms", kLong, "900000", at_least(-1), kLow, kReadOnly,
      kNoEffect,
-     "Time for which an unused remote index file stays cached. Millrace does not support tiered "
-     "storage.",
+     "Time for which Kafka caches an unused remote index file. Millrace keeps indexes in memory; "
+     "see remote.log.read.buffer.bytes.",
      "", true},
     {"remote.log.manager.copier.thread.pool.size", kInt, "10", at_least(1), kMedium, kClusterWide,
-     kNoEffect,
-     "Number of threads that upload segments to remote storage. Millrace does not support tiered "
-     "storage."},
+     kWorks,
+     "Number of segments that a broker uploads at once."},
     {"remote.log.manager.copy.max.bytes.per.second", kLong, "9223372036854775807", at_least(1),
-     kMedium, kClusterWide, kNoEffect,
-     "Maximum bytes per second uploaded to remote storage. Millrace does not support tiered "
-     "storage."},
+     kMedium, kClusterWide, kWorks,
+     "Maximum bytes per second that a broker uploads to the object store."},
     {"remote.log.manager.copy.quota.window.num", kInt, "11", at_least(1), kMedium, kReadOnly,
      kNoEffect,
-     "Number of samples for the remote upload quota. Millrace does not support tiered storage."},
+     "Number of samples for Kafka's upload quota. Millrace paces the bytes as it sends them."},
     {"remote.log.manager.copy.quota.window.size.seconds", kInt, "1", at_least(1), kMedium,
      kReadOnly, kNoEffect,
-     "Length of each sample for the remote upload quota. Millrace does not support tiered storage."},
+     "Length of each sample for Kafka's upload quota. Millrace paces the bytes as it sends them."},
     {"remote.log.manager.expiration.thread.pool.size", kInt, "10", at_least(1), kMedium,
      kClusterWide, kNoEffect,
-     "Number of threads that delete expired remote segments. Millrace does not support tiered "
-     "storage."},
+     "Number of Kafka's threads that delete expired remote segments. Millrace starts threads "
+     "when it needs them."},
     {"remote.log.manager.fetch.max.bytes.per.second", kLong, "9223372036854775807", at_least(1),
-     kMedium, kClusterWide, kNoEffect,
-     "Maximum bytes per second fetched from remote storage. Millrace does not support tiered "
-     "storage."},
+     kMedium, kClusterWide, kWorks,
+     "Maximum bytes per second that a broker serves from the object store. Above it, fetches "
+     "return no remote records."},
     {"remote.log.manager.fetch.quota.window.num", kInt, "11", at_least(1), kMedium, kReadOnly,
      kNoEffect,
-     "Number of samples for the remote fetch quota. Millrace does not support tiered storage."},
+     "Number of samples for Kafka's fetch quota. Millrace limits the bytes of one window."},
     {"remote.log.manager.fetch.quota.window.size.seconds", kInt, "1", at_least(1), kMedium,
-     kReadOnly, kNoEffect,
-     "Length of each sample for the remote fetch quota. Millrace does not support tiered storage."},
+     kReadOnly, kWorks,
+     "Length of each sample for remote.log.manager.fetch.max.bytes.per.second."},
     {"remote.log.manager.follower.thread.pool.size", kInt, "2", at_least(1), kMedium, kClusterWide,
      kNoEffect,
-     "Number of threads that track remote offsets for follower replicas. Millrace does not support "
-     "tiered storage."},
-    {"remote.log.manager.task.interval.ms", kLong, "30000", at_least(1), kLow, kReadOnly, kNoEffect,
-     "Interval at which the remote log manager runs its tasks. Millrace does not support tiered "
-     "storage."},
+     "Number of Kafka's threads that track remote offsets for followers. Millrace needs none."},
+    {"remote.log.manager.task.interval.ms", kLong, "30000", at_least(1), kLow, kReadOnly, kWorks,
+     "Interval at which a broker looks for remote segments to delete. Uploads start when a "
+     "segment is closed."},
     {"remote.log.manager.task.retry.backoff.max.ms", kLong, "30000", at_least(1), kLow, kReadOnly,
      kNoEffect,
-     "Maximum backoff before a failed remote log task is retried. Millrace does not support tiered "
-     "storage.",
+     "Maximum backoff before Kafka retries a remote log task. Millrace has its own backoff.",
      "", true},
     {"remote.log.manager.task.retry.backoff.ms", kLong, "500", at_least(1), kLow, kReadOnly,
      kNoEffect,
-     "Initial backoff before a failed remote log task is retried. Millrace does not support tiered "
-     "storage.",
+     "Initial backoff before Kafka retries a remote log task. Millrace has its own backoff.",
      "", true},
     {"remote.log.manager.task.retry.jitter", kDouble, "0.2", between(0, 0.5), kLow, kReadOnly,
      kNoEffect,
-     "Random jitter in the backoff of remote log tasks. Millrace does not support tiered storage.",
+     "Random jitter in Kafka's backoff of remote log tasks. Millrace has its own backoff.",
      "", true},
     {"remote.log.manager.thread.pool.size", kInt, "2", at_least(1), kMedium, kReadOnly, kNoEffect,
-     "Size of the remote log manager's thread pool. Deprecated. Millrace does not support tiered "
-     "storage."},
+     "Size of the thread pool of Kafka's remote log manager. Deprecated. Millrace starts threads "
+     "when it needs them."},
     {"remote.log.metadata.custom.metadata.max.bytes", kInt, "128", at_least(0), kLow, kReadOnly,
      kNoEffect,
-     "Maximum custom metadata per remote segment. Millrace does not support tiered storage."},
+     "Maximum custom metadata per remote segment. Millrace reads custom metadata and writes "
+     "none."},
     {"remote.log.metadata.manager.class.name", kString,
      "org.apache.kafka.server.log.remote.metadata.storage.TopicBasedRemoteLogMetadataManager",
-     non_empty(), kMedium, kReadOnly, kNoEffect,
-     "Java class of the remote log metadata manager. Millrace does not support tiered storage."},
+     non_empty(), kMedium, kReadOnly, kWorks,
+     "Java class of the remote log metadata manager. Millrace supports only the default, which "
+     "uses the topic __remote_log_metadata."},
     {"remote.log.metadata.manager.class.path", kString, kNull, any(), kMedium, kReadOnly, kNoEffect,
-     "Class path of the remote log metadata manager. Millrace does not support tiered storage."},
+     "Class path of the remote log metadata manager. Millrace loads no Java code."},
     {"remote.log.metadata.manager.impl.prefix", kString, "rlmm.config.", non_empty(), kMedium,
-     kReadOnly, kNoEffect,
-     "Prefix of the keys that are passed to the remote log metadata manager. Millrace does not "
-     "support tiered storage."},
+     kReadOnly, kWorks,
+     "Prefix of the keys remote.log.metadata.topic.num.partitions, .replication.factor, .min.isr "
+     "and .retention.ms, with which __remote_log_metadata is created."},
     {"remote.log.metadata.manager.listener.name", kString, kNull, non_empty(), kMedium, kReadOnly,
      kNoEffect,
-     "Listener to which the remote log metadata manager connects. Millrace does not support tiered "
-     "storage."},
+     "Listener to which Kafka's remote log metadata manager connects. Millrace uses the "
+     "inter-broker listener."},
+    {"remote.log.read.buffer.bytes", kLong, "268435456", at_least(1048576), kMedium, kReadOnly,
+     kWorks,
+     "Millrace only. Maximum memory of a broker for records and indexes that it has read from the "
+     "object store. It is taken only while consumers read remote records.",
+     "", true},
     {"remote.log.reader.max.pending.tasks", kInt, "100", at_least(1), kMedium, kReadOnly, kNoEffect,
-     "Maximum queued reads from remote storage. Millrace does not support tiered storage."},
+     "Maximum queued remote reads in Kafka. Millrace limits their memory; see "
+     "remote.log.read.buffer.bytes."},
     {"remote.log.reader.threads", kInt, "10", at_least(1), kMedium, kClusterWide, kNoEffect,
-     "Number of threads that read from remote storage. Millrace does not support tiered storage."},
+     "Number of Kafka's threads that read remote segments. Millrace starts threads when it needs "
+     "them."},
     {"remote.log.storage.manager.class.name", kString, kNull, non_empty(), kMedium, kReadOnly,
-     kNoEffect,
-     "Java class of the remote storage manager. Millrace does not support tiered storage."},
+     kWorks,
+     "Java class of the remote storage manager. Millrace accepts only "
+     "io.aiven.kafka.tieredstorage.RemoteStorageManager. Without remote.log.storage.url, that "
+     "plugin's keys then name the store."},
     {"remote.log.storage.manager.class.path", kString, kNull, any(), kMedium, kReadOnly, kNoEffect,
-     "Class path of the remote storage manager. Millrace does not support tiered storage."},
+     "Class path of the remote storage manager. Millrace loads no Java code."},
     {"remote.log.storage.manager.impl.prefix", kString, "rsm.config.", non_empty(), kMedium,
-     kReadOnly, kNoEffect,
-     "Prefix of the keys that are passed to the remote storage manager. Millrace does not support "
-     "tiered storage."},
-    {"remote.log.storage.system.enable", kBoolean, "false", any(), kMedium, kReadOnly, kRefused,
-     "Turns on tiered storage in Kafka. Millrace does not support tiered storage."},
+     kReadOnly, kWorks,
+     "Prefix of the keys of Aiven's tiered storage plugin. Millrace reads those of the store and "
+     "of encryption."},
+    {"remote.log.storage.system.enable", kBoolean, "false", any(), kMedium, kReadOnly, kWorks,
+     "Turns on tiered storage. Set it on all brokers and controllers. Brokers also need "
+     "remote.log.storage.url."},
+    {"remote.log.storage.url", kString, kNull, any(), kHigh, kReadOnly, kWorks,
+     "Millrace only. Where remote segments are stored: file:///PATH, s3://BUCKET/PREFIX or "
+     "abfss://CONTAINER@ACCOUNT.dfs.core.windows.net/PREFIX. It must be equal on all brokers. "
+     "Credentials come from the environment.",
+     "", true},
     {"replica.alter.log.dirs.io.max.bytes.per.second", kLong, "9223372036854775807", at_least(0),
      kMedium, kClusterWide, kWorks,
      "Throttle on replica moves between the log directories of this broker, in bytes per second."},

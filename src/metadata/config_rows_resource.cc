@@ -51,13 +51,13 @@ const ConfigKey kTopicKeys[] = {
      kClusterWide, kWorks,
      "Replicas to which leader.replication.throttled.rate applies, as comma-separated "
      "partition:broker entries. * throttles all replicas."},
-    {"local.retention.bytes", kLong, "-2", at_least(-2), kMedium, kClusterWide, kNoEffect,
-     "Retention size of local data with tiered storage. -2 uses the total retention size. Millrace "
-     "does not support tiered storage.",
+    {"local.retention.bytes", kLong, "-2", at_least(-2), kMedium, kClusterWide, kWorks,
+     "Size to which a tiered partition's local log is cut. Only uploaded segments are deleted. "
+     "-2 uses the total retention size.",
      "log.local.retention.bytes"},
-    {"local.retention.ms", kLong, "-2", at_least(-2), kMedium, kClusterWide, kNoEffect,
-     "Retention time of local data with tiered storage. -2 uses the total retention time. Millrace "
-     "does not support tiered storage.",
+    {"local.retention.ms", kLong, "-2", at_least(-2), kMedium, kClusterWide, kWorks,
+     "Time for which a tiered partition keeps segments on local disk. Only uploaded segments are "
+     "deleted. -2 uses the total retention time.",
      "log.local.retention.ms"},
     {"max.compaction.lag.ms", kLong, "9223372036854775807", at_least(1), kMedium, kClusterWide,
      kWorks,
@@ -94,22 +94,22 @@ const ConfigKey kTopicKeys[] = {
      "min.insync.replicas"},
     {"preallocate", kBoolean, "false", any(), kMedium, kClusterWide, kWorks,
      "Allocate the full size of a segment file when it is created.", "log.preallocate"},
-    {"remote.copy.lag.bytes", kLong, "-1", at_least(-1), kMedium, kClusterWide, kNoEffect,
-     "Bytes by which uploads to tiered storage stay behind the end of the log. Millrace does not "
-     "support tiered storage.",
+    {"remote.copy.lag.bytes", kLong, "-1", at_least(-1), kMedium, kClusterWide, kWorks,
+     "A closed segment is uploaded when this many bytes follow it, or when its time lag has "
+     "passed. -1 uses the local retention size. 0 uploads at once.",
      "log.remote.copy.lag.bytes"},
-    {"remote.copy.lag.ms", kLong, "0", at_least(-1), kMedium, kClusterWide, kNoEffect,
-     "Minimum age of a segment before it is uploaded to tiered storage. Millrace does not support "
-     "tiered storage.",
+    {"remote.copy.lag.ms", kLong, "0", at_least(-1), kMedium, kClusterWide, kWorks,
+     "A closed segment is uploaded when its last record is this old, or when its byte lag is "
+     "reached. -1 uses the local retention time. 0 uploads at once.",
      "log.remote.copy.lag.ms"},
-    {"remote.log.copy.disable", kBoolean, "false", any(), kMedium, kClusterWide, kNoEffect,
-     "Stop uploads to tiered storage and keep the uploaded data readable. Millrace does not "
-     "support tiered storage."},
-    {"remote.log.delete.on.disable", kBoolean, "false", any(), kMedium, kClusterWide, kNoEffect,
-     "Delete the topic's remote data when tiered storage is disabled for it. Millrace does not "
-     "support tiered storage."},
-    {"remote.storage.enable", kBoolean, "false", any(), kMedium, kClusterWide, kRefused,
-     "Use tiered storage for the topic. Millrace does not support tiered storage."},
+    {"remote.log.copy.disable", kBoolean, "false", any(), kMedium, kClusterWide, kWorks,
+     "Stop uploads to tiered storage. The uploaded data stays readable until it expires."},
+    {"remote.log.delete.on.disable", kBoolean, "false", any(), kMedium, kClusterWide, kWorks,
+     "Must be true to set remote.storage.enable back to false. The topic's remote data is then "
+     "deleted."},
+    {"remote.storage.enable", kBoolean, "false", any(), kMedium, kClusterWide, kWorks,
+     "Upload the topic's closed segments to tiered storage. Needs "
+     "remote.log.storage.system.enable, and a cleanup.policy without compact."},
     {"retention.bytes", kLong, "-1", any(), kMedium, kClusterWide, kWorks,
      "Retention size per partition. Above it, the oldest segments are deleted. -1 means no limit.",
      "log.retention.bytes"},

@@ -488,6 +488,11 @@ ApiError grow_topic(const CommandContext& context, ReplicaPlacer& placer, Mutati
                             "increase.",
                             topic.name, present, topic.count)};
     }
+    if (topic.name == "__remote_log_metadata") {
+        return {ErrorCode::InvalidPartitions,
+                "__remote_log_metadata cannot get more partitions: brokers would no longer find "
+                "the uploaded segments of tiered topics."};
+    }
     const int32_t additional = topic.count - present;
     if (topic.assignments && topic.assignments->size() != static_cast<size_t>(additional)) {
         return {ErrorCode::InvalidReplicaAssignment,

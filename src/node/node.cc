@@ -17,8 +17,12 @@
 #include "millrace/node/image_delivery.h"
 #include "millrace/quorum/quorum_driver.h"
 #include "millrace/services/balancer_service.h"
+#include "millrace/services/dedup_status.h"
 #include "millrace/services/plan_runner.h"
+#include "millrace/services/registry_service.h"
 #include "millrace/services/service_host.h"
+#include "millrace/services/table_service.h"
+#include "millrace/services/tier_service.h"
 #include "node/registration.h"
 #include "node/running_shard.h"
 
@@ -40,6 +44,9 @@ struct Node::Impl {
     std::unique_ptr<control::ControllerHost> controller;
     std::vector<std::unique_ptr<RunningShard>> running;  // each touched by its own thread alone
     std::unique_ptr<services::ServiceHost> service_host;  // null without the broker role
+    env::Workers* workers = nullptr;
+    env::AsyncObjects* objects = nullptr;
+    registry::HttpGet http_get = nullptr;
     const services::BalancerService* balancer_service = nullptr;
     std::unique_ptr<Registration> registration;
     bool follows = false;  // the first image is in force
@@ -235,10 +242,14 @@ void Node::Impl::start_shard(ShardId id) {
 }
 
 void Node::Impl::add_services() {
-    service_host = std::make_unique<services::ServiceHost>(control());
+    service_host = std::make_unique<services::ServiceHost>(control(), workers, objects);
     const services::ServiceContext& context = service_host->context();
     services::PlanRunner& runner = service_host->add(services::make_plan_runner(context));
     balancer_service = &service_host->add(services::make_balancer_service(context, runner));
+    service_host->add(services::make_dedup_status(context));
+    service_host->add(services::make_registry_service(context, http_get));
+    service_host->add(services::make_table_service(context));
+    if (config.remote_log_storage_system_enable) service_host->add(services::make_tier_service(context));
 }
 
 void Node::Impl::on_running() {
@@ -254,7 +265,8 @@ void Node::Impl::on_publish(metadata::ImageLoader::Published published) {
                                                        config.unstable_feature_versions_enable);
         if (!status.ok()) return fail(status);
     }
-    const auto warnings = broker::unserved_feature_warnings(control().image(), *published.image, published.changes);
+    const auto warnings = broker::unserved_feature_warnings(control().image(), *published.image, published.changes,
+                                                            config.remote_log_storage_system_enable);
     for (const std::string& warning : warnings) log_warn(kLog, "{}", warning);
     images.deliver(std::move(published), registration->incarnation(),
                    [this, cordoned = control().dynamic_settings().cordoned_log_dirs](
@@ -355,6 +367,9 @@ Node::Node(const env::Env& env, const config::BrokerConfig& config, NodeEvents e
     : Node(std::vector<env::Env>{env}, config, std::move(events)) {}
 Node::~Node() = default;
 
+void Node::use_workers(env::Workers& workers) { impl_->workers = &workers; }
+void Node::use_objects(env::AsyncObjects& objects) { impl_->objects = &objects; }
+void Node::use_http(registry::HttpGet get) { impl_->http_get = get; }
 Status Node::start() { return impl_->start(); }
 
 void Node::stop(MoveFunction<void()> done) {

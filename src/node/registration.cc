@@ -12,6 +12,7 @@
 #include "millrace/env/timers.h"
 #include "millrace/metadata/controller_request.h"
 #include "millrace/metadata/features.h"
+#include "millrace/metadata/pipeline_features.h"
 #include "millrace/metadata/repair_claim.h"
 
 namespace millrace::node {
@@ -214,6 +215,9 @@ void Registration::send_registration() {
         feature.min_supported_version = range.min;
         feature.max_supported_version = range.max;
     }
+    metadata::announce_feature(request, metadata::kTopicKeysFeature);
+    if (!config_.table_url.empty()) metadata::announce_feature(request, metadata::kTablesFeature);
+    if (config_.remote_log_storage_system_enable) metadata::announce_feature(request, metadata::kTieredFeature);
     request.rack = config_.broker_rack;
     request.log_dirs = dirs_.online_ids();
     request.previous_broker_epoch = dirs_.previous_broker_epoch();

@@ -19,6 +19,7 @@ FetchVerdict judge_fetch_error(ErrorCode error) {
     switch (error) {
         case ErrorCode::None: return FetchVerdict::Process;
         case ErrorCode::OffsetOutOfRange: return FetchVerdict::AskOffsets;
+        case ErrorCode::OffsetMovedToTieredStorage: return FetchVerdict::StartTiered;
         case ErrorCode::FencedLeaderEpoch: return FetchVerdict::WaitForImage;
         default: return FetchVerdict::BackOff;  // of the protocol's many codes
     }

@@ -53,6 +53,8 @@ void view_broker(int32_t id, const metadata::ConfigsImage& configs, plans::Clust
     }
 }
 
+}  // namespace
+
 bool takes_new_replicas(const metadata::BrokerImage& broker) {
     if (!broker.active()) return false;
     if (!broker.cordoned_directories || broker.directories.empty()) return true;
@@ -60,8 +62,6 @@ bool takes_new_replicas(const metadata::BrokerImage& broker) {
         return std::ranges::count(*broker.cordoned_directories, directory) == 0;
     });
 }
-
-}  // namespace
 
 plans::ClusterView plan_view(const metadata::Image& image, const plans::ViewScope& scope,
                              int32_t default_min_isr) {

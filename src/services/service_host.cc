@@ -18,8 +18,9 @@ ServiceResponse not_running_response() {
 
 }  // namespace
 
-ServiceHost::ServiceHost(broker::Shard& control)
-    : cluster_(control, env::PeerPurpose::Services, "services"), context_{control, cluster_} {
+ServiceHost::ServiceHost(broker::Shard& control, env::Workers* workers, env::AsyncObjects* objects)
+    : cluster_(control, env::PeerPurpose::Services, "services"),
+      context_{control, cluster_, workers, objects} {
     control.services = this;
 }
 

@@ -7,6 +7,8 @@ millrace_floor(storage
             leader_epochs.cc log.cc log_append.cc log_directory.cc log_flush.cc log_gaps.cc log_load.cc
             log_read.cc log_store.cc log_truncate.cc meta_properties.cc metadata_snapshot.cc
             offset_index.cc offset_map.cc producer_snapshot.cc producer_state.cc segment.cc
-            segment_recovery.cc
+            segment_age.cc segment_recovery.cc
             segment_time.cc time_index.cc txn_index.cc unwritten_batches.cc
+    SELDOM index_bytes.cc log_tier.cc
+           log_seed.cc
     DEPS base env record)

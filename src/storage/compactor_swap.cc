@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "millrace/base/log.h"
+#include "millrace/storage/segment_age.h"
 #include "storage/compactor.h"
 
 namespace millrace::storage {
@@ -31,7 +32,7 @@ Result<CleaningPlan> plan_cleaning(Log& log, std::optional<Offset> checkpoint, W
     CleanerFacts facts;
     facts.log_start = s.log_start;
     facts.log_end = s.log_end;
-    facts.last_stable = s.stable_offset();
+    facts.last_stable = std::min(s.stable_offset(), s.held_from);
     facts.recovery_point = s.recovery_point;
     for (const auto& segment : s.segments) facts.segments.push_back(describe(*segment));
     const FirstDirty dirty = first_dirty_offset(s.log_start, s.log_end, checkpoint);
@@ -51,6 +52,13 @@ Result<CleaningPlan> plan_cleaning(Log& log, std::optional<Offset> checkpoint, W
         if (first && segment.size_bytes() > 0) {
             MILLRACE_TRY_ASSIGN(known.first_batch_timestamp, segment.first_batch_timestamp());
         }
+    }
+    // A new leader reads message ids from these segments. Followers spare them too, for they may lead next.
+    for (size_t i = begin; s.config->dedup_window_ms > 0 && i + 1 < s.segments.size(); ++i) {
+        MILLRACE_TRY_ASSIGN(const WallMs appended, last_append_time(*s.home.files, s.segments[i]->log_path(), now));
+        if (now.value - appended.value > s.config->dedup_window_ms) continue;
+        facts.last_stable = std::min(facts.last_stable, s.segments[i]->base());
+        break;
     }
     return decide_cleaning(facts, dirty, *s.config, now);
 }

@@ -28,6 +28,8 @@ inline constexpr std::string_view kLoweredPointFile = "recovery-point-lowered";
 /// as it loads the log, because of its end: it is there only while nobody else had the folder.
 inline constexpr std::string_view kGapsBelowFile = "gaps-below.deleted";
 inline constexpr std::string_view kNextGapsBelowFile = "gaps-below.next.deleted";
+/// Ours: a durable copy of the leader epochs below a tiered log's first segment (log_tier.cc).
+inline constexpr std::string_view kRemoteEpochsFile = "remote-epochs.deleted";
 inline constexpr std::string_view kTemporarySuffix = ".tmp";
 
 struct SegmentFileName {

@@ -109,7 +109,12 @@ Status Log::set_topic_id(Uuid topic_id) {
 
 void Log::set_config(std::shared_ptr<const LogConfig> config) {
     MILLRACE_ASSERT(config != nullptr, "a log has a configuration");
-    state_->config = std::move(config);
+    State& s = *state_;
+    const bool switches = config->tiered != s.config->tiered;
+    s.config = std::move(config);
+    if (!switches || s.failed) return;
+    // A failure is final, and the next call reports it.
+    if (Status status = s.raise_log_start(s.local_start); !status.ok()) static_cast<void>(s.fail(std::move(status)));
 }
 const LogConfig& Log::config() const { return *state_->config; }
 
@@ -308,6 +313,8 @@ Result<ErrorCode> Log::advance_start(Offset offset) {
     if (!status.ok()) return s.fail(std::move(status));
     return ErrorCode::None;
 }
+
+void Log::hold_from(std::optional<Offset> offset) { state_->held_from = offset.value_or(Offset(INT64_MAX)); }
 
 Result<size_t> Log::delete_old_segments(WallMs now, MissingBytes* missing, bool keep_active) {
     MILLRACE_TRY(state_->alive());

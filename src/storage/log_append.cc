@@ -311,6 +311,7 @@ Status Log::State::write_epochs() {
     epochs_dirty = true;
     directory_dirty = true;
     mark_dirty();
+    epochs_serial = dirty_serial;
     const std::string text = epochs.to_text();
     return replace_file(*home.files, home.directory, kLeaderEpochFile, ByteView(text),
                         Durability::Buffered);
@@ -351,6 +352,7 @@ Status Log::State::roll_to(Offset base, WallMs now) {
     producers_end = base;
     MILLRACE_TRY(take_snapshot());
     flush_in_background();
+    note_tier_change();
     return {};
 }
 

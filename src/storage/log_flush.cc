@@ -4,6 +4,7 @@
 // synced: data and indexes of sealed segments, data of the active one, producer snapshots, leader
 // epochs, partition.metadata, and the folders that name them.
 #include <memory>
+#include <utility>
 
 #include "storage/file_names.h"
 #include "storage/log_state.h"
@@ -83,6 +84,8 @@ Status Log::State::flushed(const FlushWork& work) {
             segments[index]->note_synced();
         }
     }
+    synced_serial = std::max(synced_serial, work.dirty_serial);
+    if (std::exchange(flush_awaited, false)) note_tier_change();
     if (work.dirty_serial == dirty_serial) {
         epochs_dirty = metadata_dirty = directory_dirty = folder_new = false;
         snapshots_dirty.clear();

@@ -22,7 +22,8 @@ bool is_left_over(std::string_view name) {
     if (!name.ends_with(kTemporarySuffix)) return false;
     name.remove_suffix(kTemporarySuffix.size());
     return name == kLeaderEpochFile || name == kPartitionMetadataFile ||
-           name == kLoweredPointFile || name == kGapsBelowFile;
+           name == kLoweredPointFile || name == kGapsBelowFile || name == kRemoteEpochsFile ||
+           parse_segment_file_name(name).has_value();
 }
 
 class LogLoader {
@@ -37,8 +38,7 @@ class LogLoader {
     Result<std::unique_ptr<Log>> run() {
         Log::State& s = *state_;
         MILLRACE_TRY(read_metadata());
-        // A load would raise its start to the first local segment and drop the epochs of the remote ones.
-        if (s.config->tiered) return Status(Errc::Unsupported, input_.directory + ": the topic uses tiered storage");
+        if (s.config->withheld) return Status(Errc::Unsupported, input_.directory + ": the topic uses tiered storage");
         MILLRACE_TRY(settle_stages());
         MILLRACE_TRY(open_segments());
         MILLRACE_TRY(load_epochs());
@@ -52,7 +52,7 @@ class LogLoader {
         MILLRACE_TRY(settle_gaps());
         MILLRACE_TRY(load_producers());
         MILLRACE_TRY(read_times());
-        s.update_high_watermark(std::max(input_.high_watermark, s.log_start));
+        s.update_high_watermark(std::max(input_.high_watermark, s.local_start));
         s.last_flush = input_.now;
         for (size_t i = 0; i + 1 < s.segments.size(); ++i) {
             s.segments[i]->synced = s.segments[i + 1]->base() <= s.recovery_point;
@@ -100,6 +100,7 @@ class LogLoader {
     Status read_metadata();
     Status open_segments();
     Status load_epochs();
+    Result<bool> load_remote_epochs();
     static Result<std::optional<EpochEntry>> first_epoch(Segment& segment);
     Status read_epochs_below(Offset end);
     Result<bool> restore_early_epochs();
@@ -268,7 +269,6 @@ Status LogLoader::load_epochs() {
     // A log without batches has no epochs to lose, and may have no file or an empty one.
     const bool empty = std::all_of(state_->segments.begin(), state_->segments.end(),
                                    [](const auto& segment) { return segment->size_bytes() == 0; });
-    if (empty && (!text || text->empty())) return {};
     if (text && !text->empty()) {
         Result<LeaderEpochs> epochs = LeaderEpochs::from_text(*text);
         if (epochs.ok()) {
@@ -276,10 +276,27 @@ Status LogLoader::load_epochs() {
             return {};
         }
     }
+    MILLRACE_TRY_ASSIGN(const bool has_remote, load_remote_epochs());
+    if (empty && !has_remote && (!text || text->empty())) return {};
+    // No crash took the file. Going on would raise the log start, and the remote segments would expire.
+    if (input_.config->tiered && input_.clean && !has_remote && input_.log_start < state_->log_start) {
+        return corrupt(*state_->segments.front(), 0, "the leader epochs of the remote segments before it are lost");
+    }
     log_warn(kChannel, "{}: leader-epoch-checkpoint is {}; rebuilding it from the log",
              input_.directory, text ? "unreadable" : "missing");
     MILLRACE_TRY(read_epochs_below(Offset(std::numeric_limits<int64_t>::max())));
     return state_->write_epochs();
+}
+
+/// The epochs below a tiered log's first segment. False: there are none.
+Result<bool> LogLoader::load_remote_epochs() {
+    if (!input_.config->tiered) return false;
+    MILLRACE_TRY_ASSIGN(const auto text, read_small_file(files_, join_path(input_.directory, kRemoteEpochsFile)));
+    Result<LeaderEpochs> epochs = LeaderEpochs::from_text(text.value_or(""));
+    if (!epochs.ok()) return false;
+    state_->epochs = std::move(epochs).value();
+    state_->epochs.truncate_from_end(state_->segments.front()->base());
+    return state_->epochs.latest().has_value();
 }
 
 /// The epoch and offset of a segment's first batch; nothing where there is none.
@@ -519,7 +536,10 @@ Status LogLoader::cut_tail(size_t index, const SegmentRecovery::Outcome& found) 
 
 Status LogLoader::settle_start() {
     Log::State& s = *state_;
-    s.log_start = std::max(s.segments.front()->base(), input_.log_start);
+    Offset first = s.segments.front()->base();
+    // The epochs follow a tiered log's start at once, its checkpoint later.
+    if (const auto oldest = s.epochs.earliest(); oldest && s.config->tiered) first = std::min(first, oldest->start_offset);
+    s.log_start = std::max(first, input_.log_start);
     if (s.log_end < s.log_start) {
         log_warn(kChannel,
                  "{}: log end offset {} is below log start offset {}; starting with an empty log", input_.directory,
@@ -530,6 +550,7 @@ Status LogLoader::settle_start() {
     size_t below = 0;
     while (below + 1 < s.segments.size() && s.segments[below + 1]->base() <= s.log_start) ++below;
     if (below > 0) MILLRACE_TRY(s.delete_segments(0, below));
+    s.note_starts();
     const bool from_end = s.epochs.truncate_from_end(s.log_end);
     MILLRACE_TRY_ASSIGN(const bool restored, restore_early_epochs());
     const bool from_start = s.epochs.truncate_from_start(s.log_start);

@@ -52,7 +52,7 @@ Result<ReadOutcome> Log::State::read(const ReadInput& input) {
 
 Status Log::State::read_into(ReadOutcome& outcome, const ReadInput& input) {
     const Offset start = input.start_offset;
-    if (start < log_start || start > log_end) {
+    if (start < local_start || start > log_end) {
         outcome.error = ErrorCode::OffsetOutOfRange;
         return {};
     }

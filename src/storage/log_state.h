@@ -56,10 +56,12 @@ struct Log::State {
 
     std::vector<std::unique_ptr<Segment>> segments;  // by base; the last is the active one
     Offset log_start{0};
+    Offset local_start{0};  // above log_start only in a tiered log; see note_starts
     Offset log_end{0};
     Offset batches_end{0};  // of the last batch; below log_end after a truncation into a gap
     Offset recovery_point{0};
     Offset high_watermark{0};
+    Offset held_from{INT64_MAX};
     LeaderEpochs epochs;
 
     std::unique_ptr<ProducerState> producers;  // null until a producer id is seen
@@ -89,6 +91,11 @@ struct Log::State {
     bool folder_new = false;       // the folder's own name is not synced
     std::vector<Offset> snapshots_dirty;
     uint32_t dirty_serial = 0;
+    uint32_t epochs_serial = 0;    // dirty_serial when their file was last written
+    uint32_t synced_serial = 0;    // and when the last completed flush began
+    bool flush_awaited = false;    // by local retention
+    Offset epochs_kept_below{0};   // kRemoteEpochsFile has every epoch that starts below it
+    MoveFunction<void()> tier_listener;
     uint32_t generation = 0;       // rises with every truncation: flushes under way then say nothing
     WallMs last_flush;
     /// The recovery point that the directory's checkpoint may still name after a truncation below
@@ -171,13 +178,21 @@ struct Log::State {
     /// Before bytes below the recovery point go: makes the lower point durable.
     Status lower_recovery_point(Offset offset);
     Status forget_lowered_point();
-    Status delete_segments(size_t from, size_t count);
+    Status delete_segments(size_t from, size_t count, bool at_once = false);
     Status remove_snapshots_if(MoveFunction<bool(Offset)> condition);
     enum class LaterSnapshots { Keep, Remove };
     /// State as of `end`, from the newest snapshot not behind it and the batches since.
     Status rebuild_producers(Offset end, WallMs now, LaterSnapshots later);
     Result<size_t> apply_retention(WallMs now, MissingBytes* missing, bool keep_active);
     Status raise_log_start(Offset offset);
+
+    // log_tier.cc
+    /// After every change of the log start, the first segment or LogConfig::tiered.
+    void note_starts();
+    void note_tier_change() {
+        if (tier_listener) tier_listener();
+    }
+    Status forget_remote_epochs();
 
     // log_gaps.cc
     Status read_gaps_below();

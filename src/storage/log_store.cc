@@ -235,14 +235,14 @@ Result<Log*> LogStore::adopt_future(std::unique_ptr<LogLoadJob> job) {
 }
 
 Log* LogStore::adopt_damaged(std::unique_ptr<LogLoadJob> job) {
-    MILLRACE_ASSERT(!job->status().ok(), "what is damaged or tiered did not load");
+    MILLRACE_ASSERT(!job->status().ok(), "what is damaged or withheld did not load");
     const LogLoadJob::Input& input = job->input();
     auto state = std::make_unique<Log::State>(input.partition, input.directory, inner_->env.files,
                                               inner_->cache, input.config, input.seed);
     state->failed = state->damaged = true;
     state->topic_id = job->report().topic_id;
     state->segments.push_back(std::make_unique<Segment>(state->home, Offset(0), input.now, 0));
-    state->log_start = input.log_start;
+    state->log_start = state->local_start = input.log_start;
     state->recovery_point = input.recovery_point;
     state->high_watermark = input.high_watermark;
     state->log_end = std::max({input.log_start, input.recovery_point, input.high_watermark});

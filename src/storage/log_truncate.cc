@@ -26,7 +26,8 @@ Result<bool> Log::State::truncate(Offset offset, WallMs now) {
     log_info(kChannel, "{}: truncating from {} to {}", partition.to_string(), log_end.value,
              offset.value);
     if (offset < segments.front()->base()) {
-        MILLRACE_TRY(truncate_fully(offset, now));
+        // Starting at `offset` would drop the remote records before it, and their producers.
+        MILLRACE_TRY(truncate_fully(config->tiered ? std::min(offset, log_start) : offset, now));
         return true;
     }
     const size_t index = segment_index(offset);
@@ -44,6 +45,7 @@ Result<bool> Log::State::truncate(Offset offset, WallMs now) {
     active().synced = false;
     log_end = end;
     log_start = std::min(log_start, log_end);
+    note_starts();
     recovery_point = std::min(recovery_point, log_end);
     update_high_watermark(std::min(high_watermark, log_end));
     if (epochs.truncate_from_end(log_end)) MILLRACE_TRY(write_epochs());
@@ -61,12 +63,15 @@ Status Log::State::truncate_fully(Offset offset, WallMs now) {
     MILLRACE_TRY(lower_gaps_below(Offset(0)));
     note_truncation(offset);
     MILLRACE_TRY(delete_segments(0, segments.size()));
+    // First, or after a crash the old epochs would claim remote records up to the new segment.
+    if (config->tiered) MILLRACE_TRY(forget_remote_epochs());
     MILLRACE_TRY(add_segment(offset, now));
     MILLRACE_TRY(remove_snapshots_if([](Offset) { return true; }));
     producers.reset();
     producers_end = offset;
     last_snapshot = kNoOffset;
     log_start = offset;
+    note_starts();
     log_end = offset;
     batches_end = offset;
     gaps_unknown_below = Offset(0);
@@ -81,6 +86,9 @@ void Log::State::note_truncation(Offset end) {
     ++generation;
     forget_positions();
     lowest_truncation = std::min(lowest_truncation.value_or(end), end);
+    epochs_kept_below = Offset(0);
+    flush_awaited = false;
+    note_tier_change();
 }
 
 Status Log::State::lower_recovery_point(Offset offset) {
@@ -99,7 +107,7 @@ Status Log::State::forget_lowered_point() {
     return removed.errc() == Errc::NotFound ? Status{} : removed;
 }
 
-Status Log::State::delete_segments(size_t from, size_t count) {
+Status Log::State::delete_segments(size_t from, size_t count, bool at_once) {
     // From the outer end inwards, so that a crash half-way leaves no hole in the middle.
     std::vector<std::string> paths;
     for (size_t n = 0; n < count; ++n) {
@@ -110,7 +118,7 @@ Status Log::State::delete_segments(size_t from, size_t count) {
     const auto first = segments.begin() + static_cast<std::ptrdiff_t>(from);
     segments.erase(first, first + static_cast<std::ptrdiff_t>(count));
     if (keeper != nullptr) {
-        keeper->remove_later(std::move(paths), config->file_delete_delay_ms);
+        keeper->remove_later(std::move(paths), at_once ? 0 : config->file_delete_delay_ms);
         return {};
     }
     for (const std::string& path : paths) MILLRACE_TRY(home.files->remove(path));
@@ -206,6 +214,7 @@ Status Log::State::rebuild_producers(Offset end, WallMs now, LaterSnapshots late
 Status Log::State::raise_log_start(Offset offset) {
     MILLRACE_ASSERT(offset >= log_start, "the log start moves forward");
     log_start = offset;
+    note_starts();
     if (high_watermark < log_start) update_high_watermark(log_start);
     if (producers) producers->on_log_start(offset);
     if (epochs.truncate_from_start(offset)) return write_epochs();
@@ -219,6 +228,8 @@ Status Log::State::delete_oldest_segments(size_t count, WallMs now) {
     log_info(kChannel,
              "{}: deleting {} segments; log start offset is {}", partition.to_string(), count, first_kept.value);
     forget_positions();
+    // First, or after a crash the old epochs would claim that the store has these records.
+    if (config->tiered && first_kept > log_start) MILLRACE_TRY(raise_log_start(first_kept));
     MILLRACE_TRY(delete_segments(0, count));
     // Snapshots live as long as the segment that starts with them.
     MILLRACE_TRY(remove_snapshots_if([&](Offset at) { return at < first_kept; }));
@@ -230,6 +241,8 @@ Result<size_t> Log::State::apply_retention(WallMs now, MissingBytes* missing, bo
     int64_t excess = 0;
     for (int pass = 1; pass <= (config->cleanup_delete ? 3 : 1); ++pass) {
         if (pass == 2) {
+            // Remote segments are older, and the leader expires them first.
+            if (local_start > log_start && !config->remote_copy_disabled) break;
             for (const auto& segment : segments) {
                 excess += static_cast<int64_t>(segment->size_bytes());
             }
@@ -244,6 +257,7 @@ Result<size_t> Log::State::apply_retention(WallMs now, MissingBytes* missing, bo
             facts.end_offset = facts.has_next ? segments[chosen + 1]->base() : log_end;
             facts.size_bytes = segment.size_bytes();
             if (!may_delete(facts, std::min(high_watermark, written_end()))) break;
+            if (pass > 1 && facts.end_offset > held_from) break;
             bool goes = false;
             if (pass == 1) goes = below_log_start(facts, log_start);
             if (pass == 2) goes = exceeds_size(facts, config->retention_bytes, excess);

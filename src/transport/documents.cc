@@ -1,63 +1,33 @@
 // src/transport/documents.cc: one GET or POST by libcurl, which is loaded when it is first needed.
 #include "millrace/transport/documents.h"
 
-#include <curl/curl.h>
-#include <dlfcn.h>
 #include <openssl/pem.h>
 
 #include <memory>
-#include <mutex>
 
+#include "millrace/security/base64.h"
 #include "millrace/security/issuer_keys.h"
+#include "transport/curl_library.h"
 #include "transport/key_store.h"
-#include "transport/library_function.h"
 
 namespace millrace::transport {
 namespace {
 
-constexpr const char* kLibrary = "libcurl.so.4";
 constexpr long kOk = 200;
 constexpr long kCreated = 201;
 
-struct Curl {
-    decltype(&curl_global_init) global_init = nullptr;
-    decltype(&curl_easy_init) init = nullptr;
-    decltype(&curl_easy_cleanup) cleanup = nullptr;
-    decltype(&curl_easy_setopt) set = nullptr;
-    decltype(&curl_easy_perform) perform = nullptr;
-    decltype(&curl_easy_getinfo) info = nullptr;
-    decltype(&curl_easy_strerror) error_text = nullptr;
-    decltype(&curl_slist_append) append = nullptr;
-    decltype(&curl_slist_free_all) free_list = nullptr;
-    bool loaded = false;
+struct Answer {
+    size_t bytes_max = 0;
+    long code = 0;
+    std::string body{};
 };
 
-/// Never unloaded: it has threads and handlers of its own.
-const Curl& curl() {
-    static Curl library;
-    static std::once_flag once;
-    std::call_once(once, [] {
-        void* handle = ::dlopen(kLibrary, RTLD_NOW | RTLD_LOCAL);
-        library.loaded = handle != nullptr && find_function(handle, "curl_global_init", library.global_init) &&
-                         find_function(handle, "curl_easy_init", library.init) &&
-                         find_function(handle, "curl_easy_cleanup", library.cleanup) &&
-                         find_function(handle, "curl_easy_setopt", library.set) &&
-                         find_function(handle, "curl_easy_perform", library.perform) &&
-                         find_function(handle, "curl_easy_getinfo", library.info) &&
-                         find_function(handle, "curl_easy_strerror", library.error_text) &&
-                         find_function(handle, "curl_slist_append", library.append) &&
-                         find_function(handle, "curl_slist_free_all", library.free_list) &&
-                         library.global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK;
-    });
-    return library;
-}
-
 /// libcurl's callback; a number other than `size * count` ends the transfer.
-size_t take(char* data, size_t size, size_t count, void* text) {
-    std::string& document = *static_cast<std::string*>(text);
+size_t take(char* data, size_t size, size_t count, void* into) {
+    Answer& answer = *static_cast<Answer*>(into);
     const size_t bytes = size * count;
-    if (document.size() + bytes > security::kDocumentBytesMax) return 0;
-    document.append(data, bytes);
+    if (answer.body.size() + bytes > answer.bytes_max) return 0;
+    answer.body.append(data, bytes);
     return bytes;
 }
 
@@ -82,17 +52,13 @@ Result<std::string> authorities_in_pem(const security::IssuerTrust& trust) {
     return std::string(data, static_cast<size_t>(size));
 }
 
-struct Answer {
-    long code = 0;
-    std::string body;
-};
-
-/// A GET, or a POST where there is a form.
+/// A GET, or a POST where there is a form, unless `method` names another.
 Result<Answer> ask(const std::string& url, const security::IssuerTrust& trust, const security::TokenRequest* form,
-                   DocumentTimes times) {
+                   DocumentTimes times, const char* method = nullptr,
+                   size_t bytes_max = security::kDocumentBytesMax) {
     const Curl& library = curl();
     if (!library.loaded) {
-        return Status(Errc::Unsupported, std::string(kLibrary) + " is missing; install libcurl4");
+        return Status(Errc::Unsupported, std::string(kCurlLibrary) + " is missing; install libcurl4");
     }
     const std::unique_ptr<CURL, void (*)(CURL*)> request(library.init(), library.cleanup);
     if (!request) return Status(Errc::IoError, "cannot initialize libcurl");
@@ -101,7 +67,7 @@ Result<Answer> ask(const std::string& url, const security::IssuerTrust& trust, c
         MILLRACE_TRY_ASSIGN(authorities, authorities_in_pem(trust));
     }
     curl_blob blob{authorities.data(), authorities.size(), CURL_BLOB_COPY};
-    Answer answer;
+    Answer answer{bytes_max};
     const auto set = [&](CURLoption option, auto value) {
         return library.set(request.get(), option, value) == CURLE_OK;
     };
@@ -110,18 +76,20 @@ Result<Answer> ask(const std::string& url, const security::IssuerTrust& trust, c
         for (const std::string& line : form->headers) lines = library.append(lines, line.c_str());
     }
     const std::unique_ptr<curl_slist, void (*)(curl_slist*)> headers(lines, library.free_list);
-    const bool has_form = form == nullptr ||
+    const bool is_get = method != nullptr && std::string_view(method) == "GET";
+    const bool has_form = form == nullptr || (is_get && set(CURLOPT_HTTPHEADER, headers.get())) ||
                           (set(CURLOPT_POSTFIELDSIZE, static_cast<long>(form->body.size())) &&
                            set(CURLOPT_POSTFIELDS, form->body.c_str()) && set(CURLOPT_HTTPHEADER, headers.get()));
     // Who asks has checked whether this address may be in the clear.
     const char* const protocol = url.starts_with("http://") ? "http" : "https";
     const bool ready =
         has_form && set(CURLOPT_URL, url.c_str()) && set(CURLOPT_PROTOCOLS_STR, protocol) &&
+        set(CURLOPT_CUSTOMREQUEST, method) &&
         set(CURLOPT_FOLLOWLOCATION, 0L) && set(CURLOPT_NOPROXY, "*") && set(CURLOPT_NOSIGNAL, 1L) &&
         set(CURLOPT_SSL_VERIFYPEER, 1L) && set(CURLOPT_SSL_VERIFYHOST, 2L) &&
         set(CURLOPT_CONNECTTIMEOUT_MS, static_cast<long>(times.connect.millis())) &&
         set(CURLOPT_TIMEOUT_MS, static_cast<long>(times.all.millis())) &&
-        set(CURLOPT_WRITEFUNCTION, &take) && set(CURLOPT_WRITEDATA, static_cast<void*>(&answer.body)) &&
+        set(CURLOPT_WRITEFUNCTION, &take) && set(CURLOPT_WRITEDATA, static_cast<void*>(&answer)) &&
         (authorities.empty() || set(CURLOPT_CAINFO_BLOB, &blob));
     if (!authorities.empty()) {
         // The store alone counts: libcurl would add its built-in file and directory. A TLS backend that has
@@ -152,6 +120,18 @@ Result<std::string> post_token_request(const std::string& url, const security::I
     const std::string why = security::problem_in_answer(answer.body);
     return Status(Errc::Permission, "the issuer returned "
                                     "HTTP status " + std::to_string(answer.code) + (why.empty() ? "" : ", " + why));
+}
+
+Result<RestResponse> call_rest_api(const RestRequest& request, DocumentTimes times) {
+    security::TokenRequest form;
+    form.body = request.body;
+    if (!request.user_info.empty()) {
+        form.headers.push_back("Authorization: Basic " + security::encode_base64(ByteView(request.user_info)));
+    }
+    if (!request.body.empty()) form.headers.push_back("Content-Type: " + request.content_type);
+    MILLRACE_TRY_ASSIGN(Answer answer,
+                        ask(request.url, {}, &form, times, request.method.c_str(), kRestResponseBytesMax));
+    return RestResponse{static_cast<int>(answer.code), std::move(answer.body)};
 }
 
 }  // namespace millrace::transport

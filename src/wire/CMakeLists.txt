@@ -34,7 +34,7 @@ add_custom_command(
 add_custom_target(millrace_wire_messages DEPENDS ${codecs})  # without libraries to wait for (millrace_unity)
 
 millrace_floor(wire
-    SOURCES api_key.cc gen_support.cc headers.cc reader.cc service_call.cc writer.cc ${codecs}
+    SOURCES api_key.cc gen_support.cc headers.cc reader.cc captured_offset.cc service_call.cc writer.cc ${codecs}
     DEPS base)
 target_include_directories(millrace_wire PUBLIC "${MILLRACE_GEN_DIR}")
 add_dependencies(millrace_wire millrace_wire_messages)

@@ -3,6 +3,20 @@ if(MILLRACE_FUZZ)
     return()
 endif()
 
+# The simulation of tables needs no node, so millrace_table_test runs it too.
+add_library(millrace_table_sim STATIC tables/model.cc tables/run.cc tables/stage.cc tables/witness.cc)
+millrace_unity(millrace_table_sim)
+target_compile_options(millrace_table_sim PRIVATE -Og)
+target_link_libraries(millrace_table_sim PUBLIC millrace_table millrace_test_support)
+target_link_libraries(millrace_table_test PRIVATE millrace_table_sim)
+
+# The runs of --tiered. They use the world, the cluster and the clients of millrace_sim.
+add_library(millrace_tiered_sim STATIC tiered/history.cc tiered/operator.cc tiered/reader.cc tiered/restore.cc
+            tiered/run.cc tiered/store.cc tiered/watch.cc tiered/watch_store.cc tiered/writer.cc tiered/zoo.cc)
+millrace_unity(millrace_tiered_sim)
+target_compile_options(millrace_tiered_sim PRIVATE -Og)
+target_link_libraries(millrace_tiered_sim PUBLIC millrace_api millrace_node millrace_tiering millrace_test_support)
+
 add_executable(millrace_sim main.cc run.cc world.cc process.cc connection.cc connection_move.cc network.cc peer_links.cc client.cc model.cc
                producer.cc consumer.cc crowd.cc nemesis.cc rot.cc admin.cc verifier.cc txn_model.cc
                group_model.cc group_member.cc classic_member.cc consumer_member.cc group_worker.cc
@@ -15,7 +29,7 @@ add_executable(millrace_sim main.cc run.cc world.cc process.cc connection.cc con
                upgrade.cc compacted_log.cc cluster_watch.cc cluster_watch_compacted.cc
                cluster_nemesis.cc cluster_faults.cc cluster_run.cc zoo.cc
                zoo_doors.cc zoo_plans.cc coverage.cc plan_client.cc plan_watch.cc domains.cc
-               balancer_watch.cc balancer_episodes.cc balancer_run.cc balancer_steady.cc
+               dedup_load.cc balancer_watch.cc balancer_episodes.cc balancer_run.cc balancer_steady.cc
                steady_load.cc)
 set_source_files_properties(main.cc PROPERTIES COMPILE_DEFINITIONS
                             MILLRACE_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
@@ -23,7 +37,7 @@ millrace_unity(millrace_sim main.cc)
 # net's connections and links run unchanged, on the event loop of stand_in/.
 target_include_directories(millrace_sim PRIVATE stand_in "${CMAKE_SOURCE_DIR}/tests" "${CMAKE_SOURCE_DIR}/src")
 find_package(nlohmann_json REQUIRED)
-target_link_libraries(millrace_sim PRIVATE millrace_api millrace_node millrace_services millrace_plans millrace_broker
+target_link_libraries(millrace_sim PRIVATE millrace_table_sim millrace_tiered_sim millrace_api millrace_node millrace_services millrace_plans millrace_broker
                       millrace_record millrace_wire millrace_test_support nlohmann_json::nlohmann_json)
 
 # Labelled so that `ctest -L sim` runs them and the quick run leaves them out.
@@ -35,20 +49,29 @@ add_test(NAME sim_cluster COMMAND millrace_sim --nodes 3 --shards any --seeds 1 
 add_test(NAME sim_cluster_of_five COMMAND millrace_sim --nodes 5 --seeds 1 4 --quiet)
 add_test(NAME sim_cluster_determinism
          COMMAND millrace_sim --nodes 3 --shards any --seeds 31 2 --quiet --check-determinism)
+add_test(NAME sim_dedup COMMAND millrace_sim --dedup --shards any --seeds 1 6 --quiet)
 add_test(NAME sim_plans COMMAND millrace_sim --nodes 4 --shards any --seeds 1 8 --quiet)
 add_test(NAME sim_balancer COMMAND millrace_sim --balancer --seeds 1 48 --quiet)
 add_test(NAME sim_balancer_determinism
          COMMAND millrace_sim --balancer --shards any --seeds 49 4 --quiet --check-determinism)
+# unit_table runs the seeds before these, and all planted faults of tables.
+add_test(NAME sim_tables COMMAND millrace_sim --tables --seeds 21 20 --quiet --check-determinism)
+add_test(NAME sim_tiered COMMAND millrace_sim --tiered --shards any --seeds 1 48 --quiet)
+add_test(NAME sim_tiered_determinism
+         COMMAND millrace_sim --tiered --shards any --seeds 49 4 --quiet --check-determinism)
 add_test(NAME sim_crash_steps COMMAND millrace_sim --crash-steps --stride 89)
 # Of the planted faults those that a few seeds find, by checks of different kinds.
 add_test(NAME sim_zoo COMMAND millrace_sim --zoo acks-one votes-for-all isr-early copy-epoch
                               marker-flipped sync-of-logs acked-unwritten
                               rights-for-all mutations-loose old-certificates one-name unsealed
+                              window-not-rebuilt ids-collide
                               plan-unsubmitted done-early throttle-left domains-unseen isr-shrunk
                               mode-ignored delay-ignored undo-forgotten never-even busy-fenced
-                              hang-unnoticed)
+                              hang-unnoticed offsets-unseen
+                              deleted-early put-lost local-for-all aborts-unlisted snapshot-unread
+                              remove-forgotten listing-short)
 set_tests_properties(sim_seeds sim_cluster sim_secure sim_cluster_of_five sim_zoo
-                     sim_plans sim_balancer sim_balancer_determinism
+                     sim_dedup sim_tables sim_tiered sim_tiered_determinism sim_plans sim_balancer sim_balancer_determinism
                      sim_cluster_determinism sim_smoke sim_determinism sim_crash_steps PROPERTIES
                      LABELS "sim" TIMEOUT 600)
 if(MILLRACE_SANITIZE)  # instrumented runs take several times as long

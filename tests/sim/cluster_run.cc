@@ -7,6 +7,7 @@
 #include "sim/admin.h"
 #include "sim/cluster_nemesis.h"
 #include "sim/crowd.h"
+#include "sim/dedup_load.h"
 #include "sim/deletions.h"
 #include "sim/gone_check.h"
 #include "sim/group_load.h"
@@ -37,6 +38,7 @@ struct ClusterExtras {
     int16_t oldest = 0;      // if not 0: from this metadata.version, older than other runs have
     bool compacted = false;  // some topics of the producers are
     bool last_stand = false;  // whatever the seed draws: the planted fault needs it
+    bool dedup = false;       // never drawn
     Moves::Options moves;
 
     static ClusterExtras draw(uint64_t seed, ClusterOptions& options, bool groups) {
@@ -69,6 +71,7 @@ struct ClusterExtras {
     std::string text() const {
         std::string text;
         if (compacted) text += ",compacted";
+        if (dedup) text += ",dedup";
         if (upgrade) text += ",upgrade";
         if (oldest > 0) text += "-from-" + std::to_string(oldest);
         if (moves.directories) text += ",dirmoves";
@@ -213,12 +216,13 @@ class ClusterRun {
                         std::to_string(nodes);
     }
 
-    RunReport run() {
+    RunReport run(const ClusterOptions& options) {
         nemesis_.start_all();
         cluster_.begin_discovery();
         const size_t topics = 1 + world_.rng().below(3);
         for (size_t i = 0; i < topics; ++i) admin_.create_topic(world_.rng().chance(1, 4));
         if (mover_) mover_->create_topic();
+        if (extras_.dedup) dedup_ = std::make_unique<DedupLoad>(world_, cluster_, options);
         expect_stale_answers(true);
         make_actors();
         load_.begin();
@@ -242,6 +246,7 @@ class ClusterRun {
         if (secure_) secure_->end();
         if (upgrade_) upgrade_->finish();
         crowd_.drain(load_);
+        if (dedup_) dedup_->drain();
         if (mover_) mover_->finish();
         rest();
         if (secure_) secure_->finish();
@@ -321,6 +326,7 @@ class ClusterRun {
     void verify(const std::string& when) {
         Verifier(world_, cluster_, model_, when).verify();
         load_.verify(when);
+        if (dedup_) dedup_->verify(when);
     }
 
     RunReport report() {
@@ -336,6 +342,7 @@ class ClusterRun {
         report.quorum_elections = watch_.quorum_elections();
         report.voter_changes = watch_.voter_changes();
         if (mover_) report.coverage = mover_->coverage();
+        if (dedup_) report.coverage.add(dedup_->coverage());
         return report;
     }
 
@@ -360,13 +367,14 @@ class ClusterRun {
     ClusterExtras extras_;
     std::unique_ptr<Upgrade> upgrade_;
     std::unique_ptr<SecureLoad> secure_;
+    std::unique_ptr<DedupLoad> dedup_;
     bool dynamic_;
 };
 
 }  // namespace
 
 RunReport run_cluster_seed(uint64_t seed, int nodes, bool trace, const std::string& commit,
-                           Groups wanted, int shards, const PlantedFault* fault, bool secure) {
+                           Groups wanted, int shards, const PlantedFault* fault, bool secure, bool dedup) {
     Rng rng(seed + 0x73657474696e6773ULL);
     GroupOptions groups = GroupOptions::draw(seed);
     if (wanted != Groups::Drawn) groups.on = wanted == Groups::On;
@@ -390,6 +398,7 @@ RunReport run_cluster_seed(uint64_t seed, int nodes, bool trace, const std::stri
     draw_roles(seed, options);
     ClusterExtras extras = ClusterExtras::draw(seed, options, groups.on);
     extras.last_stand = fault != nullptr && fault->last_stand;
+    extras.dedup = dedup || (fault != nullptr && fault->dedup);
     if (secure || (fault != nullptr && fault->secure)) {
         Rng doors(seed ^ kDoorsSeed);
         options.tls = Certificates::Options{doors.chance(4, 5) || fault != nullptr, doors.chance(2, 3)};
@@ -398,7 +407,7 @@ RunReport run_cluster_seed(uint64_t seed, int nodes, bool trace, const std::stri
     ClusterRun run(seed, nodes, groups, options, extras);
     if (fault != nullptr) run.plant(*fault);
     run.entitle(seed, nodes, trace, commit, options.shards);
-    return run.run();
+    return run.run(options);
 }
 
 }  // namespace millrace::sim

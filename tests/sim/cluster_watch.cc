@@ -284,7 +284,7 @@ void ClusterWatch::check_committed(int number, broker::Partition& partition, See
         return check_compacted(number, partition, seen, end);
     }
     support::SimDisk& disk = cluster_.node(number).disk();
-    const int64_t start = partition.log().log_start_offset().value;
+    const int64_t start = partition.log().local_start_offset().value;
     if (seen.next < start && !find_segment(number, partition, seen, start)) return;
     auto& committed = committed_[{partition.topic_id(), partition.name().partition.value}];
     const bool excused = excused_topics.contains(partition.name().topic);

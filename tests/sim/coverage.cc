@@ -9,7 +9,7 @@ namespace {
 
 struct CoveredRow {
     const char* name;
-    uint64_t seeds;  // of --balancer, from which the count must not be 0
+    uint64_t seeds;  // of --balancer or --tiered, from which the count must not be 0
 };
 constexpr uint64_t kNeverRequired = ~uint64_t{0};
 constexpr uint64_t kFewSeeds = 48;
@@ -45,6 +45,33 @@ constexpr CoveredRow kCoveredRows[] = {
     {"fault-in-plan", kManySeeds},
     {"hang", kManySeeds},
     {"busy", kManySeeds},
+    {"duplicates-dropped", kNeverRequired},
+    {"ids-forgotten", kNeverRequired},
+    {"segments-uploaded", kFewSeeds},
+    {"segments-deleted", kFewSeeds},
+    {"uploads-abandoned", kFewSeeds},
+    {"segments-overlapping", kFewSeeds},
+    {"remote-reads", kFewSeeds},
+    {"remote-aborts", kFewSeeds},
+    {"remote-lookups", kFewSeeds},
+    {"replicas-begun", kFewSeeds},
+    {"batches-resent", kFewSeeds},
+    {"dead-branches", kManySeeds},
+    {"kills-at-requests", kManySeeds},
+    {"store-outages", kManySeeds},
+    {"gets-damaged", kManySeeds},
+    {"objects-vanished", kManySeeds},
+    {"late-writes", kManySeeds},
+    {"late-objects-left", kNeverRequired},
+    {"records-doubled", kManySeeds},
+    {"metadata-outages", kManySeeds},
+    {"leaders-paused", kManySeeds},
+    {"topics-swept", kManySeeds},
+    {"switched-off", kManySeeds},
+    {"records-deleted", kManySeeds},
+    {"full-while-away", kManySeeds},
+    {"buffers-full", kManySeeds},
+    {"restores", kManySeeds},
 };
 static_assert(std::size(kCoveredRows) == static_cast<size_t>(Covered::Count));
 
@@ -65,9 +92,10 @@ std::string Coverage::text() const {
     return all;
 }
 
-std::string Coverage::missing(uint64_t seeds) const {
+std::string Coverage::missing(uint64_t seeds, bool tiered) const {
     std::string all;
     for (size_t i = 0; i < counts_.size(); ++i) {
+        if (tiered != (i >= static_cast<size_t>(Covered::SegmentUploaded))) continue;
         if (counts_[i] > 0 || seeds < kCoveredRows[i].seeds) continue;
         all.append(all.empty() ? "" : ", ").append(kCoveredRows[i].name);
     }

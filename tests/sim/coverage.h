@@ -1,4 +1,4 @@
-// tests/sim/coverage.h: what the runs of plans and of the balancer really exercised.
+// tests/sim/coverage.h: what the runs really exercised.
 //
 // A seed in which nothing moved satisfies most invariants, so the runs count what happened.
 #pragma once
@@ -46,6 +46,35 @@ enum class Covered : uint8_t {
     FaultInPlan,
     Hang,
     Busy,
+    // Records with message ids.
+    DuplicateDropped,
+    IdForgotten,  // stored again, after it had left the window
+    // Tiered storage.
+    SegmentUploaded,
+    SegmentDeleted,
+    UploadAbandoned,
+    SegmentsOverlap,
+    RemoteRead,
+    RemoteAbort,
+    RemoteLookup,
+    ReplicaBegun,
+    BatchResent,
+    DeadBranch,
+    KillAtRequest,
+    StoreOutage,
+    GetDamaged,
+    ObjectVanished,
+    LateWrite,
+    LateObject,
+    RecordDoubled,
+    MetadataOutage,
+    LeaderPaused,
+    TopicSwept,
+    SwitchedOff,
+    RecordsDeleted,
+    FullWhileAway,
+    BufferFull,
+    Restored,
     Count,
 };
 
@@ -57,8 +86,8 @@ class Coverage {
     void add(const Coverage& other);
     /// "plan-done=3 join=1"; empty if nothing was counted.
     std::string text() const;
-    /// What this many seeds of --balancer must have exercised and did not; empty if nothing.
-    std::string missing(uint64_t seeds) const;
+    /// What this many seeds of --balancer, or of --tiered, must have exercised and did not.
+    std::string missing(uint64_t seeds, bool tiered) const;
 
   private:
     std::array<uint64_t, static_cast<size_t>(Covered::Count)> counts_{};

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "sim/run.h"
+#include "sim/tables/run.h"
 #include "sim/world.h"
 
 namespace millrace::sim {
@@ -58,6 +59,9 @@ struct Options {
     int shards = 1;     // of each node
     bool secure = false;  // a cluster with TLS, rights and quotas
     bool balancer = false;  // a cluster with domains and the balancer
+    bool dedup = false;  // a cluster with a de-duplicated topic
+    bool tables = false;  // the writers of a table on a failing object store
+    bool tiered = false;  // a cluster with tiered topics
     bool here = false;  // no process of its own, for debuggers
 };
 
@@ -117,6 +121,26 @@ int in_child(uint64_t& result, Work work, rlim_t seconds_max = kSeedSecondsMax) 
     return WIFEXITED(status) ? WEXITSTATUS(status) : kExitCrash;
 }
 
+/// Ends the process if an invariant breaks.
+uint64_t run_table_seed(uint64_t seed, const Options& options, const std::string& commit) {
+    const tables::Report report = tables::run_seed(seed, tables::find_fault(options.plant), options.trace);
+    virtual_ms = static_cast<uint64_t>(report.virtual_ms);
+    if (!report.invariant.empty()) {
+        std::printf("FAIL seed=%llu commit=%s --tables %s %s\n", static_cast<unsigned long long>(seed),
+                    commit.c_str(), report.invariant.c_str(), report.failure.c_str());
+        std::fflush(stdout);
+        ::_exit(report.liveness ? kExitLiveness : kExitSafety);
+    }
+    if (options.quiet) return report.hash;
+    std::printf("seed=%llu ok hash=%016llx events=%llu", static_cast<unsigned long long>(seed),
+                static_cast<unsigned long long>(report.hash), static_cast<unsigned long long>(report.events));
+    for (const auto& [name, count] : report.exercised) {
+        std::printf(" %s=%lld", name.c_str(), static_cast<long long>(count));
+    }
+    std::printf(" virtual=%.1fs\n", static_cast<double>(report.virtual_ms) / 1000.0);
+    return report.hash;
+}
+
 int run_one(uint64_t seed, Groups groups, const Options& options, const std::string& commit) {
     uint64_t hash = 0;
     const PlantedFault* fault = find_fault(options.plant);
@@ -124,12 +148,14 @@ int run_one(uint64_t seed, Groups groups, const Options& options, const std::str
     if (options.steady_hours > 0) steady = seconds(options.steady_hours * 3600);
     const rlim_t seconds_max = kSeedSecondsMax * static_cast<rlim_t>(steady ? 3 + options.steady_hours : 1);
     const auto work = [&] {
+        if (options.tables) return run_table_seed(seed, options, commit);
         const RunReport report =
-            options.balancer || steady
+            options.tiered ? run_tiered_seed(seed, options.trace, commit, options.shards, fault)
+            : options.balancer || steady
                 ? run_balancer_seed(seed, options.trace, commit, options.shards, fault, steady)
             : options.nodes > 0
                 ? run_cluster_seed(seed, options.nodes, options.trace, commit, groups,
-                                   options.shards, fault, options.secure)
+                                   options.shards, fault, options.secure, options.dedup)
                 : run_seed(seed, options.trace, commit, groups, options.shards, fault);
         if (!options.quiet) print(seed, report, options.nodes);
         virtual_ms = static_cast<uint64_t>(report.virtual_ms);
@@ -160,6 +186,9 @@ struct Seed {
     int shards = 1;
     bool secure = false;
     bool balancer = false;
+    bool dedup = false;
+    bool tables = false;
+    bool tiered = false;
 };
 
 int run_seeds(const std::vector<Seed>& seeds, Options options, const std::string& commit) {
@@ -167,11 +196,15 @@ int run_seeds(const std::vector<Seed>& seeds, Options options, const std::string
     size_t failed = 0;
     Coverage total;
     const bool only_balancer = options.balancer;
+    const bool only_tiered = options.tiered;
     for (const Seed& seed : seeds) {
         options.balancer = seed.balancer;
+        options.tables = seed.tables;
+        options.tiered = seed.tiered;
         options.nodes = seed.nodes;
         options.shards = seed.shards;
         options.secure = seed.secure;
+        options.dedup = seed.dedup;
         const int code = run_one(seed.number, seed.groups, options, commit);
         total.add(coverage);
         if (code == 0) continue;
@@ -179,7 +212,8 @@ int run_seeds(const std::vector<Seed>& seeds, Options options, const std::string
         if (worst == 0) worst = code;
     }
     if (!total.text().empty()) std::printf("exercised: %s\n", total.text().c_str());
-    if (const std::string missing = total.missing(seeds.size()); only_balancer && !missing.empty()) {
+    const std::string missing = total.missing(seeds.size(), only_tiered);
+    if ((only_balancer || only_tiered) && !missing.empty()) {
         std::printf("FAIL commit=%s never exercised: %s\n", commit.c_str(), missing.c_str());
         if (worst == 0) worst = kExitLiveness;
     }
@@ -241,6 +275,7 @@ int run_zoo(Options options, const std::string& commit) {
             code = in_child(hash, [&] {
                 if (options.trace == false) std::freopen("/dev/null", "w", stdout);
                 World::only_invariant = fault.invariant;
+                if (fault.tiered) return run_tiered_seed(seed, false, commit, shards, &fault).hash;
                 if (fault.balancer) return run_balancer_seed(seed, false, commit, shards, &fault).hash;
                 return options.nodes > 0
                            ? run_cluster_seed(seed, options.nodes, false, commit, groups, shards, &fault).hash
@@ -256,6 +291,20 @@ int run_zoo(Options options, const std::string& commit) {
                                             : "crash",
                     static_cast<unsigned long long>(seed), fault.text);
         std::fflush(stdout);
+    }
+    for (const tables::Fault& fault : tables::faults()) {
+        const auto& names = options.zoo_names;
+        if (!names.empty() && std::find(names.begin(), names.end(), fault.name) == names.end()) continue;
+        ++planted;
+        uint64_t seed = 0;
+        uint64_t broke = 0;
+        while (broke == 0 && seed < kSeedsMax) {
+            ++seed;
+            in_child(broke, [&] { return uint64_t{tables::run_seed(seed, &fault).invariant.size()}; });
+        }
+        if (broke != 0) ++found;
+        std::printf("%-22s %-9s %3llu  %s\n", fault.name, broke == 0 ? "NOT FOUND" : fault.invariant,
+                    static_cast<unsigned long long>(seed), fault.text);
     }
     std::printf("%zu planted faults, %zu found\n", planted, found);
     return found == planted ? 0 : kExitSafety;
@@ -308,7 +357,10 @@ std::vector<Seed> seeds_of_file(const std::string& path) {
             if (word == "no-groups") seed.groups = Groups::Off;
             if (word == "groups") seed.groups = Groups::On;
             if (word == "secure") seed.secure = true;
+            if (word == "dedup") seed.dedup = true;
             if (word == "balancer") seed.balancer = true;
+            if (word == "tables") seed.tables = true;
+            if (word == "tiered") seed.tiered = true;
             if (word.starts_with("nodes=")) seed.nodes = std::atoi(word.c_str() + 6);
             if (word.starts_with("shards=")) seed.shards = shards_of(word.substr(7));
         }
@@ -326,7 +378,10 @@ int usage() {
                  "       millrace_sim --zoo [FAULT...] | --plant FAULT with --seed or --seeds\n"
                  "       millrace_sim --nodes N with --seed or --seeds: a cluster of N nodes\n"
                  "       millrace_sim --nodes N --secure ...: with TLS, rights and quotas\n"
+                 "       millrace_sim --nodes N --dedup ...: with a topic that drops duplicates\n"
                  "       millrace_sim --balancer with --seed, --seeds or --hours: domains and the balancer\n"
+                 "       millrace_sim --tables with --seed, --seeds or --hours: the writers of a table\n"
+                 "       millrace_sim --tiered with --seed, --seeds or --hours: tiered storage\n"
                  "       millrace_sim --steady HOURS with --seed or --seeds: the balancer under unchanged load\n"
                  "       millrace_sim --shards N | any | several with any of these: threads of each node\n"
                  "       millrace_sim --seeds-file FILE\n"
@@ -345,6 +400,12 @@ bool parse(int argc, char** argv, Options& options) {
             options.here = true;
         } else if (word == "--secure") {
             options.secure = true;
+        } else if (word == "--dedup") {
+            options.dedup = true;
+        } else if (word == "--tables") {
+            options.tables = true;
+        } else if (word == "--tiered") {
+            options.tiered = true;
         } else if (word == "--balancer") {
             options.balancer = true;
         } else if (word == "--steady" && i + 1 < argc) {
@@ -382,11 +443,18 @@ bool parse(int argc, char** argv, Options& options) {
             options.zoo = true;
             while (i + 1 < argc && argv[i + 1][0] != '-') {
                 options.zoo_names.emplace_back(argv[++i]);
-                if (find_fault(options.zoo_names.back()) == nullptr) return false;
+                const std::string& name = options.zoo_names.back();
+                if (find_fault(name) == nullptr && tables::find_fault(name) == nullptr) return false;
             }
         } else if (word == "--plant" && i + 1 < argc) {
             options.plant = argv[++i];
-            if (find_fault(options.plant) == nullptr) return false;
+            if (tables::find_fault(options.plant) != nullptr) {
+                options.tables = true;
+            } else if (find_fault(options.plant) == nullptr) {
+                return false;
+            } else if (find_fault(options.plant)->tiered) {
+                options.tiered = true;
+            }
         } else if (word == "--hours" && i + 1 < argc) {
             options.hours = std::strtod(argv[++i], nullptr);
         } else if (word == "--crash-steps") {
@@ -408,7 +476,7 @@ bool parse(int argc, char** argv, Options& options) {
 int main_of(int argc, char** argv) {
     Options options;
     if (argc < 2 || !parse(argc, argv, options)) return usage();
-    if (options.secure && options.nodes == 0) options.nodes = 3;
+    if ((options.secure || options.dedup) && options.nodes == 0) options.nodes = 3;
     const std::string commit = commit_of_tree();
     if (options.zoo) return run_zoo(options, commit);
     if (options.hours > 0) return run_hours(options, commit);
@@ -419,7 +487,9 @@ int main_of(int argc, char** argv) {
     } else {
         for (uint64_t i = 0; i < options.count; ++i) {
             seeds.push_back({options.first + i, options.groups, options.nodes, options.shards, options.secure,
-                             options.balancer});
+                             options.balancer, options.dedup});
+            seeds.back().tables = options.tables;
+            seeds.back().tiered = options.tiered;
         }
     }
     return run_seeds(seeds, options, commit);

@@ -110,6 +110,7 @@ Status Process::format() {
         MILLRACE_TRY(disk_.make_directories(dir));
     }
     MILLRACE_TRY(disk_.sync_directory("/"));  // the operator made them long ago
+    if (formatter) return formatter(options, rng);
     return format::format_storage(disk_, world_.wall(), rng, options,
                                   [](const std::string&) {});
 }
@@ -158,6 +159,7 @@ void Process::start() {
                                last_error_ = cause.to_string();
                                fatal_ = true;
                            }});
+    if (on_node) on_node(*node_, *ports_);
     world_.say("start of process " + std::to_string(incarnation_));
     const Status status = node_->start();
     if (!status.ok()) {

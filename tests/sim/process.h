@@ -22,6 +22,9 @@
 #include "sim/servers.h"
 #include "sim/world.h"
 
+namespace millrace::format {
+struct StorageFormatOptions;
+}
 namespace millrace::net {
 class Connections;
 class EventLoop;
@@ -242,6 +245,10 @@ class Process : public Servers {
     support::CrashStyle crash_style = support::CrashStyle::Random;
     /// Told of every end of a process, after it; true when it was a clean stop.
     MoveFunction<void(Crash, bool clean)> on_down;
+    /// Sees each node before its start, and may give it further ports.
+    MoveFunction<void(node::Node&, ProcessPorts&)> on_node;
+    /// Formats in the place of format::format_storage, if set.
+    MoveFunction<Status(const format::StorageFormatOptions&, Rng&)> formatter;
 
   private:
     friend class Connection;

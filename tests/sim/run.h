@@ -37,16 +37,20 @@ RunReport run_seed(uint64_t seed, bool trace, const std::string& commit,
                    Groups wanted = Groups::Drawn, int shards = 1,
                    const PlantedFault* fault = nullptr);
 
-/// A cluster of that many nodes; `secure`: with TLS, rights and quotas.
+/// A cluster of that many nodes; `secure`: with TLS, rights and quotas; `dedup`: with a DedupLoad.
 RunReport run_cluster_seed(uint64_t seed, int nodes, bool trace, const std::string& commit,
                            Groups wanted = Groups::Drawn, int shards = 1,
-                           const PlantedFault* fault = nullptr, bool secure = false);
+                           const PlantedFault* fault = nullptr, bool secure = false, bool dedup = false);
 
 /// A cluster with domains and the balancer; the seed draws its size. With `steady`, that much
 /// time of unchanged load takes the place of the episodes.
 RunReport run_balancer_seed(uint64_t seed, bool trace, const std::string& commit, int shards = 1,
                             const PlantedFault* fault = nullptr,
                             std::optional<Duration> steady = std::nullopt);
+
+/// A cluster with tiered topics and a failing object store; the seed draws its size.
+RunReport run_tiered_seed(uint64_t seed, bool trace, const std::string& commit, int shards = 1,
+                          const PlantedFault* fault = nullptr);
 
 /// The fixed scenario with a crash after disk step `step` (0: none). Returns the number of steps
 /// that it made.

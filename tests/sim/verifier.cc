@@ -13,6 +13,7 @@
 #include "millrace/wire/gen/metadata_response.h"
 #include "sim/access_load.h"
 #include "sim/admin.h"
+#include "sim/dedup_load.h"
 #include "sim/group_load.h"
 
 namespace millrace::sim {
@@ -66,7 +67,7 @@ void Verifier::verify_metadata() {
     std::map<std::string, const wire::MetadataResponse::MetadataResponseTopic*> found;
     for (const auto& topic : answer->topics) {
         const std::string name = topic.name.value_or("");
-        if (!GroupLoad::owns(name) && !AccessLoad::owns(name)) found[name] = &topic;
+        if (!GroupLoad::owns(name) && !AccessLoad::owns(name) && name != kDedupTopic) found[name] = &topic;
     }
     for (TopicModel* topic : model_.live_topics()) {
         const auto it = found.find(topic->name);

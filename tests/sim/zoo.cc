@@ -411,6 +411,8 @@ const std::vector<PlantedFault>& planted_faults() {
         auto* all = new std::vector<PlantedFault>(make_faults());
         for (PlantedFault& fault : door_faults()) all->push_back(std::move(fault));
         for (PlantedFault& fault : plan_faults()) all->push_back(std::move(fault));
+        for (PlantedFault& fault : dedup_faults()) all->push_back(std::move(fault));
+        for (PlantedFault& fault : tier_faults()) all->push_back(std::move(fault));
         return all;
     }();
     return *faults;

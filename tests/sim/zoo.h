@@ -33,6 +33,8 @@ struct PlantedFault {
     bool write_lie = false;     // support::SimDisk::lie_about_writes
     bool balancer = false;      // of the runs of --balancer
     const char* episode = nullptr;  // with which such a run begins
+    bool dedup = false;             // needs a de-duplicated topic
+    bool tiered = false;            // of the runs of --tiered
     const char* invariant = "";     // that must find it; empty: any
 };
 
@@ -41,6 +43,10 @@ const std::vector<PlantedFault>& planted_faults();
 std::vector<PlantedFault> door_faults();
 /// Those in plans, the balancer and failover.
 std::vector<PlantedFault> plan_faults();
+/// Those in de-duplication by message id.
+std::vector<PlantedFault> dedup_faults();
+/// Those in tiered storage.
+std::vector<PlantedFault> tier_faults();
 /// Null for a name that is none of them.
 const PlantedFault* find_fault(const std::string& name);
 

@@ -2,6 +2,7 @@
 find_package(CLI11 REQUIRED)
 find_package(nlohmann_json REQUIRED)
 add_library(millrace_cli STATIC
+    schemas/registry_client.cc schemas/schema_commands.cc
     security/missing_acl.cc
     scripts/shim_configs_resources.cc
     scripts/shim_configs_quotas.cc
@@ -15,15 +16,19 @@ add_library(millrace_cli STATIC
     records/topic_resend.cc
     records/topic_reader.cc
     records/search_cursor.cc
+    records/record_schemas.cc
     records/record_search.cc
     records/outage_watch.cc
     profiles/profile_settings.cc
     profiles/profile_file.cc
     profiles/profile_commands.cc
     profiles/profile_choice.cc
-    cluster/topic_sizes.cc
+    cluster/store_commands.cc cluster/topic_sizes.cc
+    tables/doctor_tables.cc tables/table_commands.cc tables/table_survey.cc
+    tier/bucket_access.cc tier/segment_records.cc tier/tier_verify.cc
+    tier/doctor_tiers.cc tier/tier_commands.cc tier/tier_mount.cc tier/tier_survey.cc
     cluster/maintenance_check.cc cluster/maintenance_client.cc cluster/maintenance_commands.cc
-    cluster/doctor_maintenance.cc
+    cluster/doctor_dedup.cc cluster/doctor_maintenance.cc
     client/denials.cc
     client/client_properties.cc
     client/assumed_principal.cc
@@ -70,9 +75,9 @@ add_library(millrace_cli STATIC
     text/terminal.cc text/text_file.cc text/time_text.cc)
 millrace_unity(millrace_cli)
 target_include_directories(millrace_cli PUBLIC "${CMAKE_SOURCE_DIR}/tools")
-target_link_libraries(millrace_cli PUBLIC millrace_base millrace_record millrace_wire
-                      millrace_placement millrace_plans millrace_security millrace_transport
-                      CLI11::CLI11 nlohmann_json::nlohmann_json)
+target_link_libraries(millrace_cli PUBLIC millrace_base millrace_registry millrace_record millrace_wire
+                      millrace_worker_link millrace_placement millrace_plans millrace_security millrace_transport
+                      millrace_tiering CLI11::CLI11 nlohmann_json::nlohmann_json)
 
 # Commands wait for a cluster and for people: -O2 would take twice the time to compile them for nothing.
 target_compile_options(millrace_cli PRIVATE -Og)

@@ -13,6 +13,8 @@
 
 #include "cli/client/client_properties.h"
 #include "cli/cluster/maintenance_commands.h"
+#include "cli/cluster/store_commands.h"
+#include "cli/tier/tier_commands.h"
 #include "cli/cluster/top_view.h"
 #include "cli/did_you_mean.h"
 #include "cli/help.h"
@@ -22,6 +24,7 @@
 #include "cli/profiles/profile_choice.h"
 #include "cli/profiles/profile_file.h"
 #include "cli/report.h"
+#include "cli/schemas/schema_commands.h"
 #include "cli/scripts/shim.h"
 #include "cli/scripts/shim_options.h"
 #include "cli/text/number_text.h"
@@ -287,6 +290,7 @@ void add_commands(Command root, Context& context) {
     add_consume(root, context);
     add_group_commands(root, context);
     add_txn_commands(root, context);
+    add_schema_commands(root, context);
     add_cluster(root, context);
     add_config_commands(root, context);
     add_acl_commands(root, context);
@@ -297,9 +301,12 @@ void add_commands(Command root, Context& context) {
     log->require_subcommand(1);
     add_log_dump(*log, context);
     add_log_verify(*log, context);
+    add_store_commands(root, context);
     add_rebalance(root, context);
     add_reassign(root, context);
     add_balancer_commands(root, context);
+    add_table_commands(root, context);
+    add_tier_commands(root, context);
     add_health(root, context);
     add_doctor(root, context);
     add_top(root, context);

@@ -57,7 +57,7 @@ Wanted wanted(const TypedBefore& typed) {
     if (!typed.option.empty() || verb == "list") return {};
     if (noun == "config" && !typed.positionals.empty()) return wanted_by_config(typed, verb);
     if (noun == "maintenance" && (verb == "begin" || verb == "end")) return {kBrokerOrDomain, "", ""};
-    if (noun == "consume" || noun == "produce") return {kTopic, "", ""};
+    if (noun == "consume" || noun == "produce" || typed.command == "tier status") return {kTopic, "", ""};
     if (verb.empty() || verb == "create" || verb == "add" || verb == "find-hanging") return {};
     for (const char* kind : {kTopic, kGroup, kBroker, kTransaction, kUser, kToken}) {
         if (noun == kind) return {kind, "", ""};

@@ -174,6 +174,10 @@ constexpr Row kRows[] = {
     {"log verify",
      "millrace log verify /var/lib/millrace\n"
      "millrace log verify /var/lib/millrace/orders-0"},
+    {"store check",
+     "millrace store check file:///mnt/lake\n"
+     "millrace store check s3://lake/kafka\n"
+     "millrace store check abfss://lake@account.dfs.core.windows.net/kafka"},
     {"rebalance-rackaware",
      "millrace rebalance-rackaware\n"
      "millrace rebalance-rackaware --execute --throttle 50MB/s"},
@@ -252,6 +256,37 @@ constexpr Row kRows[] = {
     {"rack import",
      "millrace rack import clusterTopology.json\n"
      "millrace rack import clusterTopology.json --config server.properties"},
+    {"table status",
+     "millrace table status\n"
+     "millrace table status orders -o json"},
+    {"tier status",
+     "millrace tier status\n"
+     "millrace tier status orders -o json"},
+    {"tier verify",
+     "millrace tier verify\n"
+     "millrace tier verify --repair\n"
+     "millrace tier verify --delete --older-than 24h"},
+    {"tier restore",
+     "millrace tier restore s3://kafka-tier/cluster-a\n"
+     "millrace tier restore file:///mnt/tier -c server.properties -o json"},
+    {"tier mount",
+     "millrace tier mount s3://kafka-tier/cluster-a orders\n"
+     "millrace tier mount s3://kafka-tier/cluster-a orders --as orders-archive -r 2"},
+    {"tier check",
+     "millrace tier check s3://kafka-tier/cluster-a\n"
+     "millrace tier check -c /etc/millrace/server.properties"},
+    {"schema list",
+     "millrace schema list\n"
+     "millrace schema list orders-value --registry http://registry:8081"},
+    {"schema show",
+     "millrace schema show orders-value\n"
+     "millrace schema show --id 7 -o json"},
+    {"schema register",
+     "millrace schema register orders-value order.avsc\n"
+     "millrace schema register t-value t.proto --reference money.proto=money:1"},
+    {"schema check",
+     "millrace schema check orders-value order.avsc\n"
+     "millrace schema check orders-value order.json --version 1"},
     {"balancer status",
      "millrace balancer status\n"
      "millrace balancer status -o json"},

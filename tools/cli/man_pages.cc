@@ -127,6 +127,7 @@ ManPage program_page(const CLI::App& root) {
         ".SH ENVIRONMENT\n.TP\n\\fBMILLRACE_BOOTSTRAP\\fR\nBootstrap servers for commands without \\fB\\-b\\fR or "
         "\\fB\\-\\-profile\\fR\n.TP\n\\fBMILLRACE_PROFILE\\fR\nProfile for such commands. Set only one of the two "
         "variables. Each takes precedence over the current profile.\n"
+        ".TP\n\\fBMILLRACE_REGISTRY_USER_INFO\\fR\nUSER:PASSWORD for the schema registry of \\fB\\-\\-registry\\fR\n"
         ".SH FILES\n.TP\n\\fI$XDG_CONFIG_HOME/millrace/profiles.json\\fR\nProfiles; the directory defaults to "
         "\\fI~/.config\\fR\n"
         ".TP\n\\fI/etc/millrace/millrace.yaml\\fR\nConfiguration of the node that "

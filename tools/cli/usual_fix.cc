@@ -97,6 +97,7 @@ constexpr TextRow kTextRows[] = {
      "Start a broker, free disk space on one, or undrain one. Find the cause: millrace doctor"},
     {"CIDR-based ACL host", "When every node supports Kafka 4.4 metadata, run: millrace feature upgrade"},
     {"only per-listener", "Prefix the key with listener.name.NAME., where NAME is the listener name in lower case."},
+    {"it is mounted from", "Produce to the topic in the cluster that owns it."},
     {"cannot accept message without key",
      "Give every record a key, because the topic is compacted: millrace produce -k SEPARATOR"},
 };

@@ -205,6 +205,12 @@ export interface StreamedRecord {
     value?: string | null;
     valueBase64?: string;
     headers: { key: string; value?: string | null; valueBase64?: string }[];
+    // JSON text, where the bytes name a schema of the registry.
+    keyDecoded?: string;
+    keyDecodeError?: string;
+    valueDecoded?: string;
+    valueDecodeError?: string;
+    valueSchemaId?: number;
 }
 /// Brokers down, partitions across; a column holds neighbours.
 export interface Heat {

@@ -13,6 +13,8 @@ import { Quorum } from "./quorum";
 import { Reassign } from "./reassign";
 import { Security } from "./security";
 import { session } from "./session";
+import { Tables } from "./tables";
+import { Tiers } from "./tiers";
 import { Topics } from "./topics";
 import { TopicPage } from "./topic";
 import { Topology } from "./topology";
@@ -35,6 +37,8 @@ const PAGES: Page[] = [
       samples_after: ([topic, tab]) => (topic && !tab ? HEAD_START_MS : undefined) },
     { path: "groups", name: "Groups", show: ([group]) => (group ? <GroupPage group={group} /> : <Groups />),
       samples_after: ([group]) => (group ? undefined : HEAD_START_MS) },
+    { path: "tables", name: "Tables", show: () => <Tables /> },
+    { path: "tiers", name: "Tiers", show: () => <Tiers /> },
     { path: "reassign", name: "Reassign", show: () => <Reassign /> },
     { path: "balancer", name: "Balancer", show: () => <Balancer /> },
     { path: "maintenance", name: "Maintenance", show: () => <Maintenance /> },

@@ -4,7 +4,7 @@ import { StreamedRecord } from "./api";
 import { duration, moment, plural, utc } from "./format";
 import { Resend } from "./produce";
 import { MissingPartition } from "./record_search";
-import { Form, record_line, row_texts, text_of, value_text } from "./record_text";
+import { Form, key_text, record_line, row_texts, text_of, value_text } from "./record_text";
 import { Permitted } from "./rights";
 
 const NAMED_PARTITIONS_MAX = 50;
@@ -48,7 +48,7 @@ function since(record: StreamedRecord, before: StreamedRecord | undefined): stri
 
 function Whole(props: { record: StreamedRecord; form: Form }): JSX.Element {
     const { record, form } = props;
-    const key = text_of(record.key, record.keyBase64);
+    const key = key_text(record);
     return (
         <div class="whole">
             {record.timestamp && <p class="quiet">{utc(record.timestamp)}</p>}
@@ -56,6 +56,9 @@ function Whole(props: { record: StreamedRecord; form: Form }): JSX.Element {
             {record.headers.length > 0 && (
                 <dl>{record.headers.map((header) => [<dt>{header.key}</dt>, <dd>{text_of(header.value, header.valueBase64) ?? "null"}</dd>])}</dl>
             )}
+            {record.valueSchemaId !== undefined && <p class="quiet">schema id {record.valueSchemaId}</p>}
+            {record.keyDecodeError && <p class="quiet">Cannot decode the key: {record.keyDecodeError}.</p>}
+            {record.valueDecodeError && <p class="quiet">Cannot decode the value: {record.valueDecodeError}.</p>}
             <pre tabIndex={0}>{value_text(record, form, true)}</pre>
             <div class="controls">
                 <button onClick={() => void navigator.clipboard?.writeText(record_line(record))}>Copy as JSON</button>

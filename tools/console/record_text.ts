@@ -6,7 +6,7 @@ import { exact_json, indented } from "./json_text";
 export const FORMS = [
     { value: "text", name: "text or JSON" },
     { value: "hex", name: "hex" },
-    { value: "avro", name: "Avro" },
+    { value: "avro", name: "Avro, without a registry" },
 ];
 export interface Form { name: string; schema: string }
 
@@ -22,13 +22,15 @@ export const record_line = (record: StreamedRecord): string => JSON.stringify(re
 export function text_of(text: string | null | undefined, base64: string | undefined): string | null {
     return base64 === undefined ? text ?? null : hex(bytes_of("", base64));
 }
+export const key_text = (record: StreamedRecord): string | null => record.keyDecoded ?? text_of(record.key, record.keyBase64);
 /// In one line, or with indents.
 export function value_text(record: StreamedRecord, form: Form, indent = false): string {
     const plain = text_of(record.value, record.valueBase64);
     if (plain === null) return indent ? "null (a tombstone)" : "null";
     const bytes = (): Uint8Array => bytes_of(record.value ?? "", record.valueBase64);
     if (form.name === "hex") return hex(bytes());
-    if (form.name !== "avro") return indent ? indented(plain) : plain;
+    const text = record.valueDecoded ?? plain;
+    if (form.name !== "avro") return indent ? indented(text) : text;
     try {
         const json = exact_json(read_avro(bytes(), form.schema));
         return indent ? indented(json) : json;
@@ -44,5 +46,5 @@ const ROW_CHARACTERS_MAX = 500;
 export function row_texts(record: StreamedRecord, form: Form): [string | null, string] {
     const cut = <T extends string | null | undefined>(text: T): T => (text && text.slice(0, ROW_CHARACTERS_MAX)) as T;
     const start = form.name === "avro" ? record : { ...record, value: cut(record.value), valueBase64: cut(record.valueBase64) };
-    return [text_of(cut(record.key), cut(record.keyBase64)), cut(value_text(start, form))];
+    return [cut(record.keyDecoded) ?? text_of(cut(record.key), cut(record.keyBase64)), cut(value_text(start, form))];
 }

@@ -11,6 +11,7 @@ import { Action, Figure, Name, Table } from "./parts";
 import { go } from "./place";
 import { is_behind, is_being_added, partition_state } from "./replicas";
 import { Permitted } from "./rights";
+import { TopicTiers } from "./tiers";
 
 const TABS = [["", "Partitions"], ["messages", "Messages"], ["configs", "Configs"]];
 
@@ -112,18 +113,20 @@ function Partitions(props: { topic: TopicDetails; changed: () => void }): JSX.El
         return parts.some((part) => part === null || Number(part) < 0) ? null : parts.reduce((total: bigint, part) => total + BigInt(part ?? 0), 0n);
     };
     const [starts, ends, size] = [sum((one) => one.startOffset), sum((one) => one.endOffset), sum((one) => one.sizeBytes)];
+    const tiered = topic.configs?.["remote.storage.enable"] === "true" || topic.configs?.["remote.mount.url"] !== undefined;
     const unsafe = all.filter((partition) => partition.rackSafe === false).length;
     return (
         <div>
             <div class="figures">
                 <Figure name={all.length === 1 ? "partition" : "partitions"} value={count(all.length)} />
                 <Figure name="records" value={count(starts === null || ends === null ? null : String(ends - starts))} />
-                <Figure name="size without replication" value={bytes(size === null ? null : Number(size))} />
+                <Figure name={tiered ? "local size without replication" : "size without replication"} value={bytes(size === null ? null : Number(size))} />
                 <Through topic={topic.name} />
                 {unsafe > 0 && <Figure name="not rack-safe" value={count(unsafe)} tone="warn" href={`/topology?topic=${encodeURIComponent(topic.name)}`} />}
             </div>
             <Load<Items<Rack>> path="/racks" calm={true} meanwhile={<PartitionTable all={all} racks={[]} />}
                                show={(racks) => <PartitionTable all={all} racks={racks.items} />} />
+            {tiered && <TopicTiers topic={topic.name} />}
             <Readers topic={topic.name} />
             {!topic.internal && <Permitted show={() => <Removal topic={topic} changed={props.changed} />} />}
         </div>

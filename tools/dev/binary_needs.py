@@ -6,7 +6,9 @@ import pathlib
 import re
 import subprocess
 
-LIBRARIES = re.compile(r"(libc|libm|libgcc_s|libstdc\+\+|ld-linux-[\w-]+)\.so\.\d+|lib(ssl|crypto)\.so\.3")
+LIBRARIES = re.compile(
+    r"(libc|libm|libdl|libpthread|librt|libgcc_s|libstdc\+\+|ld-linux-[\w-]+)\.so\.\d+|lib(ssl|crypto)\.so\.3"
+)
 NEWEST = {"GLIBC": (2, 34), "GLIBCXX": (3, 4, 29), "CXXABI": (1, 3, 13), "GCC": (7, 0, 0), "OPENSSL": (3, 0, 0)}
 
 

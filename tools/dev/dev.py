@@ -37,7 +37,7 @@ FAILURE_LINES = 15  # of each failure, repeated at the end of a run
 # longer than all the tests. The other harnesses run in the release (tests/fuzz/seeded_main.cc).
 CI_FUZZERS = ("batch_decode_fuzz", "segment_recovery_fuzz")
 # format: cpack's generator, the file that it makes, and the package sets that it needs
-PACKAGE_FORMATS = {"deb": ("DEB", "millrace_*.deb", ["package"]), "rpm": ("RPM", "millrace-*.rpm", ["rpm"]),
+PACKAGE_FORMATS = {"deb": ("DEB", "millrace*.deb", ["package"]), "rpm": ("RPM", "millrace-*.rpm", ["rpm"]),
                    "tar": ("TGZ", "millrace-*.tar.gz", [])}
 TEST_SETS = ("build", "package", "rpm", "test")
 
@@ -95,6 +95,11 @@ def fetch_kafkas():
         run([ROOT / "tools/dev/kafka", "prepare"], "Apache Kafka", env={**os.environ, "MILLRACE_KAFKA_VERSION": release})
 
 
+def fetch_for_tests():
+    fetch_kafkas()
+    run([sys.executable, ROOT / "tests/interop/fetch_programs.py"], "installing object stores and table readers")
+
+
 def targets_of(folder):
     return subprocess.run(["ninja", "-C", str(folder), "-t", "targets", "all"], capture_output=True,
                           text=True, check=False).stdout
@@ -144,7 +149,7 @@ def command_setup(options):
         return
     packages.ensure(*sets, say=say)
     if not options.minimal:
-        fetch_kafkas()
+        fetch_for_tests()
     say("all required packages are installed")
 
 
@@ -156,14 +161,16 @@ def command_build(options):
 def make_packages(formats):
     """The packages of build/release."""
     packages.ensure("build", *(name for one in formats for name in PACKAGE_FORMATS[one][2]), say=say)
-    folder = build("release", ["millrace"])
+    folder = build("release", ["programs"])
     made = []
     for generator, pattern, _ in map(PACKAGE_FORMATS.get, formats):
         for old in folder.glob(pattern):
             old.unlink()
-        run(["cpack", "-G", generator, "--config", folder / "CPackConfig.cmake", "-B", folder], "packaging",
-            cwd=folder, stdout=subprocess.DEVNULL)
-        made.append(next(folder.glob(pattern)))
+        cpack = ["cpack", "-G", generator, "--config", folder / "CPackConfig.cmake", "-B", folder]
+        run(cpack, "packaging", cwd=folder, stdout=subprocess.DEVNULL)
+        if generator != "TGZ" and "\nmillrace-table: " in targets_of(folder):
+            run([*cpack, "-D", "CPACK_MILLRACE_TABLE=ON"], "packaging", cwd=folder, stdout=subprocess.DEVNULL)
+        made += sorted(folder.glob(pattern))
     return made
 
 
@@ -179,16 +186,17 @@ def command_package(options):
 
 def command_install(options):
     if options.prefix:
-        folder = build("release", ["millrace"])
+        folder = build("release", ["programs"])
         run(["cmake", "--install", folder, "--strip", "--prefix", options.prefix], "installation",
             stdout=subprocess.DEVNULL)
         say(f"installed {options.prefix}/bin/millrace")
         return
+    debs = [str(made) for made in make_packages(["deb"])]
     command = ["apt-get", "install", "-y", "-q", "--reinstall", "--allow-downgrades",
-               "-o", "Dpkg::Options::=--force-confold", *make_packages(["deb"])]
+               "-o", "Dpkg::Options::=--force-confold", *debs]
     sudo = packages.as_root()
     if sudo is None:
-        fail(f"installing needs root, and sudo is not installed. Run this as root:\n  apt-get install {command[-1]}")
+        fail(f"installing needs root, and sudo is not installed. Run this as root:\n  apt-get install {' '.join(debs)}")
     run([*sudo, *command], "installation")
 
 
@@ -205,7 +213,7 @@ def command_test(options):
         fail("the Kubernetes tests need micromamba, which apt does not provide. Install it, or omit --strict-skips.", 2)
     packages.ensure(*TEST_SETS, say=say)
     with concurrent.futures.ThreadPoolExecutor(1) as beside:  # it waits for the network, the build for the cores
-        fetched = beside.submit(fetch_kafkas)
+        fetched = beside.submit(fetch_for_tests)
         folder = build(options.preset, werror=options.werror)
         fetched.result()
     if options.only:
@@ -252,7 +260,7 @@ def command_interop(options):
     fetch_kafkas()
     arguments = ["--broker", options.broker]
     if options.broker == "millrace":
-        folder = build("release", ["millrace"])
+        folder = build("release", ["programs"])
         arguments += ["--millrace", str(folder / "millrace")]
     scripts = [script for script in sorted((ROOT / "tests/interop").glob("[0-9]*.py"))
                if (options.name or "") in script.stem]
@@ -308,8 +316,8 @@ def command_bench(options):
     packages.ensure("build", "test", say=say)
     if "guard" not in options.arguments:
         run([ROOT / "tools/dev/kafka", "prepare"], "Apache Kafka")
-    folder = build("release", ["millrace", "millrace_load", "millrace_group_load", "millrace_connect_load",
-                               "millrace_balancer_bench"])
+    folder = build("release", ["programs", "millrace_load", "millrace_group_load", "millrace_connect_load",
+                               "millrace_balancer_bench", "millrace_dedup_bench"])
     run([sys.executable, ROOT / "tests/bench/bench.py", "--build", folder, *options.arguments], "bench", cwd=None)
 
 
@@ -327,7 +335,7 @@ def command_races(_):
 
 
 def command_cluster(options):
-    binary = build("release", ["millrace"]) / "millrace"
+    binary = build("release", ["programs"]) / "millrace"
     # This process becomes the cluster's: Ctrl-C and signals go where they belong.
     racks = [] if "--racks" in options.words else ["--racks", "3x3"]
     os.execv(binary, [str(binary), "dev", "--brokers", str(options.brokers), *racks,
@@ -335,6 +343,11 @@ def command_cluster(options):
 
 
 def command_demo(options):
+    if options.arguments[:1] == ["pipeline"]:
+        packages.ensure("build", "test", say=say)
+        run([sys.executable, ROOT / "tests/demo/pipeline.py", "--millrace", build("release", ["programs"]) / "millrace",
+             *options.arguments[1:]], "demo")
+        return
     folder = build("release", ["millrace"])
     run([sys.executable, ROOT / "tools/dev/demo.py", "--millrace", folder / "millrace",
          *options.arguments], "demo")
@@ -492,7 +505,8 @@ def parser():
     cluster.add_argument("verb", choices=("up",))
     cluster.add_argument("brokers", type=int, help="Number of brokers")
     cluster.add_argument("words", nargs=argparse.REMAINDER, help=argparse.SUPPRESS)
-    add("demo", command_demo, "Show reassignment, the loss of a fault domain and the balancer on nine local brokers")
+    add("demo", command_demo, "Show reassignment, the loss of a fault domain and the balancer on nine local brokers; "
+        "`dev demo pipeline` shows Spark, de-duplication and a table")
     add("golden", command_golden, "Compare test output with the golden files").add_argument(
         "--update", action="store_true", help="Rewrite the golden files")
     return top

@@ -10,6 +10,7 @@ its place."""
 import concurrent.futures
 import os
 import pathlib
+import platform
 import re
 import subprocess
 import sys
@@ -17,6 +18,7 @@ import venv
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "tools/dev"))
+import pinned_arrow
 import unity  # noqa: E402
 
 FIRST_RELEASE = "4f064d7"
@@ -32,6 +34,7 @@ BEGIN, END = "// begin ", "// end"
 HUGE_PAGES = {"GLIBC_TUNABLES": "glibc.malloc.hugetlb=1"}  # they save clang-tidy a tenth of its time
 NO_HISTORY = 77  # ctest counts it as skipped
 CLANG = ("-std=c++20", "-DSPDLOG_FMT_EXTERNAL=1", "-DBOOST_ASIO_NO_DEPRECATED", "-DBOOST_ASIO_SEPARATE_COMPILATION",
+         '-DMILLRACE_VERSION="0"',
          # What the analyzer follows of one function: without a bound it spends minutes in a JSON library.
          "-Xclang", "-analyzer-config", "-Xclang", "max-nodes=15000",
          *(f"-I{ROOT / folder}" for folder in (".", "include", "src", "tools", "tests", "build/gen")))
@@ -90,10 +93,16 @@ def read_with(path: pathlib.Path) -> pathlib.Path:
     return next((folder for folder in wide if folder in path.parents), path.parent)
 
 
+def arrow_flags() -> list[str]:
+    """The headers of the pinned Arrow, if the build uses it. A system's Arrow needs no flag."""
+    folder = pinned_arrow.folder_for(platform.machine())
+    return ["-isystem", str(folder / "include")] if folder.exists() else []
+
+
 def tidy_passed(exit_code: int, output: str) -> bool:
     """The analyzer also ends in headers of other libraries, where nothing can be mended. Any other failure counts."""
     errors = re.findall(r"^(?:\S+: )?(?:fatal )?error: .*", output, re.M)
-    excused = [line for line in errors if line.startswith("/usr/") and "[clang-analyzer-" in line]
+    excused = [line for line in errors if line.startswith(("/usr/", *arrow_flags()[1:])) and "[clang-analyzer-" in line]
     return exit_code == 0 or (exit_code == 1 and bool(errors) and errors == excused)
 
 
@@ -115,6 +124,7 @@ def clang_tidy(files: list[pathlib.Path], jobs: int = 0) -> bool:
         checks = [f"--checks={TESTS_ALLOW}"] if path.name.startswith("tests_") else []
         # The simulator's event loop takes the place of net's (tests/sim/CMakeLists.txt).
         first = [f"-I{ROOT}/tests/sim/stand_in"] if path.name.startswith("tests_sim_") else []
+        first += arrow_flags() if path.name.startswith(("src_worker_", "tests_")) else []
         done = subprocess.run([tool, "--quiet", "--warnings-as-errors=*", *checks,
                                f"--config-file={ROOT / '.clang-tidy'}", f"--header-filter=({headers or 'none'})$",
                                str(path), "--", *first, *CLANG], cwd=ROOT, env={**HUGE_PAGES, **os.environ},

@@ -18,13 +18,14 @@ SEEDS = 2000
 # The simulator's settings, and the share of the seeds that each gets.
 SEED_KINDS = (
     ((), 0.35),
-    (("--nodes", "3", "--shards", "any"), 0.45),
+    (("--nodes", "3", "--shards", "any"), 0.35),
+    (("--dedup", "--shards", "any"), 0.1),
     (("--nodes", "4", "--shards", "any"), 0.1),  # plans need a spare broker
     (("--nodes", "5"), 0.05),
     (("--secure",), 0.05),
 )
 SEEDS_A_PROCESS = 25
-# From 500 seeds on, a run of --balancer fails unless it has exercised every mode and episode.
+# From 500 seeds on, a run of --balancer or --tiered fails unless it has exercised every mode and episode.
 BALANCER_SEEDS_A_PROCESS = 500
 STEADY_HOURS = 24
 # Under AddressSanitizer: every unit test, the fuzz harnesses, the simulator, and real nodes that get bad input.
@@ -73,10 +74,16 @@ def balancer_runs(first: int, count: int) -> list[tuple[str, ...]]:
     return [("--balancer", "--seeds", str(at), str(min(step, end - at)), "--quiet") for at in range(first, end, step)]
 
 
+def tiered_runs(first: int, count: int) -> list[tuple[str, ...]]:
+    """The same seeds with --tiered."""
+    return [("--tiered", "--shards", "any", *run[1:]) for run in balancer_runs(first, count)]
+
+
 def seeds_pass(simulator: pathlib.Path, first: int, count: int) -> bool:
     print(f"seeds {first} to {first + count - 1}", flush=True)
     steady = ("--steady", str(STEADY_HOURS), "--seed", str(first))
-    runs = [steady, *balancer_runs(first, count), *seed_runs(first, count)]
+    tables = ("--tables", "--seeds", str(first), str(count), "--quiet")
+    runs = [steady, tables, *balancer_runs(first, count), *tiered_runs(first, count), *seed_runs(first, count)]
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count() or 1) as pool:
         return all(list(pool.map(lambda run: succeeds(str(simulator), *run), runs)))
 
@@ -86,7 +93,7 @@ def run(parts: Sequence[str], seeds: Callable[[], bool]) -> bool:
     steps: dict[str, Callable[[], bool]] = {
         "races": lambda: succeeds(DEV, "races"),
         "asan": lambda: succeeds(DEV, "test", "--preset", "asan", "--only", ASAN_TESTS),
-        "spark": lambda: succeeds(DEV, "interop", "spark"),
+        "spark": lambda: all([succeeds(DEV, "interop", "spark"), succeeds(DEV, "demo", "pipeline")]),
         "chaos": lambda: succeeds(DEV, "chaos"),
         "variants": variants_pass,
         "seeds": seeds,

@@ -1,9 +1,23 @@
 # tools/packaging/formats.cmake: cpack reads it before each format, with that format in CPACK_GENERATOR.
+#
+# The tarball has both programs. The .deb and the .rpm have millrace, or with -D CPACK_MILLRACE_TABLE=ON millrace-table.
 set(here "${CMAKE_CURRENT_LIST_DIR}")
 set(CPACK_PRE_BUILD_SCRIPTS "${here}/check_licences.cmake")
+set(component Unspecified)
+if(CPACK_GENERATOR STREQUAL "TGZ")
+    set(component ALL)
+elseif(CPACK_MILLRACE_TABLE)
+    set(component table)
+    include("${here}/worker_package.cmake")
+endif()
+list(REMOVE_AT CPACK_INSTALL_CMAKE_PROJECTS 2)
+list(INSERT CPACK_INSTALL_CMAKE_PROJECTS 2 ${component})
+
 if(CPACK_GENERATOR STREQUAL "DEB")
     list(APPEND CPACK_PRE_BUILD_SCRIPTS "${here}/deb/documents.cmake")
-    set(CPACK_POST_BUILD_SCRIPTS "${here}/deb/installed_size.cmake")
+    if(NOT CPACK_MILLRACE_TABLE)
+        set(CPACK_POST_BUILD_SCRIPTS "${here}/deb/installed_size.cmake")
+    endif()
 elseif(CPACK_GENERATOR STREQUAL "TGZ")
     set(CPACK_PACKAGE_FILE_NAME "millrace-${CPACK_PACKAGE_VERSION}-linux-${CPACK_MILLRACE_PROCESSOR}")
     list(APPEND CPACK_PRE_BUILD_SCRIPTS "${here}/tar/layout.cmake")

@@ -6,8 +6,8 @@ set(notice "Copyright ${year} the Millrace developers.
 License: Apache License, Version 2.0; its text is in licenses/Apache-2.0 and, on Debian, in
 /usr/share/common-licenses/Apache-2.0.
 
-The program contains Boost.Asio and Boost.Beast (Boost Software License 1.0) and the unmodified libraries below. Each
-line names the distribution's source package, its version, and the file with its copyright and licence.
+millrace and millrace-table contain parts of Boost (Boost Software License 1.0) and the unmodified libraries below.
+Each line names the distribution's source package, its version, and the file with its copyright and licence.
 
 ")
 put("${documents}/licenses" "${MILLRACE_SOURCE_DIR}/LICENSE" RENAME Apache-2.0)

@@ -59,7 +59,7 @@
   {{- if has $key $owned -}}
     {{- include "millrace.fail" (list (printf "config sets %s, which the chart manages" $key) "Remove the key from config.") -}}
   {{- end -}}
-  {{- $isSecret := regexMatch "(password|secret|secret\\.key|master\\.key|keystore\\.key|passphrase|jaas\\.config)$" $key -}}
+  {{- $isSecret := regexMatch "(password|secret|secret\\.key|master\\.key|keystore\\.key|passphrase|access\\.key|account\\.key|sas\\.token|session\\.token|connection\\.string|jaas\\.config)$" $key -}}
   {{- if and $isSecret (not (contains "${" (toString $value))) -}}
     {{- include "millrace.fail" (list
       (printf "config sets %s, whose value would be readable in a ConfigMap" $key)

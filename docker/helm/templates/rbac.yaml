@@ -1,5 +1,6 @@
-{{- /* docker/helm/templates/rbac.yaml: lets the init container read the labels of its Kubernetes node. */ -}}
-{{- if eq .Values.faultDomain.source "node" }}
+{{- /* docker/helm/templates/rbac.yaml: the pods' ServiceAccount; it may read the labels of a Kubernetes node. */ -}}
+{{- $readsNodes := eq .Values.faultDomain.source "node" }}
+{{- if or $readsNodes .Values.serviceAccountAnnotations }}
 {{- $name := include "millrace.name" . }}
 {{- $role := printf "%s:%s:get-nodes" .Release.Namespace $name }}
 apiVersion: v1
@@ -8,7 +9,11 @@ metadata:
   name: {{ $name }}
   namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "millrace.labels" . | nindent 4 }}
+  {{- with .Values.serviceAccountAnnotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
 automountServiceAccountToken: false
+{{- if $readsNodes }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -26,4 +31,5 @@ metadata:
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ $role | quote }}}
 subjects:
   - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ .Release.Namespace | quote }}}
+{{- end }}
 {{- end }}

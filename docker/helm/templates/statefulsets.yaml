@@ -35,7 +35,7 @@ spec:
         {{- end }}
     spec:
       {{- include "millrace.podSettings" $ | nindent 6 }}
-      {{- if eq $rackSource "node" }}
+      {{- if or (eq $rackSource "node") $.Values.serviceAccountAnnotations }}
       serviceAccountName: {{ $name }}
       {{- end }}
       # This period includes the preStop hook.

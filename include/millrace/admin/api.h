@@ -21,6 +21,7 @@ namespace millrace::admin {
 inline constexpr size_t kApiAnswerBytesMax = size_t{32} << 20;
 
 class ConsoleSessions;
+class RegistryApi;
 struct ClientAccess;
 
 /// Owned by the run of a node; called on the control shard.
@@ -39,6 +40,9 @@ class Api {
 
     static bool serves(std::string_view target);
     void serve(const HttpRequest& request, Reply<HttpResponse> reply);
+    /// The built-in schema registry answers at the root, under the same rules for TLS and logins.
+    static bool serves_registry(const config::BrokerConfig& config, std::string_view target);
+    void serve_registry(const HttpRequest& request, Reply<HttpResponse> reply);
 
   private:
     void run(const HttpRequest& request, Reply<HttpResponse> reply);
@@ -52,9 +56,10 @@ class Api {
     std::optional<HttpResponse> host_refusal(const std::string& principal, const std::string& address) const;
 
     CommandRunner& runner_;
+    broker::Shard* control_ = nullptr;
+    std::unique_ptr<RegistryApi> registry_;
     std::unique_ptr<ConsoleSessions> sessions_;
     NodePage node_page_;
-    broker::Shard* control_ = nullptr;
     Lifetime alive_;
 };
 

@@ -116,6 +116,8 @@ class SessionHost {
         security::MakeKerberosServer kerberos = nullptr;
         /// For changes of this node's key stores; null: they are not opened first.
         const config::StoreCheck* stores = nullptr;
+        /// For the node's own workers: no authorizer is asked, and reads count for no quota.
+        bool trusted = false;
         /// Tests: gets every valid request in place of its handler.
         void (*serve_instead)(ServeCall&&) = nullptr;
         /// Tests: what SASL listeners ask, in place of the shard's configuration.

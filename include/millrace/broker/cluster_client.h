@@ -79,6 +79,10 @@ struct AppendOptions {
     /// If set, the append is tried once, and only while this broker leads in this epoch. Otherwise
     /// it is retried at each new leader, so that the log may get the records more than once.
     std::optional<LeaderEpoch> as_leader_in{};
+    /// If set, the first record gets this offset, or the append fails with OFFSET_OUT_OF_RANGE; so
+    /// may the retry of one that succeeded. REQUIRES: the leader knows wire/expected_offset.h, and
+    /// as_leader_in is not set.
+    std::optional<Offset> expected_offset{};
 };
 
 struct Appended {
@@ -94,6 +98,7 @@ struct FollowUpdate {
     bool restarted = false;
     std::vector<TopicRecord> records;  // committed, in offset order; may be empty
     Offset next = kNoOffset;           // all records below this offset were delivered
+    Offset damaged = kNoOffset;        // of the last batch that was skipped as unreadable
     /// `next` was the high watermark, and includes all that earlier leaders had committed.
     bool caught_up = false;
     LeaderEpoch leader_epoch = kNoLeaderEpoch;  // in which this was read
@@ -175,7 +180,8 @@ class ClusterClient {
 
     /// Reads the partition from `from`, or from the start of its log if that is later, and goes on
     /// through leader changes. It waits while the topic or a leader is missing. `on_update` is
-    /// called when there are records, and when the follower has caught up with a new leader.
+    /// called when there are records, when the follower has caught up with a new leader, and when
+    /// it has skipped the last batches of the log.
     /// Control batches and batches that cannot be decoded are skipped. Transactions are not
     /// isolated. The follower may outlive the client.
     [[nodiscard]] std::unique_ptr<TopicFollower> follow(TopicPartition partition, Offset from,

@@ -23,6 +23,7 @@
 #include "millrace/base/uuid.h"
 #include "millrace/broker/fetch_wait.h"
 #include "millrace/broker/partition_request.h"
+#include "millrace/broker/tier_requests.h"
 #include "millrace/broker/topic_settings.h"
 #include "millrace/env/clock.h"
 #include "millrace/metadata/image.h"
@@ -36,7 +37,10 @@
 
 namespace millrace::broker {
 
+class DedupWindows;
 class Partition;
+class PartitionDedup;
+class PartitionTier;
 class RefusedBatches;
 
 /// What a partition needs of its shard.
@@ -65,6 +69,11 @@ struct PartitionHost {
     MoveFunction<bool(const Uuid& directory)> may_roll = [](const Uuid&) { return true; };
     /// A follower discarded its log, and copies it again.
     MoveFunction<void(Partition&)> on_log_emptied = [](Partition&) {};
+    DedupWindows* dedup_windows = nullptr;
+    MoveFunction<bool(const Uuid& directory)> is_short_of_space = [](const Uuid&) { return false; };
+    /// TierPort::on_replica and on_replica_gone.
+    MoveFunction<void(ReplicaState)> on_tiered_replica = [](const ReplicaState&) {};
+    MoveFunction<void(const Uuid&, PartitionIndex)> on_tiered_replica_gone = [](const Uuid&, PartitionIndex) {};
 };
 
 /// A transaction marker to be appended.
@@ -162,14 +171,20 @@ class Partition {
     /// Deleted or no longer assigned here.
     void stop(ErrorCode error);
 
-    /// False: the device is behind, and the part has to wait for when_its_turn(). May check its contents.
-    bool takes_now(AppendRecords::Part& part) {
-        return !leader_ || (turns_.empty() && log_->deferred_bytes() == 0) || !has_to_wait(part);
+    /// False: the device is behind, or the window of message ids is being read, and the part has to wait for
+    /// when_its_turn(). May check its contents.
+    bool takes_now(AppendRecords::Part& part);
+    /// takes_now(), and produce_once() would do no more than produce().
+    bool takes_plainly(AppendRecords::Part& part) {
+        return !dedup_ && ((turns_.empty() && log_->deferred_bytes() == 0) || !has_to_wait(part));
     }
-    /// Calls `done` once, in the order of these calls: with None it is to produce() at once. `part` lives till then.
-    void when_its_turn(const AppendRecords::Part& part, MoveFunction<void(ErrorCode)> done);
+    /// Calls `done` once, in the order of these calls: with None it is to produce_once() at once. `part` lives
+    /// till then. `timeout` bounds only the wait for the window of message ids.
+    void when_its_turn(const AppendRecords::Part& part, Duration timeout, MoveFunction<void(ErrorCode)> done);
     /// Appends the part's batch and fills in its outcome. `acks` is -1, 0 or 1.
     void produce(AppendRecords::Part& part, int16_t acks);
+    /// The same without the records whose message ids are known, where the topic has dedup.header.
+    void produce_once(AppendRecords::Part& part, int16_t acks);
     /// A coordinator's own records, built by this node, with the checks of acks=all.
     ProduceOutcome append_internal(Buffer batch, storage::VerificationGuard guard = {});
     /// Ends the transaction of a producer; the checks of acks=all, epochs as the log knows them.
@@ -186,6 +201,8 @@ class Partition {
     bool must_wait(Offset required, int16_t acks) const;
 
     PartitionRead read(const PartitionFetch& fetch);
+    /// Of records that a consumer got from the store.
+    void count_bytes_out(size_t bytes) { traffic_.bytes_out += bytes; }
     /// The device refused bytes that a read asked for.
     void on_load_failed(const Status& status) { fail(status); }
     /// The in-sync follower that a consumer in this rack had better ask, reachable by `listener`;
@@ -241,8 +258,25 @@ class Partition {
     /// Retention, flush by time, producer expiry; called by broker/log_maintenance.
     void delete_old_segments();
     void flush_if_due();
+    /// From the table's writer, or from the leader; see captured_offsets.h.
+    void set_captured(const wire::CapturedOffset& captured);
+
+    // --- tiered storage (partition_tier.cc; see tier_requests.h)
+    bool is_tiered() const { return settings_->log->tiered; }
+    /// Nothing while it is unknown. Its `last` is kNoOffset if nothing is uploaded.
+    std::optional<TieredEnd> tiered_end() const;
+    bool set_tiered_end(const TieredEnd& end);
+    /// With `missing` set afterwards, the state is incomplete.
+    Result<ReplicaState> inspect(storage::MissingBytes* missing);
+    ErrorCode open_segment(OpenSegments::Part& part, storage::MissingBytes* missing);
+    ErrorCode raise_log_start(LeaderEpoch epoch, Offset offset);
+    /// Discards the log. A leader leads again after apply().
+    ErrorCode begin_at(const storage::LogBeginning& beginning);
+    /// After the present event.
+    void apply_local_retention();
 
   private:
+    friend class PartitionTier;
     struct PendingDeletion {
         Offset required;
         Instant deadline;
@@ -255,6 +289,7 @@ class Partition {
 
     struct Turn {
         const Buffer* batch;
+        Instant deadline;
         MoveFunction<void(ErrorCode)> done;
     };
 
@@ -279,6 +314,14 @@ class Partition {
     void refuse_for_space(ProduceOutcome& outcome);
     bool overtakes_first(ProducerId producer, int32_t sequence) const;
     void carry_out(replication::LeaderOutput& output);
+    void read_below_local(const PartitionFetch& fetch, PartitionRead& result);
+    // partition_tier.cc
+    void update_tier();
+    void on_tier_change();
+    // partition_dedup.cc
+    void update_dedup();
+    bool reads_window() const;
+    void end_late_turns();
     // partition_write.cc
     bool has_to_wait(AppendRecords::Part& part);
     bool would_wait(const Buffer& batch) const;
@@ -301,6 +344,7 @@ class Partition {
 
     void fail(const Status& status);
     void apply_retention(size_t loads);
+    void hold_uncaptured();
     std::optional<storage::EpochEnd> divergence(const PartitionFetch& fetch, ErrorCode& error);
 
     PartitionHost& host_;
@@ -339,12 +383,15 @@ class Partition {
     std::vector<MoveFunction<void()>> after_write_;
     std::vector<PendingDeletion> deletions_;
     std::unique_ptr<RefusedBatches> refused_;  // made with the first one for want of space
+    std::unique_ptr<PartitionDedup> dedup_;    // while it leads a topic with dedup.header
+    std::shared_ptr<PartitionTier> tier_;      // of a tiered topic
     env::TimerId timer_ = 0;
     Instant timer_at_ = Instant::never();
     PartitionTraffic traffic_;
     std::vector<NodeId> adding_;       // replicas that a reassignment makes
     Offset leader_mark_ = kNoOffset;   // the leader's high watermark, while this replica follows
     Offset leader_start_ = kNoOffset;  // and its log start
+    wire::CapturedOffset captured_;
     replication::CompactedCopy compacted_copy_;
     Lifetime alive_;                   // with this log
 };

@@ -25,10 +25,12 @@
 #include "millrace/record/batch_validate.h"
 #include "millrace/storage/leader_epochs.h"
 #include "millrace/storage/log_types.h"
+#include "millrace/wire/captured_offset.h"
 
 namespace millrace::broker {
 
 class Shard;
+struct RemoteRead;
 
 /// The beginning of every part.
 struct PartitionPart {
@@ -103,6 +105,15 @@ struct AppendRecords {
                       WallMs now, record::ValidateScratch& scratch);
 };
 
+/// What few reads have. It stands apart, because every field of PartitionRead costs every Fetch.
+struct ReadExtras {
+    std::optional<storage::EpochEnd> diverging;
+    storage::MissingBytes missing;  // set: nothing was read, nor noted of the reader
+    wire::CapturedOffset captured;  // for followers of a table topic
+    /// Set: the records are in the store, and whoever asked calls read_remote() (tier_reads.h).
+    std::shared_ptr<RemoteRead> remote;
+};
+
 struct PartitionRead {
     ErrorCode error = ErrorCode::None;
     int64_t high_watermark = -1;
@@ -110,11 +121,15 @@ struct PartitionRead {
     int64_t log_start_offset = -1;
     BufferChain records;
     std::optional<std::vector<storage::AbortedTransaction>> aborted;
-    std::optional<storage::EpochEnd> diverging;
     /// For a consumer at the watermark of a leader that is so new that it does not know how much was
     /// committed before it: until then this is not to be taken for the end of the log.
     Instant end_unknown_until;
-    storage::MissingBytes missing;  // set: nothing was read, nor noted of the reader
+    std::unique_ptr<ReadExtras> extras;
+
+    ReadExtras& add_extras();
+    bool diverges() const { return extras && extras->diverging; }
+    bool is_remote() const { return extras && extras->remote; }
+    bool misses_bytes() const { return extras && extras->missing.file != nullptr; }
 };
 
 /// How far those who wait for a partition's records were told of them.
@@ -188,6 +203,7 @@ struct FindOffsets {
     };
     NodeId replica = NodeId(-1);
     bool read_committed = false;
+    Duration timeout;  // of look-ups in the store; 0: remote.list.offsets.request.timeout.ms
 
     static void serve(Shard& owner, const std::shared_ptr<PartitionRequest<FindOffsets>>& request);
 };

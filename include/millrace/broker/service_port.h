@@ -40,6 +40,9 @@ struct ServiceMetric {
     double value = 0;
     std::vector<std::pair<const char*, std::string>> labels{};
     bool is_counter = false;
+    /// One of Kafka's BrokerTopicMetrics: `name` is like "RemoteCopyBytesPerSec", and the only
+    /// label is "topic". The page spells it in the requested dialect.
+    bool of_topic = false;
 };
 
 class ServicePort {

@@ -46,6 +46,7 @@ class ClientTelemetry;
 namespace millrace::broker {
 
 class CoordinatorHost;
+class DedupWindows;
 class DirectoryKeeper;
 class DirectoryReports;
 class FetchDriver;
@@ -57,6 +58,7 @@ class Partition;
 class PartitionLogs;
 class ServicePort;
 class Shards;
+class TierPort;
 struct LogDir;
 struct PartitionHost;
 
@@ -89,6 +91,8 @@ class Shard {
     DirectoryKeeper* directory_keeper = nullptr;
     /// Null but on the control shard of a node with the broker role.
     ServicePort* services = nullptr;
+    /// Null but on the control shard of a broker with remote.log.storage.system.enable.
+    TierPort* tier = nullptr;
 
     /// Empty but on the control shard: takes a leader that leaves fetches unanswered.
     std::function<void(NodeId, BrokerEpoch)> report_silent_leader;
@@ -137,6 +141,7 @@ class Shard {
     replication::FetchSessionCache& fetch_sessions() { return fetch_sessions_; }
     ReplicationQuotas& replication_quotas() { return quotas_; }
     ClientQuotas& client_quotas() { return client_quotas_; }
+    DedupWindows& dedup_windows() { return *dedup_windows_; }
     ProducerIds& producer_ids() { return producer_ids_; }
     CoordinatorHost& coordinators() { return *coordinators_; }
     RequestTimes& request_times() { return request_times_; }
@@ -181,6 +186,7 @@ class Shard {
     /// Of topics with configs of their own, as long as these stay: shared by their partitions.
     std::unordered_map<std::string, std::shared_ptr<const TopicSettings>> own_settings_;
     record::ValidateScratch scratch_;
+    std::unique_ptr<DedupWindows> dedup_windows_;   // outlives the partitions
     std::unique_ptr<PartitionHost> partition_host_;
     std::unordered_map<Uuid, HostedTopic> topics_;  // for lookup only, never iterated
     std::set<Uuid> topic_order_;                    // the same keys, for iteration

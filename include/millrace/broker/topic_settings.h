@@ -5,6 +5,7 @@
 #pragma once
 
 #include <memory>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -32,6 +33,7 @@ struct TopicSettings {
 std::shared_ptr<const TopicSettings> make_topic_settings(const metadata::ConfigMap& own,
                                                          const metadata::BrokerConfigLayers& layers,
                                                          const config::DynamicSettings& dynamic,
-                                                         const config::BrokerConfig& broker);
+                                                         const config::BrokerConfig& broker,
+                                                         std::string_view name = {});
 
 }  // namespace millrace::broker

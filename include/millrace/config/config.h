@@ -47,6 +47,9 @@ struct TopicConfig {
     int32_t compression_gzip_level = 0;
     int32_t compression_lz4_level = 0;
     int32_t compression_zstd_level = 0;
+    std::string dedup_header;  // empty: no de-duplication
+    int32_t dedup_window_ids = 0;
+    int64_t dedup_window_ms = 0;
     int64_t delete_retention_ms = 0;
     int64_t file_delete_delay_ms = 0;
     int64_t flush_messages = 0;
@@ -66,8 +69,12 @@ struct TopicConfig {
     int64_t min_compaction_lag_ms = 0;
     int32_t min_insync_replicas = 0;
     bool preallocate = false;
+    int64_t remote_copy_lag_bytes = 0;
+    int64_t remote_copy_lag_ms = 0;
     bool remote_log_copy_disable = false;
     bool remote_log_delete_on_disable = false;
+    std::string remote_mount_topic;
+    std::string remote_mount_url;  // not empty: a read-only topic of another cluster
     bool remote_storage_enable = false;
     int64_t retention_bytes = 0;
     int64_t retention_ms = 0;
@@ -75,6 +82,13 @@ struct TopicConfig {
     int32_t segment_index_bytes = 0;
     int64_t segment_jitter_ms = 0;
     int64_t segment_ms = 0;
+    int64_t table_commit_interval_ms = 0;
+    bool table_enable = false;
+    std::string table_format;  // raw, json or registry
+    int64_t table_history_ms = 0;
+    std::string table_name;  // empty: the topic's name
+    int64_t table_retention_ms = 0;
+    std::string table_schema;
     bool unclean_leader_election_enable = false;
 };
 
@@ -102,6 +116,22 @@ struct DynamicSettings {
     int64_t follower_replication_throttled_rate = 0;
     int64_t replica_alter_log_dirs_io_max_bytes_per_second = 0;
     std::vector<std::string> cordoned_log_dirs;
+
+    // Tiered storage.
+    std::optional<bool> follower_fetch_last_tiered_offset_enable;  // none: the key is not set
+    int32_t remote_fetch_max_wait_ms = 0;
+    int64_t remote_list_offsets_request_timeout_ms = 0;
+    int32_t remote_log_manager_copier_thread_pool_size = 0;
+    int64_t remote_log_manager_copy_max_bytes_per_second = 0;
+    int64_t remote_log_manager_fetch_max_bytes_per_second = 0;
+};
+
+/// rlmm.config.remote.log.metadata.topic.*: __remote_log_metadata at its creation.
+struct RemoteMetadataTopic {
+    int32_t partitions = 50;
+    std::optional<int32_t> replication_factor;  // none: the key is not set
+    std::optional<int32_t> min_isr;
+    int64_t retention_ms = -1;
 };
 
 /// The node's file, checked and typed.
@@ -197,6 +227,22 @@ struct BrokerConfig {
 
     /// Ours: full (as Kafka does) or header (compressed batches are trusted past their header).
     bool compressed_batch_validation_header_only = false;
+
+    // De-duplication, tables, schemas.
+    int64_t dedup_memory_bytes = 0;
+    std::string table_url;  // empty: none
+    int32_t table_threads = 0;
+    bool schema_registry_enable = false;
+    std::string schema_registry_url;  // empty: none
+
+    // Tiered storage.
+    bool remote_log_storage_system_enable = false;
+    std::string remote_log_storage_url;  // empty: the plugin's keys name the store
+    int64_t remote_log_manager_task_interval_ms = 0;
+    int32_t remote_log_manager_fetch_quota_window_num = 0;
+    int32_t remote_log_manager_fetch_quota_window_size_seconds = 0;
+    int64_t remote_log_read_buffer_bytes = 0;
+    RemoteMetadataTopic remote_log_metadata_topic;
 
     /// The file as read: every key, known or not, with its text. The static layer of describe().
     metadata::ConfigMap raw;

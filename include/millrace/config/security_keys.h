@@ -20,6 +20,10 @@ bool concerns_security(std::string_view name);
 /// Also a key that is not in the table and whose name suggests a secret, such as a misspelt one.
 bool may_hold_secret(std::string_view key);
 
+/// Whether tiered storage is on, and the key is one that Kafka hands to its plugins (rsm.config.*,
+/// rlmm.config.*). These are not in the table, and may hold secrets.
+bool is_tiered_plugin_key(const metadata::ConfigMap& raw, std::string_view key);
+
 /// The listeners of a config that has not been checked yet.
 struct ListenersInUse {
     /// The node's own, and on a broker without the controller role the one of the controllers.

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -14,6 +15,9 @@
 
 namespace millrace::env {
 class FileSystem;
+}
+namespace millrace::tiering {
+struct RestorePlan;
 }
 
 namespace millrace::format {
@@ -39,6 +43,8 @@ struct StorageFormatOptions {
     std::optional<std::string> release_version;      // -r
     std::vector<std::string> features;               // -f name=level
     std::vector<std::string> scram;                  // -S mechanism=[name=...,password=...]
+    /// --restore-from. It is called once, and only if a directory is to be formatted.
+    std::function<Result<tiering::RestorePlan>()> restore;
 };
 
 /// Formats every directory that is not formatted yet: bootstrap.checkpoint, the 0-0 snapshot of the

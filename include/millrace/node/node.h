@@ -16,6 +16,12 @@
 #include "millrace/broker/shard.h"
 #include "millrace/config/config.h"
 #include "millrace/env/env.h"
+#include "millrace/registry/http_get.h"
+
+namespace millrace::env {
+class AsyncObjects;
+class Workers;
+}  // namespace millrace::env
 
 namespace millrace::node {
 
@@ -38,6 +44,12 @@ class Node {
     Node(const Node&) = delete;
     Node& operator=(const Node&) = delete;
 
+    /// Before start(). Without this the node writes no tables. `workers` outlives the node.
+    void use_workers(env::Workers& workers);
+    /// Before start(). Tiered storage needs this. `objects` outlives the node.
+    void use_objects(env::AsyncObjects& objects);
+    /// Before start(). Without this the node does not ask schema.registry.url.
+    void use_http(registry::HttpGet get);
     /// Blocking part: locks and reads the directories, opens the metadata log. Then joins the
     /// quorum; on_ready follows from the event loop.
     Status start();

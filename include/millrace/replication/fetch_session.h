@@ -42,6 +42,7 @@ struct FetchTarget {
 struct FetchAnswerFacts {
     ErrorCode error = ErrorCode::None;
     int64_t high_watermark = -1;
+    /// Only compared with the last answer's: a caller may mix in more whose change must be told.
     int64_t log_start_offset = -1;
     bool has_records = false;
     bool has_preferred_replica = false;

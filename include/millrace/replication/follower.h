@@ -31,6 +31,7 @@ enum class FetchVerdict {
     Process,      // no error: append, cut, or go on
     BackOff,      // the leader is not ready for this follower; the same again later
     AskOffsets,   // the position is not in the leader's log: ask where that is
+    StartTiered,  // the leader has the position only in the store: see tiered_start.h
     WaitForImage  // this epoch is over: only newer metadata helps
 };
 FetchVerdict judge_fetch_error(ErrorCode error);

@@ -13,6 +13,9 @@ namespace millrace::services {
 plans::ClusterView plan_view(const metadata::Image& image, const plans::ViewScope& scope,
                              int32_t default_min_isr);
 
+/// It is up and has a log directory that is not cordoned.
+bool takes_new_replicas(const metadata::BrokerImage& broker);
+
 /// The replicas for a new plan topic. `self` leads it if it may take replicas.
 std::vector<int32_t> new_plan_topic_replicas(const metadata::Image& image, NodeId self);
 

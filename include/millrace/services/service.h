@@ -16,6 +16,10 @@ namespace millrace::broker {
 class ClusterClient;
 class Shard;
 }  // namespace millrace::broker
+namespace millrace::env {
+class AsyncObjects;
+class Workers;
+}  // namespace millrace::env
 namespace millrace::metadata {
 struct Changes;
 }
@@ -26,11 +30,13 @@ using broker::ServiceCall;
 using broker::ServiceMetric;
 using wire::ServiceResponse;
 
-/// Both outlive the service.
+/// All of these outlive the service.
 struct ServiceContext {
     /// The control shard: env(), config(), image(), dynamic_settings(), controller(), shards().
     broker::Shard& shard;
     broker::ClusterClient& cluster;
+    env::Workers* workers = nullptr;       // null where no process can run, as in the simulator
+    env::AsyncObjects* objects = nullptr;  // null without tiered storage
 };
 
 /// Completes a service call, at once or later. The host responds with an error by itself if the

@@ -28,7 +28,8 @@ class ServiceHost final : public broker::ServicePort {
     static constexpr size_t kOpenCallsMax = 256;
 
     /// Sets `control.services` until it is destroyed.
-    explicit ServiceHost(broker::Shard& control);
+    explicit ServiceHost(broker::Shard& control, env::Workers* workers = nullptr,
+                         env::AsyncObjects* objects = nullptr);
     /// Stops first.
     ~ServiceHost() override;
     ServiceHost(const ServiceHost&) = delete;

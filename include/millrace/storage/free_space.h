@@ -54,6 +54,10 @@ class FreeSpace {
         return state_ == State::Open ||
                (use == SpaceUse::Coordination && state_ == State::ReadOnly);
     }
+    /// It takes no records, or soon will not: uploaded segments are deleted.
+    bool runs_short() const {
+        return state_ != State::Open || space_.usable_bytes < limits_.resume_bytes + limits_.records_bytes;
+    }
     State state() const { return state_; }
     const SpaceLimits& limits() const { return limits_; }
     const env::SpaceInfo& measured() const { return space_; }

@@ -12,6 +12,7 @@
 #include "millrace/base/uuid.h"
 #include "millrace/storage/leader_epochs.h"
 #include "millrace/storage/log_config.h"
+#include "millrace/storage/log_tier.h"
 #include "millrace/storage/log_types.h"
 
 namespace millrace::record {
@@ -58,6 +59,7 @@ class Log {
     void leave_checkpoints();
 
     // --- settings
+    /// A log that is tiered no more starts at its local start.
     void set_config(std::shared_ptr<const LogConfig> config);
     const LogConfig& config() const;
 
@@ -70,6 +72,9 @@ class Log {
     /// The partition's replication machine tells its watermark; it bounds LSO, retention and
     /// DeleteRecords. Values outside [log start, log end] are clamped.
     void set_high_watermark(Offset offset);
+    /// Retention and compaction keep every segment that has this offset or a later one. Segments below the
+    /// log start offset are still deleted.
+    void hold_from(std::optional<Offset> offset);
     Offset last_stable_offset() const;
     std::optional<Offset> first_unstable_offset() const;
     uint64_t size_bytes() const;
@@ -148,7 +153,8 @@ class Log {
     void expire_producers(WallMs now);
 
     // --- shrink
-    /// Follower: drops offsets >= `offset`. False when the log already ends there or before.
+    /// Follower: drops offsets >= `offset`. False when the log already ends there or before. A tiered log that
+    /// is cut below its first segment becomes empty at its log start.
     Result<bool> truncate_to(Offset offset, WallMs now);
     /// Follower or observer: empties the log and goes on at `offset`.
     Status truncate_fully_and_start_at(Offset offset, WallMs now);
@@ -160,6 +166,32 @@ class Log {
     /// Retention by log start, size and time; returns the number of segments taken away.
     /// `keep_active`: no file can be created, so the active segment stays.
     Result<size_t> delete_old_segments(WallMs now, MissingBytes* missing = nullptr, bool keep_active = false);
+
+    // --- tiered storage (log_tier.cc)
+    /// Where read() begins. Records between the log start and this offset are only in the store.
+    Offset local_start_offset() const;
+    std::optional<Offset> held_from() const;
+    /// Rises with every truncation.
+    uint32_t generation() const;
+    /// Called inside each call that changes a tiered log's segments, log start or generation, and after a flush
+    /// that delete_uploaded_segments waits for. It may only take a note.
+    void set_tier_listener(MoveFunction<void()> listener);
+    /// Local retention: deletes uploaded segments, and rolls an active segment that breaches it. Returns the number
+    /// deleted. REQUIRES: a tiered log.
+    Result<size_t> delete_uploaded_segments(const LocalRetention& rules, MissingBytes* missing = nullptr);
+    Result<std::vector<ClosedSegment>> closed_segments(MissingBytes* missing = nullptr);
+    /// InvalidInput: no closed segment has this base. Corrupt: damaged bytes. Neither harms the log.
+    Result<SegmentSource> open_segment(Offset base, WallMs now, MissingBytes* missing = nullptr);
+    /// Aborted transactions that overlap [from, upper) and whose markers are local. `from` may be below the
+    /// local start.
+    Result<std::vector<AbortedTransaction>> aborted_transactions(Offset from, Offset upper,
+                                                                 MissingBytes* missing = nullptr);
+    /// Empties the log and continues as `beginning` says; durable on return. After a crash inside, the log is
+    /// empty or a part of what it was. Corrupt: `beginning` is invalid, and nothing changed.
+    Status begin_at(const LogBeginning& beginning, WallMs now);
+    /// What begin_at needs to make another log continue at this one's first segment.
+    /// REQUIRES: local start > log start.
+    Result<LogBeginning> local_beginning(WallMs now);
 
     // --- durability
     /// Syncs up to the present written end; `done` runs on this shard with the recovery point moved,

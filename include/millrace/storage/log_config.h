@@ -21,8 +21,12 @@ struct LogConfig {
     bool preallocate = false;
     int64_t max_message_bytes = 1'048'588;
 
-    /// remote.storage.enable: the log may start below its first local segment. It is not loaded.
+    /// remote.storage.enable: the log may start below its first local segment.
     bool tiered = false;
+    bool withheld = false;  // tiered, on a node without tiered storage: it is not loaded
+    bool remote_copy_disabled = false;
+    int64_t local_retention_bytes = -1;  // of a tiered log; -1: no limit
+    int64_t local_retention_ms = -1;
     bool cleanup_delete = true;
     bool cleanup_compact = false;
     int64_t retention_bytes = -1;  // -1: no limit
@@ -31,6 +35,9 @@ struct LogConfig {
     int64_t delete_retention_ms = 86'400'000;
     int64_t min_compaction_lag_ms = 0;
     int64_t max_compaction_lag_ms = kForever;
+    /// dedup.window.ms where the topic has dedup.header: segments written within it are not compacted,
+    /// and stay local.
+    int64_t dedup_window_ms = 0;
     double min_cleanable_dirty_ratio = 0.5;
 
     int64_t flush_messages = kForever;

@@ -5,6 +5,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -32,6 +33,10 @@ struct PartitionFolder {
 /// What a file system, an editor or a file manager puts into any directory: lost+found and hidden
 /// entries. No partition's folder, and nothing is lost when such a directory counts as empty.
 bool is_foreign_entry(std::string_view name);
+
+/// Topics with a replica whose checkpointed log start offset is below all its segments. After a crash
+/// such a replica need not be tiered. Only reads, and passes over what it cannot read.
+std::set<std::string> topics_starting_remotely(env::FileSystem& files, const std::string& path);
 
 /// One log directory (an entry of log.dirs): lock, clean-stop marker, checkpoints, list of
 /// partition folders.

@@ -103,7 +103,7 @@ class LogStore {
     Result<Log*> adopt_future(std::unique_ptr<LogLoadJob> job);
     /// Keeps the place of a log whose load failed with Corrupt: a failed Log that guards the folder
     /// and hands on what the checkpoints said, so that the next start finds the damage again.
-    /// The same for the log of a tiered topic, whose load ends with Unsupported and changes nothing.
+    /// The same for a withheld log (LogConfig), whose load ends with Unsupported and changes nothing.
     Log* adopt_damaged(std::unique_ptr<LogLoadJob> job);
     /// While true no clean-shutdown marker may be written: it would vouch for these logs, too.
     bool any_damaged() const;
@@ -137,7 +137,7 @@ class LogStore {
     /// Lines for LogDirectory::write_checkpoint.
     std::vector<CheckpointEntry> recovery_points() const;
     std::vector<CheckpointEntry> high_watermarks() const;
-    /// Only partitions whose log start lies inside a segment (Kafka leaves the others out).
+    /// Tiered partitions, and those whose log start lies inside a segment (Kafka leaves the others out).
     std::vector<CheckpointEntry> log_starts() const;
     uint64_t size_bytes() const;
 

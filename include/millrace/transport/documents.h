@@ -1,7 +1,7 @@
 // include/millrace/transport/documents.h: small documents of other servers, by https.
 // By http only where the config says so (security::check_issuer_url).
 //
-// For the keys of token issuers, and for tokens. libcurl does it and is loaded with the first document: who
+// For token issuers and schema registries. libcurl does it and is loaded with the first document: who
 // needs none needs no such package. No redirects, no proxies, no other protocol; the server's certificate
 // must be good for its name.
 #pragma once
@@ -25,5 +25,20 @@ struct DocumentTimes {
 Result<std::string> fetch_document(const std::string& url, const security::IssuerTrust& trust);
 Result<std::string> post_token_request(const std::string& url, const security::IssuerTrust& trust,
                                        const security::TokenRequest& request, DocumentTimes times);
+
+inline constexpr size_t kRestResponseBytesMax = size_t{8} << 20;
+struct RestRequest {
+    std::string method;
+    std::string url;             // http or https; the system's authorities are trusted
+    std::string user_info{};     // "user:password" for HTTP Basic, or empty
+    std::string content_type{};  // of the body, if there is one
+    std::string body{};
+};
+struct RestResponse {
+    int status = 0;
+    std::string body;
+};
+/// Blocks. An error means that there was no response.
+Result<RestResponse> call_rest_api(const RestRequest& request, DocumentTimes times);
 
 }  // namespace millrace::transport

@@ -1,6 +1,7 @@
 // tests/unit/api/produce_test.cc: what Produce (0) answers, and what the log holds afterwards.
 #include <gtest/gtest.h>
 
+#include "millrace/wire/expected_offset.h"
 #include "millrace/wire/gen/produce_request.h"
 #include "millrace/wire/gen/produce_response.h"
 #include "unit/api/handler_world.h"
@@ -45,6 +46,22 @@ TEST_F(Produce, OffsetsFollowEachOther) {
     EXPECT_EQ(other.base_offset, 0);
     EXPECT_EQ(other.log_start_offset, 0);
     EXPECT_EQ(other.log_append_time_ms, -1);
+}
+
+TEST_F(Produce, AppendsOnlyAtAnExpectedOffset) {
+    const auto with = [&](wire::RawTag tag) {
+        Request conditional = request(0, {"a", "b"}, -1);
+        conditional.unknown_tags.add(std::move(tag));
+        return conditional;
+    };
+    EXPECT_EQ(produce(with(wire::encode_expected_offset(0))).base_offset, 0);
+    EXPECT_EQ(error(with(wire::encode_expected_offset(0))), ErrorCode::OffsetOutOfRange);
+    EXPECT_EQ(error(with(wire::encode_expected_offset(3))), ErrorCode::OffsetOutOfRange);
+    EXPECT_EQ(error(with({wire::kExpectedOffsetTag, Buffer::copy_of("x")})), ErrorCode::InvalidRequest);
+    Request two = with(wire::encode_expected_offset(2));
+    two.topic_data[0].partition_data.push_back(request(1, {"c"}).topic_data[0].partition_data[0]);
+    EXPECT_EQ(error(two), ErrorCode::InvalidRequest);
+    EXPECT_EQ(produce(with({7, Buffer::copy_of("x")})).base_offset, 2) << "another tag is no condition";
 }
 
 TEST_F(Produce, PartitionsAreAnsweredEachForItself) {

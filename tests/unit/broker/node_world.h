@@ -47,6 +47,7 @@ class NodeWorld {
     };
     std::unique_ptr<config::BrokerConfig> config;
     std::unique_ptr<node::Node> node;
+    env::AsyncObjects* objects = nullptr;  // for remote.log.storage.system.enable; outlives the node
     bool ready = false;
     std::string fatal;
 
@@ -80,6 +81,7 @@ class NodeWorld {
             env::Env{clock, timers, disk, background, shards_, peers_, ++starts_}, *config,
             node::NodeEvents{[this] { ready = true; },
                        [this](const Status& cause) { fatal = cause.to_string(); }});
+        if (objects != nullptr) node->use_objects(*objects);
         ASSERT_TRUE(node->start().ok());
         for (int i = 0; i < 200 && !ready; ++i) run(milliseconds(50));
         ASSERT_TRUE(ready) << fatal;

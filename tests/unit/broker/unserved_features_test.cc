@@ -1,4 +1,4 @@
-// tests/unit/broker/unserved_features_test.cc: the files of tiered topics are never changed.
+// tests/unit/broker/unserved_features_test.cc: tiered topics on a node without the switch.
 #include "millrace/broker/unserved_features.h"
 
 #include <gtest/gtest.h>
@@ -72,9 +72,7 @@ class TieredTopic : public ::testing::Test {
     NodeWorld w;
 };
 
-TEST_F(TieredTopic, KafkasDirectoryIsRefusedBeforeTheFirstWrite) {
-    append_to_metadata_log(remote_storage_record("cold", " TRUE"));
-    as_kafka_leaves_it();
+void expect_start_refused(NodeWorld& w) {
     const uint64_t writes = w.disk.steps();
     support::NoPeers peers;
     PostedShard port(w.timers);
@@ -86,6 +84,18 @@ TEST_F(TieredTopic, KafkasDirectoryIsRefusedBeforeTheFirstWrite) {
         "/data holds replicas of tiered topics (remote.storage.enable=true): cold."))
         << status.message();
     EXPECT_EQ(w.disk.steps(), writes);
+}
+
+TEST_F(TieredTopic, KafkasDirectoryIsRefusedBeforeTheFirstWrite) {
+    append_to_metadata_log(remote_storage_record("cold", " TRUE"));
+    w.disk.put("/data/log-start-offset-checkpoint", "0\n0\n");
+    as_kafka_leaves_it();
+    expect_start_refused(w);
+}
+
+TEST_F(TieredTopic, SoIsOneWhoseCheckpointTellsOfRemoteRecords) {
+    append_to_metadata_log(remote_storage_record("cold", "true"));
+    expect_start_refused(w);
 }
 
 TEST_F(TieredTopic, OneThatIsTieredNoMoreOrHasNoReplicaHereIsNoObstacle) {
@@ -103,6 +113,7 @@ TEST_F(TieredTopic, OneThatIsTieredNoMoreOrHasNoReplicaHereIsNoObstacle) {
 
 TEST_F(TieredTopic, AReplicaThatTheStartFindsLaterIsOfflineAndUnchanged) {
     append_to_metadata_log(remote_storage_record("cold", "true"));
+    w.disk.put("/data/log-start-offset-checkpoint", "0\n0\n");
     const auto before = files_of_cold();
     w.start();
     w.run(seconds(400));

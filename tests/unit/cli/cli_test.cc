@@ -9,11 +9,11 @@
 
 #include "cli/failures.h"
 #include "cli/interrupt.h"
-#include "cli/records/murmur2.h"
 #include "cli/report.h"
 #include "cli/text/number_text.h"
 #include "cli/text/output.h"
 #include "cli/text/shown_text.h"
+#include "millrace/base/murmur2.h"
 #include "millrace/base/error_code.h"
 #include "support/source_dir.h"
 #include "unit/cli/run_words.h"

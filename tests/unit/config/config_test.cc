@@ -154,8 +154,9 @@ constexpr const char* kStandardAuthorizer = "org.apache.kafka.metadata.authorize
 TEST(BrokerConfigStart, WhatIsNotServedIsRefusedAndNotIgnored) {
     const std::pair<ConfigMap, const char*> cases[] = {
         {{{"authorizer.class.name", "org.example.A"}}, "'authorizer.class.name' cannot be"},
-        {{{"remote.log.storage.system.enable", "true"}},
-         "'remote.log.storage.system.enable' cannot be true."},
+        {{{"remote.log.storage.system.enable", "true"},
+          {"remote.log.metadata.manager.class.name", "org.example.M"}},
+         "remote.log.metadata.manager.class.name=org.example.M is not supported."},
         {{{"zookeeper.connect", "h:2181"}}, "'zookeeper.connect' is set"},
         {{{"listeners", "SSL://:9092,CONTROLLER://:9093"},
           {"listener.security.protocol.map", "SSL:SSL,CONTROLLER:PLAINTEXT"},

@@ -84,7 +84,13 @@ TEST(ConfigTable, BrokerKeysEqualKafkas) {
 
 TEST(ConfigTable, TopicKeysEqualKafkas) {
     const auto rows = read_csv("topic-configs.csv");
-    EXPECT_EQ(rows.size(), config_keys(ConfigResource::Topic).size());
+    size_t kafkas = 0;
+    for (const ConfigKey* key : config_keys(ConfigResource::Topic)) {
+        const bool ours = std::string_view(key->doc).starts_with("Millrace only. ");
+        kafkas += ours ? 0 : 1;
+        EXPECT_TRUE(!ours || key->internal) << key->name;
+    }
+    EXPECT_EQ(rows.size(), kafkas);
     for (const auto& row : rows) {
         const ConfigKey* key = find_config_key(ConfigResource::Topic, row[0]);
         ASSERT_NE(key, nullptr) << row[0];

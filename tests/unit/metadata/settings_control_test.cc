@@ -307,9 +307,15 @@ TEST_F(OtherReleasesConfigs, ComeBackFromAToolThatSendsAllThatItRead) {
         config.name = name;
         config.value = value;
     }
+    // Leaving out remote.storage.enable switches tiering off, which needs consent to the deletion.
+    const auto refusal = f.run<wire::AlterConfigsResponse>(request).responses.at(0);
+    EXPECT_TRUE(refusal.error_message.value_or("").starts_with("It is invalid to disable remote storage"));
+    auto& consent = resource.configs.emplace_back();
+    consent.name = "remote.log.delete.on.disable";
+    consent.value = "true";
     const auto answer = f.run<wire::AlterConfigsResponse>(request).responses.at(0);
     EXPECT_EQ(answer.error_code, 0) << answer.error_message.value_or("");
-    EXPECT_EQ(f.controller.image().configs.topic("t").size(), 2U);
+    EXPECT_EQ(f.controller.image().configs.topic("t").size(), 3U);
 }
 
 TEST_F(Settings, UpgradeNeedsEveryVoterRegistered) {

@@ -30,6 +30,7 @@ TEST(Follower, JudgesErrors) {
     const std::pair<ErrorCode, FetchVerdict> cases[] = {
         {ErrorCode::None, FetchVerdict::Process},
         {ErrorCode::OffsetOutOfRange, FetchVerdict::AskOffsets},
+        {ErrorCode::OffsetMovedToTieredStorage, FetchVerdict::StartTiered},
         {ErrorCode::FencedLeaderEpoch, FetchVerdict::WaitForImage},
         {ErrorCode::NotLeaderOrFollower, FetchVerdict::BackOff},
         {ErrorCode::UnknownLeaderEpoch, FetchVerdict::BackOff},

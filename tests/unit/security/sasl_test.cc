@@ -35,7 +35,7 @@ class Users final : public Credentials {
     std::map<std::pair<Mechanism, std::string>, ScramCredential> scrams;
 };
 
-SaslServer::Options scram(std::string nonce) {
+SaslServer::Options scram_server(std::string nonce) {
     return {Mechanism::ScramSha256, std::move(nonce), "of this process", false};
 }
 
@@ -70,7 +70,7 @@ TEST(Sasl, PlainInTheOrderOfItsChecks) {
 }
 
 TEST(Sasl, ScramExampleOfRfc7677) {
-    SaslServer server(scram("%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0"));
+    SaslServer server(scram_server("%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0"));
     const Users users;
     const std::string_view first = "n,,n=user,r=rOprNGfwEbeRWgbNEkqO";
     const SaslStep challenge = server.step(ByteView(first), users);
@@ -91,7 +91,7 @@ TEST(Sasl, DoubledNonceOfOldLibrdkafka) {
     const std::string client = R"(3[fxh:HrMQV78^\2w0mY6Xx}:@-coV.f)";
     const std::string ours = "432vidnc3g4w40bz6qnr7t3gs";
     for (const bool doubled : {true, false}) {
-        SaslServer server(scram(ours));
+        SaslServer server(scram_server(ours));
         const Users users;
         const std::string first = "n,,n=user,r=" + client;
         ASSERT_EQ(server.step(ByteView(first), users).outcome, Outcome::More);
@@ -163,7 +163,7 @@ TEST(Sasl, ScramOfOurClientAndItsFaults) {
 
 TEST(Sasl, UnknownUsersHaveASaltOfTheirOwn) {
     const auto challenge = [](std::string_view first) {
-        return SaslServer(scram("abc")).step(ByteView(first), Users()).token;
+        return SaslServer(scram_server("abc")).step(ByteView(first), Users()).token;
     };
     EXPECT_EQ(challenge("n,,n=nobody,r=x"), challenge("n,,n=nobody,r=x"));
     EXPECT_NE(challenge("n,,n=nobody,r=x"), challenge("n,,n=nothing,r=x"));
@@ -173,7 +173,7 @@ TEST(Sasl, UnknownUsersHaveASaltOfTheirOwn) {
 
 TEST(Sasl, FirstMessagesOfScram) {
     const auto outcome = [](std::string_view first) {
-        return SaslServer(scram("abc")).step(ByteView(first), Users()).outcome;
+        return SaslServer(scram_server("abc")).step(ByteView(first), Users()).outcome;
     };
     for (const char* good : {"n,,n=user,r=x", "y,,n=user,r=x", "n,a=user,n=user,r=x",
                              "n,,n=a=2Cb=3Dc,r=x", "n,,n=user,r=x,ext=1,other=2", "n,,n=K\xc3\xa4te,r=x"}) {
@@ -192,7 +192,7 @@ TEST(Sasl, AFewRoundsAreNotEnough) {
     users.scrams[{Mechanism::ScramSha256, "weak"}] =
         make_scram_credential(Mechanism::ScramSha256, "pencil", {1, 2, 3}, 4095);
     const std::string_view first = "n,,n=weak,r=x";
-    EXPECT_EQ(SaslServer(scram("abc")).step(ByteView(first), users).outcome, Outcome::Failed);
+    EXPECT_EQ(SaslServer(scram_server("abc")).step(ByteView(first), users).outcome, Outcome::Failed);
     SaslClient client({Mechanism::ScramSha256, "user", "pencil", "x"});
     (void)client.first_token();
     EXPECT_FALSE(client.next_token(ByteView(std::string_view("r=xy,s=AAAA,i=2000000000"))).ok());

@@ -155,6 +155,17 @@ TEST_P(ClusterClientLeaderTest, WaitsForTheTopicAndRestartsWhenItIsCreatedAgain)
     EXPECT_EQ(followed.restarts, 1);
 }
 
+TEST_P(ClusterClientLeaderTest, AppendsOnlyAtTheExpectedOffset) {
+    world.create_topic("t", {{GetParam(), 3}});
+    for (const int64_t expected : {0, 0, 2, 1}) {
+        append("a", {seconds(30), std::nullopt, Offset(expected)});
+    }
+    ASSERT_TRUE(completed(4));
+    EXPECT_EQ(errors, (Errors{ErrorCode::None, ErrorCode::OffsetOutOfRange,
+                              ErrorCode::OffsetOutOfRange, ErrorCode::None}));
+    EXPECT_EQ(offsets, (std::vector<int64_t>{0, -1, -1, 1}));
+}
+
 TEST_P(ClusterClientLeaderTest, StartsAtTheStartOfTheLog) {
     world.create_topic("t", {{GetParam()}});
     for (const char* value : {"a", "b", "c"}) {
@@ -321,6 +332,9 @@ TEST_F(ClusterClientTest, FollowersOfOneBrokerShareItsFetch) {
     EXPECT_LE(fetches, 11);
     append("a", {}, kCount - 1);
     EXPECT_TRUE(delivers(*all.back(), {"a"}, milliseconds(40)));
+    world.run(milliseconds(50));
+    Followed late(client, partition_of_t(kCount - 1));
+    EXPECT_TRUE(delivers(late, {"a"}, milliseconds(40)));
 }
 
 TEST_F(ClusterClientTest, LimitsWhatIsQueued) {

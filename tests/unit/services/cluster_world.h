@@ -17,6 +17,7 @@
 
 #include "millrace/api/session.h"
 #include "millrace/base/endian.h"
+#include "support/fake_async_objects.h"
 #include "unit/broker/node_world.h"
 
 namespace millrace::services {
@@ -134,13 +135,16 @@ class ClusterWorld {
     };
 
     struct Member {
-        explicit Member(ClusterWorld& world) : links(world) {}
+        explicit Member(ClusterWorld& world)
+            : links(world), objects(world.bucket, store_link, world.clock, timers) {}
 
         support::SimDisk disk;
         quorum::WorldTimers timers;
         support::StubBackground background;
         broker::PostedShard shards{timers};
         Links links;
+        support::ObjectLink store_link;
+        support::FakeAsyncObjects objects;  // used with remote.log.storage.system.enable
         std::optional<config::BrokerConfig> config;
         std::unique_ptr<node::Node> node;
         std::unique_ptr<api::SessionHost> host;
@@ -224,6 +228,7 @@ class ClusterWorld {
     }
 
     support::StubClock clock;
+    support::FakeObjectStore bucket;  // of tiered storage
 
   private:
     void start(int32_t id, const metadata::ConfigMap& settings) {
@@ -265,6 +270,7 @@ class ClusterWorld {
             *one.config,
             node::NodeEvents{[&one] { one.ready = true; },
                              [](const Status& cause) { ADD_FAILURE() << cause.to_string(); }});
+        if (one.config->remote_log_storage_system_enable) one.node->use_objects(one.objects);
         ASSERT_TRUE(one.node->start().ok());
         one.host =
             std::make_unique<api::SessionHost>(&one.node->shard(), api::SessionHost::Options{});

@@ -133,6 +133,10 @@ class Client {
     Connection& node(int32_t id);
     /// After one was lost: the next requests connect anew.
     void forget_connections();
+    /// any() then also tries the brokers that `other` knows.
+    void learn_brokers_of(const Client& other) {
+        if (!other.addresses_.empty()) addresses_ = other.addresses_;
+    }
     /// All topics when `topics` is nothing. `create` lets the broker make those that are missing.
     wire::MetadataResponse metadata(std::optional<std::vector<std::string>> topics,
                                     bool create = false);

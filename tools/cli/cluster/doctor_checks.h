@@ -11,6 +11,9 @@ void check_certificates(Client& client, const ClusterState& state, Findings& fin
 void check_reassignments(Client& client, const ClusterState& state, Findings& findings);
 void check_balancer(Client& client, const ClusterState& state, Findings& findings);
 void check_maintenance(Client& client, const ClusterState& state, Findings& findings);
+void check_dedup(Client& client, const ClusterState& state, Findings& findings);
+void check_tables(Client& client, const ClusterState& state, Findings& findings);
+void check_tiered_storage(Client& client, const ClusterState& state, Findings& findings);
 void check_throttles(Client& client, const ClusterState& state, Findings& findings);
 void check_unserved_groups(Client& client, const ClusterState& state, Findings& findings);
 void check_unserved_features(Client& client, const ClusterState& state, Findings& findings);
@@ -22,6 +25,9 @@ inline constexpr DoctorCheck kDoctorChecks[] = {
     {"moves", check_reassignments},
     {"balancer", check_balancer},
     {"maintenance", check_maintenance},
+    {"de-duplication", check_dedup},
+    {"tables", check_tables},
+    {"tiered storage", check_tiered_storage},
     {"left-over throttles", check_throttles},
     {"unsupported features", check_unserved_features},
 };

@@ -17,6 +17,7 @@
 #include "cli/records/record_events.h"
 #include "cli/records/record_filter.h"
 #include "cli/records/record_printer.h"
+#include "cli/records/record_schemas.h"
 #include "cli/text/event_stream.h"
 #include "cli/text/progress.h"
 #include "cli/text/shown_text.h"
@@ -40,6 +41,7 @@ struct Options {
     std::string group;
     std::string protocol = "classic";
     std::string instance;
+    DecodeOptions decode;
     int partition = -1;
     int64_t count = -1;
     bool exit_at_end = false;
@@ -75,8 +77,10 @@ std::set<TopicPartition> partitions_wanted(Client& client, const Options& option
 class Progress {
   public:
     explicit Progress(const Context& context, const Options& options)
-        : options_(options), printer_(context.json(), options.format), filter_(options.conditions, options.contains) {}
+        : options_(options), printer_(context.json(), options.format), filter_(options.conditions, options.contains),
+          schemas_(context, options.decode, !options.format.empty()) {}
 
+    void use_brokers_of(const Client& reader) { schemas_.use_brokers_of(reader); }
     /// Records behind the end that was asked for come along while other partitions are read.
     void stop_at(const Ends& ends) { ends_ = ends; }
     bool print(const FetchedRecord& found) {
@@ -84,11 +88,12 @@ class Progress {
         if (full()) return false;
         const auto end = ends_.find(found.partition);
         if (end != ends_.end() && found.offset >= end->second) return true;
-        if (!filter_.matches(found)) return true;
+        const DecodedParts decoded = schemas_.decode(found);
+        if (!filter_.matches(decoded.applied_to(found.record))) return true;
         if (options_.events)
-            events_.print(found.partition, found.offset, RecordPrinter::json_text(found));
+            events_.print(found.partition, found.offset, RecordPrinter::json_text(found, decoded));
         else
-            printer_.print(found);
+            printer_.print(found, decoded);
         ++printed_;
         return !full();
     }
@@ -102,6 +107,7 @@ class Progress {
     const Options& options_;
     RecordPrinter printer_;
     RecordFilter filter_;
+    RecordSchemas schemas_;
     RecordEvents events_;
     int64_t printed_ = 0;
     int64_t seen_ = 0;
@@ -229,6 +235,7 @@ void consume_alone(const Context& context, const Options& options) {
     }
     Progress progress(context, options);
     Client client = client_of(context);
+    progress.use_brokers_of(client);
     const auto partitions = partitions_wanted(client, options);
     if (positions && !options.events) check_partitions_exist(*positions, partitions);
     Fetcher fetcher(client, options.committed);
@@ -280,6 +287,7 @@ void consume_available(Context context, const Options& options) {
     Silence silence(context, options);
     context.timeout_ms = kLeaderResponseMs;
     Client client(context);
+    progress.use_brokers_of(client);
     Fetcher fetcher(client, options.committed);
     OutageWatch watch(client, fetcher, topic, options.partition, options.committed, std::move(start));
     if (options.events) progress.events().begin(watch.positions());
@@ -346,6 +354,7 @@ void consume_in_group(Context& context, const Options& options) {
     check_group_options(options);
     Progress progress(context, options);
     Client client = client_of(context);
+    progress.use_brokers_of(client);
     const InterruptGuard guard;
     GroupConsumer consumer(client, member_of(client, options));
     Ends ends;
@@ -409,6 +418,7 @@ void add_consume(Command root, Context& context) {
         .allow_extra_args(false);
     command->add_option("--contains", options->contains, "Print only records with PART in the key, value or headers")
         ->type_name("PART");
+    add_decode_options(command, options->decode);
     command->add_flag("--events", options->events, "Print Server-Sent Events; --from accepts an event id");
     command->add_flag("--committed", options->committed, "Use the isolation level read_committed");
     command->add_flag("--skip-offline", options->skip_offline,

@@ -172,8 +172,8 @@ RecordFilter::RecordFilter(const std::vector<std::string>& conditions, std::stri
     for (const std::string& text : conditions) conditions_.emplace_back(text);
 }
 
-bool RecordFilter::matches(const FetchedRecord& found) const {
-    if (!record_contains(found.record, contains_)) return false;
+bool RecordFilter::matches(const record::RecordView& view) const {
+    if (!record_contains(view, contains_)) return false;
     const auto text_of = [](const std::optional<ByteView>& bytes) {
         return bytes ? std::optional(bytes->text()) : std::nullopt;
     };
@@ -187,13 +187,13 @@ bool RecordFilter::matches(const FetchedRecord& found) const {
         if (condition.place() == RecordCondition::Place::Header) {
             std::optional<std::string_view> last;  // of equal names, as Headers.lastHeader has it
             record::HeaderView header;
-            for (auto walk = found.record.headers(); walk.next(header);) {
+            for (auto walk = view.headers(); walk.next(header);) {
                 if (header.key == condition.header()) last = text_of(header.value);
             }
             return condition.holds(last);
         }
         const bool is_key = condition.place() == RecordCondition::Place::Key;
-        const auto bytes = text_of(is_key ? found.record.key : found.record.value);
+        const auto bytes = text_of(is_key ? view.key : view.value);
         if (!condition.looks_into_json()) return condition.holds(bytes);
         Checked& checked = is_key ? key : value;
         if (!checked.done && bytes) checked = {true, JsonText::of(*bytes)};

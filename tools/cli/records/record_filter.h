@@ -50,7 +50,9 @@ class RecordCondition {
 class RecordFilter {
   public:
     explicit RecordFilter(const std::vector<std::string>& conditions, std::string contains = "");
-    bool matches(const FetchedRecord& found) const;
+    bool matches(const FetchedRecord& found) const { return matches(found.record); }
+    bool matches(const record::RecordView& view) const;
+    bool matches_all() const { return conditions_.empty() && contains_.empty(); }
 
   private:
     std::vector<RecordCondition> conditions_;

@@ -5,6 +5,7 @@
 
 #include <iostream>
 
+#include "cli/records/record_schemas.h"
 #include "cli/text/shown_text.h"
 
 namespace millrace::cli {
@@ -19,32 +20,41 @@ void put(Json& json, const std::string& name, const std::optional<ByteView>& byt
         json[name + "Base64"] = base64(bytes->text());
 }
 
+/// Beside the bytes, which `produce --json` can send again.
+void put_decoded(Json& json, const std::string& name, const DecodedPart& part) {
+    if (part.schema_id != 0) json[name + "SchemaId"] = part.schema_id;
+    if (part.json) json[name + "Decoded"] = *part.json;
+    if (!part.error.empty()) json[name + "DecodeError"] = part.error;
+}
+
 }  // namespace
 
-void RecordPrinter::print(const FetchedRecord& found) const {
+void RecordPrinter::print(const FetchedRecord& found, const DecodedParts& decoded) const {
     if (json_) {
-        std::cout << json_text(found) << '\n';
+        std::cout << json_text(found, decoded) << '\n';
     } else if (!plain_) {
-        std::cout << format_.text_of(found);
+        const record::RecordView view = decoded.applied_to(found.record);
+        std::cout << format_.text_of({found.partition, found.offset, found.timestamp, found.log_append_time, view});
     } else {
-        std::cout << plain_text(found);
+        std::cout << plain_text(found, decoded);
     }
 }
 
-std::string RecordPrinter::plain_text(const FetchedRecord& found) const {
+std::string RecordPrinter::plain_text(const FetchedRecord& found, const DecodedParts& decoded) const {
+    const record::RecordView view = decoded.applied_to(found.record);
     std::string line =
         fmt::format("{} @ {}  {}  ", found.partition.to_string(), found.offset, time_text(found.timestamp));
     // On a terminal a line feed in a record must not look like the start of another record.
     const auto shown = [this](const ByteView& bytes) {
         return on_terminal_ ? printable(bytes.text()) : std::string(bytes.text());
     };
-    if (found.record.key) line += shown(*found.record.key) + "  ";
-    line += found.record.value ? shown(*found.record.value) : "(null)";
+    if (view.key) line += shown(*view.key) + "  ";
+    line += view.value ? shown(*view.value) : "(null)";
     line += '\n';
     return line;
 }
 
-std::string RecordPrinter::json_text(const FetchedRecord& found) {
+std::string RecordPrinter::json_text(const FetchedRecord& found, const DecodedParts& decoded) {
     Json line{{"topic", found.partition.topic},
               {"partition", found.partition.partition},
               {"offset", found.offset}};
@@ -60,6 +70,8 @@ std::string RecordPrinter::json_text(const FetchedRecord& found) {
         headers.push_back(std::move(one));
     }
     line["headers"] = std::move(headers);
+    put_decoded(line, "key", decoded.key);
+    put_decoded(line, "value", decoded.value);
     return line.dump(-1, ' ', false, Json::error_handler_t::replace);
 }
 

@@ -9,16 +9,18 @@
 
 namespace millrace::cli {
 
+struct DecodedParts;
+
 /// No format means a line of its own per record.
 class RecordPrinter {
   public:
     RecordPrinter(bool json, const std::string& format) : json_(json), plain_(format.empty()), format_(format) {}
     /// To standard output.
-    void print(const FetchedRecord& found) const;
+    void print(const FetchedRecord& found, const DecodedParts& decoded) const;
     /// The line that is printed without a format, with its end.
-    std::string plain_text(const FetchedRecord& found) const;
+    std::string plain_text(const FetchedRecord& found, const DecodedParts& decoded) const;
     /// What -o json prints, without the end of the line.
-    static std::string json_text(const FetchedRecord& found);
+    static std::string json_text(const FetchedRecord& found, const DecodedParts& decoded);
 
   private:
     bool json_;

@@ -9,8 +9,8 @@
 #include <set>
 
 #include "cli/did_you_mean.h"
-#include "cli/records/murmur2.h"
 #include "cli/wall_clock.h"
+#include "millrace/base/murmur2.h"
 #include "millrace/base/assert.h"
 #include "millrace/base/varint.h"
 #include "millrace/record/batch_iterator.h"

@@ -9,6 +9,7 @@
 #include "cli/records/record_commands.h"
 #include "cli/records/record_filter.h"
 #include "cli/records/record_printer.h"
+#include "cli/records/record_schemas.h"
 #include "cli/records/record_search.h"
 #include "cli/text/text_file.h"
 #include "cli/wall_clock.h"
@@ -26,6 +27,7 @@ struct TopicSearchOptions {
     std::string to = "latest";
     std::string order = "newest";
     std::string cursor;
+    DecodeOptions decode;
     int partition = -1;
     int limit = 100;
     int scan_ms = 60'000;
@@ -118,13 +120,20 @@ void search_topic(Context context, const TopicSearchOptions& options) {
     check_cursor_topic(cursor, reader, options.topic);
     fix_ranges(reader, from, to, cursor);
 
+    RecordSchemas schemas(context, options.decode, false);
+    schemas.use_brokers_of(client);
     SearchQuery query;
     query.newest_first = options.order == "newest";
     query.limit = static_cast<size_t>(options.limit);
     query.scan_ms = options.scan_ms;
-    query.matches = [&](const FetchedRecord& found) { return filter.matches(found); };
+    query.matches = [&](const FetchedRecord& found) {
+        return filter.matches_all() ||
+               filter.matches(schemas.decode(found).applied_to(found.record));
+    };
     query.text_of = [&](const FetchedRecord& found) {
-        return context.json() ? RecordPrinter::json_text(found) : printer.plain_text(found);
+        const DecodedParts decoded = schemas.decode(found);
+        return context.json() ? RecordPrinter::json_text(found, decoded)
+                              : printer.plain_text(found, decoded);
     };
     const SearchPage page = search_page(reader, query, cursor);
 
@@ -172,6 +181,7 @@ void add_topic_search(Command topic, Context& context) {
         "Continue the search that printed this cursor; - reads it from standard input");
     add_duration_option(command, "--scan-time", options->scan_ms,
                         "End the page after reading for TIME (default: 1m)");
+    add_decode_options(command, options->decode);
     command->add_flag("--committed", options->committed, "Use the isolation level read_committed");
     add_connection_options(*command, context,
                            "Skip a leader that does not respond within TIME (default: 3s)");

@@ -47,6 +47,7 @@ add_link_options(-Wl,--gc-sections)
 
 find_package(Threads REQUIRED)
 include(millrace_libraries)
+include(millrace_worker)
 if(MILLRACE_TESTS)
     find_package(GTest REQUIRED)
     enable_testing()

@@ -30,6 +30,7 @@ endfunction()
 
 millrace_library(lz4 lz4frame.h)
 millrace_library(pcre2-8 pcre2.h)
+millrace_library(pugixml pugixml.hpp)
 millrace_library(re2 re2/re2.h)
 millrace_library(snappy snappy.h)
 millrace_library(unistring unicase.h)

@@ -1,10 +1,10 @@
-// tools/cli/records/murmur2.h: the hash by which Java's producer sends keys to partitions.
+// include/millrace/base/murmur2.h: the hash by which Java's producer sends keys to partitions.
 #pragma once
 
 #include <cstdint>
 #include <string_view>
 
-namespace millrace::cli {
+namespace millrace {
 
 /// Austin Appleby's MurmurHash2 with Kafka's seed (org.apache.kafka.common.utils.Utils.murmur2).
 inline uint32_t murmur2(std::string_view key) {
@@ -33,4 +33,4 @@ inline uint32_t murmur2(std::string_view key) {
     return hash;
 }
 
-}  // namespace millrace::cli
+}  // namespace millrace

@@ -1,0 +1,53 @@
+// include/millrace/broker/tier_port.h: what partitions and the fetcher ask of tiered storage.
+//
+// The service is in a library above this one. Shard::tier points to it on the control shard, and
+// all calls are made there. Other shards go through Shards::tell and Shards::ask.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "millrace/base/reply.h"
+#include "millrace/broker/tier_requests.h"
+
+namespace millrace::broker {
+
+class RemoteReadPort;  // tier_reads.h
+
+/// Asks for the finished segment whose stretch of `epoch` contains `offset`. The replica that asks
+/// has no usable epochs of its own. Of several segments, the one that ends first is wanted.
+struct ReplicaStartQuery {
+    Uuid topic_id;
+    PartitionIndex partition;
+    Offset offset;
+    LeaderEpoch epoch = kNoLeaderEpoch;
+    /// Segments that the leader's log does not contain: their last epoch, and EndOffset + 1.
+    std::vector<storage::EpochEnd> rejected;
+};
+
+struct ReplicaStart {
+    /// ReplicaNotAvailable: the catalog is not ready, or lacks the segment. KafkaStorageError: the
+    /// store failed. The fetcher asks again after every error.
+    ErrorCode error = ErrorCode::None;
+    std::string reason;       // of the error, for the log
+    Offset end = kNoOffset;   // the segment's EndOffset + 1
+    Buffer epoch_checkpoint;  // the segment's indexes, as stored
+    Buffer producer_snapshot;
+};
+
+class TierPort {
+  public:
+    virtual ~TierPort() = default;
+    /// A replica of a tiered topic came, or one of these changed: role, leader epoch, settings, log
+    /// start, local start, closed segments, generation, or the last stable offset passed the end of
+    /// a closed segment. Changes of one event come as one call, in order, and never inside a call
+    /// of the service. After tiering is switched off there is one last call, with `tiered` false.
+    virtual void on_replica(ReplicaState state) = 0;
+    /// A replica that on_replica reported was deleted, moved away or went offline.
+    virtual void on_replica_gone(const Uuid& topic_id, PartitionIndex partition) = 0;
+    /// Must reply within a bounded time, or abandon the reply when the node stops.
+    virtual void find_replica_start(const ReplicaStartQuery& query, Reply<ReplicaStart> reply) = 0;
+    virtual RemoteReadPort& reads() = 0;
+};
+
+}  // namespace millrace::broker

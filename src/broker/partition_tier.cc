@@ -1,0 +1,321 @@
+// src/broker/partition_tier.cc: a replica of a tiered topic: its reports, and local deletion.
+#include <algorithm>
+#include <deque>
+#include <utility>
+
+#include "millrace/base/log.h"
+#include "millrace/broker/partition.h"
+#include "millrace/env/disk.h"
+#include "millrace/env/timers.h"
+
+namespace millrace::broker {
+
+namespace {
+constexpr LogChannel kReplicaTierLog{"tier"};
+/// While a closed segment is not stable. Watching the high watermark would slow down every append.
+constexpr Duration kStableCheckMin = milliseconds(2);
+constexpr Duration kStableCheckMax = seconds(1);
+/// Tiered ends that wait for dedup.window.ms to pass, at equal distances in time.
+constexpr int64_t kAgingEndsMax = 8;
+}  // namespace
+
+/// Exists while the topic is tiered. Everything that it starts holds it weakly.
+class PartitionTier : public std::enable_shared_from_this<PartitionTier> {
+  public:
+    explicit PartitionTier(Partition& partition)
+        : partition_(partition),
+          host_(partition.host_),
+          topic_id_(partition.topic_id_),
+          index_(partition.name_.partition) {}
+    ~PartitionTier() {
+        host_.timers.cancel(timer_);
+        report_gone();
+    }
+    PartitionTier(const PartitionTier&) = delete;
+    PartitionTier& operator=(const PartitionTier&) = delete;
+
+    /// Runs local retention and reports the replica, after the present event.
+    void note() {
+        changed_ = true;
+        pause_ = kStableCheckMin;
+        look_later();
+    }
+
+    void look_later() {
+        if (std::exchange(due_, true)) return;
+        host_.timers.post([weak = weak_from_this()] {
+            if (const auto self = weak.lock()) self->look(0);
+        });
+    }
+
+    void on_retention_check() {
+        rolled_at_ = kNoOffset;
+        look_later();
+    }
+
+    /// Listens to the partition's present log.
+    void attach() {
+        storage::Log& log = *partition_.log_;
+        if (std::exchange(log_, &log) == &log) return;
+        ++generation_;
+        log_generation_ = log.generation();
+        log.set_tier_listener([weak = weak_from_this()] {
+            if (const auto self = weak.lock()) self->on_log_changed();
+        });
+    }
+
+    uint64_t generation() const { return generation_; }
+    const std::optional<TieredEnd>& end() const { return end_; }
+
+    bool set_end(const TieredEnd& end) {
+        if (!fits(end)) return false;
+        if (end_ && end.last < end_->last) forget_aging();
+        end_ = end;
+        look_later();
+        return true;
+    }
+
+    void withdraw() {
+        end_.reset();
+        forget_aging();
+    }
+
+  private:
+    struct AgingEnd {
+        Offset end;
+        Instant since;
+    };
+
+    bool fits(const TieredEnd& end) const {
+        const storage::Log& log = *partition_.log_;
+        return end.last == kNoOffset ||
+               (end.first <= log.local_start_offset() && end.last < log.log_end_offset() &&
+                (end.last < log.log_start_offset() ||
+                 log.leader_epochs().epoch_at(end.last) == end.epoch));
+    }
+
+    void on_log_changed() {
+        const uint32_t generation = partition_.log_->generation();
+        if (std::exchange(log_generation_, generation) != generation) {
+            ++generation_;
+            withdraw();
+        }
+        note();
+    }
+
+    void forget_aging() {
+        aging_.clear();
+        aged_end_ = kNoOffset;
+    }
+
+    /// A leader rebuilds its window of message ids from local segments, and a new replica begins
+    /// at the end of a remote segment. So the bound is such an end, with nothing of the window
+    /// below it.
+    Offset end_outside_window(Offset end, Duration window) {
+        const Instant now = host_.clock.now();
+        while (!aging_.empty() && now - aging_.front().since >= window) {
+            aged_end_ = aging_.front().end;
+            aging_.pop_front();
+        }
+        const bool spaced = aging_.empty() || (now - aging_.back().since) * kAgingEndsMax >= window;
+        if (spaced && end > (aging_.empty() ? aged_end_ : aging_.back().end)) {
+            aging_.push_back({end, now});
+        }
+        return aged_end_;
+    }
+
+    Status delete_uploaded(storage::MissingBytes* missing) {
+        storage::Log& log = *partition_.log_;
+        storage::LocalRetention rules;
+        rules.now = host_.clock.wall();
+        rules.uploaded_end = end_ ? end_->last + 1 : kNoOffset;
+        rules.short_of_space = host_.is_short_of_space(partition_.directory_id_);
+        // Records with old timestamps breach local retention at once. A roll after every upload
+        // would fill the store and the metadata topic with tiny segments.
+        const Offset active = log.active_segment_base();
+        rules.may_roll = active != rolled_at_ && host_.may_roll(partition_.directory_id_);
+        if (const int64_t window = log.config().dedup_window_ms; window > 0 && end_) {
+            const Offset aged = end_outside_window(rules.uploaded_end, milliseconds(window));
+            if (!rules.short_of_space) rules.uploaded_end = aged;
+        }
+        MILLRACE_TRY_ASSIGN(const size_t deleted, log.delete_uploaded_segments(rules, missing));
+        if (log.active_segment_base() != active) rolled_at_ = log.active_segment_base();
+        if (deleted == 0) return {};
+        log_info(kReplicaTierLog,
+                 "{}: deleted {} uploaded segments{}; local log start offset is {}",
+                 partition_.name_.to_string(), deleted,
+                 rules.short_of_space ? " to free disk space" : "", log.local_start_offset().value);
+        return {};
+    }
+
+    /// `loads`: how many ranges were brought into memory for this look.
+    void look(size_t loads) {
+        if (partition_.offline_) {
+            due_ = false;
+            return report_gone();
+        }
+        storage::MissingBytes missing;
+        storage::MissingBytes* const out =
+            loads < partition_.log_->loads_max() ? &missing : nullptr;
+        Status status = partition_.is_tiered() ? delete_uploaded(out) : Status{};
+        std::optional<ReplicaState> state;
+        if (status.ok() && (changed_ || partition_.log_->last_stable_offset() >= unstable_end_)) {
+            Result<ReplicaState> inspected = partition_.inspect(out);
+            status = inspected.status();
+            if (inspected.ok()) state = std::move(inspected).value();
+        }
+        if (missing.file != nullptr) return load(missing, loads + 1);
+        due_ = false;
+        if (!status.ok()) return partition_.fail(status);
+        if (state) report(*std::move(state));
+        wake_later();
+    }
+
+    void load(const storage::MissingBytes& missing, size_t loads) {
+        auto loaded = [weak = weak_from_this(), loads](const Status& status) {
+            const auto self = weak.lock();
+            if (!self) return;
+            if (!status.ok()) self->partition_.fail(status);
+            self->look(loads);
+        };
+        missing.file->load_async(missing.offset, missing.size, std::move(loaded));
+    }
+
+    void report(ReplicaState state) {
+        changed_ = false;
+        reported_ = state.tiered;
+        unstable_end_ = Offset(INT64_MAX);
+        for (const storage::ClosedSegment& segment : state.closed) {
+            if (segment.end > state.last_stable)
+                unstable_end_ = std::min(unstable_end_, segment.end);
+        }
+        if (!state.tiered) partition_.tier_.reset();
+        host_.on_tiered_replica(std::move(state));
+    }
+
+    void report_gone() {
+        if (std::exchange(reported_, false)) host_.on_tiered_replica_gone(topic_id_, index_);
+    }
+
+    void wake_later() {
+        host_.timers.cancel(std::exchange(timer_, env::kNoTimer));
+        if (unstable_end_ == Offset(INT64_MAX)) return;
+        timer_ = host_.timers.arm(host_.clock.now() + pause_, [this] {
+            timer_ = env::kNoTimer;
+            look_later();
+        });
+        pause_ = std::min(pause_ * 2, kStableCheckMax);
+    }
+
+    Partition& partition_;
+    PartitionHost& host_;
+    Uuid topic_id_;
+    PartitionIndex index_;
+    const storage::Log* log_ = nullptr;  // only compared
+    uint32_t log_generation_ = 0;
+    uint64_t generation_ = 0;
+    std::optional<TieredEnd> end_;
+    std::deque<AgingEnd> aging_;
+    Offset aged_end_ = kNoOffset;
+    Offset rolled_at_ = kNoOffset;    // by local retention, since the last periodic check
+    Offset unstable_end_{INT64_MAX};  // of the first closed segment that was reported as unstable
+    Duration pause_ = kStableCheckMin;
+    env::TimerId timer_ = env::kNoTimer;
+    bool due_ = false;       // a look is posted, or waits for the device
+    bool changed_ = false;   // since the last report
+    bool reported_ = false;  // the service knows this replica
+};
+
+void Partition::update_tier() {
+    if (!tier_ && is_tiered() && !settings_->log->withheld) {
+        tier_ = std::make_shared<PartitionTier>(*this);
+    }
+    if (!tier_) return;
+    if (!is_tiered()) tier_->withdraw();
+    tier_->attach();
+    tier_->note();
+}
+
+void Partition::on_tier_change() {
+    if (tier_) tier_->note();
+}
+
+void Partition::apply_local_retention() {
+    if (tier_) tier_->on_retention_check();
+}
+
+std::optional<TieredEnd> Partition::tiered_end() const {
+    return tier_ ? tier_->end() : std::nullopt;
+}
+
+bool Partition::set_tiered_end(const TieredEnd& end) {
+    return tier_ && is_tiered() && tier_->set_end(end);
+}
+
+Result<ReplicaState> Partition::inspect(storage::MissingBytes* missing) {
+    ReplicaState state;
+    MILLRACE_TRY_ASSIGN(state.closed, log_->closed_segments(missing));
+    state.name = name_;
+    state.topic_id = topic_id_;
+    state.tiered = is_tiered();
+    state.is_leader = is_leader();
+    state.leader_epoch = leader_epoch_;
+    state.log_start = log_->log_start_offset();
+    state.local_start = log_->local_start_offset();
+    state.last_stable = log_->last_stable_offset();
+    state.high_watermark = high_watermark();
+    state.log_end = log_->log_end_offset();
+    state.held_from = log_->held_from();
+    state.epochs = log_->leader_epochs().entries();
+    // Without segments below the log start: retention would take them for part of the active one.
+    state.local_bytes = log_->end_position().position;
+    for (const storage::ClosedSegment& segment : state.closed)
+        state.local_bytes += segment.size_bytes;
+    state.tiered_end = tiered_end();
+    state.generation = tier_ ? tier_->generation() : 0;
+    return state;
+}
+
+ErrorCode Partition::open_segment(OpenSegments::Part& part, storage::MissingBytes* missing) {
+    if (const ErrorCode error = check_epoch(part.leader_epoch.value, true);
+        error != ErrorCode::None) {
+        return error;
+    }
+    Result<storage::SegmentSource> source =
+        log_->open_segment(part.base, host_.clock.wall(), missing);
+    if (log_->failed()) fail(source.status());
+    if (source.status().errc() == Errc::InvalidInput) return ErrorCode::OffsetOutOfRange;
+    if (!source.ok()) return offline_ ? ErrorCode::KafkaStorageError : ErrorCode::CorruptMessage;
+    if (source->segment.end > log_->last_stable_offset()) return ErrorCode::OffsetNotAvailable;
+    part.source = std::move(source).value();
+    return ErrorCode::None;
+}
+
+ErrorCode Partition::raise_log_start(LeaderEpoch epoch, Offset offset) {
+    if (const ErrorCode error = check_epoch(epoch.value, true); error != ErrorCode::None) {
+        return error;
+    }
+    const Result<ErrorCode> moved = log_->advance_start(offset);
+    if (!moved.ok()) fail(moved.status());
+    if (offline_) return ErrorCode::KafkaStorageError;
+    host_.call_followers();  // their fetches wait for records, not for a new log start
+    return *moved;
+}
+
+ErrorCode Partition::begin_at(const storage::LogBeginning& beginning) {
+    const Status status = log_->begin_at(beginning, host_.clock.wall());
+    if (log_->failed()) fail(status);
+    if (offline_) return ErrorCode::KafkaStorageError;
+    if (!status.ok()) {
+        log_warn(kReplicaTierLog, "{}: cannot start at offset {}: {}", name_.to_string(),
+                 beginning.offset.value, status.message());
+        return ErrorCode::CorruptMessage;
+    }
+    log_info(kReplicaTierLog, "{}: the local log starts at offset {}; log start offset is {}",
+             name_.to_string(), beginning.offset.value, log_->log_start_offset().value);
+    host_.high_watermarks_moved = true;
+    stop(ErrorCode::NotLeaderOrFollower);
+    return ErrorCode::None;
+}
+
+}  // namespace millrace::broker

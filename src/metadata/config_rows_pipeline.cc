@@ -1,0 +1,81 @@
+// src/metadata/config_rows_pipeline.cc: keys of de-duplication, tables and the schema registry.
+//
+// They are internal keys: DescribeConfigs lists them only when they are set, so that tools that
+// copy a topic's configs to Apache Kafka do not see them.
+#include <iterator>
+
+#include "metadata/config_rows.h"
+
+namespace millrace::metadata {
+
+constexpr ConfigKey kPipelineKeys[] = {
+    {"dedup.memory.bytes", kLong, "268435456", at_least(1'048'576), kMedium, kReadOnly, kWorks,
+     "Millrace only. Memory for the de-duplication windows of all partitions that this broker "
+     "leads. At the limit, the largest window forgets its oldest ids.",
+     "", true},
+    {"schema.registry.basic.auth.user.info", kPassword, kNull, any(), kMedium, kReadOnly, kWorks,
+     "Millrace only. USER:PASSWORD for the registry at schema.registry.url.", "", true},
+    {"schema.registry.enable", kBoolean, "false", any(), kMedium, kReadOnly, kWorks,
+     "Millrace only. Serve a schema registry with Confluent's REST API on admin.listeners. It "
+     "stores its state in the topic _schemas.",
+     "", true},
+    {"schema.registry.url", kString, kNull, any(), kMedium, kReadOnly, kWorks,
+     "Millrace only. URL of an outside schema registry, for table.format=registry and for "
+     "decoding records in commands and the console.",
+     "", true},
+    {"table.threads", kInt, "1", between(1, 64), kLow, kReadOnly, kWorks,
+     "Millrace only. Number of tables that this broker writes at once.", "", true},
+    {"table.url", kString, kNull, any(), kHigh, kReadOnly, kWorks,
+     "Millrace only. Where tables are stored: file:///PATH, s3://BUCKET/PREFIX or "
+     "abfss://CONTAINER@ACCOUNT.dfs.core.windows.net/PREFIX. It must be equal on all brokers. "
+     "Credentials come from the environment.",
+     "", true},
+};
+const size_t kPipelineKeysCount = std::size(kPipelineKeys);
+
+constexpr ConfigKey kPipelineTopicKeys[] = {
+    {"dedup.header", kString, kNull, any(), kMedium, kClusterWide, kWorks,
+     "Millrace only. Record header that holds the message id, by convention message-id. A record "
+     "whose id is in its partition's window is acknowledged and not stored.",
+     "", true},
+    {"dedup.window.ids", kInt, "1000000", between(1, 100'000'000), kMedium, kClusterWide, kWorks,
+     "Millrace only. Maximum number of message ids that each partition remembers.", "", true},
+    {"dedup.window.ms", kLong, "3600000", at_least(1), kMedium, kClusterWide, kWorks,
+     "Millrace only. How long a partition remembers a message id, by the broker's clock.", "",
+     true},
+    {"remote.mount.topic", kString, kNull, any(), kLow, kClusterWide, kWorks,
+     "Millrace only. The folder of a mounted topic below remote.mount.url: NAME-TOPICID. `millrace "
+     "tier mount` sets it. It cannot be altered.",
+     "", true},
+    {"remote.mount.url", kString, kNull, any(), kLow, kClusterWide, kWorks,
+     "Millrace only. Makes this a read-only topic whose segments are in the store of another "
+     "cluster. `millrace tier mount` sets it, and needs Alter on the cluster. It cannot be "
+     "altered.",
+     "", true},
+    {"table.commit.interval.ms", kLong, "60000", at_least(100), kMedium, kClusterWide, kWorks,
+     "Millrace only. How often a broker commits new records to the topic's table.", "", true},
+    {"table.enable", kBoolean, "false", any(), kHigh, kClusterWide, kWorks,
+     "Millrace only. Write the topic's committed records to a Delta Lake and Iceberg table below "
+     "table.url. Retention and compaction wait until records are in the table.",
+     "", true},
+    {"table.format", kString, "raw", one_of("raw, json, registry"), kMedium, kClusterWide, kWorks,
+     "Millrace only. How record values become columns. raw stores the bytes. json makes a column "
+     "of each field. registry decodes Avro, Protobuf and JSON Schema values by their schema id.",
+     "", true},
+    {"table.history.ms", kLong, "604800000", at_least(86'400'000), kLow, kClusterWide, kWorks,
+     "Millrace only. How long old versions of the table stay readable.", "", true},
+    {"table.name", kString, kNull, any(), kLow, kClusterWide, kWorks,
+     "Millrace only. Folder of the table; the default is the topic's name. A new name builds a new "
+     "table from the records that the log still has.",
+     "", true},
+    {"table.retention.ms", kLong, "-1", at_least(-1), kMedium, kClusterWide, kWorks,
+     "Millrace only. Files whose newest record is older are removed from the table. -1 keeps all.",
+     "", true},
+    {"table.schema", kString, kNull, any(), kMedium, kClusterWide, kWorks,
+     "Millrace only. With json, the types of some or all columns as Spark spells them: price "
+     "double, at timestamp. With registry, SUBJECT[:Message] for values without a schema id.",
+     "", true},
+};
+const size_t kPipelineTopicKeysCount = std::size(kPipelineTopicKeys);
+
+}  // namespace millrace::metadata

@@ -1,0 +1,187 @@
+// src/metadata/pipeline_control.cc: when a topic may get a table or de-duplication.
+#include "metadata/pipeline_control.h"
+
+#include <fmt/core.h>
+
+#include <optional>
+
+#include "millrace/metadata/pipeline_features.h"
+#include "millrace/metadata/topic_name.h"
+
+namespace millrace::metadata {
+namespace {
+
+/// The suffix of the folder of a table's dead letters.
+constexpr std::string_view kErrorsSuffix = "__errors";
+
+std::string stored_text(const ConfigMap& configs, const char* name) {
+    const auto found = configs.find(name);
+    if (found == configs.end()) return {};
+    const ConfigKey* key = find_config_key(ConfigResource::Topic, name);
+    return normal_config_text(*key, found->second).value_or("");
+}
+
+/// Empty if the topic has no table.
+std::string table_folder(const std::string& topic, const ConfigMap& configs) {
+    if (stored_text(configs, "table.enable") != "true") return {};
+    const std::string name = stored_text(configs, "table.name");
+    return name.empty() ? topic : name;
+}
+
+/// Clients may not produce to these topics, or the cluster depends on their retention.
+bool is_reserved_topic(std::string_view topic) {
+    return topic == "__consumer_offsets" || topic == "__transaction_state" ||
+           topic == "__share_group_state" || topic == "__remote_log_metadata" ||
+           topic.starts_with("__millrace_");
+}
+
+template <class Nodes>
+std::optional<NodeId> node_without(const Nodes& nodes, const char* feature) {
+    for (const auto& [id, node] : nodes) {
+        if (!node->features.contains(feature)) return id;
+    }
+    return std::nullopt;
+}
+
+ApiError check_nodes_know(const CommandContext& context, const char* key) {
+    const auto& cluster = context.image().cluster;
+    std::optional<NodeId> node = node_without(cluster.brokers, kTopicKeysFeature);
+    // A controller that has left the quorum stays registered.
+    for (const NodeId voter : context.options.voters) {
+        const ControllerImage* controller = cluster.controller(voter);
+        if (!node && controller != nullptr && !controller->features.contains(kTopicKeysFeature)) {
+            node = voter;
+        }
+    }
+    if (!node) return {};
+    return {ErrorCode::InvalidConfig,
+            fmt::format("{} needs a Millrace release that supports it on every node. Node {} is "
+                        "Apache Kafka or an older release. Upgrade or unregister it.",
+                        key, node->value)};
+}
+
+ApiError check_folder_is_free(const CommandContext& context, const std::string& topic,
+                              const std::string& folder) {
+    constexpr size_t kFolderNameBytesMax = 255;
+    if (folder.size() + kErrorsSuffix.size() > kFolderNameBytesMax) {
+        return {ErrorCode::InvalidConfig,
+                fmt::format("A table's name may have {} characters. Set a shorter table.name.",
+                            kFolderNameBytesMax - kErrorsSuffix.size())};
+    }
+    if (folder.ends_with(kErrorsSuffix)) {
+        return {ErrorCode::InvalidConfig,
+                fmt::format("Table names that end in {} are reserved for dead letters. Set another "
+                            "table.name.",
+                            kErrorsSuffix)};
+    }
+    for (const auto& [target, configs] : context.image().configs.by_target) {
+        if (target.type != ConfigResource::Topic || target.name == topic) continue;
+        if (table_folder(target.name, *configs) != folder) continue;
+        return {ErrorCode::InvalidConfig,
+                fmt::format("Another topic already writes the table {}. Set another table.name.",
+                            folder)};
+    }
+    return {};
+}
+
+/// Only CreateTopics can set the keys of a mount, and it checks the caller's ACLs for them.
+ApiError check_mount(const CommandContext& context, const std::string& topic,
+                     const ConfigMap& wanted) {
+    const auto refuse = [](std::string text) {
+        return ApiError{ErrorCode::InvalidConfig, std::move(text)};
+    };
+    const auto mount_of = [](const ConfigMap& configs) {
+        return std::pair(stored_text(configs, "remote.mount.url"),
+                         stored_text(configs, "remote.mount.topic"));
+    };
+    const auto mount = mount_of(wanted);
+    const Image& image = context.image();
+    const bool exists = image.topics.find(std::string_view(topic)) != nullptr;
+    if (exists && mount != mount_of(image.configs.topic(topic))) {
+        return refuse(
+            "remote.mount.url and remote.mount.topic cannot be altered. To mount a topic, run "
+            "`millrace tier mount`. To end a mount, delete the topic.");
+    }
+    if (mount.first.empty() && mount.second.empty()) return {};
+    if (mount.first.empty() || mount.second.empty() || is_reserved_topic(topic) ||
+        stored_text(wanted, "remote.storage.enable") != "true") {
+        return refuse(
+            "A mounted topic needs remote.mount.url, remote.mount.topic and "
+            "remote.storage.enable=true, and cannot be an internal topic.");
+    }
+    if (exists) return {};
+    if (const auto broker = node_without(image.cluster.brokers, kTieredFeature)) {
+        return refuse(fmt::format(
+            "A mounted topic needs Millrace with remote.log.storage.system.enable=true on every "
+            "broker. Broker {} has it off, or is Apache Kafka or an older release.",
+            broker->value));
+    }
+    return check_nodes_know(context, "remote.mount.url");
+}
+
+/// Apache Kafka registers no feature of Millrace, and neither do releases without tables.
+ApiError check_brokers_can_tier(const CommandContext& context, const std::string& topic,
+                                const ConfigMap& wanted) {
+    constexpr const char* kSwitch = "remote.storage.enable";
+    const Image& image = context.image();
+    if (stored_text(wanted, kSwitch) != "true" ||
+        stored_text(image.configs.topic(topic), kSwitch) == "true") {
+        return {};
+    }
+    for (const auto& [id, broker] : image.cluster.brokers) {
+        const auto& features = broker->features;
+        if (!features.contains(kTopicKeysFeature) || features.contains(kTieredFeature)) continue;
+        return {ErrorCode::InvalidConfig,
+                fmt::format("{} needs remote.log.storage.system.enable=true on every broker. "
+                            "Broker {} has it off, or is an older release. Restart it with that "
+                            "key, or unregister it.",
+                            kSwitch, id.value)};
+    }
+    return {};
+}
+
+}  // namespace
+
+ApiError check_pipeline_configs(const CommandContext& context, const std::string& topic,
+                                const ConfigMap& wanted) {
+    for (const auto check : {check_mount, check_brokers_can_tier}) {
+        if (ApiError error = check(context, topic, wanted); error.failed()) return error;
+    }
+    if (const std::string name = stored_text(wanted, "table.name"); !name.empty()) {
+        if (const auto fault = topic_name_fault(name)) {
+            return {ErrorCode::InvalidConfig,
+                    "table.name must follow the rules of topic names. " + *fault};
+        }
+    }
+    const ConfigMap& stored = context.image().configs.of({ConfigResource::Topic, topic});
+    const std::string folder = table_folder(topic, wanted);
+    const bool new_table = !folder.empty() && folder != table_folder(topic, stored);
+    const bool new_dedup =
+        !stored_text(wanted, "dedup.header").empty() && stored_text(stored, "dedup.header").empty();
+    if (!new_table && !new_dedup) {
+        // A controller that does not know a stored key would refuse every change of the topic.
+        for (const auto& [name, value] : wanted) {
+            if (stored.contains(name)) continue;
+            if (!name.starts_with("table.") && !name.starts_with("dedup.")) continue;
+            return check_nodes_know(context, name.c_str());
+        }
+        return {};
+    }
+
+    const char* key = new_table ? "table.enable" : "dedup.header";
+    if (is_reserved_topic(topic)) {
+        return {ErrorCode::InvalidConfig,
+                fmt::format("{} cannot be set on the internal topic {}.", key, topic)};
+    }
+    ApiError error = check_nodes_know(context, key);
+    if (error.failed() || !new_table) return error;
+    if (const auto broker = node_without(context.image().cluster.brokers, kTablesFeature)) {
+        return {ErrorCode::InvalidConfig,
+                fmt::format("table.enable needs table.url in the config file of every broker. "
+                            "Broker {} has none.",
+                            broker->value)};
+    }
+    return check_folder_is_free(context, topic, folder);
+}
+
+}  // namespace millrace::metadata

@@ -1,0 +1,16 @@
+// src/services/tier_backups.h: writes the cluster's metadata and its group offsets to the store.
+//
+// The leader of partition 0 of the metadata topic writes the metadata after a change. Each group
+// coordinator writes its offsets periodically, if they changed. Nothing is written while the
+// cluster has no metadata topic.
+#pragma once
+
+#include <memory>
+
+#include "services/tier_context.h"
+
+namespace millrace::services {
+
+std::unique_ptr<TierPart> make_tier_backups(TierContext& context);
+
+}  // namespace millrace::services

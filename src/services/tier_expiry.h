@@ -1,0 +1,53 @@
+// src/services/tier_expiry.h: applies retention to the partitions that this node leads, and has
+// their needless segments deleted.
+#pragma once
+
+#include <map>
+
+#include "services/tier_uploads.h"
+
+namespace millrace::services {
+
+class TierExpiry final : public TierPart {
+  public:
+    /// Partitions that are inspected together.
+    static constexpr size_t kBatchMax = 32;
+
+    /// Due for deletion, and beyond what the partition's Deleter took.
+    struct Backlog {
+        int64_t segments = 0;
+        int64_t bytes = 0;
+    };
+
+    TierExpiry(TierContext& context, TierUploads& uploads, TierDeletions& deletions);
+
+    Backlog backlog(const tiering::PartitionId& id) const;
+
+    void stop() override;
+    void on_replica(const TierReplica& replica) override;
+    void on_replica_gone(const tiering::PartitionId& id) override;
+
+  private:
+    /// Of a led partition whose catalog is ready. A change of the first three starts a pass.
+    struct Led {
+        LeaderEpoch leader_epoch = kNoLeaderEpoch;
+        Offset log_start;
+        std::shared_ptr<const broker::TopicSettings> settings;
+        Backlog backlog;
+    };
+
+    void arm_tick();
+    void inspect_due();
+    void pass(const broker::ReplicaState& state, std::vector<broker::RaiseLogStarts::Part>& raises);
+
+    TierContext& context_;
+    TierUploads& uploads_;
+    TierDeletions& deletions_;
+    std::map<tiering::PartitionId, Led> led_;
+    TurnQueue due_;
+    bool inspecting_ = false;
+    TierTimer tick_;
+    Lifetime alive_;
+};
+
+}  // namespace millrace::services

@@ -1,0 +1,14 @@
+// src/services/tier_status.h: the service call tier.status, and the gauges of uploads and expiry.
+#pragma once
+
+#include <memory>
+#include <vector>
+
+#include "services/tier_context.h"
+
+namespace millrace::services {
+
+/// Adds deletions, uploads, expiry, the sweep, and the part that reports on them.
+void add_leading_parts(TierContext& context, std::vector<std::unique_ptr<TierPart>>& parts);
+
+}  // namespace millrace::services

@@ -1,0 +1,359 @@
+// src/storage/log_tier.cc: a log whose oldest records are only in the store.
+//
+// Other logs can rebuild their leader epochs from their batches. This one cannot, and a crash may
+// empty leader-epoch-checkpoint while it is being replaced. So before a segment is deleted, a
+// synced version of that file becomes kRemoteEpochsFile, where a load finds the older epochs.
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "millrace/base/log.h"
+#include "storage/checkpoint_file.h"
+#include "storage/log_state.h"
+#include "storage/producer_snapshot.h"
+#include "storage/retention.h"
+
+namespace millrace::storage {
+namespace {
+
+constexpr LogChannel kTierChannel{"storage"};
+
+/// Damaged or missing bytes spoil one look-up. Any other failure is the device's.
+template <class T>
+Result<T> settle_look_up(Log::State& s, Result<T> result, const MissingBytes* missing) {
+    const bool waits = missing != nullptr && missing->file != nullptr;
+    if (waits || result.status().errc() == Errc::Corrupt) return result;
+    return s.settle(std::move(result));
+}
+
+Status write_snapshot(Log::State& s, Offset at, ByteView bytes) {
+    MILLRACE_TRY(replace_file(*s.home.files, s.home.directory,
+                              segment_file_name(at, SegmentFile::Snapshot), bytes,
+                              Durability::Synced));
+    const auto place = std::lower_bound(s.snapshots.begin(), s.snapshots.end(), at);
+    if (place == s.snapshots.end() || *place != at) s.snapshots.insert(place, at);
+    s.last_snapshot = s.snapshots.back();
+    return {};
+}
+
+/// The producer snapshot at a segment's base. One that a crash or an operator took is made again.
+Result<Buffer> snapshot_at(Log::State& s, Offset at, WallMs now) {
+    const std::string path =
+        join_path(s.home.directory, segment_file_name(at, SegmentFile::Snapshot));
+    MILLRACE_TRY_ASSIGN(const auto text, read_small_file(*s.home.files, path));
+    if (text && decode_producer_snapshot(ByteView(*text)).ok()) {
+        return Buffer::copy_of(ByteView(*text));
+    }
+    log_warn(kTierChannel, "{} is missing or damaged; rebuilding it from the log", path);
+    std::unique_ptr<ProducerState> present = std::move(s.producers);
+    const Offset present_end = s.producers_end;
+    const Status rebuilt = s.rebuild_producers(at, now, Log::State::LaterSnapshots::Keep);
+    Buffer bytes = encode_producer_snapshot(s.producers.get());
+    s.producers = std::move(present);
+    s.producers_end = present_end;
+    MILLRACE_TRY(rebuilt);
+    MILLRACE_TRY(write_snapshot(s, at, bytes.view()));
+    return bytes;
+}
+
+void await_flush(Log::State& s) {
+    if (std::exchange(s.flush_awaited, true)) return;
+    s.mark_dirty();
+    s.flush_in_background();
+}
+
+/// False: the epochs below `end` are not durable yet, and a flush is under way.
+Result<bool> keep_epochs_below(Log::State& s, Offset end) {
+    const std::vector<EpochEntry>& entries = s.epochs.entries();
+    const bool kept = std::none_of(entries.begin(), entries.end(), [&](const EpochEntry& entry) {
+        return entry.start_offset >= s.epochs_kept_below && entry.start_offset < end;
+    });
+    if (kept) return true;
+    if (s.epochs_dirty && s.synced_serial < std::max(s.epochs_serial, 1U)) {
+        await_flush(s);
+        return false;
+    }
+    // Not synced: a directory's renames reach the disk in their order, and the deletion's follow.
+    MILLRACE_TRY(s.home.files->rename(join_path(s.home.directory, kLeaderEpochFile),
+                                      join_path(s.home.directory, kRemoteEpochsFile)));
+    MILLRACE_TRY(s.write_epochs());
+    s.epochs_kept_below = end;
+    return true;
+}
+
+Result<bool> is_older_than(Log::State& s, Segment& segment, int64_t age_ms, WallMs now) {
+    if (age_ms < 0) return false;
+    Result<WallMs> largest = segment.largest_timestamp_or_modified();
+    if (!largest.ok() && largest.status().errc() != Errc::Corrupt) return largest.status();
+    if (largest.ok() && *largest <= now) return exceeds_age(*largest, age_ms, now);
+    // A timestamp in the future would keep the segment, and all later ones, on this disk.
+    MILLRACE_TRY_ASSIGN(const auto info, s.home.files->stat(segment.log_path()));
+    return info && exceeds_age(info->modified, age_ms, now);
+}
+
+struct LocalExcess {
+    size_t segments = 0;  // the oldest ones, which may go
+    bool rolls = false;   // the active one is next, and breaches local retention
+    bool waits = false;   // the next one may go after a flush
+};
+
+Result<LocalExcess> find_local_excess(Log::State& s, const LocalRetention& rules) {
+    int64_t excess = -s.config->local_retention_bytes;
+    for (const auto& segment : s.segments)
+        excess += static_cast<int64_t>(segment->size_bytes());
+    LocalExcess found;
+    for (; found.segments < s.segments.size(); ++found.segments) {
+        Segment& segment = *s.segments[found.segments];
+        SegmentFacts facts;
+        facts.has_next = found.segments + 1 < s.segments.size();
+        facts.end_offset = facts.has_next ? s.segments[found.segments + 1]->base() : s.log_end;
+        facts.size_bytes = segment.size_bytes();
+        if (!may_delete(facts, std::min(s.high_watermark, s.written_end()))) break;
+        if (facts.has_next && facts.end_offset > rules.uploaded_end) break;
+        bool goes = facts.has_next && rules.short_of_space;
+        // With copying disabled, local segments follow retention.ms and retention.bytes.
+        if (!goes && !s.config->remote_copy_disabled) {
+            goes = exceeds_size(facts, s.config->local_retention_bytes, excess);
+            if (!goes) {
+                MILLRACE_TRY_ASSIGN(
+                    goes, is_older_than(s, segment, s.config->local_retention_ms, rules.now));
+            }
+        }
+        found.rolls = goes && !facts.has_next;
+        if (!goes || !facts.has_next) break;
+        // Its flush includes the snapshot that tells of its producers from then on.
+        found.waits = !segment.synced;
+        if (found.waits) break;
+    }
+    return found;
+}
+
+Result<size_t> apply_local_retention(Log::State& s, const LocalRetention& rules,
+                                     MissingBytes* missing) {
+    LocalExcess found;
+    {
+        const LookUp look_up(s.home, missing);
+        MILLRACE_TRY_ASSIGN(found, find_local_excess(s, rules));
+    }
+    if (found.rolls && rules.may_roll) MILLRACE_TRY(s.roll_to(s.log_end, rules.now));
+    if (found.waits) await_flush(s);
+    if (found.segments == 0) return size_t{0};
+    const Offset first_kept = s.segments[found.segments]->base();
+    MILLRACE_TRY_ASSIGN(const bool kept, keep_epochs_below(s, first_kept));
+    if (!kept) return size_t{0};
+    MILLRACE_TRY(snapshot_at(s, first_kept, rules.now).status());
+    s.forget_positions();
+    MILLRACE_TRY(s.delete_segments(0, found.segments, rules.short_of_space));
+    MILLRACE_TRY(s.remove_snapshots_if([&](Offset at) { return at < first_kept; }));
+    s.note_starts();
+    return found.segments;
+}
+
+Result<ClosedSegment> describe_closed(Log::State& s, size_t index) {
+    Segment& segment = *s.segments[index];
+    ClosedSegment closed{segment.base(), s.segments[index + 1]->base(), segment.size_bytes()};
+    const Result<WallMs> largest = segment.largest_timestamp_or_modified();
+    // The upload's own pass over the batches reports the damage.
+    if (!largest.ok() && largest.status().errc() != Errc::Corrupt) return largest.status();
+    if (largest.ok()) closed.max_timestamp = *largest;
+    return closed;
+}
+
+Result<std::vector<ClosedSegment>> describe_all_closed(Log::State& s) {
+    std::vector<ClosedSegment> all;
+    for (size_t i = s.segment_index(s.log_start); i + 1 < s.segments.size(); ++i) {
+        MILLRACE_TRY_ASSIGN(const ClosedSegment closed, describe_closed(s, i));
+        all.push_back(closed);
+    }
+    return all;
+}
+
+Status slice_of(SegmentFileHandle& handle, size_t entries, size_t entry_bytes, BufferChain& out) {
+    if (entries == 0) return {};
+    MILLRACE_TRY_ASSIGN(auto file, handle.open());
+    out.append(FileSlice{std::move(file), 0, entries * entry_bytes});
+    return {};
+}
+
+Result<SegmentSource> open_closed(Log::State& s, size_t index, WallMs now, MissingBytes* missing) {
+    SegmentSource source;
+    {
+        const LookUp look_up(s.home, missing);
+        MILLRACE_TRY_ASSIGN(source.segment, describe_closed(s, index));
+    }
+    Segment& segment = *s.segments[index];
+    MILLRACE_TRY_ASSIGN(auto file, segment.log_file());
+    source.records = {std::move(file), 0, segment.size_bytes()};
+    IndexFile& offsets = segment.offsets().file();
+    IndexFile& times = segment.times().file();
+    MILLRACE_TRY(
+        slice_of(offsets.handle(), offsets.count(), OffsetIndex::kEntryBytes, source.offset_index));
+    MILLRACE_TRY(
+        slice_of(times.handle(), times.count(), TimeIndex::kEntryBytes, source.time_index));
+    MILLRACE_TRY(slice_of(segment.txns().handle(), segment.txns().count(), TxnIndex::kEntryBytes,
+                          source.txn_index));
+    MILLRACE_TRY_ASSIGN(Buffer snapshot, snapshot_at(s, source.segment.end, now));
+    source.producer_snapshot.append(std::move(snapshot));
+    LeaderEpochs epochs = s.epochs;
+    epochs.truncate_from_end(source.segment.end);
+    source.epoch_checkpoint.append(Buffer::copy_of(ByteView(epochs.to_text())));
+    epochs.truncate_from_start(segment.base());
+    source.epochs = epochs.entries();
+    return source;
+}
+
+Result<std::vector<AbortedTransaction>> collect_local_aborted(Log::State& s, Offset from,
+                                                              Offset upper) {
+    std::vector<AbortedTransaction> aborted;
+    for (size_t i = s.segment_index(from); i < s.segments.size(); ++i) {
+        MILLRACE_TRY_ASSIGN(const bool done, s.segments[i]->txns().collect(from, upper, aborted));
+        if (done) break;
+    }
+    return aborted;
+}
+
+Result<LeaderEpochs> checked_epochs(const LogBeginning& beginning) {
+    if (beginning.log_start < Offset(0) || beginning.offset < beginning.log_start) {
+        return Status(Errc::Corrupt, "the log start offset is negative or above the first offset");
+    }
+    LeaderEpochs epochs;
+    for (const EpochEntry& entry : beginning.epochs)
+        epochs.assign(entry.epoch, entry.start_offset);
+    epochs.truncate_from_start(beginning.log_start);
+    epochs.truncate_from_end(beginning.offset);
+    epochs.forget_deleted();
+    if (epochs.entries().empty() && beginning.offset > beginning.log_start) {
+        return Status(Errc::Corrupt, "the remote records have no leader epochs");
+    }
+    return epochs;
+}
+
+/// The segment's name comes last: without it, a load drops the epochs and the snapshot.
+Status begin_empty(Log::State& s, Offset offset, LeaderEpochs epochs, ByteView snapshot,
+                   WallMs now) {
+    if (s.log_end > Offset(0)) MILLRACE_TRY(s.truncate_fully(Offset(0), now));
+    s.note_truncation(Offset(0));
+    if (offset == Offset(0)) return {};
+    s.epochs = std::move(epochs);
+    MILLRACE_TRY(write_snapshot(s, offset, snapshot));
+    MILLRACE_TRY(replace_file(*s.home.files, s.home.directory, kRemoteEpochsFile,
+                              ByteView(s.epochs.to_text()), Durability::Synced));
+    MILLRACE_TRY(s.write_epochs());
+    MILLRACE_TRY(s.delete_segments(0, s.segments.size()));
+    MILLRACE_TRY(s.add_segment(offset, now));
+    s.epochs_kept_below = s.log_end = s.batches_end = s.recovery_point = offset;
+    s.log_start = s.epochs.earliest().value_or(EpochEntry{kNoLeaderEpoch, offset}).start_offset;
+    s.note_starts();
+    MILLRACE_TRY(s.rebuild_producers(offset, now, Log::State::LaterSnapshots::Remove));
+    s.update_high_watermark(offset);
+    MILLRACE_TRY_ASSIGN(const FlushWork work, s.plan_flush(false));
+    MILLRACE_TRY(work.run());
+    return s.flushed(work);
+}
+
+}  // namespace
+
+std::set<std::string> topics_starting_remotely(env::FileSystem& files, const std::string& path) {
+    const auto text =
+        read_small_file(files, join_path(path, checkpoint_file_name(CheckpointKind::LogStart)));
+    if (!text.ok() || !*text) return {};
+    const auto starts = parse_checkpoint(**text, path);
+    if (!starts.ok()) return {};
+    std::set<std::string> topics;
+    for (const auto& [partition, start] : *starts) {
+        const auto entries = files.list(join_path(path, partition.to_string()));
+        if (!entries.ok()) continue;
+        for (const env::DirectoryEntry& entry : *entries) {
+            const auto name = parse_segment_file_name(entry.name);
+            if (!name || name->file != SegmentFile::Log || name->stage != FileStage::Live) continue;
+            if (name->base > start) topics.insert(partition.topic);
+            break;  // names are sorted
+        }
+    }
+    return topics;
+}
+
+void Log::State::note_starts() {
+    local_start = config->tiered ? std::max(log_start, segments.front()->base()) : log_start;
+    note_tier_change();
+}
+
+Status Log::State::forget_remote_epochs() {
+    epochs.clear();
+    MILLRACE_TRY(write_epochs());
+    const Status removed = home.files->remove(join_path(home.directory, kRemoteEpochsFile));
+    return removed.errc() == Errc::NotFound ? Status{} : removed;
+}
+
+Offset Log::local_start_offset() const { return state_->local_start; }
+uint32_t Log::generation() const { return state_->generation; }
+
+std::optional<Offset> Log::held_from() const {
+    if (state_->held_from == Offset(INT64_MAX)) return std::nullopt;
+    return state_->held_from;
+}
+
+void Log::set_tier_listener(MoveFunction<void()> listener) {
+    state_->tier_listener = std::move(listener);
+}
+
+Result<size_t> Log::delete_uploaded_segments(const LocalRetention& rules, MissingBytes* missing) {
+    MILLRACE_TRY(state_->alive());
+    MILLRACE_ASSERT(config().tiered, "only a tiered log starts below its first segment");
+    Result<size_t> gone = apply_local_retention(*state_, rules, missing);
+    if (missing != nullptr && missing->file != nullptr) return gone;
+    return state_->settle(std::move(gone));
+}
+
+Result<std::vector<ClosedSegment>> Log::closed_segments(MissingBytes* missing) {
+    MILLRACE_TRY(state_->alive());
+    const LookUp look_up(state_->home, missing);
+    return settle_look_up(*state_, describe_all_closed(*state_), missing);
+}
+
+Result<SegmentSource> Log::open_segment(Offset base, WallMs now, MissingBytes* missing) {
+    State& s = *state_;
+    MILLRACE_TRY(s.alive());
+    const size_t index = s.segment_index(base);
+    if (s.segments[index]->base() != base || index + 1 == s.segments.size()) {
+        return Status(Errc::InvalidInput,
+                      fmt::format("no closed segment at offset {}", base.value));
+    }
+    return settle_look_up(s, open_closed(s, index, now, missing), missing);
+}
+
+Result<std::vector<AbortedTransaction>> Log::aborted_transactions(Offset from, Offset upper,
+                                                                  MissingBytes* missing) {
+    MILLRACE_TRY(state_->alive());
+    const LookUp look_up(state_->home, missing);
+    return settle_look_up(*state_, collect_local_aborted(*state_, from, upper), missing);
+}
+
+Status Log::begin_at(const LogBeginning& beginning, WallMs now) {
+    MILLRACE_ASSERT(config().tiered, "only a tiered log starts below its first segment");
+    MILLRACE_TRY_ASSIGN(LeaderEpochs epochs, checked_epochs(beginning));
+    const Buffer snapshot = beginning.producer_snapshot.empty() ? encode_producer_snapshot(nullptr)
+                                                                : beginning.producer_snapshot;
+    MILLRACE_TRY_ASSIGN(const auto producers, decode_producer_snapshot(snapshot.view()));
+    for (const auto& [id, entry] : producers) {
+        if (entry.last_offset() < beginning.offset &&
+            entry.current_txn_first_offset < beginning.offset) {
+            continue;
+        }
+        return {Errc::Corrupt, "the producer snapshot is of a later offset"};
+    }
+    MILLRACE_TRY(state_->write_or_drop(now));
+    Status status = begin_empty(*state_, beginning.offset, std::move(epochs), snapshot.view(), now);
+    return status.ok() ? status : state_->fail(std::move(status));
+}
+
+Result<LogBeginning> Log::local_beginning(WallMs now) {
+    State& s = *state_;
+    MILLRACE_TRY(s.alive());
+    MILLRACE_ASSERT(s.local_start > s.log_start, "some records are only in the store");
+    MILLRACE_TRY_ASSIGN(Buffer snapshot, s.settle(snapshot_at(s, s.local_start, now)));
+    return LogBeginning{s.log_start, s.local_start, s.epochs.entries(), std::move(snapshot)};
+}
+
+}  // namespace millrace::storage

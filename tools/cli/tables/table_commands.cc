@@ -1,0 +1,172 @@
+// tools/cli/tables/table_commands.cc: `table status`.
+#include <fmt/core.h>
+#include <fmt/format.h>
+
+#include <iostream>
+#include <memory>
+
+#include "cli/tables/table_survey.h"
+#include "cli/text/output.h"
+#include "cli/text/shown_text.h"
+#include "millrace/plans/plan_state.h"
+
+namespace millrace::cli {
+namespace {
+
+Json unless_negative(int64_t number) { return number < 0 ? Json() : Json(number); }
+
+Json table_json(const SurveyedTable& table) {
+    const worker_link::TableStatus& status = table.status;
+    Json item;
+    item["topic"] = status.topic;
+    item["name"] = status.name;
+    item["format"] = status.format;
+    item["location"] = status.location;
+    item["state"] = table.state();
+    item["version"] = unless_negative(status.version);
+    item["rows"] = status.rows;
+    item["files"] = status.files;
+    item["icebergVersion"] = unless_negative(status.iceberg_version);
+    item["deadLetters"] = status.dead_letters;
+    item["lagRecords"] = worker_link::lag_records(status);
+    item["lagMs"] = table.lag_ms;
+    item["commitIntervalMs"] = status.commit_interval_ms;
+    item["lastCommit"] = status.last_commit_ms < 0 ? Json() : Json(rfc3339(status.last_commit_ms));
+    item["logGaps"] = status.log_gaps;
+    item["misfits"] = Json::array();
+    for (const auto& [column, count] : status.misfits) {
+        item["misfits"].push_back({{"column", column}, {"count", count}});
+    }
+    item["pause"] = nullptr;
+    if (!status.pause_cause.empty()) {
+        item["pause"] = {{"cause", status.pause_cause}, {"fix", status.pause_fix}};
+    }
+    item["upkeepProblem"] = status.keeper_problem.empty() ? Json() : Json(status.keeper_problem);
+    item["unknownPartitions"] = table.unknown;
+    item["partitions"] = Json::array();
+    for (const auto& partition : status.partitions) {
+        item["partitions"].push_back({{"partition", partition.index},
+                                      {"capturedOffset", unless_negative(partition.captured)},
+                                      {"lastStableOffset", unless_negative(partition.stable)}});
+    }
+    return item;
+}
+
+std::string table_line(const char* name, const std::string& value) {
+    return fmt::format("{:<14}{}\n", name, printable(value));
+}
+
+std::string table_lag_text(const SurveyedTable& table) {
+    return (table.unknown.empty() ? "" : ">=") + grouped(worker_link::lag_records(table.status));
+}
+
+std::string table_age_text(const SurveyedTable& table) {
+    return plans::duration_text(table.lag_ms / 1'000);
+}
+
+std::string table_version_text(const SurveyedTable& table) {
+    return table.status.version < 0 ? "-" : std::to_string(table.status.version);
+}
+
+std::string one_table_text(const SurveyedTable& table) {
+    const worker_link::TableStatus& status = table.status;
+    std::string text = table_line("topic", status.topic) + table_line("state", table.state());
+    if (!status.pause_cause.empty()) text += table_line("cause", status.pause_cause);
+    if (!status.pause_fix.empty()) text += table_line("fix", status.pause_fix);
+    text += table_line("location", status.location.empty() ? "-" : status.location);
+    text += table_line("format", status.format);
+    text += table_line("version", table_version_text(table));
+    text += table_line(
+        "rows", fmt::format("{} in {}", grouped(status.rows), counted(status.files, "file")));
+    text += table_line("dead letters", grouped(status.dead_letters));
+    text += table_line("lag",
+                       fmt::format("{} records, {}", table_lag_text(table), table_age_text(table)));
+    if (status.last_commit_ms >= 0) {
+        text += table_line("last commit", time_text(status.last_commit_ms) + " UTC");
+    }
+    for (const auto& [column, count] : status.misfits) {
+        text += table_line("misfits", fmt::format("{} in {}", grouped(count), column));
+    }
+    if (status.log_gaps > 0) {
+        text +=
+            table_line("log gaps", counted(status.log_gaps, "offset") + "; see the brokers' logs");
+    }
+    if (!status.keeper_problem.empty()) text += table_line("upkeep", status.keeper_problem);
+    if (!table.unknown.empty()) {
+        text += table_line("unknown", fmt::format("no leader has reported partitions {}",
+                                                  fmt::join(table.unknown, ",")));
+    }
+    return text;
+}
+
+std::string all_tables_text(const std::vector<SurveyedTable>& tables) {
+    if (tables.empty()) {
+        return "No topic has a table. To add one: millrace topic alter TOPIC -c "
+               "table.enable=true\n";
+    }
+    Table listing({"TOPIC", "STATE", ">VERSION", ">ROWS", ">DEAD LETTERS", ">MISFITS", ">LAG",
+                   ">LAG TIME", "LOCATION"});
+    listing.stack_last();
+    std::string pauses;
+    for (const SurveyedTable& table : tables) {
+        const worker_link::TableStatus& status = table.status;
+        int64_t misfits = 0;
+        for (const auto& [column, count] : status.misfits)
+            misfits += count;
+        listing.add({status.topic, table.state(), table_version_text(table), grouped(status.rows),
+                     grouped(status.dead_letters), grouped(misfits), table_lag_text(table),
+                     table_age_text(table), status.location});
+        if (status.pause_cause.empty()) continue;
+        pauses += fmt::format("\n{} is paused: {}\nfix: {}\n", printable(status.topic),
+                              printable(status.pause_cause), printable(status.pause_fix));
+    }
+    return listing.to_string() + pauses;
+}
+
+void show_table_status(const Context& context, const std::optional<std::string>& topic) {
+    Client client(context);
+    const TableSurvey survey = survey_tables(client, topic);
+    if (!survey.has_tables && !survey.silent_brokers.empty()) {
+        throw Failure{kNoConnection, "no broker reported the status of its tables",
+                      "Check the brokers: millrace health"};
+    }
+    if (topic && survey.tables.empty()) {
+        throw Failure{kNotFound, fmt::format("the topic {} has no table", *topic),
+                      survey.has_tables
+                          ? fmt::format("millrace topic alter {} -c table.enable=true", *topic)
+                          : "Tables need brokers of a Millrace release that supports them."};
+    }
+    if (!survey.silent_brokers.empty()) {
+        std::cerr << fmt::format("warning: these brokers did not respond: {}\n",
+                                 fmt::join(survey.silent_brokers, ","));
+    }
+    if (context.json()) {
+        Json items = Json::array();
+        for (const SurveyedTable& table : survey.tables)
+            items.push_back(table_json(table));
+        print_items("TableStatus", std::move(items));
+    } else if (context.output == "name") {
+        for (const SurveyedTable& table : survey.tables)
+            std::cout << name_line(table.status.topic);
+    } else {
+        std::cout << (topic ? one_table_text(survey.tables.front())
+                            : all_tables_text(survey.tables));
+    }
+}
+
+}  // namespace
+
+void add_table_commands(Command root, Context& context) {
+    Command table = root.add_subcommand("table", "Show the data lake tables of topics");
+    table->require_subcommand(1);
+    Command status = table->add_subcommand(
+        "status", "Show location, rows, lag and dead letters, and why a table is paused");
+    auto topic = std::make_shared<std::string>();
+    status->add_option("topic", *topic, "Show only this topic's table, in detail");
+    add_connection_options(*status, context);
+    status->callback([&context, topic] {
+        show_table_status(context, topic->empty() ? std::nullopt : std::optional(*topic));
+    });
+}
+
+}  // namespace millrace::cli
