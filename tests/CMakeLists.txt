@@ -29,7 +29,7 @@ set_tests_properties(lint PROPERTIES LABELS "lint" PROCESSORS ${lint_jobs} COST 
 if(TARGET millrace)
     file(GLOB scripts CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/interop/[0-9]*.py")
     # 300 MB of Spark are not for every run: `dev interop spark`.
-    list(FILTER scripts EXCLUDE REGEX "0018_spark")
+    list(FILTER scripts EXCLUDE REGEX "(0018|0137)_spark")
     foreach(script IN LISTS scripts)
         get_filename_component(name "${script}" NAME_WE)
         add_test(NAME interop_${name}
@@ -39,7 +39,7 @@ if(TARGET millrace)
     set_tests_properties(interop_0005_handover interop_0006_dump_log interop_0008_compaction
                          interop_0050_same_records interop_0051_same_answers
                          interop_0052_same_groups interop_0053_same_tool interop_0107_tiered_directory
-                         PROPERTIES RESOURCE_LOCK kafka_broker)
+                         interop_0149_tiered_interchange PROPERTIES RESOURCE_LOCK kafka_broker)
     # Minutes of callgrind: started last, it would run alone.
     set_tests_properties(interop_0099_linear_cost PROPERTIES COST 900)
     # Connections move to shards that have time, which those of a busy machine have not.

@@ -23,6 +23,10 @@ target_link_libraries(millrace_group_load PRIVATE millrace_wire millrace_record)
 add_executable(record_bench EXCLUDE_FROM_ALL record_bench.cc)
 target_link_libraries(record_bench PRIVATE millrace_record)
 
+# The CPU time and memory of de-duplication by message id.
+add_executable(millrace_dedup_bench dedup_bench.cc)
+target_link_libraries(millrace_dedup_bench PRIVATE millrace_dedup)
+
 # One decision of the balancer for a large cluster (dev bench).
 add_executable(millrace_balancer_bench balancer_bench.cc)
 target_link_libraries(millrace_balancer_bench PRIVATE millrace_balancer)

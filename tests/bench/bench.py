@@ -28,6 +28,8 @@ import bench_page  # noqa: E402
 import bench_report  # noqa: E402
 import bench_security  # noqa: E402
 import bench_setup  # noqa: E402
+import bench_tables  # noqa: E402
+import bench_tiered  # noqa: E402
 import harness  # noqa: E402
 import wire  # noqa: E402
 
@@ -42,7 +44,7 @@ WARM_GAIN_MAX = 1.05
 WARM_STEPS_MAX = 40
 NEW_JVM_SECONDS = 60  # of load, before the first row of a broker
 MODULES = {"node": bench_node, "groups": bench_groups, "disk": bench_disk, "security": bench_security,
-           "cluster": bench_cluster, "balancer": bench_balancer}
+           "cluster": bench_cluster, "balancer": bench_balancer, "tables": bench_tables, "tiered": bench_tiered}
 SECTIONS = {name: section for section, module in MODULES.items() for name in module.ROWS}
 TEXTS = {name: text for module in MODULES.values() for name, text in module.ROWS.items()}
 # An earlier build takes part in these.

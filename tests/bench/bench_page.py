@@ -11,7 +11,7 @@ import bench_report
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 RESULTS = ROOT / "tests/bench/results.json"
 # Sections that are published as runs of their own. The other sections share RESULTS.
-OWN_RESULTS = {"balancer": ROOT / "tests/bench/results_balancer.json"}
+OWN_RESULTS = {name: ROOT / f"tests/bench/results_{name}.json" for name in ("balancer", "tables", "tiered")}
 PAGES = (ROOT / "README.md", ROOT / "docs/performance.md")
 BLOCK = re.compile(r"(<!-- bench:(\w+) -->\n).*?(<!-- /bench -->)", re.S)
 # README's text, the row, and the places of its figures.
@@ -42,6 +42,8 @@ def section_table(run: Run, section: str) -> str:
         for row in run["rows"]
         if row["section"] == section
     ]
+    if section == "tables":  # Kafka has no such rows, and one of them measures Spark
+        return table(["Workload", "Result", "Rounds"], [line[::2] for line in lines])
     return table(["Workload", "Kafka", "Millrace", "Millrace ÷ Kafka", "Rounds"], lines) if lines else ""
 
 

@@ -84,6 +84,8 @@ def test_same_requests_same_files(world):
 
 VARYING = ("incarnationId", "topicId", "directories", "logDirs", "directoryId", "voterDirectoryId", "port",
            "brokerEpoch")
+# The one feature that only Millrace's nodes register.
+OWN_FEATURE = {"name": "millrace.topic.keys", "minSupportedVersion": 0, "maxSupportedVersion": 1}
 
 
 def masked(value):
@@ -91,7 +93,7 @@ def masked(value):
     if isinstance(value, dict):
         return {key: "*" if key in VARYING else masked(item) for key, item in value.items()}
     if isinstance(value, list):
-        items = [masked(item) for item in value]
+        items = [masked(item) for item in value if item != OWN_FEATURE]
         return sorted(items, key=lambda i: i["name"]) if items and isinstance(items[0], dict) and (
             "minSupportedVersion" in items[0]) else items
     return value

@@ -1,23 +1,19 @@
 #!/usr/bin/env python3
 # tests/interop/0018_spark.py: Spark Structured Streaming reads and writes, killed and restarted.
 """Spark Structured Streaming with a checkpoint, from topic to topic, through kills of job and broker; logged in by
-a delegation token that Spark makes."""
+a delegation token that Spark makes; exactly once into a topic with dedup.header."""
 import collections
-import fcntl
 import importlib
-import os
-import pathlib
-import subprocess
-import sys
 
-from harness import HERE, check, check_equal, command, die_with_parent, main, wait_for
+from harness import HERE, check, check_equal, command, main, wait_for
+from spark import Job, fetched
 
 import wire
 
 security = importlib.import_module("0070_security")
 kerberos = importlib.import_module("0075_kerberos")
+dedup = importlib.import_module("0134_dedup")
 
-SPARK, SCALA = "3.5.3", "2.12"
 RECORDS_A_ROUND = 500
 
 
@@ -25,51 +21,8 @@ def kcat(broker, *arguments, stdin=None):
     return command(["kcat", "-b", broker.server, "-m", "20", *arguments], stdin=stdin)
 
 
-def fetched():
-    """pyspark from PyPI (300 MB) and its Kafka connector from Maven Central, once a machine."""
-    cache = pathlib.Path(os.environ.get("XDG_CACHE_HOME", "~/.cache")).expanduser()
-    folder = cache / f"millrace/spark-{SPARK}"
-    folder.mkdir(parents=True, exist_ok=True)
-    with open(folder / "lock", "w", encoding="utf-8") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        if (folder / "ready").exists():
-            return folder
-        command([sys.executable, "-m", "venv", folder / "venv"], timeout=120)
-        command([folder / "venv/bin/pip", "install", "-q", f"pyspark=={SPARK}"], timeout=900)
-        (folder / "pom.xml").write_text(
-            '<project xmlns="http://maven.apache.org/POM/4.0.0"><modelVersion>4.0.0</modelVersion>'
-            "<groupId>millrace</groupId><artifactId>spark</artifactId><version>1</version>"
-            "<dependencies><dependency><groupId>org.apache.spark</groupId>"
-            f"<artifactId>spark-sql-kafka-0-10_{SCALA}</artifactId><version>{SPARK}</version>"
-            "</dependency></dependencies></project>", encoding="utf-8")
-        command(["mvn", "-q", "-B", "dependency:copy-dependencies", "-DoutputDirectory=libs",
-                 "-DincludeScope=runtime", "-DexcludeGroupIds=org.scala-lang,org.apache.hadoop"],
-                timeout=600, cwd=folder)
-        (folder / "ready").touch()
-    return folder
-
-
-class Job:
-    def __init__(self, world, server, **settings):
-        folder = fetched()
-        jars = ",".join(str(jar) for jar in sorted((folder / "libs").glob("*.jar")))
-        self.log = open(world.folder / "spark.log", "ab")
-        self.process = subprocess.Popen(
-            [folder / "venv/bin/spark-submit", "--master", "local[2]", "--driver-memory", "512m",
-             "--jars", jars, "--conf", "spark.ui.enabled=false",
-             "--conf", "spark.sql.shuffle.partitions=1",
-             *(word for key, value in settings.items() for word in ("--conf", f"spark.{key}={value}")),
-             HERE / "spark_job.py", server, world.folder / "checkpoint"],
-            stdout=self.log, stderr=self.log, start_new_session=True, preexec_fn=die_with_parent,
-            env={**os.environ, "SPARK_LOCAL_IP": "127.0.0.1",
-                 "PYSPARK_PYTHON": str(folder / "venv/bin/python3")})
-        world.at_end(self.kill)
-
-    def kill(self):
-        if self.process.poll() is None:
-            os.killpg(self.process.pid, 9)
-        self.process.wait()
-        self.log.close()
+def copy_job(world, server, script="spark_job.py", **settings):
+    return Job(world, HERE / script, server, world.folder / "checkpoint", **settings)
 
 
 def results(broker):
@@ -83,7 +36,7 @@ def test_from_topic_to_topic_through_kills(world):
         command([world.millrace, "topic", "create", topic, "-p", "3", "-b", broker.server])
     fetched()
     sent, kills = 0, 0
-    job = Job(world, broker.server)
+    job = copy_job(world, broker.server)
     for blow in (job.kill, broker.kill, None):
         lines = [f"row {sent + i}" for i in range(RECORDS_A_ROUND)]
         kcat(broker, "-P", "-t", "in", stdin="\n".join(lines) + "\n")
@@ -96,12 +49,39 @@ def test_from_topic_to_topic_through_kills(world):
         if not broker.process:
             broker.start()
         elif job.process.poll() is not None:
-            job = Job(world, broker.server)
+            job = copy_job(world, broker.server)
     wait_for(lambda: len(results(broker)) == sent, "every row", 120)
     got = results(broker)
     check_equal(set(got), {f"seen row {i}" for i in range(sent)}, "rows")
     # Spark's Kafka sink writes a batch again that was cut short.
     check(max(got.values()) <= 1 + kills, f"a row came {max(got.values())} times")
+
+
+def test_each_row_once_through_kills_of_driver_and_leader(world):
+    fetched()
+    cluster = dedup.DedupCluster(world)
+    cluster.run("topic", "create", "in", "-p", 2, "-r", 3)
+    cluster.create_topic("out", "-p", 3)
+    servers = ",".join(node.server for node in cluster.brokers.values())
+    rows = [f"row{i}" for i in range(4 * RECORDS_A_ROUND)]
+    cluster.kcat("-P", "-t", "in", "-K", ":", "-X", "enable.idempotence=true",
+                 stdin="".join(f"{row}:{row}\n" for row in rows))
+    committed = world.folder / "checkpoint/commits/0"
+    written = 0
+    for _ in range(2):
+        job = copy_job(world, servers, "spark_dedup_job.py")
+        wait_for(lambda: cluster.figure("ids", topic="out") > written + 100, "new rows of the micro-batch", 300)
+        leader = cluster.leader("out")
+        cluster.brokers[leader].kill()
+        job.kill()
+        check(not committed.exists(), "the micro-batch ended before the kill")
+        cluster.start(leader)
+        wait_for(lambda: cluster.is_in_sync("out"), "the killed broker to catch up", 120)
+        written = len(cluster.values("out"))
+    copy_job(world, servers, "spark_dedup_job.py")
+    wait_for(committed.exists, "the micro-batch to be committed", 300)
+    check_equal(sorted(cluster.values("out")), sorted(rows), "rows")
+    check(cluster.figure("duplicates_total", topic="out") >= written, f"Spark did not repeat {written} rows")
 
 
 def test_with_a_delegation_token(world):
@@ -120,7 +100,7 @@ def test_with_a_delegation_token(world):
     world.java("acls", "--bootstrap-server", broker.server, "--add", "--allow-principal", "User:alice",
                "--operation", "All", "--topic", "*", "--group", "*")
     kcat(broker, "-P", "-t", "in", stdin="one\ntwo\n")
-    job = Job(world, f"127.0.0.1:{port}", **{
+    job = copy_job(world, f"127.0.0.1:{port}", **{
         "kerberos.keytab": keytab, "kerberos.principal": f"alice@{kerberos.REALM}",
         "hadoop.hadoop.security.authentication": "kerberos",
         "kafka.clusters.test.auth.bootstrap.servers": f"127.0.0.1:{port}",

@@ -78,6 +78,8 @@ WORKS = {
     ("quorum", "status"): ([], 0),
     ("feature", "list"): ([], 0),
     ("feature", "upgrade"): ([], 0),
+    ("table", "status"): ([], 0),
+    ("tier", "status"): ([], 0),
     ("balancer", "status"): ([], 0),
     ("balancer", "pause"): ([], 0),
     ("balancer", "resume"): ([], 0),
@@ -92,6 +94,8 @@ OFFLINE = {
     ("config", "check"): (["{config}"], 0),
     ("log", "dump"): (["{log}"], 0),
     ("log", "verify"): (["{log}"], 0),
+    ("store", "check"): (["file://{folder}"], 0),
+    ("tier", "check"): (["file://{folder}"], 0),
     ("storage", "info"): (["-c", "{config}"], 0),
     ("storage", "random-uuid"): ([], 0),
     ("storage", "version-mapping"): ([], 0),
@@ -130,6 +134,10 @@ FAILS = [
     (["dev", "--port", "65535", "--brokers", "3"], 2), (["dev", "--racks", "9x9"], 2),
     (["log", "dump", "/nope"], 5), (["log", "dump", "/nope.log"], 5), (["log", "verify", "/nope"], 5),
     (["log", "verify", "{config}"], 2), (["completion", "tcsh"], 2),
+    (["store", "check", "/lake"], 2), (["store", "check", "s3://key:secret@lake"], 2),
+    (["tier", "check"], 2), (["tier", "check", "-c", "/nope"], 5), (["tier", "status", TOPIC, "-b", B], 5),
+    (["tier", "mount", "file:///", TOPIC, "-b", B], 1), (["tier", "mount", "file:///", TOPIC, "-p", "0"], 2),
+    (["tier", "restore", "/lake"], 2), (["tier", "restore", "file://{folder}"], 5), (["tier", "verify", "-b", B], 5),
     (["storage"], 2), (["storage", "formt"], 2), (["storage", "info"], 2),
     (["storage", "info", "-c", "/nope"], 2), (["storage", "format", "-t", "x", "-c", "{bad}"], 2),
     (["storage", "format", "-t", CLUSTER_ID, "--standalone", "-c", "{config}"], 1),
@@ -141,7 +149,8 @@ FAILS = [
 
 def filled(words, broker, bad):
     log = next((broker.data / "birds-0").glob("*.log"))
-    return [w.format(broker=broker.server, config=broker.config, log=log, bad=bad) for w in words]
+    return [w.format(broker=broker.server, config=broker.config, log=log, bad=bad, folder=broker.directory)
+            for w in words]
 
 
 def prepared(world):
@@ -172,13 +181,13 @@ def test_every_command_speaks_json(world):
                  *(("dev", verb) for verb in ("kill", "kill-rack", "pause", "resume", "start")),
                  *(("broker", verb) for verb in ("drain", "undrain", "decommission")),
                  ("rack", "set"), ("rack", "import"), ("quorum", "add-voter"),
-                 ("quorum", "remove-voter"), ("maintenance", "begin")}
+                 ("quorum", "remove-voter"), ("maintenance", "begin"), ("tier", "restore"), ("tier", "verify"), ("tier", "mount")}
     missing = {p for p in leaves(world) if p not in known | elsewhere and p[0] not in OTHERS}
     check_equal(missing, set(), "commands that no table names")
 
 
 # Commands with test files of their own.
-OTHERS = {"rebalance-rackaware", "reassign-partitions", "acl", "user", "quota", "token", "profile"}
+OTHERS = {"schema", "rebalance-rackaware", "reassign-partitions", "acl", "user", "quota", "token", "profile"}
 
 
 def test_features_are_raised_after_an_upgrade(world):

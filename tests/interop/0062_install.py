@@ -33,6 +33,7 @@ def test_a_clone_below_a_prefix(world: World) -> None:
     command(["cmake", "--preset", "release", "-Wno-dev", "--log-level=WARNING"], cwd=clone, timeout=200)
     build = clone / "build/release"
     shutil.copy(world.millrace, build / "millrace")
+    shutil.copy(f"{world.millrace}-table", build / "millrace-table")
     command(["cmake", "--install", build, "--strip", "--prefix", prefix])
     unit = (prefix / "lib/systemd/system/millrace.service").read_text()
     check_in(f"ExecStart={prefix}/bin/millrace start {prefix}/etc/millrace/millrace.yaml", unit)

@@ -4,6 +4,7 @@
 import importlib
 import json
 import pathlib
+import re
 import subprocess
 import urllib.parse
 import urllib.request
@@ -11,6 +12,7 @@ from typing import Any
 
 import yaml  # type: ignore[import-untyped]
 from harness import ROOT, World, check, check_equal, command, die_with_parent, free_ports, main, wait_for
+from tiered import TieredCluster
 
 admin = importlib.import_module("0080_admin")
 MONITORING = ROOT / "config/monitoring"
@@ -73,12 +75,15 @@ class Prometheus:
         return bool(self.query(f"min_over_time(({text})[14s:1s]) > 0 and count_over_time(({text})[14s:1s]) >= 13"))
 
 
-def panels() -> list[tuple[str, str]]:
-    """Each question of a board, for everything that its menus offer."""
+def panels(row: str = "") -> list[tuple[str, str]]:
+    """Each question of a board, for everything that its menus offer. A collapsed row counts only if it is named."""
     found = []
     for path in sorted(pathlib.Path(MONITORING / "grafana").glob("*.json")):
-        for panel in json.loads(path.read_text())["panels"]:
-            for target in panel["targets"]:
+        shown = json.loads(path.read_text())["panels"]
+        if row:
+            shown = [inner for panel in shown if panel["title"] == row for inner in panel["panels"]]
+        for panel in shown:
+            for target in [] if panel["type"] == "row" else panel["targets"]:
                 text = target["expr"]
                 for menu in ("$node", "$topic", "$group"):
                     text = text.replace(menu, ".*")
@@ -118,6 +123,22 @@ def test_alerts_and_boards(world: World) -> None:
     check_equal([alert["metric"]["instance"] for alert in down], [f"127.0.0.1:{ports[spare - 1]}"], "who it names")
     cluster.node(spare).start()
     wait_for(lambda: not prometheus.firing(), "the alert to end", 60)
+
+
+def test_the_row_of_tiered_storage(world: World) -> None:
+    cluster = TieredCluster(world)
+    prometheus = Prometheus(world, [cluster.admin_ports[1]])
+    cluster.create("t")
+    cluster.write("t", segments=2)
+    cluster.wait_until_tiered("t")
+    cluster.check_records("t")
+    questions = panels("Tiered storage")
+    check(bool(questions), "the row has no panels")
+    for name, text in questions:
+        wait_for(lambda question=text: prometheus.query(question), f"data for {name}", 60)
+    for rule in yaml.safe_load((MONITORING / "alerts.yaml").read_text())["groups"][0]["rules"]:
+        for series in re.findall(r"(\w+)\{", rule["expr"]) if rule["alert"].startswith("Tier") else []:
+            check(bool(prometheus.query(series)), f"{rule['alert']} reads {series}, which the broker does not report")
 
 
 if __name__ == "__main__":

@@ -16,7 +16,7 @@ import shutil
 import subprocess
 
 from by_schema import REQUESTS, Client, encode_request, fields_of
-from harness import LONG, check, die_with_parent, main, skip, wait_for
+from harness import LONG, check, command, die_with_parent, main, skip, wait_for
 from sample_requests import TOPIC, WIDE, Node, Sample
 
 FEW, MANY = 100, 1000 if LONG else 500
@@ -50,6 +50,13 @@ QUIET = dict.fromkeys(
     3_600_000,
 )
 
+# After a write that slept, a node passes writes to another thread for some seconds, which costs instructions. Under
+# callgrind on a busy machine any write may look so. With this function the node's threads never appear to sleep.
+NO_STALLS = """#include <string.h>
+#include <sys/resource.h>
+int getrusage(__rusage_who_t who, struct rusage *usage) { memset(usage, 0, sizeof *usage); return 0; }
+"""
+
 
 class Counter:
     """Runs the node under callgrind, which writes a count whenever a connection is accepted: the node calls
@@ -60,6 +67,8 @@ class Counter:
         self.deletes = False  # the requests delete the topics that they name
         self.output = self.broker.directory / "callgrind"
         self.broker.stop()
+        preload = self.broker.directory / "no_stalls.so"
+        command(["cc", "-shared", "-fPIC", "-x", "c", "-o", preload, "-"], stdin=NO_STALLS)
         with self.broker.log.open("ab") as log:
             self.broker.process = subprocess.Popen(
                 [
@@ -73,6 +82,7 @@ class Counter:
                     "start",
                     self.broker.config,
                 ],
+                env={**os.environ, "LD_PRELOAD": str(preload)},
                 stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=log,

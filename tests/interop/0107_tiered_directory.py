@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # tests/interop/0107_tiered_directory.py: a directory of a Kafka with a tiered topic is refused and left as it is.
 """Apache Kafka creates the topic and is killed. Millrace is then started on its directory, without
-remote.log.storage.system.enable, which it would refuse first."""
+remote.log.storage.system.enable."""
 
 import hashlib
 

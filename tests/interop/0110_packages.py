@@ -17,7 +17,8 @@ import binary_needs
 
 # Source packages of the code in the program.
 LICENSED = (
-    "cli11 fmtlib libunistring libzstd lz4 nlohmann-json3 node-preact pcre2 re2 snappy spdlog xxhash yaml-cpp zlib"
+    "cli11 fmtlib libunistring libzstd lz4 nlohmann-json3 node-preact pcre2 protobuf pugixml re2 snappy spdlog xxhash "
+    "yaml-cpp zlib"
 )
 BASE_SYSTEM = """Name: base-system
 Version: 9
@@ -55,7 +56,7 @@ def test_the_page_names_the_packages_that_dev_builds(world: World) -> None:
     built = re.findall(
         r"built build/release/(\S+)", command(["sh", "-c", f"exec 2>&1; {block}"], cwd=ROOT, timeout=500)
     )
-    check_equal(len(built), 3, "packages")
+    check_equal(len(built), 5, "packages")
     for name in built:
         check_in(name, for_this_processor((ROOT / PAGE).read_text()), PAGE)
 
@@ -76,10 +77,19 @@ def check_documents(folder: pathlib.Path) -> None:
         check_in("copyright", (folder / "licenses" / name).read_text().lower(), f"licenses/{name}")
 
 
+def check_table(machine: Machine, prefix: str) -> None:
+    """The installed worker runs without the build's Arrow, which this system does not have."""
+    folder = f"{prefix}/lib/millrace"
+    # This system has no /proc, from which the loader would learn the program's $ORIGIN.
+    check_in("millrace-table", machine("env", f"LD_ORIGIN_PATH={folder}", f"{folder}/millrace-table", "--version"))
+    check_in("Apache Arrow", machine("cat", f"{prefix}/share/doc/millrace-table/arrow/NOTICE.txt"))
+
+
 def test_the_tarball_in_debian_13(world: World) -> None:
     machine, package = Machine(world, "trixie"), make_package(world, generator="TGZ")
     node = check_installation(machine, "TGZ", package)
     check_documents(machine.root / "usr/local/share/doc/millrace")
+    check_table(machine, "/usr/local")
     script = f"/tmp/{package.name.removesuffix('.tar.gz')}/install.sh"
     for words, problem in (
         (f"{script} --purge", "unknown arguments"),
@@ -105,7 +115,9 @@ def test_the_rpm_on_a_system_with_only_the_baseline(world: World) -> None:
     """Debian 13 with rpm, whose database provides only libraries and symbol versions that RHEL 9 has."""
     skip_unless_portable(world)
     machine, package = Machine(world, "trixie"), make_package(world, generator="RPM")
-    required = re.findall(r"^((\S+?)\((\S*)\)\(64bit\))$", command(["rpm", "-qp", "--requires", package]), re.M)
+    worker = make_package(world, generator="RPM", table=True)
+    listed = command(["rpm", "-qp", "--requires", package, worker])
+    required = re.findall(r"^((\S+?)\((\S*)\)\(64bit\))$", listed, re.M)
     check_in("libssl.so.3", [library for _, library, _ in required], "the package's requirements")
     provides = [
         whole
@@ -117,6 +129,10 @@ def test_the_rpm_on_a_system_with_only_the_baseline(world: World) -> None:
     machine.shell("rpm --install base/RPMS/*/*.rpm")
     node = check_installation(machine, "RPM", package)
     check_documents(machine.root / "usr/share/doc/millrace")
+    shutil.copy(worker, machine.root / "tmp")
+    machine.shell(f"rpm --install {worker.name}")
+    check_table(machine, "/usr")
+    machine.shell("rpm --erase millrace-table")
     check_upgrade_and_removal(machine, "RPM", node)
 
 

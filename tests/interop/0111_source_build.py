@@ -47,8 +47,10 @@ def test_plain_cmake_needs_no_ninja_ccache_or_lld(world: World) -> None:
     check(not (source / "build/tests").exists(), "a plain build includes the tests")
 
     shutil.copy(world.millrace, source / "build/millrace")
+    shutil.copy(f"{world.millrace}-table", source / "build/millrace-table")
     command(["sh", "-c", install.removeprefix("sudo ")], cwd=source, env=variables)
     check_in("kafka-topics.sh", command([staged / "usr/local/bin/millrace", "shim"]))
+    check_in("millrace-table", command([staged / "usr/local/lib/millrace/millrace-table", "--version"]))
 
 
 def test_dev_lists_the_packages_that_it_cannot_install(world: World) -> None:

@@ -119,11 +119,13 @@ def mounted(place: Place, image: str) -> tuple[pathlib.Path, dict[str, Any]]:
     return root, config
 
 
-def make_package(world: Place, version: str = "", generator: str = "DEB") -> pathlib.Path:
-    """A package (DEB, RPM or TGZ) of the build folder in which the binary under test lies."""
+def make_package(world: Place, version: str = "", generator: str = "DEB", table: bool = False) -> pathlib.Path:
+    """A package (DEB, RPM or TGZ) of the build folder in which the binary under test lies.
+    With `table`, it is the package millrace-table."""
     build = pathlib.Path(world.millrace).parent
-    folder = world.folder / f"package-{generator}{version}"
+    folder = world.folder / f"package-{generator}{version}{'-table' if table else ''}"
     more = ["-D", f"CPACK_PACKAGE_VERSION={version}"] if version else []
+    more += ["-D", "CPACK_MILLRACE_TABLE=ON"] if table else []
     command(["cpack", "-G", generator, "--config", build / "CPackConfig.cmake", "-B", folder, *more],
             timeout=400, cwd=build)
     return next(folder.glob("millrace*"))
@@ -153,8 +155,9 @@ class OwnImage(Image):
         context = place.folder / "context"
         context.mkdir()
         make_package(place).rename(context / "millrace.deb")
+        make_package(place, table=True).rename(context / "millrace-table.deb")
         (context / "Dockerfile").write_text(
-            "FROM scratch AS build\nCOPY millrace.deb /package/millrace.deb\n" +
+            "FROM scratch AS build\nCOPY millrace.deb millrace-table.deb /package/\n" +
             text[text.rindex("\nFROM "):].replace("debian:bookworm", f"debian:{SUITE}"))
         name = f"localhost/millrace:{os.getpid()}"
         buildah("bud", "-q", "--pull-never", "--isolation", "chroot", "--format", "docker", "-t", name,

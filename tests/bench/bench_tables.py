@@ -1,0 +1,213 @@
+# tests/bench/bench_tables.py: rows of `dev bench` for tables and de-duplication.
+"""One broker writes tables into a directory. Progress is read from the Delta log itself, as a reader would see it."""
+
+import json
+import os
+import pathlib
+import sys
+import threading
+import time
+
+import harness
+import spark
+import table_readers
+from bench_report import Figure
+
+import wire
+
+sys.path.insert(0, str(harness.ROOT / "tests/demo"))
+import fleet
+
+ROWS = {
+    "table-json": "1,000,000 JSON events of ten fields into a table",
+    "table-raw": "the same as raw values",
+    "table-spark": "Spark 3.5 streams the same JSON into Delta Lake, after two runs to warm it",
+    "table-delay": "from acknowledged to readable, with a commit interval of 1 s",
+    "table-memory": "the worker's resident memory",
+    "table-backfill": "end to end at 1,000 records/s, beside tables that catch up",
+    "dedup": "a full window of 1,000,000 message ids, with 200-byte records",
+}
+EVENTS, PARTITIONS = 1_000_000, 4
+MANY_TABLES, BACKFILLS = 100, 3
+DELAY_RECORDS, DELAY_RECORDS_PER_SECOND = 1000, 100
+SPARK_WARM_RUNS = 2
+DEDUP_CODECS = {"none": "uncompressed", "lz4": "lz4", "zstd": "zstd"}
+POLL_SECONDS = 0.005
+CAPTURE = (Figure("mb_per_cpu_s", "", "MB per CPU-second"), Figure("peak_kib", "peak memory", "MiB", 1 / 1024))
+
+
+def cpu_seconds(pid):
+    fields = pathlib.Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()
+    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+
+
+def memory_kib(pid, name):
+    return int(pathlib.Path(f"/proc/{pid}/status").read_text().split(f"{name}:")[1].split()[0])
+
+
+class Captured:
+    """How many offsets a table's log says that it has."""
+
+    def __init__(self, folder):
+        self.log, self.version, self.offsets = folder / "_delta_log", 0, {}
+
+    def count(self):
+        while (entry := self.log / f"{self.version:020}.json").exists():
+            for action in map(json.loads, entry.read_text().splitlines()):
+                if "txn" in action and action["txn"]["appId"].rsplit(":", 1)[1].isdigit():
+                    self.offsets[action["txn"]["appId"]] = action["txn"]["version"]
+            self.version += 1
+        return sum(self.offsets.values())
+
+
+class Rows:
+    def __init__(self, bench):
+        self.bench, self.lake, self.tables = bench, bench.folder / "lake", 0
+        self.events, self.megabytes = int(EVENTS * bench.scale), 0.0
+
+    def measures(self):
+        return {
+            "table-json": lambda: self.capture("json"),
+            "table-raw": lambda: self.capture("raw"),
+            "table-spark": self.spark,
+            "table-delay": self.delay,
+            "table-memory": self.memory,
+            "table-backfill": self.backfill,
+            "dedup": self.dedup,
+        }
+
+    def ask(self, broker, *words):
+        return harness.command([broker.world.millrace, *words, "-b", broker.server], timeout=300)
+
+    def broker(self, topics=()):
+        """A new broker, with the events in each of these topics."""
+        self.bench.drop_all()
+        self.lake.mkdir(exist_ok=True)
+        broker = self.bench.new("millrace", **{"table.url": self.lake.as_uri()}).format().start()
+        source = self.bench.folder / "events"
+        if topics and not source.exists():
+            text = fleet.lines(fleet.events(0, self.events))
+            self.megabytes = sum(len(line.split("\t")[1]) for line in text.splitlines()) / 1e6
+            source.write_text(text)
+        for topic in topics:
+            self.ask(broker, "topic", "create", topic, "-p", PARTITIONS)
+            self.ask(broker, "produce", topic, "-q", "-k", "\\t", "--file", source)
+        return broker
+
+    def enable(self, broker, topic, form, interval_ms=1000):
+        self.tables += 1
+        name = f"table-{self.tables}"
+        configs = {"enable": "true", "format": form, "name": name, "commit.interval.ms": interval_ms}
+        self.ask(broker, "topic", "alter", topic, *(w for k, v in configs.items() for w in ("-c", f"table.{k}={v}")))
+        return Captured(self.lake / name)
+
+    @staticmethod
+    def worker(broker):
+        lists = pathlib.Path(f"/proc/{broker.process.pid}/task").glob("*/children")
+        (pid,) = (pid for path in lists for pid in path.read_text().split())
+        return pid
+
+    def rounds(self, measure, figures):
+        results = self.bench.alternate({"millrace": None}, lambda _: measure(), 3)
+        self.bench.drop_all()
+        return results, figures
+
+    def capture(self, form):
+        def measure():
+            broker = self.broker(["events"])
+            before = cpu_seconds(broker.process.pid)
+            table = self.enable(broker, "events", form)
+            harness.wait_for(lambda: table.count() == self.events, "the table", 300)
+            worker = self.worker(broker)
+            cpu = cpu_seconds(broker.process.pid) - before + cpu_seconds(worker)
+            return {"mb_per_cpu_s": self.megabytes / cpu, "peak_kib": memory_kib(worker, "VmHWM")}
+
+        return self.rounds(measure, CAPTURE)
+
+    def spark(self):
+        broker, folder = self.broker(["events"]), self.bench.folder / "spark"
+        folder.mkdir()
+        job = spark.Job(
+            broker.world,
+            pathlib.Path(__file__).with_name("delta_job.py"),
+            *(broker.server, "events", folder, SPARK_WARM_RUNS + min(3, self.bench.rounds)),
+            jars=table_readers.spark_jars(),
+            **{
+                "sql.extensions": "io.delta.sql.DeltaSparkSessionExtension",
+                "sql.catalog.spark_catalog": "org.apache.spark.sql.delta.catalog.DeltaCatalog",
+                "sql.parquet.compression.codec": "zstd",
+                "databricks.delta.snapshotPartitions": 1,
+            },
+        )
+        harness.check_equal(job.process.wait(900), 0, "the exit code of Spark")
+        result = json.loads((folder / "result.json").read_text())
+        harness.check_equal(result["rows"], self.events, "rows of Spark's table")
+        self.bench.drop_all()
+        warm = result["cpu_s"][SPARK_WARM_RUNS:]
+        rounds = [{"mb_per_cpu_s": self.megabytes / cpu, "peak_kib": result["peak_kib"]} for cpu in warm]
+        return {"millrace": rounds}, CAPTURE
+
+    def delay(self):
+        def produce(broker, acknowledged):
+            with wire.Connection(broker.port) as connection:
+                started = time.monotonic()
+                for number in range(DELAY_RECORDS):
+                    time.sleep(max(0, started + number / DELAY_RECORDS_PER_SECOND - time.monotonic()))
+                    connection.produce("events", wire.batch([b'{"n":%d}' % number]), acks=-1)
+                    acknowledged.append(time.monotonic())
+
+        def measure():
+            broker, acknowledged, readable = self.broker(), [], []
+            self.ask(broker, "topic", "create", "events", "-p", 1)
+            table = self.enable(broker, "events", "json")
+            producer = threading.Thread(target=produce, args=(broker, acknowledged))
+            producer.start()
+            deadline = time.monotonic() + 120
+            while len(readable) < DELAY_RECORDS and time.monotonic() < deadline:
+                readable += [time.monotonic()] * (table.count() - len(readable))
+                time.sleep(POLL_SECONDS)
+            producer.join()
+            delays = sorted(seen - sent for sent, seen in zip(acknowledged, readable, strict=True))
+            return {"p99": delays[len(delays) * 99 // 100], "p50": delays[len(delays) // 2]}
+
+        return self.rounds(measure, (Figure("p99", "p99", "s"), Figure("p50", "p50", "s")))
+
+    def memory(self):
+        def measure():
+            broker, records = self.broker(), fleet.lines(fleet.events(0, 2000))
+            self.ask(broker, "topic", "create", "idle", "-c", "table.enable=true")
+            harness.wait_for(lambda: '"ok"' in self.ask(broker, "table", "status", "-o", "json"), "the worker")
+            idle = memory_kib(self.worker(broker), "VmRSS")
+            tables = []
+            for number in range(MANY_TABLES):
+                produce = [broker.world.millrace, "produce", f"t{number}", "-k", "\\t", "-b", broker.server]
+                harness.command(produce, stdin=records)
+                tables.append(self.enable(broker, f"t{number}", "json"))
+            harness.wait_for(lambda: all(table.count() == 2000 for table in tables), "all tables", 120)
+            return {"idle": idle, "many": memory_kib(self.worker(broker), "VmHWM")}
+
+        many = Figure("many", f"peak with {MANY_TABLES} tables", "MiB", 1 / 1024)
+        return self.rounds(measure, (Figure("idle", "idle", "MiB", 1 / 1024), many))
+
+    def backfill(self):
+        def measure():
+            topics = [f"events-{number}" for number in range(BACKFILLS)]
+            broker = self.broker(topics)
+            os.sync()
+            load = {"topic": self.bench.topic(broker, 1), "partitions": 1, "rate": 1000, "seconds": 3}
+            calm = self.bench.load("latency", broker, **load)
+            load["topic"] = self.bench.topic(broker, 1)
+            tables = [self.enable(broker, topic, "json") for topic in topics]
+            busy = self.bench.load("latency", broker, **load)
+            harness.check(any(table.count() < self.events for table in tables), "the tables caught up too early")
+            return {"busy": busy["p99_us"], "calm": calm["p99_us"]}
+
+        return self.rounds(measure, (Figure("busy", "p99", "ms", 1e-3), Figure("calm", "without them", "ms", 1e-3)))
+
+    def dedup(self):
+        def measure():
+            result = json.loads(harness.command([self.bench.options.build / "tests/bench/millrace_dedup_bench"]))
+            return {**result, **result["ns_per_record"]}
+
+        more = (Figure(codec, f"{label} adds", "µs a record", 1e-3) for codec, label in DEDUP_CODECS.items())
+        return self.rounds(measure, (Figure("bytes_per_id", "", "bytes an id"), *more))

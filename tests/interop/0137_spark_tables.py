@@ -1,0 +1,126 @@
+#!/usr/bin/env python3
+# tests/interop/0137_spark_tables.py: Spark judges the tables, and changes them.
+"""Spark reads Delta and Iceberg after the faults of 0136, and runs DELETE, OPTIMIZE and VACUUM. Hadoop needs Azure's
+Data Lake endpoint, which Azurite lacks, so Spark reads a local copy of that Delta table."""
+
+import shlex
+
+import object_stores
+import spark
+from harness import HERE, check, main, wait_for
+from table_faults import Capture
+from table_readers import SECONDS, Helper, compare, spark_jars
+
+
+def start_spark(world, store):
+    settings = {
+        "ui.enabled": "false",
+        "local.dir": world.folder / "spark",
+        "sql.warehouse.dir": world.folder / "warehouse",
+        "sql.shuffle.partitions": 1,
+        "sql.codegen.wholeStage": "false",
+        "sql.extensions": "io.delta.sql.DeltaSparkSessionExtension",
+        "sql.catalog.spark_catalog": "org.apache.spark.sql.delta.catalog.DeltaCatalog",
+        # Iceberg's default catalog would need Hive, although a table is opened by its path.
+        "sql.catalog.default_iceberg": "org.apache.iceberg.spark.SparkCatalog",
+        "sql.catalog.default_iceberg.type": "hadoop",
+        "sql.catalog.default_iceberg.warehouse": world.folder / "warehouse",
+        "sql.catalog.default_iceberg.cache-enabled": "false",
+        "databricks.delta.snapshotPartitions": 1,
+        "databricks.delta.checkpoint.partSize": 10,
+        "databricks.delta.retentionDurationCheck.enabled": "false",
+        "sql.sources.parallelPartitionDiscovery.parallelism": 1,
+        "driver.extraJavaOptions": "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC",
+    }
+    if store.kind == "minio":
+        settings |= {
+            "hadoop.fs.s3.impl": "org.apache.hadoop.fs.s3a.S3AFileSystem",
+            "hadoop.fs.s3a.aws.credentials.provider": "org.apache.hadoop.fs.s3a.SimpleAWSCredentialsProvider",
+            "hadoop.fs.s3a.endpoint": store.endpoint,
+            "hadoop.fs.s3a.endpoint.region": store.REGION,
+            "hadoop.fs.s3a.path.style.access": "true",
+            "hadoop.fs.s3a.access.key": store.KEY_ID,
+            "hadoop.fs.s3a.secret.key": store.SECRET,
+        }
+    words = ["--master", "local[1]", "--driver-class-path", ":".join(map(str, spark_jars()))]
+    words += [word for key, value in settings.items() for word in ("--conf", f"spark.{key}={value}")]
+    python = spark.fetched() / "venv/bin/python3"
+    started = Helper(
+        [python, "-B", HERE / "clients/with_spark_tables.py"],
+        PYSPARK_SUBMIT_ARGS=shlex.join([*words, "pyspark-shell"]),
+        PYSPARK_PYTHON=str(python),
+        SPARK_LOCAL_IP="127.0.0.1",
+    )
+    world.at_end(started.close)
+    return started
+
+
+def judge(ask, table, expected, what):
+    table.wait_for_rows(len(expected))
+    copy = table.store.kind == "azurite"
+    location = (table.copied() if copy else table.place())["location"]
+    for kind in ("delta",) if copy else ("delta", "iceberg"):
+        compare(ask("read", location=location, kind=kind), expected, f"{what}, {table.folder}, Spark's {kind}")
+
+
+def after_faults(world, store):
+    world.only_millrace()
+    capture = Capture(world, store(world))
+    capture.start_load()
+    capture.kill_keeper()
+    capture.pause_keeper()
+    capture.take_store_away()
+    capture.wait_for_upkeep()
+    capture.stop_load()
+    rows, letters = capture.expected()
+    ask = start_spark(world, capture.store)
+    judge(ask, capture.table, rows, "after the faults")
+    judge(ask, capture.errors, letters, "after the faults")
+    return capture, ask, rows
+
+
+def test_directory_and_spark_as_a_writer(world):
+    capture, ask, rows = after_faults(world, object_stores.directory)
+    table = capture.table
+    location = table.place()["location"]
+    compare(ask("stream", location=location), rows, "a stream passes over merges")
+
+    deleted = rows[0]["n"]
+    for text in (f"DELETE FROM {{}} WHERE n = {deleted}", "OPTIMIZE {}", "VACUUM {} RETAIN 0 HOURS"):
+        ask("sql", text=text.format(f"delta.`{location}`"))
+    table.wait_for_iceberg()
+    table.judge(rows[1:], "in Spark's files")
+    judge(ask, table, rows[1:], "in Spark's files")
+    foreign = set(table.files())
+
+    def checkpoint():
+        ask("checkpoint", location=location)
+        return table.version()
+
+    capture.restart_from(checkpoint)
+    log = table.store.keys(f"{table.folder}/_delta_log/")
+    check(any(".checkpoint.0000000002." in key for key in log), f"no checkpoint in parts: {log}")
+    capture.start_load()
+    wait_for(lambda: not foreign & set(table.files()), "a merge of Spark's file", SECONDS)
+    capture.stop_load()
+    rows = [row for row in capture.expected()[0] if row["n"] != deleted]
+    table.judge(rows, "after Spark's checkpoint")
+    judge(ask, table, rows, "after Spark's checkpoint")
+
+
+def optimized_by_deltalake(world, store):
+    capture, ask, rows = after_faults(world, store)
+    capture.optimize_and_vacuum()
+    judge(ask, capture.table, rows, "after OPTIMIZE and VACUUM")
+
+
+def test_minio(world):
+    optimized_by_deltalake(world, object_stores.minio)
+
+
+def test_azurite(world):
+    optimized_by_deltalake(world, object_stores.azurite)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,180 @@
+# tests/interop/table_faults.py: three nodes that capture a topic while leaders, the store and other writers interfere.
+"""The expected rows are what a read_committed consumer finds in the topic."""
+
+import importlib
+import json
+import os
+import pathlib
+import signal
+import struct
+
+from harness import check, command, wait_for
+from table_readers import SECONDS, Table, helper
+
+import wire
+
+clusters = importlib.import_module("0012_cluster")
+
+TOPIC = "events"
+SETTINGS = {
+    "shards": 1,
+    "admin.listeners": "none",
+    "broker.heartbeat.interval.ms": 300,
+    "broker.session.timeout.ms": 2000,
+    "replica.lag.time.max.ms": 3000,
+    "transaction.state.log.replication.factor": 3,
+    "transaction.state.log.min.isr": 2,
+    "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+    "super.users": "User:ANONYMOUS",
+}
+
+
+def with_children(pid):
+    lists = pathlib.Path(f"/proc/{pid}/task").glob("*/children")
+    return [pid, *(int(child) for path in lists for child in path.read_text().split())]
+
+
+class Capture:
+    def __init__(self, world, store):
+        self.world, self.store = world, store.export()
+        self.cluster = clusters.Cluster(world, **SETTINGS, **{"table.url": store.url("kafka")})
+        self.table, self.errors = Table(store, f"kafka/{TOPIC}"), Table(store, f"kafka/{TOPIC}__errors")
+        configs = ("table.enable=true", "table.format=json", "table.commit.interval.ms=100", "min.insync.replicas=2")
+        configs += ("table.schema=tags array<string>",)
+        words = [word for config in configs for word in ("-c", config)]
+        command([world.millrace, "topic", "create", TOPIC, "-p", 3, "-r", 3, *words, "-b", self.cluster.server])
+        self.cluster.wait_for_topic(TOPIC)
+        self.aborted = 0
+
+    def start_load(self):
+        helper()("start_load", servers=self.cluster.server, topic=TOPIC)
+        self.wait_for_progress()
+
+    def stop_load(self):
+        self.aborted += helper()("stop_load")
+
+    def wait_for_progress(self):
+        """Until each partition has been committed once more."""
+        since = self.table.version() + 1
+
+        def partitions():
+            return {
+                txn["appId"].split(":")[2] for txn in self.table.actions("txn", since) if txn["appId"].endswith("epoch")
+            }
+
+        wait_for(lambda: len(partitions()) == 3, "a commit of each partition", SECONDS)
+
+    def partitions(self, node):
+        with wire.Connection(node.port) as connection:
+            return sorted(connection.metadata([TOPIC])["topics"][TOPIC][1])
+
+    def wait_for_replicas(self):
+        def in_sync(node):
+            return all(len(isr) == 3 and leader > 0 for _, _, leader, _, isr in self.partitions(node))
+
+        wait_for(lambda: all(in_sync(node) for node in self.cluster.nodes), "all replicas", SECONDS)
+
+    def keeper(self):
+        """The leader of partition 0."""
+        self.wait_for_replicas()
+        return self.cluster.node(self.partitions(self.cluster.node(1))[0][2])
+
+    def kill_keeper(self):
+        node = self.keeper().kill()
+        self.wait_for_progress()
+        node.start()
+
+    def pause_keeper(self):
+        """The node and its worker stop wherever they are, and go on after others have taken over."""
+        node = self.keeper()
+        processes = with_children(node.process.pid)
+        check(len(processes) > 1, f"{node.name} has no worker")
+        other = next(one for one in self.cluster.nodes if one is not node)
+        for pid in processes:
+            os.kill(pid, signal.SIGSTOP)
+        try:
+            gone = int(node.settings["node.id"])
+            wait_for(lambda: all(p[2] not in (gone, -1) for p in self.partitions(other)), "new leaders", SECONDS)
+            self.wait_for_progress()
+        finally:
+            for pid in processes:
+                os.kill(pid, signal.SIGCONT)
+        self.wait_for_progress()
+
+    def end_offset(self):
+        """Of partition 1, or -1 while its leader changes."""
+        leader = self.partitions(self.cluster.node(1))[1][2]
+        with wire.Connection(self.cluster.node(max(leader, 1)).port) as connection:
+            return connection.list_offset(TOPIC, 1)[2]
+
+    def take_store_away(self):
+        """Produce goes on meanwhile."""
+        self.store.stop()
+        wait_for(lambda: self.end_offset() > 0, "a leader", SECONDS)
+        end = self.end_offset()
+        wait_for(lambda: self.end_offset() > end + 40, "records while the store is away", SECONDS)
+        self.store.start()
+        self.wait_for_progress()
+
+    def wait_for_upkeep(self):
+        pointer = f"{self.table.folder}/_delta_log/_last_checkpoint"
+        wait_for(lambda: self.table.merges() and self.store.get(pointer), "a merge and a checkpoint", SECONDS)
+
+    def optimize_and_vacuum(self):
+        """By deltalake. REQUIRES: all rows are committed, because VACUUM spares no file that awaits its commit."""
+        wait_for(lambda: len(self.table.files()) == 1 or self.table.ask("optimize"), "OPTIMIZE", SECONDS)
+        check(self.table.ask("vacuum", full=True), "VACUUM deleted nothing")
+
+    def restart_from(self, checkpoint):
+        """Kills all nodes. They start with a log that begins at the version that `checkpoint` writes and returns."""
+        for node in self.cluster.nodes:
+            node.kill()
+        self.table.version()
+        log = f"{self.table.folder}/_delta_log/"
+        for key in self.store.keys(log):
+            if "checkpoint" in key:
+                self.store.remove(key)
+        for old in range(checkpoint()):
+            self.store.remove(f"{log}{old:020}.json")
+        for node in self.cluster.nodes:
+            node.start(wait=False)
+        for node in self.cluster.nodes:
+            wait_for(node.ready, node.name, SECONDS)
+
+    def consumed(self, isolation):
+        read = ["kcat", "-C", "-b", self.cluster.server, "-t", TOPIC, "-e", "-q", "-f", "%p %o %s\n"]
+        lines = command([*read, "-X", f"isolation.level={isolation}", "-X", "fetch.wait.max.ms=10"]).splitlines()
+        return sorted((int(p), int(o), value) for p, o, value in (line.split(" ", 2) for line in lines))
+
+    def expected(self):
+        """The rows and the dead letters. REQUIRES: no load."""
+
+        def are_stable():
+            # The markers of the last transaction are written after its response.
+            for _, index, leader, *_ in self.partitions(self.cluster.node(1)):
+                with wire.Connection(self.cluster.node(max(leader, 1)).port) as connection:
+                    ends = [stable_end(connection, index, level) for level in (1, 0)]
+                if ends[0] != ends[1] or ends[0] < 0:
+                    return False
+            return True
+
+        wait_for(are_stable, "the end of all transactions", SECONDS)
+        rows, letters = [], []
+        for partition, offset, value in self.consumed("read_committed"):
+            check("aborted" not in value, f"the consumer got {value}")
+            place = {"kafka_partition": partition, "kafka_offset": offset}
+            if value.startswith("{"):
+                event = {"late": None, **json.loads(value)}
+                rows.append({**place, **event, "at": {"name": None, **event["at"]}, "kafka_extra": None})
+            else:
+                letters.append({**place, "value": value})
+        check(self.aborted and rows and letters, "the load had no aborted transaction, row or dead letter")
+        return rows, letters
+
+
+def stable_end(connection, partition, isolation):
+    part = struct.pack(">iq", partition, -1)
+    body = struct.pack(">ib", -1, isolation) + wire.array([wire.string(TOPIC) + wire.array([part])])
+    answer = connection.ask(wire.LIST_OFFSETS, 2, body)
+    answer.take("i")
+    return answer.array(lambda: (answer.string(), answer.array(lambda: answer.take("ihqq"))))[0][1][0][3]
