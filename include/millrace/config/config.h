@@ -239,7 +239,6 @@ struct BrokerConfig {
     bool remote_log_storage_system_enable = false;
     std::string remote_log_storage_url;  // empty: the plugin's keys name the store
     int64_t remote_log_manager_task_interval_ms = 0;
-    int32_t remote_log_manager_fetch_quota_window_num = 0;
     int32_t remote_log_manager_fetch_quota_window_size_seconds = 0;
     int64_t remote_log_read_buffer_bytes = 0;
     RemoteMetadataTopic remote_log_metadata_topic;
