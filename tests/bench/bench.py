@@ -31,6 +31,7 @@ import bench_setup  # noqa: E402
 import bench_tables  # noqa: E402
 import bench_tiered  # noqa: E402
 import harness  # noqa: E402
+import tiered_kafka  # noqa: E402
 import wire  # noqa: E402
 
 GIB = 1 << 30
@@ -231,7 +232,7 @@ class Bench:
             try:
                 self.measure(name)
                 if self.options.save:
-                    bench_page.save(self.result(), list(TEXTS))
+                    bench_page.save(self.result(), list(TEXTS), {"tiered": tiered_kafka.OLDER_KAFKA})
             except Exception as failure:
                 failed.append(name)
                 print(f"\n{name}: not measured: {failure!r}", file=sys.stderr, flush=True)

@@ -83,13 +83,15 @@ def merged(kept: Run, run: Run, order: list[str]) -> Run:
     return {"setup": run["setup"], "rows": [rows[name] for name in order if name in rows]}
 
 
-def save(run: Run, order: list[str]) -> None:
+def save(run: Run, order: list[str], other_kafkas: dict[str, str]) -> None:
+    """`other_kafkas` has the Kafka release of each section that does not use the run's."""
     for section in dict.fromkeys(row["section"] for row in run["rows"]):
-        measured = {**run, "rows": [row for row in run["rows"] if row["section"] == section]}
+        setup = {**run["setup"], "kafka": other_kafkas.get(section, run["setup"]["kafka"])}
+        measured = {"setup": setup, "rows": [row for row in run["rows"] if row["section"] == section]}
         rows = ",\n".join(
             json.dumps(row, ensure_ascii=False) for row in merged(saved(section), measured, order)["rows"]
         )
-        text = f'{{"setup": {json.dumps(run["setup"])},\n"rows": [\n{rows}\n]}}\n'
+        text = f'{{"setup": {json.dumps(setup)},\n"rows": [\n{rows}\n]}}\n'
         OWN_RESULTS.get(section, RESULTS).write_text(text, encoding="utf-8")
     for page in PAGES:
         page.write_text(filled(page.read_text(encoding="utf-8")), encoding="utf-8")
