@@ -167,7 +167,8 @@ void add_tier_mount(Command tier, Context& context) {
     mount->add_option("url", options->url, "The remote.log.storage.url of the other cluster")
         ->required();
     mount->add_option("topic", options->topic, "The topic's name in the other cluster")->required();
-    mount->add_option("--as", options->name, "The name in this cluster (default: the same)");
+    mount->add_option("--as", options->name, "The name in this cluster (default: the same)")
+        ->type_name("NAME");
     mount->add_option("--topic-id", options->topic_id,
                       "The topic's id, if the store has several topics of this name");
     mount
