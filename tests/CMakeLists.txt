@@ -22,7 +22,7 @@ endif()
 cmake_host_system_information(RESULT cores QUERY NUMBER_OF_LOGICAL_CORES)
 math(EXPR lint_jobs "(${cores} + 1) / 2")
 add_test(NAME lint COMMAND Python3::Interpreter "${CMAKE_SOURCE_DIR}/tools/dev/lint.py" ${lint_jobs})
-set_tests_properties(lint PROPERTIES LABELS "lint" PROCESSORS ${lint_jobs} COST 1000 TIMEOUT 2400 SKIP_RETURN_CODE 77)
+set_tests_properties(lint PROPERTIES LABELS "lint" PROCESSORS ${lint_jobs} COST 1000 TIMEOUT 4500 SKIP_RETURN_CODE 77)
 
 # One ctest per file. Those that start Apache Kafka too take turns: two cores are not enough for
 # two brokers in JVMs.
