@@ -4,7 +4,7 @@
 
 import os
 
-from balanced_cluster import PLAN_TOPIC, SECONDS, BalancedCluster, Load
+from balanced_cluster import PATIENT, PLAN_TOPIC, SECONDS, BalancedCluster, Load
 from harness import check, check_equal, check_in, command, main, skip, wait_for
 
 import wire
@@ -21,8 +21,9 @@ def check_separated(cluster):
 
 def check_nothing_to_do(cluster):
     cluster.wait_for_state("balanced", broker=1, mode="continuous")
+    # That decision may be older than the topic. The next ones wait until its traffic is measured.
+    wait_for(lambda: cluster.metrics(1)['state{state="balanced"}'] == 1, "the state in the metrics", SECONDS)
     check(PLAN_TOPIC not in cluster.metadata()["topics"], "a cluster with nothing to do has a plan topic")
-    check_equal(cluster.metrics(1)['state{state="balanced"}'], 1, "the state in the metrics")
     check_equal(cluster.metrics(2), {'responsible{mode="continuous"}': 0}, "the metrics of another broker")
 
 
@@ -34,7 +35,13 @@ def check_advice(cluster):
     advice = cluster.wait_for_state("advice", goal="replicas")["advice"]
     check_equal({4, 5} - {number for move in advice["moves"] for number in move["to"]}, set(), "brokers left empty")
     check(all(move["bytes"] >= 128_000 for move in advice["moves"]), f"the sizes are missing: {advice}")
-    check_in(f"The plan would change {advice['count']} partitions", cluster.run("balancer", "status"))
+
+    def text_and_json_agree():
+        """The advice is computed anew every second, from sizes that the producer changes."""
+        count = cluster.wait_for_state("advice", goal="replicas")["advice"]["count"]
+        return f"The plan would change {count} partitions" in cluster.run("balancer", "status")
+
+    wait_for(text_and_json_agree, "the text of the status to have the advice's count", SECONDS)
     check_equal(cluster.assignment(TOPIC), before, "the assignment in the mode advise")
     check_equal(cluster.plans(), {}, "plans in the mode advise")
 
@@ -106,7 +113,8 @@ def check_lost_broker(cluster):
 
 def test_brokers_join_restart_and_fail(world):
     # Two brokers of five may be down, so it is the rule for domains that stops a repair.
-    cluster = BalancedCluster(world, **{"balancer.max.offline.percent": 50, "dead.broker.repair.delay.ms": LONG})
+    settings = {"balancer.max.offline.percent": 50, "dead.broker.repair.delay.ms": LONG}
+    cluster = BalancedCluster(world, **PATIENT, **settings)
     cluster.add({number: RACKS[number] for number in (1, 2, 3)})
     cluster.create(TOPIC, PARTITIONS, 128)
     load = Load(cluster, TOPIC)

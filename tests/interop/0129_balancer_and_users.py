@@ -4,7 +4,7 @@
 
 import json
 
-from balanced_cluster import SECONDS, BalancedCluster, Load
+from balanced_cluster import PATIENT, SECONDS, BalancedCluster, Load
 from harness import check, check_equal, check_in, main, wait_for
 
 TOPIC, OWN_TOPIC = "orders", "audit"
@@ -113,7 +113,7 @@ def test_users_control_the_balancer(world):
         "balancer.excluded.topics": f"{OWN_TOPIC},__*",
         "dead.broker.repair.delay.ms": 3_600_000,
     }
-    cluster = BalancedCluster(world, acls=True, **settings)
+    cluster = BalancedCluster(world, acls=True, **PATIENT, **settings)
     cluster.add({1: "a", 2: "b", 3: "c"})
     cluster.create(TOPIC, 12, 512)
     cluster.create(OWN_TOPIC, 1, 16)

@@ -26,6 +26,21 @@ SETTINGS = {
     "balancer.imbalance.percent": 1000,  # no plans for leaders or bytes between the plans that a test expects
     "replica.fetch.max.bytes": 16384,  # a throttle takes effect after the first fetch
 }
+# A broker that a busy machine stalls for some seconds keeps its leaderships and stays in the ISR.
+PATIENT = {"leader.silence.timeout.ms": -1}
+
+
+def metadata_at(node):
+    """The brokers and topics that one broker knows."""
+    with wire.Connection(node.port) as connection:
+        found = connection.metadata(None)
+    topics = {name: (error, sorted(parts)) for name, (error, parts) in found["topics"].items()}
+    return {"brokers": sorted(found["brokers"]), "topics": topics}
+
+
+def partitions_in(metadata, topic):
+    """Partition to (leader, replicas, in-sync replicas)."""
+    return {part[1]: part[2:] for part in metadata["topics"][topic][1]}
 
 
 class BalancedCluster:
@@ -112,15 +127,20 @@ class BalancedCluster:
             wait_for(lambda number=number: has_them(number), f"the configs at broker {number}", SECONDS)
 
     def metadata(self):
-        with wire.Connection(next(iter(self.living().values())).port) as connection:
-            return connection.metadata(None)
+        """Returns once all living brokers agree. The result is then no older than what any of them has shown before,
+        and the next command finds it on every broker."""
+
+        def agreed():
+            first, *others = map(metadata_at, self.living().values())
+            return all(other == first for other in others) and first
+
+        return wait_for(agreed, "the brokers to have the same metadata", SECONDS)
 
     def unfenced(self):
         return {number for number, *_ in self.metadata()["brokers"]}
 
     def partitions(self, topic):
-        """Partition to (leader, replicas, in-sync replicas)."""
-        return {part[1]: part[2:] for part in self.metadata()["topics"][topic][1]}
+        return partitions_in(self.metadata(), topic)
 
     def assignment(self, topic):
         return {index: sorted(replicas) for index, (_, replicas, _) in self.partitions(topic).items()}
@@ -192,7 +212,7 @@ class Load:
     def run(self):
         while not self.stopping.wait(0.02):
             try:
-                partitions = self.cluster.partitions(self.topic)
+                partitions = partitions_in(metadata_at(next(iter(self.cluster.living().values()))), self.topic)
                 self.fewest_in_sync = min(self.fewest_in_sync, *(len(isr) for _, _, isr in partitions.values()))
                 index = self.acknowledged % len(partitions)
                 batch = wire.batch([f"record {self.acknowledged} ".encode().ljust(200, b"x")])
