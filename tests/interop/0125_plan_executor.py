@@ -5,6 +5,7 @@
 import json
 import re
 import threading
+import time
 
 from balanced_cluster import PLAN_TOPIC, SECONDS
 from harness import check, check_equal, check_in, main, wait_for
@@ -27,7 +28,7 @@ def wait_for_partition(cluster, index, leader, replicas):
 
 
 class Producer(threading.Thread):
-    """Writes to partitions 0 and 1 on broker 1, at a steady rate."""
+    """Writes to partitions 0 and 1 on broker 1, at a steady rate. It makes up for the time of slow responses."""
 
     def __init__(self, cluster):
         super().__init__(daemon=True)
@@ -39,7 +40,9 @@ class Producer(threading.Thread):
     def run(self):
         batch = wire.batch([b"x" * 16000])
         with wire.Connection(self.port) as connection:
-            while not self.stopping.wait(0.05):
+            due = time.monotonic()
+            while not self.stopping.wait(max(0, due - time.monotonic())):
+                due += 0.05
                 for index in (0, 1):
                     connection.produce(TOPIC, batch, index, acks=1)
 

@@ -33,7 +33,8 @@ def test_a_plan_outlives_its_command_and_every_node(world):
     check_in("plan.authorization", cluster.leftovers(), "the configs of a running plan")
 
     # This command only follows the plan, through all restarts.
-    command = cluster.begin(PLAN, "resume")
+    command = cluster.begin(PLAN, "resume", "--announce")
+    check_in(plan["id"], command.stdout.readline(), "the announcement")
     cluster.controller.stop().start(wait=False)
     for number in RACKS:
         wait_for(lambda: cluster.is_in_sync(PLAN_TOPIC), "the plan topic to be in sync", SECONDS)
@@ -99,8 +100,10 @@ def test_the_plan_topic_blocks_no_drain(world):
     kill(cluster, 3)
     cluster.brokers[leader].stop()
     cluster.start(3, other)
+    wait_for(lambda: leader not in cluster.unfenced(), "the stopped broker to be fenced", SECONDS)
     check_dry_run_fails(cluster, leader, 1, f"{TOPIC}-0, {TOPIC}-1 cannot move", "--dead")
     cluster.run("topic", "delete", TOPIC, "--yes")
+    wait_for(lambda: TOPIC not in cluster.metadata()["topics"], "the topic to be deleted", SECONDS)
     drain(cluster, leader, "--dead")
     check_equal(cluster.assignment(PLAN_TOPIC), {0: [other, 3]}, "the plan topic after the election")
 

@@ -4,7 +4,7 @@
 import json
 import subprocess
 
-from balanced_cluster import PLAN_TOPIC, SECONDS, BalancedCluster
+from balanced_cluster import PATIENT, PLAN_TOPIC, SECONDS, BalancedCluster
 from harness import check, die_with_parent, wait_for
 
 SLOW, FAST = "1000", "100MB/s"
@@ -14,7 +14,7 @@ PLAN = "reassign-partitions"
 
 class PlannedCluster(BalancedCluster):
     def __init__(self, world, **settings):
-        super().__init__(world, **{"balancer.mode": "off", "admin.listeners": "none", **settings})
+        super().__init__(world, **{"balancer.mode": "off", "admin.listeners": "none", **PATIENT, **settings})
 
     def fill(self, assignment):
         """Creates the topic with these replicas and 1 MB in each partition."""
