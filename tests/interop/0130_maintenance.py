@@ -97,7 +97,7 @@ def refusals(site: Site) -> None:
     site.shell(
         "millrace kafka-topics --bootstrap-server $MILLRACE_BOOTSTRAP --create --topic one --replica-assignment 4"
     )
-    wait_for(lambda: run(site, "maintenance begin 4 --dry-run")[0] == 6, "the topic with one replica")
+    wait_for(lambda: "offline (one-0)" in run(site, "maintenance begin 4 --dry-run")[1], "the topic with one replica")
     refused(site, "maintenance begin 4", 6, "1 partition would be offline (one-0)")
     check_in("no broker is in maintenance", site.shell("millrace maintenance status"))
     code, output = run(site, "maintenance begin 4 --force")
@@ -143,7 +143,8 @@ def a_lost_controller(site: Site) -> None:
 
 
 def a_running_plan(site: Site) -> None:
-    site.shell("seq -f %01000g 1000 | millrace produce orders -q -p 0")
+    # A throttle lets one fetch of 1 MiB through in each quota window of 11 s.
+    site.shell("seq -f %01000g 12000 | millrace produce orders -q -p 0")
     replicas = partitions(site)[0]["replicas"]
     moved = [{1: 4, 4: 1}.get(n, n) for n in replicas]
     plan = {"version": 1, "partitions": [{"topic": "orders", "partition": 0, "replicas": moved}]}
@@ -161,6 +162,7 @@ def test_maintenance_and_the_rolling_upgrade(world: World) -> None:
     site.run(PAGE, "Add a broker", 0, on=4, swap=("FD${N}UD${N}", "FD4UD1"))
     site.run(PAGE, "Add a broker", 1, on=4)
     site.shell("millrace topic create orders -p 12 -r 3")
+    wait_for(lambda: run(site, "topic describe orders")[0] == 0, "the first broker to know the topic")
     site.shell("millrace health --wait 1m")
     rolling_upgrade(site)
     refusals(site)
