@@ -109,20 +109,22 @@ def test_moved_lagging_and_repaired_replicas(world):
 
 
 def test_a_throttled_plan_counts_and_copies_only_local_bytes(world):
-    cluster = TieredCluster(world, brokers=2)
+    """A throttle takes effect after the first fetch, so fetches are small."""
+    rate = 400
+    cluster = TieredCluster(world, brokers=2, replica_fetch_max_bytes=1024)
     cluster.create("t", replicas=[[1]])
     cluster.write("t", 30)
     start = cluster.wait_until_tiered("t")
     local = (cluster.nodes[1].data / "t-0" / f"{start:020}.log").stat().st_size
-    check(cluster.status("t")["remoteBytes"] > 100 * local > 0, "the remote part is not much larger")
+    check(cluster.status("t")["remoteBytes"] > rate * SECONDS, "a copy of the remote bytes would end in time")
 
-    path, throttle = world.folder / "plan.json", ["--throttle", 1000]
+    path, throttle = world.folder / "plan.json", ["--throttle", rate]
     planning = ["reassign-partitions", "plan", "--topics", "t", "--away-from", 1, "--out", path, *throttle]
-    check_in("about 1s at 1 kB/s", cluster.run(*planning), "the estimate")
+    check_in("about 2s at 400 B/s", cluster.run(*planning), "the estimate")
     check_equal([(m["to"], m["bytes"]) for m in json.loads(path.read_text())["moves"]], [([2], local)], "the moves")
     plan = cluster.json("reassign-partitions", "apply", path, "--yes", *throttle)
     figures = [plan[name] for name in ("state", "throttle", "bytes_done", "bytes_total")]
-    check_equal(figures, ["done", 1000, local, local], "the plan")
+    check_equal(figures, ["done", rate, local, local], "the plan")
     cluster.wait_until_on("t", [2])
     check_equal(cluster.local_segments(2, "t"), [start], "the segments after the move")
     cluster.check_records("t")
