@@ -30,6 +30,7 @@ def batch(ids, keyed=True, **options):
 class DedupCluster(BalancedCluster):
     def __init__(self, world):
         settings = {"balancer.mode": "off", "dedup.memory.bytes": MEMORY_BYTES, "min.insync.replicas": 2}
+        settings["leader.silence.timeout.ms"] = -1  # the figures of a topic are those of one leader
         super().__init__(world, acls=True, **settings)
         self.add({1: "a", 2: "b", 3: "c"})
 
@@ -72,8 +73,14 @@ class DedupCluster(BalancedCluster):
                 total += sum(map(float, re.findall(pattern, page.read().decode(), re.M)))
         return total
 
-    def diagnosis(self):
-        return dedup_rows(self.run("doctor", "-o", "json", code=None)[1])
+    def diagnosis(self, state):
+        """The rows of `doctor`, once all have this state. It leaves out a broker that is slow to respond."""
+
+        def rows():
+            found = dedup_rows(self.run("doctor", "-o", "json", code=None)[1])
+            return all(row["state"] == state for row in found) and found
+
+        return wait_for(rows, f"doctor to say {state}", SECONDS)
 
 
 def dedup_rows(doctor_output):
@@ -93,8 +100,7 @@ def clients_write_and_read_holes(cluster):
     check_equal(consumed.split(), list(codecs), "millrace consume, up to an empty last batch")
     check_equal(cluster.figure("duplicates_total", topic="clients"), 11, "duplicates")
     check_equal(cluster.figure("ids", topic="clients"), 5, "ids")
-    rows = [(row["state"], row["found"]) for row in cluster.diagnosis()]
-    check_equal(rows, [("ok", "1 topic, 11 duplicates dropped")], "doctor")
+    check_equal([row["found"] for row in cluster.diagnosis("ok")], ["1 topic, 11 duplicates dropped"], "doctor")
     hidden = cluster.as_alice("doctor", "-o", "json")[1]
     check("duplicates dropped" not in hidden, f"a user without ACLs sees the topic's figures: {hidden}")
 
@@ -148,8 +154,7 @@ def memory_is_bounded_across_shards(cluster):
     wait_for(lambda: cluster.figure("memory_bytes", topic="large") <= MEMORY_BYTES, "the large window to shrink")
     forgotten = cluster.figure("forgotten_early_total", topic="large", limit="dedup.memory.bytes")
     check(6000 < forgotten < 12_000, f"{forgotten} ids were forgotten")
-    (row,) = cluster.diagnosis()
-    check_equal(row["state"], "warning", "doctor")
+    (row,) = cluster.diagnosis("warning")
     check_in("of topic large early for lack of memory", row["found"])
     check_in("dedup.memory.bytes", row["do"])
 

@@ -3,6 +3,7 @@
 """Three brokers with ACLs share one cluster. Commands are super users; HTTP clients log in as alice."""
 
 import json
+import os
 import select
 import signal
 import socket
@@ -25,6 +26,12 @@ def patiently(rest, subject, schema):
         return answer.get("id")
 
     return wait_for(registered, f"the registration of {subject}", SECONDS)
+
+
+def pause(process):
+    """Returns when all its threads have stopped. On a busy machine some run on after the signal is sent."""
+    process.send_signal(signal.SIGSTOP)
+    os.waitid(os.P_PID, process.pid, os.WSTOPPED)
 
 
 def allow(cluster, nodes, operations, resource, path):
@@ -116,18 +123,23 @@ def races_and_a_lost_leader(cluster, nodes):
     race(others, range(12, 18))
     cluster.start(leader)
     check_equal(sorted(ids.values()), list(range(min(ids.values()), min(ids.values()) + 18)), "the ids")
-    wait_for(lambda: nodes[leader].ask("GET", "/subjects")[0] == 200, "the restarted node", SECONDS)
+
+    def agree():
+        """A node that cannot find the end of _schemas within a second lists what it has read so far."""
+        lists = [rest.ask("GET", "/schemas") for rest in nodes.values()]
+        return lists[0][0] == 200 and all(one == lists[0] for one in lists)
+
+    wait_for(agree, "the same schemas on all nodes", SECONDS)
     for rest in nodes.values():
-        check_equal(rest.get("/schemas"), nodes[leader].get("/schemas"), "the schemas of two nodes")
         for n, got in ids.items():
             check_equal(json.loads(rest.get(f"/schemas/ids/{got}")["schema"]), record(f"f{n}"), f"id {got}")
 
 
 def a_paused_leader(cluster, nodes):
     """When it goes on, it must not deny an id that its successor has given."""
-    leader = cluster.partitions("_schemas")[0][0]
     wait_for(lambda: cluster.is_in_sync("_schemas"), "all replicas of _schemas", SECONDS)
-    cluster.brokers[leader].process.send_signal(signal.SIGSTOP)
+    leader = cluster.partitions("_schemas")[0][0]
+    pause(cluster.brokers[leader].process)
     given = patiently(nodes[leader % 3 + 1], "paused", record("paused"))
     cluster.brokers[leader].process.send_signal(signal.SIGCONT)
     check(nodes[leader].ask("GET", f"/schemas/ids/{given}")[0] != 404, "the old leader has denied an id")
@@ -142,7 +154,7 @@ def probes_while_requests_wait(cluster, nodes):
     )
     connections = [socket.create_connection(("127.0.0.1", cluster.admin_ports[1])) for _ in range(64)]
     for process in others:
-        process.send_signal(signal.SIGSTOP)
+        pause(process)
     for connection in connections:
         connection.sendall(request.encode())
     answered = select.select(connections, [], [], SECONDS)[0]

@@ -137,7 +137,7 @@ def check_topic_configs(cluster):
             if error == 0:
                 cluster.wait_until_known(f"case{number}")
                 cluster.run("topic", "delete", f"case{number}", "--yes")
-    wait_for(lambda: cluster.run("tier", "status", "-o", "name").split() == ["t"], "the deletions", tiered.SECONDS)
+    wait_for(lambda: cluster.status_output("-o", "name").split() == ["t"], "the deletions", tiered.SECONDS)
     refusal = re.search(r"40 (It is invalid to disable.*)", KAFKAS_ANSWERS)[1]
     for change in (["-c", "remote.storage.enable=false"], ["--unset", "remote.storage.enable"]):
         check_in(refusal, " ".join(cluster.run("topic", "alter", "t", *change, code=None)[2].split()))
@@ -163,15 +163,15 @@ def check_figures(cluster):
     check_equal([found["partitions"][0][name] for name in names], [0, 60, 59, 65], "offsets")
     check_equal([found["partitions"][1][name] for name in names], [0, 0, None, 0], "offsets of an empty partition")
     row = re.compile(r"^t +ok +2 .* 3 +0 B$", re.M)
-    wait_for(lambda: row.search(cluster.run("tier", "status")), "the table of topics", tiered.SECONDS)
-    check_in("LAST TIERED", cluster.run("tier", "status", "t"))
+    wait_for(lambda: row.search(cluster.status_output()), "the table of topics", tiered.SECONDS)
+    check_in("LAST TIERED", cluster.status_output("t"))
     tiered.wait_for_value(lambda: [row["state"] for row in doctor(cluster)], ["ok"], "doctor")
-    check_equal(cluster.run("tier", "status", tiered.METADATA_TOPIC, code=None)[0], 5, "a topic that is not tiered")
+    cluster.status_output(tiered.METADATA_TOPIC, code=5)  # not tiered
 
 
 def check_permissions(cluster):
     def seen():
-        return command([cluster.world.millrace, "tier", "status", "-o", "name", *cluster.alice()]).split()
+        return cluster.status_output("-o", "name", as_alice=True).split()
 
     api = Api(cluster.admin_ports[3], "alice", tiered.PASSWORD)
     check_equal(seen(), [], "topics of a user without ACLs")
@@ -186,7 +186,7 @@ def check_permissions(cluster):
 
 def test_status_and_doctor(world):
     cluster = tiered.TieredCluster(world, brokers=3, acls=True, admin_allow_plaintext="true")
-    check_in("No topic is tiered", cluster.run("tier", "status"))
+    check_in("No topic is tiered", cluster.status_output())
     check_equal(doctor(cluster), [], "doctor without tiered topics")
     cluster.create("t", partitions=2)
     check_topic_configs(cluster)

@@ -256,9 +256,9 @@ def test_verify_finds_and_repairs(world):
     check_equal(store.keys("other/"), [foreign], "a store that is not the cluster's")
 
     cluster.run("topic", "delete", METADATA_TOPIC, "--yes")
+    cluster.wait_until_known(METADATA_TOPIC)  # the broker creates it again
     lost = [("unrecorded", segment.start, None) for segment in segments]
-    verify = ["tier", "verify", "--delete", "--yes", "--older-than", "0"]
-    wait_for(lambda: cluster.run(*verify, code=None)[0] == 10, "a new metadata topic", SECONDS)
+    cluster.run("tier", "verify", "--delete", "--yes", "--older-than", "0", code=10)
     check_equal(findings(cluster), lost, "after the loss of the metadata topic, --delete keeps what the log needs")
     check_in("repaired", run_block(cluster, "Verify a running cluster", 0))
     wait_for(lambda: cluster.status("t")["remoteSegments"] == 3, "the catalog", SECONDS)

@@ -45,12 +45,14 @@ def survive_outage(cluster, topic, outage):
     tail = cluster.wait_until_tiered(topic)
     with outage:
         end = cluster.write(topic, 2)
+        victim = cluster.leader(topic)
         # This consumer would jump to the end if it heard OFFSET_OUT_OF_RANGE.
         words = ["-C", "-t", topic, "-p", 0, "-o", 0, "-c", end, "-q", "-X", "auto.offset.reset=latest"]
+        # kcat ends if the broker dies that has its first Metadata request.
+        words += ["-b", ",".join(node.server for number, node in cluster.nodes.items() if number != victim)]
         consumer = kcat(cluster, *words, "-X", "fetch.wait.max.ms=50", stdout=subprocess.PIPE)
         _, records = cluster.ask_leader(topic, 0, lambda connection: connection.fetch(topic, 0))
         check_equal(records, b"", "a fetch from the store")
-        victim = cluster.leader(topic)
         cluster.nodes[victim].kill()
         check_equal(cluster.read(topic, start=tail), {o: value_at(o) for o in range(tail, end)}, "the local records")
         cluster.start(victim)

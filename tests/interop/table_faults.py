@@ -1,6 +1,7 @@
 # tests/interop/table_faults.py: three nodes that capture a topic while leaders, the store and other writers interfere.
 """The expected rows are what a read_committed consumer finds in the topic."""
 
+import contextlib
 import importlib
 import json
 import os
@@ -30,8 +31,11 @@ SETTINGS = {
 
 
 def with_children(pid):
-    lists = pathlib.Path(f"/proc/{pid}/task").glob("*/children")
-    return [pid, *(int(child) for path in lists for child in path.read_text().split())]
+    found = [pid]
+    for thread in pathlib.Path(f"/proc/{pid}/task").iterdir():
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # the thread has ended
+            found += map(int, (thread / "children").read_text().split())
+    return found
 
 
 class Capture:
@@ -51,6 +55,12 @@ class Capture:
         self.wait_for_progress()
 
     def stop_load(self):
+        """The expected rows have the member `late`, which the load adds after its first events."""
+
+        def has_late_column():
+            return any('"late"' in action["schemaString"] for action in self.table.actions("metaData"))
+
+        wait_for(has_late_column, "the added column", SECONDS)
         self.aborted += helper()("stop_load")
 
     def wait_for_progress(self):
@@ -77,7 +87,7 @@ class Capture:
     def keeper(self):
         """The leader of partition 0."""
         self.wait_for_replicas()
-        return self.cluster.node(self.partitions(self.cluster.node(1))[0][2])
+        return self.cluster.node(wait_for(lambda: max(self.partitions(self.cluster.node(1))[0][2], 0), "a keeper"))
 
     def kill_keeper(self):
         node = self.keeper().kill()
@@ -86,9 +96,13 @@ class Capture:
 
     def pause_keeper(self):
         """The node and its worker stop wherever they are, and go on after others have taken over."""
-        node = self.keeper()
-        processes = with_children(node.process.pid)
-        check(len(processes) > 1, f"{node.name} has no worker")
+
+        def keeper_with_worker():
+            node = self.keeper()
+            processes = with_children(node.process.pid)
+            return len(processes) > 1 and (node, processes)
+
+        node, processes = wait_for(keeper_with_worker, "the keeper's worker", SECONDS)
         other = next(one for one in self.cluster.nodes if one is not node)
         for pid in processes:
             os.kill(pid, signal.SIGSTOP)
@@ -110,8 +124,7 @@ class Capture:
     def take_store_away(self):
         """Produce goes on meanwhile."""
         self.store.stop()
-        wait_for(lambda: self.end_offset() > 0, "a leader", SECONDS)
-        end = self.end_offset()
+        end = wait_for(lambda: max(self.end_offset(), 0), "a leader", SECONDS)
         wait_for(lambda: self.end_offset() > end + 40, "records while the store is away", SECONDS)
         self.store.start()
         self.wait_for_progress()

@@ -114,8 +114,10 @@ class Table:
         """The table as a local folder, for readers that need Azure's Data Lake endpoint, which Azurite lacks."""
         copy = self.store.world.folder / "copies" / self.folder
         shutil.rmtree(copy, ignore_errors=True)
+        pointer = f"{self.folder}/_delta_log/_last_checkpoint"
+        early = {pointer: self.store.get(pointer)}  # later it could name a checkpoint that the listing lacks
         for key in self.store.keys(f"{self.folder}/"):
-            content = None if "/_iceberg/" in key else self.store.get(key)
+            content = None if "/_iceberg/" in key else early[key] if key in early else self.store.get(key)
             if content is not None:
                 path = copy / key.removeprefix(f"{self.folder}/")
                 path.parent.mkdir(parents=True, exist_ok=True)

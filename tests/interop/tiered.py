@@ -295,13 +295,26 @@ class TieredCluster:
     def json(self, *words, **options):
         return json.loads(self.run(*words, "-o", "json", **options))
 
+    def status_output(self, *words, code=0, as_alice=False):
+        """Of `tier status`. It leaves out a broker that takes two seconds to respond, and fails if all do."""
+
+        def answered():
+            if as_alice:
+                result = command([self.world.millrace, "tier", "status", *words, *self.alice()], code=None)
+            else:
+                result = self.run("tier", "status", *words, code=None)
+            return result[0] != NO_CONNECTION and result
+
+        found, out, err = wait_for(answered, "a broker to report to tier status", SECONDS)
+        check_equal(found, code, f"the exit code of tier status {words}, which said {out}{err}")
+        return out
+
     def status(self, topic):
-        """The topic's item of `tier status`. The command leaves out a broker that takes two seconds to respond."""
+        """The topic's item of `tier status`, once all its leaders report."""
 
         def reported():
-            code, out, err = self.run("tier", "status", topic, "-o", "json", code=None)
-            check(code in (0, NO_CONNECTION), f"tier status {topic}: exit {code}\n{err}")
-            return code == 0 and [item for item in json.loads(out)["items"] if item["state"] != "unknown"]
+            items = json.loads(self.status_output(topic, "-o", "json"))["items"]
+            return [item for item in items if item["state"] != "unknown"]
 
         return wait_for(reported, f"the leaders of {topic} to report", SECONDS)[0]
 
