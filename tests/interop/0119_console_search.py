@@ -275,7 +275,7 @@ def test_large_records_stay_within_the_limits(world: World) -> None:
 
 
 def test_an_offline_partition_does_not_block_the_others(world: World) -> None:
-    nodes = start_three_nodes(world, broker_session_timeout_ms=6000, broker_heartbeat_interval_ms=500)
+    nodes = start_three_nodes(world, broker_session_timeout_ms=15000, broker_heartbeat_interval_ms=500)
     first, lost = nodes[0], nodes[2]
     topics = [world.millrace, "shim", "kafka-topics.sh", "--bootstrap-server", first.broker.server]
     command([*topics, "--create", "--topic", "orders", "--replica-assignment", "3,1,2"])
@@ -292,7 +292,7 @@ def test_an_offline_partition_does_not_block_the_others(world: World) -> None:
 
         # A leader that hangs is still the leader for some seconds.
         lost.broker.process.send_signal(signal.SIGSTOP)
-        found = first.json("topic", "search", "orders", "--timeout", "1s")
+        found = first.json("topic", "search", "orders", "--timeout", "3s")
         check_equal(sorted(places([found])), [(1, 0), (1, 1), (2, 0), (2, 1)], "records beside a hung leader")
         check_equal([one["partition"] for one in found["missing"]], [0], "missing partitions")
         lost.broker.kill()

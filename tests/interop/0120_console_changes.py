@@ -224,7 +224,7 @@ def test_permissions_and_read_only_mode(world: World) -> None:
         rights = "/rights?" + resource.replace(":", "=")
         wait_for(lambda: wanted <= set(alice.get(rights)["items"][-1]["operations"]), "the ACL")
 
-    def buttons(console: Console, path: str, loaded: str) -> set[str]:
+    def check_buttons(console: Console, path: str, loaded: str, wanted: set[str]) -> None:
         """The enabled buttons that change something, once all requests have been answered."""
         console.open(path)
         console.shows(loaded)
@@ -232,7 +232,10 @@ def test_permissions_and_read_only_mode(world: World) -> None:
             open_record(console, "0-0")
         wait_for(lambda: console.page.wait_for_timeout(50) or not asked_rights, "the permissions")
         names = {"Create", "Produce", "Resend", "Empty topic", "Delete topic", "Preview", "Delete group"}
-        return names & set(console.page.locator("main button:enabled").all_inner_texts())
+        enabled = console.page.locator("main button:enabled")
+        # A button appears a moment after the response that permits it.
+        wait_for(lambda: wanted <= set(enabled.all_inner_texts()), f"the buttons {wanted} on {path}")
+        check_equal(names & set(enabled.all_inner_texts()), wanted, f"the buttons on {path}")
 
     asked_rights: set[Any] = set()
 
@@ -266,15 +269,15 @@ def test_permissions_and_read_only_mode(world: World) -> None:
         console = console_of(chromium, alice)
         console.open("/topics")
         console.shows(r"orders\s+1\s+1\s+–")  # sizes need DESCRIBE on the cluster
-        check_equal(buttons(console, "/topics/orders", "Delete topic"), set(), "without DELETE on the topic")
+        check_buttons(console, "/topics/orders", "Delete topic", set())
         check_equal(console.page.get_by_role("button", name="Empty topic").count(), 0, "buttons to empty the topic")
-        check_equal(buttons(console, "/groups/billing", "orders-0"), set(), "with DESCRIBE on the group")
+        check_buttons(console, "/groups/billing", "orders-0", set())
         allow("delete", "topic:orders")
         allow("read", "group:billing")
-        check_equal(buttons(console, "/topics/orders", "Empty topic"), {"Empty topic", "Delete topic"}, "with DELETE")
-        check_equal(buttons(console, "/groups/billing", "Reset offsets"), {"Preview"}, "with READ on the group")
+        check_buttons(console, "/topics/orders", "Empty topic", {"Empty topic", "Delete topic"})
+        check_buttons(console, "/groups/billing", "Reset offsets", {"Preview"})
         allow("delete", "group:billing")
-        check_equal(buttons(console, "/groups/billing", "Delete group"), {"Preview", "Delete group"}, "with DELETE")
+        check_buttons(console, "/groups/billing", "Delete group", {"Preview", "Delete group"})
         console.end()
 
         node.broker.stop().settings["admin.read.only"] = "true"
@@ -287,7 +290,7 @@ def test_permissions_and_read_only_mode(world: World) -> None:
             ("/groups/billing", "orders-0"),
             ("/topics/orders/messages", "a record of orders"),
         ):
-            check_equal(buttons(console, path, loaded), set(), f"buttons of {path} in read-only mode")
+            check_buttons(console, path, loaded, set())
         with console.page.expect_download():
             press(console, "Export as CSV")
         check_equal(admin.ask("POST", "/topics/orders/resend", record)[0], 403, "resend in read-only mode")

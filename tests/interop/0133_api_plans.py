@@ -51,6 +51,8 @@ class Site:
             "super.users": "User:ANONYMOUS;User:alice",
             # No throttle holds back the first fetch after a start.
             "replica.fetch.max.bytes": "20000",
+            "leader.silence.timeout.ms": "-1",  # a node that a busy machine stalls stays in the ISR
+            "balancer.disk.high.water.percent": "100",  # the disk of this machine may be nearly full
         }
         node.write_config()
 
@@ -89,6 +91,12 @@ def all_in_sync(topic: typing.Any) -> bool:
     return all(set(one["replicas"]) - set(one.get("addingReplicas", [])) <= set(one["isr"]) for one in partitions)
 
 
+def create_topic(site: Site, name: str, partitions: int, replicas: int) -> None:
+    post(site.api(1), "/topics", {"name": name, "partitions": partitions, "replicationFactor": replicas})
+    for number in (1, 2, 3):
+        eventually(site.api(number), f"/topics/{name}", all_in_sync, f"node {number} to know {name}")
+
+
 def fill(site: Site, topic: str, partitions: int, kilobytes: int) -> None:
     for partition in range(partitions):
         kcat = ["kcat", "-P", "-b", site.nodes[0].server, "-t", topic, "-p", partition, "-X", "batch.size=16000"]
@@ -97,7 +105,7 @@ def fill(site: Site, topic: str, partitions: int, kilobytes: int) -> None:
 
 def check_plan_outlives_every_node(site: Site) -> str:
     api = site.api(1)
-    post(api, "/topics", {"name": "orders", "partitions": PARTITIONS, "replicationFactor": 2})
+    create_topic(site, "orders", PARTITIONS, 2)
     fill(site, "orders", PARTITIONS, 4000)
     plan = post(api, "/reassignments/plan", {"topics": "orders", "replicationFactor": 3})
     post(site.api(1, "bob"), "/reassignments", {"plan": plan}, FORBIDDEN)
@@ -126,6 +134,9 @@ def check_plan_outlives_every_node(site: Site) -> str:
         lambda topic: [len(one["isr"]) for one in topic["items"][0]["partitions"]] == [3] * PARTITIONS,
         "three in-sync replicas",
     )
+    # A node that shows a later change has applied all changes of the plan.
+    site.run("config", "set", "topic", "orders", "retention.ms=123456789")
+    wait_for(lambda: "123456789" in site.run("config", "get", "topic", "orders", "-o", "json"), "the later change")
     check("throttled" not in site.run("config", "get", "topic", "orders"), "the throttle is left behind")
     return str(begun["id"])
 
@@ -161,7 +172,7 @@ def check_maintenance_routes(site: Site) -> None:
 def skew(site: Site) -> None:
     """Puts a topic on one broker, and makes the balancer quick to decide and slow to copy."""
     api = site.api(1)
-    post(api, "/topics", {"name": "skewed", "partitions": SKEWED_PARTITIONS, "replicationFactor": 1})
+    create_topic(site, "skewed", SKEWED_PARTITIONS, 1)
     moves = [{"topic": "skewed", "partition": index, "replicas": [1]} for index in range(SKEWED_PARTITIONS)]
     begun = post(api, "/reassignments", {"plan": {"version": 1, "partitions": moves}}, BEGUN)
     eventually(api, f"/reassignments/{begun['id']}", lambda one: one["state"] == "done", "the topic to be on broker 1")
