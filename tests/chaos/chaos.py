@@ -267,9 +267,9 @@ def main():
     say(f"seed {options.seed}, {options.kills} kills, "
         f"{'with' if network.cuts else 'without'} cut links")
     try:
-        if not cluster.wait_until_well(30):
+        if not cluster.wait_until_well(60):
             sys.exit("chaos: the cluster does not come up")
-        made = cluster.command("topic", "create", TOPIC, "-p", PARTITIONS, "-r", "3")
+        made = cluster.command("topic", "create", TOPIC, "-p", PARTITIONS, "-r", "3", seconds=60)
         if made.returncode != 0:
             sys.exit(f"chaos: {made.stderr}")
         acked = folder / "acked"

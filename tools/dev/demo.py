@@ -101,10 +101,11 @@ class Demo:
     # ---- the cluster and its load ----
 
     def start(self):
+        """Brokers are only killed here. One that a busy machine stalls for some seconds is not fenced."""
         self.cluster = subprocess.Popen(
             [self.millrace, "dev", "--brokers", str(len(IDS)), "--racks", "3x3", "--port",
              str(self.port), "--data", str(self.data), "--override",
-             "broker.session.timeout.ms=3000", "--override", "broker.heartbeat.interval.ms=500"],
+             "leader.silence.timeout.ms=-1", "--override", "broker.heartbeat.interval.ms=500"],
             start_new_session=True, stderr=open(self.folder / "nodes.log", "w"))
         self.ask("health", "--wait", "60s", "--brokers", len(IDS))
 
@@ -236,6 +237,8 @@ class Demo:
             thread.join()
         # A plan that runs has throttles, which the checks would report.
         self.ask("config", "set", "broker", "all", "balancer.mode=off")
+        # A plan that is just starting is not listed yet.
+        self.wait(lambda: self.ask("balancer", "status", "-o", "name") == "off\n", "the balancer to be off")
         self.wait(self.is_at_rest, "the balancer's last plan to end")
         self.show("broker", "decommission", str(DEAD_ID), "--yes")
         self.show("leader", "elect")
