@@ -5,7 +5,7 @@
 import shutil
 import struct
 
-from harness import check, check_equal, check_in, command, long_only, main, wait_for
+from harness import ROOT, check, check_equal, check_in, command, long_only, main, wait_for
 from tiered import (
     EARLIEST,
     LATEST,
@@ -139,7 +139,7 @@ def test_a_mount_follows_its_source(world):
 
 def test_a_mount_hides_a_transaction_whose_marker_is_not_uploaded(world):
     cluster = TieredCluster(world)
-    golden = __file__.rsplit("/", 2)[0] + "/golden/tiered/store"
+    golden = ROOT / "tests/golden/tiered/store"
     shutil.copytree(golden, world.folder / "kafka")
     later = [path for path in (world.folder / "kafka").glob("*/0/*.rsm-manifest") if int(path.name[:20]) >= 15]
     for path in later:
