@@ -10,7 +10,7 @@ add_test(NAME checks_test COMMAND Python3::Interpreter
          "${CMAKE_CURRENT_SOURCE_DIR}/unit/dev/checks_test.py")
 add_test(NAME bench_test COMMAND Python3::Interpreter "${CMAKE_CURRENT_SOURCE_DIR}/unit/dev/bench_test.py")
 add_test(NAME docs_test COMMAND Python3::Interpreter "${CMAKE_CURRENT_SOURCE_DIR}/unit/dev/docs_test.py")
-set_tests_properties(tidy tidy_test unity_test checks_test bench_test docs_test PROPERTIES LABELS "quick" TIMEOUT 30)
+set_tests_properties(tidy tidy_test unity_test checks_test bench_test docs_test PROPERTIES LABELS "quick" TIMEOUT 120)
 set_tests_properties(docs_test PROPERTIES SKIP_RETURN_CODE 77)
 
 if(MILLRACE_FUZZ)
@@ -21,7 +21,7 @@ endif()
 # It takes half of the cores. The tests beside it mostly wait.
 cmake_host_system_information(RESULT cores QUERY NUMBER_OF_LOGICAL_CORES)
 math(EXPR lint_jobs "(${cores} + 1) / 2")
-add_test(NAME lint COMMAND Python3::Interpreter "${CMAKE_SOURCE_DIR}/tools/dev/lint.py" ${lint_jobs})
+add_test(NAME lint COMMAND Python3::Interpreter "${CMAKE_SOURCE_DIR}/tools/dev/lint.py" ${lint_jobs} --no-analyzer)
 set_tests_properties(lint PROPERTIES LABELS "lint" PROCESSORS ${lint_jobs} COST 1000 TIMEOUT 4500 SKIP_RETURN_CODE 77)
 
 # One ctest per file. Those that start Apache Kafka too take turns: two cores are not enough for

@@ -7,6 +7,7 @@ Files that were there at FIRST_RELEASE are left alone: a pass over them would on
 clang-tidy spends its time on headers, so new sources are read as one file, a floor's, the command line's and the
 unit tests' (tools/dev/unity.py says how their hidden names are kept apart), and what it says of that is put back to
 its place."""
+import argparse
 import concurrent.futures
 import os
 import pathlib
@@ -30,6 +31,8 @@ RUFF_FORMAT = ("format", "--isolated", "--line-length=120")
 MYPY = ("--ignore-missing-imports", "--follow-imports=silent", "--disallow-untyped-defs", "--no-error-summary",
         "--explicit-package-bases")
 TESTS_ALLOW = "-performance-*,-bugprone-implicit-widening-of-multiplication-result"
+NO_ANALYZER = "-clang-analyzer-*"
+FUZZ_ENTRY = "LLVMFuzzerTestOneInput"
 BEGIN, END = "// begin ", "// end"
 HUGE_PAGES = {"GLIBC_TUNABLES": "glibc.malloc.hugetlb=1"}  # they save clang-tidy a tenth of its time
 NO_HISTORY = 77  # ctest counts it as skipped
@@ -57,6 +60,11 @@ def new_files(since: str = FIRST_RELEASE) -> list[pathlib.Path]:
     return [ROOT / name for name in sorted(set(names) - old) if (ROOT / name).is_file()]
 
 
+def is_nestable_harness(path: pathlib.Path) -> bool:
+    """A fuzz harness that can be put into a namespace. One that opens a namespace of the product cannot."""
+    return path.stem.endswith("_fuzz") and "\nnamespace millrace" not in path.read_text(encoding="utf-8")
+
+
 def as_one(sources: list[unity.Source]) -> str:
     """What unity.py includes, written out, so that clang takes every function for the file's own."""
     lines = []
@@ -69,7 +77,12 @@ def as_one(sources: list[unity.Source]) -> str:
         for number, old in enumerate(text):
             if '#include "' in old and (source.path.parent / old.split('"')[1]).exists():
                 text[number] = f'#include "{unity.from_root(source.path.parent / old.split(chr(34))[1])}"'
-        lines += [BEGIN + unity.from_root(source.path), *text, END]
+        text = [BEGIN + unity.from_root(source.path), *text, END]
+        if is_nestable_harness(source.path):  # each harness has the same entry point and its own using-directives
+            name = source.path.stem
+            text = [f"#define {FUZZ_ENTRY} {FUZZ_ENTRY}_{name}", f"namespace {name} {{", *text, "}",
+                    f"#undef {FUZZ_ENTRY}"]
+        lines += text
     return "\n".join(lines) + "\n"
 
 
@@ -86,8 +99,9 @@ def at_home(said: str, path: pathlib.Path) -> str:
 
 
 def read_with(path: pathlib.Path) -> pathlib.Path:
-    """The folder whose sources may be one file with this; a program or a fuzz harness has an entry of its own."""
-    if path.parent.name == "fuzz" or "\nint main(" in path.read_text(encoding="utf-8"):
+    """The folder whose sources may be one file with this; a program has an entry of its own."""
+    is_lone_harness = path.parent.name == "fuzz" and not is_nestable_harness(path)
+    if is_lone_harness or "\nint main(" in path.read_text(encoding="utf-8"):
         return path
     wide = (ROOT / "tools/cli", ROOT / "tests/unit")
     return next((folder for folder in wide if folder in path.parents), path.parent)
@@ -106,12 +120,14 @@ def tidy_passed(exit_code: int, output: str) -> bool:
     return exit_code == 0 or (exit_code == 1 and bool(errors) and errors == excused)
 
 
-def clang_tidy(files: list[pathlib.Path], jobs: int = 0) -> bool:
+def clang_tidy(files: list[pathlib.Path], jobs: int = 0, analyzer: bool = True) -> bool:
     """Runs `jobs` processes at once; with 0, one for each core."""
     sources = [unity.Source(path) for path in files if path.suffix == ".cc"]
     headers = "|".join(re.escape(unity.from_root(path)) for path in files if path.suffix == ".h")
     folders: dict[pathlib.Path, list[unity.Source]] = {}
     for source in sources:
+        if is_nestable_harness(source.path):  # its namespace keeps its names apart
+            source.names = source.fixed = set()
         folders.setdefault(read_with(source.path), []).append(source)
     work = ROOT / "build/lint"
     work.mkdir(parents=True, exist_ok=True)
@@ -121,7 +137,9 @@ def clang_tidy(files: list[pathlib.Path], jobs: int = 0) -> bool:
         path = work / f"{unity.from_root(group[0].path).replace('/', '_')}"
         path.write_text(as_one(group), encoding="utf-8")
         # Tests are to be read, not to be fast, and their numbers are small.
-        checks = [f"--checks={TESTS_ALLOW}"] if path.name.startswith("tests_") else []
+        omitted = [TESTS_ALLOW] if path.name.startswith("tests_") else []
+        omitted += [] if analyzer else [NO_ANALYZER]
+        checks = [f"--checks={','.join(omitted)}"] if omitted else []
         # The simulator's event loop takes the place of net's (tests/sim/CMakeLists.txt).
         first = [f"-I{ROOT}/tests/sim/stand_in"] if path.name.startswith("tests_sim_") else []
         first += arrow_flags() if path.name.startswith(("src_worker_", "tests_")) else []
@@ -165,7 +183,7 @@ def run_formatters(files: list[pathlib.Path], check: bool) -> bool:
     return clean
 
 
-def main(jobs: int = 0) -> int:
+def main(jobs: int, analyzer: bool) -> int:
     try:
         files, formatted = new_files(), new_files(FORMATTED_SINCE)
     except subprocess.CalledProcessError:
@@ -174,7 +192,7 @@ def main(jobs: int = 0) -> int:
     scripts = [str(path) for path in files if path.suffix == ".py"]
     typed = [name for name in scripts if "/tests/" not in name]
     clean = run_formatters(formatted, check=True)
-    clean &= clang_tidy([path for path in files if path.suffix in (".cc", ".h")], jobs)
+    clean &= clang_tidy([path for path in files if path.suffix in (".cc", ".h")], jobs, analyzer)
     if scripts:
         clean &= subprocess.run([python_tool("ruff"), *RUFF, *scripts], cwd=ROOT, check=False).returncode == 0
     if typed:
@@ -188,4 +206,8 @@ def main(jobs: int = 0) -> int:
 
 
 if __name__ == "__main__":
-    sys.exit(main(*map(int, sys.argv[1:2])))  # lint.py [JOBS]
+    parser = argparse.ArgumentParser()
+    parser.add_argument("jobs", nargs="?", type=int, default=0, help="Processes at once (default: one for each core)")
+    parser.add_argument("--no-analyzer", action="store_true", help="Omit clang-tidy's static analyzer, as CI does")
+    options = parser.parse_args()
+    sys.exit(main(options.jobs, not options.no_analyzer))

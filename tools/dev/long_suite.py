@@ -13,7 +13,7 @@ from collections.abc import Callable, Sequence
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 JOBS = os.environ.get("CMAKE_BUILD_PARALLEL_LEVEL") or str(os.cpu_count() or 2)  # compilers at once
 DEV = str(ROOT / "tools/dev/dev")
-PARTS = ("races", "asan", "spark", "chaos", "variants", "seeds", "debian13", "arm64")
+PARTS = ("lint", "races", "asan", "spark", "chaos", "variants", "seeds", "debian13", "arm64")
 SEEDS = 2000
 # The simulator's settings, and the share of the seeds that each gets.
 SEED_KINDS = (
@@ -91,6 +91,7 @@ def seeds_pass(simulator: pathlib.Path, first: int, count: int) -> bool:
 def run(parts: Sequence[str], seeds: Callable[[], bool]) -> bool:
     """Whether all of `parts` passed; `seeds` runs the part of that name."""
     steps: dict[str, Callable[[], bool]] = {
+        "lint": lambda: succeeds(DEV, "lint"),
         "races": lambda: succeeds(DEV, "races"),
         "asan": lambda: succeeds(DEV, "test", "--preset", "asan", "--only", ASAN_TESTS),
         "spark": lambda: all([succeeds(DEV, "interop", "spark"), succeeds(DEV, "demo", "pipeline")]),
