@@ -132,7 +132,10 @@ void TierReads::fetch(broker::RemoteFetch fetch, Reply<std::vector<broker::Remot
 }
 
 void TierReads::find_offset(broker::RemoteLookup lookup, Reply<broker::OffsetLookup> reply) {
-    const Instant deadline = lookup.deadline;
+    const Duration usual =
+        milliseconds(context_.shard().dynamic_settings().remote_list_offsets_request_timeout_ms);
+    const Instant deadline =
+        std::min(lookup.deadline, loader_->time_now() + std::max(usual, kLookupTimeoutMax));
     begin(std::make_unique<LookupCall<TimeJob, broker::OffsetLookup>>(
         std::make_shared<TimeJob>(*loader_, std::move(lookup)), deadline, std::move(reply)));
 }

@@ -27,6 +27,8 @@ class TierReads final : public TierPart, public broker::RemoteReadPort {
     static constexpr size_t kStalledJobsMax = 256;
     /// Look-ups and replica starts that run at once. The others wait in order.
     static constexpr size_t kLookupsMax = 32;
+    /// Limits a client's TimeoutMs, unless remote.list.offsets.request.timeout.ms is longer.
+    static constexpr Duration kLookupTimeoutMax = seconds(60);
     static constexpr Duration kReplicaStartTimeout = seconds(3);
     /// Bytes that have arrived are checked and sent even so long after a deadline.
     static constexpr Duration kComputeGrace = seconds(1);
