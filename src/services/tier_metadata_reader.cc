@@ -276,6 +276,7 @@ void TierMetadataReader::end_waits(News& news) {
 void TierMetadataReader::save() {
     if (saving_ || skipped_batch_ || unsaved_ < kUnsavedRecordsMin) return;
     if (unsaved_ < kUnsavedRecordsMin + replay_->segment_count() / 8) return;
+    if (!replay_->can_be_saved()) return;
     unsaved_ = 0;
     saving_ = true;
     const metadata::Image& image = context_.shard.image();

@@ -429,7 +429,7 @@ const RemoteSegment* ReplicaStartJob::choose(const tiering::Catalog& catalog) co
     for (size_t i = catalog.first_reaching(query_.offset);
          i < segments.size() && segments[i].start <= query_.offset; ++i) {
         const RemoteSegment& segment = segments[i];
-        if (!segment.finished() || !segment.contains(query_.offset)) continue;
+        if (!segment.dependable() || !segment.contains(query_.offset)) continue;
         if (tiering::epoch_at(segment.epochs.view(), query_.offset) != query_.epoch) continue;
         const auto names_it = [&segment](const auto& rejected) {
             return rejected.end_offset == segment.end + 1 &&

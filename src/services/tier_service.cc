@@ -31,8 +31,6 @@ constexpr LogChannel kTierServiceLog{"tier"};
 constexpr Duration kTierInspectDelayMin = milliseconds(100);
 constexpr Duration kTierInspectDelayMax = seconds(30);
 constexpr Duration kTierWriteWarningInterval = seconds(60);
-/// After tiering was switched on again, the sweep may still delete an earlier segment for so long.
-constexpr Duration kTierSweepEndTime = tiering::Sweeper::kSwitchedOffProofTime + kTierWriteTimeout;
 /// As leader-epoch-checkpoint: every record has tiering::kMountedEpoch.
 constexpr std::string_view kMountedEpochCheckpoint = "0\n1\n0 0\n";
 
@@ -42,18 +40,6 @@ bool lags_behind_catalog(const TierReplica& replica) {
     const Offset end = replica.state.log_end;
     for (size_t i = replica.catalog->first_reaching(end); i < segments.size(); ++i) {
         if (segments[i].finished() && segments[i].end >= end) return true;
-    }
-    return false;
-}
-
-/// Whether a segment that is or may become finished has records of the local log.
-bool has_local_records_in_store(const TierReplica& replica) {
-    const auto& segments = replica.catalog->segments();
-    const Offset start = replica.state.local_start;
-    for (size_t i = replica.catalog->first_reaching(start); i < segments.size(); ++i) {
-        if (segments[i].state < tiering::SegmentState::DeleteStarted && segments[i].end >= start) {
-            return true;
-        }
     }
     return false;
 }
@@ -123,7 +109,6 @@ class TierService final : public Service, public TierContext, public broker::Tie
         bool inspecting = false;
         Duration inspect_delay{};
         env::TimerId inspect_timer = env::kNoTimer;
-        env::TimerId sweep_timer = env::kNoTimer;  // while it runs, no tiered end is offered
         Lifetime alive{};
     };
     /// A segment's id, the state that it is to get, and the number of the write.
@@ -152,8 +137,7 @@ class TierService final : public Service, public TierContext, public broker::Tie
     void on_news(PartitionIndex index, const TierMetadataReader::News& news);
     void end_write(const WriteKey& key, WriteOutcome outcome);
 
-    void note_if_switched_off(const metadata::ConfigTarget& target);
-    void outwait_sweep(const TierReplica& replica);
+    void follow_switch(const metadata::ConfigTarget& target);
     void on_catalog(const PartitionId& id);
     void refresh(TierReplica& replica);
     void announce(TierReplica& replica);
@@ -169,7 +153,7 @@ class TierService final : public Service, public TierContext, public broker::Tie
     std::map<PartitionId, TierReplica> replicas_;
     std::map<PartitionId, Tracking> tracking_;  // the same keys
     size_t own_replicas_ = 0;                   // those that are not mounted
-    std::set<Uuid> switched_off_;               // topics that were, at some time since the start
+    std::set<Uuid> switched_off_;               // topics, in the last image
 
     TierMetadataTopic topic_;
     Uuid topic_id_;           // of the metadata topic that the readers follow
@@ -207,9 +191,7 @@ void TierService::start() {
     for (const auto& part : parts_)
         part->start();
     for (const auto& [target, configs] : context_.shard.image().configs.by_target)
-        note_if_switched_off(target);
-    for (const auto& [id, replica] : replicas_)
-        outwait_sweep(replica);
+        follow_switch(target);
     follow_metadata_topic();
     for (auto& [id, replica] : replicas_)
         announce(replica);
@@ -229,20 +211,19 @@ void TierService::stop() {
     for (auto& [id, tracking] : tracking_) {
         tracking.alive.end();
         timers.cancel(tracking.inspect_timer);
-        timers.cancel(tracking.sweep_timer);
     }
 }
 
 void TierService::on_image(const metadata::Changes& changes) {
     for (const auto& [id, name] : changes.topics_deleted)
         switched_off_.erase(id);
-    for (const metadata::ConfigTarget& target : changes.configs)
-        note_if_switched_off(target);
     const metadata::TopicImage* topic = context_.shard.image().topics.find(tiering::kMetadataTopic);
     if ((topic == nullptr ? kZeroUuid : topic->id) != topic_id_ ||
         changes.partitions.contains(topic_id_)) {
         follow_metadata_topic();
     }
+    for (const metadata::ConfigTarget& target : changes.configs)
+        follow_switch(target);
     for (const auto& part : parts_)
         part->on_image(changes);
 }
@@ -464,10 +445,7 @@ void TierService::on_replica(broker::ReplicaState state) {
             mounts_->attach(replica);
         } else {
             ++own_replicas_;
-            if (phase_ == Phase::Running) {
-                outwait_sweep(replica);
-                host(replica);
-            }
+            if (phase_ == Phase::Running) host(replica);
         }
     }
     refresh(replica);
@@ -480,7 +458,6 @@ void TierService::on_replica_gone(const Uuid& topic_id, PartitionIndex partition
     const auto gone = replicas_.extract(id);
     if (gone.empty()) return;
     context_.shard.env().timers.cancel(tracking_.at(id).inspect_timer);
-    context_.shard.env().timers.cancel(tracking_.at(id).sweep_timer);
     tracking_.erase(id);
     if (!gone.mapped().mounted && --own_replicas_ == 0) topic_.set_wanted(false);
     if (phase_ == Phase::New) return mounts_->on_replica_gone(id);
@@ -520,34 +497,27 @@ void TierService::find_replica_start(const broker::ReplicaStartQuery& query,
         }));
 }
 
-void TierService::note_if_switched_off(const metadata::ConfigTarget& target) {
+/// A replica must know all marks of the sweep that precede a switch-on (tiering/sweeper.h). One
+/// that comes anew reads them before it is ready. After a quick switch it may never have left the
+/// table.
+void TierService::follow_switch(const metadata::ConfigTarget& target) {
     if (target.type != metadata::ConfigResource::Topic) return;
     const metadata::Image& image = context_.shard.image();
     const metadata::TopicImage* topic = image.topics.find(std::string_view(target.name));
-    if (topic != nullptr && tiering::fate_of(image, {topic->name, topic->id, PartitionIndex(0)}) ==
-                                tiering::TopicFate::SwitchedOff) {
+    if (topic == nullptr) return;
+    const tiering::RemotePartition first{topic->name, topic->id, PartitionIndex(0)};
+    if (tiering::fate_of(image, first) == tiering::TopicFate::SwitchedOff) {
         switched_off_.insert(topic->id);
-    }
-}
-
-/// A replica that comes with its whole log on disk may have been untiered a moment ago, also before
-/// a restart. It keeps that log until the sweep has ended and the catalog has the sweep's records.
-void TierService::outwait_sweep(const TierReplica& replica) {
-    const PartitionId id = replica.name.id();
-    const broker::ReplicaState& state = replica.state;
-    const bool was_off = switched_off_.contains(id.topic_id);
-    if (replica.mounted || (!was_off && !replica.settings->topic.remote_log_delete_on_disable) ||
-        state.log_start < state.local_start || state.log_end == state.local_start) {
         return;
     }
-    const env::Env& env = context_.shard.env();
-    tracking_.at(id).sweep_timer = env.timers.arm(env.clock.now() + kTierSweepEndTime, [this, id] {
-        tracking_.at(id).sweep_timer = env::kNoTimer;
-        TierReplica& waiting = replicas_.at(id);
-        host(waiting);  // not ready until the reader has passed the present end
-        refresh(waiting);
-        announce(waiting);
-    });
+    if (switched_off_.erase(topic->id) == 0) return;
+    for (auto at = replicas_.lower_bound(first.id());
+         at != replicas_.end() && at->first.topic_id == topic->id; ++at) {
+        if (at->second.mounted) continue;
+        host(at->second);  // not ready until the reader has passed the present end
+        refresh(at->second);
+        announce(at->second);
+    }
 }
 
 void TierService::on_catalog(const PartitionId& id) {
@@ -583,12 +553,9 @@ void TierService::announce(TierReplica& replica) {
 /// A catalog that is no longer ready withdraws its chain.
 void TierService::offer_tiered_end(const TierReplica& replica) {
     const PartitionId id = replica.name.id();
+    // The replica's shard may have seen a switch-on that this one has not.
+    if (switched_off_.contains(id.topic_id)) return;
     Tracking& tracking = tracking_.at(id);
-    if (tracking.sweep_timer != env::kNoTimer) {
-        // The sweep deletes only segments that it had read before tiering was switched on.
-        if (!replica.ready || has_local_records_in_store(replica)) return;
-        context_.shard.env().timers.cancel(std::exchange(tracking.sweep_timer, env::kNoTimer));
-    }
     const auto& known = tracking.offered ? tracking.offered : replica.state.tiered_end;
     const tiering::TieredEnd& end = replica.tiered_end;
     const bool agrees =

@@ -26,8 +26,13 @@ void TierSweep::add_status(tiering::StatusReport& report) const {
     for (const auto& [id, unwanted] : unwanted_) {
         const tiering::Catalog* catalog = context_.catalog_of(id);
         if (catalog == nullptr || catalog->empty()) continue;
+        const tiering::TopicFate fate = tiering::fate_of(context_.shard().image(), unwanted.name);
         report.sweep_partitions += 1;
-        report.sweep_segments += static_cast<int64_t>(catalog->segments().size());
+        report.sweep_segments +=
+            std::ranges::count_if(catalog->segments(), [fate](const auto& segment) {
+                return fate != tiering::TopicFate::Kept ||
+                       segment.sweep != tiering::SweepStage::None;
+            });
         const tiering::Deleter* deleter = deletions_.of(id);
         if (deleter != nullptr && !deleter->failure().problem.empty())
             failure = &deleter->failure();
@@ -42,15 +47,7 @@ void TierSweep::stop() {
 }
 
 void TierSweep::on_image(const metadata::Changes& changes) {
-    if (!changes.topics_deleted.empty() || !changes.configs.empty()) {
-        // At once: replicas of a topic that was switched on again rely on what is left.
-        std::erase_if(unwanted_, [&](const auto& entry) {
-            const auto fate = tiering::fate_of(context_.shard().image(), entry.second.name);
-            if (fate == tiering::TopicFate::Kept) deletions_.withdraw(entry.first);
-            return fate == tiering::TopicFate::Kept;
-        });
-        scan_all();
-    }
+    if (!changes.topics_deleted.empty() || !changes.configs.empty()) scan_all();
     take_turn();
 }
 
@@ -77,27 +74,31 @@ void TierSweep::scan() {
     for (const PartitionIndex partition : std::exchange(changed_, {})) {
         if (!led.contains(partition)) continue;
         context_.for_each_led_catalog(partition, [&](const LedCatalog& entry) {
-            if (tiering::fate_of(image, entry.name) == tiering::TopicFate::Kept) return;
+            if (!tiering::needs_sweep(tiering::fate_of(image, entry.name), entry.catalog)) return;
             unwanted_.try_emplace(entry.name.id(), Unwanted{entry.name, partition});
         });
     }
-    size_t deleting = 0;
+    size_t deleting = writing_.size();
     std::erase_if(unwanted_, [&](const auto& entry) {
         const tiering::Catalog* catalog = context_.catalog_of(entry.first);
-        const bool over = catalog == nullptr || catalog->empty() ||
-                          !led.contains(entry.second.metadata_partition) ||
-                          tiering::fate_of(image, entry.second.name) == tiering::TopicFate::Kept;
+        const bool over =
+            catalog == nullptr || !led.contains(entry.second.metadata_partition) ||
+            !tiering::needs_sweep(tiering::fate_of(image, entry.second.name), *catalog);
         if (over) deletions_.withdraw(entry.first);
         if (!over && is_deleting(entry.first)) deleting += 1;
         return over;
     });
     const WallMs wall = context_.shard().env().clock.wall();
     crowded_ = false;
+    tiering::SweeperOutput out;
     for (const auto& [id, unwanted] : unwanted_) {
         crowded_ = !machine_.has_room();
-        if (crowded_ || deleting >= kDeletingMax) break;
-        machine_.on_unwanted(wall, unwanted.name, *context_.catalog_of(id), deletions_.of(id));
+        if (crowded_ || deleting + out.doomed.size() + out.writes.size() >= kDeletingMax) break;
+        if (writing_.contains(id)) continue;
+        machine_.on_unwanted(wall, unwanted.name, tiering::fate_of(image, unwanted.name),
+                             *context_.catalog_of(id), deletions_.of(id), out);
     }
+    carry_out(out);
     take_turn();
     list_next();
     if (unwanted_.empty() && !machine_.has_listings()) {
@@ -109,7 +110,15 @@ void TierSweep::scan() {
 
 void TierSweep::take_turn() {
     tiering::SweeperOutput out;
-    machine_.on_turn(context_.shard().env().clock.now(), context_.shard().image(), out);
+    machine_.on_turn(context_.shard().image(), out);
+    carry_out(out);
+    if (crowded_ && !out.doomed.empty()) scan_within(kScanDelay);
+    if (out.ask_for_proof) ask_for_proof();
+}
+
+void TierSweep::carry_out(tiering::SweeperOutput& out) {
+    for (const tiering::SweepWrite& wanted : out.writes)
+        write(wanted);
     for (tiering::SweptSegments& swept : out.doomed) {
         if (!unwanted_.contains(swept.partition.id())) continue;
         log_info(kLeadingLog,
@@ -118,8 +127,23 @@ void TierSweep::take_turn() {
                  swept.garbage.segments.size(), swept.partition.to_string());
         deletions_.add(swept.partition, std::move(swept.garbage.segments));
     }
-    if (crowded_ && !out.doomed.empty()) scan_within(kScanDelay);
-    if (out.ask_for_proof) ask_for_proof();
+}
+
+void TierSweep::write(const tiering::SweepWrite& wanted) {
+    const tiering::PartitionId id = wanted.partition.id();
+    if (!writing_.insert(id).second) return;
+    broker::Shard& shard = context_.shard();
+    context_.write(tiering::sweep_record(wanted.partition, wanted.step, shard.config().node_id,
+                                         shard.env().clock.wall()),
+                   [this, id](WriteOutcome outcome) {
+                       writing_.erase(id);
+                       if (outcome == WriteOutcome::Failed) {
+                           failure_ = step_outcome(outcome);  // the periodic scan tries again
+                           return;
+                       }
+                       failure_ = {};
+                       scan_within(kScanDelay);
+                   });
 }
 
 void TierSweep::ask_for_proof() {

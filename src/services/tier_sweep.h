@@ -16,7 +16,7 @@ class TierSweep final : public TierPart {
   public:
     /// Changes within this time are scanned together.
     static constexpr Duration kScanDelay = milliseconds(200);
-    /// Partitions whose deletions are queued.
+    /// Partitions whose deletions are queued, or whose step is being written.
     static constexpr size_t kDeletingMax = 256;
 
     TierSweep(TierContext& context, TierDeletions& deletions);
@@ -38,6 +38,8 @@ class TierSweep final : public TierPart {
     void scan_within(Duration delay);
     void scan();
     void take_turn();
+    void carry_out(tiering::SweeperOutput& out);
+    void write(const tiering::SweepWrite& wanted);
     void ask_for_proof();
     bool is_deleting(const tiering::PartitionId& id) const;
     void list_next();
@@ -50,13 +52,14 @@ class TierSweep final : public TierPart {
     tiering::Sweeper machine_;
     std::set<PartitionIndex> changed_;  // metadata partitions to scan
     std::map<tiering::PartitionId, Unwanted> unwanted_;
-    bool crowded_ = false;  // the last scan left partitions for the next proof
+    std::set<tiering::PartitionId> writing_;  // one step of each at a time
+    bool crowded_ = false;                    // the last scan left partitions for the next proof
     TierTimer timer_;
 
     std::optional<tiering::RemotePartition> listing_;  // one at a time
     std::vector<std::string> listed_;                  // keys to remove, the next one last
     std::string next_page_;
-    tiering::StepOutcome failure_;  // of the last proof or listing
+    tiering::StepOutcome failure_;  // of the last proof, step or listing
     Lifetime alive_;
 };
 

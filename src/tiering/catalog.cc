@@ -66,12 +66,34 @@ Catalog::Applied Catalog::apply(const SegmentRecord& record) {
     }
     count(segment, -1);
     segment.state = given.state;
+    if (given.state == SegmentState::DeleteStarted) segment.sweep = SweepStage::None;
     segment.broker = given.broker;
     segment.event_time = given.event_time;
     segment.custom = given.custom;
     count(segment, 1);
     if (segment.finished()) mark_superseded_by(segment);
     return Applied::Changed;
+}
+
+Catalog::Applied Catalog::apply(const SweepStep& step, Offset at) {
+    SweepStage from = SweepStage::Marked;
+    SweepStage to = SweepStage::None;
+    if (step.kind == SweepStep::Kind::Mark) {
+        mark_ = at;
+        std::swap(from, to);
+    } else if (step.kind == SweepStep::Kind::Confirm) {
+        if (open_mark() != step.mark) return Applied::Dropped;
+        to = SweepStage::Confirmed;
+    }
+    Applied applied = Applied::Repeated;
+    for (RemoteSegment& segment : segments_) {
+        if (segment.sweep != from || segment.state == SegmentState::DeleteStarted) continue;
+        count(segment, -1);
+        segment.sweep = to;
+        count(segment, 1);
+        applied = Applied::Changed;
+    }
+    return applied;
 }
 
 /// Kafka's index has, for each epoch, one segment for each first offset. A segment that reaches the
@@ -109,8 +131,11 @@ void Catalog::erase(const Uuid& id) {
 
 void Catalog::count(const RemoteSegment& segment, int sign) {
     ++revision_;
+    const auto adjust = [sign](size_t& sum) { sum = sign > 0 ? sum + 1 : sum - 1; };
+    if (segment.sweep == SweepStage::Marked) adjust(marked_count_);
+    if (segment.sweep == SweepStage::Confirmed) adjust(confirmed_count_);
     if (!segment.finished()) return;
-    finished_count_ = sign > 0 ? finished_count_ + 1 : finished_count_ - 1;
+    adjust(finished_count_);
     finished_bytes_ += int64_t{sign} * segment.size;
 }
 
@@ -183,7 +208,7 @@ TieredEnd Catalog::chain_end(Offset local_start, const Lineage& lineage) const {
     for (size_t i = first_reaching(next - 1); i < segments_.size(); ++i) {
         const RemoteSegment& segment = segments_[i];
         if (segment.start > next) break;
-        if (!segment.finished() || segment.end + 1 < next) continue;
+        if (!segment.dependable() || segment.end + 1 < next) continue;
         if (segment.epochs.front().start_offset > next || !is_valid(segment, lineage)) continue;
         next = segment.end + 1;
         found = true;

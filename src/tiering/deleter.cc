@@ -79,9 +79,6 @@ void Deleter::on_turn(Instant now, WallMs wall, DeleterOutput& out) {
             continue;
         }
         out.again = true;
-        if (deletion.step == DeleteStep::WriteStarted && now > deletion.doomed.deadline) {
-            return on_withdrawn();
-        }
         deletion.running = true;
         running_ += 1;
         if (deletion.step != DeleteStep::Remove) deletion.doomed.segment.event_time = wall;

@@ -59,7 +59,7 @@ bool is_covered_by_others(const LeaderView& view, const RemoteSegment& segment,
         const RemoteSegment& other = segments[i];
         if (other.start > from) break;
         if (segment.finished() && other.superseded) continue;  // or two could cover each other
-        if (other.finished() && !in_hand(other.id) && other.epochs.front().start_offset <= from &&
+        if (other.dependable() && !in_hand(other.id) && other.epochs.front().start_offset <= from &&
             is_valid(other, view.lineage())) {
             from = std::max(from, other.end + 1);
         }

@@ -19,6 +19,9 @@ namespace {
 
 constexpr int16_t kSegmentRecordType = 0;
 constexpr int16_t kUpdateRecordType = 1;
+/// "sweep" and three zero bytes. The id of a segment is a UUID of version 4, and this has version
+/// 0.
+constexpr uint64_t kSweepIdHigh = 0x7377'6565'7000'0000;
 constexpr uint32_t kTxnIndexEmptyTag = 0;
 constexpr size_t kEpochBytesMin = 13;
 
@@ -138,6 +141,22 @@ SegmentRecord update_record(RemotePartition partition, const RemoteSegment& segm
     record.segment.custom = segment.custom;
     record.segment.state = state;
     return record;
+}
+
+SegmentRecord sweep_record(RemotePartition partition, SweepStep step, NodeId broker, WallMs now) {
+    RemoteSegment named;
+    named.id = {kSweepIdHigh + static_cast<uint64_t>(step.kind),
+                static_cast<uint64_t>(step.mark.value)};
+    return update_record(std::move(partition), named, SegmentState::DeleteStarted, broker, now);
+}
+
+std::optional<SweepStep> sweep_step_of(const SegmentRecord& record) {
+    const Uuid& id = record.segment.id;
+    const uint64_t kind = id.high - kSweepIdHigh;
+    if (!record.is_update || kind > static_cast<uint64_t>(SweepStep::Kind::Release)) {
+        return std::nullopt;
+    }
+    return SweepStep{static_cast<SweepStep::Kind>(kind), Offset(static_cast<int64_t>(id.low))};
 }
 
 std::string encode_record(const SegmentRecord& record) {

@@ -141,7 +141,9 @@ Replay::Step Replay::on_record(Offset offset, std::string_view value) {
     }
     if (!entry.kept || offset < entry.next) return {};
     entry.next = offset + 1;
-    const Catalog::Applied applied = entry.catalog.apply(*record);
+    const std::optional<SweepStep> sweep = sweep_step_of(*record);
+    const Catalog::Applied applied =
+        sweep ? entry.catalog.apply(*sweep, offset) : entry.catalog.apply(*record);
     return {Step::Kind::Applied, applied, *std::move(record)};
 }
 
@@ -155,6 +157,11 @@ size_t Replay::segment_count() const {
     for (const auto& [id, entry] : entries_)
         count += entry.catalog.segments().size();
     return count;
+}
+
+bool Replay::can_be_saved() const {
+    return std::ranges::none_of(entries_,
+                                [](const auto& pair) { return pair.second.catalog.is_in_sweep(); });
 }
 
 std::string Replay::save() const {

@@ -1,4 +1,4 @@
-// src/tiering/sweeper.cc: notes, proofs and listings of the sweep.
+// src/tiering/sweeper.cc: marks, proofs and listings of the sweep.
 #include "millrace/tiering/sweeper.h"
 
 #include <algorithm>
@@ -22,6 +22,11 @@ bool topic_key_is(const metadata::ConfigMap& configs, std::string_view key, std:
     return value == word;
 }
 
+/// No replica will ever depend on it again.
+bool is_given_up(const RemoteSegment& segment) {
+    return segment.sweep == SweepStage::Confirmed || segment.state == SegmentState::DeleteStarted;
+}
+
 }  // namespace
 
 TopicFate fate_of(const metadata::Image& image, const RemotePartition& partition) {
@@ -35,44 +40,58 @@ TopicFate fate_of(const metadata::Image& image, const RemotePartition& partition
                : TopicFate::Kept;
 }
 
-void Sweeper::on_unwanted(WallMs wall, const RemotePartition& partition, const Catalog& catalog,
-                          const Deleter* deleter) {
-    if (!has_room() || (deleter != nullptr && deleter->queued() >= Garbage::kSegmentsMax)) return;
+void Sweeper::on_unwanted(WallMs wall, const RemotePartition& partition, TopicFate fate,
+                          const Catalog& catalog, const Deleter* deleter, SweeperOutput& out) {
+    if (!has_room()) return;
+    const std::optional<Offset> mark = catalog.open_mark();
+    if (mark && fate == TopicFate::Kept) {
+        out.writes.push_back({partition, {SweepStep::Kind::Release}});
+    } else if (mark && fate == TopicFate::SwitchedOff) {
+        noted_.push_back({{partition, {}}, mark});
+    } else if (fate == TopicFate::SwitchedOff &&
+               !std::ranges::all_of(catalog.segments(), is_given_up)) {
+        out.writes.push_back({partition, {SweepStep::Kind::Mark}});
+    }
+    if (deleter != nullptr && deleter->queued() >= Garbage::kSegmentsMax) return;
     Garbage garbage;
     for (const RemoteSegment& segment : catalog.segments()) {
+        if (fate != TopicFate::Deleted && !is_given_up(segment)) continue;
         if (deleter == nullptr || !deleter->handles(segment.id, wall)) {
             garbage.add(segment, wall, settle_);
         }
         if (garbage.more_segments > 0) break;
     }
-    if (!garbage.segments.empty()) noted_.push_back({partition, std::move(garbage)});
+    if (garbage.segments.empty()) return;
+    if (fate == TopicFate::Deleted) {
+        noted_.push_back({{partition, std::move(garbage)}, std::nullopt});
+    } else {
+        out.doomed.push_back({partition, std::move(garbage)});
+    }
 }
 
 void Sweeper::on_proof(std::optional<int64_t> first_producer_id) {
     proof_ = first_producer_id;
     if (proof_) return;
-    asked_at_.reset();
+    asked_ = false;
     noted_.clear();
 }
 
-void Sweeper::on_turn(Instant now, const metadata::Image& image, SweeperOutput& out) {
-    if (!asked_at_) {
-        out.ask_for_proof = !noted_.empty();
-        if (out.ask_for_proof) asked_at_ = now;
+void Sweeper::on_turn(const metadata::Image& image, SweeperOutput& out) {
+    if (!asked_) {
+        asked_ = out.ask_for_proof = !noted_.empty();
         return;
     }
     if (!proof_ || image.producer_ids.next_producer_id <= *proof_) return;
-    for (SweptSegments& noted : noted_) {
-        const TopicFate fate = fate_of(image, noted.partition);
-        if (fate == TopicFate::Kept) continue;
-        if (fate == TopicFate::SwitchedOff) {
-            for (Doomed& doomed : noted.garbage.segments) {
-                doomed.deadline = *asked_at_ + kSwitchedOffProofTime;
-            }
-        } else if (noted.garbage.more_segments == 0 && listings_.size() < kListingsMax) {
-            listings_[noted.partition.id()] = {noted.partition, std::nullopt};
+    for (auto& [swept, mark] : noted_) {
+        const TopicFate fate = fate_of(image, swept.partition);
+        if (mark && fate == TopicFate::SwitchedOff) {
+            out.writes.push_back({swept.partition, {SweepStep::Kind::Confirm, *mark}});
         }
-        out.doomed.push_back(std::move(noted));
+        if (mark || fate != TopicFate::Deleted) continue;
+        if (swept.garbage.more_segments == 0 && listings_.size() < kListingsMax) {
+            listings_[swept.partition.id()] = {swept.partition, std::nullopt};
+        }
+        out.doomed.push_back(std::move(swept));
     }
     on_proof(std::nullopt);
 }

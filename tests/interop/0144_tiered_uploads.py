@@ -25,7 +25,6 @@ from tiered import (
 import wire
 
 DELETE_RECORDS = 21
-SWEEP_END_SECONDS = 35
 COPY_QUOTA = "remote.log.manager.copy.max.bytes.per.second"
 
 
@@ -261,22 +260,21 @@ def test_uploads_of_dead_and_deposed_leaders_leave_nothing(world):
     check_equal(list((cluster.store.path / PREFIX).glob("t-*")), [], "folders of the topic")
 
 
-@long_only
-def test_local_segments_outlast_a_sweep(world):
-    """A broker that starts cannot tell whether tiering was off a moment ago."""
+def test_tiering_is_switched_on_during_a_sweep(world):
     cluster = TieredCluster(world)
-    cluster.create("t", local_retention_bytes=-2, remote_log_delete_on_disable="true")
+    cluster.create("t", local_retention_bytes=-2)
     cluster.write("t", 2)
     wait_for_remote(cluster, "t", [0, 20])
-    cluster.nodes[1].stop()
-    started = time.monotonic()
-    cluster.start(1)
-    alter(cluster, "local.retention.bytes=1", topic="t")
+    earlier = set(cluster.objects("t"))
+    cluster.store.stop()
+    alter(cluster, "remote.storage.enable=false", "remote.log.delete.on.disable=true", topic="t")
+    wait_for(lambda: cluster.segments("t", states=[DELETE_STARTED]), "the sweep to begin", SECONDS)
+    alter(cluster, "remote.storage.enable=true", "local.retention.bytes=1", topic="t")
     cluster.write("t", 1)
+    cluster.store.start()
     wait_for_remote(cluster, "t", [0, 20, 40])
-    wait_for(lambda: cluster.local_segments(1, "t")[0] > 0, "a local deletion", SWEEP_END_SECONDS + SECONDS)
-    check(time.monotonic() - started >= SWEEP_END_SECONDS, "local segments went while a sweep could run")
-    cluster.wait_until_tiered("t")
+    check_equal(earlier & set(cluster.objects("t")), set(), "objects from before the switch-off")
+    check_equal(cluster.wait_until_tiered("t"), 60, "the local start")
     cluster.check_records("t")
 
 

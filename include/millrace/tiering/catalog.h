@@ -46,6 +46,9 @@ class Catalog {
         Dropped,   // an unknown id, or a change of state that is not allowed
     };
     Applied apply(const SegmentRecord& record);
+    /// `at` is the offset of the step's record. Mark covers all segments whose deletion has not
+    /// begun. Confirm is dropped unless it names the last Mark, and no Release came between them.
+    Applied apply(const SweepStep& step, Offset at);
     /// Adds a segment in the state that it has: from a manifest or a saved catalog. False if its id
     /// is known at that start offset. REQUIRES: well_formed(), and not DeleteFinished.
     bool insert(RemoteSegment segment);
@@ -69,7 +72,7 @@ class Catalog {
     /// is at or above `time`. Linear in the segments that it passes.
     const RemoteSegment* first_at_time(WallMs time, Offset from, const Lineage& lineage) const;
 
-    /// The end of the unbroken chain of valid finished segments that has `local_start`, or else
+    /// The end of the unbroken chain of valid dependable segments that has `local_start`, or else
     /// ends just below it. Linear in the segments above `local_start`.
     TieredEnd chain_end(Offset local_start, const Lineage& lineage) const;
 
@@ -78,6 +81,12 @@ class Catalog {
     int64_t finished_bytes() const { return finished_bytes_; }
     /// The segments in CopyStarted or DeleteStarted.
     size_t unfinished_count() const { return segments_.size() - finished_count_; }
+    /// The offset of the Mark record that waits for Confirm or Release.
+    std::optional<Offset> open_mark() const {
+        return marked_count_ > 0 ? std::optional(mark_) : std::nullopt;
+    }
+    /// Some segment is in a SweepStage other than None.
+    bool is_in_sweep() const { return marked_count_ + confirmed_count_ > 0; }
     /// Rises with every change.
     uint64_t revision() const { return revision_; }
 
@@ -96,6 +105,9 @@ class Catalog {
     int64_t widest_ = 0;  // the largest `end - start` so far
     size_t finished_count_ = 0;
     int64_t finished_bytes_ = 0;
+    size_t marked_count_ = 0;
+    size_t confirmed_count_ = 0;
+    Offset mark_ = kNoOffset;  // of the last Mark record
     uint64_t revision_ = 0;
     std::vector<TieredEnd> deleted_ends_;
 };

@@ -23,8 +23,6 @@ struct Doomed {
     /// An upload of this process that never sent COPY_FINISHED. Nobody can come to read it, so its
     /// objects are removed even if DELETE_STARTED cannot be written.
     bool abandoned = false;
-    /// DELETE_STARTED is not sent after this.
-    Instant deadline = Instant::never();
 };
 
 /// For a segment of the catalog.

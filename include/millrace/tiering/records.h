@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -25,6 +26,18 @@ SegmentRecord started_record(RemotePartition partition, RemoteSegment segment);
 /// The record that moves `segment` to `state`. It repeats the custom metadata.
 SegmentRecord update_record(RemotePartition partition, const RemoteSegment& segment,
                             SegmentState state, NodeId broker, WallMs now);
+
+/// A step of the sweep (sweeper.h). Its record is an update of a segment id that no segment has, so
+/// Apache Kafka drops it.
+struct SweepStep {
+    enum class Kind : uint8_t { Mark, Confirm, Release };
+    Kind kind = Kind::Mark;
+    Offset mark{0};  // of Confirm: the offset of the Mark record in the metadata topic
+    friend bool operator==(const SweepStep&, const SweepStep&) = default;
+};
+SegmentRecord sweep_record(RemotePartition partition, SweepStep step, NodeId broker, WallMs now);
+/// Nothing if the record is about a segment.
+std::optional<SweepStep> sweep_step_of(const SegmentRecord& record);
 
 /// The value of the record. It has no key and no headers.
 std::string encode_record(const SegmentRecord& record);

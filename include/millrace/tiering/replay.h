@@ -72,6 +72,8 @@ class Replay {
     const Catalog* catalog_of(const PartitionId& id) const;
     size_t segment_count() const;
 
+    /// False while a catalog is in a sweep: the saved form has no SweepStage.
+    bool can_be_saved() const;
     /// The saved form: docs/formats.md. No entry of a loaded replay is hosted.
     std::string save() const;
     static Result<Replay> load(std::string_view bytes);

@@ -44,6 +44,13 @@ enum class SegmentState : int8_t {
     DeleteFinished = 3,  // never in a catalog
 };
 
+/// How far the sweep of a topic whose tiering was switched off has come with a segment (sweeper.h).
+enum class SweepStage : uint8_t {
+    None,
+    Marked,     // the mark may still be confirmed or released
+    Confirmed,  // the segment is deleted, whatever the topic's configs say
+};
+
 /// An immutable list of epochs. A single entry, which most segments have, needs no allocation.
 class SegmentEpochs {
   public:
@@ -78,6 +85,8 @@ struct RemoteSegment {
     /// A segment that finished later has all its records, and took its place in Kafka's index.
     /// Only a catalog sets this. It is in no record, and comparisons ignore it.
     bool superseded = false;
+    /// Set and ignored like `superseded`. It is None from DeleteStarted on.
+    SweepStage sweep = SweepStage::None;
     /// Ascending, and never empty in a catalog. Some may have no records. The first begins at
     /// `start`, or at the log start if that lay inside the segment at its upload.
     SegmentEpochs epochs;
@@ -85,6 +94,8 @@ struct RemoteSegment {
     std::shared_ptr<const std::string> custom;
 
     bool finished() const { return state == SegmentState::CopyFinished; }
+    /// A replica may do without its own copy of these records.
+    bool dependable() const { return finished() && sweep == SweepStage::None; }
     bool contains(Offset offset) const { return start <= offset && offset <= end; }
     /// Offsets, size and epochs are in range and in order. Parsers return no other segments.
     bool well_formed() const;

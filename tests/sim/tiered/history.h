@@ -34,6 +34,7 @@ struct Topic {
     bool off = false;    // remote.storage.enable=false
     bool ever_off = false;
     bool copy_disabled = false;
+    bool keeps_local = false;                 // local retention is suspended
     std::map<int32_t, int64_t> delete_asked;  // the highest DeleteRecords, by partition
 
     int replicas() const { return unclean ? 2 : 3; }
@@ -49,7 +50,7 @@ struct Batch {
     std::vector<int64_t> times;  // by record
     std::optional<bool> commit;  // of a transaction marker
     int copies = 0;              // in finished segments
-    bool written_off = false;    // deleted by switching off, or as part of a dead branch
+    bool written_off = false;    // deleted as part of a dead branch
 
     record::BatchView view() const { return record::BatchView(ByteView(bytes)); }
     std::string text() const;
@@ -95,6 +96,8 @@ struct Story {
     /// start is that of the newest leader.
     int64_t log_start = 0;
     int64_t local_start = 0;
+    /// Switching tiering off may have deleted the records below it.
+    int64_t forfeited = 0;
     std::map<Uuid, Segment> segments;
     std::map<std::pair<int64_t, int32_t>, Batch*> batches;  // by next offset and epoch
     std::map<int32_t, Branch> branches;  // by leader epoch; only 0 without unclean elections

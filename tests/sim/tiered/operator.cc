@@ -32,7 +32,7 @@ std::map<std::string, std::string> configs_of(const Topic& topic) {
     const auto flag = [](bool on) { return on ? "true" : "false"; };
     // Kafka's rule: without uploads there is no local retention.
     const auto local = [&topic](int64_t value) {
-        return std::to_string(topic.copy_disabled ? -2 : value);
+        return std::to_string(topic.copy_disabled || topic.keeps_local ? -2 : value);
     };
     return {
         {"remote.storage.enable", flag(!topic.off)},
@@ -79,6 +79,8 @@ std::string Operator::draw_episodes() {
         {"delete-records", &Operator::delete_records, 30, 2},
         {"delete-topic", &Operator::delete_topic, 25, 1},
         {"off", &Operator::switch_off, 20, 1},
+        {"off-on", &Operator::switch_quickly, 15, 2},
+        {"pile-off-on", &Operator::pile_up_and_switch, 25, 2},
         {"no-copy", &Operator::disable_copy, 15, 1},
         {"deposed", &Operator::pause_leader, 35, 1},
         {"unclean", &Operator::elect_uncleanly, 100, 2},
@@ -113,7 +115,7 @@ void Operator::act() {
 
 void Operator::reconcile() {
     for (Topic& topic : stage_.history.topics) {
-        topic.copy_disabled = false;
+        topic.copy_disabled = topic.keeps_local = false;
         topic.copy_lag_ms = 0;
         const int before = configured_;
         for (int tries = 0; configured_ == before; ++tries) {
@@ -252,16 +254,58 @@ void Operator::delete_topic(Story& story) {
     erase();
 }
 
+void Operator::switch_tiering(Topic& topic, bool on) {
+    topic.off = !on;
+    topic.ever_off = true;
+    if (on) topic.keeps_local = false;
+    if (!on) stage_.coverage.add(Covered::SwitchedOff);
+    configure(topic);
+}
+
 void Operator::switch_off(Story& story) {
     Topic& topic = topic_of(story);
-    topic.off = topic.ever_off = true;
-    stage_.coverage.add(Covered::SwitchedOff);
-    configure(topic);
+    switch_tiering(topic, false);
     if (rng_.chance(1, 4)) return;
-    later(stage_.world.random_delay(seconds(3)), [this, &topic] {
-        topic.off = false;
-        configure(topic);
+    later(stage_.world.random_delay(seconds(3)), [this, &topic] { switch_tiering(topic, true); });
+}
+
+/// Uploaded segments pile up on the disks, and local retention wants them at the switch-on.
+void Operator::pile_up_and_switch(Story& story) {
+    Topic& topic = topic_of(story);
+    topic.keeps_local = true;
+    configure(topic);
+    later(milliseconds(rng_.between(500, 2000)), [this, &story] { switch_quickly(story); });
+}
+
+/// Tiering is on again at some step of the sweep. The sweep's store or its broker may be slow.
+void Operator::switch_quickly(Story& story) {
+    Topic& topic = topic_of(story);
+    switch_tiering(topic, false);
+    const Duration off_for = milliseconds(rng_.between(0, 900));
+    later(off_for, [this, &topic] { switch_tiering(topic, true); });
+    const metadata::PartitionImage* sweeping = metadata_partition_of(story);
+    if (sweeping == nullptr || !sweeping->has_leader()) return;
+    const int node = sweeping->leader.value;
+    if (rng_.chance(1, 2)) stage_.store.disturb(node);
+    if (rng_.chance(1, 2)) return;
+    later(stage_.world.random_delay(off_for + milliseconds(1)), [this, node] {
+        stage_.world.say(fmt::format("operator: node {} stands still", node));
+        stage_.cluster.node(node).pause(milliseconds(rng_.between(300, 4000)));
     });
+}
+
+void Operator::sweep_late() {
+    for (Story* story : stage_.watch.live_stories()) {
+        Topic& topic = topic_of(*story);
+        if (topic.ever_off || story->segments.empty()) continue;
+        switch_tiering(topic, false);
+        later(milliseconds(100), [this, &topic] { switch_tiering(topic, true); });
+        later(seconds(3), [this, story, end = story->newest().end()] {
+            for (const auto& [id, segment] : story->segments) {
+                if (segment.remote.start.value < end) begin_deletion(*story, segment.remote);
+            }
+        });
+    }
 }
 
 void Operator::disable_copy(Story& story) {
@@ -301,15 +345,21 @@ void Operator::elect_uncleanly(Story& /*story*/) {
     }
 }
 
+const metadata::PartitionImage* Operator::metadata_partition_of(const Story& story) {
+    const metadata::TopicImage* topic =
+        stage_.nodes.newest_image()->topics.find(tiering::kMetadataTopic);
+    if (topic == nullptr) return nullptr;
+    const auto count = static_cast<int32_t>(topic->partitions.size());
+    return topic->partition(tiering::metadata_partition_of(story.name.id(), count));
+}
+
 /// It takes no writes, and then has no leader.
 void Operator::stop_metadata(Story& story) {
-    const metadata::ImagePtr image = stage_.nodes.newest_image();
-    const metadata::TopicImage* topic = image->topics.find(tiering::kMetadataTopic);
-    if (topic == nullptr) return;
-    const auto count = static_cast<int32_t>(topic->partitions.size());
+    const metadata::PartitionImage* partition = metadata_partition_of(story);
+    if (partition == nullptr) return;
     stage_.world.say("operator: the followers of a metadata partition lag");
     stage_.coverage.add(Covered::MetadataOutage);
-    strand(*topic->partition(tiering::metadata_partition_of(story.name.id(), count)));
+    strand(*partition);
 }
 
 void Operator::append_metadata(int32_t partition, const std::string& value) {
@@ -335,15 +385,18 @@ void Operator::double_record(Story& /*story*/) {
     }
 }
 
-void Operator::delete_a_segment() {
+void Operator::begin_deletion(const Story& story, const tiering::RemoteSegment& segment) {
     const int32_t count = stage_.cluster.node(1).config().remote_log_metadata_topic.partitions;
+    const tiering::SegmentRecord record = tiering::update_record(
+        story.name, segment, tiering::SegmentState::DeleteStarted, NodeId(1), stage_.world.wall());
+    append_metadata(tiering::metadata_partition_of(story.name.id(), count).value,
+                    tiering::encode_record(record));
+}
+
+void Operator::delete_a_segment() {
     for (const Story* story : stage_.watch.live_stories()) {
         if (story->segments.empty()) continue;
-        const tiering::SegmentRecord record = tiering::update_record(
-            story->name, story->segments.begin()->second.remote,
-            tiering::SegmentState::DeleteStarted, NodeId(1), stage_.world.wall());
-        append_metadata(tiering::metadata_partition_of(story->name.id(), count).value,
-                        tiering::encode_record(record));
+        begin_deletion(*story, story->segments.begin()->second.remote);
     }
 }
 

@@ -22,6 +22,9 @@ class Operator {
     void reconcile();
     /// For a planted fault: begins to delete a finished segment, as a wrong expiry would.
     void delete_a_segment();
+    /// For a planted fault: switches tiering off and on, and later deletes the segments with
+    /// earlier records, whether or not they are marked.
+    void sweep_late();
     /// Later steps of episodes do nothing.
     void halt() { halted_ = true; }
 
@@ -30,15 +33,21 @@ class Operator {
     void send(const Request& request, int16_t version);
     void later(Duration delay, MoveFunction<void()> step);
     void append_metadata(int32_t partition, const std::string& value);
+    void begin_deletion(const Story& story, const tiering::RemoteSegment& segment);
     void create(const Topic& topic);
     void configure(const Topic& topic);
     Topic& topic_of(const Story& story);
+    /// The partition of the metadata topic that has the story's records; null if there is none.
+    const metadata::PartitionImage* metadata_partition_of(const Story& story);
 
     void move(Story& story);
     void move_to_directory(Story& story);
     void delete_records(Story& story);
     void delete_topic(Story& story);
+    void switch_tiering(Topic& topic, bool on);
     void switch_off(Story& story);
+    void switch_quickly(Story& story);
+    void pile_up_and_switch(Story& story);
     void disable_copy(Story& story);
     void pause_leader(Story& story);
     void elect_uncleanly(Story& story);

@@ -99,6 +99,7 @@ void restore_history(Stage& lost) {
         if (lost.watch.is_live(story)) check_restored(lost, story, *plan, restored);
         story.log_start = restored.start.value;
         story.local_start = 0;
+        story.forfeited = story.topic->ever_off ? restored.end.value : 0;
         story.branches.clear();
         for (auto& [key, batch] : story.batches) {
             batch->copies = 0;

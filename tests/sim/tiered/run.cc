@@ -244,6 +244,7 @@ class Run {
             world_.run_for(world_.random_delay(milliseconds(1500)));
             scene().admin.act();
             if (planted_ == "deleted-early") scene().admin.delete_a_segment();
+            if (planted_ == "swept-late") scene().admin.sweep_late();
         }
         scene().admin.halt();
     }

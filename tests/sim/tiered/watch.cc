@@ -70,11 +70,48 @@ void Watch::after_event() {
     const ShardId shard{world_.running_shard()};
     if (!process.started() || process.state() == Process::State::Down) return;
     if (!process.node().has_shard(shard)) return;
-    process.node().shard(shard).for_each_partition([this, node](broker::Partition& partition) {
+    const metadata::Image& image = process.node().shard(shard).image();
+    follow_switches(image);
+    process.node().shard(shard).for_each_partition([&](broker::Partition& partition) {
         if (partition.offline() || partition.log().damaged()) return;
-        if (partition.name().topic != tiering::kMetadataTopic) return look_at(node, partition);
+        if (partition.name().topic != tiering::kMetadataTopic) {
+            return look_at(node, partition, image.provenance.offset.value);
+        }
         if (partition.is_leader()) follow_metadata(node, partition);
     });
+}
+
+void Watch::follow_switches(const metadata::Image& image) {
+    const int64_t offset = image.provenance.offset.value;
+    if (!followed_images_.insert(offset).second) return;
+    for (auto& [id, story] : history_.stories) {
+        if (image.topics.find(id.topic_id) == nullptr) continue;
+        const metadata::ConfigMap& configs = image.configs.topic(story.name.topic);
+        const auto key = configs.find("remote.storage.enable");
+        Switches& switches = switches_[id];
+        const bool was_off = switches.last_off > switches.last_on;
+        const bool is_off = key != configs.end() && key->second == "false";
+        int64_t& last = is_off ? switches.last_off : switches.last_on;
+        if (offset <= last) continue;
+        last = offset;
+        if (!is_off && !was_off) continue;
+        switches.end_when_on = std::max(switches.end_when_on, story.newest().end());
+        if (is_off) story.forfeited = std::max(story.forfeited, switches.local_start);
+    }
+}
+
+/// A replica that has not seen the last switch-off still depends on the earlier segments. So does
+/// one that begins where such a leader tells it to. Neither may lose a record of after the
+/// switch-on.
+void Watch::forfeit(Story& story, const Seen& seen, bool is_leader, bool opened, bool begun) {
+    Switches& switches = switches_[story.name.id()];
+    switches.local_start = std::max(switches.local_start, seen.local_start);
+    const bool missed_it = seen.tiered_since <= switches.last_off;
+    if (is_leader) switches.leader_missed_it = missed_it;
+    // What a replica did just before its node died shows when it is opened.
+    if (!missed_it && !opened && !(begun && switches.leader_missed_it)) return;
+    const int64_t limit = switches.last_off > switches.last_on ? INT64_MAX : switches.end_when_on;
+    story.forfeited = std::max(story.forfeited, std::min(seen.local_start, limit));
 }
 
 /// Visits the batches from the one with the offset `next` up to the high watermark.
@@ -98,7 +135,7 @@ void Watch::read_committed(int node, broker::Partition& partition, int64_t& next
     }
 }
 
-void Watch::look_at(int node, broker::Partition& partition) {
+void Watch::look_at(int node, broker::Partition& partition, int64_t image_offset) {
     const tiering::PartitionId id{partition.topic_id(), partition.name().partition};
     const auto known = history_.stories.find(id);
     Story* story = known != history_.stories.end()
@@ -109,7 +146,10 @@ void Watch::look_at(int node, broker::Partition& partition) {
     Seen& seen = seen_[{node, id}];
     const Owner process = cluster_.node(node).incarnation();
     const bool opened = seen.process != process || seen.log != &log;
+    const int64_t tiered_since = seen.process == process ? seen.tiered_since : -1;
     if (opened) seen = {process, &log};
+    seen.tiered_since = tiered_since < 0 ? image_offset : tiered_since;
+    if (!partition.is_tiered()) seen.tiered_since = -1;
     const int32_t led_before = seen.led_epoch;
     if (partition.is_leader()) add_committed(node, partition, *story, seen);
     if (log.failed() || cluster_.node(node).disk().halted()) return;
@@ -126,7 +166,9 @@ void Watch::look_at(int node, broker::Partition& partition) {
                                start, local_start, seen.end, partition.leader_epoch().value,
                                partition.is_leader() ? ", leads" : ""));
     }
-    if (!opened && local_start > std::max(start, end_before)) coverage_.add(Covered::ReplicaBegun);
+    const bool begun = !opened && local_start > std::max(start, end_before);
+    if (begun) coverage_.add(Covered::ReplicaBegun);
+    forfeit(*story, seen, partition.is_leader(), opened, begun);
     if (!is_live(*story)) return;
     if (start > story->log_start) check_log_start(node, *story, start);
     story->log_start = std::max(story->log_start, start);
@@ -198,15 +240,15 @@ void Watch::check_resent(const Story& story, const Batch& batch) {
     }
 }
 
-/// DeleteRecords or retention must allow it.
+/// DeleteRecords, retention or a switch-off must allow it.
 void Watch::check_log_start(int node, Story& story, int64_t start) {
     const Topic& topic = *story.topic;
     const bool expires = topic.retention_ms >= 0 || topic.retention_bytes >= 0;
     const auto asked = topic.delete_asked.find(story.name.index.value);
-    const int64_t from =
-        std::max(story.log_start, asked == topic.delete_asked.end() ? 0 : asked->second);
+    const int64_t from = std::max(
+        {story.log_start, story.forfeited, asked == topic.delete_asked.end() ? 0 : asked->second});
     // Another branch may have expired.
-    if (start <= from || topic.ever_off || (topic.unclean && expires)) return;
+    if (start <= from || (topic.unclean && expires)) return;
     const Branch& branch = story.newest();
     if (topic.retention_ms >= 0) {
         const int64_t oldest_kept = world_.wall().value + wall_ahead_ms - topic.retention_ms + 1;
@@ -230,7 +272,8 @@ void Watch::check_stored(Story& story) {
     if (catalog_lags || story.local_start <= story.log_start || !is_live(story)) return;
     for (const Batch* batch : story.newest().batches()) {
         if (batch->base >= story.local_start) break;
-        if (batch->next <= story.log_start || batch->copies > 0 || batch->written_off) continue;
+        if (batch->next <= std::max(story.log_start, story.forfeited)) continue;
+        if (batch->copies > 0 || batch->written_off) continue;
         fail("T1", story, batch->text() + " is below a local start and in no finished segment");
     }
 }

@@ -6,6 +6,7 @@
 
 #include <functional>
 #include <map>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -59,10 +60,21 @@ class Watch {
         int64_t log_start = 0;
         int64_t local_start = 0;
         int64_t end = 0;
+        int64_t tiered_since = -1;  // the offset of the image with which it became tiered
+    };
+    /// What switching a partition's tiering off may delete.
+    struct Switches {
+        int64_t last_off = -1;    // the highest offset of an image with tiering off
+        int64_t last_on = -1;     // and with tiering on
+        int64_t end_when_on = 0;  // later records were committed after the last switch-on
+        int64_t local_start = 0;  // the highest that a replica had
+        bool leader_missed_it = false;
     };
     using Visit = std::function<void(const record::BatchView&)>;
     void read_committed(int node, broker::Partition& partition, int64_t& next, const Visit& visit);
-    void look_at(int node, broker::Partition& partition);
+    void follow_switches(const metadata::Image& image);
+    void forfeit(Story& story, const Seen& seen, bool is_leader, bool opened, bool begun);
+    void look_at(int node, broker::Partition& partition, int64_t image_offset);
     void add_committed(int node, broker::Partition& partition, Story& story, Seen& seen);
     Batch* batch_before(int64_t offset, broker::Partition& partition, const Story& story);
     void check_resent(const Story& story, const Batch& batch);
@@ -84,6 +96,8 @@ class Watch {
     Store& store_;
     Coverage& coverage_;
     std::map<std::pair<int, tiering::PartitionId>, Seen> seen_;
+    std::map<tiering::PartitionId, Switches> switches_;
+    std::set<int64_t> followed_images_;  // their offsets
     std::map<int32_t, int64_t> metadata_next_;
     uint64_t removals_ = 0;
 };

@@ -129,7 +129,6 @@ void Watch::doom(Story& story, Segment& segment) {
     if (!segment.doomed_at) segment.doomed_at = world_.wall();
     for (Batch* batch : std::exchange(segment.batches, {})) {
         --batch->copies;
-        batch->written_off |= story.topic->ever_off;
         // The record may be committed after its writer was deposed.
         batch->written_off |= std::ranges::any_of(story.branches, [batch](const auto& entry) {
             return entry.first > batch->epoch && !entry.second.has(*batch);

@@ -114,6 +114,7 @@ std::vector<PlantedFault> tier_faults() {
     };
     return {
         fault("deleted-early", "T1", "a segment is deleted while its records are on no disk"),
+        fault("swept-late", "T1", "a sweep deletes segments that replicas depend on again"),
         fault("put-lost", "T2", "a segment is finished although a put failed"),
         fault("put-short", "T2", "an upload lacks its last byte"),
         fault("local-for-all", "T3", "local retention deletes from the store too",

@@ -16,6 +16,7 @@
 #include "millrace/metadata/image.h"
 #include "millrace/record/batch_builder.h"
 #include "millrace/record/legacy_message.h"
+#include "millrace/tiering/replay.h"
 #include "millrace/tiering/sweeper.h"
 #include "millrace/tiering/upload_source.h"
 #include "millrace/tiering/uploader.h"
@@ -273,10 +274,12 @@ TEST_F(Leading, TheSweepWaitsForAnImageThatIsNewerThanItsNote) {
     Sweeper sweeper(kSettle);
     const auto turn = [&] {
         SweeperOutput out;
-        sweeper.on_turn({}, image, out);
+        sweeper.on_turn(image, out);
         return out;
     };
-    sweeper.on_unwanted({}, the_partition(), catalog, nullptr);
+    SweeperOutput at_once;
+    sweeper.on_unwanted({}, the_partition(), TopicFate::Deleted, catalog, nullptr, at_once);
+    EXPECT_TRUE(at_once.doomed.empty());
     EXPECT_TRUE(turn().ask_for_proof);
     sweeper.on_proof(1'000);
     image.producer_ids.next_producer_id = 1'000;
@@ -294,6 +297,122 @@ TEST_F(Leading, TheSweepWaitsForAnImageThatIsNewerThanItsNote) {
     EXPECT_TRUE(due(WallMs{kSettle.millis()}));
     sweeper.on_listed({}, the_partition().id(), true);
     EXPECT_FALSE(sweeper.has_listings());
+}
+
+/// A sweeper whose records arrive when the test says so.
+class SwitchingOff : public Leading {
+  protected:
+    using Kind = SweepStep::Kind;
+
+    SwitchingOff() {
+        replay.keep_all(true);
+        upload(1, 0, 10);
+        upload(2, 10, 20);
+        keep_local(10, 30);
+    }
+    Catalog::Applied append(const SegmentRecord& record) {
+        return replay.on_record(Offset(next_++), encode_record(record)).applied;
+    }
+    Catalog::Applied append(const SweepStep& step) {
+        return append(sweep_record(the_partition(), step, kSelf, {}));
+    }
+    void upload(uint64_t id, int64_t start, int64_t end) {
+        const RemoteSegment one = segment(id, start, end);
+        append(started_record(the_partition(), one));
+        append(update_record(the_partition(), one, SegmentState::CopyFinished, kSelf, {}));
+    }
+    const Catalog& known() const { return *replay.catalog_of(the_partition().id()); }
+    Offset tiered_end() const { return known().chain_end(view.local_start, view.lineage()).offset; }
+    SweeperOutput scan(TopicFate fate) {
+        SweeperOutput out;
+        sweeper_.on_unwanted({}, the_partition(), fate, known(), nullptr, out);
+        return out;
+    }
+    /// What follows a scan, if the proven image has remote.storage.enable=`enabled`.
+    SweeperOutput prove(const char* enabled) {
+        metadata::Image image;
+        const auto topic = std::make_shared<metadata::TopicImage>();
+        topic->name = the_partition().topic;
+        topic->id = the_partition().topic_id;
+        image.topics.by_id.set(topic->id, topic);
+        image.configs.by_target.set(
+            {metadata::ConfigResource::Topic, topic->name},
+            std::make_shared<metadata::ConfigMap>(metadata::ConfigMap{
+                {"remote.storage.enable", enabled}, {"remote.log.delete.on.disable", "true"}}));
+        image.producer_ids.next_producer_id = 1'000;
+        SweeperOutput out;
+        sweeper_.on_turn(image, out);
+        EXPECT_TRUE(out.ask_for_proof);
+        sweeper_.on_proof(0);
+        sweeper_.on_turn(image, out);
+        return out;
+    }
+    /// Appends a mark, and returns the Confirm record for it.
+    SweepStep mark_and_prove() {
+        append(scan(TopicFate::SwitchedOff).writes.at(0).step);
+        EXPECT_TRUE(scan(TopicFate::SwitchedOff).doomed.empty());
+        const SweeperOutput proven = prove("false");
+        EXPECT_TRUE(proven.doomed.empty());
+        return proven.writes.at(0).step;
+    }
+
+    Replay replay{ReplaySource{}};
+
+  private:
+    Sweeper sweeper_{kSettle};
+    int64_t next_ = 0;
+};
+
+TEST_F(SwitchingOff, NoReplicaDependsOnASegmentThatTheSweepMayDelete) {
+    EXPECT_EQ(tiered_end(), Offset(19));
+    const SweepStep confirm = mark_and_prove();
+    EXPECT_EQ(tiered_end(), kNoOffset);
+    EXPECT_FALSE(replay.can_be_saved());
+    upload(3, 10, 30);  // tiering is on again
+    EXPECT_EQ(append(confirm), Catalog::Applied::Changed);
+    append({Kind::Release});
+
+    const SweeperOutput out = scan(TopicFate::Kept);
+    ASSERT_EQ(out.doomed.at(0).garbage.segments.size(), 2U);
+    for (const Doomed& doomed : out.doomed[0].garbage.segments) {
+        EXPECT_TRUE(needs_sweep(TopicFate::Kept, known()));
+        append(
+            update_record(the_partition(), doomed.segment, SegmentState::DeleteStarted, kSelf, {}));
+    }
+    EXPECT_EQ(tiered_end(), Offset(29));
+    EXPECT_FALSE(needs_sweep(TopicFate::Kept, known()));
+    EXPECT_TRUE(replay.can_be_saved());
+}
+
+TEST_F(SwitchingOff, LateAndRepeatedRecordsConfirmNothing) {
+    const SweepStep confirm = mark_and_prove();
+    append(scan(TopicFate::Kept).writes.at(0).step);
+    EXPECT_EQ(tiered_end(), Offset(19));
+    EXPECT_EQ(append(confirm), Catalog::Applied::Dropped);
+    append({Kind::Mark});
+    EXPECT_EQ(append(confirm), Catalog::Applied::Dropped);
+    EXPECT_TRUE(scan(TopicFate::Kept).doomed.empty());
+}
+
+TEST_F(SwitchingOff, TheMarkOfABrokerWithAnOldImageIsReleased) {
+    append(scan(TopicFate::SwitchedOff).writes.at(0).step);
+    scan(TopicFate::SwitchedOff);
+    const SweeperOutput proven = prove("true");
+    EXPECT_TRUE(proven.writes.empty() && proven.doomed.empty());
+    append(scan(TopicFate::Kept).writes.at(0).step);
+    EXPECT_EQ(tiered_end(), Offset(19));
+}
+
+TEST_F(SwitchingOff, ATopicThatAnOldImageLacksIsNotSweptWithoutAMark) {
+    scan(TopicFate::Deleted);
+    EXPECT_TRUE(prove("false").doomed.empty());
+}
+
+TEST_F(SwitchingOff, KafkasRulesDropTheRecordsOfASweep) {
+    const SegmentRecord record =
+        sweep_record(the_partition(), {Kind::Confirm, Offset(258)}, kSelf, {});
+    EXPECT_EQ(record.segment.id, (Uuid{0x7377'6565'7000'0001, 258}));
+    EXPECT_EQ(catalog.apply(record), Catalog::Applied::Dropped);
 }
 
 /// The machines, with a store and a metadata topic that fail, and apply failed requests later.
