@@ -14,6 +14,7 @@ from long_suite import JOBS, ROOT, succeeds
 
 BUILD = ROOT / "build/arm64"
 SYSROOT = BUILD / "sysroot"
+WORKER_LIBRARIES = ("schema", "worker")  # a cross build has no millrace-table
 
 
 def make_sysroot() -> bool:
@@ -55,7 +56,8 @@ def build() -> bool:
         "MILLRACE_UNITY": "ON",
     }
     definitions = [f"-D{name}={value}" for name, value in settings.items()]
-    tests = [f"millrace_{name}_test" for name in (*FLOORS, "cli") if any(ROOT.glob(f"tests/unit/{name}/*_test.cc"))]
+    libraries = [name for name in (*FLOORS, "cli") if name not in WORKER_LIBRARIES]
+    tests = [f"millrace_{name}_test" for name in libraries if any(ROOT.glob(f"tests/unit/{name}/*_test.cc"))]
     return succeeds("cmake", "-B", str(BUILD), "-G", "Unix Makefiles", "-Wno-dev", *definitions) and succeeds(
         "cmake", "--build", str(BUILD), "--parallel", JOBS, "--target", "millrace", *tests, "--", "--keep-going"
     )
