@@ -100,6 +100,17 @@ def delete_first_segments(cluster, topic, count):
     return start
 
 
+def tier_twice(cluster, topic):
+    """The sweep between the two times leaves records in the metadata topic that Kafka must drop."""
+    cluster.create(topic)
+    start = tier(cluster, topic)
+    cluster.run("config", "set", "topic", topic, "remote.storage.enable=false", "remote.log.delete.on.disable=true")
+    wait_for(lambda: not cluster.objects(topic), f"the objects of {topic} to go", SECONDS)
+    cluster.run("config", "set", "topic", topic, "remote.storage.enable=true")
+    tier(cluster, topic)
+    return start
+
+
 def take_over(cluster, number):
     """By the manual's steps."""
     node = cluster.nodes[number]
@@ -137,6 +148,7 @@ def test_one_node_changes_hands(world):
     check_same_objects(cluster, "theirs", "ours")
     tier(cluster, "theirs")
     start = delete_first_segments(cluster, "theirs", 1)
+    second_start = tier_twice(cluster, "twice")
 
     cluster.settings.update(tiered_kafka.encryption(world))
     cluster.configure(1)
@@ -153,6 +165,8 @@ def test_one_node_changes_hands(world):
     cluster.replace(1, "kafka")
     check_same_answers(cluster, wanted)
     check_equal(cluster.objects(), uploaded, "objects after Kafka's return")
+    tier(cluster, "twice", 1)
+    cluster.check_records("twice", start=second_start)
     tier(cluster, "theirs")
     check(manifest(cluster, cluster.segments("theirs")[-1])["compression"], "Kafka did not compress")
     check_encrypted(cluster, cluster.segments("theirs")[-2:])
@@ -169,7 +183,7 @@ def test_one_node_changes_hands(world):
     cluster.check_records("theirs", start=start)
     cluster.wait_until_store_matches()
     cluster.run("tier", "verify")
-    cluster.tool("topics", "--delete", "--topic", "theirs|ours|transactions")
+    cluster.tool("topics", "--delete", "--topic", "theirs|ours|twice|transactions")
     wait_for(lambda: not cluster.objects(), "the objects of the deleted topics to go", SECONDS)
 
 
