@@ -247,4 +247,4 @@ def test_every_list(world):
 
 
 if __name__ == "__main__":
-    main()
+    main(seconds=1500)  # its one test runs for about six minutes under callgrind

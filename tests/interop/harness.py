@@ -451,14 +451,14 @@ def run_one(name, function, options):
         world.close()
 
 
-def main():
+def main(seconds=TEST_SECONDS):
     """Runs every test_* of the calling file, in the order in which they stand."""
     names = vars(sys.modules["__main__"])
     parser = argparse.ArgumentParser(description=names["__doc__"])
     parser.add_argument("--broker", choices=("millrace", "kafka"), default="millrace")
     parser.add_argument("--millrace", default=str(ROOT / "build/release/millrace"))
     parser.add_argument("--only", default="", help="part of a test's name")
-    parser.add_argument("--seconds", type=int, default=TEST_SECONDS, help="limit of each test")
+    parser.add_argument("--seconds", type=int, default=seconds, help="limit of each test")
     parser.add_argument("--keep", action="store_true", help="keep the directory of a failed test")
     options = parser.parse_args()
     if options.broker == "millrace" and not os.access(options.millrace, os.X_OK):
