@@ -8,7 +8,7 @@ foreach(part frequent_0 frequent_1 rare_0 rare_1)
 endforeach()
 set_source_files_properties("${MILLRACE_GEN_DIR}/src/wire_rare_0.cc" "${MILLRACE_GEN_DIR}/src/wire_rare_1.cc"
                             PROPERTIES COMPILE_OPTIONS -Os)
-set(testkit "${MILLRACE_GEN_DIR}/src/wire_testkit.cc" "${MILLRACE_GEN_DIR}/src/wire_unserved.cc")
+set(testkit "${MILLRACE_GEN_DIR}/src/wire_testkit.cc")
 set(testkit_count 5)
 foreach(i RANGE 1 ${testkit_count})
     math(EXPR n "${i} - 1")
@@ -42,8 +42,7 @@ if(NOT MILLRACE_TESTS)
     return()
 endif()
 
-# Random instances of every message, and the codecs of those that nobody serves yet: for unit tests,
-# conformance and fuzzing, never for the server.
+# Random instances of every message: for unit tests, conformance and fuzzing, never for the server.
 add_library(millrace_wire_testkit STATIC EXCLUDE_FROM_ALL testkit.cc ${testkit})
 target_link_libraries(millrace_wire_testkit PUBLIC millrace_wire)
 target_include_directories(millrace_wire_testkit PUBLIC "${CMAKE_SOURCE_DIR}/src")
