@@ -34,6 +34,8 @@ public final class ToolRunner {
         "broker-api-versions BrokerApiVersionsCommand", "metadata-quorum MetadataQuorumCommand",
         "features FeatureCommand", "transactions TransactionsCommand",
         "leader-election LeaderElectionCommand", "consumer-groups consumer.group.ConsumerGroupCommand",
+        "share-groups consumer.group.ShareGroupCommand", "streams-groups streams.StreamsGroupCommand",
+        "console-share-consumer consumer.ConsoleShareConsumer",
         "reassign-partitions reassign.ReassignPartitionsCommand")
         .map(line -> line.split(" "))
         .collect(Collectors.toMap(pair -> pair[0], pair -> "org.apache.kafka.tools." + pair[1]));
