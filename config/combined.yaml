@@ -23,6 +23,8 @@ default.replication.factor: 1
 offsets.topic.replication.factor: 1
 transaction.state.log.replication.factor: 1
 transaction.state.log.min.isr: 1
+share.coordinator.state.topic.replication.factor: 1
+share.coordinator.state.topic.min.isr: 1
 
 log.retention.ms: 7d
 log.segment.bytes: 1GiB

@@ -20,6 +20,8 @@ log.initial.task.delay.ms: 5000
 offsets.topic.replication.factor: 1
 transaction.state.log.replication.factor: 1
 transaction.state.log.min.isr: 1
+share.coordinator.state.topic.replication.factor: 1
+share.coordinator.state.topic.min.isr: 1
 
 # Assign partitions to the first consumer of a group without delay.
 group.initial.rebalance.delay.ms: 0

@@ -24,6 +24,8 @@ min.insync.replicas: 2
 offsets.topic.replication.factor: 3
 transaction.state.log.replication.factor: 3
 transaction.state.log.min.isr: 2
+share.coordinator.state.topic.replication.factor: 3
+share.coordinator.state.topic.min.isr: 2
 
 # Fill new brokers, replace lost ones, and keep replicas and leaders even (docs/placement.md).
 balancer.mode: continuous

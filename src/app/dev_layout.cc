@@ -132,6 +132,8 @@ std::string config_text(const DevNode& node, const std::vector<DevNode>& nodes,
         {"offsets.topic.replication.factor", std::to_string(replicas)},
         {"transaction.state.log.replication.factor", std::to_string(replicas)},
         {"transaction.state.log.min.isr", replicas > 1 ? "2" : "1"},
+        {"share.coordinator.state.topic.replication.factor", std::to_string(replicas)},
+        {"share.coordinator.state.topic.min.isr", replicas > 1 ? "2" : "1"},
         {"group.initial.rebalance.delay.ms", "0"},
     };
     // They share the machine.

@@ -209,6 +209,8 @@ metadata::ConfigMap dev_config(const DevClusterOptions& options, int port) {
         {"offsets.topic.replication.factor", "1"},
         {"transaction.state.log.replication.factor", "1"},
         {"transaction.state.log.min.isr", "1"},
+        {"share.coordinator.state.topic.replication.factor", "1"},
+        {"share.coordinator.state.topic.min.isr", "1"},
         {"group.initial.rebalance.delay.ms", "0"},
     };
     if (options.secure) {

@@ -8,6 +8,7 @@
 #include <set>
 
 #include "config/cleaner_threads.h"
+#include "config/config_groups.h"
 #include "config/config_tiered.h"
 #include "config/directory_path.h"
 #include "millrace/config/admin_listener.h"
@@ -649,6 +650,14 @@ void warn_of_coordinator_topics(const ConfigReader& reader, std::vector<ConfigWa
     }
 }
 
+void warn_of_share_state_topic(const ConfigReader& reader, std::vector<ConfigWarning>& warnings) {
+    constexpr const char* kKey = "share.coordinator.state.topic.replication.factor";
+    if (!looks_alone(reader) || reader.number(kKey) <= 1) return;
+    warnings.push_back({kKey, fmt::format("is {}: share groups will not work until the cluster has enough brokers; "
+                                          "for a single node, set it to 1",
+                                          reader.number(kKey))});
+}
+
 }  // namespace
 
 std::vector<std::string> broken_rules(const ConfigReader& reader, Wording wording) {
@@ -693,12 +702,14 @@ std::vector<ConfigWarning> config_warnings(const ConfigReader& reader) {
     }
     warn_of_roles(reader, warnings);
     warn_of_assignors(reader, warnings);
+    warn_of_share_and_streams_keys(reader, warnings);
     warn_of_logins(reader, warnings);
     warn_of_listener_keys(reader, warnings);
     warn_of_open_issuers(reader, warnings);
     warn_of_rights(reader, warnings);
     if (contains(reader.list("process.roles"), "broker")) {
         warn_of_coordinator_topics(reader, warnings);
+        warn_of_share_state_topic(reader, warnings);
     }
     return warnings;
 }

@@ -58,36 +58,47 @@ int64_t broker_number(const BrokerConfigLayers& layers, const std::string& name)
 struct GroupBound {
     const char* key;
     const char* lowest;  // nullptr: none
-    const char* highest;
-    bool only_when_set;
+    const char* highest;  // likewise
 };
 constexpr GroupBound kGroupBounds[] = {
     {"consumer.heartbeat.interval.ms", "group.consumer.min.heartbeat.interval.ms",
-     "group.consumer.max.heartbeat.interval.ms", false},
+     "group.consumer.max.heartbeat.interval.ms"},
     {"consumer.session.timeout.ms", "group.consumer.min.session.timeout.ms",
-     "group.consumer.max.session.timeout.ms", false},
+     "group.consumer.max.session.timeout.ms"},
     {"consumer.assignment.interval.ms", "group.consumer.min.assignment.interval.ms",
-     "group.consumer.max.assignment.interval.ms", true},
+     "group.consumer.max.assignment.interval.ms"},
     {"share.heartbeat.interval.ms", "group.share.min.heartbeat.interval.ms",
-     "group.share.max.heartbeat.interval.ms", false},
+     "group.share.max.heartbeat.interval.ms"},
     {"share.session.timeout.ms", "group.share.min.session.timeout.ms",
-     "group.share.max.session.timeout.ms", false},
+     "group.share.max.session.timeout.ms"},
     {"share.record.lock.duration.ms", "group.share.min.record.lock.duration.ms",
-     "group.share.max.record.lock.duration.ms", false},
+     "group.share.max.record.lock.duration.ms"},
     {"share.delivery.count.limit", "group.share.min.delivery.count.limit",
-     "group.share.max.delivery.count.limit", false},
+     "group.share.max.delivery.count.limit"},
     {"share.partition.max.record.locks", "group.share.min.partition.max.record.locks",
-     "group.share.max.partition.max.record.locks", false},
+     "group.share.max.partition.max.record.locks"},
     {"share.assignment.interval.ms", "group.share.min.assignment.interval.ms",
-     "group.share.max.assignment.interval.ms", true},
+     "group.share.max.assignment.interval.ms"},
     {"streams.heartbeat.interval.ms", "group.streams.min.heartbeat.interval.ms",
-     "group.streams.max.heartbeat.interval.ms", false},
+     "group.streams.max.heartbeat.interval.ms"},
     {"streams.session.timeout.ms", "group.streams.min.session.timeout.ms",
-     "group.streams.max.session.timeout.ms", false},
-    {"streams.num.standby.replicas", nullptr, "group.streams.max.standby.replicas", false},
+     "group.streams.max.session.timeout.ms"},
+    {"streams.num.standby.replicas", nullptr, "group.streams.max.standby.replicas"},
     {"streams.assignment.interval.ms", "group.streams.min.assignment.interval.ms",
-     "group.streams.max.assignment.interval.ms", true},
+     "group.streams.max.assignment.interval.ms"},
+    {"streams.task.offset.interval.ms", "group.streams.min.task.offset.interval.ms", nullptr},
+    {"streams.num.warmup.replicas", nullptr, "group.streams.max.warmup.replicas"},
 };
+
+/// Empty if `value` is within the bound; else Kafka's words for what it must be.
+std::string bound_missed(const GroupBound& bound, int64_t value, const BrokerConfigLayers& layers) {
+    const int64_t lowest = bound.lowest != nullptr ? broker_number(layers, bound.lowest) : value;
+    const int64_t highest = bound.highest != nullptr ? broker_number(layers, bound.highest) : value;
+    if (value >= lowest && value <= highest) return "";
+    if (bound.lowest == nullptr) return fmt::format("less than or equal to {}", highest);
+    if (bound.highest == nullptr) return fmt::format("greater than or equal to {}", lowest);
+    return fmt::format("in the range {} to {} inclusive.", lowest, highest);
+}
 
 /// What a client says of itself, '=', and an expression that it matches.
 bool is_client_selector(std::string_view text) {
@@ -113,6 +124,26 @@ std::vector<std::string> split_plain(std::string_view text) {
         if (comma == std::string_view::npos) return parts;
         text.remove_prefix(comma + 1);
     }
+}
+
+ConfigCheck check_rack_tags(const ConfigMap& own) {
+    const auto tags = own.find("streams.rack.aware.assignment.tags");
+    if (tags == own.end()) return std::nullopt;
+    std::set<std::string> seen;
+    for (const std::string& tag : split_plain(tags->second)) {
+        if (seen.emplace(trim(tag)).second) continue;
+        return invalid_config(tags->first + " must not contain duplicate tag keys.");
+    }
+    return std::nullopt;
+}
+
+/// Millrace loads no classes, so the built-in assignor is the only registered one.
+ConfigCheck check_task_assignor(const ConfigMap& own) {
+    const auto name = own.find("streams.assignor.name");
+    if (name == own.end() || trim(name->second) == "sticky") return std::nullopt;
+    return invalid_config(
+        fmt::format("{} '{}' is not a registered task assignor. Registered assignors are: [sticky].",
+                    name->first, trim(name->second)));
 }
 
 }  // namespace
@@ -148,26 +179,26 @@ ConfigCheck check_group_configs(const ConfigMap& own, const BrokerConfigLayers& 
             check_names(kGroup, own, "Unknown group config name: ", ErrorCode::InvalidConfig)) {
         return refusal;
     }
+    if (auto refusal = check_rack_tags(own)) return refusal;
     if (auto refusal = check_values(kGroup, own)) return refusal;
     for (const GroupBound& bound : kGroupBounds) {
-        if (bound.only_when_set && !own.contains(bound.key)) continue;
-        const int64_t value = number_of(kGroup, own, layers, bound.key);
-        if (bound.lowest != nullptr && value < broker_number(layers, bound.lowest)) {
-            return invalid_config(
-                fmt::format("{} must be greater than or equal to {}", bound.key, bound.lowest));
-        }
-        if (value > broker_number(layers, bound.highest)) {
-            return invalid_config(
-                fmt::format("{} must be less than or equal to {}", bound.key, bound.highest));
-        }
+        if (!own.contains(bound.key)) continue;
+        const std::string valid = bound_missed(bound, number_of(kGroup, own, layers, bound.key), layers);
+        if (!valid.empty()) return invalid_config(fmt::format("{} must be {}", bound.key, valid));
     }
+    if (auto refusal = check_task_assignor(own)) return refusal;
     for (const std::string kind : {"consumer", "share", "streams"}) {
         const std::string session = kind + ".session.timeout.ms";
         const std::string heartbeat = kind + ".heartbeat.interval.ms";
+        if (!own.contains(session) && !own.contains(heartbeat)) continue;
         if (number_of(kGroup, own, layers, session.c_str()) <=
             number_of(kGroup, own, layers, heartbeat.c_str())) {
             return invalid_config(fmt::format("{} must be greater than {}", session, heartbeat));
         }
+    }
+    const auto dead_letters = own.find("errors.deadletterqueue.topic.name");
+    if (dead_letters != own.end() && trim(dead_letters->second).starts_with("__")) {
+        return invalid_config(dead_letters->first + ": DLQ topic name must not start with '__'");
     }
     return std::nullopt;
 }

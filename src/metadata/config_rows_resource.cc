@@ -26,9 +26,8 @@ const ConfigKey kTopicKeys[] = {
      "must finish within this time to see every deletion.",
      "log.cleaner.delete.retention.ms"},
     {"errors.deadletterqueue.group.enable", kBoolean, "false", any(), kMedium, kClusterWide,
-     kNoEffect,
-     "Allow share groups to use this topic as a dead-letter queue. Millrace does not support share "
-     "groups."},
+     kWorks,
+     "Allow share groups to use this topic as a dead-letter queue."},
     {"file.delete.delay.ms", kLong, "60000", at_least(0), kMedium, kClusterWide, kWorks,
      "Delay before a deleted segment file, renamed to .deleted, is removed from disk.",
      "log.segment.delete.delay.ms"},
@@ -152,94 +151,87 @@ const ConfigKey kGroupKeys[] = {
      "(group.protocol=consumer).",
      "group.consumer.session.timeout.ms"},
     {"errors.deadletterqueue.copy.record.enable", kBoolean, "false", any(), kMedium, kClusterWide,
-     kNoEffect,
-     "Copy the full contents of a share group's undeliverable records to its dead-letter queue. "
-     "Millrace does not support share groups."},
-    {"errors.deadletterqueue.topic.name", kString, "", any(), kMedium, kClusterWide, kNoEffect,
-     "Dead-letter queue topic of a share group. Empty means none. Millrace does not support share "
-     "groups."},
-    {"share.assignment.interval.ms", kInt, "1000", at_least(0), kMedium, kClusterWide, kNoEffect,
-     "Minimum time between two assignment computations of a share group. Millrace does not support "
-     "share groups.",
+     kWorks,
+     "Copy the key and value of a record to its dead letter. Otherwise the dead letter only has "
+     "headers that identify the record."},
+    {"errors.deadletterqueue.topic.name", kString, "", any(), kMedium, kClusterWide, kWorks,
+     "Topic that receives a dead letter for each record that a share group rejects or that "
+     "reaches the delivery limit. Empty means none. The topic needs "
+     "errors.deadletterqueue.group.enable=true."},
+    {"share.assignment.interval.ms", kInt, "1000", at_least(0), kMedium, kClusterWide, kWorks,
+     "Minimum time between two assignment computations of a share group.",
      "group.share.assignment.interval.ms"},
     {"share.assignor.offload.enable", kBoolean, "true", any(), kMedium, kClusterWide, kNoEffect,
-     "Run share group assignors on background threads. Millrace does not support share groups.",
+     "Makes Kafka run share group assignors on background threads. Millrace runs them on the "
+     "coordinator's shard.",
      "group.share.assignor.offload.enable", true},
     {"share.auto.offset.reset", kString, "latest", auto_offset_reset(), kMedium, kClusterWide,
-     kNoEffect,
+     kWorks,
      "Offset reset policy of a share group: latest, earliest, or by_duration: followed by an ISO "
-     "8601 duration. Millrace does not support share groups."},
-    {"share.delivery.count.limit", kInt, "5", at_least(2), kMedium, kClusterWide, kNoEffect,
-     "Maximum delivery attempts for a record in a share group. Millrace does not support share "
-     "groups.",
+     "8601 duration."},
+    {"share.delivery.count.limit", kInt, "5", at_least(2), kMedium, kClusterWide, kWorks,
+     "Maximum delivery attempts for a record in a share group.",
      "group.share.delivery.count.limit"},
-    {"share.heartbeat.interval.ms", kInt, "5000", at_least(1), kMedium, kClusterWide, kNoEffect,
-     "Heartbeat interval for members of a share group. Millrace does not support share groups.",
+    {"share.heartbeat.interval.ms", kInt, "5000", at_least(1), kMedium, kClusterWide, kWorks,
+     "Heartbeat interval for members of a share group.",
      "group.share.heartbeat.interval.ms"},
     {"share.isolation.level", kString, "read_uncommitted",
-     one_of("read_committed, read_uncommitted"), kMedium, kClusterWide, kNoEffect,
+     one_of("read_committed, read_uncommitted"), kMedium, kClusterWide, kWorks,
      "Whether a share group reads only committed records (read_committed) or all records "
-     "(read_uncommitted). Millrace does not support share groups."},
+     "(read_uncommitted)."},
     {"share.partition.max.record.locks", kInt, "2000", at_least(100), kMedium, kClusterWide,
-     kNoEffect,
-     "Maximum acquired but unacknowledged records per share partition. Millrace does not support "
-     "share groups.",
+     kWorks,
+     "Maximum records in flight per share partition, counted from the first unfinished record to "
+     "the last delivered one.",
      "group.share.partition.max.record.locks"},
     {"share.record.lock.duration.ms", kInt, "30000", at_least(1000), kMedium, kClusterWide,
-     kNoEffect,
-     "Time for which an acquired record stays locked for a share consumer. Millrace does not "
-     "support share groups.",
+     kWorks,
+     "Time for which an acquired record stays locked for a share consumer.",
      "group.share.record.lock.duration.ms"},
-    {"share.renew.acknowledge.enable", kBoolean, "true", any(), kMedium, kClusterWide, kNoEffect,
-     "Allow share consumers to renew the lock on a record. Millrace does not support share groups."},
-    {"share.session.timeout.ms", kInt, "45000", at_least(1), kMedium, kClusterWide, kNoEffect,
-     "Time without a heartbeat after which the coordinator removes a member from a share group. "
-     "Millrace does not support share groups.",
+    {"share.renew.acknowledge.enable", kBoolean, "true", any(), kMedium, kClusterWide, kWorks,
+     "Allow share consumers to renew the lock on a record."},
+    {"share.session.timeout.ms", kInt, "45000", at_least(1), kMedium, kClusterWide, kWorks,
+     "Time without a heartbeat after which the coordinator removes a member from a share group.",
      "group.share.session.timeout.ms"},
     {"streams.acceptable.recovery.lag", kLong, "10000", at_least(0), kMedium, kClusterWide,
-     kNoEffect,
+     kWorks,
      "Maximum lag, in records, at which a state store counts as caught up and can take over its "
-     "task. Millrace does not support streams groups.",
+     "task.",
      "group.streams.acceptable.recovery.lag", true},
-    {"streams.assignment.interval.ms", kInt, "1000", at_least(0), kMedium, kClusterWide, kNoEffect,
-     "Minimum time between two assignment computations of a streams group. Millrace does not "
-     "support streams groups.",
+    {"streams.assignment.interval.ms", kInt, "1000", at_least(0), kMedium, kClusterWide, kWorks,
+     "Minimum time between two assignment computations of a streams group.",
      "group.streams.assignment.interval.ms"},
-    {"streams.assignor.name", kString, kNull, any(), kMedium, kClusterWide, kNoEffect,
-     "Assignor of a streams group. Defaults to the first in group.streams.assignors. Millrace does "
-     "not support streams groups.",
+    {"streams.assignor.name", kString, kNull, any(), kMedium, kClusterWide, kWorks,
+     "Assignor of a streams group. Defaults to the first in group.streams.assignors.",
      "group.streams.assignors"},
     {"streams.assignor.offload.enable", kBoolean, "true", any(), kMedium, kClusterWide, kNoEffect,
-     "Run streams group assignors on background threads. Millrace does not support streams groups.",
+     "Makes Kafka run streams group assignors on background threads. Millrace runs them on the "
+     "coordinator's shard.",
      "group.streams.assignor.offload.enable", true},
-    {"streams.heartbeat.interval.ms", kInt, "5000", at_least(1), kMedium, kClusterWide, kNoEffect,
-     "Heartbeat interval for members of a streams group. Millrace does not support streams groups.",
+    {"streams.heartbeat.interval.ms", kInt, "5000", at_least(1), kMedium, kClusterWide, kWorks,
+     "Heartbeat interval for members of a streams group.",
      "group.streams.heartbeat.interval.ms"},
     {"streams.initial.rebalance.delay.ms", kInt, "3000", at_least(0), kMedium, kClusterWide,
-     kNoEffect,
-     "Time for which an empty streams group waits for more members before its first rebalance. "
-     "Millrace does not support streams groups.",
+     kWorks,
+     "Time for which an empty streams group waits for more members before its first rebalance.",
      "group.streams.initial.rebalance.delay.ms"},
-    {"streams.num.standby.replicas", kInt, "0", at_least(0), kMedium, kClusterWide, kNoEffect,
-     "Number of standby replicas for each task of a streams group. Millrace does not support "
-     "streams groups.",
+    {"streams.num.standby.replicas", kInt, "0", at_least(0), kMedium, kClusterWide, kWorks,
+     "Number of standby replicas for each task of a streams group.",
      "group.streams.num.standby.replicas"},
-    {"streams.num.warmup.replicas", kInt, "2", at_least(0), kMedium, kClusterWide, kNoEffect,
-     "Maximum concurrent warm-up replicas in a streams group. Millrace does not support streams "
-     "groups.",
+    {"streams.num.warmup.replicas", kInt, "2", at_least(0), kMedium, kClusterWide, kWorks,
+     "Maximum concurrent warm-up replicas in a streams group.",
      "group.streams.num.warmup.replicas", true},
-    {"streams.rack.aware.assignment.tags", kList, "", any(), kLow, kClusterWide, kNoEffect,
-     "Client tags for rack-aware task assignment in a streams group. Millrace does not support "
-     "streams groups.",
+    {"streams.rack.aware.assignment.tags", kList, "", any(), kLow, kClusterWide, kWorks,
+     "Client tags that members of a streams group are expected to have. The sticky assignor does "
+     "not use their values.",
      "group.streams.rack.aware.assignment.tags"},
-    {"streams.session.timeout.ms", kInt, "45000", at_least(1), kMedium, kClusterWide, kNoEffect,
-     "Time without a heartbeat after which the coordinator removes a member from a streams group. "
-     "Millrace does not support streams groups.",
+    {"streams.session.timeout.ms", kInt, "45000", at_least(1), kMedium, kClusterWide, kWorks,
+     "Time without a heartbeat after which the coordinator removes a member from a streams "
+     "group.",
      "group.streams.session.timeout.ms"},
     {"streams.task.offset.interval.ms", kInt, "60000", at_least(1), kMedium, kClusterWide,
-     kNoEffect,
-     "Interval at which members of a streams group report task offsets. Millrace does not support "
-     "streams groups.",
+     kWorks,
+     "Interval at which members of a streams group report task offsets.",
      "group.streams.task.offset.interval.ms", true},
 };
 const size_t kGroupKeysCount = sizeof kGroupKeys / sizeof *kGroupKeys;

@@ -14,6 +14,8 @@ min.insync.replicas: {{ max 1 (sub $factor 1) }}
 offsets.topic.replication.factor: {{ $factor }}
 transaction.state.log.replication.factor: {{ $factor }}
 transaction.state.log.min.isr: {{ max 1 (sub $factor 1) }}
+share.coordinator.state.topic.replication.factor: {{ $factor }}
+share.coordinator.state.topic.min.isr: {{ max 1 (sub $factor 1) }}
 balancer.mode: continuous
 admin.allowed.hosts: {{ $name }},{{ $name }}.{{ $namespace }},{{ $name }}.{{ $namespace }}.svc,{{ include "millrace.clientHost" . }}
 {{- if .Values.tls.secret }}

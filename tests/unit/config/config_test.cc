@@ -186,6 +186,7 @@ TEST(BrokerConfigStart, WhatIsNotServedIsRefusedAndNotIgnored) {
 
 /// A node that never waits for other brokers.
 const ConfigMap kAlone{{"offsets.topic.replication.factor", "1"},
+                       {"share.coordinator.state.topic.replication.factor", "1"},
                        {"transaction.state.log.replication.factor", "1"},
                        {"transaction.state.log.min.isr", "1"}};
 
@@ -213,8 +214,9 @@ TEST(BrokerConfigWarnings, NodesOfAClusterNeedRights) {
 
 TEST(BrokerConfigStart, WarnsWhereNoGroupOrTransactionCouldWork) {
     const std::vector<std::string> none;
-    const std::vector<std::string> offsets{"offsets.topic.replication.factor"};
-    EXPECT_EQ(warned_keys(combined_node()), offsets) << "Kafka's defaults on one node";
+    const std::vector<std::string> factors{"offsets.topic.replication.factor",
+                                           "share.coordinator.state.topic.replication.factor"};
+    EXPECT_EQ(warned_keys(combined_node()), factors) << "Kafka's defaults on one node";
     EXPECT_EQ(warned_keys(combined_node(kAlone)), none);
     EXPECT_EQ(warned_keys(combined_node({{"controller.quorum.voters", "1@a:9093,2@b:9093"}})), none)
         << "others will come";
@@ -223,10 +225,30 @@ TEST(BrokerConfigStart, WarnsWhereNoGroupOrTransactionCouldWork) {
     EXPECT_EQ(warned_keys(combined_node(map)), none) << "it counts as the number of replicas";
 }
 
+TEST(BrokerConfigStart, WarnsOfShareAndStreamsKeysThatKafkaRefuses) {
+    const ConfigMap refused{{"group.share.record.lock.duration.ms", "1000"},
+                            {"group.share.session.timeout.ms", "60001"},
+                            {"group.share.assignors", "simple,org.example.Mine"},
+                            {"group.streams.assignors", "org.example.Mine"},
+                            {"group.streams.num.standby.replicas", "3"},
+                            {"share.coordinator.state.topic.compression.codec", "9"}};
+    for (const auto& [key, value] : refused) {
+        ConfigMap map = kAlone;
+        map[key] = value;
+        EXPECT_EQ(warned_keys(combined_node(map)), std::vector<std::string>{key});
+    }
+    ConfigMap map = kAlone;
+    map["group.share.session.timeout.ms"] = map["group.share.min.session.timeout.ms"] = "5001";
+    EXPECT_TRUE(warned_keys(combined_node(map)).empty());
+    map["group.share.heartbeat.interval.ms"] = "5001";
+    EXPECT_EQ(warned_keys(combined_node(map)), std::vector<std::string>{"group.share.heartbeat.interval.ms"});
+}
+
 TEST(BrokerConfigStart, WarnsOfKeysUnknownAndWithoutEffect) {
     std::vector<ConfigWarning> warnings;
     ASSERT_TRUE(make_broker_config(combined_node({{"log.retention.hour", "1"},
                                                   {"offsets.topic.replication.factor", "1"},
+                                                  {"share.coordinator.state.topic.replication.factor", "1"},
                                                   {"transaction.state.log.replication.factor", "1"},
                                                   {"transaction.state.log.min.isr", "1"},
                                                   {"num.io.threads", "16"},

@@ -124,14 +124,23 @@ TEST(ConfigCheckGroup, MessagesEqualKafkas) {
         {{{"consumer.session.timeout.ms", "50000"}}, ""},
         {{{"x", "1"}}, "Unknown group config name: x"},
         {{{"consumer.session.timeout.ms", "1"}},
-         "consumer.session.timeout.ms must be greater than or equal to "
-         "group.consumer.min.session.timeout.ms"},
+         "consumer.session.timeout.ms must be in the range 45000 to 60000 inclusive."},
         {{{"share.delivery.count.limit", "11"}},
-         "share.delivery.count.limit must be less than or equal to "
-         "group.share.max.delivery.count.limit"},
+         "share.delivery.count.limit must be in the range 2 to 10 inclusive."},
         {{{"streams.num.standby.replicas", "3"}},
-         "streams.num.standby.replicas must be less than or equal to "
-         "group.streams.max.standby.replicas"},
+         "streams.num.standby.replicas must be less than or equal to 2"},
+        {{{"streams.num.warmup.replicas", "21"}},
+         "streams.num.warmup.replicas must be less than or equal to 20"},
+        {{{"streams.task.offset.interval.ms", "14999"}},
+         "streams.task.offset.interval.ms must be greater than or equal to 15000"},
+        {{{"streams.assignor.name", "sticky"}, {"streams.rack.aware.assignment.tags", "a,b"}}, ""},
+        {{{"streams.assignor.name", "x"}},
+         "streams.assignor.name 'x' is not a registered task assignor. Registered assignors are: [sticky]."},
+        {{{"streams.rack.aware.assignment.tags", "a, a"}},
+         "streams.rack.aware.assignment.tags must not contain duplicate tag keys."},
+        {{{"errors.deadletterqueue.topic.name", "without-prefix"}}, ""},
+        {{{"errors.deadletterqueue.topic.name", "__x"}},
+         "errors.deadletterqueue.topic.name: DLQ topic name must not start with '__'"},
     };
     for (const CheckCase& c : cases) {
         const ConfigCheck check = check_group_configs(c.own, {});
@@ -311,11 +320,15 @@ TEST(ConfigDescribeBroker, ClusterDefaultShowsOnlyWhatItSets) {
 }
 
 TEST(ConfigDescribeGroup, InheritsFromTheBroker) {
-    const Layers layers{{}, {}, {{"group.consumer.session.timeout.ms", "46000"}}};
+    const Layers layers{{}, {}, {{"group.consumer.session.timeout.ms", "46000"},
+                                 {"group.share.delivery.count.limit", "7"},
+                                 {"group.streams.num.standby.replicas", "1"}}};
     const auto entries =
         describe_group({{"consumer.heartbeat.interval.ms", "6000"}}, layers.view(), {});
     EXPECT_EQ(entries.size(), 21U);
     EXPECT_EQ(entry_of(entries, "consumer.session.timeout.ms").value, "46000");
+    EXPECT_EQ(entry_of(entries, "share.delivery.count.limit").value, "7");
+    EXPECT_EQ(entry_of(entries, "streams.num.standby.replicas").value, "1");
     EXPECT_EQ(entry_of(entries, "consumer.heartbeat.interval.ms").source, ConfigSource::Group);
     EXPECT_EQ(synonyms_text(entry_of(entries, "share.auto.offset.reset")),
               "share.auto.offset.reset=latest/5 ");

@@ -119,7 +119,7 @@ TEST(Placement, CordonedBrokersFillUpTheTopicsOfCoordinators) {
     Rng rng(1);
     const PartitionIndexes loads;
     ReplicaPlacer placer(image, loads, rng);
-    for (const char* topic : {"__consumer_offsets", "__transaction_state"}) {
+    for (const char* topic : {"__consumer_offsets", "__transaction_state", "__share_group_state"}) {
         const auto placed = placer.place(topic, 0, 10, 3);
         for (const auto& replicas : std::get<Placement>(placed)) {
             EXPECT_EQ(std::set<NodeId>(replicas.begin(), replicas.end()).size(), 3U);
