@@ -170,8 +170,7 @@ const ConfigKey kCoordinatorKeys[] = {
      "Time without a heartbeat after which the coordinator removes a member from a share group."},
     {"group.streams.acceptable.recovery.lag", kLong, "10000", at_least(0), kMedium, kReadOnly,
      kWorks,
-     "Maximum lag, in records, at which a state store counts as caught up and can take over its "
-     "task.",
+     "Maximum lag, in records, at which a warm-up task may become active.",
      "", true},
     {"group.streams.assignment.interval.ms", kInt, "1000", at_least(0), kMedium, kClusterWide,
      kWorks,
@@ -221,7 +220,8 @@ const ConfigKey kCoordinatorKeys[] = {
     {"group.streams.num.standby.replicas", kInt, "0", at_least(0), kMedium, kReadOnly, kWorks,
      "Number of standby replicas for each task of a streams group."},
     {"group.streams.num.warmup.replicas", kInt, "2", at_least(0), kMedium, kReadOnly, kWorks,
-     "Maximum concurrent warm-up replicas in a streams group.",
+     "Maximum number of warm-up tasks in a streams group. Warm-up tasks are assigned only if the "
+     "node key or the group key is set explicitly.",
      "", true},
     {"group.streams.rack.aware.assignment.tags", kList, "", any(), kLow, kReadOnly, kWorks,
      "Client tags that members of a streams group are expected to have. The sticky assignor does "
@@ -234,9 +234,9 @@ const ConfigKey kCoordinatorKeys[] = {
      "Interval at which members of a streams group report task offsets.",
      "", true},
     {"group.streams.topology.description.plugin.class", kClass, kNull, any(), kMedium, kReadOnly,
-     kNoEffect,
-     "Java class with which Kafka stores the topology descriptions of streams groups. Millrace "
-     "loads no Java classes."},
+     kWorks,
+     "Any value enables the built-in store for the topology descriptions of streams groups, "
+     "which keeps them in memory. No class is loaded."},
     {"offset.metadata.max.bytes", kInt, "4096", any(), kHigh, kReadOnly, kWorks,
      "Maximum size of the metadata string that a consumer may commit with an offset."},
     {"offsets.commit.timeout.ms", kInt, "5000", at_least(1), kHigh, kReadOnly, kWorks,

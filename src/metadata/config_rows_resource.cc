@@ -195,8 +195,7 @@ const ConfigKey kGroupKeys[] = {
      "group.share.session.timeout.ms"},
     {"streams.acceptable.recovery.lag", kLong, "10000", at_least(0), kMedium, kClusterWide,
      kWorks,
-     "Maximum lag, in records, at which a state store counts as caught up and can take over its "
-     "task.",
+     "Maximum lag, in records, at which a warm-up task may become active.",
      "group.streams.acceptable.recovery.lag", true},
     {"streams.assignment.interval.ms", kInt, "1000", at_least(0), kMedium, kClusterWide, kWorks,
      "Minimum time between two assignment computations of a streams group.",
@@ -219,7 +218,8 @@ const ConfigKey kGroupKeys[] = {
      "Number of standby replicas for each task of a streams group.",
      "group.streams.num.standby.replicas"},
     {"streams.num.warmup.replicas", kInt, "2", at_least(0), kMedium, kClusterWide, kWorks,
-     "Maximum concurrent warm-up replicas in a streams group.",
+     "Maximum number of warm-up tasks in a streams group. Warm-up tasks are assigned only if the "
+     "node key or the group key is set explicitly.",
      "group.streams.num.warmup.replicas", true},
     {"streams.rack.aware.assignment.tags", kList, "", any(), kLow, kClusterWide, kWorks,
      "Client tags that members of a streams group are expected to have. The sticky assignor does "
