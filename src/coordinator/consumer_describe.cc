@@ -59,7 +59,7 @@ void describe_consumer_groups(GroupContext& context, RequestId id,
             continue;
         }
         const Group* known = context.core.committed().find(group_id);
-        if (known == nullptr || !known->is_consumer()) {
+        if (known == nullptr || known->type != GroupType::Consumer) {
             answer.error_code = code(ErrorCode::GroupIdNotFound);
             const bool reserved = context.core.committed().reserved(group_id) != nullptr;
             answer.error_message = known == nullptr && !reserved

@@ -148,7 +148,7 @@ class Heartbeat {
         }
         const Group* group = context_.state().find(request_.group_id);
         if (request_.member_epoch < 0) return leave(group);
-        if (group == nullptr || !group->is_consumer()) {
+        if (group == nullptr || group->type != GroupType::Consumer) {
             const Refusal cannot = begin_group(group);
             if (cannot.refused()) return refuse(cannot.error, cannot.message);
         }
@@ -300,7 +300,7 @@ class Heartbeat {
     }
 
     void leave(const Group* group) {
-        if (group == nullptr || !group->is_consumer()) {
+        if (group == nullptr || group->type != GroupType::Consumer) {
             return refuse(
                 ErrorCode::GroupIdNotFound,
                 group == nullptr
@@ -357,8 +357,8 @@ class Heartbeat {
 constexpr Duration kFenceRetry = milliseconds(500);
 
 void fence(GroupContext& context, const Tick& tick, const TimerKey& key, GroupOutput& out) {
-    const Group* group = context.state().find(key.group);
-    if (group == nullptr || !group->is_consumer()) return;
+    const Group* group = context.state().find(key.group, GroupType::Consumer);
+    if (group == nullptr) return;
     if (group->consumer->member(key.member) == nullptr) return;
     ConsumerEdit edit(context.state(), key.group);
     cancel_consumer_timers(context, key.group, key.member);
@@ -386,8 +386,8 @@ void on_rebalance_timer(GroupContext& context, const Tick& tick, const TimerKey&
                         GroupOutput& out) {
     const auto remembered = context.rebalance_epochs.extract({key.group, key.member});
     if (remembered.empty()) return;
-    const Group* group = context.state().find(key.group);
-    if (group == nullptr || !group->is_consumer()) return;
+    const Group* group = context.state().find(key.group, GroupType::Consumer);
+    if (group == nullptr) return;
     const ConsumerMember* member = group->consumer->member(key.member);
     if (member == nullptr || member->epoch != remembered.mapped()) return;
     fence(context, tick, key, out);
@@ -395,7 +395,7 @@ void on_rebalance_timer(GroupContext& context, const Tick& tick, const TimerKey&
 
 void arm_all_consumer_timers(GroupContext& context, const Tick& tick) {
     for (const auto& [id, group] : context.state().groups) {
-        if (!group.is_consumer()) continue;
+        if (group.type != GroupType::Consumer) continue;
         for (const auto& [member_id, member] : group.consumer->members)
             arm_consumer_timers(context, tick, id, *member, *member);
     }
@@ -403,8 +403,8 @@ void arm_all_consumer_timers(GroupContext& context, const Tick& tick) {
 
 bool restore_timers(GroupContext& context, const Tick& tick, const std::string& group,
                     const std::vector<std::string>& leaving) {
-    const Group* known = context.state().find(group);
-    if (known == nullptr || !known->is_consumer()) return false;
+    const Group* known = context.state().find(group, GroupType::Consumer);
+    if (known == nullptr) return false;
     const auto& members = known->consumer->members;
     const bool refused = std::any_of(leaving.begin(), leaving.end(),
                                      [&](const auto& id) { return members.contains(id); });
@@ -446,7 +446,7 @@ void refresh_consumer_groups(GroupContext& context, const metadata::Image& befor
         if (!before.topics.by_id.contains(id)) changed.insert(topic->name);
     }
     for (const auto& [id, group] : context.state().groups) {
-        if (!group.is_consumer()) continue;
+        if (group.type != GroupType::Consumer) continue;
         const std::set<std::string> names = subscribed_names(*group.consumer);
         const bool touched = std::any_of(changed.begin(), changed.end(),
                                          [&](const auto& name) { return names.contains(name); });

@@ -206,7 +206,7 @@ void settle_downgrade(GroupContext& context, const Tick& tick, const ConsumerEdi
     auto node = context.downgrades.extract(edit.id());
     if (node.empty()) return;
     const Group* known = context.state().find(edit.id());
-    if (known == nullptr || known->is_consumer()) return;  // the write was refused
+    if (known == nullptr || known->type != GroupType::Classic) return;  // the write was refused
     ClassicGroup& live =
         context.classic_groups.insert_or_assign(edit.id(), std::move(node.mapped())).first->second;
     for (const ClassicMember* m : live.in_order())

@@ -21,7 +21,7 @@ void ConsumerEdit::add(CoordinatorRecord record) {
 const ConsumerGroup& ConsumerEdit::group() const {
     static const ConsumerGroup kNew;
     const Group* known = scratch_.find(id_);
-    return known != nullptr && known->is_consumer() ? *known->consumer : kNew;
+    return known != nullptr && known->type == GroupType::Consumer ? *known->consumer : kNew;
 }
 
 Partitions partitions_of(const AssignedPartitions& assigned) {

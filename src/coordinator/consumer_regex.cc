@@ -86,7 +86,7 @@ void request_regex_resolution(GroupContext& context, const Tick& tick, const Con
 void on_regex_timer(GroupContext& context, const Tick& tick, const std::string& id,
                     GroupOutput& out) {
     const Group* known = context.state().find(id);
-    if (known == nullptr || !known->is_consumer()) {
+    if (known == nullptr || known->type != GroupType::Consumer) {
         context.regex_resolutions.erase(id);
         return;
     }

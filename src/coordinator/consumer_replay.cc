@@ -38,7 +38,7 @@ bool decode(const Bytes& bytes, Value& into) {
 std::shared_ptr<ConsumerGroup> editable(const GroupState& state, const std::string& group,
                                         bool create) {
     const Group* known = state.find(group);
-    if (known != nullptr && known->is_consumer()) {
+    if (known != nullptr && known->type == GroupType::Consumer) {
         return std::make_shared<ConsumerGroup>(*known->consumer);
     }
     if (!create || (known != nullptr && !known->is_simple())) return nullptr;
@@ -46,7 +46,7 @@ std::shared_ptr<ConsumerGroup> editable(const GroupState& state, const std::stri
 }
 
 void store(GroupState& state, const std::string& group, std::shared_ptr<ConsumerGroup> edited) {
-    state.groups.set(group, Group{nullptr, std::move(edited)});
+    state.groups.set(group, Group(std::move(edited)));
 }
 
 ConsumerMember member_of(const ConsumerGroup& group, const std::string& id) {

@@ -22,8 +22,8 @@ ClassicGroup* GroupContext::classic(const std::string& group) {
     if (it != classic_groups.end()) return &it->second;
     // A group that came into being by a commit of offsets alone, or whose removal was refused:
     // no members, hence no timers.
-    const Group* known = state().find(group);
-    if (known == nullptr || known->is_consumer() || state().reserved(group) != nullptr) {
+    const Group* known = state().find(group, GroupType::Classic);
+    if (known == nullptr || state().reserved(group) != nullptr) {
         return nullptr;
     }
     ClassicGroup live;
@@ -106,8 +106,8 @@ void GroupContext::forget_missing_consumer_groups() {
     std::set<std::string> missing;
     const auto look = [&](const auto& soft) {
         for (const auto& [id, value] : soft) {
-            const Group* known = state().find(id);
-            if (known == nullptr || !known->is_consumer()) missing.insert(id);
+            const Group* known = state().find(id, GroupType::Consumer);
+            if (known == nullptr) missing.insert(id);
         }
     };
     look(fresh_epochs);
@@ -119,8 +119,8 @@ void GroupContext::forget_missing_consumer_groups() {
 void GroupContext::reconcile_classic_groups(const Tick& tick, ErrorCode error, GroupOutput& out) {
     std::vector<std::string> gone;
     for (const auto& [id, group] : classic_groups) {
-        const Group* known = state().find(id);
-        if (known == nullptr || known->is_consumer() || state().reserved(id) != nullptr) {
+        const Group* known = state().find(id, GroupType::Classic);
+        if (known == nullptr || state().reserved(id) != nullptr) {
             gone.push_back(id);
         }
     }

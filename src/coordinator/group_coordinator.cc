@@ -171,7 +171,7 @@ class GroupCoordinator::Impl {
             append_group_tombstones(context_, request.group_id, before);
         }
         const Group* group = context_.state().find(request.group_id);
-        if (group != nullptr && group->is_consumer()) {
+        if (group != nullptr && group->type == GroupType::Consumer) {
             if (!group->consumer->members.empty()) {
                 return join_consumer(context_, tick, id, caller, request, out);
             }
@@ -188,7 +188,7 @@ class GroupCoordinator::Impl {
         if (request.group_id.empty()) {
             return refuse(id, request, caller.version, ErrorCode::InvalidGroupId, out);
         }
-        if (is_consumer(request.group_id)) {
+        if (has_type(request.group_id, GroupType::Consumer)) {
             return sync_consumer(context_, tick, id, request, out);
         }
         sync_classic(context_, tick, id, caller, request, out);
@@ -198,7 +198,7 @@ class GroupCoordinator::Impl {
         if (request.group_id.empty()) {
             return refuse(id, request, caller.version, ErrorCode::InvalidGroupId, out);
         }
-        if (is_consumer(request.group_id)) {
+        if (has_type(request.group_id, GroupType::Consumer)) {
             return heartbeat_classic_in_consumer(context_, tick, id, request, out);
         }
         heartbeat_classic(context_, tick, id, request, out);
@@ -214,7 +214,7 @@ class GroupCoordinator::Impl {
             batched.members.clear();
             batched.members.emplace_back().member_id = request.member_id;
         }
-        if (is_consumer(request.group_id)) {
+        if (has_type(request.group_id, GroupType::Consumer)) {
             return leave_consumer(context_, tick, id, single, batched, out);
         }
         wire::LeaveGroupResponse response = leave_classic(context_, tick, batched, out);
@@ -272,9 +272,8 @@ class GroupCoordinator::Impl {
                const wire::ConsumerGroupDescribeRequest& request, Output& out) {
         describe_consumer_groups(context_, id, request, out);
     }
-    bool is_consumer(const std::string& id) const {
-        const Group* group = context_.state().find(id);
-        return group != nullptr && group->is_consumer();
+    bool has_type(const std::string& id, GroupType type) const {
+        return context_.state().find(id, type) != nullptr;
     }
 
     GroupContext context_;

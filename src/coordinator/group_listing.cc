@@ -80,7 +80,7 @@ ErrorCode check_delete(GroupContext& context, const std::string& id) {
     }
     const Group* group = context.state().find(id);
     if (group == nullptr) return ErrorCode::GroupIdNotFound;
-    if (group->is_consumer()) {
+    if (group->type == GroupType::Consumer) {
         return group->consumer->members.empty() ? ErrorCode::None : ErrorCode::NonEmptyGroup;
     }
     const ClassicGroup& classic = *context.classic(id);
@@ -114,7 +114,7 @@ void list_groups(GroupContext& context, RequestId id, const wire::ListGroupsRequ
         if (committed.reserved(group_id) != nullptr) continue;
         wire::ListGroupsResponseListedGroup entry;
         entry.group_id = group_id;
-        if (group.is_consumer()) {
+        if (group.type == GroupType::Consumer) {
             entry.group_type = "consumer";
             entry.protocol_type = kConsumerProtocolType;
             entry.group_state = consumer_phase_name(group.consumer->phase());
@@ -136,12 +136,12 @@ void describe_groups(GroupContext& context, RequestId id, const GroupCaller& cal
     for (const std::string& group_id : request.groups) {
         const Group* group = context.core.committed().find(group_id);
         const ClassicGroup* classic =
-            group == nullptr || group->is_consumer() ? nullptr : context.classic(group_id);
+            group == nullptr || group->type != GroupType::Classic ? nullptr : context.classic(group_id);
         if (classic != nullptr) {
             response.groups.push_back(describe(*classic));
             continue;
         }
-        const bool other_kind = (group != nullptr && group->is_consumer()) ||
+        const bool other_kind = (group != nullptr && group->type == GroupType::Consumer) ||
                                 context.core.committed().reserved(group_id) != nullptr;
         response.groups.push_back(
             describe_missing(group_id, caller.version,
@@ -157,7 +157,7 @@ void append_group_tombstones(GroupContext& context, const std::string& id, Recor
     }
     const Group* group = context.state().find(id);
     if (group == nullptr) return;
-    if (group->is_consumer()) {
+    if (group->type == GroupType::Consumer) {
         context.forget_consumer_group(id);
         append_consumer_group_tombstones(id, *group->consumer, records);
     } else {

@@ -106,7 +106,7 @@ ErrorCode check_commit(GroupContext& context, const Tick& tick, int16_t version,
         return version >= kConsumerProtocolFrom ? ErrorCode::GroupIdNotFound
                                                 : ErrorCode::IllegalGeneration;
     }
-    if (group->is_consumer()) {
+    if (group->type == GroupType::Consumer) {
         return check_consumer_commit(*group->consumer, who, version,
                                      partitions_of(request));
     }
@@ -127,7 +127,7 @@ ErrorCode check_txn_commit(GroupContext& context, int16_t version,
         return consumer_errors ? ErrorCode::GroupIdNotFound : ErrorCode::IllegalGeneration;
     }
     if (who.anonymous()) return ErrorCode::None;
-    if (group->is_consumer()) {
+    if (group->type == GroupType::Consumer) {
         if (who.epoch < 0 && group->consumer->members.empty()) return ErrorCode::None;
         const ConsumerMember* member = group->consumer->member(who.member);
         if (member == nullptr) return ErrorCode::UnknownMemberId;
@@ -228,7 +228,7 @@ ErrorCode check_delete(GroupContext& context, const std::string& id, const Group
         return other->is_share() ? ErrorCode::GroupIdNotFound : ErrorCode::None;
     }
     if (group == nullptr) return ErrorCode::GroupIdNotFound;
-    if (group->is_consumer()) return ErrorCode::None;
+    if (group->type == GroupType::Consumer) return ErrorCode::None;
     const ClassicGroup& classic = *context.classic(id);
     if (classic.in(ClassicState::Dead)) return ErrorCode::GroupIdNotFound;
     if (classic.in(ClassicState::Empty)) return ErrorCode::None;
@@ -243,7 +243,7 @@ bool subscribed(GroupContext& context, const std::string& id, const std::string&
         return context.has_members(*other);
     }
     const Group& group = *context.state().find(id);
-    if (!group.is_consumer()) return context.classic(id)->subscribes_to(topic);
+    if (group.type == GroupType::Classic) return context.classic(id)->subscribes_to(topic);
     for (const auto& [member_id, member] : group.consumer->members) {
         const auto& names = member->metadata.subscribed_topic_names;
         if (std::find(names.begin(), names.end(), topic) != names.end()) return true;

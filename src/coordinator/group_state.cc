@@ -108,10 +108,9 @@ Status replay_offset(GroupState& state, int16_t type, wire::Reader& reader,
 Status replay_classic(GroupState& state, wire::Reader& reader, const ReplayedRecord& record) {
     wire::GroupMetadataKey key;
     if (!key.decode(reader, 0)) return corrupt(record, "the key of a group metadata record cannot be parsed");
-    const Group* known = state.find(key.group);
     if (!record.value) {
         // A tombstone left by a conversion must not remove what the group has become.
-        if (known != nullptr && !known->is_consumer()) state.groups.erase(key.group);
+        if (state.find(key.group, GroupType::Classic) != nullptr) state.groups.erase(key.group);
         return Status();
     }
     auto value = std::make_shared<wire::GroupMetadataValue>();
@@ -119,7 +118,7 @@ Status replay_classic(GroupState& state, wire::Reader& reader, const ReplayedRec
     if (!wire::decode_coordinator_value(body, *value)) {
         return corrupt(record, "the value of a group metadata record cannot be parsed");
     }
-    state.groups.set(key.group, Group{std::move(value), nullptr});
+    state.groups.set(key.group, Group(std::move(value)));
     return Status();
 }
 

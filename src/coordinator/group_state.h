@@ -100,15 +100,22 @@ struct ConsumerGroup {
 };
 using ConsumerGroupPtr = std::shared_ptr<const ConsumerGroup>;
 
-/// One group. Exactly one kind: a consumer group has `consumer`; a classic one may have a record,
-/// and is "simple" as long as only its offsets are known.
+enum class GroupType : uint8_t { Classic, Consumer };
+
+/// One group. Only the pointer of its type is set. A classic group has no record as long as only
+/// its offsets are known.
 struct Group {
+    Group() = default;
+    explicit Group(std::shared_ptr<const wire::GroupMetadataValue> of) : classic(std::move(of)) {}
+    explicit Group(ConsumerGroupPtr of) : type(GroupType::Consumer), consumer(std::move(of)) {}
+
+    GroupType type = GroupType::Classic;
     std::shared_ptr<const wire::GroupMetadataValue> classic;
     ConsumerGroupPtr consumer;
-    bool is_consumer() const { return consumer != nullptr; }
+
     /// Empty, no protocol type: may turn into any kind when a typed record is replayed.
     bool is_simple() const {
-        return !consumer &&
+        return type == GroupType::Classic &&
                (!classic || (classic->protocol_type.empty() && classic->members.empty()));
     }
     /// Became classic and has not rebalanced since: its record names no leader.
@@ -128,6 +135,11 @@ class GroupState {
     PersistentMap<std::string, UnservedGroup> unserved;
 
     const Group* find(const std::string& group) const { return groups.find(group); }
+    /// Null also for a group of another type.
+    const Group* find(const std::string& group, GroupType type) const {
+        const Group* found = find(group);
+        return found != nullptr && found->type == type ? found : nullptr;
+    }
     /// The share or streams group that holds this id. Null also where an earlier release let a
     /// classic or consumer group take the id: that group goes on working.
     const UnservedGroup* reserved(const std::string& group) const;

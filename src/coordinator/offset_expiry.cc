@@ -15,7 +15,7 @@ namespace {
 std::optional<int64_t> base_timestamp(GroupContext& context, const std::string& id,
                                       const Group& group, const std::string& topic,
                                       const CommittedOffset& offset) {
-    if (group.is_consumer()) {
+    if (group.type == GroupType::Consumer) {
         for (const auto& [member_id, member] : group.consumer->members) {
             const auto& names = member->metadata.subscribed_topic_names;
             if (std::find(names.begin(), names.end(), topic) != names.end()) return std::nullopt;
@@ -46,7 +46,7 @@ bool is_too_old(const CommittedOffset& offset, int64_t base_ms, WallMs now, int6
 }
 
 bool is_empty_group(GroupContext& context, const std::string& id, const Group& group) {
-    if (group.is_consumer()) return group.consumer->members.empty();
+    if (group.type == GroupType::Consumer) return group.consumer->members.empty();
     const ClassicGroup& classic = *context.classic(id);
     return classic.in(ClassicState::Empty) && classic.pending_members.empty();
 }

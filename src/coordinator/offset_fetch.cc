@@ -45,8 +45,8 @@ ErrorCode check_member(const GroupState& state,
         const bool as_member = request.member_id || request.member_epoch >= 0;
         return as_member && !other->is_share() ? ErrorCode::UnknownMemberId : ErrorCode::None;
     }
-    const Group* group = state.find(request.group_id);
-    if (group == nullptr || !group->is_consumer()) return ErrorCode::None;
+    const Group* group = state.find(request.group_id, GroupType::Consumer);
+    if (group == nullptr) return ErrorCode::None;
     if (!request.member_id && request.member_epoch < 0) return ErrorCode::None;
     const ConsumerMember* member = group->consumer->member(request.member_id.value_or(""));
     if (member == nullptr) return ErrorCode::UnknownMemberId;

@@ -90,7 +90,7 @@ TEST_F(GroupStateTest, ASimpleGroupBecomesTypedAndKeepsItsOffsets) {
     ASSERT_TRUE(replay(commit(5)).ok());
     EXPECT_TRUE(state.find("g")->is_simple());
     ASSERT_TRUE(replay(make_member_record("g", member("m", 0, {}))).ok());
-    EXPECT_TRUE(state.find("g")->is_consumer());
+    EXPECT_TRUE(state.find("g")->type == GroupType::Consumer);
     EXPECT_EQ(committed(), 5);
     wire::GroupMetadataValue classic;
     classic.protocol_type = "consumer";
