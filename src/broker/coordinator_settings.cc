@@ -20,6 +20,40 @@ std::string assignor_name(const std::string& text) {
     if (text.ends_with("RangeAssignor")) return "range";
     return text;
 }
+
+void read_membership(const config::BrokerConfig& config, const std::string& prefix,
+                     coordinator::MembershipSettings& into) {
+    const auto number = [&](const std::string& key) {
+        return static_cast<int32_t>(config.number(prefix + key));
+    };
+    const auto bounded = [&](const std::string& key) {
+        return coordinator::BoundedSetting{number(key), number("min." + key), number("max." + key)};
+    };
+    into.max_size = number("max.size");
+    into.session_timeout_ms = bounded("session.timeout.ms");
+    into.heartbeat_interval_ms = bounded("heartbeat.interval.ms");
+    into.assignment_interval_ms = bounded("assignment.interval.ms");
+}
+
+coordinator::StreamsSettings make_streams_settings(const config::BrokerConfig& config) {
+    const auto number = [&](const char* key) { return static_cast<int32_t>(config.number(key)); };
+    coordinator::StreamsSettings s;
+    read_membership(config, "group.streams.", s);
+    s.initial_rebalance_delay_ms.value = number("group.streams.initial.rebalance.delay.ms");
+    s.task_offset_interval_ms.value = number("group.streams.task.offset.interval.ms");
+    s.task_offset_interval_ms.min = number("group.streams.min.task.offset.interval.ms");
+    s.standby_replicas.value = number("group.streams.num.standby.replicas");
+    s.standby_replicas.max = number("group.streams.max.standby.replicas");
+    if (config.raw.contains("group.streams.num.warmup.replicas")) {
+        s.warmup_replicas.value = number("group.streams.num.warmup.replicas");
+    }
+    s.warmup_replicas.max = number("group.streams.max.warmup.replicas");
+    s.acceptable_recovery_lag = config.number("group.streams.acceptable.recovery.lag");
+    s.rack_tags =
+        metadata::split_config_list(config.text("group.streams.rack.aware.assignment.tags"));
+    s.stores_descriptions = !config.text("group.streams.topology.description.plugin.class").empty();
+    return s;
+}
 }  // namespace
 
 coordinator::TxnOptions make_txn_options(const config::BrokerConfig& config,
@@ -76,6 +110,10 @@ coordinator::GroupSettings make_group_settings(const config::BrokerConfig& confi
     s.offsets_retention_ms = config.number("offsets.retention.minutes") * 60 * 1000;
     s.offsets_retention_check_interval_ms = config.number("offsets.retention.check.interval.ms");
     s.offsets_commit_timeout_ms = number("offsets.commit.timeout.ms");
+    read_membership(config, "group.share.", s.share);
+    s.share_initialize_retry_interval_ms =
+        std::max(number("group.share.initialize.retry.interval.ms"), s.offsets_commit_timeout_ms);
+    s.streams = make_streams_settings(config);
     // -1: until what is queued has joined. Nothing queues here, a command runs as it comes.
     s.append_linger_ms = std::max(number("group.coordinator.append.linger.ms"), 0);
     return s;

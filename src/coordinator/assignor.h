@@ -35,6 +35,11 @@ AssignorResult assign_uniform(const AssignorInput& input);
 /// Of the uniform assignor: members with different subscriptions.
 AssignorResult assign_uniform_heterogeneous(const AssignorInput& input);
 
+/// Of share groups: with more members than partitions, members share a partition. Every member has
+/// an entry in the result.
+AssignorResult assign_simple(const std::vector<AssignorMember>& members,
+                             const Partitions& assignable);
+
 /// The assignor of that name; nullptr when there is none.
 using Assignor = AssignorResult (*)(const AssignorInput&);
 Assignor find_assignor(const std::string& name);

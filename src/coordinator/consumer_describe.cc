@@ -1,8 +1,6 @@
 // src/coordinator/consumer_describe.cc: ConsumerGroupDescribe.
 //
 // Source: KAFKA.md 4.8; ConsumerGroup.asDescribedGroup.
-#include <fmt/core.h>
-
 #include "coordinator/consumer_group.h"
 
 namespace millrace::coordinator {
@@ -60,11 +58,7 @@ void describe_consumer_groups(GroupContext& context, RequestId id,
         }
         const Group* known = context.core.committed().find(group_id);
         if (known == nullptr || known->type != GroupType::Consumer) {
-            answer.error_code = code(ErrorCode::GroupIdNotFound);
-            const bool reserved = context.core.committed().reserved(group_id) != nullptr;
-            answer.error_message = known == nullptr && !reserved
-                                       ? fmt::format("Group {} not found.", group_id)
-                                       : fmt::format("Group {} is not a consumer group.", group_id);
+            group_not_found(context.core.committed(), group_id, GroupType::Consumer).put_into(answer);
             continue;
         }
         const ConsumerGroup& group = *known->consumer;

@@ -6,6 +6,8 @@
 #include <vector>
 
 #include "coordinator/group_context.h"
+#include "coordinator/group_edit.h"
+#include "coordinator/group_rules.h"
 #include "coordinator/group_state.h"
 
 namespace millrace::coordinator {
@@ -32,22 +34,11 @@ CoordinatorRecord make_regex_tombstone(const std::string& group, const std::stri
 void append_consumer_group_tombstones(const std::string& id, const ConsumerGroup& group,
                                       Records& records);
 
-/// The records of one command on one group, with the state as they leave it: each rule sees what
-/// the rules before it have done, by the same replay that everybody else uses.
-class ConsumerEdit {
+class ConsumerEdit : public GroupEdit {
   public:
-    ConsumerEdit(const GroupState& state, std::string id) : id_(std::move(id)), scratch_(state) {}
-    void add(CoordinatorRecord record);
-    const std::string& id() const { return id_; }
+    using GroupEdit::GroupEdit;
     /// A group at its first epoch while there is none.
     const ConsumerGroup& group() const;
-    const GroupState& state() const { return scratch_; }
-    Records take() { return std::move(records_); }
-
-  private:
-    std::string id_;
-    GroupState scratch_;
-    Records records_;
 };
 
 // The parts of a heartbeat, also used by classic members: consumer_pass.cc.

@@ -19,23 +19,12 @@ namespace {
 using Request = wire::ConsumerGroupHeartbeatRequest;
 using Response = wire::ConsumerGroupHeartbeatResponse;
 
-/// A refusal with Kafka's sentence.
-struct Refusal {
-    ErrorCode error = ErrorCode::None;
-    std::string message;
-    bool refused() const { return error != ErrorCode::None; }
-};
-
 Response refusal(ErrorCode error, std::string message = "") {
     Response response;
     response.error_code = code(error);
     response.error_message =
         message.empty() ? std::string(error_code_message(error)) : std::move(message);
     return response;
-}
-
-bool is_blank(const std::string& text) {
-    return std::all_of(text.begin(), text.end(), [](char c) { return c == ' ' || c == '\t'; });
 }
 
 Refusal invalid(std::string message) { return {ErrorCode::InvalidRequest, std::move(message)}; }
@@ -142,10 +131,6 @@ class Heartbeat {
     void run() {
         const Refusal wrong = check_shape(context_, caller_.version, request_);
         if (wrong.refused()) return refuse(wrong.error, wrong.message);
-        if (context_.state().reserved(request_.group_id) != nullptr) {
-            return refuse(ErrorCode::GroupIdNotFound,
-                          fmt::format("Group {} is not a consumer group.", request_.group_id));
-        }
         const Group* group = context_.state().find(request_.group_id);
         if (request_.member_epoch < 0) return leave(group);
         if (group == nullptr || group->type != GroupType::Consumer) {
@@ -171,6 +156,7 @@ class Heartbeat {
                                   : fmt::format("Group {} is not a consumer group.", id)};
         if (request_.member_epoch != 0) return missing;
         if (group == nullptr) return {};
+        if (group->type != GroupType::Classic) return missing;
         const ClassicGroup& classic = *context_.classic(id);
         if (classic.in(ClassicState::Empty) && classic.pending_members.empty()) {
             edit_.add(make_classic_tombstone(id));

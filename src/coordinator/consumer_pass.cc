@@ -10,18 +10,10 @@
 
 namespace millrace::coordinator {
 
-void ConsumerEdit::add(CoordinatorRecord record) {
-    const auto value = record.value ? std::optional<ByteView>(record.value->view()) : std::nullopt;
-    // A record that does not replay here does not replay in the core either, which then refuses
-    // the whole command.
-    static_cast<void>(scratch_.replay({Offset(0), {}, record.key.view(), value}).ok());
-    records_.push_back(std::move(record));
-}
-
 const ConsumerGroup& ConsumerEdit::group() const {
     static const ConsumerGroup kNew;
-    const Group* known = scratch_.find(id_);
-    return known != nullptr && known->type == GroupType::Consumer ? *known->consumer : kNew;
+    const Group* known = state().find(id(), GroupType::Consumer);
+    return known != nullptr ? *known->consumer : kNew;
 }
 
 Partitions partitions_of(const AssignedPartitions& assigned) {
@@ -93,14 +85,6 @@ void write_target(GroupContext& context, const Tick& tick, ConsumerEdit& edit) {
     edit.add(make_target_epoch_record(edit.id(), group.epoch, tick.wall.value));
 }
 
-/// Whether the interval between two targets is over. A target from the future was made before the
-/// wall clock went back, or by a coordinator whose clock is ahead: there is no telling how long ago.
-/// (Kafka waits until its time comes; nobody gets what is free meanwhile.)
-bool is_target_due(const Tick& tick, int64_t made_ms, int32_t interval_ms) {
-    const int64_t now_ms = tick.wall.value;
-    return made_ms == 0 || now_ms < made_ms || now_ms >= made_ms + interval_ms;
-}
-
 /// A bump where the subscriptions or the topics changed.
 void update_epoch(GroupContext& context, ConsumerEdit& edit, bool bump) {
     auto fresh = context.fresh_epochs.find(edit.id());
@@ -163,24 +147,9 @@ std::set<Uuid> subscribed_ids(const metadata::Image& image, const ConsumerGroup&
 
 ConsumerConfigs consumer_configs(const GroupContext& context, const std::string& group) {
     const GroupSettings& s = *context.settings;
-    // Text in the image was checked when it was set; another release may have been less strict.
-    const auto number_in = [](const metadata::ConfigMap& map, const std::string& key,
-                              int32_t otherwise) {
-        auto found = map.find(key);
-        if (found == map.end() || found->second.empty()) return otherwise;
-        int32_t number = 0;
-        for (const char c : found->second) {
-            if (c < '0' || c > '9' || number > INT32_MAX / 10 - 1) return otherwise;
-            number = number * 10 + (c - '0');
-        }
-        return number;
-    };
-    const metadata::ConfigMap& own =
-        context.image->configs.of({metadata::ConfigResource::Group, group});
-    const metadata::ConfigMap& cluster = context.image->configs.broker("");
-    const auto value = [&](const std::string& key, int32_t broker, int32_t low, int32_t high) {
-        const int32_t set = number_in(own, key, number_in(cluster, "group." + key, broker));
-        return std::clamp(set, low, std::max(low, high));
+    const GroupConfigs configs(*context.image, group);
+    const auto value = [&](std::string_view key, int32_t broker, int32_t low, int32_t high) {
+        return configs.bounded(key, {broker, low, high});
     };
     return {value("consumer.session.timeout.ms", s.consumer_session_timeout_ms,
                   s.consumer_min_session_timeout_ms, s.consumer_max_session_timeout_ms),

@@ -34,19 +34,20 @@ bool decode(const Bytes& bytes, Value& into) {
 }
 
 /// A copy of the group to edit. A value creates the group, or replaces a simple classic one;
-/// nothing for a group of another kind, and for a tombstone of a group that is not there.
+/// nothing for another classic group, and for a tombstone of a group that is not there.
 std::shared_ptr<ConsumerGroup> editable(const GroupState& state, const std::string& group,
                                         bool create) {
     const Group* known = state.find(group);
     if (known != nullptr && known->type == GroupType::Consumer) {
         return std::make_shared<ConsumerGroup>(*known->consumer);
     }
-    if (!create || (known != nullptr && !known->is_simple())) return nullptr;
+    const bool classic = known != nullptr && known->type == GroupType::Classic;
+    if (!create || (classic && !known->is_simple())) return nullptr;
     return std::make_shared<ConsumerGroup>();
 }
 
 void store(GroupState& state, const std::string& group, std::shared_ptr<ConsumerGroup> edited) {
-    state.groups.set(group, Group(std::move(edited)));
+    state.put(group, Group(std::move(edited)));
 }
 
 ConsumerMember member_of(const ConsumerGroup& group, const std::string& id) {

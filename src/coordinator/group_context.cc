@@ -23,9 +23,7 @@ ClassicGroup* GroupContext::classic(const std::string& group) {
     // A group that came into being by a commit of offsets alone, or whose removal was refused:
     // no members, hence no timers.
     const Group* known = state().find(group, GroupType::Classic);
-    if (known == nullptr || state().reserved(group) != nullptr) {
-        return nullptr;
-    }
+    if (known == nullptr) return nullptr;
     ClassicGroup live;
     live.id = group;
     if (known->classic) live = ClassicGroup::from_record(group, *known->classic);
@@ -95,6 +93,14 @@ void GroupContext::write(const Tick& tick, Records records, GroupOutput& out, bo
         out, {}, atomic);
 }
 
+void GroupCommand::respond(Records records, GroupResponse&& response, ErrorShape failed) const {
+    context.write(tick, id, std::move(records), std::move(response), std::move(failed), out);
+}
+
+void GroupCommand::respond_now(GroupResponse&& response) const {
+    out.replies.push_back({id, std::move(response)});
+}
+
 void GroupContext::forget_consumer_group(const std::string& group) {
     fresh_epochs.erase(group);
     regex_refreshes.erase(group);
@@ -119,10 +125,7 @@ void GroupContext::forget_missing_consumer_groups() {
 void GroupContext::reconcile_classic_groups(const Tick& tick, ErrorCode error, GroupOutput& out) {
     std::vector<std::string> gone;
     for (const auto& [id, group] : classic_groups) {
-        const Group* known = state().find(id, GroupType::Classic);
-        if (known == nullptr || state().reserved(id) != nullptr) {
-            gone.push_back(id);
-        }
+        if (state().find(id, GroupType::Classic) == nullptr) gone.push_back(id);
     }
     for (const std::string& id : gone)
         drop_classic_group(*this, tick, id, error, out);

@@ -11,6 +11,7 @@
 
 #include "coordinator/classic_group.h"
 #include "coordinator/group_state.h"
+#include "coordinator/soft_state.h"
 #include "coordinator/timer_queue.h"
 #include "millrace/base/rng.h"
 #include "millrace/coordinator/coordinator.h"
@@ -36,7 +37,10 @@ enum class TimerKind : uint8_t {
     ClassicSync,    // classic member of a consumer group
     Regex,          // consumer group: expressions are to be resolved
     ExpireOffsets,  // the machine
-    Unserved,       // the machine: sessions of all members of share and streams groups
+    ShareSession,      // group and member
+    StreamsSession,    // group and member
+    StreamsRebalance,  // group and member
+    StreamsDelay,      // group: the initial rebalance delay
 };
 struct TimerKey {
     TimerKind kind = TimerKind::ExpireOffsets;
@@ -85,13 +89,9 @@ struct GroupContext {
     /// Classic groups made by a downgrade that is being written in this very event.
     std::map<std::string, ClassicGroup> downgrades;
 
-    /// Members of share and streams groups cannot send heartbeats here: one session timeout after
-    /// loading they count as gone. Their records stay until the group is deleted or converted.
-    bool unserved_members_expired = false;
+    std::map<std::string, ShareSoftState> share_groups;
+    std::map<std::string, StreamsSoftState> streams_groups;
 
-    bool has_members(const UnservedGroup& group) const {
-        return !unserved_members_expired && !group.members.empty();
-    }
     const GroupState& state() const { return core.state(); }
     /// The live classic group, or nullptr.
     ClassicGroup* classic(const std::string& group);
@@ -117,6 +117,37 @@ struct GroupContext {
     /// Live classic groups follow the state: after loading, and after a rollback, when those that
     /// were only just created vanish and their waiting requests are answered `error`.
     void reconcile_classic_groups(const Tick& tick, ErrorCode error, GroupOutput& out);
+};
+
+/// For a response with one error code, with or without a step.
+template <class Response>
+GroupResponse failure_as(ErrorCode error) {
+    Response failed;
+    if constexpr (requires { failed.step; }) {
+        failed.response.error_code = code(error);
+    } else {
+        failed.error_code = code(error);
+    }
+    return failed;
+}
+
+/// One request while the machine runs it.
+struct GroupCommand {
+    GroupContext& context;
+    const Tick& tick;
+    RequestId id;
+    const GroupCaller& caller;
+    GroupOutput& out;
+
+    /// Responds when the records, and all earlier ones, are committed.
+    template <class Response>
+    void respond(Records records, Response response) const {
+        respond(std::move(records), std::move(response),
+                [](ErrorCode error) { return failure_as<Response>(error); });
+    }
+    void respond(Records records, GroupResponse&& response, ErrorShape failed) const;
+    /// For a response that shows no uncommitted state.
+    void respond_now(GroupResponse&& response) const;
 };
 
 // Classic groups: classic_join.cc, classic_sync.cc, classic_members.cc.
@@ -176,6 +207,8 @@ void fetch_offsets(GroupContext& context, const Tick& tick, RequestId id,
 void delete_offsets(GroupContext& context, const Tick& tick, RequestId id,
                     const wire::OffsetDeleteRequest& request, GroupOutput& out);
 void expire_offsets(GroupContext& context, const Tick& tick, GroupOutput& out);
+/// Whether members of the group read the topic. REQUIRES: the group exists.
+bool is_subscribed(GroupContext& context, const std::string& group, const std::string& topic);
 /// Tombstones for every offset of the group, committed and pending.
 void append_offset_tombstones(const GroupState& state, const std::string& group, Records& records);
 /// Tombstones for every offset of topics that are gone: id in `deleted`, or no id and that name.
@@ -230,7 +263,7 @@ void list_groups(GroupContext& context, RequestId id, const wire::ListGroupsRequ
                  GroupOutput& out);
 void describe_groups(GroupContext& context, RequestId id, const GroupCaller& caller,
                      const wire::DescribeGroupsRequest& request, GroupOutput& out);
-void delete_groups(GroupContext& context, const Tick& tick, RequestId id, const GroupCaller& caller,
+void delete_groups(GroupContext& context, const Tick& tick, RequestId id,
                    const wire::DeleteGroupsRequest& request, GroupOutput& out);
 /// Tombstones of the group itself; its offsets are another matter.
 void append_group_tombstones(GroupContext& context, const std::string& group, Records& records);

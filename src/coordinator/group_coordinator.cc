@@ -5,6 +5,9 @@
 
 #include "coordinator/consumer_group.h"
 #include "coordinator/group_context.h"
+#include "coordinator/share_commands.h"
+#include "coordinator/streams_commands.h"
+#include "millrace/base/log.h"
 
 namespace millrace::coordinator {
 
@@ -12,6 +15,19 @@ namespace {
 
 constexpr int16_t kLeaveBatchedFrom = 3;
 constexpr int16_t kSyncNamesFrom = 5;
+
+void warn_of_displaced_groups(const GroupState& state) {
+    constexpr LogChannel kChannel{"coordinator"};
+    constexpr size_t kWarningsMax = 10;
+    size_t warnings = 0;
+    for (const auto& [id, type] : state.displaced) {
+        if (warnings++ == kWarningsMax) return;
+        log_warn(kChannel,
+                 "group {} also has records of a {} group, so Apache Kafka cannot load its "
+                 "partition of __consumer_offsets",
+                 id, group_type_name(type));
+    }
+}
 
 }  // namespace
 
@@ -29,12 +45,9 @@ class GroupCoordinator::Impl {
         context_.reconcile_classic_groups(tick, ErrorCode::NotCoordinator, out);
         arm_all_consumer_timers(context_, tick);
         arm_expiry(tick);
-        if (!context_.state().unserved.empty()) {
-            warn_of_unserved_groups(context_.state());
-            context_.timers.arm(
-                {TimerKind::Unserved, "", ""},
-                tick.now + milliseconds(context_.settings->consumer_session_timeout_ms));
-        }
+        restore_share_groups(context_, tick);
+        restore_streams_groups(context_, tick);
+        warn_of_displaced_groups(context_.state());
         finish(out);
     }
     void on_load_failed() { context_.core.fail_loading(); }
@@ -47,6 +60,8 @@ class GroupCoordinator::Impl {
             context_.reconcile_classic_groups(tick, append_error_for_client(error), out);
             arm_all_consumer_timers(context_, tick);  // those of members that are back
             context_.forget_missing_consumer_groups();
+            restore_share_groups(context_, tick);
+            restore_streams_groups(context_, tick);
         }
         finish(out);
     }
@@ -82,9 +97,14 @@ class GroupCoordinator::Impl {
             for (const auto& [id, topic] : before->topics.by_id) {
                 if (!image->topics.by_id.contains(id)) deleted.emplace(id, topic->name);
             }
+            for (auto& [id, soft] : context_.share_groups) soft.settled = false;
+            for (auto& [id, soft] : context_.streams_groups) soft.topics_changed = true;
         }
         refresh_consumer_groups(context_, *before, *image);
-        if (!deleted.empty()) forget_deleted_topics(context_, tick, deleted, out);
+        if (!deleted.empty()) {
+            forget_deleted_topics(context_, tick, deleted, out);
+            forget_deleted_share_topics(context_, tick, deleted, out);
+        }
         finish(out);
     }
     void run(const Tick& tick, RequestId id, const GroupCaller& caller, Request request,
@@ -114,7 +134,8 @@ class GroupCoordinator::Impl {
     std::string debug_line() const {
         return fmt::format("groups {} live {} soft {} timers {} next {} committed {} waiting {}",
                            context_.state().groups.size(), context_.classic_groups.size(),
-                           context_.fresh_epochs.size() + context_.regex_refreshes.size(),
+                           context_.fresh_epochs.size() + context_.regex_refreshes.size() +
+                               context_.share_groups.size() + context_.streams_groups.size(),
                            context_.timers.size(), context_.core.next_offset().value,
                            context_.core.committed_end().value, context_.core.waiting());
     }
@@ -138,7 +159,10 @@ class GroupCoordinator::Impl {
             case TimerKind::ClassicSync: return on_session_timer(context_, tick, key, out);
             case TimerKind::Rebalance: return on_rebalance_timer(context_, tick, key, out);
             case TimerKind::Regex: return on_regex_timer(context_, tick, key.group, out);
-            case TimerKind::Unserved: context_.unserved_members_expired = true; return;
+            case TimerKind::ShareSession: return expire_share_member(context_, tick, key, out);
+            case TimerKind::StreamsSession:
+            case TimerKind::StreamsRebalance:
+            case TimerKind::StreamsDelay: return on_streams_timer(context_, tick, key, out);
             case TimerKind::ExpireOffsets:
                 arm_expiry(tick);
                 return expire_offsets(context_, tick, out);
@@ -159,8 +183,10 @@ class GroupCoordinator::Impl {
             return refuse(id, request, caller.version, ErrorCode::InvalidSessionTimeout, out);
         }
         Records before;
-        if (const UnservedGroup* other = context_.state().reserved(request.group_id)) {
-            if (other->is_share() || context_.has_members(*other)) {
+        const Group* group = context_.state().find(request.group_id);
+        const GroupType type = group == nullptr ? GroupType::Classic : group->type;
+        if (type == GroupType::Share || type == GroupType::Streams) {
+            if (type == GroupType::Share || !group->streams->members.empty()) {
                 const auto shape = [version = caller.version](ErrorCode e) -> GroupResponse {
                     return join_refused(version, "", e);
                 };
@@ -170,8 +196,7 @@ class GroupCoordinator::Impl {
             // An empty streams group becomes a classic one and keeps its offsets.
             append_group_tombstones(context_, request.group_id, before);
         }
-        const Group* group = context_.state().find(request.group_id);
-        if (group != nullptr && group->type == GroupType::Consumer) {
+        if (type == GroupType::Consumer) {
             if (!group->consumer->members.empty()) {
                 return join_consumer(context_, tick, id, caller, request, out);
             }
@@ -260,9 +285,9 @@ class GroupCoordinator::Impl {
                const wire::DescribeGroupsRequest& request, Output& out) {
         describe_groups(context_, id, caller, request, out);
     }
-    void serve(const Tick& tick, RequestId id, const GroupCaller& caller,
+    void serve(const Tick& tick, RequestId id, const GroupCaller&,
                const wire::DeleteGroupsRequest& request, Output& out) {
-        delete_groups(context_, tick, id, caller, request, out);
+        delete_groups(context_, tick, id, request, out);
     }
     void serve(const Tick& tick, RequestId id, const GroupCaller& caller,
                const wire::ConsumerGroupHeartbeatRequest& request, Output& out) {
@@ -271,6 +296,12 @@ class GroupCoordinator::Impl {
     void serve(const Tick&, RequestId id, const GroupCaller&,
                const wire::ConsumerGroupDescribeRequest& request, Output& out) {
         describe_consumer_groups(context_, id, request, out);
+    }
+    /// The requests of share and streams groups.
+    template <class Typed>
+    void serve(const Tick& tick, RequestId id, const GroupCaller& caller, const Typed& request,
+               Output& out) {
+        run_command({context_, tick, id, caller, out}, request);
     }
     bool has_type(const std::string& id, GroupType type) const {
         return context_.state().find(id, type) != nullptr;

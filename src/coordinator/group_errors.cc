@@ -73,14 +73,57 @@ GroupResponse refuse(const wire::DeleteGroupsRequest& r, int16_t, ErrorCode erro
 GroupResponse refuse(const wire::ConsumerGroupHeartbeatRequest&, int16_t, ErrorCode error) {
     return with_code<wire::ConsumerGroupHeartbeatResponse>(error);
 }
-GroupResponse refuse(const wire::ConsumerGroupDescribeRequest& r, int16_t, ErrorCode error) {
-    wire::ConsumerGroupDescribeResponse response;
-    for (const std::string& group : r.group_ids) {
+template <class Response>
+Response refuse_groups(const std::vector<std::string>& groups, ErrorCode error) {
+    Response response;
+    for (const std::string& group : groups) {
         auto& answer = response.groups.emplace_back();
         answer.group_id = group;
         answer.error_code = code(error);
     }
     return response;
+}
+GroupResponse refuse(const wire::ConsumerGroupDescribeRequest& r, int16_t, ErrorCode error) {
+    return refuse_groups<wire::ConsumerGroupDescribeResponse>(r.group_ids, error);
+}
+GroupResponse refuse(const wire::ShareGroupDescribeRequest& r, int16_t, ErrorCode error) {
+    return refuse_groups<wire::ShareGroupDescribeResponse>(r.group_ids, error);
+}
+GroupResponse refuse(const wire::StreamsGroupDescribeRequest& r, int16_t, ErrorCode error) {
+    return refuse_groups<wire::StreamsGroupDescribeResponse>(r.group_ids, error);
+}
+GroupResponse refuse(const wire::DescribeShareGroupOffsetsRequest& r, int16_t, ErrorCode error) {
+    std::vector<std::string> groups;
+    for (const auto& group : r.groups) groups.push_back(group.group_id);
+    return refuse_groups<wire::DescribeShareGroupOffsetsResponse>(groups, error);
+}
+GroupResponse refuse(const wire::ShareGroupHeartbeatRequest&, int16_t, ErrorCode error) {
+    return failure_as<ThenInitialize<wire::ShareGroupHeartbeatResponse>>(error);
+}
+GroupResponse refuse(const wire::AlterShareGroupOffsetsRequest&, int16_t, ErrorCode error) {
+    return failure_as<ThenInitialize<wire::AlterShareGroupOffsetsResponse>>(error);
+}
+GroupResponse refuse(const wire::DeleteShareGroupOffsetsRequest&, int16_t, ErrorCode error) {
+    return failure_as<ThenDelete<wire::DeleteShareGroupOffsetsResponse>>(error);
+}
+GroupResponse refuse(const PrepareGroupDeletion&, int16_t, ErrorCode error) {
+    return failure_as<ThenDelete<StepResult>>(error);
+}
+GroupResponse refuse(const ShareStateInitialized&, int16_t, ErrorCode error) {
+    return failure_as<StepResult>(error);
+}
+GroupResponse refuse(const ShareStateDeleted&, int16_t, ErrorCode error) {
+    return failure_as<StepResult>(error);
+}
+GroupResponse refuse(const wire::StreamsGroupHeartbeatRequest&, int16_t, ErrorCode error) {
+    return failure_as<ThenCreate<wire::StreamsGroupHeartbeatResponse>>(error);
+}
+GroupResponse refuse(const wire::StreamsGroupTopologyDescriptionUpdateRequest&, int16_t,
+                     ErrorCode error) {
+    return failure_as<wire::StreamsGroupTopologyDescriptionUpdateResponse>(error);
+}
+GroupResponse refuse(const InternalTopicsCreated&, int16_t, ErrorCode error) {
+    return failure_as<StepResult>(error);
 }
 
 bool is_fatal_for_member(int16_t error) {
@@ -108,6 +151,9 @@ bool is_final(const Response& response) {
         return std::any_of(response.topics.begin(), response.topics.end(), [](const auto& topic) {
             return !topic.partitions.empty() && is_fatal_for_commit(topic.partitions[0].error_code);
         });
+    } else if constexpr (requires { response.step; }) {
+        const int16_t error = response.response.error_code;
+        return is_fatal_for_member(error) || error == code(ErrorCode::NonEmptyGroup);
     } else if constexpr (requires { response.error_code; }) {
         return is_fatal_for_member(response.error_code);
     } else {

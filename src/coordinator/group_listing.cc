@@ -8,13 +8,14 @@
 #include "coordinator/consumer_group.h"
 #include "coordinator/group_context.h"
 #include "coordinator/group_records.h"
+#include "coordinator/share_group.h"
+#include "coordinator/streams_commands.h"
 
 namespace millrace::coordinator {
 
 namespace {
 
 constexpr int16_t kMissingIsAnErrorFrom = 6;  // of DescribeGroups
-constexpr int16_t kDeletionFailedFrom = 3;    // of DeleteGroups
 
 std::string lower_trimmed(const std::string& text) {
     std::string result;
@@ -73,15 +74,20 @@ wire::DescribeGroupsResponseDescribedGroup describe(const ClassicGroup& group) {
 }
 
 ErrorCode check_delete(GroupContext& context, const std::string& id) {
-    if (const UnservedGroup* other = context.state().reserved(id)) {
-        if (context.has_members(*other)) return ErrorCode::NonEmptyGroup;
-        // State that stayed in __share_group_state would fence a later group with this id.
-        return other->has_share_state ? ErrorCode::GroupDeletionFailed : ErrorCode::None;
-    }
     const Group* group = context.state().find(id);
     if (group == nullptr) return ErrorCode::GroupIdNotFound;
     if (group->type == GroupType::Consumer) {
         return group->consumer->members.empty() ? ErrorCode::None : ErrorCode::NonEmptyGroup;
+    }
+    if (group->type == GroupType::Streams) {
+        return group->streams->members.empty() ? ErrorCode::None : ErrorCode::NonEmptyGroup;
+    }
+    if (group->type == GroupType::Share) {
+        // A group that was used again since PrepareGroupDeletion has new share state.
+        const ShareTopics& topics = group->share->topics();
+        const bool unused = group->share->members.empty() && topics.initializing.empty() &&
+                            topics.initialized.empty();
+        return unused ? ErrorCode::None : ErrorCode::NonEmptyGroup;
     }
     const ClassicGroup& classic = *context.classic(id);
     if (classic.in(ClassicState::Dead)) return ErrorCode::GroupIdNotFound;
@@ -93,7 +99,8 @@ ErrorCode check_delete(GroupContext& context, const std::string& id) {
 void list_groups(GroupContext& context, RequestId id, const wire::ListGroupsRequest& request,
                  GroupOutput& out) {
     wire::ListGroupsResponse response;
-    const std::set<std::string> states = filter_of(request.states_filter);
+    std::set<std::string> states = filter_of(request.states_filter);
+    if (states.contains("not_ready")) states.insert("notready");  // Kafka's name in filters
     const std::set<std::string> types = filter_of(request.types_filter);
     const auto add = [&](wire::ListGroupsResponseListedGroup entry) {
         if (passes(states, entry.group_state) && passes(types, entry.group_type)) {
@@ -101,27 +108,20 @@ void list_groups(GroupContext& context, RequestId id, const wire::ListGroupsRequ
         }
     };
     const GroupState& committed = context.core.committed();
-    for (const auto& [group_id, group] : committed.unserved) {
-        if (committed.reserved(group_id) == nullptr) continue;
-        wire::ListGroupsResponseListedGroup entry;
-        entry.group_id = group_id;
-        entry.group_type = group.type_name();
-        entry.protocol_type = group.type_name();
-        entry.group_state = context.has_members(group) ? "Stable" : "Empty";
-        add(std::move(entry));
-    }
     for (const auto& [group_id, group] : committed.groups) {
-        if (committed.reserved(group_id) != nullptr) continue;
         wire::ListGroupsResponseListedGroup entry;
         entry.group_id = group_id;
-        if (group.type == GroupType::Consumer) {
-            entry.group_type = "consumer";
-            entry.protocol_type = kConsumerProtocolType;
+        entry.group_type = group_type_name(group.type);
+        entry.protocol_type = entry.group_type;
+        if (group.type == GroupType::Share) {
+            entry.group_state = group.share->state_name();
+        } else if (group.type == GroupType::Streams) {
+            entry.group_state = group.streams->state_name();
+        } else if (group.type == GroupType::Consumer) {
             entry.group_state = consumer_phase_name(group.consumer->phase());
         } else {
             const ClassicGroup* classic = context.classic(group_id);
             if (classic == nullptr) continue;  // being deleted or converted
-            entry.group_type = "classic";
             entry.protocol_type = classic->protocol_type.value_or("");
             entry.group_state = classic_state_name(classic->state);
         }
@@ -135,14 +135,13 @@ void describe_groups(GroupContext& context, RequestId id, const GroupCaller& cal
     wire::DescribeGroupsResponse response;
     for (const std::string& group_id : request.groups) {
         const Group* group = context.core.committed().find(group_id);
+        const bool other_kind = group != nullptr && group->type != GroupType::Classic;
         const ClassicGroup* classic =
-            group == nullptr || group->type != GroupType::Classic ? nullptr : context.classic(group_id);
+            group == nullptr || other_kind ? nullptr : context.classic(group_id);
         if (classic != nullptr) {
             response.groups.push_back(describe(*classic));
             continue;
         }
-        const bool other_kind = (group != nullptr && group->type == GroupType::Consumer) ||
-                                context.core.committed().reserved(group_id) != nullptr;
         response.groups.push_back(
             describe_missing(group_id, caller.version,
                              other_kind ? fmt::format("Group {} is not a classic group.", group_id)
@@ -152,20 +151,23 @@ void describe_groups(GroupContext& context, RequestId id, const GroupCaller& cal
 }
 
 void append_group_tombstones(GroupContext& context, const std::string& id, Records& records) {
-    if (const UnservedGroup* other = context.state().reserved(id)) {
-        return append_unserved_tombstones(id, *other, records);
-    }
     const Group* group = context.state().find(id);
     if (group == nullptr) return;
-    if (group->type == GroupType::Consumer) {
-        context.forget_consumer_group(id);
-        append_consumer_group_tombstones(id, *group->consumer, records);
-    } else {
-        records.push_back(make_classic_tombstone(id));
+    switch (group->type) {
+        case GroupType::Classic: return records.push_back(make_classic_tombstone(id));
+        case GroupType::Consumer:
+            context.forget_consumer_group(id);
+            return append_consumer_group_tombstones(id, *group->consumer, records);
+        case GroupType::Share:
+            context.share_groups.erase(id);
+            return append_share_group_tombstones(id, *group->share, records);
+        case GroupType::Streams:
+            forget_streams_group(context, id);
+            return append_streams_group_tombstones(id, *group->streams, records);
     }
 }
 
-void delete_groups(GroupContext& context, const Tick& tick, RequestId id, const GroupCaller& caller,
+void delete_groups(GroupContext& context, const Tick& tick, RequestId id,
                    const wire::DeleteGroupsRequest& request, GroupOutput& out) {
     wire::DeleteGroupsResponse response;
     Records records;
@@ -176,13 +178,6 @@ void delete_groups(GroupContext& context, const Tick& tick, RequestId id, const 
         result.group_id = group;
         const ErrorCode wrong = check_delete(context, group);
         result.error_code = code(wrong);
-        if (wrong == ErrorCode::GroupDeletionFailed) {
-            result.error_message = "Share groups are not supported: only Apache Kafka can delete "
-                                   "the state of this group in __share_group_state.";
-            if (caller.version < kDeletionFailedFrom) {
-                result.error_code = code(ErrorCode::UnknownServerError);
-            }
-        }
         if (wrong != ErrorCode::None) continue;
         append_offset_tombstones(context.state(), group, records);
         append_group_tombstones(context, group, records);

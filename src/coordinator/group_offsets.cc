@@ -5,6 +5,7 @@
 
 #include "coordinator/group_context.h"
 #include "coordinator/group_records.h"
+#include "coordinator/streams_group.h"
 #include "coordinator/utf16.h"
 
 namespace millrace::coordinator {
@@ -84,22 +85,31 @@ TopicPartitions partitions_of(const Request& request) {
     return result;
 }
 
-/// Only tools commit to a streams group here: its members cannot have joined at this coordinator.
-ErrorCode check_unserved_commit(const GroupContext& context, const UnservedGroup& group,
-                                const Committer& who, bool transactional) {
-    if (group.is_share()) return ErrorCode::GroupIdNotFound;
-    const bool allowed =
-        (who.epoch < 0 && !context.has_members(group)) || (transactional && who.anonymous());
-    return allowed ? ErrorCode::None : ErrorCode::UnknownMemberId;
+/// A member with an older epoch may commit for the active tasks that it has had since then.
+template <class Request>
+ErrorCode check_streams_commit(const StreamsGroup& group, const Committer& who,
+                               const Request& request, ErrorCode stale) {
+    if (who.epoch < 0 && group.members.empty()) return ErrorCode::None;
+    const StreamsMember* member = group.member(who.member);
+    if (member == nullptr) return ErrorCode::UnknownMemberId;
+    if (who.epoch == member->current.epoch) return ErrorCode::None;
+    if (who.epoch > member->current.epoch || !group.topology) return stale;
+    const auto& active_since = member->current.active_since;
+    for (const auto& topic : request.topics) {
+        const auto reader = group.topology->readers.find(topic.name);
+        if (reader == group.topology->readers.end()) return stale;
+        for (const auto& partition : topic.partitions) {
+            const auto since = active_since.find({reader->second, partition.partition_index});
+            if (since == active_since.end() || since->second > who.epoch) return stale;
+        }
+    }
+    return ErrorCode::None;
 }
 
 ErrorCode check_commit(GroupContext& context, const Tick& tick, int16_t version,
                        const wire::OffsetCommitRequest& request) {
     const Committer who{request.generation_id_or_member_epoch, request.member_id,
                         request.group_instance_id};
-    if (const UnservedGroup* other = context.state().reserved(request.group_id)) {
-        return check_unserved_commit(context, *other, who, false);
-    }
     const Group* group = context.state().find(request.group_id);
     if (group == nullptr) {
         if (who.epoch < 0) return ErrorCode::None;  // a simple group is made by its first offset
@@ -110,6 +120,13 @@ ErrorCode check_commit(GroupContext& context, const Tick& tick, int16_t version,
         return check_consumer_commit(*group->consumer, who, version,
                                      partitions_of(request));
     }
+    if (group->type == GroupType::Share) return ErrorCode::GroupIdNotFound;
+    if (group->type == GroupType::Streams) {
+        if (version < kConsumerProtocolFrom && group->streams->members.contains(who.member)) {
+            return ErrorCode::UnsupportedVersion;
+        }
+        return check_streams_commit(*group->streams, who, request, ErrorCode::StaleMemberEpoch);
+    }
     return check_classic_commit(context, tick, *context.classic(request.group_id), who);
 }
 
@@ -117,16 +134,19 @@ ErrorCode check_txn_commit(GroupContext& context, int16_t version,
                            const wire::TxnOffsetCommitRequest& request) {
     const Committer who{request.generation_id_or_member_epoch, request.member_id,
                         request.group_instance_id};
-    if (const UnservedGroup* other = context.state().reserved(request.group_id)) {
-        return check_unserved_commit(context, *other, who, true);
-    }
     const bool consumer_errors = version >= kTxnConsumerProtocolFrom;
     const Group* group = context.state().find(request.group_id);
     if (group == nullptr) {
         if (who.epoch < 0) return ErrorCode::None;
         return consumer_errors ? ErrorCode::GroupIdNotFound : ErrorCode::IllegalGeneration;
     }
+    if (group->type == GroupType::Share) return ErrorCode::GroupIdNotFound;
     if (who.anonymous()) return ErrorCode::None;
+    if (group->type == GroupType::Streams) {
+        return check_streams_commit(
+            *group->streams, who, request,
+            consumer_errors ? ErrorCode::StaleMemberEpoch : ErrorCode::IllegalGeneration);
+    }
     if (group->type == GroupType::Consumer) {
         if (who.epoch < 0 && group->consumer->members.empty()) return ErrorCode::None;
         const ConsumerMember* member = group->consumer->member(who.member);
@@ -224,11 +244,8 @@ wire::OffsetDeleteResponse delete_refused(ErrorCode error) {
 }
 
 ErrorCode check_delete(GroupContext& context, const std::string& id, const Group* group) {
-    if (const UnservedGroup* other = context.state().reserved(id)) {
-        return other->is_share() ? ErrorCode::GroupIdNotFound : ErrorCode::None;
-    }
-    if (group == nullptr) return ErrorCode::GroupIdNotFound;
-    if (group->type == GroupType::Consumer) return ErrorCode::None;
+    if (group == nullptr || group->type == GroupType::Share) return ErrorCode::GroupIdNotFound;
+    if (group->type != GroupType::Classic) return ErrorCode::None;
     const ClassicGroup& classic = *context.classic(id);
     if (classic.in(ClassicState::Dead)) return ErrorCode::GroupIdNotFound;
     if (classic.in(ClassicState::Empty)) return ErrorCode::None;
@@ -237,13 +254,13 @@ ErrorCode check_delete(GroupContext& context, const std::string& id, const Group
     return consumers ? ErrorCode::None : ErrorCode::NonEmptyGroup;
 }
 
-bool subscribed(GroupContext& context, const std::string& id, const std::string& topic) {
-    // The topology of a streams group is not read: its members may use any topic.
-    if (const UnservedGroup* other = context.state().reserved(id)) {
-        return context.has_members(*other);
-    }
+}  // namespace
+
+bool is_subscribed(GroupContext& context, const std::string& id, const std::string& topic) {
     const Group& group = *context.state().find(id);
     if (group.type == GroupType::Classic) return context.classic(id)->subscribes_to(topic);
+    if (group.type == GroupType::Streams) return group.streams->subscribes_to(topic);
+    if (group.type == GroupType::Share) return false;  // it uses no committed offsets
     for (const auto& [member_id, member] : group.consumer->members) {
         const auto& names = member->metadata.subscribed_topic_names;
         if (std::find(names.begin(), names.end(), topic) != names.end()) return true;
@@ -254,8 +271,6 @@ bool subscribed(GroupContext& context, const std::string& id, const std::string&
     }
     return false;
 }
-
-}  // namespace
 
 void delete_offsets(GroupContext& context, const Tick& tick, RequestId id,
                     const wire::OffsetDeleteRequest& request, GroupOutput& out) {
@@ -271,7 +286,7 @@ void delete_offsets(GroupContext& context, const Tick& tick, RequestId id,
     for (const auto& topic : request.topics) {
         auto& into = response.topics.emplace_back();
         into.name = topic.name;
-        const bool busy = subscribed(context, request.group_id, topic.name);
+        const bool busy = is_subscribed(context, request.group_id, topic.name);
         for (const auto& partition : topic.partitions) {
             auto& answer = into.partitions.emplace_back();
             answer.partition_index = partition.partition_index;

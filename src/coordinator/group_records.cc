@@ -28,6 +28,13 @@ wire::GroupMetadataKey classic_key(const std::string& group) {
 
 }  // namespace
 
+CoordinatorRecord keyed_tombstone(int16_t type, KeyIds ids) {
+    wire::Writer writer(kRecordChunkBytes);
+    writer.i16(type);
+    for (const std::string_view id : ids) writer.string(id, false);
+    return {writer.finish_flat(), std::nullopt};
+}
+
 CoordinatorRecord make_offset_record(const std::string& group, const TopicPartition& partition,
                                      const CommittedOffset& offset) {
     const bool expires = offset.expire_timestamp_ms >= 0;

@@ -1,7 +1,9 @@
 // src/coordinator/group_records.h: the records of __consumer_offsets, made in one place.
 #pragma once
 
+#include <initializer_list>
 #include <string>
+#include <string_view>
 
 #include "coordinator/group_state.h"
 #include "millrace/wire/gen/group_metadata_value.h"
@@ -28,6 +30,23 @@ CoordinatorRecord make_record(const Key& key, const Value& value, int16_t versio
 template <class Key>
 CoordinatorRecord make_tombstone(const Key& key) {
     return {key_bytes(key), std::nullopt};
+}
+
+/// The key of a share or streams group's record: the group id, and for some types a member id.
+using KeyIds = std::initializer_list<std::string_view>;
+CoordinatorRecord keyed_tombstone(int16_t type, KeyIds ids);
+template <class Value>
+CoordinatorRecord keyed_record(KeyIds ids, const Value& value) {
+    wire::Writer writer(kRecordChunkBytes);
+    wire::encode_coordinator_value(writer, value, 0);
+    MILLRACE_ASSERT(writer.ok(), "our own record can be encoded");
+    return {keyed_tombstone(Value::kRecordType, ids).key, writer.finish_flat()};
+}
+/// Leaves an error in `reader` if the value cannot be parsed.
+template <class Value>
+Value read_value(wire::Reader& reader) {
+    Value value;
+    return wire::decode_coordinator_value(reader, value) ? std::move(value) : Value();
 }
 
 /// v1 with an expire timestamp of its own, else v4.

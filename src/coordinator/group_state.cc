@@ -118,7 +118,7 @@ Status replay_classic(GroupState& state, wire::Reader& reader, const ReplayedRec
     if (!wire::decode_coordinator_value(body, *value)) {
         return corrupt(record, "the value of a group metadata record cannot be parsed");
     }
-    state.groups.set(key.group, Group(std::move(value)));
+    state.put(key.group, Group(std::move(value)));
     return Status();
 }
 
@@ -137,11 +137,22 @@ const OffsetTable& GroupState::offsets_of(const std::string& group) const {
     return table == nullptr ? kNone : **table;
 }
 
-const UnservedGroup* GroupState::reserved(const std::string& group) const {
-    const UnservedGroup* found = unserved.find(group);
-    if (found == nullptr) return nullptr;
-    const Group* served = find(group);
-    return served != nullptr && (served->classic || served->consumer) ? nullptr : found;
+const char* group_type_name(GroupType type) {
+    switch (type) {
+        case GroupType::Classic: return "classic";
+        case GroupType::Consumer: return "consumer";
+        case GroupType::Share: return "share";
+        case GroupType::Streams: return "streams";
+    }
+    MILLRACE_UNREACHABLE("a type of group");
+}
+
+void GroupState::put(const std::string& id, Group group) {
+    const Group* known = find(id);
+    if (known != nullptr && known->type != group.type && (known->share || known->streams)) {
+        displaced.set(id, known->type);
+    }
+    groups.set(id, std::move(group));
 }
 
 Status GroupState::replay(const ReplayedRecord& record) {
@@ -158,7 +169,14 @@ Status GroupState::replay(const ReplayedRecord& record) {
     if (is_consumer_record(type)) {
         return replay_consumer_record(*this, type, reader, record.value);
     }
-    if (is_unserved_record(type)) replay_unserved_record(*this, type, reader, record.value);
+    if (is_share_group_record(type) &&
+        !replay_share_group_record(*this, type, reader, record.value)) {
+        return corrupt(record, "a share group record cannot be parsed");
+    }
+    if (is_streams_group_record(type) &&
+        !replay_streams_group_record(*this, type, reader, record.value)) {
+        return corrupt(record, "a streams group record cannot be parsed");
+    }
     // Any other type is of a newer release, and stays in the log.
     return Status();
 }

@@ -12,7 +12,6 @@
 #include <string>
 #include <utility>
 
-#include "coordinator/unserved_groups.h"
 #include "millrace/base/persistent_map.h"
 #include "millrace/base/uuid.h"
 #include "millrace/coordinator/coordinator.h"
@@ -100,7 +99,12 @@ struct ConsumerGroup {
 };
 using ConsumerGroupPtr = std::shared_ptr<const ConsumerGroup>;
 
-enum class GroupType : uint8_t { Classic, Consumer };
+struct ShareGroup;
+struct StreamsGroup;
+
+enum class GroupType : uint8_t { Classic, Consumer, Share, Streams };
+/// As in ListGroups: "classic".
+const char* group_type_name(GroupType type);
 
 /// One group. Only the pointer of its type is set. A classic group has no record as long as only
 /// its offsets are known.
@@ -108,10 +112,16 @@ struct Group {
     Group() = default;
     explicit Group(std::shared_ptr<const wire::GroupMetadataValue> of) : classic(std::move(of)) {}
     explicit Group(ConsumerGroupPtr of) : type(GroupType::Consumer), consumer(std::move(of)) {}
+    explicit Group(std::shared_ptr<const ShareGroup> of)
+        : type(GroupType::Share), share(std::move(of)) {}
+    explicit Group(std::shared_ptr<const StreamsGroup> of)
+        : type(GroupType::Streams), streams(std::move(of)) {}
 
     GroupType type = GroupType::Classic;
     std::shared_ptr<const wire::GroupMetadataValue> classic;
     ConsumerGroupPtr consumer;
+    std::shared_ptr<const ShareGroup> share;
+    std::shared_ptr<const StreamsGroup> streams;
 
     /// Empty, no protocol type: may turn into any kind when a typed record is replayed.
     bool is_simple() const {
@@ -131,8 +141,9 @@ class GroupState {
 
     PersistentMap<std::string, Group> groups;
     PersistentMap<std::string, OffsetTablePtr> offsets;
-    /// Share and streams groups. In `groups` they have at most the entry that their offsets made.
-    PersistentMap<std::string, UnservedGroup> unserved;
+    /// Share and streams groups whose id another group took without their tombstones, as early
+    /// releases allowed. The later group goes on working.
+    PersistentMap<std::string, GroupType> displaced;
 
     const Group* find(const std::string& group) const { return groups.find(group); }
     /// Null also for a group of another type.
@@ -140,9 +151,8 @@ class GroupState {
         const Group* found = find(group);
         return found != nullptr && found->type == type ? found : nullptr;
     }
-    /// The share or streams group that holds this id. Null also where an earlier release let a
-    /// classic or consumer group take the id: that group goes on working.
-    const UnservedGroup* reserved(const std::string& group) const;
+    /// For replay: adds or replaces a group.
+    void put(const std::string& id, Group group);
     /// Never null; an empty table for a group without offsets.
     const OffsetTable& offsets_of(const std::string& group) const;
     /// The open transactions that hold pending offsets: which groups they touch.
@@ -154,5 +164,12 @@ bool is_consumer_record(int16_t type);
 /// `key` stands behind the type.
 Status replay_consumer_record(GroupState& state, int16_t type, wire::Reader& key,
                               const std::optional<ByteView>& value);
+/// The same for share and streams groups. False: the record cannot be parsed.
+bool is_share_group_record(int16_t type);
+bool replay_share_group_record(GroupState& state, int16_t type, wire::Reader& key,
+                               const std::optional<ByteView>& value);
+bool is_streams_group_record(int16_t type);
+bool replay_streams_group_record(GroupState& state, int16_t type, wire::Reader& key,
+                                 const std::optional<ByteView>& value);
 
 }  // namespace millrace::coordinator

@@ -5,6 +5,7 @@
 
 #include "coordinator/group_context.h"
 #include "coordinator/group_records.h"
+#include "coordinator/streams_group.h"
 
 namespace millrace::coordinator {
 
@@ -15,16 +16,8 @@ namespace {
 std::optional<int64_t> base_timestamp(GroupContext& context, const std::string& id,
                                       const Group& group, const std::string& topic,
                                       const CommittedOffset& offset) {
-    if (group.type == GroupType::Consumer) {
-        for (const auto& [member_id, member] : group.consumer->members) {
-            const auto& names = member->metadata.subscribed_topic_names;
-            if (std::find(names.begin(), names.end(), topic) != names.end()) return std::nullopt;
-            const RegexPtr* regex = group.consumer->regexes.find(member->regex());
-            if (regex != nullptr && std::find((*regex)->topics.begin(), (*regex)->topics.end(),
-                                              topic) != (*regex)->topics.end()) {
-                return std::nullopt;
-            }
-        }
+    if (group.type != GroupType::Classic) {
+        if (is_subscribed(context, id, topic)) return std::nullopt;
         return offset.commit_timestamp_ms;
     }
     const ClassicGroup& classic = *context.classic(id);
@@ -47,6 +40,7 @@ bool is_too_old(const CommittedOffset& offset, int64_t base_ms, WallMs now, int6
 
 bool is_empty_group(GroupContext& context, const std::string& id, const Group& group) {
     if (group.type == GroupType::Consumer) return group.consumer->members.empty();
+    if (group.type == GroupType::Streams) return group.streams->members.empty();
     const ClassicGroup& classic = *context.classic(id);
     return classic.in(ClassicState::Empty) && classic.pending_members.empty();
 }
@@ -78,8 +72,7 @@ void expire_offsets(GroupContext& context, const Tick& tick, GroupOutput& out) {
     std::vector<std::string> dead;
     const auto groups = context.state().groups;
     for (const auto& [id, group] : groups) {
-        // The offsets of a streams group are kept for Kafka, or for its conversion.
-        if (context.state().reserved(id) != nullptr) continue;
+        if (group.type == GroupType::Share) continue;  // only DeleteGroups removes it
         expire_group(context, tick, id, group, records, dead);
     }
     for (const std::string& id : dead)

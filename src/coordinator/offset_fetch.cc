@@ -2,6 +2,7 @@
 //
 // Source: KAFKA.md 5.3; OffsetMetadataManager.fetchOffsets and fetchAllOffsets.
 #include "coordinator/group_context.h"
+#include "coordinator/streams_group.h"
 
 namespace millrace::coordinator {
 
@@ -38,16 +39,18 @@ Response refused(const std::string& group, ErrorCode error) {
     return response;
 }
 
-/// KIP-848: a member of a consumer group says who it is.
+/// KIP-848: a member of a consumer or streams group says who it is.
 ErrorCode check_member(const GroupState& state,
                        const wire::OffsetFetchRequestOffsetFetchRequestGroup& request) {
-    if (const UnservedGroup* other = state.reserved(request.group_id)) {
-        const bool as_member = request.member_id || request.member_epoch >= 0;
-        return as_member && !other->is_share() ? ErrorCode::UnknownMemberId : ErrorCode::None;
+    if (!request.member_id && request.member_epoch < 0) return ErrorCode::None;
+    if (const Group* known = state.find(request.group_id, GroupType::Streams)) {
+        const StreamsMember* member = known->streams->member(request.member_id.value_or(""));
+        if (member == nullptr) return ErrorCode::UnknownMemberId;
+        return request.member_epoch == member->current.epoch ? ErrorCode::None
+                                                             : ErrorCode::StaleMemberEpoch;
     }
     const Group* group = state.find(request.group_id, GroupType::Consumer);
     if (group == nullptr) return ErrorCode::None;
-    if (!request.member_id && request.member_epoch < 0) return ErrorCode::None;
     const ConsumerMember* member = group->consumer->member(request.member_id.value_or(""));
     if (member == nullptr) return ErrorCode::UnknownMemberId;
     if (request.member_epoch == member->epoch) return ErrorCode::None;
@@ -110,9 +113,8 @@ void fetch_offsets(GroupContext& context, const Tick& tick, RequestId id, const 
         GroupAnswer& answer = response.groups.emplace_back();
         answer.group_id = group.group_id;
         static const OffsetTable kNone;
-        const UnservedGroup* other = state.reserved(group.group_id);
-        const bool has_offsets =
-            other != nullptr ? !other->is_share() : state.find(group.group_id) != nullptr;
+        const Group* known = state.find(group.group_id);
+        const bool has_offsets = known != nullptr && known->type != GroupType::Share;
         const OffsetTable& table = has_offsets ? state.offsets_of(group.group_id) : kNone;
         if (group.topics) {
             answer_named(table, stable, group, answer);

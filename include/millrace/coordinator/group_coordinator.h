@@ -1,6 +1,6 @@
 // include/millrace/coordinator/group_coordinator.h: the groups and offsets of one partition.
 //
-// The machine that leads one partition of __consumer_offsets: classic and consumer (KIP-848)
+// The machine that leads one partition of __consumer_offsets: classic, consumer, share and streams
 // groups, committed offsets, and the offsets pending in transactions. A request becomes records
 // and one reply; joins and syncs wait inside for their group. Requests and responses are the wire
 // floor's structs after the API floor's work: permissions checked, topic names and ids resolved
@@ -36,6 +36,7 @@ struct GroupCaller {
     std::string client_id;
     std::string client_host;  // "/127.0.0.1", as Java prints an address
     TopicSight sees = {};     // for ConsumerGroupHeartbeat: what its expression may match
+    TopicSight may_create = {};  // for StreamsGroupHeartbeat: its internal topics
 };
 
 /// The whole request refused, in the shape of its response and version; also for the driver, when
@@ -43,6 +44,31 @@ struct GroupCaller {
 GroupResponse group_error(const GroupRequest& request, int16_t version, ErrorCode error);
 
 enum class MigrationPolicy { Disabled, Upgrade, Downgrade, Bidirectional };
+
+/// The broker's value of a group config, and the range in which a group may set its own.
+struct BoundedSetting {
+    int32_t value = 0;
+    int32_t min = 0;
+    int32_t max = INT32_MAX;
+};
+
+/// Keys that exist under both group.share. and group.streams.
+struct MembershipSettings {
+    int32_t max_size = INT32_MAX;
+    BoundedSetting session_timeout_ms{45'000, 45'000, 60'000};
+    BoundedSetting heartbeat_interval_ms{5'000, 5'000, 15'000};
+    BoundedSetting assignment_interval_ms{1'000, 0, 15'000};
+};
+
+struct StreamsSettings : MembershipSettings {
+    BoundedSetting initial_rebalance_delay_ms{3'000};
+    BoundedSetting task_offset_interval_ms{60'000, 15'000};
+    BoundedSetting standby_replicas{0, 0, 2};
+    BoundedSetting warmup_replicas{0, 0, 20};  // 0 unless the key is set: Kafka 4.4 assigns none
+    int64_t acceptable_recovery_lag = 10'000;
+    std::vector<std::string> rack_tags;
+    bool stores_descriptions = false;  // group.streams.topology.description.plugin.class is set
+};
 
 /// Broker keys by the same names; values as Kafka's defaults.
 struct GroupSettings {
@@ -63,6 +89,9 @@ struct GroupSettings {
     std::vector<std::string> consumer_assignors = {"uniform", "range"};
     MigrationPolicy consumer_migration_policy = MigrationPolicy::Bidirectional;
     int32_t consumer_regex_refresh_interval_ms = 600'000;
+    MembershipSettings share{200};
+    int32_t share_initialize_retry_interval_ms = 30'000;
+    StreamsSettings streams;
     int32_t offset_metadata_max_bytes = 4096;
     int64_t offsets_retention_ms = int64_t{10'080} * 60 * 1000;
     int64_t offsets_retention_check_interval_ms = 600'000;

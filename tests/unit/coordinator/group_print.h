@@ -136,7 +136,8 @@ inline std::string value_text(int16_t type, const Buffer& bytes) {
     return bytes_text(bytes);
 }
 
-inline std::string record_text(const CoordinatorRecord& record) {
+inline std::string record_text(const CoordinatorRecord& record,
+                               std::string (*print)(int16_t, const Buffer&) = value_text) {
     static const char* const kNames[] = {"legacy", "offset",       "classic", "group",  "topics",
                                          "member", "target-epoch", "target",  "current"};
     wire::Reader reader(record.key.view());
@@ -148,7 +149,7 @@ inline std::string record_text(const CoordinatorRecord& record) {
         key += "/" + reader.string(false);
         key += "-" + std::to_string(reader.i32());
     }
-    return name + " " + key + ": " + (record.value ? value_text(type, *record.value) : "gone");
+    return name + " " + key + ": " + (record.value ? print(type, *record.value) : "gone");
 }
 
 inline std::string text_of(const wire::JoinGroupResponse& r) {

@@ -16,6 +16,8 @@
 //   wait ms=   wall ms= (the wall clock jumps)   hold on=1   refuse error=19   restart
 //   leave-office   machine (its debug line)   replicas count=3
 //   put g= types=11,10/member [value=HEX | gone=1]   records of these types, then a restart
+//   config g= key= value=       a group config
+// share_streams_requests.h lists the commands of share and streams groups.
 #include <gtest/gtest.h>
 
 #include <sstream>

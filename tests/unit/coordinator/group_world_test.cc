@@ -8,6 +8,8 @@
 #include "millrace/coordinator/group_request.h"
 #include "millrace/wire/writer.h"
 #include "unit/coordinator/group_print.h"
+#include "unit/coordinator/share_streams_print.h"
+#include "unit/coordinator/share_streams_requests.h"
 
 namespace millrace::coordinator {
 
@@ -201,6 +203,8 @@ std::string GroupWorld::run(const std::string& line) {
         settings_->max_size = static_cast<int32_t>(words.number("max_size", settings_->max_size));
         settings_->consumer_max_size =
             static_cast<int32_t>(words.number("consumer_max_size", settings_->consumer_max_size));
+        settings_->share.max_size = settings_->streams.max_size = settings_->max_size;
+        settings_->streams.stores_descriptions = words.has("descriptions");
         settings_->offsets_retention_ms =
             words.number("retention", settings_->offsets_retention_ms);
         settings_->offsets_retention_check_interval_ms =
@@ -208,7 +212,7 @@ std::string GroupWorld::run(const std::string& line) {
         settings_->consumer_regex_refresh_interval_ms = static_cast<int32_t>(
             words.number("refresh", settings_->consumer_regex_refresh_interval_ms));
         start();
-    } else if (words.verb() == "topic" || words.verb() == "untopic") {
+    } else if (words.verb() == "topic" || words.verb() == "untopic" || words.verb() == "config") {
         topic(words);
     } else if (words.verb() == "marker") {
         transaction_ends(words);
@@ -222,7 +226,12 @@ void GroupWorld::topic(const Words& words) {
     auto next = std::make_shared<metadata::Image>(*image_);
     next->provenance.offset = next->provenance.offset + 1;
     const Uuid id{0, static_cast<uint64_t>(words.number("id", 1))};
-    if (words.verb() == "untopic") {
+    if (words.verb() == "config") {
+        const metadata::ConfigTarget target{metadata::ConfigResource::Group, words.text("g")};
+        auto configs = std::make_shared<metadata::ConfigMap>(next->configs.of(target));
+        (*configs)[words.text("key")] = words.text("value");
+        next->configs.by_target.set(target, std::move(configs));
+    } else if (words.verb() == "untopic") {
         const auto* known = next->topics.find(id);
         const std::string name = known->name;
         next->topics.ids_by_name.erase(name);
@@ -382,17 +391,25 @@ GroupRequest GroupWorld::make_request(const Words& words) const {
         r.group_ids = words.list("g");
         return r;
     }
+    if (auto request = share_request_of(words)) return *request;
+    if (auto request = streams_request_of(words)) return *request;
     return consumer_heartbeat(words);
 }
 
 void GroupWorld::request(const Words& words) {
     static const std::map<std::string, int16_t> kNewest = {
         {"join", 9},  {"sync", 5},     {"beat", 4}, {"leave", 5}, {"commit", 9},   {"txncommit", 5},
-        {"fetch", 9}, {"describe", 6}, {"list", 5}, {"cgh", 1},   {"cdescribe", 1}};
+        {"fetch", 9}, {"describe", 6}, {"list", 5}, {"cgh", 1},   {"cdescribe", 1},
+        {"streams", 1}};
     auto newest = kNewest.find(words.verb());
     const auto version =
         static_cast<int16_t>(words.number("v", newest == kNewest.end() ? 0 : newest->second));
     GroupCaller caller{version, words.text("c", "c"), "/127.0.0.1"};
+    if (words.has("creates")) {
+        caller.may_create = [allowed = words.list("creates")](std::string_view topic) {
+            return std::ranges::count(allowed, topic) > 0;
+        };
+    }
     if (words.has("sees")) {
         caller.sees = [seen = words.list("sees")](std::string_view topic) {
             return std::find(seen.begin(), seen.end(), topic) != seen.end();
@@ -468,7 +485,7 @@ void GroupWorld::print(const std::string& line) { printed_ += alias(line) + "\n"
 
 void GroupWorld::print_record(const CoordinatorBatch& batch, const CoordinatorRecord& record) {
     print(
-        "  " + record_text(record) +
+        "  " + record_text(record, any_value_text) +
         (batch.producer.transactional() ? fmt::format(" in txn {}", batch.producer.id.value) : ""));
 }
 
