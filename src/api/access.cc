@@ -115,14 +115,22 @@ std::function<bool(std::string_view)> topic_sight(const RequestContext& context)
     return sight_of(context, ResourceType::Topic);
 }
 
-std::function<bool(std::string_view)> sight_of(const RequestContext& context, ResourceType type) {
+std::function<bool(std::string_view)> topic_creation_right(const RequestContext& context) {
+    if (context.may_see(Operation::Create, ResourceType::Cluster, security::kClusterResource)) {
+        return {};
+    }
+    return sight_of(context, ResourceType::Topic, Operation::Create);
+}
+
+std::function<bool(std::string_view)> sight_of(const RequestContext& context, ResourceType type,
+                                               Operation operation) {
     if (context.access == nullptr) return {};
     RequestContext asker;  // without the slot, which stays on its shard
     asker.connection = context.connection;
     asker.api_key = context.api_key;
     asker.access = context.access;
-    return [asker = std::move(asker), type](std::string_view name) {
-        return asker.may_see(Operation::Describe, type, name);
+    return [asker = std::move(asker), type, operation](std::string_view name) {
+        return asker.may_see(operation, type, name);
     };
 }
 

@@ -37,8 +37,11 @@ int32_t operations_on(const RequestContext& context, int32_t all, ResourceType t
                       std::string_view name);
 /// Which topics the sender may describe by the ACLs of now, for another shard and later; empty: all.
 std::function<bool(std::string_view)> topic_sight(const RequestContext& context);
-/// The same for resources of any type.
-std::function<bool(std::string_view)> sight_of(const RequestContext& context, ResourceType type);
+/// The same for any type of resource and any operation.
+std::function<bool(std::string_view)> sight_of(const RequestContext& context, ResourceType type,
+                                               Operation operation = Operation::Describe);
+/// The same for the topics that the sender may create.
+std::function<bool(std::string_view)> topic_creation_right(const RequestContext& context);
 /// 0 for who may not describe the cluster.
 int32_t cluster_operations(const RequestContext& context);
 

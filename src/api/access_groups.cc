@@ -3,6 +3,7 @@
 #include <string>
 
 #include "api/access.h"
+#include "api/access_described.h"
 #include "api/lookup.h"
 #include "api/served_apis.h"
 #include "millrace/wire/gen/consumer_group_describe_request.h"
@@ -40,7 +41,6 @@ namespace {
 
 constexpr int16_t kGroupDenied = static_cast<int16_t>(ErrorCode::GroupAuthorizationFailed);
 constexpr int16_t kTopicDenied = static_cast<int16_t>(ErrorCode::TopicAuthorizationFailed);
-constexpr int32_t kAllGroupOperations = 3400;
 
 bool may_on_group(const Context& context, Operation operation, std::string_view group) {
     return context.may(operation, ResourceType::Group, group);
@@ -278,36 +278,6 @@ bool admit(const Context& context, wire::FindCoordinatorRequest& request,
     });
     return true;
 }
-
-namespace {
-
-/// What DescribeGroups and ConsumerGroupDescribe have in common.
-template <class Response>
-bool check_described(const Context& context, std::vector<std::string>& groups, Reply<Response>& reply) {
-    Response refused;
-    for (const std::string& group : take_out(groups, [&](const std::string& wanted) {
-             return !may_on_group(context, Operation::Describe, wanted);
-         })) {
-        auto& answer = refused.groups.emplace_back();
-        answer.group_id = group;
-        answer.error_code = kGroupDenied;
-    }
-    if (groups.empty() && !refused.groups.empty()) {
-        reply.send(std::move(refused));
-        return false;
-    }
-    amend(reply, [context, refused = std::move(refused)](Response& response) mutable {
-        for (auto& group : response.groups) {
-            if (group.authorized_operations == INT32_MIN) continue;
-            group.authorized_operations = operations_on(context, kAllGroupOperations,
-                                                        ResourceType::Group, group.group_id);
-        }
-        for (auto& group : refused.groups) response.groups.push_back(std::move(group));
-    });
-    return true;
-}
-
-}  // namespace
 
 bool admit(const Context& context, wire::DescribeGroupsRequest& request,
            Reply<wire::DescribeGroupsResponse>& reply) {

@@ -1,7 +1,7 @@
 // src/api/group_admin.cc: DescribeGroups (15), ListGroups (16), DeleteGroups (42),
-// ConsumerGroupDescribe (69).
+// ConsumerGroupDescribe (69), ShareGroupDescribe (77), StreamsGroupDescribe (89).
 //
-// Served: v0-6, v0-5, v0-3, v0-1.
+// Served: v0-6, v0-5, v0-3, v0-1, v1, v0-1.
 // Behavior: coordinator/KAFKA.md 5.4, 5.6, 4.8. Each group's own coordinator answers; they keep the
 //   order of the request. ListGroups asks every machine of this node: one that is loading fails the
 //   whole answer, one that has moved away is left out.
@@ -13,6 +13,8 @@
 #include <vector>
 
 #include "api/group_call.h"
+#include "api/group_checks.h"
+#include "api/share_steps.h"
 #include "millrace/api/request_context.h"
 #include "millrace/base/reply.h"
 
@@ -22,7 +24,6 @@ namespace {
 
 constexpr int16_t kListTypesFrom = 5;
 constexpr int16_t kListStatesFrom = 4;
-constexpr int32_t kAllGroupOperations = 3400;  // read, delete, describe, describe and alter configs
 
 /// Asks about each group on its own machine and joins the answers.
 template <class Response, class Part, class Make, class Take>
@@ -37,7 +38,7 @@ void ask_each(RequestContext& context, const std::vector<std::string>& groups, M
     }
 }
 
-/// The answer of both describing requests, with the caller's operations where they are asked for.
+/// The answer of a describing request, with the caller's operations where they are asked for.
 template <class Response>
 auto join_descriptions(bool operations) {
     return [operations](std::vector<typename Response::DescribedGroup> parts) {
@@ -50,6 +51,26 @@ auto join_descriptions(bool operations) {
         }
         return response;
     };
+}
+
+/// For the requests that describe groups of one type, which may be switched off.
+template <class Request, class Response>
+void describe_typed(RequestContext& context, bool served, Request request, Reply<Response> reply) {
+    if (!served) {
+        return reply.send(std::get<Response>(
+            coordinator::group_error(request, context.version, ErrorCode::UnsupportedVersion)));
+    }
+    const std::vector<std::string> groups = std::exchange(request.group_ids, {});
+    request.unknown_tags = {};  // the rest of the request is copied for each group
+    ask_each<Response, typename Response::DescribedGroup>(
+        context, groups,
+        [&request](const std::string& group) {
+            Request single = request;
+            single.group_ids = {group};
+            return single;
+        },
+        [](Response response) { return std::move(response.groups.front()); }, std::move(reply),
+        join_descriptions<Response>(request.include_authorized_operations));
 }
 
 }  // namespace
@@ -78,38 +99,35 @@ void handle(RequestContext&& context, wire::DeleteGroupsRequest request,
     for (const std::string& group : request.groups_names) {
         if (seen.insert(group).second) groups.push_back(group);
     }
-    ask_each<Response, Part>(
-        context, groups,
-        [](const std::string& group) {
-            wire::DeleteGroupsRequest single;
-            single.groups_names = {group};
-            return single;
-        },
-        [](Response response) { return std::move(response.results.front()); }, std::move(reply),
-        [](std::vector<Part> parts) {
+    const auto all =
+        gather<Part, Response>(groups.size(), std::move(reply), [](std::vector<Part> parts) {
             Response response;
             response.results = std::move(parts);
             return response;
         });
+    for (size_t i = 0; i < groups.size(); ++i) {
+        delete_group(context, groups[i], [all, i, group = groups[i]](ErrorCode error) {
+            Part result;
+            result.group_id = group;
+            result.error_code = code(error);
+            all->put(i, std::move(result));
+        });
+    }
 }
 
 void handle(RequestContext&& context, wire::ConsumerGroupDescribeRequest request,
             Reply<wire::ConsumerGroupDescribeResponse> reply) {
-    using Response = wire::ConsumerGroupDescribeResponse;
-    using Part = Response::DescribedGroup;
-    if (!serves_consumer_groups(context)) {
-        return reply.send(std::get<Response>(
-            coordinator::group_error(request, context.version, ErrorCode::UnsupportedVersion)));
-    }
-    ask_each<Response, Part>(
-        context, request.group_ids,
-        [](const std::string& group) {
-            wire::ConsumerGroupDescribeRequest single;
-            single.group_ids = {group};
-            return single;
-        },
-        [](Response response) { return std::move(response.groups.front()); }, std::move(reply),
-        join_descriptions<Response>(request.include_authorized_operations));
+    describe_typed(context, serves_consumer_groups(context), std::move(request), std::move(reply));
+}
+
+void handle(RequestContext&& context, wire::ShareGroupDescribeRequest request,
+            Reply<wire::ShareGroupDescribeResponse> reply) {
+    describe_typed(context, serves_share_groups(context), std::move(request), std::move(reply));
+}
+
+void handle(RequestContext&& context, wire::StreamsGroupDescribeRequest request,
+            Reply<wire::StreamsGroupDescribeResponse> reply) {
+    describe_typed(context, serves_streams_groups(context), std::move(request), std::move(reply));
 }
 
 namespace {

@@ -18,6 +18,8 @@ broker::GroupQuestion group_question(const RequestContext& context,
         std::move(request)};
     if (context.api_key == wire::ApiKey::ConsumerGroupHeartbeat) {
         question.caller.sees = topic_sight(context);
+    } else if (context.api_key == wire::ApiKey::StreamsGroupHeartbeat) {
+        question.caller.may_create = topic_creation_right(context);
     }
     return question;
 }
@@ -27,6 +29,14 @@ void run_group(RequestContext& context, const std::string& group, coordinator::G
     note_coordinator(context, broker::CoordinatorKind::Group, group);
     broker::ask_group(context.shard(), group, group_question(context, std::move(request)),
                       std::move(done));
+}
+
+void report_step(broker::Shard& shard, const std::string& group, coordinator::GroupRequest outcome,
+                 MoveFunction<void(ErrorCode)> done) {
+    auto reported = [done = std::move(done)](const coordinator::GroupResponse& answer) mutable {
+        done(static_cast<ErrorCode>(std::get<coordinator::StepResult>(answer).error_code));
+    };
+    broker::ask_group(shard, group, {{}, std::move(outcome)}, std::move(reported));
 }
 
 }  // namespace millrace::api

@@ -26,19 +26,35 @@ broker::GroupQuestion group_question(const RequestContext& context,
 void run_group(RequestContext& context, const std::string& group, coordinator::GroupRequest request,
                MoveFunction<void(coordinator::GroupResponse)> done);
 
+/// Tells the group's coordinator the outcome of a step (coordinator/group_steps.h).
+void report_step(broker::Shard& shard, const std::string& group, coordinator::GroupRequest outcome,
+                 MoveFunction<void(ErrorCode)> done);
+
+/// A Reply for callbacks that a stopping node may drop. Copies share it.
+template <class Response>
+class HeldReply {
+  public:
+    explicit HeldReply(Reply<Response> reply) : held_(std::make_shared<Held>()) {
+        held_->reply = std::move(reply);
+    }
+    void send(Response response) const { held_->reply.send(std::move(response)); }
+
+  private:
+    struct Held {
+        Reply<Response> reply;
+        ~Held() { reply.abandon(); }
+    };
+    std::shared_ptr<Held> held_;
+};
+
 /// Like run_group, for requests about one group whose answer is sent as it comes.
 template <class Response>
 void forward_to_group(RequestContext& context, const std::string& group,
                       coordinator::GroupRequest request, Reply<Response> reply) {
-    struct Waiting {
-        Reply<Response> reply;
-        ~Waiting() { reply.abandon(); }
-    };
-    auto waiting = std::make_shared<Waiting>();
-    waiting->reply = std::move(reply);
-    run_group(context, group, std::move(request), [waiting](coordinator::GroupResponse response) {
-        waiting->reply.send(std::get<Response>(std::move(response)));
-    });
+    run_group(context, group, std::move(request),
+              [held = HeldReply(std::move(reply))](coordinator::GroupResponse response) {
+                  held.send(std::get<Response>(std::move(response)));
+              });
 }
 
 /// Collects the answers to several questions, in the order of the questions, then finishes.

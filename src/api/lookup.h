@@ -33,6 +33,7 @@ inline int16_t code(ErrorCode error) { return static_cast<int16_t>(error); }
 
 /// Bits of AuthorizedOperations without an authorizer: everything the resource knows.
 inline constexpr int32_t kAllTopicOperations = 3576;
+inline constexpr int32_t kAllGroupOperations = 3400;
 inline constexpr int32_t kAllClusterOperations = 8096;
 
 }  // namespace millrace::api

@@ -12,8 +12,11 @@
 #include "millrace/wire/gen/describe_configs_request.h"
 #include "millrace/wire/gen/describe_groups_request.h"
 #include "millrace/wire/gen/describe_producers_request.h"
+#include "millrace/wire/gen/describe_share_group_offsets_request.h"
 #include "millrace/wire/gen/describe_transactions_request.h"
 #include "millrace/wire/gen/offset_fetch_request.h"
+#include "millrace/wire/gen/share_group_describe_request.h"
+#include "millrace/wire/gen/streams_group_describe_request.h"
 
 namespace millrace::api {
 namespace {
@@ -73,5 +76,13 @@ void drop_repeats(wire::OffsetFetchRequest& request) {
         if (group.topics) keep_first_partitions(*group.topics);
     }
 }
+
+void drop_repeats(wire::DescribeShareGroupOffsetsRequest& request) {
+    keep_first(request.groups, [](const auto& group) { return group.group_id; });
+}
+
+void drop_repeats(wire::ShareGroupDescribeRequest& request) { keep_first(request.group_ids); }
+
+void drop_repeats(wire::StreamsGroupDescribeRequest& request) { keep_first(request.group_ids); }
 
 }  // namespace millrace::api

@@ -20,6 +20,9 @@ void drop_repeats(wire::DescribeGroupsRequest& request);
 void drop_repeats(wire::DescribeProducersRequest& request);
 void drop_repeats(wire::DescribeTransactionsRequest& request);
 void drop_repeats(wire::OffsetFetchRequest& request);
+void drop_repeats(wire::DescribeShareGroupOffsetsRequest& request);
+void drop_repeats(wire::ShareGroupDescribeRequest& request);
+void drop_repeats(wire::StreamsGroupDescribeRequest& request);
 
 /// The answers to other requests are about as large as their entries.
 template <class Request>

@@ -87,9 +87,17 @@
     API(AssignReplicasToDirs, kController, AtOnce) \
     API(ListConfigResources, kBroker, AfterAnswer) \
     API(DescribeTopicPartitions, kBroker, AfterAnswer) \
+    API(ShareGroupHeartbeat, kBroker, AtOnce) \
+    API(ShareGroupDescribe, kBroker, AfterAnswer) \
     API(AddRaftVoter, kBoth, AfterAnswer) \
     API(RemoveRaftVoter, kBoth, AfterAnswer) \
     API(UpdateRaftVoter, kController, AtOnce) \
+    API(StreamsGroupHeartbeat, kBroker, AtOnce) \
+    API(StreamsGroupDescribe, kBroker, AfterAnswer) \
+    API(DescribeShareGroupOffsets, kBroker, AfterAnswer) \
+    API(AlterShareGroupOffsets, kBroker, AfterAnswer) \
+    API(DeleteShareGroupOffsets, kBroker, AfterAnswer) \
+    API(StreamsGroupTopologyDescriptionUpdate, kBroker, AfterAnswer) \
     API(UnregisterController, kBoth, AfterAnswer)
 // clang-format on
 

@@ -232,6 +232,8 @@ void CoordinatorHost::create_topic(CoordinatorKind kind) {
             }));
 }
 
+ClusterClient& CoordinatorHost::cluster() { return impl_->cluster; }
+
 bool CoordinatorHost::consumer_groups() const { return impl_->consumer_groups; }
 
 void CoordinatorHost::run_group(PartitionIndex partition, GroupCall call,

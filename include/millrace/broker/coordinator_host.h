@@ -32,6 +32,7 @@
 
 namespace millrace::broker {
 
+class ClusterClient;
 class Shard;
 
 /// The numbers of FindCoordinator's key type.
@@ -97,6 +98,8 @@ class CoordinatorHost {
     bool consumer_groups() const;
     /// Those of __consumer_offsets that this node leads, ascending.
     std::vector<PartitionIndex> group_partitions() const;
+    /// For short requests to other brokers. It shares its connections with transaction markers.
+    ClusterClient& cluster();
 
     // --- transactions
     void run_txn(PartitionIndex partition, TxnCall call, Reply<coordinator::TxnResponse> reply);
