@@ -6,9 +6,9 @@ list(APPEND CMAKE_MODULE_PATH "${CMAKE_SOURCE_DIR}/tools/dev/cmake")
 include(millrace_build)
 
 # Floors bottom up (docs/architecture.md). A floor may link only what its own CMakeLists.txt names.
-set(MILLRACE_FLOORS base env record wire worker_link dedup columns security objects transport raft placement plans
-                    balancer registry table storage metadata tiering quorum config replication coordinator telemetry
-                    format control broker api services admin node net app)
+set(MILLRACE_FLOORS base env record wire worker_link dedup share columns security objects transport raft placement
+                    plans balancer registry table storage metadata tiering quorum config replication coordinator
+                    telemetry format control broker api services admin node net app)
 if(MILLRACE_WITH_WORKER)
     list(APPEND MILLRACE_FLOORS schema worker)
 endif()

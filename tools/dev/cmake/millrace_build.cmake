@@ -120,7 +120,7 @@ endfunction()
 # Nothing is thrown in these floors or through them, and code for that would take a fifth of their time to compile.
 # Not those that read JSON: the linker might keep their copy of its parser for commands, which catch what it throws.
 set(MILLRACE_WITHOUT_EXCEPTIONS wire raft placement storage metadata quorum config replication coordinator telemetry
-                                control broker api node)
+                                share control broker api node)
 
 # millrace_floor(<name> [SOURCES a.cc ...] [SELDOM b.cc ...] [DEPS base ...] [LIBRARIES lz4 ...])
 #   makes the static library millrace_<name> from src/<name>/, linked only against the floors in

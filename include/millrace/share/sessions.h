@@ -1,0 +1,63 @@
+// include/millrace/share/sessions.h: the share sessions of one broker.
+//
+// A session belongs to a member of a group. It ends with the connection that opened it, but its
+// requests may use any connection.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "millrace/share/deliveries.h"
+#include "millrace/share/state.h"
+
+namespace millrace::share {
+
+inline constexpr int32_t kOpeningEpoch = 0;
+inline constexpr int32_t kClosingEpoch = -1;
+inline constexpr size_t kSessionPartitionsMax = 10'000;
+
+struct SessionRequest {
+    std::string group;
+    std::string member;
+    int32_t epoch = 0;
+    uint64_t connection = 0;
+    std::vector<PartitionId> added{};
+    std::vector<PartitionId> forgotten{};
+};
+
+struct SessionView {
+    ErrorCode error = ErrorCode::None;
+    Holder holder = 0;
+    std::shared_ptr<const std::vector<PartitionId>> partitions{};  // ascending
+};
+
+class Sessions {
+  public:
+    explicit Sessions(size_t sessions_max) : sessions_max_(sessions_max) {}
+
+    /// A member that opens its session again stays the same Holder, and so keeps its locks.
+    /// kClosingEpoch removes the session. The caller releases its records.
+    SessionView on_request(SessionRequest request);
+    /// Both return the holders whose sessions have ended.
+    std::vector<Holder> on_connection_end(uint64_t connection);
+    std::vector<Holder> on_disabled();
+    size_t size() const { return sessions_.size(); }
+
+  private:
+    struct Entry {
+        SessionView view;
+        int32_t next_epoch = 0;
+        uint64_t connection = 0;
+    };
+
+    size_t sessions_max_;
+    std::map<std::pair<std::string, std::string>, Entry> sessions_;
+    Holder last_holder_ = 0;
+};
+
+}  // namespace millrace::share
