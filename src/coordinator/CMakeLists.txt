@@ -4,9 +4,9 @@ millrace_floor(coordinator
             consumer_protocol.cc consumer_records.cc consumer_regex.cc consumer_replay.cc coordinator.cc
             group_context.cc group_coordinator.cc group_errors.cc group_listing.cc group_offsets.cc group_records.cc
             group_state.cc offset_expiry.cc offset_fetch.cc reconcile.cc regex.cc topic_hash.cc transaction.cc
-            transaction_coordinator.cc transaction_markers.cc group_rules.cc
+            transaction_coordinator.cc transaction_markers.cc group_rules.cc share_coordinator.cc
     SELDOM share_assignor.cc share_group.cc share_heartbeat.cc share_offsets.cc streams_assignor.cc streams_checks.cc
            streams_describe.cc streams_group.cc streams_heartbeat.cc streams_internal_topics.cc streams_lifecycle.cc
            streams_reconcile.cc streams_topology.cc streams_warmup.cc
-    DEPS base wire metadata
+    DEPS base wire share metadata
     LIBRARIES lib::re2)
