@@ -8,6 +8,7 @@
 #include "api/session_link.h"
 #include "millrace/api/request_context.h"
 #include "millrace/api/session.h"
+#include "millrace/broker/share_requests.h"
 
 namespace millrace::api {
 
@@ -125,6 +126,12 @@ void AnswerSlot::note_owner(ShardId owner) const {
 void AnswerSlot::note_fetch_session(int32_t id) const {
     if (!connected()) return;
     if (SessionHome* home = link_->session->home()) home->fetch_session = id;
+}
+
+void AnswerSlot::note_share_session(broker::Shard& shard) const {
+    if (!connected()) return;
+    Session& session = *link_->session;
+    session.end_share_sessions_ = broker::share_connection_end(shard, session.facts_->id);
 }
 
 KnownRights* AnswerSlot::known_rights() const {

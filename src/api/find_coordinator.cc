@@ -4,7 +4,7 @@
 // Behavior: the leader of the key's partition of the internal topic, in the address of the asker's
 // listener; the first question creates the topic and is told to retry (coordinator/KAFKA.md 1.9).
 // Version notes: v1 key type, v4 several keys, v6 share groups.
-// Rights: access_groups.cc. Not done: share groups (INVALID_REQUEST, as a Kafka answers that has none).
+// Rights: access_groups.cc.
 #include <utility>
 
 #include "api/lookup.h"
@@ -26,7 +26,10 @@ Response::Coordinator find(const RequestContext& context, int8_t key_type, std::
     answer.key = std::move(key);
     answer.node_id = -1;
     answer.port = -1;
-    if (key_type != static_cast<int8_t>(broker::CoordinatorKind::Group) &&
+    constexpr int16_t kShareKeysFrom = 6;
+    const bool is_share_key = key_type == static_cast<int8_t>(broker::CoordinatorKind::Share) &&
+                              context.version >= kShareKeysFrom && share::is_coordinator_key(answer.key);
+    if (!is_share_key && key_type != static_cast<int8_t>(broker::CoordinatorKind::Group) &&
         key_type != static_cast<int8_t>(broker::CoordinatorKind::Transaction)) {
         answer.error_code = code(ErrorCode::InvalidRequest);
         return answer;

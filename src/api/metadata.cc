@@ -140,11 +140,7 @@ bool may_create(broker::Shard& shard, const Request& request, int16_t version) {
 
 /// Internal topics are made by the coordinators' host, with configs of their own.
 void create_internal(broker::Shard& shard, std::string_view name) {
-    if (name == broker::kOffsetsTopic) {
-        shard.coordinators().create_topic(broker::CoordinatorKind::Group);
-    } else if (name == broker::kTransactionsTopic) {
-        shard.coordinators().create_topic(broker::CoordinatorKind::Transaction);
-    }
+    if (const auto kind = broker::coordinator_kind(name)) shard.coordinators().create_topic(*kind);
 }
 
 void describe_by_name(const View& view, broker::Shard& shard, const Request& request,

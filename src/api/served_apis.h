@@ -89,9 +89,16 @@
     API(DescribeTopicPartitions, kBroker, AfterAnswer) \
     API(ShareGroupHeartbeat, kBroker, AtOnce) \
     API(ShareGroupDescribe, kBroker, AfterAnswer) \
+    API(ShareFetch, kBroker, AfterAnswer) \
+    API(ShareAcknowledge, kBroker, AfterAnswer) \
     API(AddRaftVoter, kBoth, AfterAnswer) \
     API(RemoveRaftVoter, kBoth, AfterAnswer) \
     API(UpdateRaftVoter, kController, AtOnce) \
+    API(InitializeShareGroupState, kBroker, AtOnce) \
+    API(ReadShareGroupState, kBroker, AtOnce) \
+    API(WriteShareGroupState, kBroker, AtOnce) \
+    API(DeleteShareGroupState, kBroker, AtOnce) \
+    API(ReadShareGroupStateSummary, kBroker, AtOnce) \
     API(StreamsGroupHeartbeat, kBroker, AtOnce) \
     API(StreamsGroupDescribe, kBroker, AfterAnswer) \
     API(DescribeShareGroupOffsets, kBroker, AfterAnswer) \

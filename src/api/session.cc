@@ -73,6 +73,7 @@ Session::Session(SessionHost& host, ConnectionFacts facts, MoveFunction<void()> 
 }
 
 Session::~Session() {
+    if (end_share_sessions_) end_share_sessions_();
     link_->session = nullptr;
     release_link(link_);
     if (waiting_for_budget_) host_.stop_waiting(*this);

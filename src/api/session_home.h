@@ -29,6 +29,7 @@ struct SessionParts {
     Instant muted_until{};
     bool large_frames = false;
     bool of_follower = false;
+    bool has_share_sessions = false;
 };
 
 }  // namespace millrace::api

@@ -12,6 +12,7 @@
 #include "millrace/base/assert.h"
 #include "millrace/broker/shard.h"
 #include "millrace/broker/shards.h"
+#include "millrace/broker/share_requests.h"
 #include "millrace/env/clock.h"
 
 namespace millrace::api {
@@ -68,6 +69,7 @@ MovedSession Session::leave() {
     parts->backlog = std::exchange(backlog_, {});
     parts->large_frames = large_frames_;
     parts->of_follower = of_follower_;
+    parts->has_share_sessions = static_cast<bool>(std::exchange(end_share_sessions_, nullptr));
     closing_ = true;
     return MovedSession(std::move(parts));
 }
@@ -87,6 +89,7 @@ Session::Session(SessionHost& host, MovedSession from, MoveFunction<void()> wake
       authenticated_(true),
       of_follower_(from.parts_->of_follower) {
     home_->choice.on_moved(host_.here());
+    if (from.parts_->has_share_sessions) end_share_sessions_ = broker::share_connection_end(*host_.shard_, facts_->id);
     if (from.parts_->fetch_session == nullptr) return;
     broker::Shard& shard = *host_.shard_;
     shard.fetch_sessions().adopt(std::move(from.parts_->fetch_session), shard.env().clock.now());

@@ -41,6 +41,8 @@ bool is_of_a_broker(const RequestContext& context) {
                              context.connection->listener == context.shard().config().inter_broker_listener_name;
     const bool claims =
         context.api_key == wire::ApiKey::WriteTxnMarkers ||
+        (context.api_key >= wire::ApiKey::InitializeShareGroupState &&
+         context.api_key <= wire::ApiKey::ReadShareGroupStateSummary) ||
         (context.api_key == wire::ApiKey::AddPartitionsToTxn && context.version >= kAddPartitionsOfBrokersFrom) ||
         (name_counts && names_a_broker(context.client_id()));
     return claims && context.may_see(security::Operation::ClusterAction, security::ResourceType::Cluster,

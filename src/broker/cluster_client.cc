@@ -87,7 +87,7 @@ NodeId ClusterClient::leader_of(const TopicPartition& partition) const {
 
 TopicPartition ClusterClient::coordinator_partition(CoordinatorKind kind,
                                                     std::string_view key) const {
-    return {kind == CoordinatorKind::Group ? kOffsetsTopic : kTransactionsTopic,
+    return {coordinator_topic(kind),
             impl_->shard.coordinators().partition_of(kind, key)};
 }
 

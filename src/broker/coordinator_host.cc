@@ -19,7 +19,6 @@ namespace {
 constexpr LogChannel kLog{"coordinator"};
 /// Kafka asks the controller for internal topics with this deadline.
 constexpr int32_t kCreateTimeoutMs = 30'000;
-constexpr const char* kMinIsrKey = "transaction.state.log.min.isr";
 
 using coordinator::GroupCoordinator;
 using coordinator::TransactionCoordinator;
@@ -30,12 +29,18 @@ struct InternalTopic {
     const char* partitions_key;
     const char* replicas_key;
     const char* load_bytes_key;
+    const char* min_isr_key;  // null: the broker's min.insync.replicas
+    const char* users;
 };
-constexpr InternalTopic kTopics[] = {
+constexpr InternalTopic kTopics[kCoordinatorKinds] = {
     {kOffsetsTopic, "offsets.topic.num.partitions", "offsets.topic.replication.factor",
-     "offsets.load.buffer.size"},
+     "offsets.load.buffer.size", nullptr, "consumer group"},
     {kTransactionsTopic, "transaction.state.log.num.partitions",
-     "transaction.state.log.replication.factor", "transaction.state.log.load.buffer.size"},
+     "transaction.state.log.replication.factor", "transaction.state.log.load.buffer.size",
+     "transaction.state.log.min.isr", "transaction"},
+    {kShareStateTopic, "share.coordinator.state.topic.num.partitions",
+     "share.coordinator.state.topic.replication.factor", "share.coordinator.load.buffer.size",
+     "share.coordinator.state.topic.min.isr", "share group"},
 };
 const InternalTopic& topic_of(CoordinatorKind kind) { return kTopics[static_cast<size_t>(kind)]; }
 
@@ -46,9 +51,16 @@ std::vector<std::pair<std::string, std::string>> topic_configs(CoordinatorKind k
                 {"compression.type", "producer"},
                 {"segment.bytes", config.text("offsets.topic.segment.bytes")}};
     }
+    if (kind == CoordinatorKind::Share) {
+        return {{"cleanup.policy", "delete"},
+                {"compression.type", "producer"},
+                {"min.insync.replicas", config.text(topic_of(kind).min_isr_key)},
+                {"retention.ms", "-1"},
+                {"segment.bytes", config.text("share.coordinator.state.topic.segment.bytes")}};
+    }
     return {{"cleanup.policy", "compact"},
             {"compression.type", "uncompressed"},
-            {"min.insync.replicas", config.text(kMinIsrKey)},
+            {"min.insync.replicas", config.text(topic_of(kind).min_isr_key)},
             {"segment.bytes", config.text("transaction.state.log.segment.bytes")},
             {"unclean.leader.election.enable", "false"}};
 }
@@ -69,7 +81,7 @@ std::string refusal_text(const Shard& shard, CoordinatorKind kind,
     const auto error = static_cast<ErrorCode>(created.error_code);
     if (error == ErrorCode::None || error == ErrorCode::TopicAlreadyExists) return "";
     const InternalTopic& internal = topic_of(kind);
-    const char* users = kind == CoordinatorKind::Group ? "consumer group" : "transaction";
+    const char* users = internal.users;
     const auto there = static_cast<int64_t>(shard.image().cluster.brokers.size());
     const int64_t wanted = shard.config().number(internal.replicas_key);
     int64_t with_room = 0;
@@ -89,10 +101,41 @@ std::string refusal_text(const Shard& shard, CoordinatorKind kind,
         "{}s are unavailable: {} needs {} brokers, but there {} {}. Start more brokers, or set {}={}{} on every node "
         "and restart the nodes",
         users, internal.name, wanted, there == 1 ? "is" : "are", there, internal.replicas_key, there,
-        kind == CoordinatorKind::Group ? "" : fmt::format(" and {}={}", kMinIsrKey, there));
+        internal.min_isr_key == nullptr ? "" : fmt::format(" and {}={}", internal.min_isr_key, there));
+}
+
+CoordinatorRunner<coordinator::ShareCoordinator>::Hooks share_hooks(Shard& shard) {
+    const auto number = [&](const std::string& key) { return shard.config().number("share.coordinator." + key); };
+    coordinator::ShareCoordinatorSettings settings;
+    settings.updates_per_snapshot = static_cast<int32_t>(number("snapshot.update.records.per.snapshot"));
+    settings.prune_interval = milliseconds(number("state.topic.prune.interval.ms"));
+    settings.cold_snapshot_interval = milliseconds(number("cold.partition.snapshot.interval.ms"));
+    settings.log.commit_timeout = milliseconds(number("write.timeout.ms"));
+    settings.log.append_linger = milliseconds(std::max<int64_t>(number("append.linger.ms"), 0));
+    const auto prune = [&shard](PartitionIndex index, const coordinator::ShareCoordinator::Output& out) {
+        if (out.prune_below == kNoOffset) return;
+        const metadata::TopicImage* topic = shard.image().topics.find(std::string_view(kShareStateTopic));
+        Partition* partition = topic == nullptr ? nullptr : shard.partition(topic->id, index);
+        if (partition == nullptr || !partition->is_leader()) return;
+        if (out.prune_below > partition->log().log_start_offset()) partition->delete_records(out.prune_below.value);
+    };
+    return {[settings](PartitionIndex, LeaderEpoch) { return std::make_unique<coordinator::ShareCoordinator>(settings); },
+            prune,
+            record::compression_from_id(static_cast<int>(number("state.topic.compression.codec")))
+                .value_or(record::CompressionType::None)};
 }
 
 }  // namespace
+
+const char* coordinator_topic(CoordinatorKind kind) { return topic_of(kind).name; }
+
+std::optional<CoordinatorKind> coordinator_kind(std::string_view topic) {
+    if (!topic.starts_with('_')) return std::nullopt;
+    for (size_t kind = 0; kind < kCoordinatorKinds; ++kind) {
+        if (topic == kTopics[kind].name) return static_cast<CoordinatorKind>(kind);
+    }
+    return std::nullopt;
+}
 
 CoordinatorHost::Impl::Impl(Shard& s)
     : shard(s),
@@ -110,6 +153,7 @@ CoordinatorHost::Impl::Impl(Shard& s)
                     make_txn_options(shard.config(), transaction_version()));
             },
             [this](PartitionIndex index, TxnOutput& out) { carry_out_txn(index, out); }}),
+      shares(s, kShareStateTopic, load_bytes(s.config(), CoordinatorKind::Share), share_hooks(s)),
       consumer_groups(serves_consumer_groups(s.config())),
       cluster(s, env::PeerPurpose::Transactions, "txn-marker-sender"),
       add_retry_delay(
@@ -133,16 +177,17 @@ void CoordinatorHost::Impl::note_partition_count(CoordinatorKind kind) {
 }
 
 void CoordinatorHost::on_image() {
-    impl_->note_partition_count(CoordinatorKind::Group);
-    impl_->note_partition_count(CoordinatorKind::Transaction);
+    for (size_t kind = 0; kind < kCoordinatorKinds; ++kind) {
+        impl_->note_partition_count(static_cast<CoordinatorKind>(kind));
+    }
     const int16_t level = impl_->transaction_version();
     impl_->groups.on_image();
     impl_->txns.on_image();
+    impl_->shares.on_image();
     const metadata::ImagePtr image = impl_->shard.image_pointer();
-    impl_->groups.for_each([&](GroupCoordinator& machine, const Tick& tick,
-                               GroupCoordinator::Output& out) {
-        machine.on_image(tick, image, out);
-    });
+    const auto tell = [&](auto& machine, const Tick& tick, auto& out) { machine.on_image(tick, image, out); };
+    impl_->groups.for_each(tell);
+    impl_->shares.for_each(tell);
     impl_->txns.for_each_machine(
         [level](TransactionCoordinator& machine) { machine.set_transaction_version(level); });
 }
@@ -150,6 +195,16 @@ void CoordinatorHost::on_image() {
 void CoordinatorHost::stop() {
     impl_->groups.stop();
     impl_->txns.stop();
+    impl_->shares.stop();
+}
+
+bool CoordinatorHost::Impl::leads(CoordinatorKind kind, PartitionIndex index) const {
+    switch (kind) {
+        case CoordinatorKind::Group: return groups.leads(index);
+        case CoordinatorKind::Transaction: return txns.leads(index);
+        case CoordinatorKind::Share: break;
+    }
+    return shares.leads(index);
 }
 
 PartitionIndex CoordinatorHost::partition_of(CoordinatorKind kind, std::string_view key) const {
@@ -177,9 +232,7 @@ ShardId CoordinatorHost::shard_of(CoordinatorKind kind, std::string_view key) co
 CoordinatorHost::Route CoordinatorHost::route(CoordinatorKind kind, std::string_view key) const {
     if (!impl_->shard.logs_taken_over()) return {ErrorCode::CoordinatorNotAvailable, {}};
     const PartitionIndex index = partition_of(kind, key);
-    const bool led = kind == CoordinatorKind::Group ? impl_->groups.leads(index)
-                                                    : impl_->txns.leads(index);
-    return {led ? ErrorCode::None : ErrorCode::NotCoordinator, index};
+    return {impl_->leads(kind, index) ? ErrorCode::None : ErrorCode::NotCoordinator, index};
 }
 
 CoordinatorHost::Found CoordinatorHost::find(CoordinatorKind kind, std::string_view key) {
@@ -254,6 +307,16 @@ void CoordinatorHost::run_txn(PartitionIndex partition, TxnCall call,
         return reply.send(std::move(response));
     }
     impl_->txns.run(partition, std::move(call), std::move(reply));
+}
+
+void CoordinatorHost::run_share(std::string_view key, const share::StateCall& call,
+                                Reply<share::StateResult> reply) {
+    const Route found = route(CoordinatorKind::Share, key);
+    if (found.error != ErrorCode::None) return reply.send({found.error});
+    impl_->shares.run(
+        found.partition,
+        [&](auto& machine, const Tick& tick, RequestId id, auto& out) { machine.run(tick, id, call, out); },
+        std::move(reply));
 }
 
 std::vector<const TransactionCoordinator*> CoordinatorHost::txn_machines() const {

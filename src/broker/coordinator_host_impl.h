@@ -10,6 +10,7 @@
 #include "millrace/broker/cluster_client.h"
 #include "millrace/broker/coordinator_host.h"
 #include "millrace/coordinator/group_request.h"
+#include "millrace/coordinator/share_coordinator.h"
 
 namespace millrace::broker {
 
@@ -48,11 +49,13 @@ struct CoordinatorHost::Impl {
     void write_offsets_marker(const MarkerWrite& write, MoveFunction<void(ErrorCode)> done);
     /// The partition is not in an image: there is nothing left to mark.
     bool gone(const TopicPartition& partition) const;
+    bool leads(CoordinatorKind kind, PartitionIndex index) const;
 
     Shard& shard;
     std::shared_ptr<const coordinator::GroupSettings> group_settings;
     CoordinatorRunner<coordinator::GroupCoordinator> groups;
     CoordinatorRunner<coordinator::TransactionCoordinator> txns;
+    CoordinatorRunner<coordinator::ShareCoordinator> shares;
     bool consumer_groups;               // group.coordinator.rebalance.protocols
     ClusterClient cluster;
     /// Over how many partitions the keys of a topic are spread: what this node saw first of it.
@@ -63,11 +66,11 @@ struct CoordinatorHost::Impl {
         int32_t seen = 0;  // by the newest image
     };
     void note_partition_count(CoordinatorKind kind);
-    KeySpace key_spaces[2];  // by CoordinatorKind
-    bool creating[2] = {false, false};  // by CoordinatorKind
+    KeySpace key_spaces[kCoordinatorKinds];  // by CoordinatorKind
+    bool creating[kCoordinatorKinds] = {};  // by CoordinatorKind
     /// Why the internal topic could not be made at the last attempt: clients ask many times a second,
     /// the log says only changes.
-    std::string create_refusal[2];
+    std::string create_refusal[kCoordinatorKinds];
     Duration add_retry_delay;           // add.partitions.to.txn.retry.backoff.ms
     Duration add_retry_max;             // ....max.ms
     Lifetime alive;

@@ -34,8 +34,8 @@ CoordinatorAppend append_coordinator_batch(Partition& partition,
                                            storage::VerificationGuard guard,
                                            record::BatchBuilder& builder,
                                            record::CompressionType compression) {
-    // As Kafka's two coordinators stamp them; nothing reads it.
-    const bool groups = partition.name().topic == kOffsetsTopic;
+    // As Kafka's coordinators stamp them; nothing reads it.
+    const bool groups = partition.name().topic != kTransactionsTopic;
     const int32_t base_sequence = groups ? 0 : record::kNoSequence;
     ProduceOutcome outcome;
     if (batch.marker) {

@@ -156,7 +156,7 @@ FollowResult Partition::rebuild(Offset leader_start) {
 }
 
 storage::SpaceUse Partition::copied_use() const {
-    const bool internal = name_.topic == kOffsetsTopic || name_.topic == kTransactionsTopic;
+    const bool internal = coordinator_kind(name_.topic).has_value();
     return internal ? storage::SpaceUse::Coordination : storage::SpaceUse::Records;
 }
 

@@ -160,7 +160,7 @@ void PartitionLogs::apply(const metadata::TopicImage& topic, PartitionIndex inde
                            ? waiting->second
                            : state->leader_epoch.value == 0 && state->partition_epoch == 0;
     // Coordinators look for their partitions when an image comes: those are made with it.
-    const bool at_once = topic.name == kOffsetsTopic || topic.name == kTransactionsTopic;
+    const bool at_once = coordinator_kind(topic.name).has_value();
     if (hosted == nullptr && turns_left_ == 0 && !at_once) {
         waiting_.emplace(key, fresh);
         return work_later();
@@ -277,7 +277,7 @@ Partition* PartitionLogs::create(const metadata::TopicImage& topic, PartitionInd
                   name.to_string(), dir->path);
         return nullptr;
     }
-    const bool internal = topic.name == kOffsetsTopic || topic.name == kTransactionsTopic;
+    const bool internal = coordinator_kind(topic.name).has_value();
     if (!dirs.has_files_for_log(*dir, internal ? storage::SpaceUse::Coordination : storage::SpaceUse::Records)) {
         wait_for_space(topic, index, fresh);
         return nullptr;

@@ -9,6 +9,7 @@
 #include "millrace/broker/captured_offsets.h"
 #include "millrace/broker/log_dirs.h"
 #include "millrace/broker/shards.h"
+#include "millrace/broker/share_requests.h"
 #include "millrace/broker/tier_requests.h"
 
 namespace millrace::broker {
@@ -111,6 +112,7 @@ void ask_partitions(Shard& here, const std::shared_ptr<PartitionRequest<Kind>>& 
     request->release();
 }
 
+template void ask_partitions(Shard&, const std::shared_ptr<PartitionRequest<AcknowledgeRecords>>&);
 template void ask_partitions(Shard&, const std::shared_ptr<PartitionRequest<AppendRecords>>&);
 template void ask_partitions(Shard&, const std::shared_ptr<PartitionRequest<BeginLogs>>&);
 template void ask_partitions(Shard&, const std::shared_ptr<PartitionRequest<DeleteRecords>>&);

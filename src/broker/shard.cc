@@ -11,6 +11,7 @@
 #include "broker/isr_changes.h"
 #include "broker/log_dir_moves.h"
 #include "broker/partition_logs.h"
+#include "broker/share_host.h"
 #include "millrace/base/log.h"
 #include "millrace/broker/coordinator_host.h"
 #include "millrace/broker/dedup_windows.h"
@@ -130,6 +131,11 @@ Shard::~Shard() {
     parked_fetches_.abandon_all();
 }
 
+ShareHost& Shard::shares() {
+    if (!shares_) shares_ = std::make_unique<ShareHost>(*this);
+    return *shares_;
+}
+
 // At once, and then again only after a pause: a follower may not have the image yet in which it
 // gets the partition, and one that is down must not keep the others from waiting.
 void Shard::call_followers() {
@@ -240,6 +246,7 @@ void Shard::publish(const metadata::ImageLoader::Published& published, const Uui
         }
     }
     coordinators_->on_image();
+    if (shares_) shares_->on_image();
     tell_broker_changes(published.changes);
     fetch_driver_->on_image();
     directory_reports_->send();
@@ -295,6 +302,7 @@ void Shard::take_over_logs() {
     // All of them: once this node is unfenced it may be asked to lead any.
     logs_->apply_all();
     coordinators_->on_image();
+    if (shares_) shares_->on_image();
     directory_reports_->send();
 }
 
@@ -397,6 +405,7 @@ void Shard::on_directory_offline(const LogDir& dir) {
     });
     log_dir_moves_->on_directory_offline(dir);
     coordinators_->on_image();
+    if (shares_) shares_->on_image();
 }
 
 void Shard::on_space_changed() { full_disks_->on_space_changed(); }
@@ -410,6 +419,7 @@ void Shard::stop_partitions() {
     topics_.clear();
     topic_order_.clear();
     partition_count_ = 0;
+    if (shares_) shares_->on_image();
     parked_fetches_.notify(kWakeEveryFetch);
 }
 

@@ -30,6 +30,11 @@ Buffer batch_of_records(const std::vector<TopicRecord>& records, WallMs now) {
         entry.timestamp = now;
         if (one.key) entry.key = ByteView(*one.key);
         if (one.value) entry.value = ByteView(*one.value);
+        std::vector<record::RecordHeader> headers;
+        headers.reserve(one.headers.size());
+        for (const auto& [key, value] : one.headers) headers.push_back({key, ByteView(value)});
+        entry.headers = headers.data();
+        entry.header_count = headers.size();
         builder.append(entry);
     }
     return builder.finish();

@@ -22,23 +22,8 @@ constexpr const char* kTieredKey = "remote.storage.enable";
 constexpr const char* kMillraceMarkFile = "synced-below.deleted";
 constexpr size_t kTieredNamesMax = 5;
 
-/// Kafka creates these topics when the feature is first used. Feature levels do not tell: a new
-/// cluster has share.version and streams.version enabled, whether or not a client uses them.
-struct FeatureTopic {
-    const char* name;
-    const char* consequence;
-    bool of_tiering = false;
-};
-constexpr FeatureTopic kFeatureTopics[] = {
-    {"__remote_log_metadata",
-     "tiered storage is enabled in this cluster, but not on this node. Set "
-     "remote.log.storage.system.enable=true before it gets a replica of a tiered topic",
-     true},
-    {"__share_group_state",
-     "this cluster uses share groups (share.version), and Millrace does not implement them. Share "
-     "consumers "
-     "cannot use partitions that a Millrace broker leads"},
-};
+/// Kafka creates this topic when tiered storage is enabled.
+constexpr std::string_view kTopicOfTiering = "__remote_log_metadata";
 
 std::string list_of_topics(const std::set<std::string>& topics) {
     std::string text;
@@ -173,14 +158,12 @@ std::vector<std::string> unserved_feature_warnings(const metadata::Image& before
                                                    const metadata::Changes& changes,
                                                    bool serves_tiered) {
     std::vector<std::string> warnings;
-    for (const FeatureTopic& topic : kFeatureTopics) {
-        if (changes.topics_created.empty()) break;
-        if (topic.of_tiering && serves_tiered) continue;
-        const std::string_view name = topic.name;
-        if (after.topics.find(name) == nullptr || before.topics.find(name) != nullptr) continue;
-        warnings.push_back(fmt::format("the topic {} exists: {}", name, topic.consequence));
-    }
     if (serves_tiered) return warnings;
+    if (after.topics.find(kTopicOfTiering) != nullptr && before.topics.find(kTopicOfTiering) == nullptr) {
+        warnings.push_back(fmt::format(
+            "the topic {} exists: tiered storage is enabled in this cluster, but not on this node. Set "
+            "remote.log.storage.system.enable=true before it gets a replica of a tiered topic", kTopicOfTiering));
+    }
     std::set<std::string> tiered;
     for (const metadata::ConfigTarget& target : changes.configs) {
         if (target.type != metadata::ConfigResource::Topic) continue;

@@ -88,6 +88,8 @@ class AnswerSlot {
     /// The connection moves to the shard that owns most, and takes the fetch session with it.
     void note_owner(ShardId owner) const;
     void note_fetch_session(int32_t id) const;
+    /// The request may open a share session, which has to end with this connection.
+    void note_share_session(broker::Shard& shard) const;
     /// Null when the connection is gone.
     KnownRights* known_rights() const;
     bool connected() const noexcept;

@@ -372,6 +372,7 @@ class Session {
     std::unique_ptr<RequestTiming> timing_;  // of the request that is measured now
     std::unique_ptr<KnownRights> known_rights_;  // since the authorizer was asked
     std::unique_ptr<SessionHome> home_;  // since something was asked for, on nodes of several shards
+    MoveFunction<void()> end_share_sessions_;  // since it has opened one
     bool authenticated_;
     bool of_follower_ = false;       // its client id says so
     bool waiting_for_budget_ = false;

@@ -72,6 +72,7 @@ struct TopicRecord {
     /// Of a record that was read. An append ignores both, and uses the current time.
     Offset offset = kNoOffset;
     WallMs timestamp = kNoTimestamp;
+    std::vector<std::pair<std::string, std::string>> headers{};  // only for an append
 };
 
 struct AppendOptions {

@@ -17,6 +17,7 @@
 
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -28,6 +29,7 @@
 #include "millrace/base/reply.h"
 #include "millrace/coordinator/group_coordinator.h"
 #include "millrace/coordinator/transaction_coordinator.h"
+#include "millrace/share/state.h"
 #include "millrace/storage/log_types.h"
 
 namespace millrace::broker {
@@ -36,10 +38,16 @@ class ClusterClient;
 class Shard;
 
 /// The numbers of FindCoordinator's key type.
-enum class CoordinatorKind : int8_t { Group = 0, Transaction = 1 };
+enum class CoordinatorKind : int8_t { Group = 0, Transaction = 1, Share = 2 };
+inline constexpr size_t kCoordinatorKinds = 3;
 
 inline constexpr const char* kOffsetsTopic = "__consumer_offsets";
 inline constexpr const char* kTransactionsTopic = "__transaction_state";
+inline constexpr const char* kShareStateTopic = "__share_group_state";
+
+const char* coordinator_topic(CoordinatorKind kind);
+/// Nothing for a topic without coordinators.
+std::optional<CoordinatorKind> coordinator_kind(std::string_view topic);
 
 class CoordinatorHost {
   public:
@@ -106,6 +114,10 @@ class CoordinatorHost {
     /// Machines of this node in order of partitions, for the requests that list.
     std::vector<const coordinator::TransactionCoordinator*> txn_machines() const;
     const coordinator::TransactionCoordinator* txn_machine(PartitionIndex partition) const;
+
+    // --- share state (__share_group_state)
+    /// `key` is the call's coordinator key.
+    void run_share(std::string_view key, const share::StateCall& call, Reply<share::StateResult> reply);
 
     // --- markers
     struct MarkerWrite {

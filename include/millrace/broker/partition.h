@@ -201,6 +201,8 @@ class Partition {
     bool must_wait(Offset required, int16_t acks) const;
 
     PartitionRead read(const PartitionFetch& fetch);
+    /// For a reader that sends only a part, and reports that with count_bytes_out().
+    PartitionRead read_uncounted(const PartitionFetch& fetch) { return read_records(fetch); }
     /// Of records that a consumer got from the store.
     void count_bytes_out(size_t bytes) { traffic_.bytes_out += bytes; }
     /// The device refused bytes that a read asked for.

@@ -58,6 +58,7 @@ class Partition;
 class PartitionLogs;
 class ServicePort;
 class Shards;
+class ShareHost;
 class TierPort;
 struct LogDir;
 struct PartitionHost;
@@ -144,6 +145,9 @@ class Shard {
     DedupWindows& dedup_windows() { return *dedup_windows_; }
     ProducerIds& producer_ids() { return producer_ids_; }
     CoordinatorHost& coordinators() { return *coordinators_; }
+    /// Created by the first call.
+    ShareHost& shares();
+    bool has_shares() const { return shares_ != nullptr; }
     RequestTimes& request_times() { return request_times_; }
     /// Metrics that clients of this shard's connections push. Keeps none where no page could show them.
     telemetry::ClientTelemetry& client_telemetry() { return *client_telemetry_; }
@@ -214,6 +218,7 @@ class Shard {
     uint64_t unclean_elections_ = 0;
     std::unique_ptr<CoordinatorHost> coordinators_;
     std::unique_ptr<telemetry::ClientTelemetry> client_telemetry_;
+    std::unique_ptr<ShareHost> shares_;
 };
 
 }  // namespace millrace::broker

@@ -6,23 +6,13 @@
 #include <vector>
 
 #include "millrace/base/ids.h"
+#include "millrace/share/counts.h"
 
 namespace millrace::broker {
 
 class Shard;
 
-/// Numbers of records.
-struct ShareCounts {
-    uint64_t delivered = 0;    // including redeliveries
-    uint64_t redelivered = 0;  // with a delivery count above 1
-    uint64_t accepted = 0;
-    uint64_t released = 0;
-    uint64_t rejected = 0;
-    uint64_t renewed = 0;
-    uint64_t lock_timeouts = 0;
-    uint64_t dead_letters = 0;
-    uint64_t dead_letter_failures = 0;  // archived although they could not be written
-};
+using ShareCounts = share::Counts;
 
 struct SharePartitionFigures {
     std::string group;

@@ -1,5 +1,5 @@
 // include/millrace/broker/unserved_features.h: what a directory or a cluster uses that this node
-// does not serve: share groups, and tiered storage without remote.log.storage.system.enable.
+// does not serve: tiered storage without remote.log.storage.system.enable.
 //
 // The log of a tiered topic starts below its first local segment. A broker that ignores this raises
 // the log start and drops leader epochs, and Kafka then deletes the remote segments.

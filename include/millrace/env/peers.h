@@ -31,6 +31,8 @@ enum class PeerPurpose : uint8_t {
     ServiceFetches,  // the partitions that it follows
     ControllerLook,  // whether a controller is there at all
     BrokerLook,      // the same of a broker, by what it tells anybody
+    ShareState,      // calls to share coordinators
+    DeadLetters,     // appends to the dead-letter topics of share groups
 };
 
 /// Which of the peer's listeners a connection goes to: each has its own rules for who may speak.
@@ -49,6 +51,8 @@ constexpr PeerListener listener_of(PeerPurpose purpose) {
         case PeerPurpose::Quotas:
         case PeerPurpose::Services:
         case PeerPurpose::ServiceFetches:
+        case PeerPurpose::ShareState:
+        case PeerPurpose::DeadLetters:
         case PeerPurpose::Survey: return PeerListener::InterBroker;
         case PeerPurpose::BrokerLook: break;
     }

@@ -151,13 +151,12 @@ TEST(UnservedFeatures, AreNamedByTheirInternalTopics) {
         return unserved_feature_warnings(*before, now, metadata::difference(*before, now));
     };
     EXPECT_TRUE(warnings_since(metadata::empty_image()).empty());
-    for (const std::string name : {"__share_group_state", "__remote_log_metadata"}) {
-        const metadata::ImagePtr before = w.node->shard().image_pointer();
-        w.create_topic(name, 1, {});
-        const auto warnings = warnings_since(before);
-        ASSERT_EQ(warnings.size(), 1U);
-        EXPECT_NE(warnings[0].find(name), std::string::npos);
-    }
+    const metadata::ImagePtr before = w.node->shard().image_pointer();
+    w.create_topic("__share_group_state", 1, {});
+    w.create_topic("__remote_log_metadata", 1, {});
+    const auto warnings = warnings_since(before);
+    ASSERT_EQ(warnings.size(), 1U);
+    EXPECT_NE(warnings[0].find("__remote_log_metadata"), std::string::npos);
 }
 
 }  // namespace

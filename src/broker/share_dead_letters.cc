@@ -1,0 +1,251 @@
+// src/broker/share_dead_letters.cc: checks the dead-letter topic, and builds and appends its
+// records.
+#include "broker/share_dead_letters.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "broker/share_host.h"
+#include "millrace/base/log.h"
+#include "millrace/broker/shard.h"
+#include "millrace/control/controller_link.h"
+#include "millrace/metadata/config_schema.h"
+#include "millrace/metadata/controller_request.h"
+#include "millrace/record/record_reader.h"
+
+namespace millrace::broker {
+
+namespace {
+
+constexpr LogChannel kLog{"coordinator"};
+constexpr const char* kDeadLettersEnabled = "errors.deadletterqueue.group.enable";
+constexpr int64_t kDeadLettersPerBatch = 500;
+constexpr size_t kDeadLetterBatchBytesMax = size_t{16} << 20;
+constexpr Duration kDeadLetterTimeout = seconds(30);
+constexpr Duration kDeadLetterRetryDelay = milliseconds(100);
+constexpr Duration kDeadLetterCreationInterval = seconds(5);
+constexpr Duration kDeadLetterWarningInterval = seconds(60);
+
+bool is_switched_on(metadata::ConfigResource type, const char* key, std::string_view value) {
+    return metadata::normal_config_text(*metadata::find_config_key(type, key), value) == "true";
+}
+
+/// Empty if the topic takes dead letters, or may be created.
+std::string dead_letter_refusal(const Shard& shard, const std::string& topic) {
+    constexpr const char* kPrefix = "errors.deadletterqueue.topic.name.prefix";
+    constexpr const char* kAutoCreate = "errors.deadletterqueue.auto.create.topics.enable";
+    const auto of_broker = [&](const char* key) {
+        return metadata::effective_broker_value(shard.config_layers(), key).value_or("");
+    };
+    if (topic.empty()) return "the group has no dead-letter topic any more";
+    if (topic.starts_with("__")) return "the topic is internal";
+    if (!topic.starts_with(of_broker(kPrefix))) {
+        return fmt::format("its name must start with '{}' ({})", of_broker(kPrefix), kPrefix);
+    }
+    if (shard.image().topics.find(std::string_view(topic)) == nullptr) {
+        if (is_switched_on(metadata::ConfigResource::Broker, kAutoCreate, of_broker(kAutoCreate))) {
+            return "";
+        }
+        return fmt::format("the topic does not exist. Create it with {}=true", kDeadLettersEnabled);
+    }
+    const metadata::ConfigMap& configs = shard.image().configs.topic(topic);
+    const auto flag = configs.find(kDeadLettersEnabled);
+    if (flag != configs.end() &&
+        is_switched_on(metadata::ConfigResource::Topic, kDeadLettersEnabled, flag->second)) {
+        return "";
+    }
+    return fmt::format("the topic needs {}=true", kDeadLettersEnabled);
+}
+
+/// An upper bound.
+size_t dead_letter_bytes(const TopicRecord& letter) {
+    constexpr size_t kRecordOverhead = 32;
+    constexpr size_t kHeaderOverhead = 6;
+    size_t bytes = kRecordOverhead + (letter.key ? letter.key->size() : 0) +
+                   (letter.value ? letter.value->size() : 0);
+    for (const auto& [key, value] : letter.headers) {
+        bytes += kHeaderOverhead + key.size() + value.size();
+    }
+    return bytes;
+}
+
+/// Without keys and values. The offset of each is that of the source record.
+std::vector<TopicRecord> describe_dead_letters(const std::string& group,
+                                               const TopicPartition& source,
+                                               const std::vector<share::DeadLetters>& letters) {
+    std::vector<TopicRecord> records;
+    for (const auto& [range, rejected] : letters) {
+        for (int64_t offset = range.first; offset <= range.last; ++offset) {
+            TopicRecord& letter = records.emplace_back();
+            letter.offset = Offset(offset);
+            letter.headers = {{"__dlq.errors.topic", source.topic},
+                              {"__dlq.errors.partition", std::to_string(source.partition.value)},
+                              {"__dlq.errors.offset", std::to_string(offset)},
+                              {"__dlq.errors.group", group},
+                              {"__dlq.errors.delivery.count", std::to_string(range.deliveries)},
+                              {"__dlq.errors.message",
+                               rejected ? "Offset rejected by client."
+                                        : "Offset delivery count exceeded the threshold."}};
+        }
+    }
+    return records;
+}
+
+/// Copies keys and values from one record batch, until `bytes` exceeds `bytes_max`.
+void copy_from_batch(ByteView stored, std::vector<TopicRecord>& letters, size_t bytes_max,
+                     size_t& bytes) {
+    record::BatchIterator walk(stored);
+    if (!walk.next() || !walk.valid_crc() || walk.header().is_control()) return;
+    const record::BatchView batch = walk.batch();
+    record::RecordReader reader;
+    reader.start(batch);
+    for (record::RecordView view; bytes <= bytes_max && reader.next(view);) {
+        const Offset offset = record::record_offset(batch, view);
+        const auto letter = std::ranges::lower_bound(letters, offset, {}, &TopicRecord::offset);
+        if (letter == letters.end()) return;
+        const size_t more =
+            view.key.value_or(ByteView()).size + view.value.value_or(ByteView()).size;
+        // A record that is too large for the topic is written with its headers only.
+        if (letter->offset != offset || dead_letter_bytes(*letter) + more > bytes_max) continue;
+        if (view.key) letter->key = view.key->text();
+        if (view.value) letter->value = view.value->text();
+        bytes += more;
+    }
+}
+
+}  // namespace
+
+DeadLetterWriter::DeadLetterWriter(Shard& shard, const ShareSettings& settings,
+                                   share::Deliveries& deliveries, const std::function<void()>& wake)
+    : shard_(shard),
+      settings_(settings),
+      deliveries_(deliveries),
+      wake_(wake),
+      reader_(shard, wake) {}
+
+void DeadLetterWriter::step(Partition& source) {
+    if (busy_) return;
+    const std::vector<share::DeadLetters> letters = deliveries_.dead_letters(kDeadLettersPerBatch);
+    if (letters.empty()) return;
+    const std::string& name = settings_.dead_letter_topic;
+    const std::string refusal = dead_letter_refusal(shard_, name);
+    if (!refusal.empty()) return finish(letters, refusal);
+    const Instant now = shard_.env().clock.now();
+    if (!deadline_) deadline_ = now + kDeadLetterTimeout;
+    const metadata::TopicImage* topic = shard_.image().topics.find(std::string_view(name));
+    if (topic == nullptr || topic->partitions.empty()) {
+        if (now >= *deadline_) return finish(letters, "the topic could not be created");
+        create_topic();
+        return retry_later();
+    }
+
+    const auto batch_max = static_cast<size_t>(shard_.settings_for(name)->topic.max_message_bytes);
+    const size_t bytes_max =
+        std::clamp(batch_max, record::kBatchHeaderBytes, kDeadLetterBatchBytesMax) -
+        record::kBatchHeaderBytes;
+    std::vector<TopicRecord> records =
+        describe_dead_letters(settings_.group, source.name(), letters);
+    if (settings_.copies_dead_letters &&
+        !copy_records(source, now < *deadline_, bytes_max, records)) {
+        return;
+    }
+    size_t count = 1;
+    for (size_t bytes = dead_letter_bytes(records[0]); count < records.size(); ++count) {
+        bytes += dead_letter_bytes(records[count]);
+        if (bytes > bytes_max) break;
+    }
+    records.resize(count);
+    const auto partitions = static_cast<int32_t>(topic->partitions.size());
+    append({name, PartitionIndex(source.name().partition.value % partitions)}, records,
+           deliveries_.dead_letters(static_cast<int64_t>(count)));
+}
+
+/// Keeps the records that one read covers. False: the read is in progress. A record that the log no
+/// longer has stays without key and value.
+bool DeadLetterWriter::copy_records(Partition& source, bool may_wait, size_t bytes_max,
+                                    std::vector<TopicRecord>& records) {
+    const auto first_from = [&](int64_t offset) {
+        return std::ranges::lower_bound(records, Offset(offset), {}, &TopicRecord::offset);
+    };
+    const auto first = first_from(source.log().log_start_offset().value);
+    if (first == records.end()) return true;
+    const auto batches = reader_.batches_at(source, first->offset.value, false);
+    if (!source.is_leader()) return false;  // the read has failed the log directory
+    if (batches.empty()) return !reader_.is_waiting() || !may_wait;
+    records.erase(first_from(batches.back().last + 1), records.end());
+    size_t bytes = 0;
+    for (const share::LogBatch& batch : batches) {
+        const auto wanted = first_from(batch.first);
+        if (wanted == records.end() || bytes > bytes_max) break;
+        if (wanted->offset.value > batch.last) continue;
+        BufferChain part;
+        share::append_part(part, reader_.records(), batch.position, batch.bytes);
+        const Result<Buffer> stored = part.flatten();
+        if (!stored.ok()) {
+            source.on_load_failed(stored.status());
+            return false;
+        }
+        copy_from_batch(*stored, records, bytes_max, bytes);
+    }
+    return true;
+}
+
+void DeadLetterWriter::create_topic() {
+    const Instant now = shard_.env().clock.now();
+    if (now < next_creation_) return;
+    next_creation_ = now + kDeadLetterCreationInterval;
+    wire::CreateTopicsRequest request;
+    request.timeout_ms = static_cast<int32_t>(kDeadLetterCreationInterval.millis());
+    auto& topic = request.topics.emplace_back();
+    topic.name = settings_.dead_letter_topic;
+    topic.num_partitions = -1;
+    topic.replication_factor = -1;
+    for (const auto& [name, value] : {std::pair(kDeadLettersEnabled, "true"),
+                                      std::pair("message.timestamp.type", "CreateTime")}) {
+        auto& entry = topic.configs.emplace_back();
+        entry.name = name;
+        entry.value = value;
+    }
+    // The image shows the outcome.
+    shard_.controller().run(std::move(request), {},
+                            Reply<metadata::ControllerResponse>([](const auto&) {}));
+}
+
+void DeadLetterWriter::append(const TopicPartition& target, const std::vector<TopicRecord>& records,
+                              std::vector<share::DeadLetters> letters) {
+    busy_ = true;
+    shard_.shares().dead_letter_client().append(
+        target, records, {kDeadLetterTimeout},
+        [this, alive = alive_.watch(), sent = std::move(letters)](const Appended& outcome) {
+            if (!alive) return;
+            // Other share partitions have filled the client's queue.
+            if (outcome.error == ErrorCode::ThrottlingQuotaExceeded) return retry_later();
+            finish(sent, outcome.error == ErrorCode::None ? "" : error_code_name(outcome.error));
+        });
+}
+
+void DeadLetterWriter::retry_later() {
+    busy_ = true;
+    shard_.env().timers.arm(shard_.env().clock.now() + kDeadLetterRetryDelay,
+                            [this, alive = alive_.watch()] {
+                                if (!alive) return;
+                                busy_ = false;
+                                wake_();
+                            });
+}
+
+void DeadLetterWriter::finish(const std::vector<share::DeadLetters>& letters,
+                              const std::string& failure) {
+    const Instant now = shard_.env().clock.now();
+    if (!failure.empty() && now >= next_warning_) {
+        next_warning_ = now + kDeadLetterWarningInterval;
+        log_warn(kLog, "share group {}: records are archived without a dead letter in '{}': {}",
+                 settings_.group, settings_.dead_letter_topic, failure);
+    }
+    busy_ = false;
+    deadline_.reset();
+    deliveries_.on_dead_letters_done(letters, failure.empty());
+    wake_();
+}
+
+}  // namespace millrace::broker

@@ -1,0 +1,49 @@
+// src/broker/share_dead_letters.h: writes a share partition's discarded records to the group's
+// dead-letter topic (KIP-1191), one batch at a time.
+#pragma once
+
+#include <cstddef>
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "broker/share_reader.h"
+#include "broker/share_settings.h"
+#include "millrace/base/lifetime.h"
+#include "millrace/broker/cluster_client.h"
+
+namespace millrace::broker {
+
+class DeadLetterWriter {
+  public:
+    /// The references outlive this object. `wake` asks for another step(), and may only take a
+    /// note.
+    DeadLetterWriter(Shard& shard, const ShareSettings& settings, share::Deliveries& deliveries,
+                     const std::function<void()>& wake);
+
+    void step(Partition& source);
+    void forget_unused_records() { reader_.forget_if_unused(); }
+
+  private:
+    void create_topic();
+    bool copy_records(Partition& source, bool may_wait, size_t bytes_max,
+                      std::vector<TopicRecord>& records);
+    void append(const TopicPartition& target, const std::vector<TopicRecord>& records,
+                std::vector<share::DeadLetters> letters);
+    void retry_later();
+    void finish(const std::vector<share::DeadLetters>& letters, const std::string& failure);
+
+    Shard& shard_;
+    const ShareSettings& settings_;
+    share::Deliveries& deliveries_;
+    std::function<void()> wake_;
+    ShareReader reader_;
+    bool busy_ = false;
+    std::optional<Instant> deadline_;  // for the topic and the records of the next batch
+    Instant next_creation_{};
+    Instant next_warning_{};
+    Lifetime alive_;
+};
+
+}  // namespace millrace::broker
