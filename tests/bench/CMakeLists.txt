@@ -15,9 +15,9 @@ target_link_libraries(millrace_connect_load PRIVATE millrace_wire millrace_recor
 
 # Groups, offsets and transactions against any broker (dev bench).
 add_executable(millrace_group_load group_load.cc group_members.cc load_client.cc txn_load.cc pipeline_load.cc
-               frames.cc)
+               share_load.cc frames.cc)
 target_include_directories(millrace_group_load PRIVATE "${CMAKE_SOURCE_DIR}/tests")
-target_link_libraries(millrace_group_load PRIVATE millrace_wire millrace_record)
+target_link_libraries(millrace_group_load PRIVATE millrace_wire millrace_record Threads::Threads)
 
 # The record floor: checksum, produce check, codecs.
 add_executable(record_bench EXCLUDE_FROM_ALL record_bench.cc)

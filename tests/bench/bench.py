@@ -2,11 +2,12 @@
 # tests/bench/bench.py: Apache Kafka and Millrace on the same work, alternately, in one run.
 """Measures the rows of docs/performance.md, which also describes the method.
 
-    dev bench                  every row, in about two hours
-    dev bench 16k small        some rows; dev bench --list names them
-    dev bench --save           also rewrites the tables in docs/performance.md and README.md
-    dev bench --earlier FILE   with a third broker: the binary of another build
-    dev bench guard FILE       this build against that binary, without Kafka; exit 1 on a loss"""
+dev bench                  every row, in about two hours
+dev bench 16k small        some rows; dev bench --list names them
+dev bench --save           also rewrites the tables in docs/performance.md and README.md
+dev bench --earlier FILE   with a third broker: the binary of another build
+dev bench guard FILE       this build against that binary, without Kafka; exit 1 on a loss"""
+
 import argparse
 import collections
 import json
@@ -28,24 +29,42 @@ import bench_page  # noqa: E402
 import bench_report  # noqa: E402
 import bench_security  # noqa: E402
 import bench_setup  # noqa: E402
+import bench_share  # noqa: E402
 import bench_tables  # noqa: E402
 import bench_tiered  # noqa: E402
 import harness  # noqa: E402
 import tiered_kafka  # noqa: E402
+
 import wire  # noqa: E402
 
 GIB = 1 << 30
-JVM = ("-Xms{heap} -Xmx{heap} -XX:+UseG1GC -XX:MaxGCPauseMillis=20 -XX:InitiatingHeapOccupancyPercent=35 "
-       "-XX:+ExplicitGCInvokesConcurrent")
-SETTINGS = {"log.segment.bytes": "1073741824", "log.segment.delete.delay.ms": "200",
-            "offsets.topic.num.partitions": "50", "transaction.state.log.num.partitions": "50"}
+JVM = (
+    "-Xms{heap} -Xmx{heap} -XX:+UseG1GC -XX:MaxGCPauseMillis=20 -XX:InitiatingHeapOccupancyPercent=35 "
+    "-XX:+ExplicitGCInvokesConcurrent"
+)
+SETTINGS = {
+    "log.segment.bytes": "1073741824",
+    "log.segment.delete.delay.ms": "200",
+    "offsets.topic.num.partitions": "50",
+    "transaction.state.log.num.partitions": "50",
+    "share.coordinator.state.topic.num.partitions": "50",
+}
 # Kafka is warmed in steps of so much load, until two steps in a row are no faster than the best one before.
 WARM_STEP_SECONDS = 4
 WARM_GAIN_MAX = 1.05
 WARM_STEPS_MAX = 40
 NEW_JVM_SECONDS = 60  # of load, before the first row of a broker
-MODULES = {"node": bench_node, "groups": bench_groups, "disk": bench_disk, "security": bench_security,
-           "cluster": bench_cluster, "balancer": bench_balancer, "tables": bench_tables, "tiered": bench_tiered}
+MODULES = {
+    "node": bench_node,
+    "groups": bench_groups,
+    "disk": bench_disk,
+    "security": bench_security,
+    "cluster": bench_cluster,
+    "balancer": bench_balancer,
+    "tables": bench_tables,
+    "tiered": bench_tiered,
+    "share": bench_share,
+}
 SECTIONS = {name: section for section, module in MODULES.items() for name in module.ROWS}
 TEXTS = {name: text for module in MODULES.values() for name, text in module.ROWS.items()}
 # An earlier build takes part in these.
@@ -70,10 +89,14 @@ def stopped_rising(rates):
 class Bench:
     def __init__(self, options, kinds):
         self.options, self.rounds, self.scale, self.kinds = options, options.rounds, options.scale, kinds
-        binaries = {"kafka": options.build / "millrace", "millrace": options.build / "millrace",
-                    "earlier": options.earlier}
-        self.worlds = {kind: harness.World(argparse.Namespace(broker="millrace", millrace=str(binaries[kind])))
-                       for kind in kinds}
+        binaries = {
+            "kafka": options.build / "millrace",
+            "millrace": options.build / "millrace",
+            "earlier": options.earlier,
+        }
+        self.worlds = {
+            kind: harness.World(argparse.Namespace(broker="millrace", millrace=str(binaries[kind]))) for kind in kinds
+        }
         self.folder = self.worlds["millrace"].folder
         self.topics, self.rows, self.measuring = 0, [], ""
         self.running, self.brokers = None, {}
@@ -144,8 +167,11 @@ class Bench:
         body = wire.array([wire.string(name)]) + (10000).to_bytes(4, "big")
         with wire.Connection(broker.port, timeout=60) as connection:
             connection.ask(20, 1, body)  # DeleteTopics
-        harness.wait_for(lambda: not any(any(node.data.glob(f"{name}-*")) for node in self.nodes_of(broker)),
-                         f"the files of {name} to be deleted", 120)
+        harness.wait_for(
+            lambda: not any(any(node.data.glob(f"{name}-*")) for node in self.nodes_of(broker)),
+            f"the files of {name} to be deleted",
+            120,
+        )
         os.sync()
 
     @staticmethod
@@ -164,8 +190,10 @@ class Bench:
 
     def measured(self, broker, action):
         """Runs `action`, which answers with bytes, requests and the client's CPU; adds the broker's."""
+
         def cpu():
             return sum(cpu_seconds(node.process.pid) for node in self.nodes_of(broker))
+
         before, busy, started = cpu(), busy_seconds(), time.monotonic()
         result = action()
         elapsed = time.monotonic() - started
@@ -193,8 +221,10 @@ class Bench:
                 step.update({key: result[key] for key in ("seconds", "requests", "cpu")})
             self.warmed_seconds[broker] += step["seconds"]
             rates.append(step["requests"] / max(step["cpu" if paced else "seconds"], 1e-3))
-        self.say(f"{self.measuring}: Kafka is warm; requests per {'CPU-' if paced else ''}second: "
-                 + " ".join(f"{rate:,.0f}" for rate in rates))
+        self.say(
+            f"{self.measuring}: Kafka is warm; requests per {'CPU-' if paced else ''}second: "
+            + " ".join(f"{rate:,.0f}" for rate in rates)
+        )
 
     def alternate(self, brokers, measure, rounds=None):
         """The order of the brokers changes from round to round."""
@@ -222,8 +252,10 @@ class Bench:
         return row
 
     def result(self):
-        return {"setup": bench_setup.describe(self.options.build / "millrace", harness.KAFKA, self.scale),
-                "rows": self.rows}
+        return {
+            "setup": bench_setup.describe(self.options.build / "millrace", harness.KAFKA, self.scale),
+            "rows": self.rows,
+        }
 
     def run(self, names):
         """Rows that could not be measured; one failure does not take the others along."""
@@ -246,6 +278,7 @@ class Bench:
 def parse_options():
     def path(text):
         return pathlib.Path(text).resolve()
+
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("names", nargs="*", help="rows; none: all")
     parser.add_argument("--build", type=path, default=ROOT / "build/release")
@@ -253,7 +286,11 @@ def parse_options():
     parser.add_argument("--rounds", type=int, help="at most so many (default 5; for guard 3)")
     parser.add_argument("--scale", type=float, help="factor on the amount of work (default 1)")
     parser.add_argument("-o", "--output", choices=("text", "json", "markdown"), default="text")
-    parser.add_argument("--save", action="store_true", help="publish the figures; rows that were saved with them from another build or day go")
+    parser.add_argument(
+        "--save",
+        action="store_true",
+        help="publish the figures; rows that were saved with them from another build or day go",
+    )
     parser.add_argument("--earlier", type=path, help=f"a binary that takes part in: {', '.join(COMPARED)}")
     parser.add_argument("--list", action="store_true")
     options = parser.parse_intermixed_args()
@@ -278,8 +315,10 @@ def report(options, run):
     if options.output == "json":
         print(json.dumps(run, indent=1))
     elif options.output == "markdown":
-        print(*(bench_page.section_table(run, section) for section in dict.fromkeys(row["section"] for row in rows)),
-              sep="\n")
+        print(
+            *(bench_page.section_table(run, section) for section in dict.fromkeys(row["section"] for row in rows)),
+            sep="\n",
+        )
 
 
 def main():

@@ -11,7 +11,7 @@ import bench_report
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 RESULTS = ROOT / "tests/bench/results.json"
 # Sections that are published as runs of their own. The other sections share RESULTS.
-OWN_RESULTS = {name: ROOT / f"tests/bench/results_{name}.json" for name in ("balancer", "tables", "tiered")}
+OWN_RESULTS = {name: ROOT / f"tests/bench/results_{name}.json" for name in ("balancer", "tables", "tiered", "share")}
 PAGES = (ROOT / "README.md", ROOT / "docs/performance.md")
 BLOCK = re.compile(r"(<!-- bench:(\w+) -->\n).*?(<!-- /bench -->)", re.S)
 # README's text, the row, and the places of its figures.

@@ -6,6 +6,7 @@
 //   group_load commits     --topic T --connections C --depth D --partitions N --milliseconds S
 //   group_load rebalance   --members M --rounds R
 //   group_load pipeline    --topic T --leaders P0,P1,... --producers P --consumers C --mebibytes M
+//   group_load share       --topic T --topic-id ID --name GROUP --partitions N --records R [--rate R | --seconds S]
 #include <cstdio>
 #include <cstring>
 
@@ -166,7 +167,8 @@ void run_rebalance(const Options& options) {
 
 int run(int argc, char** argv) {
     static const std::map<std::string, void (*)(const Options&)> kModes = {
-        {"txn", run_txn}, {"commits", run_commits}, {"rebalance", run_rebalance}, {"pipeline", run_pipeline}};
+        {"txn", run_txn}, {"commits", run_commits}, {"rebalance", run_rebalance}, {"pipeline", run_pipeline},
+        {"share", run_share}};
     Options options;
     if (argc > 1) options.mode = argv[1];
     for (int i = 2; i + 1 < argc; i += 2) {

@@ -112,5 +112,6 @@ void await_coordinator(Client& client, const std::string& key, int8_t type);
 
 void run_txn(const Options& options);
 void run_pipeline(const Options& options);
+void run_share(const Options& options);
 
 }  // namespace millrace::bench
