@@ -39,7 +39,8 @@ if(TARGET millrace)
     set_tests_properties(interop_0005_handover interop_0006_dump_log interop_0008_compaction
                          interop_0050_same_records interop_0051_same_answers
                          interop_0052_same_groups interop_0053_same_tool interop_0107_tiered_directory
-                         interop_0149_tiered_interchange PROPERTIES RESOURCE_LOCK kafka_broker)
+                         interop_0149_tiered_interchange interop_0151_same_share_and_streams
+                         interop_0154_group_handover PROPERTIES RESOURCE_LOCK kafka_broker)
     # Minutes of callgrind: started last, it would run alone.
     set_tests_properties(interop_0099_linear_cost PROPERTIES COST 900)
     # Connections move to shards that have time, which those of a busy machine have not.

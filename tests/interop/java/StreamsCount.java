@@ -12,8 +12,9 @@ import org.apache.kafka.streams.kstream.Materialized;
 import org.apache.kafka.streams.state.KeyValueStore;
 
 /**
- * Usage: StreamsCount BOOTSTRAP APPLICATION_ID STATE_DIR. Reads `in`, keeps a count per key in a
- * store with a changelog topic, writes every count to `out`.
+ * Usage: StreamsCount BOOTSTRAP APPLICATION_ID STATE_DIR [streams]. Reads `in`, keeps a count per key in a
+ * store with a changelog topic, writes every count to `out`. With `streams` it uses that group protocol, and a
+ * repartition topic.
  */
 public final class StreamsCount {
     public static void main(String[] args) throws InterruptedException {
@@ -27,12 +28,17 @@ public final class StreamsCount {
         settings.put(StreamsConfig.DEFAULT_KEY_SERDE_CLASS_CONFIG, Serdes.StringSerde.class);
         settings.put(StreamsConfig.DEFAULT_VALUE_SERDE_CLASS_CONFIG, Serdes.StringSerde.class);
         settings.put("auto.offset.reset", "earliest");
-        settings.put("session.timeout.ms", 6000);
         settings.put("transaction.timeout.ms", 10000);
 
         StreamsBuilder builder = new StreamsBuilder();
-        builder.<String, String>stream("in")
-            .groupByKey()
+        var input = builder.<String, String>stream("in");
+        if (args.length > 3) {
+            settings.put("group.protocol", args[3]);
+            input = input.repartition();
+        } else {
+            settings.put("session.timeout.ms", 6000);
+        }
+        input.groupByKey()
             .count(Materialized.<String, Long, KeyValueStore<Bytes, byte[]>>as("counts"))
             .toStream()
             .mapValues(count -> Long.toString(count))
