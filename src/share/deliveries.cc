@@ -103,13 +103,36 @@ bool Deliveries::skip(int64_t first, int64_t last) {
     return any;
 }
 
+bool Deliveries::is_finished(const Run& run) const { return is_final(run.state) && is_stored(run); }
+
 void Deliveries::advance() {
-    while (!runs_.empty()) {
-        const Run& run = runs_.begin()->second;
-        if (!is_final(run.state) || !is_stored(run)) return;
-        start_ = run.last + 1;
+    while (!runs_.empty() && is_finished(runs_.begin()->second)) {
+        start_ = runs_.begin()->second.last + 1;
         runs_.erase(runs_.begin());
     }
+    if (in_flight() < rules_.locks_max) {
+        overtakes_ = false;
+        overtake_at_ = Instant::never();
+        return;
+    }
+    // Runs are joined as the share coordinator joins them, so their limit also bounds its state.
+    for (auto at = std::next(runs_.begin()); at != runs_.end(); ++at) {
+        Run& before = std::prev(at)->second;
+        const Run& run = at->second;
+        if (is_finished(before) && is_finished(run) && before.state == run.state &&
+            before.deliveries == run.deliveries) {
+            before.last = run.last;
+            at = std::prev(runs_.erase(at));
+        }
+    }
+}
+
+int64_t Deliveries::free_locks() const {
+    if (!overtakes_) return rules_.locks_max - in_flight();
+    int64_t used = 0;
+    for (const auto& run : runs_)
+        used += is_finished(run.second) ? 1 : length(run);
+    return rules_.locks_max - used;
 }
 
 int64_t Deliveries::count_of(RecordState state) const {
@@ -132,7 +155,7 @@ std::optional<int64_t> Deliveries::next_offset(int64_t from) const {
     for (const auto& [first, run] : runs_) {
         if (run.last >= from && is_free(run)) return std::max(first, from);
     }
-    if (in_flight() >= rules_.locks_max || from > end_) return std::nullopt;
+    if (free_locks() <= 0 || from > end_) return std::nullopt;
     return end_;
 }
 
@@ -206,17 +229,17 @@ std::vector<LogBatch> Deliveries::on_fetch(Instant now, Holder holder,
     if (!from) return needed;
     if (out.ranges.empty()) out.first_new = end_;
     out.next = *from;
-    int64_t free_locks = rules_.locks_max - in_flight();
+    int64_t unused = free_locks();
     bool skipped = false;
     for (const LogBatch& batch : batches) {
         const bool fits = budget.is_untouched || batch.bytes <= budget.bytes;
-        out.is_complete |= !fits || budget.is_spent() || (out.next >= end_ && free_locks <= 0);
+        out.is_complete |= !fits || budget.is_spent() || (out.next >= end_ && unused <= 0);
         if (out.is_complete) break;
         skipped |= skip(out.next, batch.deliverable ? batch.first - 1 : batch.last);
-        if (free_locks > 0 && batch.last >= end_) {
-            const int64_t added = std::min(batch.last - end_ + 1, free_locks + kLocksOvershootMax);
+        if (unused > 0 && batch.last >= end_) {
+            const int64_t added = std::min(batch.last - end_ + 1, unused + kLocksOvershootMax);
             extend(end_ + added - 1);
-            free_locks -= added;
+            unused -= added;
         }
         if (acquire(now, holder, batch.last, budget, out)) {
             needed.push_back(batch);
@@ -227,6 +250,8 @@ std::vector<LogBatch> Deliveries::on_fetch(Instant now, Holder holder,
     }
     out.is_complete |= budget.is_spent();
     if (skipped && (needed.empty() || in_flight() >= rules_.locks_max)) advance();
+    if (!overtakes_ && free_locks() <= 0)
+        overtake_at_ = std::min(overtake_at_, now + kOvertakeAfter);
     // No acknowledgement will follow that corrects the group's lag.
     if (skipped && out.ranges.empty()) ++revision_;
     return needed;
@@ -341,6 +366,10 @@ void Deliveries::on_session_end(Holder holder) {
 }
 
 void Deliveries::on_tick(Instant now) {
+    if (now >= overtake_at_) {
+        overtakes_ = true;
+        overtake_at_ = Instant::never();
+    }
     if (now < next_expiry_) return;
     next_expiry_ = Instant::never();
     for (auto& entry : runs_) {

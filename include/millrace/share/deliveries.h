@@ -4,6 +4,7 @@
 // at next_write(), dead_letters(), stored_revision() and wake_at(). README.md has the invariants.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -23,6 +24,10 @@ using Holder = uint64_t;
 
 /// A record batch is delivered whole, but exceeds Rules::locks_max by at most so many offsets.
 inline constexpr int64_t kLocksOvershootMax = 10'000;
+
+/// As in Kafka, finished records count as in flight until all earlier ones are finished. When that
+/// has kept a partition full for so long, they no longer count: a hung member holds up no other.
+inline constexpr Duration kOvertakeAfter = seconds(2);
 
 /// The group's configs.
 struct Rules {
@@ -102,7 +107,7 @@ class Deliveries {
     void on_session_end(Holder holder);
     void on_log_start(int64_t offset);
     void on_tick(Instant now);
-    Instant wake_at() const { return next_expiry_; }
+    Instant wake_at() const { return std::min(next_expiry_, overtake_at_); }
 
     /// All changes that are not stored yet, up to revision(). The epochs are left to the caller.
     std::optional<StoredState> next_write() const;
@@ -140,7 +145,9 @@ class Deliveries {
     bool is_free(const Run& run) const {
         return run.state == RecordState::Available && is_stored(run);
     }
+    bool is_finished(const Run& run) const;
     int64_t count_of(RecordState state) const;
+    int64_t free_locks() const;
     Runs::iterator run_at(int64_t offset);
     Runs::iterator isolate(Runs::iterator run, int64_t first, int64_t last);
     template <class Wanted, class Change>
@@ -162,6 +169,8 @@ class Deliveries {
     int64_t start_;
     int64_t end_;
     Instant next_expiry_ = Instant::never();  // no lock ends earlier
+    Instant overtake_at_ = Instant::never();
+    bool overtakes_ = false;
     uint64_t revision_ = 0;
     uint64_t stored_revision_ = 0;
     bool start_is_stored_;

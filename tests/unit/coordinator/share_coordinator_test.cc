@@ -1,0 +1,129 @@
+// tests/unit/coordinator/share_coordinator_test.cc: fencing, snapshots and pruning of share state.
+#include "millrace/coordinator/share_coordinator.h"
+
+#include <gtest/gtest.h>
+
+#include "millrace/base/rng.h"
+
+namespace millrace::coordinator {
+namespace {
+
+using StateOp = share::StateOperation;
+
+/// A share coordinator whose log commits at once.
+struct ShareLog {
+    static constexpr int32_t kPartitions = 3;
+    const Uuid topic_id = *Uuid::parse("AAAAAAAAAAcAAAAAAAAABw");
+    ShareCoordinatorSettings settings;
+    Tick tick{Instant(), WallMs{1'000'000}};
+    metadata::ImagePtr image;
+    std::vector<CoordinatorRecord> log;
+    int64_t start = 0;
+    std::unique_ptr<ShareCoordinator> machine;
+
+    ShareLog() {
+        settings.updates_per_snapshot = 4;
+        auto topic = std::make_shared<metadata::TopicImage>();
+        for (int32_t i = 0; i < kPartitions; ++i) {
+            topic->partitions.set(PartitionIndex(i), std::make_shared<metadata::PartitionImage>());
+        }
+        auto with_topic = std::make_shared<metadata::Image>();
+        with_topic->topics.by_id.set(topic_id, topic);
+        image = with_topic;
+        elect();
+    }
+    Offset end() const { return Offset(static_cast<int64_t>(log.size())); }
+
+    void commit(ShareCoordinator::Output& out) {
+        for (const CoordinatorBatch& batch : out.append) {
+            log.insert(log.end(), batch.records.begin(), batch.records.end());
+        }
+        start = std::max(start, out.prune_below.value);
+        machine->on_high_watermark(tick, end(), out);
+    }
+    void elect() {
+        ShareCoordinator::Output out;
+        machine = std::make_unique<ShareCoordinator>(settings);
+        machine->on_elected(tick, LeaderEpoch(0), out);
+        machine->on_image(tick, image, out);
+        for (Offset at(start); at < end(); at = at + 1) {
+            const CoordinatorRecord& one = log[static_cast<size_t>(at.value)];
+            const LoadedBatch batch{at, at, {}, {}, {{at, one.key.view(), one.value}}};
+            ASSERT_TRUE(machine->on_load_batch(tick, batch, end(), out).ok());
+        }
+        machine->on_loaded(tick, end(), end(), out);
+        commit(out);
+    }
+    void pass_interval() {
+        tick = {tick.now + settings.prune_interval,
+                {tick.wall.value + settings.prune_interval.millis()}};
+        ShareCoordinator::Output out;
+        machine->on_tick(tick, out);
+        commit(out);
+    }
+    share::StateResult call(StateOp operation, share::StoredState state = {}, int32_t index = 0) {
+        ShareCoordinator::Output out;
+        machine->run(tick, 1,
+                     {operation, {"g", {topic_id, PartitionIndex(index)}}, std::move(state)}, out);
+        EXPECT_EQ(out.replies.empty(), !out.append.empty()) << "a response waits for its record";
+        commit(out);
+        return out.replies.at(0).response;
+    }
+};
+
+TEST(ShareCoordinator, OlderEpochsAndLateWritesDoNotChangeTheState) {
+    ShareLog w;
+    EXPECT_EQ(w.call(StateOp::Read).error, ErrorCode::InvalidRequest);
+    EXPECT_EQ(w.call(StateOp::Initialize, {}, 9).error, ErrorCode::UnknownTopicOrPartition);
+    w.call(StateOp::Initialize, {2, 0, 5});
+    w.call(StateOp::Read, {0, 3});
+    w.elect();
+    EXPECT_EQ(w.call(StateOp::Read, {0, 2}).error, ErrorCode::FencedLeaderEpoch);
+    EXPECT_EQ(w.call(StateOp::Write, {2, 2, 50}).error, ErrorCode::FencedLeaderEpoch);
+    EXPECT_EQ(w.call(StateOp::Write, {1, 3, 50}).error, ErrorCode::FencedStateEpoch);
+    EXPECT_EQ(w.call(StateOp::Initialize, {1}).error, ErrorCode::FencedStateEpoch);
+    w.call(StateOp::Write, {7, 7, 9, 1});
+    w.call(StateOp::Write, {2, 3, 6, 3});
+    EXPECT_EQ(w.call(StateOp::Summarize).state, (share::StoredState{2, 3, 9, 1}));
+}
+
+TEST(ShareCoordinator, ANewLeaderRemovesTheStateOfDeletedTopics) {
+    ShareLog w;
+    w.call(StateOp::Initialize);
+    w.image = metadata::empty_image();
+    w.elect();
+    ASSERT_EQ(w.log.size(), 2U);
+    EXPECT_FALSE(w.log.back().value);
+}
+
+TEST(ShareCoordinator, APrunedLogGivesTheSameState) {
+    Rng rng(1);
+    ShareLog pruned;
+    ShareLog whole;
+    for (int32_t round = 0; round < 3000; ++round) {
+        const auto operation =
+            rng.chance(2, 3) ? StateOp::Write : static_cast<StateOp>(rng.below(5));
+        const auto index = static_cast<int32_t>(rng.below(ShareLog::kPartitions));
+        const int64_t first = round + rng.between(0, 40);
+        const share::StoredState state{round / 50,
+                                       round / 20,
+                                       round,
+                                       1,
+                                       {{first, first + 3, share::RecordState::Archived, 1}}};
+        ASSERT_EQ(pruned.call(operation, state, index).error,
+                  whole.call(operation, state, index).error);
+        if (rng.chance(1, 5)) pruned.pass_interval();
+        if (rng.chance(1, 20)) pruned.elect();
+        ASSERT_EQ(pruned.call(StateOp::Summarize, {}, index).state,
+                  whole.call(StateOp::Summarize, {}, index).state);
+    }
+    for (int i = 0; i < 4; ++i)
+        pruned.pass_interval();
+    const Offset idle_end = pruned.end();
+    pruned.pass_interval();
+    EXPECT_EQ(pruned.end(), idle_end);
+    EXPECT_LE(idle_end.value - pruned.start, ShareLog::kPartitions);
+}
+
+}  // namespace
+}  // namespace millrace::coordinator

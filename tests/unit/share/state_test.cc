@@ -1,0 +1,92 @@
+// tests/unit/share/state_test.cc: state batches, coordinator keys and share sessions.
+#include "millrace/share/state.h"
+
+#include <gtest/gtest.h>
+
+#include <algorithm>
+
+#include "millrace/base/rng.h"
+#include "millrace/share/sessions.h"
+
+namespace millrace::share {
+namespace {
+
+auto by_offset(const std::vector<StateBatch>& batches, int64_t start) {
+    std::map<int64_t, std::pair<int16_t, RecordState>> best;
+    for (const StateBatch& batch : batches) {
+        for (int64_t offset = std::max(batch.first, start); offset <= batch.last; ++offset) {
+            best[offset] = std::max(best[offset], {batch.deliveries, batch.state});
+        }
+    }
+    return best;
+}
+
+TEST(ShareState, CombinedBatchesHaveTheHighestRankOfEachOffset) {
+    Rng rng(1);
+    for (int round = 0; round < 2000; ++round) {
+        std::vector<StateBatch> batches(rng.below(8));
+        for (StateBatch& batch : batches) {
+            batch = {rng.between(0, 20), rng.between(0, 30),
+                     static_cast<RecordState>(2 * rng.below(3)),
+                     static_cast<int16_t>(rng.between(1, 2))};
+        }
+        const int64_t start = rng.between(-1, 10);
+        const std::vector<StateBatch> result = combine(batches, start);
+        ASSERT_EQ(by_offset(result, 0), by_offset(batches, start));
+        for (size_t i = 1; i < result.size(); ++i) {
+            const StateBatch& before = result[i - 1];
+            const bool equal =
+                before.state == result[i].state && before.deliveries == result[i].deliveries;
+            ASSERT_GT(result[i].first, before.last + (equal ? 1 : 0));
+        }
+    }
+}
+
+TEST(ShareState, AGroupIdInACoordinatorKeyMayHaveColons) {
+    const std::string key = ShareKey{"a:b", {Uuid(), PartitionIndex(7)}}.coordinator_key();
+    EXPECT_EQ(key, "a:b:AAAAAAAAAAAAAAAAAAAAAA:7");
+    EXPECT_TRUE(is_coordinator_key(key));
+    for (const std::string& bad : {std::string(), key + "x", key.substr(3), std::string("g:t:1")}) {
+        EXPECT_FALSE(is_coordinator_key(bad)) << bad;
+    }
+}
+
+TEST(ShareSessions, EachEpochIsServedOnce) {
+    const PartitionId first{Uuid(), PartitionIndex(0)};
+    const PartitionId second{Uuid(), PartitionIndex(1)};
+    Sessions sessions(1);
+    EXPECT_EQ(sessions.on_request({"g", "m", 1, 1}).error, ErrorCode::ShareSessionNotFound);
+    EXPECT_EQ(*sessions.on_request({"g", "m", 0, 1, {first, first}}).partitions,
+              std::vector{first});
+    EXPECT_EQ(*sessions.on_request({"g", "m", 1, 1, {second}, {first}}).partitions,
+              std::vector{second});
+    EXPECT_EQ(sessions.on_request({"g", "m", 1, 1}).error, ErrorCode::InvalidShareSessionEpoch);
+    EXPECT_EQ(sessions.on_request({"g", "n", 0, 1}).error, ErrorCode::ShareSessionLimitReached);
+    EXPECT_EQ(sessions.on_request({"g", "m", kClosingEpoch, 1}).error, ErrorCode::None);
+    EXPECT_EQ(sessions.size(), 0U);
+}
+
+TEST(ShareSessions, ASessionEndsWithTheConnectionThatOpenedItLast) {
+    Sessions sessions(1);
+    const Holder holder = sessions.on_request({"g", "m", 0, 1}).holder;
+    EXPECT_EQ(sessions.on_request({"g", "m", 0, 2}).holder, holder);
+    EXPECT_EQ(sessions.on_request({"g", "m", 1, 3}).holder, holder);
+    EXPECT_TRUE(sessions.on_connection_end(1).empty());
+    EXPECT_TRUE(sessions.on_connection_end(3).empty());
+    EXPECT_EQ(sessions.on_connection_end(2), std::vector{holder});
+    EXPECT_NE(sessions.on_request({"g", "m", 0, 4}).holder, holder);
+}
+
+TEST(ShareSessions, ASessionHasALimitedNumberOfPartitions) {
+    Sessions sessions(1);
+    SessionRequest request{"g", "m", 0, 1};
+    for (int32_t i = 0; request.added.size() < kSessionPartitionsMax; ++i) {
+        request.added.push_back({Uuid(), PartitionIndex(i)});
+    }
+    EXPECT_EQ(sessions.on_request(request).error, ErrorCode::None);
+    EXPECT_EQ(sessions.on_request({"g", "m", 1, 1, {{Uuid(), PartitionIndex(-1)}}}).error,
+              ErrorCode::InvalidRequest);
+}
+
+}  // namespace
+}  // namespace millrace::share
