@@ -18,6 +18,8 @@ int64_t reported_lag(const TaskReport& report, const TaskId& task) {
     const auto end = report.end_offsets.find(task);
     if (offset == report.offsets.end() || end == report.end_offsets.end()) return kUnknownLag;
     if (offset->second < 0 || end->second < 0) return kUnknownLag;
+    // The Java client reports the largest value for an offset that it does not know yet.
+    if (offset->second == INT64_MAX || end->second == INT64_MAX) return kUnknownLag;
     return end->second - offset->second;
 }
 
