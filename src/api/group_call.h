@@ -8,6 +8,7 @@
 
 #include "api/lookup.h"
 #include "millrace/api/request_context.h"
+#include "millrace/base/droppable_reply.h"
 #include "millrace/base/reply.h"
 #include "millrace/broker/coordinator_requests.h"
 #include "millrace/coordinator/group_request.h"
@@ -30,30 +31,13 @@ void run_group(RequestContext& context, const std::string& group, coordinator::G
 void report_step(broker::Shard& shard, const std::string& group, coordinator::GroupRequest outcome,
                  MoveFunction<void(ErrorCode)> done);
 
-/// A Reply for callbacks that a stopping node may drop. Copies share it.
-template <class Response>
-class HeldReply {
-  public:
-    explicit HeldReply(Reply<Response> reply) : held_(std::make_shared<Held>()) {
-        held_->reply = std::move(reply);
-    }
-    void send(Response response) const { held_->reply.send(std::move(response)); }
-
-  private:
-    struct Held {
-        Reply<Response> reply;
-        ~Held() { reply.abandon(); }
-    };
-    std::shared_ptr<Held> held_;
-};
-
 /// Like run_group, for requests about one group whose answer is sent as it comes.
 template <class Response>
 void forward_to_group(RequestContext& context, const std::string& group,
                       coordinator::GroupRequest request, Reply<Response> reply) {
     run_group(context, group, std::move(request),
-              [held = HeldReply(std::move(reply))](coordinator::GroupResponse response) {
-                  held.send(std::get<Response>(std::move(response)));
+              [held = DroppableReply(std::move(reply))](coordinator::GroupResponse answer) mutable {
+                  held(std::get<Response>(std::move(answer)));
               });
 }
 

@@ -34,18 +34,18 @@ AlterResponse with_outcome(AlterResponse response, const ShareStepErrors& errors
 }
 
 void finish_deletion(broker::Shard& shard, const std::string& group, DeleteResponse response,
-                     const std::map<Uuid, ErrorCode>& errors,
-                     const HeldReply<DeleteResponse>& reply) {
+                     const std::map<Uuid, ErrorCode>& errors, DroppableReply<DeleteResponse> held) {
     coordinator::ShareStateDeleted deleted{group, {}};
     for (auto& topic : response.responses) {
         if (const auto failed = errors.find(topic.topic_id); failed != errors.end())
             set_error(topic, failed->second);
         if (topic.error_code == 0) deleted.topics.insert(topic.topic_id);
     }
-    if (deleted.topics.empty()) return reply.send(std::move(response));
+    if (deleted.topics.empty()) return held(std::move(response));
     report_step(
-        shard, group, std::move(deleted), [reply, response = std::move(response)](ErrorCode error) {
-            reply.send(error == ErrorCode::None ? response : error_response<DeleteResponse>(error));
+        shard, group, std::move(deleted),
+        [held = std::move(held), response = std::move(response)](ErrorCode error) mutable {
+            held(error == ErrorCode::None ? response : error_response<DeleteResponse>(error));
         });
 }
 
@@ -58,11 +58,11 @@ void handle(RequestContext&& context, wire::ShareGroupHeartbeatRequest request,
         return reply.send(error_response<Response>(ErrorCode::UnsupportedVersion));
     if (!is_share_member_id(request.member_id))
         return reply.send(error_response<Response>(ErrorCode::InvalidRequest));
-    auto answered = [&shard = context.shard(),
-                     held = HeldReply(std::move(reply))](coordinator::GroupResponse answer) {
+    auto answered = [&shard = context.shard(), held = DroppableReply(std::move(reply))](
+                        coordinator::GroupResponse answer) mutable {
         auto& outcome = std::get<coordinator::ThenInitialize<Response>>(answer);
         initialize_share_partitions(shard, outcome.step, [](const ShareStepErrors&, ErrorCode) {});
-        held.send(std::move(outcome.response));
+        held(std::move(outcome.response));
     };
     const std::string group = request.group_id;
     run_group(context, group, std::move(request), std::move(answered));
@@ -74,12 +74,12 @@ void handle(RequestContext&& context, wire::AlterShareGroupOffsetsRequest reques
         return reply.send(error_response<AlterResponse>(ErrorCode::UnsupportedVersion));
     const std::string group = request.group_id;
     if (group.empty()) return reply.send(error_response<AlterResponse>(ErrorCode::InvalidGroupId));
-    auto answered = [&shard = context.shard(),
-                     held = HeldReply(std::move(reply))](coordinator::GroupResponse answer) {
+    auto answered = [&shard = context.shard(), held = DroppableReply(std::move(reply))](
+                        coordinator::GroupResponse answer) mutable {
         auto& outcome = std::get<coordinator::ThenInitialize<AlterResponse>>(answer);
-        auto initialized = [held, response = std::move(outcome.response)](
-                               const ShareStepErrors& errors, ErrorCode of_report) {
-            held.send(with_outcome(response, errors, of_report));
+        auto initialized = [held = std::move(held), response = std::move(outcome.response)](
+                               const ShareStepErrors& errors, ErrorCode of_report) mutable {
+            held(with_outcome(response, errors, of_report));
         };
         initialize_share_partitions(shard, outcome.step, std::move(initialized));
     };
@@ -92,12 +92,12 @@ void handle(RequestContext&& context, wire::DeleteShareGroupOffsetsRequest reque
         return reply.send(error_response<DeleteResponse>(ErrorCode::UnsupportedVersion));
     const std::string group = request.group_id;
     if (group.empty()) return reply.send(error_response<DeleteResponse>(ErrorCode::InvalidGroupId));
-    auto answered = [&shard = context.shard(), group,
-                     held = HeldReply(std::move(reply))](coordinator::GroupResponse answer) {
+    auto answered = [&shard = context.shard(), group, held = DroppableReply(std::move(reply))](
+                        coordinator::GroupResponse answer) mutable {
         auto& outcome = std::get<coordinator::ThenDelete<DeleteResponse>>(answer);
-        auto deleted = [&shard, group, held,
-                        response = std::move(outcome.response)](const auto& errors) {
-            finish_deletion(shard, group, response, errors, held);
+        auto deleted = [&shard, group, held = std::move(held),
+                        response = std::move(outcome.response)](const auto& errors) mutable {
+            finish_deletion(shard, group, response, errors, std::move(held));
         };
         delete_share_partitions(shard, outcome.step, std::move(deleted));
     };

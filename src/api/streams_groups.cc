@@ -47,13 +47,14 @@ void handle(RequestContext&& context, wire::StreamsGroupHeartbeatRequest request
         return reply.send(std::move(response));
     }
     const std::string group = request.group_id;
-    auto answered = [&shard = context.shard(), group, who = requester_of(context),
-                     held = HeldReply(std::move(reply))](coordinator::GroupResponse answer) {
-        auto& outcome = std::get<coordinator::ThenCreate<Response>>(answer);
-        if (!outcome.step.topics.empty())
-            create_internal_topics(shard, group, std::move(outcome.step), who);
-        held.send(std::move(outcome.response));
-    };
+    auto answered =
+        [&shard = context.shard(), group, who = requester_of(context),
+         held = DroppableReply(std::move(reply))](coordinator::GroupResponse answer) mutable {
+            auto& outcome = std::get<coordinator::ThenCreate<Response>>(answer);
+            if (!outcome.step.topics.empty())
+                create_internal_topics(shard, group, std::move(outcome.step), who);
+            held(std::move(outcome.response));
+        };
     run_group(context, group, std::move(request), std::move(answered));
 }
 
