@@ -111,8 +111,9 @@ class TierService final : public Service, public TierContext, public broker::Tie
         env::TimerId inspect_timer = env::kNoTimer;
         Lifetime alive{};
     };
-    /// A segment's id, the state that it is to get, and the number of the write.
-    using WriteKey = std::tuple<Uuid, tiering::SegmentState, uint64_t>;
+    /// A segment, the state that it is to get, and the number of the write. The marks of a sweep
+    /// have the same segment id in all partitions.
+    using WriteKey = std::tuple<PartitionId, Uuid, tiering::SegmentState, uint64_t>;
     struct Write {
         MoveFunction<void(WriteOutcome)> done;
         env::TimerId timer = env::kNoTimer;
@@ -369,10 +370,11 @@ void TierService::on_news(PartitionIndex index, const TierMetadataReader::News& 
     std::vector<std::pair<WriteKey, WriteOutcome>> ended;
     for (const tiering::Replay::Step& step : news.applied) {
         const tiering::RemoteSegment& segment = step.record.segment;
+        const PartitionId id = step.record.partition.id();
         const bool dropped = step.applied == tiering::Catalog::Applied::Dropped;
-        for (auto write = writes_.lower_bound({segment.id, segment.state, 0});
+        for (auto write = writes_.lower_bound({id, segment.id, segment.state, 0});
              write != writes_.end() &&
-             write->first < WriteKey{segment.id, segment.state, UINT64_MAX};
+             write->first < WriteKey{id, segment.id, segment.state, UINT64_MAX};
              ++write) {
             ended.emplace_back(write->first,
                                dropped ? WriteOutcome::Dropped : WriteOutcome::Accepted);
@@ -392,7 +394,7 @@ void TierService::write(tiering::SegmentRecord record, MoveFunction<void(WriteOu
     const PartitionId id = record.partition.id();
     const TierMetadataReader* reader = reader_of(id);
     const bool is_kept = reader != nullptr && reader->replay().catalog_of(id) != nullptr;
-    const WriteKey key{record.segment.id, record.segment.state, next_write_++};
+    const WriteKey key{id, record.segment.id, record.segment.state, next_write_++};
     const Instant deadline = env.clock.now() + (is_kept ? kTierWriteTimeout : Duration{});
     writes_[key] = {std::move(done), env.timers.arm(deadline, [this, key] {
                         end_write(key, WriteOutcome::Failed);
