@@ -159,6 +159,9 @@ class ShareOperation final
                     !share::are_well_formed(part.batches, request_.is_renew_ack)) {
                     part.error = ErrorCode::InvalidRequest;
                 }
+                if (!answers_.try_emplace({part.topic_id, part.partition}).second) {
+                    part.error = ErrorCode::InvalidRequest;  // it is named twice
+                }
                 part.answered = part.error != ErrorCode::None;
             }
         }
@@ -171,7 +174,6 @@ class ShareOperation final
     void on_answered() override {
         for (const Part& part : parts) {
             SharePartitionAnswer& answer = answers_[{part.topic_id, part.partition}];
-            if (answer.ack_error != ErrorCode::None) continue;  // the partition is named twice
             answer.ack_error = part.error;
             answer.ack_message = part.message;
         }

@@ -169,6 +169,10 @@ bool DeadLetterWriter::copy_records(Partition& source, bool may_wait, size_t byt
     };
     const auto first = first_from(source.log().log_start_offset().value);
     if (first == records.end()) return true;
+    if (may_wait && first->offset >= source.high_watermark()) {  // the leader is new
+        retry_later();
+        return false;
+    }
     const auto batches = reader_.batches_at(source, first->offset.value, false);
     if (!source.is_leader()) return false;  // the read has failed the log directory
     if (batches.empty()) return !reader_.is_waiting() || !may_wait;

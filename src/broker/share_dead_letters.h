@@ -23,7 +23,10 @@ class DeadLetterWriter {
                      const std::function<void()>& wake);
 
     void step(Partition& source);
-    void forget_unused_records() { reader_.forget_if_unused(); }
+    void forget_unused_records() {
+        size_t none = 0;
+        reader_.forget_if_unused(none);
+    }
 
   private:
     void create_topic();

@@ -11,6 +11,8 @@ namespace millrace::broker {
 
 namespace {
 constexpr Duration kShareSweepInterval = seconds(1);
+/// Of one shard: records from the object store that no member has asked for lately.
+constexpr size_t kIdleStoreBytesMax = size_t{32} << 20;
 }  // namespace
 
 ShareHost::ShareHost(Shard& shard)
@@ -126,16 +128,21 @@ void ShareHost::arm_sweep() {
 
 void ShareHost::sweep() {
     sweep_timer_ = env::kNoTimer;
+    size_t spare_bytes = kIdleStoreBytesMax;
     for (auto& [name, group] : groups_) {
         for (auto next = group.partitions.begin(); next != group.partitions.end();) {
             auto& [id, partition] = *next++;
-            if (partition.sweep()) remove_partition(name, id);
+            if (partition.sweep(spare_bytes)) remove_partition(name, id);
         }
     }
     std::erase_if(groups_, [](const auto& entry) {
         return entry.second.members == 0 && entry.second.partitions.empty();
     });
     arm_sweep();
+}
+
+void ShareHost::forget(share::Holder holder, const share::PartitionId& id) {
+    if (SharePartition* const partition = find(holder, id)) partition->on_forgotten();
 }
 
 void ShareHost::take_back(share::Holder holder, const share::PartitionId& id,
@@ -199,7 +206,7 @@ void ShareHost::fetch(const ShareFetch& wanted, WaitId id, Reply<Fetched> reply)
     for (const share::PartitionId& partition_id : wanted.partitions) {
         ErrorCode error = ErrorCode::None;
         if (SharePartition* const partition = open(*member.group, partition_id, error)) {
-            partition->add_member(wanted.holder);
+            partition->on_fetch_of(wanted.holder);
             visit.partitions.emplace_back(partition_id, partition);
         } else {
             visit.result.partitions.push_back({partition_id, error});

@@ -51,6 +51,7 @@ class ShareHost {
 
     void add_member(share::Holder holder, const std::string& group);
     void remove_member(share::Holder holder);
+    void forget(share::Holder holder, const share::PartitionId& id);
     Duration lock_duration(share::Holder holder) const;
 
     WaitId next_wait_id();

@@ -14,7 +14,11 @@ namespace {
 constexpr LogChannel kLog{"coordinator"};
 constexpr int64_t kTimestampOfEnd = -1;
 /// An acknowledgement waits so long for its write, which goes on afterwards.
-constexpr Duration kAcknowledgeTimeout = seconds(10);
+constexpr Duration kAcknowledgeTimeout = seconds(5);
+/// No records are delivered while a write has taken longer. Their acknowledgements would delay the
+/// members' other partitions.
+constexpr Duration kSlowStateWrite = seconds(1);
+constexpr Duration kStateVerificationInterval = seconds(5);
 /// Of one acquisition, so that a long aborted transaction does not hold up the shard.
 constexpr int kShareReadsMax = 8;
 /// Without members, only the counts are kept, for metrics.
@@ -50,8 +54,7 @@ class SharePartition::StartLookup final : public PartitionRequest<FindOffsets> {
 
 SharePartition::Loaded::Loaded(SharePartition& owner, const share::StoredState& stored,
                                bool start_is_stored)
-    : state_epoch(stored.state_epoch),
-      deliveries(stored, start_is_stored, owner.settings_.rules, owner.counts_),
+    : deliveries(stored, start_is_stored, owner.settings_.rules, owner.counts_),
       reader(owner.shard_, [&owner] { owner.wake(); }),
       dead_letters(owner.shard_, owner.settings_, deliveries, [&owner] { owner.wake(); }) {}
 
@@ -81,10 +84,15 @@ Partition* SharePartition::led() {
 
 // --- members
 
-void SharePartition::add_member(share::Holder holder) {
-    if (!members_.insert(holder).second) return;
-    // The offsets may have been reset while only the session of a former member was open.
-    if (loaded_ && loaded_->deliveries.is_settled() && acks_.empty() && waiters.empty()) unload();
+/// Nothing tells a leader that the group was reset or deleted, and a session can outlast both.
+void SharePartition::on_fetch_of(share::Holder holder) {
+    members_changed_ |= members_.insert(holder).second;
+    if (std::exchange(members_changed_, false)) {
+        next_verification_ = {};
+        if (loaded_ && loaded_->deliveries.is_settled() && acks_.empty() && waiters.empty())
+            unload();
+    }
+    if (loaded_ && shard_.env().clock.now() >= next_verification_) verify();
 }
 
 void SharePartition::remove_member(share::Holder holder) {
@@ -101,6 +109,7 @@ std::span<const share::LogBatch> SharePartition::next_batches(int64_t from) {
         load();
         return {};
     }
+    if (shard_.env().clock.now() >= loaded_->writing_since + kSlowStateWrite) return {};
     loaded_->deliveries.on_log_start(partition->log().log_start_offset().value);
     const std::optional<int64_t> offset = loaded_->deliveries.next_offset(from);
     if (!offset) return {};
@@ -214,11 +223,28 @@ void SharePartition::load() {
                               : ErrorCode::UnknownServerError;
         }
         if (result.error != ErrorCode::None) return back_off(result);
+        note_stored(result.state);
         if (result.state.start < 0 && settings_.reset == ShareSettings::Reset::Earliest) {
             result.state.start = partition->log().log_start_offset().value;
         }
         if (result.state.start >= 0) return activate(result.state, true);
         find_start(*partition, std::move(result.state));
+    });
+}
+
+void SharePartition::note_stored(const share::StoredState& state) {
+    stored_ = {state.state_epoch, state.leader_epoch, state.start, state.complete};
+    next_verification_ = shard_.env().clock.now() + kStateVerificationInterval;
+}
+
+void SharePartition::verify() {
+    if (calling_ || loaded_->writing_since != Instant::never()) return;
+    next_verification_ = shard_.env().clock.now() + kStateVerificationInterval;
+    call(share::StateOperation::Read, {}, [this](const share::StateResult& result) {
+        const bool was_reset =
+            result.error == ErrorCode::None && share::was_reset(stored_, result.state);
+        if (was_reset || ends_share_state(result.error)) unload();
+        work();
     });
 }
 
@@ -252,11 +278,14 @@ void SharePartition::write() {
     if (calling_ || shard_.env().clock.now() < next_call_) return;
     std::optional<share::StoredState> change = loaded_->deliveries.next_write();
     if (!change) return;
-    change->state_epoch = loaded_->state_epoch;
+    change->state_epoch = stored_.state_epoch;
+    note_stored(*change);  // verify() waits until a write has succeeded
+    loaded_->writing_since = std::min(loaded_->writing_since, shard_.env().clock.now());
     call(share::StateOperation::Write, *std::move(change),
          [this, revision = loaded_->deliveries.revision()](const share::StateResult& result) {
              if (result.error == ErrorCode::None) {
                  delay_.reset();
+                 loaded_->writing_since = Instant::never();
                  loaded_->deliveries.on_stored(revision);
                  return work();
              }
@@ -327,9 +356,9 @@ void SharePartition::arm(Instant when) {
     });
 }
 
-bool SharePartition::sweep() {
+bool SharePartition::sweep(size_t& spare_bytes) {
     if (loaded_) {
-        loaded_->reader.forget_if_unused();
+        loaded_->reader.forget_if_unused(spare_bytes);
         loaded_->dead_letters.forget_unused_records();
     }
     const bool is_old = shard_.env().clock.now() >= last_used_ + kUnusedSharePartitionLife;

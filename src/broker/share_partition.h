@@ -35,7 +35,9 @@ class SharePartition {
     /// Looks at everything again, after the current event.
     void wake();
 
-    void add_member(share::Holder holder);
+    void on_fetch_of(share::Holder holder);
+    /// A session no longer lists the partition. Its member keeps its locks.
+    void on_forgotten() { members_changed_ = true; }
     void remove_member(share::Holder holder);
 
     /// Whether acquire() would find something. If not, starts what is needed for that.
@@ -54,7 +56,7 @@ class SharePartition {
     void watch_log();
 
     /// Frees what was not used since the last call. True: the object is no longer needed.
-    bool sweep();
+    bool sweep(size_t& spare_bytes);
     SharePartitionFigures figures() const;
 
   private:
@@ -62,7 +64,7 @@ class SharePartition {
     struct Loaded {
         Loaded(SharePartition& owner, const share::StoredState& stored, bool start_is_stored);
 
-        int32_t state_epoch;
+        Instant writing_since = Instant::never();
         share::Deliveries deliveries;
         ShareReader reader;
         DeadLetterWriter dead_letters;
@@ -77,6 +79,8 @@ class SharePartition {
     void call(share::StateOperation operation, share::StoredState state,
               MoveFunction<void(share::StateResult)> done);
     void load();
+    void verify();
+    void note_stored(const share::StoredState& state);
     void find_start(const Partition& partition, share::StoredState stored);
     void activate(const share::StoredState& stored, bool start_is_stored);
     void unload();
@@ -93,10 +97,13 @@ class SharePartition {
     bool deposed_ = false;
     share::Counts counts_;
     std::set<share::Holder> members_;
+    bool members_changed_ = false;
     Instant last_used_;
+    share::StoredState stored_;  // what the share coordinator has, without the batches
+    Instant next_verification_;
     std::unique_ptr<Loaded> loaded_;
     std::list<WaitingAck> acks_;
-    bool calling_ = false;  // a load or a write is in progress
+    bool calling_ = false;  // a read or a write is in progress
     ErrorCode load_error_ = ErrorCode::None;
     RetryDelay delay_;
     Instant next_call_{};

@@ -55,8 +55,14 @@ std::span<const share::LogBatch> ShareReader::batches_at(Partition& partition, i
     return known(offset, read_committed);
 }
 
-void ShareReader::forget_if_unused() {
+void ShareReader::forget_if_unused(size_t& spare_bytes) {
     if (std::exchange(used_, false)) return;
+    if (!records_.memory.empty() && records_.size() <= spare_bytes) {
+        spare_bytes -= records_.size();
+        if (!std::exchange(copied_, true))
+            records_.memory = Buffer::copy_of(records_.memory.view());
+        return;
+    }
     batches_ = std::vector<share::LogBatch>();
     records_ = {};
 }
@@ -116,6 +122,7 @@ Status ShareReader::take(const PartitionRead& result) {
     error_ = result.error == ErrorCode::OffsetOutOfRange ? ErrorCode::None : result.error;
     if (result.records.empty()) return {};
     records_ = result.records.pieces().front();
+    copied_ = false;
     if (result.records.pieces().size() > 1) {
         MILLRACE_TRY_ASSIGN(Buffer joined, result.records.flatten());
         records_ = {std::move(joined), {}};

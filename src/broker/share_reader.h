@@ -35,8 +35,9 @@ class ShareReader {
     bool is_waiting() const { return waiting_; }
     /// Of the last read.
     ErrorCode error() const { return error_; }
-    /// Lets go of the file or the memory, unless it was used since the last call.
-    void forget_if_unused();
+    /// Lets go of the file or the memory, unless it was used since the last call. Records
+    /// from the store stay while `spare_bytes` last, or a slow member would never find them here.
+    void forget_if_unused(size_t& spare_bytes);
 
   private:
     class StoreRead;
@@ -57,6 +58,7 @@ class ShareReader {
     bool read_committed_ = false;
     bool waiting_ = false;
     bool used_ = false;
+    bool copied_ = false;  // out of the read buffer of tiered storage
     uint8_t loads_ = 0;
     ErrorCode error_ = ErrorCode::None;
     Lifetime alive_;

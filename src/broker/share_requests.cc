@@ -120,7 +120,14 @@ void step_on_control_shard(Shard& control, share::SessionRequest request,
     ShareHost& host = control.shares();
     const bool opens = request.epoch == share::kOpeningEpoch;
     const std::string group = opens ? request.group : "";
+    const std::vector<share::PartitionId> forgotten = request.forgotten;
     const share::SessionView view = host.sessions().on_request(std::move(request));
+    for (const share::PartitionId& id : forgotten) {
+        if (control.image().topics.partition(id.topic_id, id.index) == nullptr) continue;
+        control.shards().tell(
+            control.shards().owner(id.topic_id, id.index),
+            [holder = view.holder, id](Shard& owner) { owner.shares().forget(holder, id); });
+    }
     if (!opens || view.error != ErrorCode::None) {
         return reply.send({view, host.lock_duration(view.holder)});
     }

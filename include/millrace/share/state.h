@@ -83,6 +83,13 @@ struct StoredState {
     friend bool operator==(const StoredState&, const StoredState&) = default;
 };
 
+/// Whether the state was initialized again since a leader read or wrote `known`. The state epoch
+/// alone does not tell, because it restarts with a group that is created again.
+inline bool was_reset(const StoredState& known, const StoredState& found) {
+    return found.state_epoch != known.state_epoch || found.start != known.start ||
+           (found.complete <= 0 && known.complete > 0);
+}
+
 /// Copies the fields of StoredState that the message has.
 template <class Wire>
 StoredState state_from(const Wire& message) {
