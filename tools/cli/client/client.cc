@@ -305,7 +305,7 @@ void Connection::broken(const char* what) const {
 }
 
 Client::Client(const Context& context)
-    : timeout_ms_(context.timeout_ms), client_id_(context.client_id) {
+    : timeout_ms_(context.timeout_ms), has_timeout_(context.has_timeout), client_id_(context.client_id) {
     renew();
     // Not CLI11's envname: all subcommands share the option's place, and it would fill it from the
     // environment after the one that was typed.

@@ -127,6 +127,8 @@ class Client {
     void renew();
     /// Once with another limit: for a request that the broker answers late on purpose.
     void renew(int timeout_ms);
+    /// The time for one broker of a command that goes on without it: `usual_ms`, unless --timeout was typed.
+    int broker_timeout_ms(int usual_ms) const { return has_timeout_ ? timeout_ms_ : usual_ms; }
 
     /// Any broker; the bootstrap servers are tried in order, then those that are known by now.
     Connection& any();
@@ -175,6 +177,7 @@ class Client {
 
     std::vector<Address> bootstrap_;
     int timeout_ms_;
+    bool has_timeout_;
     std::string client_id_;
     TimePoint deadline_;
     std::unique_ptr<Connection> any_;

@@ -4,6 +4,7 @@
 #include <fmt/core.h>
 #include <poll.h>
 
+#include <algorithm>
 #include <chrono>
 #include <iostream>
 
@@ -25,7 +26,7 @@ std::optional<wire::ServiceResponse> call_plan_leader(Client& client, const char
     std::optional<wire::ServiceResponse> response =
         wire::ServiceResponse{ErrorCode::NotLeaderOrFollower, "the plan topic has no leader"};
     try {
-        client.renew(timeout_ms);
+        client.renew(std::max(timeout_ms, client.broker_timeout_ms(timeout_ms)));
         const auto metadata = client.metadata(std::vector<std::string>{kPlansTopic});
         for (const auto& topic : metadata.topics) {
             if (topic.partitions.empty() || topic.partitions.front().leader_id < 0) continue;

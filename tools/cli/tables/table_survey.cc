@@ -43,7 +43,7 @@ std::optional<int32_t> ask_brokers_for_tables(Client& client, const wire::Metada
     std::optional<int32_t> responded;
     const int limit_ms = client.timeout_ms();
     for (const auto& broker : cluster.brokers) {
-        client.renew(std::min(limit_ms, kTableStatusWaitMs));
+        client.renew(client.broker_timeout_ms(std::min(limit_ms, kTableStatusWaitMs)));
         try {
             const auto response = call_service(client, broker.node_id,
                                                {std::string(worker_link::kTableStatusCall), topic});

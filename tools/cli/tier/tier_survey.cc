@@ -170,7 +170,7 @@ TierSurvey survey_tiers(Client& client, const std::optional<std::string>& topic)
     TierSurvey survey;
     const int limit_ms = client.timeout_ms();
     for (const auto& broker : cluster.brokers) {
-        client.renew(std::min(limit_ms, kTierStatusWaitMs));
+        client.renew(client.broker_timeout_ms(std::min(limit_ms, kTierStatusWaitMs)));
         try {
             ask_broker_for_tiers(client, broker.node_id, topic.value_or(""), survey);
         } catch (const Failure& failure) {
