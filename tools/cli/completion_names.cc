@@ -44,7 +44,7 @@ Wanted wanted(const TypedBefore& typed) {
     const size_t blank = typed.command.find(' ');
     const std::string noun = typed.command.substr(0, blank);
     const std::string verb = blank == std::string::npos ? "" : typed.command.substr(blank + 1);
-    if (typed.option == "--group") return {kGroup, "", ""};
+    if (typed.option == "--group" || typed.option == "--share") return {kGroup, "", ""};
     if (typed.option == "--topic") return {kTopic, "", ""};
     if (typed.option == "--user" || typed.option == "--owner" || typed.option == "--renewer")
         return {kUser, "", ""};

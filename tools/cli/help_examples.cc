@@ -57,9 +57,11 @@ constexpr Row kRows[] = {
     {"consume",
      "millrace consume orders --from -10\n"
      "millrace consume orders --from 10m --to 5m\n"
+     "millrace consume jobs --share workers -n 10\n"
      "millrace consume orders -g billing -f '%k\\t%v\\n'"},
     {"group list",
      "millrace group list\n"
+     "millrace group list --type share --lag\n"
      "millrace group list --state Empty"},
     {"group describe",
      "millrace group describe billing\n"
@@ -69,6 +71,7 @@ constexpr Row kRows[] = {
      "millrace group lag billing --max-behind 5m"},
     {"group reset",
      "millrace group reset billing --topic orders --to-earliest\n"
+     "millrace group reset workers --share -t jobs --to-earliest --execute\n"
      "millrace group reset billing --all-topics --by-duration 2h --execute"},
     {"group delete",
      "millrace group delete billing\n"
@@ -103,6 +106,7 @@ constexpr Row kRows[] = {
     {"config set",
      "millrace config set topic orders retention.ms=7d\n"
      "millrace config set broker all log.cleaner.threads=2\n"
+     "millrace config set group workers share.auto.offset.reset=earliest\n"
      "millrace config set client-metrics all metrics=org.apache.kafka.producer."},
     {"config unset",
      "millrace config unset topic orders retention.ms\n"

@@ -357,6 +357,17 @@ void Client::forget_connections() {
     nodes_.clear();
 }
 
+void Client::try_next_server() {
+    forget_connections();
+    for (const auto& known : addresses_) {
+        const auto is_it = [&](const Address& one) {
+            return one.host == known.second.host && one.port == known.second.port;
+        };
+        if (std::none_of(bootstrap_.begin(), bootstrap_.end(), is_it)) bootstrap_.push_back(known.second);
+    }
+    std::rotate(bootstrap_.begin(), bootstrap_.begin() + 1, bootstrap_.end());
+}
+
 Connection& Client::node(int32_t id) {
     auto& slot = nodes_[id];
     if (slot != nullptr && !slot->is_closed()) return *slot;

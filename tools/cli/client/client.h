@@ -51,6 +51,11 @@ class Connection {
     bool serves() const {
         return versions_.contains(Request::kApiKey);
     }
+    /// Like serves(), but false if the server has only early-access versions that Kafka has removed.
+    template <class Request>
+    bool speaks() const {
+        return serves<Request>() && versions_.at(Request::kApiKey).high >= Request::kMinVersion;
+    }
     /// Sends and waits. `deadline` may lie before the Client's.
     template <class Response, class Request>
     Response ask(const Request& request, int16_t version, TimePoint deadline) {
@@ -135,6 +140,8 @@ class Client {
     Connection& node(int32_t id);
     /// After one was lost: the next requests connect anew.
     void forget_connections();
+    /// The same, and any() begins with another of the known servers: the first one may hang.
+    void try_next_server();
     /// any() then also tries the brokers that `other` knows.
     void learn_brokers_of(const Client& other) {
         if (!other.addresses_.empty()) addresses_ = other.addresses_;

@@ -54,6 +54,9 @@ template <class Part>
 DenialScope narrowed(DenialScope scope, [[maybe_unused]] const Part& part) {
     if constexpr (requires { take(scope.topic, part.name); }) take(scope.topic, part.name);
     if constexpr (requires { take(scope.topic, part.topic); }) take(scope.topic, part.topic);
+    if constexpr (requires { take(scope.topic, part.topic_name); }) {
+        take(scope.topic, part.topic_name);
+    }
     if constexpr (requires { take(scope.group, part.group_id); }) take(scope.group, part.group_id);
     if constexpr (requires { take(scope.transactional_id, part.transactional_id); }) {
         take(scope.transactional_id, part.transactional_id);

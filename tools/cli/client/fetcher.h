@@ -25,6 +25,7 @@ struct FetchedRecord {
     int64_t timestamp;
     bool log_append_time;
     const record::RecordView& record;
+    std::optional<int16_t> delivery_count{};  // in a share group
 };
 
 class Fetcher {

@@ -128,7 +128,7 @@ Lags worst_lags(Client& client, bool& complete) {
     GroupClient groups(client);
     std::vector<GroupDescription> wanted;
     for (const GroupListing& listing : groups.list()) {
-        if (is_consumer_group(listing)) wanted.emplace_back().id = listing.id;
+        if (has_offsets(listing)) wanted.emplace_back().id = listing.id;
     }
     Lags worst;
     for (const GroupLag& lag : lags_of(groups, wanted)) {

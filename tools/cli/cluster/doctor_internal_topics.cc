@@ -6,6 +6,9 @@
 #include "cli/cluster/doctor_checks.h"
 #include "cli/text/number_text.h"
 #include "millrace/wire/gen/describe_configs_response.h"
+#include "millrace/wire/gen/list_groups_request.h"
+#include "millrace/wire/gen/list_groups_response.h"
+#include "millrace/wire/gen/share_group_heartbeat_request.h"
 
 namespace millrace::cli {
 namespace {
@@ -23,6 +26,15 @@ int64_t replication_factor_setting(Client& client, int32_t broker, const std::st
     throw Failure{kFailed, "broker " + std::to_string(broker) + " does not report " + key, ""};
 }
 
+bool has_share_groups(Client& client, const ClusterState& state) {
+    wire::ListGroupsRequest request;
+    request.types_filter = {"share"};
+    return std::any_of(state.brokers.begin(), state.brokers.end(), [&](const ClusterBroker& b) {
+        return b.answers && client.node(b.id).speaks<wire::ShareGroupHeartbeatRequest>() &&
+               !client.ask_node<wire::ListGroupsResponse>(b.id, request).groups.empty();
+    });
+}
+
 }  // namespace
 
 /// Those that do not exist yet are created when a client needs them, if the cluster can.
@@ -33,9 +45,14 @@ void check_coordinator_topics(Client& client, const ClusterState& state, Finding
     if (asked == brokers.end()) return;  // that is a finding of its own
     const auto cordoned = std::count_if(brokers.begin(), brokers.end(),
                                         [](const ClusterBroker& b) { return b.cordoned(); });
-    CoordinatorTopic topics[] = {
+    std::vector<CoordinatorTopic> topics = {
         {"__consumer_offsets", "consumer group", "offsets.topic.replication.factor", 0},
         {"__transaction_state", "transaction", "transaction.state.log.replication.factor", 0}};
+    // Config files of small clusters that use no share groups often lack this key.
+    if (has_share_groups(client, state)) {
+        topics.push_back({"__share_group_state", "share group",
+                          "share.coordinator.state.topic.replication.factor", 0});
+    }
     for (CoordinatorTopic& topic : topics) {
         if (state.topic_ids.contains(topic.name)) continue;
         topic.replicas = replication_factor_setting(client, asked->id, topic.replicas_key);

@@ -1,17 +1,27 @@
-// tools/cli/cluster/doctor_unserved.cc: topics that need features which Millrace does not have.
+// tools/cli/cluster/doctor_unserved.cc: features that the cluster uses and some brokers lack.
+#include <fmt/format.h>
+
 #include "cli/cluster/doctor_checks.h"
+#include "millrace/wire/gen/share_fetch_request.h"
 
 namespace millrace::cli {
 
-void check_unserved_features(Client& /*client*/, const ClusterState& state, Findings& findings) {
-    for (const placement::Topic& topic : state.snapshot.topics) {
-        if (topic.name != "__share_group_state") continue;
-        findings.push_back(
-            {Grade::Warning,
-             "the topic __share_group_state exists: the cluster uses share groups "
-             "(share.version), which Millrace does not implement",
-             "Keep this topic, and the topics that share consumers read, on Kafka brokers."});
+void check_unserved_features(Client& client, const ClusterState& state, Findings& findings) {
+    if (!state.topic_ids.contains("__share_group_state")) return;
+    std::vector<int32_t> lacking;
+    for (const ClusterBroker& broker : state.brokers) {
+        if (broker.answers && !client.node(broker.id).serves<wire::ShareFetchRequest>()) {
+            lacking.push_back(broker.id);
+        }
     }
+    if (lacking.empty()) return;
+    findings.push_back(
+        {Grade::Warning,
+         fmt::format("the topic __share_group_state exists, but these brokers do not support "
+                     "share groups: {}",
+                     fmt::join(lacking, ", ")),
+         "Upgrade them. Until then, keep this topic and the topics that share consumers read on "
+         "other brokers."});
 }
 
 }  // namespace millrace::cli

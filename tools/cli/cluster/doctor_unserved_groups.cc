@@ -20,8 +20,8 @@ namespace {
 constexpr int16_t kListGroupsTypesFrom = 5;
 constexpr size_t kUnservedGroupsNamedMax = 5;
 
-/// The groups of one type at coordinators that lack the type's heartbeat API. In a mixed cluster
-/// Kafka's brokers have it.
+/// The groups of one type at coordinators that lack the type's heartbeat API. These are older
+/// releases of Millrace.
 template <class Heartbeat>
 std::vector<std::string> find_unserved_groups(Client& client, const ClusterState& state,
                                               const char* type) {
@@ -50,7 +50,7 @@ void report_unserved_groups(std::vector<std::string> ids, const char* type, cons
     ids.resize(std::min(count, kUnservedGroupsNamedMax));
     findings.push_back(
         {Grade::Warning,
-         fmt::format("{} groups are not supported, and their ids stay reserved: {}{}", type,
+         fmt::format("{} groups are not supported by their coordinators: {}{}", type,
                      fmt::join(ids, ", "),
                      count > ids.size() ? fmt::format(" and {} more", count - ids.size()) : ""),
          remedy});
@@ -61,11 +61,11 @@ void report_unserved_groups(std::vector<std::string> ids, const char* type, cons
 void check_unserved_groups(Client& client, const ClusterState& state, Findings& findings) {
     report_unserved_groups(
         find_unserved_groups<wire::ShareGroupHeartbeatRequest>(client, state, "share"), "share",
-        "Run these applications on Apache Kafka, or as consumer groups with another group.id.",
+        "Upgrade all brokers. Until then, the ids of these groups stay reserved.",
         findings);
     report_unserved_groups(
         find_unserved_groups<wire::StreamsGroupHeartbeatRequest>(client, state, "streams"),
-        "streams", "Set group.protocol=classic in these applications. Their offsets are kept.",
+        "streams", "Upgrade all brokers, or set group.protocol=classic in these applications.",
         findings);
 }
 

@@ -187,7 +187,7 @@ void TopReader::read_groups() {
     GroupClient client(client_);
     std::map<std::string, TopGroup> groups;
     for (const GroupListing& listing : client.list()) {
-        if (!is_consumer_group(listing)) continue;
+        if (!has_offsets(listing)) continue;
         const auto known = groups_.find(listing.id);
         TopGroup& group = groups[listing.id];
         if (known != groups_.end()) group = std::move(known->second);
@@ -207,7 +207,7 @@ void TopReader::read_groups() {
         Commits commits;
         for (const PartitionLag& row : lags[i].rows) {
             // The jump of a group over deleted records is no traffic.
-            if (row.committed && row.deleted == 0) commits.emplace_back(row.partition, *row.committed);
+            if (row.committed && row.deleted == 0) commits.emplace_back(row.partition, row.position());
         }
         meter_.on_commits(now, wanted[i].id, std::move(commits));
         TopGroup& group = groups_.at(wanted[i].id);

@@ -7,6 +7,7 @@
 #include <algorithm>
 
 #include "cli/client/find_coordinator.h"
+#include "cli/groups/share_offsets.h"
 #include "cli/text/shown_text.h"
 #include "millrace/base/endian.h"
 #include "millrace/base/nearest.h"
@@ -194,8 +195,10 @@ std::vector<GroupListing> GroupClient::list(const std::vector<std::string>& stat
             check_error(response.error_code, std::nullopt, "list of groups");
             const auto part = listings_of(response, broker.node_id);
             found.insert(found.end(), part.begin(), part.end());
-            for (const GroupListing& group : part)
+            for (const GroupListing& group : part) {
                 coordinators_[group.id] = broker.node_id;
+                if (group.type == "share") treat_as_share_group(group.id);
+            }
             break;
         }
     }
@@ -255,6 +258,13 @@ GroupDescription GroupClient::describe(const std::string& group, bool with_opera
 
 CommittedOffsets GroupClient::committed(const std::string& group, bool require_stable) {
     CommittedOffsets offsets;
+    if (is_share_group(group)) {
+        for (const auto& [partition, start] : read_share_offsets(*this, group)) {
+            check_error(start.error, std::nullopt, "start offset of " + partition.to_string());
+            if (start.offset >= 0) offsets[partition] = start;
+        }
+        return offsets;
+    }
     const int16_t error = with_coordinator(group, [&](Connection& connection) -> int16_t {
         offsets.clear();
         const int16_t version = connection.version_of<wire::OffsetFetchRequest>(kNamesHighest);
@@ -331,7 +341,13 @@ std::map<std::string, GroupDescription> GroupClient::describe_many(
 std::map<std::string, CommittedOffsets> GroupClient::committed_many(
     const std::vector<std::string>& groups, std::map<std::string, int16_t>& refused) {
     std::map<std::string, CommittedOffsets> found;
-    for (const auto& [node, names] : parts_of(groups)) {
+    std::vector<std::string> sharing;
+    std::vector<std::string> committing;
+    for (const std::string& group : groups)
+        (is_share_group(group) ? sharing : committing).push_back(group);
+    for (const auto& [node, names] : parts_of(sharing))
+        read_share_offsets(client_, node, names, found, refused);
+    for (const auto& [node, names] : parts_of(committing)) {
         Connection& connection = client_.node(node);
         const int16_t version = connection.version_of<wire::OffsetFetchRequest>(kNamesHighest);
         if (version < kOffsetsOfManyGroups) continue;
@@ -356,6 +372,7 @@ std::map<std::string, CommittedOffsets> GroupClient::committed_many(
 
 void GroupClient::commit(const std::string& group,
                          const std::map<TopicPartition, int64_t>& offsets) {
+    if (is_share_group(group)) return alter_share_offsets(*this, group, offsets);
     wire::OffsetCommitRequest request;
     request.group_id = group;
     for (const auto& [partition, offset] : offsets) {
@@ -398,6 +415,7 @@ int16_t GroupClient::remove(const std::string& group) {
 int16_t GroupClient::remove_offsets(const std::string& group,
                                     const std::set<TopicPartition>& partitions,
                                     std::map<TopicPartition, int16_t>& results) {
+    if (is_share_group(group)) return delete_share_offsets(*this, group, partitions, results);
     wire::OffsetDeleteRequest request;
     request.group_id = group;
     for (const TopicPartition& partition : partitions) {
@@ -425,9 +443,9 @@ Failure unknown_group(GroupClient& groups, const std::string& group) {
     std::vector<std::string> known;
     for (const GroupListing& listing : groups.list()) {
         if (listing.id == group && (listing.type == "share" || listing.type == "streams")) {
-            failure.error = fmt::format("'{}' is a {} group, not a consumer group", shown_id(group), listing.type);
-            failure.fix = fmt::format("Use Apache Kafka's kafka-{}-groups.sh with a broker that supports such groups.",
-                                      listing.type);
+            const Failure cause = group_type_unavailable(groups.client(), listing);
+            failure.error = fmt::format("'{}' is a {} group, but {}", shown_id(group), listing.type, cause.error);
+            failure.fix = cause.fix;
             return failure;
         }
         known.push_back(listing.id);

@@ -10,8 +10,8 @@ void add_group_lag(Command group, Context& context);
 void add_group_reset(Command group, Context& context);
 void add_group_delete(Command group, Context& context);
 
-/// Groups whose offsets mean something: no Connect, share or streams groups.
-bool is_consumer_group(const GroupListing& listing);
+/// Groups whose offsets mean something: not those of Kafka Connect, for example.
+bool has_offsets(const GroupListing& listing);
 /// Describes, or fails with did-you-mean when there is no such group.
 GroupDescription describe_known(GroupClient& groups, const std::string& name);
 

@@ -7,6 +7,7 @@
 #include "cli/failures.h"
 #include "cli/groups/group_commands.h"
 #include "cli/groups/group_reset.h"
+#include "cli/groups/share_offsets.h"
 #include "cli/text/output.h"
 #include "cli/text/shown_text.h"
 
@@ -49,9 +50,15 @@ void delete_offsets(Context& context, GroupClient& groups, const DeleteOptions& 
     }
     const std::string& name = options.groups.front();
     describe_known(groups, name);
+    const bool is_share = groups.is_share_group(name);
+    for (const std::string& topic : options.topics) {
+        if (!is_share || topic.find(':') == std::string::npos) continue;
+        throw Failure{kUsage, "the offsets of a share group can be deleted only for a whole topic",
+                      "Use --topic " + topic.substr(0, topic.find(':')) + "."};
+    }
     const auto named = partitions_of(groups.client(), options.topics);
     std::set<TopicPartition> partitions;
-    for (const auto& [partition, committed] : groups.committed(name)) {
+    for (const auto& [partition, committed] : is_share ? read_share_offsets(groups, name) : groups.committed(name)) {
         if (named.contains(partition)) partitions.insert(partition);
     }
     if (partitions.empty()) {
@@ -130,9 +137,9 @@ void delete_groups(Context& context, const DeleteOptions& options) {
 
 void add_group_delete(Command group, Context& context) {
     Command command =
-        group.add_subcommand("delete", "Delete empty consumer groups, or a group's committed offsets for a topic");
+        group.add_subcommand("delete", "Delete empty groups, or a group's committed offsets for a topic");
     auto options = std::make_shared<DeleteOptions>();
-    command->add_option("group", options->groups, "Consumer group ids")->required();
+    command->add_option("group", options->groups, "Group ids")->required();
     command
         ->add_option("-t,--topic", options->topics,
                      "Delete only the offsets for TOPIC or TOPIC:PARTITION,PARTITION; repeatable")

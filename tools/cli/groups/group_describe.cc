@@ -1,12 +1,13 @@
 // tools/cli/groups/group_describe.cc: `group describe`: members, offsets, lag in records and in
 // time.
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <iostream>
 
 #include "cli/groups/group_commands.h"
 #include "cli/groups/group_lag.h"
+#include "cli/groups/share_deliveries.h"
 #include "cli/text/output.h"
 #include "cli/text/shown_text.h"
 #include "cli/text/time_text.h"
@@ -34,7 +35,61 @@ Json partitions_json(const std::vector<TopicPartition>& partitions) {
     return list;
 }
 
-Json json_of(const GroupDescription& group, const std::vector<PartitionLag>& rows) {
+/// Several members of a share group can have the same partition.
+std::map<TopicPartition, std::vector<std::string>> members_by_partition(const GroupDescription& group) {
+    std::map<TopicPartition, std::vector<std::string>> ids;
+    for (const GroupMember& member : group.members) {
+        for (const TopicPartition& partition : member.assignment) ids[partition].push_back(member.id);
+    }
+    return ids;
+}
+
+struct TaskOwners {
+    std::vector<std::string> active;
+    std::vector<std::string> standby;
+    std::vector<std::string> warmup;
+};
+
+std::map<StreamsTask, TaskOwners> owners_by_task(const GroupDescription& group, const auto& name_of) {
+    std::map<StreamsTask, TaskOwners> tasks;
+    for (const GroupMember& member : group.members) {
+        const std::string name = name_of(member);
+        for (const StreamsTask& task : member.active_tasks) tasks[task].active.push_back(name);
+        for (const StreamsTask& task : member.standby_tasks) tasks[task].standby.push_back(name);
+        for (const StreamsTask& task : member.warmup_tasks) tasks[task].warmup.push_back(name);
+    }
+    return tasks;
+}
+
+void add_streams_json(Json& json, const GroupDescription& group) {
+    json["subtopologies"] = Json::array();
+    for (const auto& [id, part] : group.subtopologies) {
+        json["subtopologies"].push_back(
+            {{"id", id}, {"sourceTopics", part.source_topics}, {"changelogTopics", part.changelog_topics}});
+    }
+    json["tasks"] = Json::array();
+    for (const auto& [task, owners] : owners_by_task(group, [](const GroupMember& member) { return member.id; })) {
+        json["tasks"].push_back({{"subtopology", task.subtopology},
+                                 {"partition", task.partition},
+                                 {"active", owners.active.empty() ? Json(nullptr) : Json(owners.active.front())},
+                                 {"standby", owners.standby},
+                                 {"warmup", owners.warmup}});
+    }
+}
+
+void add_share_json(Json& json, const GroupDescription& group, const std::vector<PartitionLag>& rows,
+                    const GroupDeliveries& deliveries) {
+    put_deliveries(json, deliveries.total);
+    json["unreportedPartitions"] = rows.size() - deliveries.partitions.size();
+    auto members = members_by_partition(group);
+    for (size_t i = 0; i < rows.size(); ++i) {
+        Json& partition = json["partitions"][i];
+        partition["memberIds"] = members[rows[i].partition];
+        put_deliveries(partition, deliveries.of(rows[i].partition));
+    }
+}
+
+Json json_of(const GroupDescription& group, const std::vector<PartitionLag>& rows, const GroupDeliveries& deliveries) {
     const LagTotal total = total_of(rows);
     Json json{{"group", group.id},
               {"type", group.type},
@@ -57,6 +112,7 @@ Json json_of(const GroupDescription& group, const std::vector<PartitionLag>& row
             one["epoch"] = *member.epoch;
             one["target"] = partitions_json(member.target);
         }
+        if (group.type == "streams") one["processId"] = member.process_id;
         members.push_back(std::move(one));
     }
     json["members"] = std::move(members);
@@ -72,11 +128,65 @@ Json json_of(const GroupDescription& group, const std::vector<PartitionLag>& row
                               {"memberId", row.member ? Json(row.member->id) : Json(nullptr)}});
     }
     json["partitions"] = std::move(partitions);
+    if (group.type == "share") add_share_json(json, group, rows, deliveries);
+    if (group.type == "streams") add_streams_json(json, group);
     return json;
 }
 
+void print_committed_partitions(const GroupDescription& group, const std::vector<PartitionLag>& rows) {
+    Table table({"TOPIC", ">PART", ">COMMITTED", ">END", ">LAG", ">BEHIND", "MEMBER"});
+    for (const PartitionLag& row : rows) {
+        table.add({row.partition.topic, std::to_string(row.partition.partition),
+                   number_or_dash(row.committed), number_or_dash(row.end), number_or_dash(row.lag),
+                   behind_or_dash(row.behind_ms),
+                   row.member ? member_name(group, *row.member) : "-"});
+    }
+    std::cout << '\n' << table.to_string();
+}
+
+void print_share_partitions(const GroupDescription& group, const std::vector<PartitionLag>& rows,
+                            const GroupDeliveries& deliveries) {
+    auto members = members_by_partition(group);
+    Table table({"TOPIC", ">PART", ">START", ">END", ">LAG", ">BEHIND", ">IN FLIGHT", ">REDELIVERED", ">DEAD LETTERS",
+                 ">MEMBERS"});
+    for (const PartitionLag& row : rows) {
+        const auto figures = deliveries.of(row.partition);
+        table.add({row.partition.topic, std::to_string(row.partition.partition), number_or_dash(row.committed),
+                   number_or_dash(row.end), number_or_dash(row.lag), behind_or_dash(row.behind_ms),
+                   figures ? grouped(figures->in_flight) : "-", figures ? grouped(figures->redelivered) : "-",
+                   figures ? grouped(figures->dead_letters) : "-", std::to_string(members[row.partition].size())});
+    }
+    std::cout << '\n' << table.to_string();
+    if (!deliveries.total || deliveries.total->dead_letter_failures == 0) return;
+    std::cout << '\n'
+              << paragraph(fmt::format("▲ {} could not be written to the dead-letter topic: check that it exists and "
+                                       "has errors.deadletterqueue.group.enable=true",
+                                       counted(deliveries.total->dead_letter_failures, "record")),
+                           2);
+}
+
+void print_streams_tasks(const GroupDescription& group) {
+    const auto cell = [](const std::vector<std::string>& names) {
+        return names.empty() ? "-" : fmt::format("{}", fmt::join(names, ", "));
+    };
+    Table topology({"SUBTOPOLOGY", "SOURCE TOPICS", "CHANGELOG TOPICS"});
+    for (const auto& [id, part] : group.subtopologies)
+        topology.add({shown_id(id), cell(part.source_topics), cell(part.changelog_topics)});
+    if (!group.subtopologies.empty()) std::cout << '\n' << topology.to_string();
+    const auto tasks = owners_by_task(group, [&](const GroupMember& member) { return member_name(group, member); });
+    Table table({"TASK", "ACTIVE", "STANDBY", "WARM-UP"});
+    for (const auto& [task, owners] : tasks)
+        table.add({shown_id(task.to_string()), cell(owners.active), cell(owners.standby), cell(owners.warmup)});
+    if (!tasks.empty()) std::cout << '\n' << table.to_string();
+    if (group.state != "NotReady") return;
+    std::cout << '\n'
+              << paragraph("▲ no tasks are assigned: a topic of the topology is missing or has the wrong number of "
+                           "partitions; the application's log names it",
+                           2);
+}
+
 void print_group(const GroupDescription& group, const std::vector<PartitionLag>& rows,
-                 bool with_members) {
+                 const GroupDeliveries& deliveries, bool with_members) {
     const LagTotal total = total_of(rows);
     std::cout << facts(
         fmt::format("{}   {}   protocol {}{}   coordinator {}   {}   lag {}   behind {}",
@@ -93,16 +203,21 @@ void print_group(const GroupDescription& group, const std::vector<PartitionLag>&
         }
         std::cout << '\n' << members.to_string();
     }
+    if (group.type == "streams") print_streams_tasks(group);
     if (rows.empty()) return;
-    Table table({"TOPIC", ">PART", ">COMMITTED", ">END", ">LAG", ">BEHIND", "MEMBER"});
-    for (const PartitionLag& row : rows) {
-        table.add({row.partition.topic, std::to_string(row.partition.partition),
-                   number_or_dash(row.committed), number_or_dash(row.end), number_or_dash(row.lag),
-                   behind_or_dash(row.behind_ms),
-                   row.member ? member_name(group, *row.member) : "-"});
+    const bool is_share = group.type == "share";
+    if (is_share)
+        print_share_partitions(group, rows, deliveries);
+    else
+        print_committed_partitions(group, rows);
+    if (total.unread > 0 && is_share) {
+        std::cout << '\n'
+                  << paragraph(fmt::format("▲ {} without a start offset: the group config share.auto.offset.reset "
+                                           "decides where the group starts",
+                                           counted(total.unread, "partition")),
+                               2);
     }
-    std::cout << '\n' << table.to_string();
-    if (total.unread > 0) {
+    if (total.unread > 0 && !is_share) {
         std::cout << '\n'
                   << paragraph(fmt::format("▲ {} without a committed offset: the consumer's auto.offset.reset decides "
                                            "where it starts",
@@ -129,10 +244,10 @@ void print_group(const GroupDescription& group, const std::vector<PartitionLag>&
 
 void add_group_describe(Command group, Context& context) {
     Command command =
-        group.add_subcommand("describe", "Show a consumer group's state, members, committed offsets and lag");
+        group.add_subcommand("describe", "Show a group's state, members, offsets, lag, and deliveries or tasks");
     auto names = std::make_shared<std::vector<std::string>>();
     auto members = std::make_shared<bool>(false);
-    command->add_option("group", *names, "Consumer group ids")->required();
+    command->add_option("group", *names, "Group ids")->required();
     command->add_flag("--members", *members, "Also list the group's members");
     add_connection_options(*command, context);
     command->callback([&context, names, members] {
@@ -142,12 +257,14 @@ void add_group_describe(Command group, Context& context) {
         for (const std::string& name : *names) {
             const GroupDescription description = describe_known(groups, name);
             const auto rows = lag_of(groups, description);
+            const auto deliveries =
+                description.type == "share" ? read_deliveries(client, name, rows) : GroupDeliveries();
             if (context.json())
-                items.push_back(json_of(description, rows));
+                items.push_back(json_of(description, rows, deliveries));
             else if (context.output == "name")
                 std::cout << name_line(description.id);
             else
-                print_group(description, rows, *members);
+                print_group(description, rows, deliveries, *members);
         }
         if (context.json()) print_items("GroupDescription", std::move(items));
     });

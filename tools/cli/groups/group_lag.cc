@@ -9,6 +9,7 @@
 #include "cli/client/fetcher.h"
 #include "cli/client/visibility.h"
 #include "cli/groups/group_commands.h"
+#include "cli/groups/share_offsets.h"
 #include "cli/text/output.h"
 #include "cli/text/shown_text.h"
 #include "cli/text/time_text.h"
@@ -168,12 +169,12 @@ void add_times(Client& client, const LagLeaders& where, const std::vector<std::s
     const auto starts = readable_offsets(client, where, partitions, kEarliestTimestamp);
     const auto next_of = [&](const PartitionLag& row) {
         const auto start = starts.find(row.partition);
-        return std::max(*row.committed, start == starts.end() ? 0 : start->second);
+        return std::max(row.position(), start == starts.end() ? 0 : start->second);
     };
     std::set<std::pair<TopicPartition, int64_t>> places;
     const int64_t now = now_ms();
     for (const auto& [row, kept] : late) {
-        row->deleted = next_of(*row) - *row->committed;
+        row->deleted = next_of(*row) - row->position();
         const auto time = kept->find(row->partition);
         if (time != kept->end() && still_serves(time->second, next_of(*row), *row->end, now)) continue;
         kept->erase(row->partition);
@@ -200,7 +201,10 @@ GroupLag committed_rows(GroupClient& groups, const GroupDescription& group,
     try {
         if (const auto error = refused.find(group.id); error != refused.end())
             check_error(error->second, std::nullopt, "offsets of group '" + shown_id(group.id) + "'");
-        if (!committed.contains(group.id)) committed[group.id] = groups.committed(group.id);
+        if (!committed.contains(group.id)) {
+            committed[group.id] =
+                groups.is_share_group(group.id) ? read_share_offsets(groups, group.id) : groups.committed(group.id);
+        }
     } catch (const Failure& failure) {
         if (failure.kafka_error == 0) throw;  // the connection failed, not this group
         lag.failure = failure;
@@ -212,8 +216,13 @@ GroupLag committed_rows(GroupClient& groups, const GroupDescription& group,
         for (const TopicPartition& partition : member.assignment)
             rows[partition].member = &member;
     }
-    for (const auto& [partition, place] : committed[group.id])
-        rows[partition].committed = place.offset;
+    for (const auto& [partition, place] : committed[group.id]) {
+        PartitionLag& row = rows[partition];
+        row.unknown = place.error != 0;
+        if (place.offset < 0) continue;
+        row.committed = place.offset;
+        row.lag = place.share_lag;
+    }
     for (auto& [partition, row] : rows) {
         if (!can_be_a_partition(partition)) continue;
         row.partition = partition;
@@ -246,10 +255,16 @@ std::vector<GroupLag> lags_of(GroupClient& groups, std::span<const GroupDescript
     }
     const LagLeaders where = lag_leaders(groups.client(), partitions);
     const Places ends = readable_offsets(groups.client(), where, partitions, kLatestTimestamp);
-    for (GroupLag& lag : found) {
-        for (PartitionLag& row : lag.rows) {
+    for (size_t i = 0; i < found.size(); ++i) {
+        // A task does not have a partition in each of its source topics.
+        if (descriptions[i].type == "streams")
+            std::erase_if(found[i].rows, [&](const PartitionLag& row) { return !where.may_exist(row.partition); });
+        for (PartitionLag& row : found[i].rows) {
+            if (const auto led = where.leaders.find(row.partition); led != where.leaders.end()) row.leader = led->second;
             if (const auto end = ends.find(row.partition); end != ends.end()) row.end = end->second;
-            if (row.end && row.committed) row.lag = *row.end - *row.committed;
+            if (row.end && row.lag) row.completed = std::max<int64_t>(*row.end - *row.committed - *row.lag, 0);
+            row.lag = row.end && row.committed ? std::optional(*row.end - row.position()) : std::nullopt;
+            if (row.unknown) continue;
             // OffsetFetch leaves out the offsets of a denied topic.
             row.unknown = !row.end && (row.committed ? where.may_exist(row.partition)
                                                      : where.refused_topics.contains(row.partition.topic));
@@ -324,15 +339,15 @@ struct LagOptions {
     std::string max_time;
 };
 
-/// Those that are named, or all consumer groups.
+/// Those that are named, or all that have offsets.
 std::vector<GroupDescription> groups_to_show(GroupClient& groups,
                                              const std::vector<std::string>& named) {
     std::vector<std::string> names = named;
-    std::map<std::string, std::string> listed_states;
+    std::map<std::string, GroupListing> listed;
     if (named.empty()) {
         for (const GroupListing& listing : groups.list({}, {})) {
-            if (!is_consumer_group(listing)) continue;
-            if (listed_states.try_emplace(listing.id, listing.state).second) names.push_back(listing.id);
+            if (!has_offsets(listing)) continue;
+            if (listed.try_emplace(listing.id, listing).second) names.push_back(listing.id);
         }
     }
     auto described = groups.describe_many(names);
@@ -350,7 +365,8 @@ std::vector<GroupDescription> groups_to_show(GroupClient& groups,
         // A listed group that cannot be described may still have offsets to show.
         GroupDescription& group = found.emplace_back();
         group.id = name;
-        group.state = listed_states[name];
+        group.state = listed[name].state;
+        group.type = listed[name].type;
     }
     return found;
 }
@@ -401,6 +417,7 @@ void show_lag(Context& context, const LagOptions& options) {
                    behind_cell(total), late ? worst->partition.to_string() : "-"});
         items.push_back(
             {{"group", group.id},
+             {"type", group.type},
              {"state", group.state},
              {"partitions", rows.size()},
              {"lag", number_or_null(total.lag)},
@@ -429,7 +446,7 @@ void show_lag(Context& context, const LagOptions& options) {
 void add_group_lag(Command group, Context& context) {
     Command command = group.add_subcommand("lag", "Show consumer lag in records and in time, one line per group");
     auto options = std::make_shared<LagOptions>();
-    command->add_option("group", options->groups, "Consumer group ids (default: all)");
+    command->add_option("group", options->groups, "Group ids (default: all)");
     command->add_option("--max", options->max_records, "Exit with code 10 if a group's lag exceeds N records")
         ->default_str("");
     command->add_option("--max-behind", options->max_time,

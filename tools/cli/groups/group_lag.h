@@ -13,13 +13,19 @@ namespace millrace::cli {
 
 struct PartitionLag {
     TopicPartition partition;
-    std::optional<int64_t> committed;
+    std::optional<int64_t> committed;  // of a share group: the start offset
     std::optional<int64_t> end;
     std::optional<int64_t> lag;        // records
     std::optional<int64_t> behind_ms;  // age of the oldest record it has yet to read; 0: none
     int64_t deleted = 0;               // records that the topic dropped before the group read them
     const GroupMember* member = nullptr;
     bool unknown = false;  // the group may be behind here: the topic is denied, or the leader gave no end offset
+    int32_t leader = -1;
+    int64_t completed = 0;  // records from the start offset on that a share group has finished
+
+    /// Where the group would be if it finished records in order. A stored start offset can be far before that,
+    /// even without lag. REQUIRES: `committed`.
+    int64_t position() const { return *committed + completed; }
 };
 
 struct GroupLag {

@@ -1,5 +1,6 @@
 // tools/cli/groups/group_list.cc: `group list`, and the tree below `group`.
 #include <fmt/core.h>
+#include <strings.h>
 
 #include <algorithm>
 #include <iostream>
@@ -48,7 +49,7 @@ void add_lags(GroupClient& groups, std::vector<GroupRow>& rows) {
     std::vector<GroupDescription> wanted;
     std::vector<GroupRow*> places;
     for (GroupRow& row : rows) {
-        if (!is_consumer_group(row.listing)) continue;
+        if (!has_offsets(row.listing)) continue;
         places.push_back(&row);
         wanted.emplace_back().id = row.listing.id;
     }
@@ -95,7 +96,11 @@ void list_groups(const Context& context, const ListOptions& options) {
     Client client(context);
     GroupClient groups(client);
     std::vector<GroupRow> rows;
-    for (GroupListing& listing : groups.list(options.states, options.types))
+    std::vector<std::string> states = options.states;
+    // Kafka prints NotReady, but its filter knows that state only as not_ready.
+    const auto is_not_ready = [](const std::string& state) { return ::strcasecmp(state.c_str(), "notready") == 0; };
+    if (std::any_of(states.begin(), states.end(), is_not_ready)) states.emplace_back("not_ready");
+    for (GroupListing& listing : groups.list(states, options.types))
         rows.push_back({std::move(listing), {}});
     const int64_t total = choose_rows(groups, rows, options);
     if (context.json()) {
@@ -130,23 +135,18 @@ void list_groups(const Context& context, const ListOptions& options) {
 
 }  // namespace
 
-bool is_consumer_group(const GroupListing& listing) {
-    if (listing.type == "share" || listing.type == "streams") return false;
+bool has_offsets(const GroupListing& listing) {
+    if (listing.type == "share" || listing.type == "streams") return true;
     return listing.protocol_type.empty() || listing.protocol_type == "consumer";
 }
 
 GroupDescription describe_known(GroupClient& groups, const std::string& name) {
-    try {
-        GroupDescription group = groups.describe(name);
-        if (group.state != "Dead") return group;
-    } catch (const Failure& failure) {
-        if (error_code_from(failure.kafka_error) != ErrorCode::GroupIdNotFound) throw;
-    }
+    if (auto group = groups.find(name)) return *std::move(group);
     throw unknown_group(groups, name);
 }
 
 void add_group_commands(Command root, Context& context) {
-    Command group = root.add_subcommand("group", "List, describe and delete consumer groups, show lag, reset offsets");
+    Command group = root.add_subcommand("group", "List, describe and delete groups, show lag, reset offsets");
     group->require_subcommand(1);
 
     Command list = group->add_subcommand("list", "List groups with their type and state");

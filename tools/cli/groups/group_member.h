@@ -58,6 +58,9 @@ class Membership {
     virtual void leave() = 0;
 };
 
+/// Random; in the consumer and share protocols the client chooses it.
+std::string new_member_id();
+
 std::unique_ptr<Membership> make_classic_member(GroupClient& groups, const MemberOptions& options);
 std::unique_ptr<Membership> make_consumer_member(GroupClient& groups,
                                                  const MemberOptions& options);

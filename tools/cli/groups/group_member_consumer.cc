@@ -29,7 +29,7 @@ class ConsumerMember : public Membership {
         : groups_(groups),
           client_(groups.client()),
           options_(std::move(options)),
-          member_id_(random_uuid().to_string()) {}
+          member_id_(new_member_id()) {}
 
     void subscribe(const std::map<std::string, int32_t>& topics) override {
         std::vector<std::string> names;
@@ -184,6 +184,8 @@ class ConsumerMember : public Membership {
 };
 
 }  // namespace
+
+std::string new_member_id() { return random_uuid().to_string(); }
 
 std::unique_ptr<Membership> make_consumer_member(GroupClient& groups,
                                                  const MemberOptions& options) {

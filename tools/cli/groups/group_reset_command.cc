@@ -5,6 +5,7 @@
 
 #include "cli/groups/group_commands.h"
 #include "cli/groups/group_reset.h"
+#include "cli/groups/share_offsets.h"
 #include "cli/text/output.h"
 #include "cli/text/shown_text.h"
 #include "cli/text/time_text.h"
@@ -29,6 +30,7 @@ struct ResetOptions {
     bool no_prompt = false;
     bool dry_run = false;
     bool csv = false;
+    bool share = false;
 };
 
 ResetSpec spec_of(const ResetOptions& options) {
@@ -87,7 +89,9 @@ std::set<TopicPartition> scope_of(GroupClient& groups, const ResetOptions& optio
         for (const auto& [partition, offset] : plan->second)
             partitions.insert(partition);
     } else if (options.all_topics) {
-        for (const auto& [partition, committed] : groups.committed(options.group))
+        const CommittedOffsets known = groups.is_share_group(options.group) ? read_share_offsets(groups, options.group)
+                                                                            : groups.committed(options.group);
+        for (const auto& [partition, committed] : known)
             partitions.insert(partition);
         if (partitions.empty()) {
             throw Failure{kNotFound,
@@ -110,18 +114,15 @@ std::set<TopicPartition> scope_of(GroupClient& groups, const ResetOptions& optio
 }
 
 /// A group that does not exist yet is made by the commit, as in Kafka. Returns whether it exists.
-bool check_inactive(GroupClient& groups, const std::string& name) {
-    try {
-        const GroupDescription group = groups.describe(name);
-        if (group.state == "Empty" || group.state == "Dead") return group.state == "Empty";
-        throw Failure{kConflict,
-                      fmt::format("group '{}' is {}, with {}", shown_id(name), group.state,
-                                  counted(static_cast<int64_t>(group.members.size()), "member")),
-                      "Stop the group's consumers first. Offsets can be reset only while the group is empty."};
-    } catch (const Failure& failure) {
-        if (error_code_from(failure.kafka_error) != ErrorCode::GroupIdNotFound) throw;
-        return false;
-    }
+bool check_inactive(GroupClient& groups, const ResetOptions& options) {
+    const auto group = groups.find(options.group);
+    if (!group) return false;
+    if (options.share && group->type != "share") throw not_a_share_group(*group);
+    if (group->state == "Empty") return true;
+    throw Failure{kConflict,
+                  fmt::format("group '{}' is {}, with {}", shown_id(group->id), group->state,
+                              counted(static_cast<int64_t>(group->members.size()), "member")),
+                  "Stop the group's consumers first. Offsets can be reset only while the group is empty."};
 }
 
 void print_plan(const Context& context, const ResetOptions& options, const ResetPlan& plan,
@@ -164,13 +165,15 @@ void reset(Context& context, const ResetOptions& options) {
     const bool execute = (options.execute || context.yes) && !options.dry_run;
     Client client(context);
     GroupClient groups(client);
-    const bool exists = check_inactive(groups, options.group);
+    const bool exists = check_inactive(groups, options);
+    if (options.share) groups.treat_as_share_group(options.group);
     const auto scope = scope_of(groups, options, spec);
     const ResetPlan plan = plan_reset(groups, options.group, spec, scope);
     const CommittedOffsets before = groups.committed(options.group);
     if (!exists && (!execute || !context.json())) {
-        std::cerr << fmt::format("note: group '{}' does not exist; committing these offsets creates it\n",
-                                 shown_id(options.group));
+        std::cerr << fmt::format("note: group '{}' does not exist; committing these offsets creates it as a {}\n",
+                                 shown_id(options.group),
+                                 options.share ? "share group" : "consumer group (for a share group, add --share)");
     }
     if (!execute || !context.json()) print_plan(context, options, plan, before, false);
     if (!execute) {
@@ -194,9 +197,10 @@ void reset(Context& context, const ResetOptions& options) {
 void add_group_reset(Command group, Context& context) {
     Command command =
         group.add_subcommand("reset",
-                             "Reset offsets of a consumer group; without --execute, only show the new offsets");
+                             "Reset offsets of a group; without --execute, only show the new offsets");
     auto options = std::make_shared<ResetOptions>();
-    command->add_option("group", options->group, "Consumer group id")->required();
+    command->add_option("group", options->group, "Group id")->required();
+    command->add_flag("--share", options->share, "If the group does not exist, create it as a share group");
     command->add_option("-t,--topic", options->topics, "TOPIC or TOPIC:PARTITION,PARTITION to reset; repeatable")
         ->allow_extra_args(false);
     command->add_flag("--all-topics", options->all_topics,

@@ -8,9 +8,11 @@
 #include <cerrno>
 #include <chrono>
 #include <iostream>
+#include <utility>
 
 #include "cli/did_you_mean.h"
 #include "cli/groups/group_consumer.h"
+#include "cli/groups/share_consumer.h"
 #include "cli/interrupt.h"
 #include "cli/records/log_place.h"
 #include "cli/records/outage_watch.h"
@@ -34,11 +36,13 @@ constexpr int kAnswerMs = 3'000;
 struct Options {
     std::vector<std::string> topics;
     std::string from = "earliest";
+    std::optional<std::string> typed_from;
     std::string to;
     std::string format;
     std::vector<std::string> conditions;
     std::string contains;
     std::string group;
+    std::string share_group;
     std::string protocol = "classic";
     std::string instance;
     DecodeOptions decode;
@@ -49,6 +53,8 @@ struct Options {
     bool committed = false;
     bool no_commit = false;
     bool skip_offline = false;
+    bool release = false;
+    bool reject = false;
 };
 
 using Ends = std::map<TopicPartition, int64_t>;
@@ -133,6 +139,7 @@ class Silence {
         is_over_ = limit_ != std::chrono::milliseconds(0) && now - since_ >= limit_;
         return is_over_;
     }
+    void restart() { since_ = Clock::now(); }
     /// At the end: fewer records than were asked for are a failure.
     void check_count(int64_t printed) const {
         if (!is_over_ || printed >= count_) return;
@@ -393,6 +400,68 @@ void consume_in_group(Context& context, const Options& options) {
     silence.check_count(progress.printed());
 }
 
+void check_share_options(const Options& options) {
+    const auto refuse = [](bool given, const char* option, const std::string& fix) {
+        if (given) throw Failure{kUsage, fmt::format("{} and --share cannot be used together", option), fix};
+    };
+    const std::string set = "millrace config set group " + shown_id(options.share_group);
+    const char* stop = "Use -n to stop after a number of records, or --timeout to stop when none arrives.";
+    const char* search = "A share consumer must handle every record that it gets. Search without --share.";
+    refuse(!options.group.empty(), "--group", "Use --group for a consumer group, or --share for a share group.");
+    refuse(options.typed_from.has_value(), "--from",
+           "Move an existing group with millrace group reset. For a new one: " + set +
+               " share.auto.offset.reset=earliest");
+    refuse(options.committed, "--committed", "Set it for the group: " + set + " share.isolation.level=read_committed");
+    refuse(!options.to.empty(), "--to", stop);
+    refuse(options.exit_at_end, "--exit", stop);
+    refuse(!options.conditions.empty(), "--where", search);
+    refuse(!options.contains.empty(), "--contains", search);
+    refuse(options.partition >= 0, "--partition", "Remove --partition. The share group assigns the partitions.");
+    refuse(options.events, "--events", "Use -o json.");
+    refuse(options.skip_offline, "--skip-offline", "Remove it. A share consumer always reads the available partitions.");
+    refuse(options.no_commit, "--no-commit", "Use --release to have the records delivered again.");
+    refuse(!options.instance.empty(), "--instance", "Remove --instance. Share groups have no static members.");
+    refuse(options.protocol != "classic", "--protocol", "Remove --protocol. It applies to consumer groups.");
+    if (options.release && options.reject) {
+        throw Failure{kUsage, "--release and --reject cannot be used together",
+                      "Use --release to have the records delivered again, or --reject to end their delivery."};
+    }
+}
+
+void consume_shared(Context& context, const Options& options) {
+    check_share_options(options);
+    Progress progress(context, options);
+    Client client = client_of(context);
+    progress.use_brokers_of(client);
+    const InterruptGuard guard;
+    const AckType ack = options.release ? AckType::Release : options.reject ? AckType::Reject : AckType::Accept;
+    ShareConsumer consumer(client, {options.share_group, "", context.client_id, ack}, options.topics);
+    FileProgress shown(options, {}, {});
+    Silence silence(context, options);
+    bool is_new = consumer.creates_group();
+    while (!interrupted() && !progress.full()) {
+        look_for_reader();
+        const size_t assigned = consumer.assigned();
+        const bool was_joining = consumer.is_joining();
+        consumer.round(kWaitMs, options.count < 0 ? std::nullopt : std::optional(options.count - progress.printed()),
+                       [&](const FetchedRecord& found) { return progress.print(found); });
+        if (consumer.assigned() != assigned && !context.json()) {
+            shown.clear();
+            std::cerr << fmt::format("share group {}: {} assigned to this member\n", shown_id(options.share_group),
+                                     counted(static_cast<int64_t>(consumer.assigned()), "partition"));
+            if (std::exchange(is_new, false) && progress.printed() == 0)
+                std::cerr << "note: a new share group skips existing records unless share.auto.offset.reset is set\n";
+        }
+        shown.show(progress.printed(), {});
+        if (was_joining) silence.restart();
+        if (!silence.lasts_too_long(progress.seen())) continue;
+        if (consumer.outage()) throw Failure(*consumer.outage());  // the queue may not be empty
+        break;
+    }
+    if (interrupted()) context.exit_code = kInterrupted;
+    silence.check_count(progress.printed());
+}
+
 }  // namespace
 
 void add_consume(Command root, Context& context) {
@@ -402,15 +471,16 @@ void add_consume(Command root, Context& context) {
     command->add_option("-n,--count", options->count, "Stop after N records")
         ->default_str("");
     command->add_flag("-e,--exit", options->exit_at_end, "Stop at the current end offsets");
-    command->add_option("--from", options->from,
+    command->add_option("--from", options->typed_from,
                         "Start position: earliest, latest, an offset, 0:41,1:7 (partition:offset), -10 (the last "
-                        "10 records of each partition), 10m (ago), or a date in UTC");
+                        "10 records of each partition), 10m (ago), or a date in UTC")
+        ->default_str(options->from);
     command->add_option("--to", options->to, "Stop before this offset or time");
     command->add_option("-p,--partition", options->partition, "Consume only this partition (default: all)")
         ->default_str("");
     command->add_option("-f,--format", options->format,
                         "Record format: %t topic, %p partition, %o offset, %T time, %k key, %v value, "
-                        "%h headers, \\n newline");
+                        "%h headers, %d delivery count, \\n newline");
     command
         ->add_option("--where", options->conditions,
                      "Print only matching records: key=abc, headers.trace~12, value.user.id=42; repeatable")
@@ -431,8 +501,20 @@ void add_consume(Command root, Context& context) {
     command->add_option("--instance", options->instance,
                         "Instance id for static membership (group.instance.id)");
     command->add_flag("--no-commit", options->no_commit, "Do not commit offsets");
+    command
+        ->add_option("--share", options->share_group, "Join this share group and accept each record once it is written")
+        ->type_name("GROUP")
+        .check([](const std::string& name) { return name.empty() ? "the group id is empty" : ""; });
+    command->add_flag("--release", options->release, "With --share: release each record for another delivery");
+    command->add_flag("--reject", options->reject, "With --share: reject each record, which ends its delivery");
     add_connection_options(*command, context, "Stop if no record arrives for TIME (default: never)");
     command->callback([&context, options] {
+        if (!options->share_group.empty()) return consume_shared(context, *options);
+        if (options->release || options->reject) {
+            throw Failure{kUsage, fmt::format("{} requires a share group", options->release ? "--release" : "--reject"),
+                          "Specify the group with --share GROUP."};
+        }
+        if (options->typed_from) options->from = *options->typed_from;
         if (options->skip_offline) return consume_available(context, *options);
         if (!options->group.empty()) return consume_in_group(context, *options);
         check_no_group_options(*options);

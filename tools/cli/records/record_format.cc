@@ -9,7 +9,7 @@
 namespace millrace::cli {
 namespace {
 
-constexpr std::string_view kLetters = "tpoTkvshKSR%";
+constexpr std::string_view kLetters = "tpoTkvshKSRd%";
 constexpr std::string_view kEscapes = "\\t \\n \\r \\0 \\xHH \\\\";
 
 std::string text_of(const std::optional<ByteView>& bytes) {
@@ -62,6 +62,7 @@ std::string field(char letter, const FetchedRecord& found) {
         case 'p': return std::to_string(found.partition.partition);
         case 'o': return std::to_string(found.offset);
         case 'T': return std::to_string(found.timestamp);
+        case 'd': return std::to_string(found.delivery_count.value_or(1));
         case 'k': return text_of(found.record.key);
         case 'v':
         case 's': return text_of(found.record.value);
@@ -105,7 +106,7 @@ RecordFormat::RecordFormat(const std::string& format) {
                     kUsage, fmt::format("unknown placeholder '%{}' in -f '{}'",
                                         letter == '\0' ? "" : std::string(1, letter), format),
                     "Use %t topic, %p partition, %o offset, %T time, %k key, %v value, %h headers, %K "
-                    "and %S sizes, or %% for a percent sign."};
+                    "and %S sizes, %d delivery count, or %% for a percent sign."};
             }
             parts_.push_back({0, std::move(plain)});
             parts_.push_back({letter, ""});

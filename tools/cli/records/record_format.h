@@ -13,7 +13,8 @@ namespace millrace::cli {
 std::string unescaped(const std::string& text);
 
 /// %t topic, %p partition, %o offset, %T timestamp, %k key, %v or %s value, %h headers, %K and %S
-/// sizes (-1: null), %R size of the value as 32 bits, %% a percent sign; and escapes.
+/// sizes (-1: null), %R size of the value as 32 bits, %d delivery count (1 outside a share group),
+/// %% a percent sign; and escapes.
 class RecordFormat {
   public:
     /// A usage Failure for letters that it does not know.

@@ -34,7 +34,8 @@ void RecordPrinter::print(const FetchedRecord& found, const DecodedParts& decode
         std::cout << json_text(found, decoded) << '\n';
     } else if (!plain_) {
         const record::RecordView view = decoded.applied_to(found.record);
-        std::cout << format_.text_of({found.partition, found.offset, found.timestamp, found.log_append_time, view});
+        std::cout << format_.text_of(
+            {found.partition, found.offset, found.timestamp, found.log_append_time, view, found.delivery_count});
     } else {
         std::cout << plain_text(found, decoded);
     }
@@ -44,6 +45,7 @@ std::string RecordPrinter::plain_text(const FetchedRecord& found, const DecodedP
     const record::RecordView view = decoded.applied_to(found.record);
     std::string line =
         fmt::format("{} @ {}  {}  ", found.partition.to_string(), found.offset, time_text(found.timestamp));
+    if (found.delivery_count > 1) line += fmt::format("(delivery {})  ", *found.delivery_count);
     // On a terminal a line feed in a record must not look like the start of another record.
     const auto shown = [this](const ByteView& bytes) {
         return on_terminal_ ? printable(bytes.text()) : std::string(bytes.text());
@@ -59,6 +61,7 @@ std::string RecordPrinter::json_text(const FetchedRecord& found, const DecodedPa
               {"partition", found.partition.partition},
               {"offset", found.offset}};
     line["timestamp"] = found.timestamp < 0 ? Json(nullptr) : Json(rfc3339(found.timestamp));
+    if (found.delivery_count) line["deliveryCount"] = *found.delivery_count;
     put(line, "key", found.record.key);
     put(line, "value", found.record.value);
     Json headers = Json::array();

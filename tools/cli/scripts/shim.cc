@@ -39,14 +39,18 @@ struct Substitute {
 };
 constexpr Substitute kSubstitutes[] = {
     {"kafka-cluster", "cluster"},
+    {"kafka-console-share-consumer", "consume --share GROUP"},
     {"kafka-delegation-tokens", "token"},
     {"kafka-delete-records", "topic trim"},
     {"kafka-dump-log", "log dump"},
+    {"kafka-groups", "group list"},
     {"kafka-leader-election", "leader elect"},
     {"kafka-log-dirs", "broker describe"},
     {"kafka-metadata-quorum", "quorum"},
     {"kafka-server-start", "start"},
+    {"kafka-share-groups", "group"},
     {"kafka-storage", "storage"},
+    {"kafka-streams-groups", "group"},
     {"kafka-transactions", "txn"},
 };
 

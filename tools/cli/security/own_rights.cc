@@ -57,10 +57,11 @@ std::vector<OwnRights> rights_on_topics(Client& client, const std::vector<std::s
 /// Brokers report no operations for a group that does not exist or that the user may not describe.
 OwnRights rights_on_group(Client& client, const std::string& name) {
     try {
-        return rights_of("group:" + name, GroupClient(client).describe(name, true).authorized_operations);
+        const auto group = GroupClient(client).find(name, true);
+        return rights_of("group:" + name, group ? group->authorized_operations : 0);
     } catch (const Failure& failure) {
         const auto code = error_code_from(failure.kafka_error);
-        if (code != ErrorCode::GroupIdNotFound && code != ErrorCode::GroupAuthorizationFailed) throw;
+        if (code != ErrorCode::GroupAuthorizationFailed && code != ErrorCode::TopicAuthorizationFailed) throw;
         return rights_of("group:" + name, 0);
     }
 }
