@@ -31,12 +31,17 @@ void GroupLags::on_survey(int64_t now_ms, services::SurveyedGroups found) {
         }
     }
     left_out_ = found.left_out;
+    coordinated_ = std::move(found.coordinated);
     groups_.clear();
     for (services::SurveyedGroup& group : found.groups) {
         GroupLag& lag = groups_.emplace_back();
-        for (const auto& [partition, committed] : group.committed) {
+        for (const auto& [partition, stored] : group.committed) {
             const auto end = found.ends.find(partition);
             if (end == found.ends.end()) continue;
+            // A share group's stored start offset can be far behind, even without lag.
+            const auto unfinished = group.share_lags.find(partition);
+            const int64_t committed =
+                unfinished == group.share_lags.end() ? stored : std::max(stored, end->second - unfinished->second);
             const int64_t records = std::max<int64_t>(0, end->second - committed);
             lag.partitions.push_back({partition, committed, records});
             lag.lag += records;

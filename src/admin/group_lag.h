@@ -16,7 +16,7 @@ namespace millrace::admin {
 
 struct PartitionLag {
     TopicPartition partition;
-    int64_t committed = 0;
+    int64_t committed = 0;  // of a share group: where it would be if it finished records in order
     int64_t lag = 0;  // records
 };
 struct GroupLag {
@@ -35,11 +35,13 @@ class GroupLags {
     const std::vector<GroupLag>& groups() const { return groups_; }
     std::map<std::string, GroupSample> samples() const;
     size_t left_out() const { return left_out_; }
+    const services::GroupCounts& coordinated() const { return coordinated_; }
 
   private:
     std::vector<GroupLag> groups_;
     std::map<TopicPartition, EndHistory> ends_;  // of partitions that groups read
     size_t left_out_ = 0;
+    services::GroupCounts coordinated_;
 };
 
 }  // namespace millrace::admin

@@ -77,7 +77,7 @@ void add_groups(MetricPage& page, const MetricSource& source) {
     const std::string coordinator = std::to_string(self.value);
     for (const GroupLag& group : source.sampler.lags().groups()) {
         const services::SurveyedGroup& facts = group.group;
-        if (facts.coordinator != self) continue;
+        if (facts.coordinator != self || facts.type == "share") continue;
         page.add(kGroupInfo,
                  {{"coordinator_id", coordinator},
                   {"group_id", facts.id},

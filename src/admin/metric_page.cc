@@ -95,7 +95,7 @@ Rank rank_of(const Labels& labels) {
     for (const auto& label : labels) {
         const std::string_view name = label.first;
         if (name == "client_instance_id") return Rank::Client;
-        group = group || name == "consumergroup" || name == "group_id";
+        group = group || name == "consumergroup" || name == "group_id" || name == "group";
         topic = topic || name == "topic" || name == "topic_name";
         partition = partition || name == "partition" || name == "partition_id";
     }

@@ -31,6 +31,8 @@ void add_node_metrics(MetricPage& page, const MetricSource& source);
 void add_service_metrics(MetricPage& page, const MetricSource& source);
 /// De-duplication by message id.
 void add_dedup_metrics(MetricPage& page, const MetricSource& source);
+/// Share sessions, and deliveries of the share partitions that this node leads.
+void add_share_metrics(MetricPage& page, const MetricSource& source);
 /// What clients push of themselves.
 void add_client_metrics(MetricPage& page, const MetricSource& source);
 void add_clients_of(MetricPage& page, const std::vector<ShardFacts>& shards);

@@ -23,6 +23,7 @@ ShardFacts facts_of(broker::Shard& shard) {
     facts.parts_at_home = shard.shards().part_counts().at_home;
     facts.parts_away = shard.shards().part_counts().away;
     facts.dedup = shard.dedup_windows().figures();
+    facts.shares = broker::share_figures(shard);
     facts.client_reports = shard.client_telemetry().reports(shard.env().clock.now());
     facts.telemetry = shard.client_telemetry().counts();
     return facts;

@@ -10,6 +10,7 @@
 #include "millrace/broker/partition.h"
 #include "millrace/broker/request_times.h"
 #include "millrace/broker/shard.h"
+#include "millrace/broker/share_figures.h"
 #include "millrace/telemetry/client_telemetry.h"
 
 namespace millrace::admin {
@@ -35,6 +36,7 @@ struct ShardFacts {
     uint64_t parts_at_home = 0;
     uint64_t parts_away = 0;
     broker::DedupFiguresByTopic dedup;
+    broker::ShareFigures shares;
     telemetry::TelemetryCounts telemetry;
     std::vector<std::shared_ptr<const telemetry::ClientReport>> client_reports;
 };

@@ -21,6 +21,7 @@
 #include "millrace/services/plan_runner.h"
 #include "millrace/services/registry_service.h"
 #include "millrace/services/service_host.h"
+#include "millrace/services/share_status.h"
 #include "millrace/services/table_service.h"
 #include "millrace/services/tier_service.h"
 #include "node/registration.h"
@@ -247,6 +248,7 @@ void Node::Impl::add_services() {
     services::PlanRunner& runner = service_host->add(services::make_plan_runner(context));
     balancer_service = &service_host->add(services::make_balancer_service(context, runner));
     service_host->add(services::make_dedup_status(context));
+    service_host->add(services::make_share_status(context));
     service_host->add(services::make_registry_service(context, http_get));
     service_host->add(services::make_table_service(context));
     if (config.remote_log_storage_system_enable) service_host->add(services::make_tier_service(context));

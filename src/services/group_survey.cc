@@ -1,4 +1,4 @@
-// src/services/group_survey.cc: the consumer groups of the cluster, asked for in three rounds.
+// src/services/group_survey.cc: the groups of the cluster, asked for in four rounds.
 #include "millrace/services/group_survey.h"
 
 #include <algorithm>
@@ -11,12 +11,18 @@
 #include "millrace/wire/gen/consumer_group_describe_response.h"
 #include "millrace/wire/gen/describe_groups_request.h"
 #include "millrace/wire/gen/describe_groups_response.h"
+#include "millrace/wire/gen/describe_share_group_offsets_request.h"
+#include "millrace/wire/gen/describe_share_group_offsets_response.h"
 #include "millrace/wire/gen/list_groups_request.h"
 #include "millrace/wire/gen/list_groups_response.h"
 #include "millrace/wire/gen/list_offsets_request.h"
 #include "millrace/wire/gen/list_offsets_response.h"
 #include "millrace/wire/gen/offset_fetch_request.h"
 #include "millrace/wire/gen/offset_fetch_response.h"
+#include "millrace/wire/gen/share_group_describe_request.h"
+#include "millrace/wire/gen/share_group_describe_response.h"
+#include "millrace/wire/gen/streams_group_describe_request.h"
+#include "millrace/wire/gen/streams_group_describe_response.h"
 
 namespace millrace::services {
 
@@ -25,11 +31,16 @@ constexpr Duration kAnswerTime = seconds(5);
 constexpr size_t kGroupsPerRequest = 100;
 constexpr int64_t kLatest = -1;
 constexpr const char* kConsumerType = "consumer";
+constexpr const char* kShareType = "share";
+constexpr const char* kStreamsType = "streams";
 // The oldest versions are the first that have the fields which a survey needs.
 constexpr control::VersionSpan kListGroupsVersion{4, 5};
 constexpr control::VersionSpan kOffsetFetchVersion{8, 8};
 constexpr control::VersionSpan kDescribeGroupsVersion{0, 5};
 constexpr control::VersionSpan kConsumerGroupDescribeVersion{0, 0};
+constexpr control::VersionSpan kShareOffsetsVersion{0, 1};
+constexpr control::VersionSpan kShareGroupDescribeVersion{1, 1};
+constexpr control::VersionSpan kStreamsGroupDescribeVersion{0, 1};
 constexpr control::VersionSpan kListOffsetsVersion{1, 7};
 }  // namespace
 
@@ -65,8 +76,12 @@ struct GroupSurvey::Run : std::enable_shared_from_this<Run> {
     void next_round() { (this->*next_step)(); }
 
     void list_groups();
+    void choose_groups();
+    void read_share_offsets();
+    void take_share_offsets(const wire::DescribeShareGroupOffsetsResponse& answer);
+    void take_tasks(const wire::StreamsGroupDescribeResponse& answer);
     void read_offsets();
-    void describe(const std::vector<std::string>& classic, const std::vector<std::string>& consumer);
+    void describe();
     void read_ends();
     std::map<NodeId, wire::ListOffsetsRequest> offset_requests(const std::map<TopicPartition, int64_t>& times) const;
     template <class Take>
@@ -79,7 +94,6 @@ struct GroupSurvey::Run : std::enable_shared_from_this<Run> {
     std::map<TopicPartition, int64_t> past;
     MoveFunction<void(SurveyedGroups)> done;
     SurveyedGroups found;
-    std::map<std::string, std::string> types;  // of groups coordinated here
     size_t unanswered = 0;
     void (Run::*next_step)() = nullptr;
 };
@@ -97,21 +111,24 @@ void GroupSurvey::Run::list_groups() {
                 id, wire::ListGroupsRequest{}, kListGroupsVersion,
                 [this, node = id](const wire::ListGroupsResponse& answer) {
                     for (const auto& listed : answer.groups) {
+                        const std::string type = listed.group_type.empty() ? "classic" : listed.group_type;
+                        if (node == control.config().node_id) ++found.coordinated[type][listed.group_state];
                         // Groups of Kafka Connect and the like have no offsets.
-                        if (listed.protocol_type != kConsumerType && !listed.protocol_type.empty()) continue;
+                        const bool consumes = listed.protocol_type == kConsumerType || listed.protocol_type.empty();
+                        if (!consumes && type != kShareType && type != kStreamsType) continue;
                         SurveyedGroup& group = found.groups.emplace_back();
                         group.id = listed.group_id;
                         group.state = listed.group_state;
                         group.protocol_type = listed.protocol_type;
                         group.coordinator = node;
-                        if (node == control.config().node_id) types[listed.group_id] = listed.group_type;
+                        group.type = type;
                     }
                 });
         }
-    }, &Run::read_offsets);
+    }, &Run::read_share_offsets);
 }
 
-void GroupSurvey::Run::read_offsets() {
+void GroupSurvey::Run::choose_groups() {
     const NodeId self = control.config().node_id;
     std::vector<SurveyedGroup>& groups = found.groups;
     std::sort(groups.begin(), groups.end(), [&](const SurveyedGroup& a, const SurveyedGroup& b) {
@@ -128,16 +145,70 @@ void GroupSurvey::Run::read_offsets() {
     groups.erase(std::unique(groups.begin(), groups.end(),
                              [](const SurveyedGroup& a, const SurveyedGroup& b) { return a.id == b.id; }),
                  groups.end());
-    std::map<NodeId, std::vector<wire::OffsetFetchRequest>> requests;
-    std::vector<std::string> classic;
-    std::vector<std::string> consumer;
-    for (const SurveyedGroup& group : groups) {
+}
+
+/// A round of its own: responses that wait for a share coordinator must not delay those of other groups.
+void GroupSurvey::Run::read_share_offsets() {
+    choose_groups();
+    std::map<NodeId, std::vector<wire::DescribeShareGroupOffsetsRequest>> requests;
+    for (const SurveyedGroup& group : found.groups) {
+        if (group.type != kShareType) continue;
         auto& parts = requests[group.coordinator];
         if (parts.empty() || parts.back().groups.size() == kGroupsPerRequest) parts.emplace_back();
         auto& wanted = parts.back().groups.emplace_back();
         wanted.group_id = group.id;
         wanted.topics.reset();  // all
-        if (group.coordinator == self) (types[group.id] == kConsumerType ? consumer : classic).push_back(group.id);
+    }
+    round([&] {
+        for (const auto& [node, parts] : requests) {
+            for (const auto& request : parts) {
+                ask<wire::DescribeShareGroupOffsetsResponse>(
+                    node, request, kShareOffsetsVersion,
+                    [this](const wire::DescribeShareGroupOffsetsResponse& answer) { take_share_offsets(answer); });
+            }
+        }
+    }, &Run::read_offsets);
+}
+
+void GroupSurvey::Run::take_share_offsets(const wire::DescribeShareGroupOffsetsResponse& answer) {
+    for (const auto& result : answer.groups) {
+        SurveyedGroup* const known = group(result.group_id);
+        if (known == nullptr) continue;
+        for (const auto& topic : result.topics) {
+            for (const auto& one : topic.partitions) {
+                if (one.error_code != 0 || one.start_offset < 0) continue;
+                const TopicPartition partition{topic.topic_name, PartitionIndex(one.partition_index)};
+                known->committed[partition] = one.start_offset;
+                if (one.lag >= 0) known->share_lags[partition] = one.lag;
+            }
+        }
+    }
+}
+
+void GroupSurvey::Run::take_tasks(const wire::StreamsGroupDescribeResponse& answer) {
+    for (const auto& described : answer.groups) {
+        SurveyedGroup* const known = group(described.group_id);
+        if (known == nullptr || described.error_code != 0) continue;
+        known->members = static_cast<int32_t>(described.members.size());
+        known->protocol = described.assignor_name.value_or("");
+        SurveyedTasks& tasks = known->tasks.emplace();
+        for (const auto& member : described.members) {
+            for (const auto& ids : member.assignment.active_tasks) tasks.active += ids.partitions.size();
+            for (const auto& ids : member.assignment.standby_tasks) tasks.standby += ids.partitions.size();
+            for (const auto& ids : member.assignment.warmup_tasks) tasks.warmup += ids.partitions.size();
+        }
+    }
+}
+
+void GroupSurvey::Run::read_offsets() {
+    std::map<NodeId, std::vector<wire::OffsetFetchRequest>> requests;
+    for (const SurveyedGroup& group : found.groups) {
+        if (group.type == kShareType) continue;
+        auto& parts = requests[group.coordinator];
+        if (parts.empty() || parts.back().groups.size() == kGroupsPerRequest) parts.emplace_back();
+        auto& wanted = parts.back().groups.emplace_back();
+        wanted.group_id = group.id;
+        wanted.topics.reset();  // all
     }
     round([&] {
         for (const auto& [node, parts] : requests) {
@@ -158,12 +229,16 @@ void GroupSurvey::Run::read_offsets() {
                     });
             }
         }
-        describe(classic, consumer);
+        describe();
     }, &Run::read_ends);
 }
 
-void GroupSurvey::Run::describe(const std::vector<std::string>& classic, const std::vector<std::string>& consumer) {
+void GroupSurvey::Run::describe() {
     const NodeId self = control.config().node_id;
+    std::map<std::string, std::vector<std::string>> ids;  // by type
+    for (const SurveyedGroup& one : found.groups) {
+        if (one.coordinator == self) ids[one.type].push_back(one.id);
+    }
     const auto note = [this](const auto& answer, auto protocol) {
         for (const auto& described : answer.groups) {
             SurveyedGroup* const known = group(described.group_id);
@@ -172,21 +247,36 @@ void GroupSurvey::Run::describe(const std::vector<std::string>& classic, const s
             known->protocol = described.*protocol;
         }
     };
-    if (!classic.empty()) {
+    if (ids.contains("classic")) {
         wire::DescribeGroupsRequest request;
-        request.groups = classic;
+        request.groups = ids["classic"];
         ask<wire::DescribeGroupsResponse>(
             self, request, kDescribeGroupsVersion, [note](const wire::DescribeGroupsResponse& answer) {
                 note(answer, &wire::DescribeGroupsResponse::DescribedGroup::protocol_data);
             });
     }
-    if (!consumer.empty()) {
+    if (ids.contains(kConsumerType)) {
         wire::ConsumerGroupDescribeRequest request;
-        request.group_ids = consumer;
+        request.group_ids = ids[kConsumerType];
         ask<wire::ConsumerGroupDescribeResponse>(
             self, request, kConsumerGroupDescribeVersion, [note](const wire::ConsumerGroupDescribeResponse& answer) {
                 note(answer, &wire::ConsumerGroupDescribeResponse::DescribedGroup::assignor_name);
             });
+    }
+    if (ids.contains(kShareType)) {
+        wire::ShareGroupDescribeRequest request;
+        request.group_ids = ids[kShareType];
+        ask<wire::ShareGroupDescribeResponse>(
+            self, request, kShareGroupDescribeVersion, [note](const wire::ShareGroupDescribeResponse& answer) {
+                note(answer, &wire::ShareGroupDescribeResponse::DescribedGroup::assignor_name);
+            });
+    }
+    if (ids.contains(kStreamsType)) {
+        wire::StreamsGroupDescribeRequest request;
+        request.group_ids = ids[kStreamsType];
+        ask<wire::StreamsGroupDescribeResponse>(
+            self, request, kStreamsGroupDescribeVersion,
+            [this](const wire::StreamsGroupDescribeResponse& answer) { take_tasks(answer); });
     }
 }
 

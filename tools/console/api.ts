@@ -93,12 +93,16 @@ export interface TopicDetails { name: string; id: string; internal: boolean; con
 
 export interface GroupLag { group: string; state: string; lag: Long | null; behindMs: number | null; unknownPartitions?: number }
 export interface Group extends GroupLag { type: string; protocolType: string; coordinator: number }
-export interface GroupDetails extends GroupLag {
+/// Of a share group. Null if no leader reports them.
+export type Deliveries = Partial<Record<"inFlight" | "acquired" | "redelivered" | "deadLetters" | "deadLetterFailures", Long | null>>;
+export interface StreamsTask { subtopology: string; partition: number; active: string | null; standby: string[]; warmup: string[] }
+export interface Subtopology { id: string; sourceTopics: string[]; changelogTopics: string[] }
+export interface GroupDetails extends GroupLag, Deliveries {
     type: string;
     assignor: string;
     coordinator: number;
     members: { memberId: string; clientId: string; host: string; partitions?: unknown[] }[];
-    partitions: {
+    partitions: (Deliveries & {
         topic: string;
         partition: number;
         committed: Long | null;
@@ -106,7 +110,11 @@ export interface GroupDetails extends GroupLag {
         lag: Long | null;
         behindMs: number | null;
         memberId: string | null;
-    }[];
+        memberIds?: string[];
+    })[];
+    unreportedPartitions?: number;
+    tasks?: StreamsTask[];
+    subtopologies?: Subtopology[];
 }
 
 export interface Move {

@@ -3,6 +3,7 @@ import { Component, h } from "preact";
 import { ask, at, Group, GroupDetails, GroupLag, Items } from "./api";
 import { count, duration, lag_of } from "./format";
 import { GroupReset } from "./group_reset";
+import { ShareFigures, SharePartitions, StreamsTasks } from "./group_types";
 import { GroupPlots } from "./history";
 import { live } from "./live";
 import { forget, Load } from "./load";
@@ -46,7 +47,7 @@ class Furthest extends Component<{}, {}> {
 export function Groups(): JSX.Element {
     return (
         <div>
-            <h1>Consumer groups</h1>
+            <h1>Groups</h1>
             <Furthest />
             <Pages<Group> label="groups" path="/groups?lag=true" every={5} empty="No consumer groups, or none that you may describe." columns={[
                 { name: "group", by: (one) => one.group, show: (one) => <Name of={one.group} href={at("groups", one.group)} /> },
@@ -66,26 +67,19 @@ export function GroupPage(props: { group: string }): JSX.Element {
             <h1>{props.group}</h1>
             <Load<Items<GroupDetails>> path={at("groups", props.group)} every={3} show={(answer, again) => {
                 const group = answer.items[0];
-                const clients = new Map(group.members.map((member) => [member.memberId, member.clientId]));
                 return (
                     <div>
                         <div class="figures">
                             <Figure name="time lag" value={duration(group.behindMs)} tone={(group.behindMs ?? 0) > 60000 ? "warn" : ""} />
                             <Figure name="lag in records" value={lag_of(group)} />
                             <Figure name={group.members.length === 1 ? "member" : "members"} value={count(group.members.length)} />
-                            <Figure name="state" value={group.state} />
+                            <Figure name={`state of this ${group.type} group`} value={group.state} />
                         </div>
+                        {group.type === "share" && <ShareFigures group={group} />}
                         <GroupPlots group={group.group} />
+                        {group.type === "streams" && <StreamsTasks group={group} />}
                         <h2>Partitions</h2>
-                        <Table<GroupDetails["partitions"][0]> label="partitions" rows={group.partitions} sorted="-lag" empty="No committed offsets on topics that you may describe."
-                                                              search={(one) => `${one.topic}-${one.partition}`} columns={[
-                            { name: "partition", by: (one) => one.topic, show: (one) => <Name of={`${one.topic}-${one.partition}`} href={at("topics", one.topic)} /> },
-                            { name: "committed offset", number: true, wide: true, show: (one) => count(one.committed) },
-                            { name: "end offset", number: true, wide: true, show: (one) => count(one.end) },
-                            { name: "lag", number: true, by: (one) => Number(one.lag ?? -1), show: (one) => count(one.lag) },
-                            { name: "time lag", number: true, by: (one) => one.behindMs ?? -1, show: (one) => duration(one.behindMs) },
-                            { name: "client id", wide: true, show: (one) => (one.memberId && clients.get(one.memberId)) ?? "–" },
-                        ]} />
+                        {group.type === "share" ? <SharePartitions group={group} /> : <CommittedPartitions group={group} />}
                         {group.members.length > 0 && <h2>Members</h2>}
                         {group.members.length > 0 && (
                             <Table<GroupDetails["members"][0]> label="members" rows={group.members} columns={[
@@ -101,6 +95,21 @@ export function GroupPage(props: { group: string }): JSX.Element {
                 );
             }} />
         </div>
+    );
+}
+
+function CommittedPartitions({ group }: { group: GroupDetails }): JSX.Element {
+    const clients = new Map(group.members.map((member) => [member.memberId, member.clientId]));
+    return (
+        <Table<GroupDetails["partitions"][0]> label="partitions" rows={group.partitions} sorted="-lag" empty="No committed offsets on topics that you may describe."
+                                              search={(one) => `${one.topic}-${one.partition}`} columns={[
+            { name: "partition", by: (one) => one.topic, show: (one) => <Name of={`${one.topic}-${one.partition}`} href={at("topics", one.topic)} /> },
+            { name: "committed offset", number: true, wide: true, show: (one) => count(one.committed) },
+            { name: "end offset", number: true, wide: true, show: (one) => count(one.end) },
+            { name: "lag", number: true, by: (one) => Number(one.lag ?? -1), show: (one) => count(one.lag) },
+            { name: "time lag", number: true, by: (one) => one.behindMs ?? -1, show: (one) => duration(one.behindMs) },
+            { name: "client id", wide: true, show: (one) => (one.memberId && clients.get(one.memberId)) ?? "–" },
+        ]} />
     );
 }
 

@@ -27,6 +27,15 @@ namespace millrace::services {
 /// Groups of one survey; those of this broker come first, and what goes beyond is counted.
 inline constexpr size_t kSurveyedGroupsMax = 1'000;
 
+struct SurveyedTasks {
+    size_t active = 0;
+    size_t standby = 0;
+    size_t warmup = 0;
+};
+
+/// Numbers of groups, by type and then by state.
+using GroupCounts = std::map<std::string, std::map<std::string, size_t>>;
+
 struct SurveyedGroup {
     std::string id;
     std::string state;          // "Stable"
@@ -34,7 +43,10 @@ struct SurveyedGroup {
     std::string protocol;       // the assignor; of groups that are coordinated here, as are the members
     NodeId coordinator = kNoNode;
     std::optional<int32_t> members;
-    std::map<TopicPartition, int64_t> committed;
+    std::map<TopicPartition, int64_t> committed;  // of a share group: its start offsets
+    std::string type{};                           // "classic", "consumer", "share", "streams"
+    std::map<TopicPartition, int64_t> share_lags{};
+    std::optional<SurveyedTasks> tasks{};  // of a streams group that is coordinated here
 };
 
 /// The first record of a partition that is not older than a time.
@@ -49,6 +61,7 @@ struct SurveyedGroups {
     std::map<TopicPartition, int64_t> ends;   // high watermarks
     std::map<TopicPartition, RecordAt> past;  // what was asked for beside it
     size_t left_out = 0;                      // groups beyond kSurveyedGroupsMax
+    GroupCounts coordinated{};                // all groups of this broker
 };
 
 class GroupSurvey {
