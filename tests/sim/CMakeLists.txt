@@ -17,6 +17,13 @@ millrace_unity(millrace_tiered_sim)
 target_compile_options(millrace_tiered_sim PRIVATE -Og)
 target_link_libraries(millrace_tiered_sim PUBLIC millrace_api millrace_node millrace_tiering millrace_test_support)
 
+# Likewise the runs of --share.
+add_library(millrace_share_sim STATIC share/consumer.cc share/ledger.cc share/logs.cc share/operator.cc share/run.cc
+            share/session.cc share/stage.cc share/streams_group.cc share/streams_member.cc share/writer.cc share/zoo.cc)
+millrace_unity(millrace_share_sim)
+target_compile_options(millrace_share_sim PRIVATE -Og)
+target_link_libraries(millrace_share_sim PUBLIC millrace_api millrace_node millrace_test_support)
+
 add_executable(millrace_sim main.cc run.cc world.cc process.cc connection.cc connection_move.cc network.cc peer_links.cc client.cc model.cc
                producer.cc consumer.cc crowd.cc nemesis.cc rot.cc admin.cc verifier.cc txn_model.cc
                group_model.cc group_member.cc classic_member.cc consumer_member.cc group_worker.cc
@@ -37,7 +44,8 @@ millrace_unity(millrace_sim main.cc)
 # net's connections and links run unchanged, on the event loop of stand_in/.
 target_include_directories(millrace_sim PRIVATE stand_in "${CMAKE_SOURCE_DIR}/tests" "${CMAKE_SOURCE_DIR}/src")
 find_package(nlohmann_json REQUIRED)
-target_link_libraries(millrace_sim PRIVATE millrace_table_sim millrace_tiered_sim millrace_api millrace_node millrace_services millrace_plans millrace_broker
+target_link_libraries(millrace_sim PRIVATE millrace_table_sim millrace_tiered_sim millrace_share_sim
+                      millrace_api millrace_node millrace_services millrace_plans millrace_broker
                       millrace_record millrace_wire millrace_test_support nlohmann_json::nlohmann_json)
 
 # Labelled so that `ctest -L sim` runs them and the quick run leaves them out.
@@ -59,6 +67,9 @@ add_test(NAME sim_tables COMMAND millrace_sim --tables --seeds 21 20 --quiet --c
 add_test(NAME sim_tiered COMMAND millrace_sim --tiered --shards any --seeds 1 48 --quiet)
 add_test(NAME sim_tiered_determinism
          COMMAND millrace_sim --tiered --shards any --seeds 49 4 --quiet --check-determinism)
+add_test(NAME sim_share COMMAND millrace_sim --share --shards any --seeds 1 48 --quiet)
+add_test(NAME sim_share_determinism
+         COMMAND millrace_sim --share --shards any --seeds 49 2 --quiet --check-determinism)
 add_test(NAME sim_crash_steps COMMAND millrace_sim --crash-steps --stride 89)
 # Of the planted faults those that a few seeds find, by checks of different kinds.
 add_test(NAME sim_zoo COMMAND millrace_sim --zoo acks-one votes-for-all isr-early copy-epoch
@@ -69,8 +80,9 @@ add_test(NAME sim_zoo COMMAND millrace_sim --zoo acks-one votes-for-all isr-earl
                               mode-ignored delay-ignored undo-forgotten never-even busy-fenced
                               hang-unnoticed offsets-unseen
                               deleted-early swept-late put-lost local-for-all aborts-unlisted snapshot-unread
-                              remove-forgotten listing-short)
-set_tests_properties(sim_seeds sim_cluster sim_secure sim_cluster_of_five sim_zoo
+                              remove-forgotten listing-short
+                              release-archives renewal-unlocks accept-unstored revocation-assumed)
+set_tests_properties(sim_seeds sim_cluster sim_secure sim_cluster_of_five sim_zoo sim_share sim_share_determinism
                      sim_dedup sim_tables sim_tiered sim_tiered_determinism sim_plans sim_balancer sim_balancer_determinism
                      sim_cluster_determinism sim_smoke sim_determinism sim_crash_steps PROPERTIES
                      LABELS "sim" TIMEOUT 600)

@@ -34,6 +34,11 @@ Client::Link* Client::link_for(const Target& target) {
     return link.connection ? &link : nullptr;
 }
 
+std::shared_ptr<const Connection> Client::connection_to(const Process& process) const {
+    const auto link = links_.find(process.site().number);
+    return link == links_.end() ? nullptr : link->second.connection;
+}
+
 void Client::send_bytes(const Target& target, std::string bytes) {
     if (Link* link = link_for(target)) link->connection->send(std::move(bytes));
 }

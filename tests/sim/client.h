@@ -74,6 +74,8 @@ class Client final {
     const Process* talks_to() const { return chosen_; }
     /// Got the newest request.
     const Process* last() const { return last_; }
+    /// Null if it has none, or has learned that it is closed.
+    std::shared_ptr<const Connection> connection_to(const Process& process) const;
     const std::string& name() const { return name_; }
     World& world() { return world_; }
 

@@ -9,7 +9,7 @@ namespace {
 
 struct CoveredRow {
     const char* name;
-    uint64_t seeds;  // of --balancer or --tiered, from which the count must not be 0
+    uint64_t seeds;  // of its mode, from which the count must not be 0
 };
 constexpr uint64_t kNeverRequired = ~uint64_t{0};
 constexpr uint64_t kFewSeeds = 48;
@@ -72,6 +72,39 @@ constexpr CoveredRow kCoveredRows[] = {
     {"full-while-away", kManySeeds},
     {"buffers-full", kManySeeds},
     {"restores", kManySeeds},
+    {"delivered", kFewSeeds},
+    {"redelivered", kFewSeeds},
+    {"accepted", kFewSeeds},
+    {"released", kFewSeeds},
+    {"rejected", kFewSeeds},
+    {"renewed", kFewSeeds},
+    {"gaps", kFewSeeds},
+    {"acks-too-late", kFewSeeds},
+    {"acks-failed", kFewSeeds},
+    {"exhausted", kFewSeeds},
+    {"dead-letters", kFewSeeds},
+    {"dead-letters-failed", kNeverRequired},
+    {"record-limit", kFewSeeds},
+    {"locks-full", kManySeeds},
+    {"aborted-skipped", kFewSeeds},
+    {"compacted-gaps", kManySeeds},
+    {"removed-undelivered", kManySeeds},
+    {"deposed-deliveries", kNeverRequired},
+    {"consumers-hung", kFewSeeds},
+    {"consumers-vanished", kFewSeeds},
+    {"state-snapshots", kFewSeeds},
+    {"state-pruned", kFewSeeds},
+    {"state-taken-over", kFewSeeds},
+    {"reassignments", kFewSeeds},
+    {"offset-resets", kManySeeds},
+    {"task-assignments", kFewSeeds},
+    {"task-revocations", kFewSeeds},
+    {"members-fenced", kFewSeeds},
+    {"static-replacements", kManySeeds},
+    {"task-commits", kFewSeeds},
+    {"zombie-commits", kNeverRequired},
+    {"not-ready", kManySeeds},
+    {"warm-up-reports", kManySeeds},
 };
 static_assert(std::size(kCoveredRows) == static_cast<size_t>(Covered::Count));
 
@@ -92,10 +125,9 @@ std::string Coverage::text() const {
     return all;
 }
 
-std::string Coverage::missing(uint64_t seeds, bool tiered) const {
+std::string Coverage::missing(uint64_t seeds, Covered first, Covered end) const {
     std::string all;
-    for (size_t i = 0; i < counts_.size(); ++i) {
-        if (tiered != (i >= static_cast<size_t>(Covered::SegmentUploaded))) continue;
+    for (auto i = static_cast<size_t>(first); i < static_cast<size_t>(end); ++i) {
         if (counts_[i] > 0 || seeds < kCoveredRows[i].seeds) continue;
         all.append(all.empty() ? "" : ", ").append(kCoveredRows[i].name);
     }

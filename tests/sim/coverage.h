@@ -75,6 +75,41 @@ enum class Covered : uint8_t {
     FullWhileAway,
     BufferFull,
     Restored,
+    // Share groups.
+    Delivered,
+    Redelivered,
+    Accepted,
+    Released,
+    Rejected,
+    Renewed,
+    AckedGap,
+    AckTooLate,
+    AckFailed,
+    Exhausted,
+    DeadLetter,
+    DeadLetterFailed,
+    RecordLimit,
+    LocksFull,
+    AbortedSkipped,
+    CompactedGap,
+    RemovedUndelivered,
+    DeposedDelivery,
+    ConsumerHung,
+    ConsumerVanished,
+    StateSnapshot,
+    StatePruned,
+    StateTakenOver,
+    Reassigned,
+    OffsetsReset,
+    // Streams groups.
+    TasksAssigned,
+    TasksRevoked,
+    MemberFenced,
+    StaticReplaced,
+    TaskCommit,
+    ZombieCommit,
+    NotReady,
+    WarmupReport,
     Count,
 };
 
@@ -86,8 +121,8 @@ class Coverage {
     void add(const Coverage& other);
     /// "plan-done=3 join=1"; empty if nothing was counted.
     std::string text() const;
-    /// What this many seeds of --balancer, or of --tiered, must have exercised and did not.
-    std::string missing(uint64_t seeds, bool tiered) const;
+    /// What this many seeds must have exercised and did not, of the counters in [first, end).
+    std::string missing(uint64_t seeds, Covered first, Covered end) const;
 
   private:
     std::array<uint64_t, static_cast<size_t>(Covered::Count)> counts_{};

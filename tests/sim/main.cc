@@ -62,6 +62,7 @@ struct Options {
     bool dedup = false;  // a cluster with a de-duplicated topic
     bool tables = false;  // the writers of a table on a failing object store
     bool tiered = false;  // a cluster with tiered topics
+    bool share = false;  // a cluster with share and streams groups
     bool here = false;  // no process of its own, for debuggers
 };
 
@@ -151,6 +152,7 @@ int run_one(uint64_t seed, Groups groups, const Options& options, const std::str
         if (options.tables) return run_table_seed(seed, options, commit);
         const RunReport report =
             options.tiered ? run_tiered_seed(seed, options.trace, commit, options.shards, fault)
+            : options.share ? run_share_seed(seed, options.trace, commit, options.shards, fault)
             : options.balancer || steady
                 ? run_balancer_seed(seed, options.trace, commit, options.shards, fault, steady)
             : options.nodes > 0
@@ -189,6 +191,7 @@ struct Seed {
     bool dedup = false;
     bool tables = false;
     bool tiered = false;
+    bool share = false;
 };
 
 int run_seeds(const std::vector<Seed>& seeds, Options options, const std::string& commit) {
@@ -197,10 +200,12 @@ int run_seeds(const std::vector<Seed>& seeds, Options options, const std::string
     Coverage total;
     const bool only_balancer = options.balancer;
     const bool only_tiered = options.tiered;
+    const bool only_share = options.share;
     for (const Seed& seed : seeds) {
         options.balancer = seed.balancer;
         options.tables = seed.tables;
         options.tiered = seed.tiered;
+        options.share = seed.share;
         options.nodes = seed.nodes;
         options.shards = seed.shards;
         options.secure = seed.secure;
@@ -212,8 +217,12 @@ int run_seeds(const std::vector<Seed>& seeds, Options options, const std::string
         if (worst == 0) worst = code;
     }
     if (!total.text().empty()) std::printf("exercised: %s\n", total.text().c_str());
-    const std::string missing = total.missing(seeds.size(), only_tiered);
-    if ((only_balancer || only_tiered) && !missing.empty()) {
+    const std::string missing =
+        only_tiered     ? total.missing(seeds.size(), Covered::SegmentUploaded, Covered::Delivered)
+        : only_share    ? total.missing(seeds.size(), Covered::Delivered, Covered::Count)
+        : only_balancer ? total.missing(seeds.size(), Covered::PlanDone, Covered::SegmentUploaded)
+                        : "";
+    if (!missing.empty()) {
         std::printf("FAIL commit=%s never exercised: %s\n", commit.c_str(), missing.c_str());
         if (worst == 0) worst = kExitLiveness;
     }
@@ -276,6 +285,7 @@ int run_zoo(Options options, const std::string& commit) {
                 if (options.trace == false) std::freopen("/dev/null", "w", stdout);
                 World::only_invariant = fault.invariant;
                 if (fault.tiered) return run_tiered_seed(seed, false, commit, shards, &fault).hash;
+                if (fault.share) return run_share_seed(seed, false, commit, shards, &fault).hash;
                 if (fault.balancer) return run_balancer_seed(seed, false, commit, shards, &fault).hash;
                 return options.nodes > 0
                            ? run_cluster_seed(seed, options.nodes, false, commit, groups, shards, &fault).hash
@@ -361,6 +371,7 @@ std::vector<Seed> seeds_of_file(const std::string& path) {
             if (word == "balancer") seed.balancer = true;
             if (word == "tables") seed.tables = true;
             if (word == "tiered") seed.tiered = true;
+            if (word == "share") seed.share = true;
             if (word.starts_with("nodes=")) seed.nodes = std::atoi(word.c_str() + 6);
             if (word.starts_with("shards=")) seed.shards = shards_of(word.substr(7));
         }
@@ -382,6 +393,7 @@ int usage() {
                  "       millrace_sim --balancer with --seed, --seeds or --hours: domains and the balancer\n"
                  "       millrace_sim --tables with --seed, --seeds or --hours: the writers of a table\n"
                  "       millrace_sim --tiered with --seed, --seeds or --hours: tiered storage\n"
+                 "       millrace_sim --share with --seed, --seeds or --hours: share and streams groups\n"
                  "       millrace_sim --steady HOURS with --seed or --seeds: the balancer under unchanged load\n"
                  "       millrace_sim --shards N | any | several with any of these: threads of each node\n"
                  "       millrace_sim --seeds-file FILE\n"
@@ -406,6 +418,8 @@ bool parse(int argc, char** argv, Options& options) {
             options.tables = true;
         } else if (word == "--tiered") {
             options.tiered = true;
+        } else if (word == "--share") {
+            options.share = true;
         } else if (word == "--balancer") {
             options.balancer = true;
         } else if (word == "--steady" && i + 1 < argc) {
@@ -454,6 +468,8 @@ bool parse(int argc, char** argv, Options& options) {
                 return false;
             } else if (find_fault(options.plant)->tiered) {
                 options.tiered = true;
+            } else if (find_fault(options.plant)->share) {
+                options.share = true;
             }
         } else if (word == "--hours" && i + 1 < argc) {
             options.hours = std::strtod(argv[++i], nullptr);
@@ -490,6 +506,7 @@ int main_of(int argc, char** argv) {
                              options.balancer, options.dedup});
             seeds.back().tables = options.tables;
             seeds.back().tiered = options.tiered;
+            seeds.back().share = options.share;
         }
     }
     return run_seeds(seeds, options, commit);

@@ -35,6 +35,7 @@ struct PlantedFault {
     const char* episode = nullptr;  // with which such a run begins
     bool dedup = false;             // needs a de-duplicated topic
     bool tiered = false;            // of the runs of --tiered
+    bool share = false;             // of the runs of --share
     const char* invariant = "";     // that must find it; empty: any
 };
 
@@ -47,6 +48,8 @@ std::vector<PlantedFault> plan_faults();
 std::vector<PlantedFault> dedup_faults();
 /// Those in tiered storage.
 std::vector<PlantedFault> tier_faults();
+/// Those in share and streams groups.
+std::vector<PlantedFault> share_faults();
 /// Null for a name that is none of them.
 const PlantedFault* find_fault(const std::string& name);
 

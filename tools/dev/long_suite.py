@@ -25,7 +25,7 @@ SEED_KINDS = (
     (("--secure",), 0.05),
 )
 SEEDS_A_PROCESS = 25
-# From 500 seeds on, a run of --balancer or --tiered fails unless it has exercised every mode and episode.
+# From 500 seeds on, a run of --balancer, --tiered or --share fails unless it has exercised every mode and episode.
 BALANCER_SEEDS_A_PROCESS = 500
 STEADY_HOURS = 24
 # Under AddressSanitizer: every unit test, the fuzz harnesses, the simulator, and real nodes that get bad input.
@@ -79,11 +79,18 @@ def tiered_runs(first: int, count: int) -> list[tuple[str, ...]]:
     return [("--tiered", "--shards", "any", *run[1:]) for run in balancer_runs(first, count)]
 
 
+def share_runs(first: int, count: int) -> list[tuple[str, ...]]:
+    """The same seeds with --share."""
+    return [("--share", *run[1:]) for run in tiered_runs(first, count)]
+
+
 def seeds_pass(simulator: pathlib.Path, first: int, count: int) -> bool:
     print(f"seeds {first} to {first + count - 1}", flush=True)
     steady = ("--steady", str(STEADY_HOURS), "--seed", str(first))
     tables = ("--tables", "--seeds", str(first), str(count), "--quiet")
-    runs = [steady, tables, *balancer_runs(first, count), *tiered_runs(first, count), *seed_runs(first, count)]
+    runs: list[tuple[str, ...]] = [steady, tables]
+    for make_runs in (balancer_runs, tiered_runs, share_runs, seed_runs):
+        runs += make_runs(first, count)
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count() or 1) as pool:
         return all(list(pool.map(lambda run: succeeds(str(simulator), *run), runs)))
 

@@ -8,6 +8,7 @@
 
 #include "millrace/broker/partition.h"
 #include "millrace/record/batch_iterator.h"
+#include "sim/read_committed.h"
 
 namespace millrace::sim::tiered {
 
@@ -117,22 +118,7 @@ void Watch::forfeit(Story& story, const Seen& seen, bool is_leader, bool opened,
 /// Visits the batches from the one with the offset `next` up to the high watermark.
 void Watch::read_committed(int node, broker::Partition& partition, int64_t& next,
                            const Visit& visit) {
-    const int64_t end = partition.high_watermark().value;
-    const support::SimDisk& disk = cluster_.node(node).disk();
-    for (int64_t before = -1; next < end && next != before;) {
-        before = next;
-        const std::string& folder = partition.log().directory();
-        const std::string name =
-            disk.peek_last_name(folder, fmt::format("{:020}.log", next), ".log");
-        const std::string file = disk.peek(fmt::format("{}/{}", folder, name), 0, SIZE_MAX);
-        for (record::BatchIterator walk{ByteView(file)}; walk.next();) {
-            const record::BatchView batch = walk.batch();
-            if (batch.next_offset().value <= next) continue;
-            if (batch.base_offset().value >= end) break;
-            visit(batch);
-            next = batch.next_offset().value;
-        }
-    }
+    sim::read_committed(cluster_.node(node).disk(), partition, next, visit);
 }
 
 void Watch::look_at(int node, broker::Partition& partition, int64_t image_offset) {

@@ -72,8 +72,9 @@ class Skips(unittest.TestCase):
 
 class LongSuite(unittest.TestCase):
     def test_every_seed_runs_once(self):
+        modes = (long_suite.seed_runs, long_suite.balancer_runs, long_suite.tiered_runs, long_suite.share_runs)
         for count in (1, 7, 2000):
-            for make_runs in (long_suite.seed_runs, long_suite.balancer_runs, long_suite.tiered_runs):
+            for make_runs in modes:
                 runs = [(int(run[-3]), int(run[-2])) for run in make_runs(500, count)]
                 self.assertEqual([at + i for at, seeds in runs for i in range(seeds)], list(range(500, 500 + count)))
 

@@ -1,0 +1,35 @@
+// tests/sim/read_committed.h: reads a replica's committed batches without a disk operation.
+#pragma once
+
+#include <fmt/core.h>
+
+#include <string>
+
+#include "millrace/broker/partition.h"
+#include "millrace/record/batch_iterator.h"
+#include "support/sim_disk.h"
+
+namespace millrace::sim {
+
+/// Visits the batches from `next` to the high watermark, and advances `next`.
+template <class Visit>
+void read_committed(const support::SimDisk& disk, broker::Partition& partition, int64_t& next,
+                    const Visit& visit) {
+    const int64_t end = partition.high_watermark().value;
+    for (int64_t before = -1; next < end && next != before;) {
+        before = next;
+        const std::string& folder = partition.log().directory();
+        const std::string name =
+            disk.peek_last_name(folder, fmt::format("{:020}.log", next), ".log");
+        const std::string file = disk.peek(fmt::format("{}/{}", folder, name), 0, SIZE_MAX);
+        for (record::BatchIterator walk{ByteView(file)}; walk.next();) {
+            const record::BatchView batch = walk.batch();
+            if (batch.next_offset().value <= next) continue;
+            if (batch.base_offset().value >= end) break;
+            visit(batch);
+            next = batch.next_offset().value;
+        }
+    }
+}
+
+}  // namespace millrace::sim
