@@ -16,14 +16,10 @@ KGO_TESTS = ("Ping", "Issue325", "ConsumeTopicRetrieval", "ConsumeTopicRetrieval
              "ConsumeMaxDecompressBatchBytes", "Issue769", "Issue831", "Issue523", "Issue1034", "ConsumeRegex",
              "UnknownGroupOffsetFetchPinned", "IssueProduceSyncManualPartitionNegativeDoesNotPanic",
              "Client_Produce", "Client_ProduceLargeMessages", "GroupSimple", "GroupETL", "TxnEtl",
-             "BalanceGroupSetsBalanceInfo", "848RegexBrokerResolves")
+             "BalanceGroupSetsBalanceInfo", "848RegexBrokerResolves", "ShareGroup", "ShareGroupETL",
+             "ShareGroupAckOnClose", "ShareGroupOffsetsAdmin", "ConsumeRegexShareSkipsInternal")
 # And those that talk to one and do not run.
 KGO_NOT_RUN = {
-    "ShareGroup": "share groups are not served",
-    "ShareGroupETL": "the same",
-    "ShareGroupAckOnClose": "the same",
-    "ShareGroupOffsetsAdmin": "the same",
-    "ConsumeRegexShareSkipsInternal": "the same",
     "SCRAMAuth": "SASL is not served",
     "SCRAMAuthBadCredentials": "the same",
     "IssueProduceBrokerTooOldFailsRecords": "a broker says that it takes produce v2, as Kafka does",

@@ -16,14 +16,14 @@ PACKAGE = "github.com/twmb/franz-go/pkg/kfake"
 SECONDS = int(os.environ.get("MILLRACE_KFAKE_SECONDS", 200))
 PARALLEL = {"millrace": 4, "kafka": 1}
 
-# What a test uses that no broker offers its clients, that is not served, or that on_a_node.go does not set
+# What a test uses that no broker offers its clients, or that on_a_node.go does not set
 # up: the first that fits is the reason why it does not run.
 NOT_RUN = (
     ("makes a fault on the wire", r"\.(Control|ControlKey|KeepControl|SleepControl|DropControl|CurrentNode|Fault)\("),
     ("moves partitions or nodes at will",
      r"\.(MoveTopicPartition|SetFollowers|AddNode|RemoveNode|ShufflePartitionLeaders|RehashCoordinators)\("),
     ("runs a cleaner at will", r"\.(Compact|ApplyRetention)\("),
-    ("share groups, which are not served", r"[sS]hare(Group|Consumer|Fetch|Ack)|Share\w*Request"),
+    ("acquisition locks below Kafka's minimum of a second", r'"group\.share\.record\.lock\.duration\.ms": +"\d{1,3}"'),
     ("the fake's users and ACLs, which on_a_node.go does not configure",
      r"\b(EnableACLs|EnableSASL|Superuser|SCRAM|User)\b"),
     ("TLS, a listener or versions of its own", r"(?<!kgo\.)\b(TLS|ListenFn|Ports|MaxVersions|ClusterID)\("),
@@ -33,7 +33,7 @@ NOT_RUN = (
     ("the fake's memory", r"\bc(luster)?\.[a-z]\w*"),
     ("no cluster at all", None),
 )
-# Apache Kafka 4.3.1 fails these as well (--broker kafka): the fake is not Kafka there.
+# Apache Kafka fails these as well (--broker kafka): the fake is not Kafka there.
 DIFFERS = {
     "Test848RebalanceTimeout": "joins with an empty member id, which version 1 does not know",
     "Test848UnsupportedAssignor": "the same",
@@ -58,6 +58,13 @@ DIFFERS = {
     "TestOffsetExpirationActiveGroup": "the same",
     "TestProduceControlBatchRejected": "the transaction is judged before the batch",
     "TestSCRAMValidationErrors": "a user deleted and inserted is not told as twice there",
+    "TestShareGroupCloseReleasesRecords": "fetches without waiting, before the partition is initialized and assigned",
+    "TestShareGroupMaxDeliveryCount": "the same",
+    "TestShareGroupSessionTimeout": "the same",
+    "TestShareGroupStandaloneAcknowledge": "the same",
+    "TestShareGroupOffsetsAdmin": "the stored start offset trails by one write",
+    "TestShareGroupTypeExclusive": "ShareFetch does not check the type of the group",
+    "TestShareHeartbeatAssignmentDelivery": "the first assignment is empty",
     "TestTopicLifecycle": "produces without a key to a compacted topic",
     "TestTxnDescribeTransactions": "a committed transaction is CompleteCommit",
     "TestTxnInitProducerIDStaleEpochRecovery": "the epoch before is given the present one again",

@@ -121,9 +121,9 @@ def something_to_speak_of(pair: Pair) -> None:
     """Coordinators, a group, a token."""
     pair.create("t", 2)
     for which in (0, 1):
-        for kind, key in ((0, "g"), (1, "x")):
+        for kind, key in ((0, "g"), (1, "x"), (2, f"g:{answers.STRANGER}:0")):
             wait_for(lambda w=which, t=kind, k=key: pair.send(w, "FindCoordinator", {
-                "keyType": t, "coordinatorKeys": [k]}, 4)["coordinators"][0]["errorCode"] == 0, "a coordinator")
+                "keyType": t, "coordinatorKeys": [k]}, 6)["coordinators"][0]["errorCode"] == 0, "a coordinator")
         wait_for(lambda w=which: pair.send(w, "OffsetCommit", {"groupId": "g", "topics": [
             {"name": "t", "partitions": [{"partitionIndex": 0, "committedOffset": 0}]}]}, 9)["topics"][0][
                 "partitions"][0]["errorCode"] == 0, "an offset of the group")
@@ -155,9 +155,7 @@ def test_every_request_with_every_right(world: World) -> None:
     pair.allow([one for acls in rights.users().values() for one in acls])
     for listener in LISTENERS:
         served = pair.served(listener)
-        questions = rights.of_clients() + rights.of_nodes()
-        if "ShareGroupHeartbeat" in served:
-            questions += rights.of_share_and_streams_groups()
+        questions = rights.of_clients() + rights.of_nodes() + rights.of_share_and_streams_groups()
         questions = [one for one in questions if one[0] in served]
         check_equal(served - FREE - {api for api, _, _ in questions}, set(), f"APIs that nobody asks of {listener}")
         for user in rights.users():

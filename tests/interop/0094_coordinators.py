@@ -1,13 +1,13 @@
 #!/usr/bin/env python3
-# tests/interop/0094_coordinators.py: groups of types that are not served, deposed coordinators, hung peers.
-"""Ids of share and streams groups stay reserved; a coordinator that was replaced gives no fatal error;
+# tests/interop/0094_coordinators.py: groups of different types, deposed coordinators, hung peers.
+"""A group id has one type at a time; a coordinator that was replaced gives no fatal error;
 requests between nodes do not wait for a node that hangs."""
 
 import signal
 import struct
 
 from coordinators import GROUP, RETRIABLE, TRANSACTION, Client, compact, start_nodes
-from harness import check, check_equal, check_in, command, main, skip, wait_for
+from harness import check, check_equal, main, skip, wait_for
 
 import wire
 
@@ -59,8 +59,8 @@ def write_groups(client):
     check_equal(reader.take("iih")[2], 0, "Produce to __consumer_offsets")
 
 
-def test_ids_of_share_and_streams_groups_stay_reserved(world):
-    node = world.broker()
+def test_a_group_id_has_one_type(world):
+    node = world.broker(group_streams_session_timeout_ms=600000, group_streams_max_session_timeout_ms=600000)
     client = Client(world, node)
     client.create_topic("birds")
     wait_for(lambda: client.coordinator("idle", GROUP) == 1, "a coordinator")
@@ -80,11 +80,6 @@ def test_ids_of_share_and_streams_groups_stay_reserved(world):
     check_equal(client.commit_offset("share", "birds", 1), GROUP_ID_NOT_FOUND, "a commit to the share group")
     check_equal(client.committed("share", "birds"), (0, -1), "offsets of the share group")
     check_equal(client.delete_group("busy"), NON_EMPTY_GROUP, "deleting a group with a member")
-    if world.kind == "millrace":
-        check_in("share group share is not supported", node.log.read_text(), "the log")
-        said = command([world.millrace, "doctor", "--bootstrap-server", node.server], code=None)[1]
-        check_in("streams groups are not supported, and their ids stay reserved: busy, idle", " ".join(said.split()))
-        check_in("share groups are not supported", " ".join(said.split()))
 
     # Both ways to release an id leave a log that Kafka loads.
     client.become_member("idle")

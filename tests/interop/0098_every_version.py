@@ -72,12 +72,27 @@ class LongestNames(Sample):
         return "x" * STRING_BYTES_MAX
 
 
+class LongestGroup(Sample):
+    def name(self, kind, number):
+        return self.api.ljust(STRING_BYTES_MAX, "x") if kind == "group" else super().name(kind, number)
+
+
 def requests(node, client):
     """(API, version, what it is, the request). What deletes comes last."""
     for api, versions in sorted(client.advertised().items(), key=lambda row: row[0].startswith("Delete")):
         # Produce is advertised from v0 for librdkafka, as in Kafka; versions below 3 close the connection.
         for version in (v for v in versions if api != "Produce" or v >= 3):
-            for kind in (Sample, Unknown, Empty, Nulls, NullLists, Longest, LongestNames, LongestClientId):
+            for kind in (
+                Sample,
+                Unknown,
+                Empty,
+                Nulls,
+                NullLists,
+                Longest,
+                LongestNames,
+                LongestGroup,
+                LongestClientId,
+            ):
                 yield api, version, kind.__name__, kind(node, api, version).encoded()
             twice = {path: [0, 0] for path in lists_of(REQUESTS[api].root, version)}
             yield api, version, "Twice", Sample(node, api, version, twice).encoded()

@@ -191,7 +191,10 @@ def of_share_and_streams_groups() -> list[Question]:
             {"topicName": t, "partitions": [{"partitionIndex": 0, "startOffset": 0}]} for t in both]}),
         ("DeleteShareGroupOffsets", None, {"groupId": "gone", "topics": [{"topicName": t} for t in both]}),
         *[(f"{verb}ShareGroup{what}", None, stranger) for verb, what in (
-            ("Read", "State"), ("Write", "State"), ("Delete", "State"), ("Read", "StateSummary"))],
+            ("Read", "State"), ("Write", "State"), ("Delete", "State"), ("Read", "StateSummary"),
+            ("Initialize", "State"))],
+        ("StreamsGroupTopologyDescriptionUpdate", None, {"groupId": "g", "memberId": answers.STRANGER}),
+        ("StreamsGroupHeartbeat", None, {**member, "topology": {"subtopologies": [{"sourceTopics": ["t"]}]}}),
         ("StreamsGroupHeartbeat", None, member), ("StreamsGroupDescribe", None, {"groupIds": ["g", "other"]}),
     ]
 

@@ -2,6 +2,7 @@
 """Requests are filled from their schemas, by the names of the fields, so a new API needs no code here to be sent.
 Add to STRINGS, NUMBERS or OF_API where it needs particular values to get past its first checks."""
 
+import functools
 import itertools
 import struct
 
@@ -16,6 +17,7 @@ WIDE = "wide"  # a topic with as many partitions as there are other topics
 OTHER_BROKER, OTHER_NODE = 77, 78  # the first is registered; nothing listens for either
 TOPIC, GROUP, CLUSTER, TRANSACTIONAL_ID, DELEGATION_TOKEN, USER = range(2, 8)
 LITERAL, ALL, READ, ALLOW = 3, 2, 3, 3
+UNKNOWN_TOPIC_OR_PARTITION = 3
 BATCH = wire.batch([b"value"])
 
 # By the name of the field, or of its list and the field: what a string names, or its value.
@@ -27,6 +29,7 @@ KINDS = {
             "topic_name",
             "topic_names",
             "subscribed_topic_names",
+            "source_topics",
             "resource_name",
             *(f"{name}.name" for name in TOPIC_LISTS),
         ),
@@ -73,6 +76,9 @@ NUMBERS = {
     "replica_id": -1,
     "timestamp": -1,
     "partition_max_bytes": 100,
+    "max_records": 500,
+    "batch_size": 500,
+    "share_session_epoch": 1,
     "num_partitions": -1,
     "replication_factor": -1,
     "resource_type": TOPIC,
@@ -118,6 +124,13 @@ OF_API = {
     "TxnOffsetCommit": {"member_id": "", "group_instance_id": None},
     "OffsetFetch": {"member_id": None},
     "DescribeTopicPartitions": {"cursor": None},
+    "StreamsGroupHeartbeat": {"replication_factor": 3},  # so its internal topics are not created
+}
+# The group that a request names where a classic group would be refused.
+SHARE_GROUP = "share"
+GROUP_OF_API = {
+    **dict.fromkeys(("ShareGroupHeartbeat", "StreamsGroupHeartbeat"), "new{}"),
+    **{api: SHARE_GROUP for api in REQUESTS if "Share" in api and api != "ShareGroupHeartbeat"},
 }
 # Lists that are empty unless they are the one that is tested.
 EMPTY_LISTS = {
@@ -125,6 +138,15 @@ EMPTY_LISTS = {
     "CreatePartitions": ("assignments",),
     "ConsumerGroupHeartbeat": ("topic_partitions",),
     "Fetch": ("forgotten_topics_data",),
+    "ShareFetch": ("forgotten_topics_data",),
+    "StreamsGroupHeartbeat": (
+        "active_tasks",
+        "standby_tasks",
+        "warmup_tasks",
+        "source_topic_regex",
+        "state_changelog_topics",
+        "repartition_source_topics",
+    ),
     "BrokerHeartbeat": ("offline_log_dirs",),
 }
 
@@ -166,6 +188,11 @@ class Node:
     def connect(self, listener, user, timeout=60):
         return Client(self.ports[listener], timeout=timeout).log_in(user, PASSWORD)
 
+    @functools.cached_property
+    def session_owner(self):
+        """A share session ends with the connection that opened it."""
+        return Client(self.broker.port, timeout=300)
+
     @staticmethod
     def allow(admin):
         acls = [
@@ -198,6 +225,10 @@ class Node:
 
     def fill(self, admin):
         self.create_topics(admin, **{WIDE: self.count})
+        starts = [{"topic_name": WIDE, "partitions": [{"partition_index": i} for i in range(self.count)]}]
+        starts += [{"topic_name": name, "partitions": [{}]} for name in self.topic_ids if name != WIDE]
+        answer = admin.call("AlterShareGroupOffsets", 0, group_id=SHARE_GROUP, topics=starts)
+        check(error_codes(answer) == {0}, "the share group is refused")
         self.producers = {}
         for i in range(self.count):
             admin.call("OffsetCommit", 8, group_id=f"group-{i:05}", topics=[{"name": WIDE, "partitions": [{}]}])
@@ -218,7 +249,7 @@ class Node:
             }
             for name in self.topic_ids
         ]
-        wait_for(lambda: self.coordinators_serve(admin), "both coordinators", 300)
+        wait_for(lambda: self.coordinators_serve(admin), "the coordinators", 300)
         wait_for(
             lambda: error_codes(admin.call("ListOffsets", 1, replica_id=-1, topics=topics)) == {0},
             "all partitions",
@@ -232,7 +263,11 @@ class Node:
             admin.call("OffsetFetch", 7, group_id="any"),
             admin.call("InitProducerId", 0, transactional_id="any", transaction_timeout_ms=1000),
         ]
-        return error_codes(answers) == {0}
+        answers.append(admin.call("FindCoordinator", 6, coordinator_keys=[f"any:{CLUSTER_ID}:0"], key_type=2))
+        state = admin.call(
+            "ReadShareGroupStateSummary", 0, group_id="any", topics=[{"topic_id": b"x" * 16, "partitions": [{}]}]
+        )
+        return error_codes(answers) == {0} and error_codes(state) == {UNKNOWN_TOPIC_OR_PARTITION}
 
     def register_other_broker(self):
         features = [
@@ -266,7 +301,10 @@ class Sample:
         self.serial = next(node.serial)
 
     def encoded(self):
-        return encode_request(self.api, self.version, self.struct(REQUESTS[self.api].root, (), None), self.client)
+        values = self.struct(REQUESTS[self.api].root, (), None)
+        if "share_session_epoch" in values:
+            self.node.session_owner.call("ShareFetch", 2, group_id=values["group_id"], member_id=values["member_id"])
+        return encode_request(self.api, self.version, values, self.client)
 
     def struct(self, layout, path, number):
         values = {}
@@ -295,6 +333,8 @@ class Sample:
     def name(self, kind, number):
         if number is not None and not self.known:
             return f"none-{self.serial:05}-{number:05}"
+        if kind == "group" and not number and self.api in GROUP_OF_API:
+            return GROUP_OF_API[self.api].format(self.serial)
         return WIDE if kind == "topic" and number is None else f"{kind}-{number or 0:05}"
 
     def one(self, field, path, number):
@@ -323,6 +363,8 @@ class Sample:
 
     def number(self, field, number):
         name = field.name.removeprefix("v3_and_below_")
+        if name == "partitions" and not field.array:  # a count
+            return 0
         if name in PARTITION_FIELDS and number is not None:
             return number if self.known else 1_000_000 + number
         if field.array and number and field.type != "int8":

@@ -33,6 +33,10 @@ var nodeDefaults = map[string]string{
 	"group.consumer.assignment.interval.ms":    "0",
 	"group.consumer.min.heartbeat.interval.ms": "1",
 	"group.consumer.min.session.timeout.ms":    "1",
+	"group.share.assignment.interval.ms":       "0",
+	"group.share.heartbeat.interval.ms":        "100",
+	"group.share.min.heartbeat.interval.ms":    "1",
+	"group.share.min.session.timeout.ms":       "1",
 	"log.message.timestamp.after.max.ms":       "9223372036854775807",
 	"offsets.topic.num.partitions":             "1",
 	"offsets.topic.replication.factor":         "1",
@@ -191,6 +195,22 @@ func (c *Cluster) CreateTopic(topic string, partitions int32, configs map[string
 	return err
 }
 
+func (c *Cluster) SetGroupConfigs(group string, configs map[string]string) {
+	ctx, cancel := asking()
+	defer cancel()
+	resource := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig,
+		ResourceName: group}
+	for key, value := range configs {
+		resource.Configs = append(resource.Configs,
+			kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: key, Value: kmsg.StringPtr(value)})
+	}
+	request := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	request.Resources = append(request.Resources, resource)
+	response, err := request.RequestWith(ctx, c.node().client)
+	must(err)
+	must(kerr.ErrorForCode(response.Resources[0].ErrorCode))
+}
+
 func (c *Cluster) DeleteTopic(topic string) error {
 	ctx, cancel := asking()
 	defer cancel()
@@ -300,6 +320,23 @@ func (c *Cluster) consumerGroup(ctx context.Context, group string) *GroupInfo {
 	return info
 }
 
+func (c *Cluster) shareGroup(ctx context.Context, group string) *GroupInfo {
+	described, err := c.node().admin.DescribeShareGroups(ctx, group)
+	must(err)
+	found := described[group]
+	if found.Err != nil {
+		return nil
+	}
+	info := &GroupInfo{Group: group, State: found.GroupState, Epoch: found.GroupEpoch}
+	for _, member := range found.Members {
+		info.Members = append(info.Members, GroupMember{MemberID: member.MemberID,
+			ClientID: member.ClientID, ClientHost: member.ClientHost,
+			SubscribedTopics: member.SubscribedTopicNames, Assignment: partitionsOf(member.Assignment)})
+	}
+	sortMembers(info.Members)
+	return info
+}
+
 func (c *Cluster) classicGroup(ctx context.Context, group string) *GroupInfo {
 	described, err := c.node().admin.DescribeGroups(ctx, group)
 	must(err)
@@ -343,7 +380,7 @@ func (c *Cluster) GroupInfo(group string) *GroupInfo {
 		info = c.classicGroup(ctx, group)
 	}
 	if info == nil {
-		return nil
+		return c.shareGroup(ctx, group)
 	}
 	sortMembers(info.Members)
 	info.Commits = make(map[string]map[int32]GroupCommit)
