@@ -1,5 +1,4 @@
-// tests/bench/share_load.cc: share consumers that accept all they get, with the fetch sizes of
-// Kafka's Java client.
+// tests/bench/share_load.cc: share consumers that accept all they get.
 //
 // The group must start at offset 0. With --rate the topic must be empty, and a second thread
 // produces to it.

@@ -5,7 +5,7 @@
 from group_applications import BRISK, INPUT, PARTITIONS, StreamsApplication, work_through, work_without_node
 from group_cluster import GroupCluster
 from group_requests import SECONDS
-from harness import LONG, check_equal, check_in, main, wait_for
+from harness import LONG, check_equal, check_in, long_only, main, wait_for
 from tiered import wait_for_value
 
 
@@ -62,6 +62,29 @@ def test_exactly_once_through_kills(world):
         application.wait_until_stable()
     application.kill_all()
     reset_and_delete_with_tools(cluster, application.group)
+
+
+@long_only
+def test_warm_up_tasks_and_topology_description(world):
+    cluster = GroupCluster(world, 1, **BRISK, group_streams_topology_description_plugin_class="builtin")
+    cluster.create(INPUT, PARTITIONS)
+    application = StreamsApplication(cluster, members=0)
+    group = application.group
+    cluster.configure_group(group, streams_num_standby_replicas=0, streams_num_warmup_replicas=1)
+    application.add_member()
+    application.wait_until_stable()
+
+    def members_with_state(role):
+        members = cluster.ask_coordinator(group, "StreamsGroupDescribe", group_ids=[group])["groups"][0]["members"]
+        return sum(any(row["subtopology_id"] == "1" for row in one["assignment"][role]) for one in members)
+
+    def scale_out():
+        application.add_member()
+        application.wait_for(lambda: members_with_state("warmup_tasks") == 1, "a warm-up task")
+        application.wait_for(lambda: members_with_state("active_tasks") == 2, "the task to move")
+
+    work_through(cluster, [application], scale_out)
+    check_in("stores: [counts]", cluster.tool("streams-groups", "--describe", "--group", group, "--topology"))
 
 
 if __name__ == "__main__":

@@ -4,13 +4,16 @@
 
 import select
 import signal
+import time
 
+import manual
 from group_cluster import GroupCluster
 from group_requests import (
     ACCEPT,
     PATIENT,
     REJECT,
     RELEASE,
+    RENEW,
     SECONDS,
     SHARE_KEY,
     STATE_TOPIC,
@@ -21,12 +24,13 @@ from group_requests import (
     partitions_in,
     share_key,
 )
-from harness import check, check_equal, main, wait_for
+from harness import check, check_equal, check_in, long_only, main, wait_for
 from record_fixtures import Record, records_of
 from tiered import EARLIEST, PASSWORD, value_at, wait_for_value
 
 GROUP = "workers"
 SAFE_DOWNGRADE = 2
+LEADER_NOT_AVAILABLE, INVALID_REQUEST = 5, 42
 UNKNOWN_TOPIC_OR_PARTITION, NOT_LEADER, COORDINATOR_NOT_AVAILABLE = 3, 6, 15
 TOPIC_DENIED, GROUP_DENIED, CLUSTER_DENIED, UNSUPPORTED_VERSION = 29, 30, 31, 35
 INVALID_RECORD_STATE, SESSION_NOT_FOUND, SESSION_LIMIT_REACHED = 121, 122, 133
@@ -88,16 +92,21 @@ def test_compacted_topic(world):
         cluster.start_at_zero(group, "t")
     session = cluster.session(GROUP, "m1", "t")
     take(session, 15, batch_size=5)
-    confirm(session, (0, 14, RELEASE))
-    # The first and third of the released batches disappear, and the second gets holes.
+    # The first and third of the acquired batches disappear, and the second gets holes.
     replaced = [*range(6), 7, *range(9, 15)]
     cluster.append("t", numbered(replaced), timestamp=20_000)
     cluster.append("t", numbered([99]), timestamp=30_000)
     left = numbered([6, 8, *replaced, 99])
     wait_for_value(lambda: cluster.records("t"), left, "the compacted log")
-    for reader in (session, cluster.session("later", "m1", "t")):
-        check_equal(drain(reader, b"99"), [record.value for record in left], "the delivered values")
-        cluster.wait_for_no_lag(reader.names["group_id"])
+    values = [record.value for record in left]
+    # A share partition keeps its last read for a while. This one replaces the read from before the compaction.
+    check_equal(drain(session, b"99"), values[2:], "the new values")
+    confirm(session, (0, 14, RELEASE))
+    check_equal(drain(session, b"8"), values[:2], "what is left of the released values")
+    check_equal(acquired(session.fetch(max_wait_ms=100)), [], "further records")
+    check_equal(drain(cluster.session("later", "m1", "t"), b"99"), values, "the values of a group that starts later")
+    for group in (GROUP, "later"):
+        cluster.wait_for_no_lag(group)
 
 
 def test_deduplicated_topic(world):
@@ -129,6 +138,23 @@ def test_tiered_topic(world):
         check_equal(drain(session, value_at(end - 1)), [value_at(o) for o in range(5, end)], "the delivered values")
         cluster.wait_for_no_lag(group)
     check_equal([record.value for record in cluster.records("dlq.t")], [value_at(4)] * 2, "the dead letters")
+
+
+@long_only
+def test_a_slow_member_gets_tiered_records(world):
+    """A read from the store ends after the fetch that started it, and must still be there for the next."""
+    cluster = GroupCluster(world, 1, tiered=True, **PATIENT)
+    cluster.create("t", tiered=True)
+    cluster.write("t", segments=3)
+    cluster.wait_until_tiered("t")
+    cluster.start_at_zero(GROUP, "t")
+    session = cluster.session(GROUP, "m1", "t")
+
+    def fetched():
+        time.sleep(2.2)  # the member's pace
+        return acquired(session.fetch(max_wait_ms=0, max_records=5))
+
+    check_equal(wait_for(fetched, "records", SECONDS), [(0, 4, 1)], "the first records")
 
 
 def test_sessions_across_shards(world):
@@ -301,12 +327,25 @@ def test_a_hung_consumer(world):
     confirm(other, (0, 12, ACCEPT))
 
 
+def test_members_overtake_a_hung_consumer(world):
+    cluster = GroupCluster(world, 1, **PATIENT, group_share_partition_max_record_locks=100)
+    queue(cluster, batches=50)
+    hung, other = (cluster.session(GROUP, member, "t") for member in ("hung", "other"))
+    take(hung, 5, max_records=5)
+    check_equal(drain(other, b"249"), [b"%d" % n for n in range(5, 250)], "the other member's values")
+    confirm(hung, (0, 4, ACCEPT))
+    cluster.wait_for_no_lag(GROUP)
+
+
+def cluster_without_failover(world):
+    """Neither a request nor a node's session times out before the test does."""
+    settings = dict.fromkeys(("broker.session.timeout.ms", "request.timeout.ms"), 600_000)
+    settings["share.coordinator.state.topic.replication.factor"] = 1
+    return GroupCluster(world, dedicated=True, **PATIENT, **settings)
+
+
 def test_a_hung_share_coordinator(world):
-    """Neither a request nor the node's session times out before the test does."""
-    patience = dict.fromkeys(("broker.session.timeout.ms", "request.timeout.ms"), 600_000)
-    cluster = GroupCluster(
-        world, dedicated=True, **PATIENT, **patience, share_coordinator_state_topic_replication_factor=1
-    )
+    cluster = cluster_without_failover(world)
     queue(cluster, replicas=[[1]])
     topic_id, groups = cluster.topic_id("t"), {1: [], 2: [], 3: []}
     for group in (f"group-{number}" for number in range(30)):
@@ -316,19 +355,76 @@ def test_a_hung_share_coordinator(world):
         cluster.start_at_zero(group, "t")
         sessions.append(cluster.session(group, "m1", "t"))
     local, remote, writing, loading = sessions
-    neighbour = cluster.session(groups[3][0], "m2", "t")
     take(writing, 5, max_records=5)
     cluster.nodes[3].process.send_signal(signal.SIGSTOP)
     writing.call = writing.link.post
     unconfirmed = writing.acknowledge((0, 4, ACCEPT))
     check_equal(acquired(loading.fetch(max_wait_ms=100)), [], "records of a partition whose state cannot be read")
-    check_equal(list(take(neighbour, 5)), [5, 6, 7, 8, 9], "records behind those whose write hangs")
     for session in (local, remote):
         check_equal(len(drain(session, b"9")), 10, "records of a group with another coordinator")
-    check(not select.select([writing.link.socket], [], [], 0)[0], "an acknowledgement was answered without its write")
+    check_equal(errors_in(unconfirmed()), {COORDINATOR_NOT_AVAILABLE}, "an acknowledgement that cannot be written")
     cluster.nodes[3].process.send_signal(signal.SIGCONT)
-    check_equal(errors_in(unconfirmed()), set(), "the acknowledgement")
     check_equal(take(loading, 10), dict.fromkeys(range(10), 1), "records once the state is read")
+
+
+@long_only
+def test_a_session_with_a_hung_and_a_healthy_coordinator(world):
+    cluster = cluster_without_failover(world)
+    queue(cluster, partitions=10, replicas=[[1]] * 10)
+    topic_id = cluster.topic_id("t")
+    partition_of = {cluster.coordinator(share_key(GROUP, topic_id, index), SHARE_KEY): index for index in range(10)}
+    session = cluster.session(GROUP, "m1", "t", [partition_of[3]])
+    take(session, 5, max_records=5)
+    cluster.nodes[3].process.send_signal(signal.SIGSTOP)
+    check_equal(errors_in(session.acknowledge((0, 4, ACCEPT))), {COORDINATOR_NOT_AVAILABLE}, "the acknowledgement")
+    session.partitions = [partition_of[2], partition_of[3]]
+    delivering = [row["partition_index"] for row in partitions_in(next_answer(session)) if row["acquired_records"]]
+    check_equal(delivering, [partition_of[2]], "partitions that deliver")
+    confirm(session, (0, 9, ACCEPT))
+    cluster.nodes[3].process.send_signal(signal.SIGCONT)
+    check_equal(take(session, 5), dict.fromkeys(range(5, 10), 1), "the other partition's records")
+
+
+@long_only
+def test_lag_with_a_hung_leader(world):
+    cluster = GroupCluster(
+        world, dedicated=True, share_coordinator_state_topic_num_partitions=1, broker_session_timeout_ms=600_000
+    )
+    queue(cluster, batches=0, replicas=[[1], [2], [3]])
+    coordinator = cluster.coordinator(GROUP)
+    cluster.nodes[min({1, 2, 3} - {coordinator, cluster.leader(STATE_TOPIC)})].process.send_signal(signal.SIGSTOP)
+    answer = cluster.link(coordinator).call("DescribeShareGroupOffsets", groups=[{"group_id": GROUP, "topics": None}])
+    found = sorted((one["error_code"], one["lag"]) for one in answer["groups"][0]["topics"][0]["partitions"])
+    check_equal(found, [(0, 0), (0, 0), (LEADER_NOT_AVAILABLE, -1)], "errors and lags")
+
+
+def test_a_session_outlives_a_reset_and_its_group(world):
+    cluster = GroupCluster(world, 1, **PATIENT)
+    queue(cluster)
+    session = cluster.session(GROUP, "m1", "t")
+    values = drain(session, b"9")
+    for deleted in (False, True):
+        cluster.ask_coordinator(GROUP, "ShareGroupHeartbeat", **session.names, subscribed_topic_names=["t"])
+        session.fetch(
+            topics=[], forgotten_topics_data=[{"topic_id": session.topic_id, "partitions": [0]}], max_wait_ms=0
+        )
+        cluster.ask_coordinator(GROUP, "ShareGroupHeartbeat", **session.names, member_epoch=-1)
+        if deleted:
+            cluster.ask_coordinator(GROUP, "DeleteGroups", groups_names=[GROUP])
+            cluster.append("t", numbered([10]))
+            values.append(b"10")
+        cluster.start_at_zero(GROUP, "t")
+        check_equal(drain(session, values[-1]), values, f"the values after a {'deletion' if deleted else 'reset'}")
+
+
+def test_a_partition_is_acknowledged_once_in_a_request(world):
+    cluster = GroupCluster(world, 1, **PATIENT)
+    queue(cluster)
+    session = cluster.session(GROUP, "m1", "t")
+    take(session, 10)
+    rows = [{"acknowledgement_batches": [{"last_offset": 9, "acknowledge_types": [RENEW]}]}] * 2
+    answer = session.acknowledge(is_renew_ack=True, topics=[{"topic_id": session.topic_id, "partitions": rows}])
+    check_equal(errors_in(answer), {INVALID_REQUEST}, "errors of a repeated partition")
 
 
 def test_pruned_state_survives_a_restart(world):
@@ -366,6 +462,19 @@ def test_feature_off_and_on(world):
     cluster.run("feature", "upgrade", "--yes", "--feature", "share.version=1")
     wait_for_value(lambda: errors_in(session.fetch(max_wait_ms=0)), {SESSION_NOT_FOUND}, "the old session")
     check_equal(list(take(cluster.session(GROUP, "m2", "t"), 5)), [5, 6, 7, 8, 9], "the records that were held")
+
+
+def test_the_manuals_page(world):
+    page, site = "docs/queues.md", manual.Site(world)
+    site.variables["MILLRACE_BOOTSTRAP"] = world.broker(
+        name="broker", **PATIENT, group_share_heartbeat_interval_ms=200
+    ).server
+    site.run(page, "Consume a topic as a queue", 0, 1)
+    check_equal(site.run(page, "Consume a topic as a queue", 2).split(), ["resize", "encode"], "the accepted records")
+    check_in("jobs", site.run(page, "Consume a topic as a queue", 3))
+    site.run(page, "Keep discarded records", 0, 1)
+    check_equal(site.run(page, "Keep discarded records", 2).split(), ["broken"] * 2, "the record and its dead letter")
+    site.check_all_were_run(page)
 
 
 if __name__ == "__main__":

@@ -180,7 +180,7 @@ class Session:
         return self.call(api, **{**self.names, **usual, **fields})
 
     def fetch(self, *acknowledgements, **fields):
-        sizes = {"max_wait_ms": 20_000, "min_bytes": 1, "max_bytes": 1 << 20, "max_records": 500, "batch_size": 500}
+        sizes = {"max_wait_ms": 8000, "min_bytes": 1, "max_bytes": 1 << 20, "max_records": 500, "batch_size": 500}
         return self.request("ShareFetch", self.partitions, acknowledgements, {**sizes, **fields})
 
     def acknowledge(self, *acknowledgements, **fields):

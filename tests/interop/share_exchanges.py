@@ -15,6 +15,7 @@ from group_requests import (
     SECONDS,
     SHARE_KEY,
     STATE_TOPIC,
+    acquired,
     share_key,
 )
 from harness import wait_for
@@ -297,8 +298,10 @@ def start_offsets(node):
     alter(node, "trimmed", trimmed={0: 1})
     node.ask("DeleteRecords", timeout_ms=30_000, topics=[{"name": "trimmed", "partitions": [{"offset": 5}]}])
     session = node.session("trimmed", "m1", "trimmed")
-    session.fetch(max_wait_ms=2000)
-    session.fetch()
+    if not acquired(session.fetch()):  # Kafka first responds without records
+        node.entries.pop()
+        session.epoch = 0
+        session.fetch()
     session.acknowledge((5, 9, ACCEPT))
     node.note_records("trimmed")
 

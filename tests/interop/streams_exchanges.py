@@ -56,9 +56,10 @@ def wait_for_metadata(node):
 
 def tasks_and_standbys(node):
     first = Member(node, "app", "m1").join(stateful()).beat()
-    describe(node, "app", "unknown", "", include_authorized_operations=True, include_topology_description=True)
     extras = {"user_endpoint": {"host": "h2", "port": 9090}, "client_tags": [{"key": "zone", "value": "a"}]}
     second = Member(node, "app", "m2").join(stateful(), rack_id="rack", **extras)
+    # Before the second join, Kafka would describe the internal topics without their partition counts.
+    describe(node, "app", "unknown", "", include_authorized_operations=True, include_topology_description=True)
     first.beat()
     describe(node, "app", version=0)
     first.beat(**dict.fromkeys(NO_TASKS))
@@ -94,8 +95,7 @@ def tasks_and_standbys(node):
 def missing_topics(node):
     member = Member(node, "new", "m1").join(stateful("new", "new-in"))
     describe(node, "new")
-    for state in ("not_ready", "NotReady"):
-        node.ask("ListGroups", states_filter=[state])
+    node.ask("ListGroups", states_filter=["not_ready"])  # Millrace also accepts "NotReady"
     node.link.create_topic("new-in", 2)
     wait_for_metadata(node)
     member.beat()

@@ -77,4 +77,6 @@ class Transcript:
         found += sorted(self.records(STATE_TOPIC, group), key=lambda one: tuple(one[1].values()))
         for kind, key, value in found:
             kept = value and {name: part for name, part in value.items() if name not in without}
+            if kept and kind == "ShareGroupTargetAssignmentMember":  # Kafka keeps a former topic, without partitions
+                kept["topic_partitions"] = [row for row in kept["topic_partitions"] if row["partitions"]]
             self.note(f"record {kind} {json.dumps(self.plain(key))}", kept)
