@@ -46,6 +46,9 @@ QUIET = dict.fromkeys(
         "log_segment_delete_delay_ms",
         "metadata_max_idle_interval_ms",
         "replica_lag_time_max_ms",
+        "share_coordinator_cold_partition_snapshot_interval_ms",
+        "share_coordinator_state_topic_prune_interval_ms",
+        *(f"group_{kind}_{bound}session_timeout_ms" for kind in ("share", "streams") for bound in ("", "max_")),
     ),
     3_600_000,
 )
@@ -217,7 +220,8 @@ def test_every_list(world):
         skip("valgrind is not installed")
     if re.search(rb"__[at]san_init", pathlib.Path(world.millrace).read_bytes()):
         skip("valgrind cannot run a program with a sanitizer")
-    node = Node(world, FEW + MANY + 1, shards=1, admin_listeners="none", broker_session_timeout_ms=7_200_000, **QUIET)
+    settings = {**QUIET, "broker_session_timeout_ms": 7_200_000, "group_streams_initial_rebalance_delay_ms": 0}
+    node = Node(world, FEW + MANY + 1, shards=1, admin_listeners="none", **settings)
     counter, faults = Counter(node), []
     clients = {who: node.connect(*who, timeout=300) for who in itertools.product(node.ports, ("allowed", "denied"))}
     _, yardstick, _ = counter.per_item(

@@ -29,7 +29,6 @@ KINDS = {
             "topic_name",
             "topic_names",
             "subscribed_topic_names",
-            "source_topics",
             "resource_name",
             *(f"{name}.name" for name in TOPIC_LISTS),
         ),
@@ -79,6 +78,7 @@ NUMBERS = {
     "max_records": 500,
     "batch_size": 500,
     "share_session_epoch": 1,
+    "state_epoch": 1,
     "num_partitions": -1,
     "replication_factor": -1,
     "resource_type": TOPIC,
@@ -124,6 +124,8 @@ OF_API = {
     "TxnOffsetCommit": {"member_id": "", "group_instance_id": None},
     "OffsetFetch": {"member_id": None},
     "DescribeTopicPartitions": {"cursor": None},
+    "ReadShareGroupState": {"leader_epoch": 100},
+    "WriteShareGroupState": {"leader_epoch": 100},
     "StreamsGroupHeartbeat": {"replication_factor": 3},  # so its internal topics are not created
 }
 # The group that a request names where a classic group would be refused.
@@ -354,6 +356,8 @@ class Sample:
         name, in_list = path[-1], ".".join(path[-2:])
         if name == "path":
             return str(self.node.broker.data) if self.known else self.name("dir", number)
+        if name == "source_topics":  # not WIDE, which would give each subtopology hundreds of tasks
+            return self.name("topic", number or 0)
         value = STRINGS.get(in_list, STRINGS.get(name))
         if value is not None and (self.known or number is None or name in CONSTANT_STRINGS):
             return value
@@ -365,6 +369,8 @@ class Sample:
         name = field.name.removeprefix("v3_and_below_")
         if name == "partitions" and not field.array:  # a count
             return 0
+        if name in ("first_offset", "last_offset"):  # ranges that cannot be joined
+            return 2 * (number or 0)
         if name in PARTITION_FIELDS and number is not None:
             return number if self.known else 1_000_000 + number
         if field.array and number and field.type != "int8":
