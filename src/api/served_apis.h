@@ -52,7 +52,7 @@
     API(CreateDelegationToken, kBoth, AfterAnswer) \
     API(RenewDelegationToken, kBoth, AfterAnswer) \
     API(ExpireDelegationToken, kBoth, AfterAnswer) \
-    API(DescribeDelegationToken, kBroker, AfterAnswer) \
+    API(DescribeDelegationToken, kBoth, AfterAnswer) \
     API(DeleteGroups, kBroker, AfterAnswer) \
     API(ElectLeaders, kBoth, AfterAnswer) \
     API(IncrementalAlterConfigs, kBoth, AfterAnswer) \
@@ -61,7 +61,7 @@
     API(OffsetDelete, kBroker, AfterAnswer) \
     API(DescribeClientQuotas, kBroker, AfterAnswer) \
     API(AlterClientQuotas, kBoth, AfterAnswer) \
-    API(DescribeUserScramCredentials, kBroker, AfterAnswer) \
+    API(DescribeUserScramCredentials, kBoth, AfterAnswer) \
     API(AlterUserScramCredentials, kBoth, AfterAnswer) \
     API(Vote, kController, AtOnce) \
     API(BeginQuorumEpoch, kController, AtOnce) \
