@@ -87,7 +87,7 @@ class LagLookup : public std::enable_shared_from_this<LagLookup> {
                 found.completed = result.delivery_complete_count;
                 if (!with_lag_ || found.start_offset < 0 || found.completed < 0) continue;
                 found.error = ErrorCode::LeaderNotAvailable;  // until the leader responds
-                const NodeId leader = shard_.coordinators().cluster().leader_of(partition);
+                const NodeId leader = shard_.coordinators().lag_client().leader_of(partition);
                 if (leader != kNoNode) by_leader[leader].push_back(partition);
             }
         }
@@ -108,7 +108,7 @@ class LagLookup : public std::enable_shared_from_this<LagLookup> {
             entry.timestamp = kLatestTimestamp;
         }
         ++pending_;
-        shard_.coordinators().cluster().call<wire::ListOffsetsResponse>(
+        shard_.coordinators().lag_client().call<wire::ListOffsetsResponse>(
             leader, std::move(request), {kListOffsetsVersions, kLeaderTimeout},
             [self = shared_from_this()](const Result<wire::ListOffsetsResponse>& response) {
                 if (response.ok()) self->on_end_offsets(*response);

@@ -156,6 +156,7 @@ CoordinatorHost::Impl::Impl(Shard& s)
       shares(s, kShareStateTopic, load_bytes(s.config(), CoordinatorKind::Share), share_hooks(s)),
       consumer_groups(serves_consumer_groups(s.config())),
       cluster(s, env::PeerPurpose::Transactions, "txn-marker-sender"),
+      lag_client(s, env::PeerPurpose::ShareLag, "share-lag"),
       add_retry_delay(
           milliseconds(s.config().number("add.partitions.to.txn.retry.backoff.ms"))),
       add_retry_max(
@@ -285,7 +286,7 @@ void CoordinatorHost::create_topic(CoordinatorKind kind) {
             }));
 }
 
-ClusterClient& CoordinatorHost::cluster() { return impl_->cluster; }
+ClusterClient& CoordinatorHost::lag_client() { return impl_->lag_client; }
 
 bool CoordinatorHost::consumer_groups() const { return impl_->consumer_groups; }
 

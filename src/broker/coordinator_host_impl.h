@@ -58,6 +58,7 @@ struct CoordinatorHost::Impl {
     CoordinatorRunner<coordinator::ShareCoordinator> shares;
     bool consumer_groups;               // group.coordinator.rebalance.protocols
     ClusterClient cluster;
+    ClusterClient lag_client;
     /// Over how many partitions the keys of a topic are spread: what this node saw first of it.
     /// More partitions would send a live group to a machine that knows nothing of it.
     struct KeySpace {

@@ -106,8 +106,8 @@ class CoordinatorHost {
     bool consumer_groups() const;
     /// Those of __consumer_offsets that this node leads, ascending.
     std::vector<PartitionIndex> group_partitions() const;
-    /// For short requests to other brokers. It shares its connections with transaction markers.
-    ClusterClient& cluster();
+    /// Asks leaders for end offsets, on connections that nothing else waits on.
+    ClusterClient& lag_client();
 
     // --- transactions
     void run_txn(PartitionIndex partition, TxnCall call, Reply<coordinator::TxnResponse> reply);

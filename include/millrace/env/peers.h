@@ -33,6 +33,7 @@ enum class PeerPurpose : uint8_t {
     BrokerLook,      // the same of a broker, by what it tells anybody
     ShareState,      // calls to share coordinators
     DeadLetters,     // appends to the dead-letter topics of share groups
+    ShareLag,        // ends of logs, for the lag of share groups
 };
 
 /// Which of the peer's listeners a connection goes to: each has its own rules for who may speak.
@@ -53,6 +54,7 @@ constexpr PeerListener listener_of(PeerPurpose purpose) {
         case PeerPurpose::ServiceFetches:
         case PeerPurpose::ShareState:
         case PeerPurpose::DeadLetters:
+        case PeerPurpose::ShareLag:
         case PeerPurpose::Survey: return PeerListener::InterBroker;
         case PeerPurpose::BrokerLook: break;
     }
