@@ -40,6 +40,8 @@ void run_command(const GroupCommand& command, const wire::AlterShareGroupOffsets
 void run_command(const GroupCommand& command, const wire::DeleteShareGroupOffsetsRequest& request);
 void run_command(const GroupCommand& command, const PrepareGroupDeletion& request);
 void run_command(const GroupCommand& command, const ShareStateDeleted& outcome);
+/// An earlier coordinator may still be deleting what the log lists as deleting.
+void await_share_deletions(GroupContext& context, const Tick& tick, const std::string& id);
 void forget_deleted_share_topics(GroupContext& context, const Tick& tick,
                                  const std::map<Uuid, std::string>& deleted, GroupOutput& out);
 

@@ -281,6 +281,7 @@ void restore_share_groups(GroupContext& context, const Tick& tick) {
         soft.settled = false;
     for (const auto& [id, group] : context.state().groups) {
         if (group.type != GroupType::Share) continue;
+        await_share_deletions(context, tick, id);
         for (const auto& [member_id, member] : group.share->members) {
             const TimerKey key{TimerKind::ShareSession, id, member_id};
             if (!context.timers.armed(key)) arm_session(context, tick, key);

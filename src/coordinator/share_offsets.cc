@@ -41,14 +41,21 @@ std::vector<PartitionKey> end_attempts(GroupContext& context,
     return ended;
 }
 
-Refusal check_empty_group(const GroupState& state, const std::string& id, bool may_create) {
+/// A Delete has no epoch, so a late one would remove newer state. Changes therefore wait for it.
+Refusal check_idle_group(const GroupCommand& command, const std::string& id, bool may_create) {
     if (id.empty()) return {ErrorCode::InvalidGroupId};
-    const Group* known = state.find(id);
+    const Group* known = command.context.state().find(id);
     if (known == nullptr && may_create) return {};
     if (known == nullptr || known->type != GroupType::Share) {
-        return group_not_found(state, id, GroupType::Share);
+        return group_not_found(command.context.state(), id, GroupType::Share);
     }
-    return {known->share->members.empty() ? ErrorCode::None : ErrorCode::NonEmptyGroup};
+    if (!known->share->members.empty()) return {ErrorCode::NonEmptyGroup};
+    for (const auto& [topic, deadline] :
+         pending_steps(command.context, command.tick, id).deletions) {
+        if (!known->share->topics().deleting.contains(topic)) continue;
+        return {ErrorCode::CoordinatorLoadInProgress, "Offsets of the group are being deleted."};
+    }
+    return {};
 }
 
 /// Moves the topic to `deleting` and adds it to the step. The step names all its partitions,
@@ -177,11 +184,7 @@ void run_command(const GroupCommand& command, const wire::AlterShareGroupOffsets
     using Outcome = ThenInitialize<Response>;
     GroupContext& context = command.context;
     const std::string& id = request.group_id;
-    Refusal wrong = check_empty_group(context.state(), id, true);
-    if (!wrong.refused() && !share_group_or_new(context.state(), id).topics().deleting.empty() &&
-        !pending_steps(context, command.tick, id).deletions.empty()) {
-        wrong = {ErrorCode::CoordinatorLoadInProgress, "Offsets of the group are being deleted."};
-    }
+    const Refusal wrong = check_idle_group(command, id, true);
     if (wrong.refused()) return command.respond({}, Outcome{wrong.as<Response>()});
     Outcome outcome;
     StartOffsets offsets;
@@ -213,7 +216,7 @@ void run_command(const GroupCommand& command, const wire::AlterShareGroupOffsets
 void run_command(const GroupCommand& command, const wire::DeleteShareGroupOffsetsRequest& request) {
     using Response = wire::DeleteShareGroupOffsetsResponse;
     const GroupContext& context = command.context;
-    const Refusal wrong = check_empty_group(context.state(), request.group_id, false);
+    const Refusal wrong = check_idle_group(command, request.group_id, false);
     if (wrong.refused()) return command.respond({}, ThenDelete<Response>{wrong.as<Response>()});
     const ShareGroup& group = share_group_or_new(context.state(), request.group_id);
     ThenDelete<Response> outcome;
@@ -243,8 +246,8 @@ void run_command(const GroupCommand& command, const PrepareGroupDeletion& reques
     const ShareGroup& group = share_group_or_new(command.context.state(), request.group_id);
     ThenDelete<StepResult> outcome;
     if (!group.stored_topics) return command.respond_now(std::move(outcome));
-    if (!group.members.empty()) {
-        outcome.response.error_code = code(ErrorCode::NonEmptyGroup);
+    if (const Refusal wrong = check_idle_group(command, request.group_id, false); wrong.refused()) {
+        outcome.response.error_code = code(wrong.error);
         return command.respond({}, std::move(outcome));
     }
     outcome.step.group_id = request.group_id;
@@ -264,6 +267,11 @@ void run_command(const GroupCommand& command, const ShareStateDeleted& outcome) 
     }
     command.respond(changed ? Records{share_topics_record(outcome.group_id, topics)} : Records(),
                     StepResult());
+}
+
+void await_share_deletions(GroupContext& context, const Tick& tick, const std::string& id) {
+    for (const Uuid& topic : share_group_or_new(context.state(), id).topics().deleting)
+        context.share_groups[id].deletions.try_emplace(topic, step_deadline(context, tick));
 }
 
 void forget_deleted_share_topics(GroupContext& context, const Tick& tick,
