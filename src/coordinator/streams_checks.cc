@@ -171,8 +171,7 @@ Refusal check_streams_member(GroupContext& context, const Request& request,
 
 Refusal check_owned_tasks(const OwnedTasks& owned, const TaskCounts& counts) {
     for (const auto& [task, role] : owned) {
-        const auto found = counts.find(task.subtopology);
-        if (found == counts.end() || task.partition < 0 || task.partition >= found->second.count) {
+        if (!is_task_of(counts, task)) {
             return invalid_request(
                 fmt::format("The topology has no task {}_{}.", task.subtopology, task.partition));
         }

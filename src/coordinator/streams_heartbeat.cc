@@ -65,10 +65,16 @@ AssignmentConfigs assignment_configs(const StreamsConfigs& configs) {
     return stored;
 }
 
-TaskOffsets offsets_by_task(const std::vector<Request::TaskOffset>& list) {
+/// Keeps only a few offsets of unknown tasks. All tasks are unknown until the group is ready.
+TaskOffsets offsets_by_task(const std::vector<Request::TaskOffset>& list,
+                            const TaskCounts& counts) {
+    constexpr size_t kUnknownTasksMax = 100;
     TaskOffsets offsets;
-    for (const auto& entry : list)
-        offsets[{entry.subtopology_id, entry.partition}] = entry.offset;
+    size_t unknown = 0;
+    for (const auto& entry : list) {
+        const TaskId task{entry.subtopology_id, entry.partition};
+        if (is_task_of(counts, task) || unknown++ < kUnknownTasksMax) offsets[task] = entry.offset;
+    }
     return offsets;
 }
 
@@ -217,10 +223,11 @@ class StreamsHeartbeat {
     /// Returns whether the end of a warm-up needs a new epoch.
     bool note_offsets() {
         const std::string& id = request_.member_id;
+        const TaskCounts& counts = soft_.configured->tasks;
         if (request_.task_offsets)
-            soft_.reports[id].offsets = offsets_by_task(*request_.task_offsets);
+            soft_.reports[id].offsets = offsets_by_task(*request_.task_offsets, counts);
         if (request_.task_end_offsets)
-            soft_.reports[id].end_offsets = offsets_by_task(*request_.task_end_offsets);
+            soft_.reports[id].end_offsets = offsets_by_task(*request_.task_end_offsets, counts);
         return track_warmups(group(), id, configs_.warmup, command_.tick.now, soft_.reports) &&
                group().target_epoch >= group().metadata.epoch;
     }

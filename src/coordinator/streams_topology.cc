@@ -6,7 +6,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "coordinator/streams_tasks.h"
 #include "coordinator/topic_hash.h"
 
 namespace millrace::coordinator {
@@ -31,6 +30,13 @@ std::vector<InternalTopic> stored_topics(
         }
     }
     return topics;
+}
+
+/// A mount makes the brokers read a URL with their own credentials, so it needs more than CREATE.
+bool is_mounted(const InternalTopic& topic) {
+    return std::ranges::any_of(topic.topic_configs, [](const auto& config) {
+        return config.key.starts_with("remote.mount.");
+    });
 }
 
 /// Each step returns false after it has put the reason into the result.
@@ -83,6 +89,10 @@ class Configurer {
             }
             if (part.source_topics.empty() && part.repartition_source_topics.empty()) {
                 return reject(fmt::format("Subtopology {} has no source topic.", id));
+            }
+            if (std::ranges::any_of(part.state_changelog_topics, is_mounted) ||
+                std::ranges::any_of(part.repartition_source_topics, is_mounted)) {
+                return reject("An internal topic cannot have remote.mount.* configs.");
             }
             for (const auto& group : part.copartition_groups) {
                 if (!within(group.source_topics, part.source_topics.size()) ||
@@ -282,6 +292,11 @@ ConfiguredTopology configure_topology(TopologyPtr topology, const metadata::Imag
     result.metadata_hash = group_hash(image, names);
     Configurer(image, result).run();
     return result;
+}
+
+bool is_task_of(const TaskCounts& counts, const TaskId& task) {
+    const auto found = counts.find(task.subtopology);
+    return found != counts.end() && task.partition >= 0 && task.partition < found->second.count;
 }
 
 std::set<std::string> input_topics(const Subtopology& subtopology) {

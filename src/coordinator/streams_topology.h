@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "coordinator/group_rules.h"
+#include "coordinator/streams_tasks.h"
 #include "millrace/wire/gen/streams_group_heartbeat_request.h"
 #include "millrace/wire/gen/streams_group_topology_value.h"
 
@@ -46,6 +47,7 @@ struct SubtopologyTasks {
     bool stateful = false;
 };
 using TaskCounts = std::map<std::string, SubtopologyTasks>;
+bool is_task_of(const TaskCounts& counts, const TaskId& task);
 
 /// A topology, applied to the topics of one image.
 struct ConfiguredTopology {

@@ -161,6 +161,23 @@ TEST_F(ShareStreamsTest, InternalTopicsAreCreatedOnlyWithTheCallersPermission) {
     EXPECT_TRUE(hidden.members.empty() && !hidden.topology);
 }
 
+TEST_F(ShareStreamsTest, ATopologyCannotMountATopic) {
+    auto& changelog = streams.topology->subtopologies[1].state_changelog_topics[0];
+    changelog.topic_configs.emplace_back().key = "remote.mount.url";
+    EXPECT_EQ(static_cast<ErrorCode>(join_streams().error_code), ErrorCode::StreamsInvalidTopology);
+}
+
+TEST_F(ShareStreamsTest, FewOffsetsOfUnknownTasksAreKept) {
+    streams.task_offsets.emplace();
+    for (int32_t i = 0; i < 500; ++i)
+        streams.task_offsets->emplace_back().partition = i;
+    join_streams();
+    wire::StreamsGroupDescribeRequest describe;
+    describe.group_ids = {"g"};
+    const auto group = world.ask<wire::StreamsGroupDescribeResponse>(describe).value().groups.at(0);
+    EXPECT_EQ(group.members.at(0).task_offsets.size(), 100U);
+}
+
 TEST_F(ShareStreamsTest, TheControllersErrorReachesTheStatus) {
     streams.topology->subtopologies[1].state_changelog_topics[0].replication_factor = 3;
     join_streams();
