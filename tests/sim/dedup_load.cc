@@ -96,6 +96,7 @@ std::vector<PlantedFault> dedup_faults() {
 
 DedupLoad::DedupLoad(World& world, Cluster& cluster, const ClusterOptions& options)
     : world_(world),
+      cluster_(cluster),
       rng_(world.rng().fork()),
       client_(world, cluster, "dedup"),
       window_ids_(rng_.chance(1, 2) ? rng_.between(20, 200) : 1'000'000),
@@ -195,8 +196,12 @@ void DedupLoad::send(Writer& writer) {
 }
 
 void DedupLoad::on_answer(Writer& writer, ErrorCode error, int64_t base_offset) {
-    world_.check(error != ErrorCode::OutOfOrderSequenceNumber, "D3",
-                 writer.client.name() + " sent its next sequence and got OUT_OF_ORDER");
+    if (error == ErrorCode::OutOfOrderSequenceNumber) {
+        // A deposed leader lacks the batches that its successor has acknowledged.
+        const Target leader{Target::Kind::Leader, kDedupTopic, {}, writer.partition, true};
+        world_.check(writer.client.last() != cluster_.server_for(leader), "D3",
+                     writer.client.name() + " sent its next sequence and got OUT_OF_ORDER");
+    }
     if (error != ErrorCode::None) return;
     writer.sequence += static_cast<int32_t>(writer.batch.ids.size());
     writer.batch.base_offset = base_offset;

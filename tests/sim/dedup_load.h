@@ -56,6 +56,7 @@ class DedupLoad {
     void judge(int32_t partition, const std::string& when);
 
     World& world_;
+    Cluster& cluster_;
     Rng rng_;
     Client client_;
     int64_t window_ids_;
