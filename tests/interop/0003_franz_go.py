@@ -42,7 +42,8 @@ def test_admin_produce_consume(world):
 def test_kgo_own_tests(world):
     program = CACHE / "franz_go/kgo.test"
     go("test", f"-modfile={module_file()}", "-c", "-o", program, "github.com/twmb/franz-go/pkg/kgo")
-    broker = world.broker(transaction_state_log_num_partitions=1)
+    broker = world.broker(transaction_state_log_num_partitions=1, group_share_heartbeat_interval_ms=500,
+                          group_share_min_heartbeat_interval_ms=500)
     out = command([program, "-test.v", f"-test.run=^Test({'|'.join(KGO_TESTS)})$", "-test.timeout=200s"],
                   timeout=220, env={**os.environ, "KGO_SEEDS": broker.server, "KGO_TEST_RF": "1",
                                     "KGO_TEST_RECORDS": "20000"})

@@ -34,6 +34,8 @@ COSTLY = {
 # The node's own timers add to a count at times, and never take from it.
 TRIES = 3
 ONLY = [name for name in os.environ.get("MILLRACE_APIS", "").split(",") if name]
+# Of the many lists of share and streams groups, CI counts only the last variant.
+VARIANTS = (("denied", "known"), ("allowed", "unknown"), ("allowed", "repeated"), ("allowed", "known"))
 # Nothing happens by itself for an hour.
 QUIET = dict.fromkeys(
     (
@@ -187,7 +189,8 @@ def cases(node):
 
 def requests_of(node, api, version, paths, items):
     def request_of(numbers):
-        listed = [0] * len(numbers) if items == "repeated" else numbers
+        # At least two: where a repetition is refused, a single item would take another path than the others.
+        listed = [0] * (len(numbers) + 1) if items == "repeated" else numbers
         return Sample(node, api, version, dict.fromkeys(paths, listed), known=items != "unknown").encoded()
 
     return request_of
@@ -236,7 +239,8 @@ def test_every_list(world):
     for listener, api, version, paths in cases(node):
         if ONLY and api not in ONLY:
             continue
-        for user, items in (("denied", "known"), ("allowed", "unknown"), ("allowed", "repeated"), ("allowed", "known")):
+        is_brief = not (LONG or ONLY) and re.search("Share|Streams", api)
+        for user, items in VARIANTS[-1:] if is_brief else VARIANTS:
             what = f"{api} v{version}, {' and '.join('.'.join(path) for path in paths)}, {items}, {user}"
             counter.deletes = (api, user, items) == ("DeleteTopics", "allowed", "known")
             faults += counter.fault(
