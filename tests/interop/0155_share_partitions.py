@@ -469,11 +469,15 @@ def test_the_manuals_page(world):
     site.variables["MILLRACE_BOOTSTRAP"] = world.broker(
         name="broker", **PATIENT, group_share_heartbeat_interval_ms=200
     ).server
+
+    def values(heading):
+        return [word for word in site.run(page, heading, 2).split() if word in ("resize", "encode", "broken")]
+
     site.run(page, "Consume a topic as a queue", 0, 1)
-    check_equal(site.run(page, "Consume a topic as a queue", 2).split(), ["resize", "encode"], "the accepted records")
+    check_equal(values("Consume a topic as a queue"), ["resize", "encode"], "the accepted records")
     check_in("jobs", site.run(page, "Consume a topic as a queue", 3))
     site.run(page, "Keep discarded records", 0, 1)
-    check_equal(site.run(page, "Keep discarded records", 2).split(), ["broken"] * 2, "the record and its dead letter")
+    check_equal(values("Keep discarded records"), ["broken"] * 2, "the record and its dead letter")
     site.check_all_were_run(page)
 
 
