@@ -102,7 +102,7 @@ constexpr CoveredRow kCoveredRows[] = {
     {"members-fenced", kFewSeeds},
     {"static-replacements", kManySeeds},
     {"task-commits", kFewSeeds},
-    {"zombie-commits", kNeverRequired},
+    {"zombie-commits", kManySeeds},
     {"not-ready", kManySeeds},
     {"warm-up-reports", kManySeeds},
 };

@@ -216,13 +216,30 @@ class Run {
         add_consumer(consumer.ledger());
     }
 
+    /// Clients still reach it, and it does not learn of its successor.
+    void cut_off_a_leader() {
+        constexpr std::array kTopics = {kQueue, kQueue, kShareState, kOffsets};
+        const Process* leader = stage_.leader_of(kTopics.at(rng_.below(kTopics.size())), 0);
+        Network& links = stage_.cluster.links;
+        if (leader == nullptr || links.any_cut()) return;
+        const int node = leader->site().number;
+        world_.say(fmt::format("node {} is cut off from the other nodes", node));
+        for (int other = 1; other <= options_.nodes; ++other) {
+            if (other == node) continue;
+            links.cut(node, other);
+            links.cut(other, node);
+        }
+        world_.after(milliseconds(rng_.between(2000, 7000)), [&links] { links.mend_all(); });
+    }
+
     void work_under_faults() {
         stage_.nemesis.begin();
         const Instant end = world_.now() + faults_.length;
         while (world_.now() < end) {
             world_.run_for(world_.random_delay(milliseconds(1200)));
-            if (rng_.chance(1, 3)) disturb_a_consumer();
+            if (rng_.chance(1, 2)) disturb_a_consumer();
             if (rng_.chance(1, 3)) streams_->disturb();
+            if (faults_.isolate && rng_.chance(1, 8)) cut_off_a_leader();
             if (moves_ && rng_.chance(1, 4)) admin_.reassign();
             if (moves_ && rng_.chance(1, 12)) admin_.move_to_directory();
             if (deletes_ && rng_.chance(1, 6)) admin_.delete_records();

@@ -47,7 +47,7 @@ void StreamsGroup::disturb() {
     const std::vector<StreamsMember*> members = running();
     StreamsMember& member = *members[rng_.below(members.size())];
     switch (rng_.below(5)) {
-        case 0: return member.hang(milliseconds(rng_.between(500, 2 * kSessionTimeoutMs)));
+        case 0: return member.hang(milliseconds(rng_.between(500, 3 * kSessionTimeoutMs)));
         case 1: return member.disconnect();
         case 2: member.leave(); break;
         case 3: member.vanish(); break;

@@ -93,7 +93,7 @@ void StreamsMember::act() {
     }
     if (!answered_) client_.talk_to(stage_.leader_of(kOffsets, 0));
     if (client_.talks_to() == nullptr) return act_after(milliseconds(250));
-    if (!stage_.calm && rng_.chance(1, 4)) return commit();
+    if (now == hung_until_ || (!stage_.calm && rng_.chance(1, 3))) return commit();
     heartbeat();
 }
 
@@ -216,9 +216,9 @@ void StreamsMember::take_assignment(const wire::StreamsGroupHeartbeatResponse& r
 }
 
 void StreamsMember::commit() {
-    const auto partition = static_cast<int32_t>(rng_.below(kPartitionsMax));
-    const auto task = owned_.find({"0", partition});
-    if (task == owned_.end() || task->second != Role::Active) return heartbeat();
+    const auto active = list_of(owned_, Role::Active);
+    if (active.empty() || active[0].subtopology_id != "0") return heartbeat();
+    const int32_t partition = active[0].partitions[rng_.below(active[0].partitions.size())];
     const StreamsGroup::Commit commit = group_.begin_commit(*this, partition);
     wire::OffsetCommitRequest request;
     request.group_id = kApplication;
