@@ -44,6 +44,17 @@ std::map<TopicPartition, std::vector<std::string>> members_by_partition(const Gr
     return ids;
 }
 
+/// A task has no partition in a source topic that has fewer partitions than the others.
+void drop_missing_inputs(GroupDescription& group, const std::vector<PartitionLag>& rows) {
+    std::set<TopicPartition> existing;
+    for (const PartitionLag& row : rows) existing.insert(row.partition);
+    const auto is_missing = [&](const TopicPartition& partition) { return !existing.contains(partition); };
+    for (GroupMember& member : group.members) {
+        std::erase_if(member.assignment, is_missing);
+        std::erase_if(member.target, is_missing);
+    }
+}
+
 struct TaskOwners {
     std::vector<std::string> active;
     std::vector<std::string> standby;
@@ -255,8 +266,9 @@ void add_group_describe(Command group, Context& context) {
         GroupClient groups(client);
         Json items = Json::array();
         for (const std::string& name : *names) {
-            const GroupDescription description = describe_known(groups, name);
+            GroupDescription description = describe_known(groups, name);
             const auto rows = lag_of(groups, description);
+            if (description.type == "streams") drop_missing_inputs(description, rows);
             const auto deliveries =
                 description.type == "share" ? read_deliveries(client, name, rows) : GroupDeliveries();
             if (context.json())

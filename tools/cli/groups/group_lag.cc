@@ -213,6 +213,9 @@ GroupLag committed_rows(GroupClient& groups, const GroupDescription& group,
     }
     std::map<TopicPartition, PartitionLag> rows;
     for (const GroupMember& member : group.members) {
+        if (group.type == "streams") {  // a task that is moving has no owner
+            for (const TopicPartition& partition : member.target) rows.try_emplace(partition);
+        }
         for (const TopicPartition& partition : member.assignment)
             rows[partition].member = &member;
     }

@@ -146,7 +146,7 @@ GroupDescription describe_known(GroupClient& groups, const std::string& name) {
 }
 
 void add_group_commands(Command root, Context& context) {
-    Command group = root.add_subcommand("group", "List, describe and delete groups, show lag, reset offsets");
+    Command group = root.add_subcommand("group", "Manage share, streams and consumer groups, show lag, reset offsets");
     group->require_subcommand(1);
 
     Command list = group->add_subcommand("list", "List groups with their type and state");

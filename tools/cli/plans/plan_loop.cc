@@ -17,6 +17,8 @@ namespace {
 constexpr Duration kClusterPatience = seconds(120);
 constexpr Duration kSleepMax = milliseconds(300);
 constexpr int kBrokerTimeoutMs = static_cast<int>(plans::kBrokerTimeout.millis());
+/// Whatever --timeout says: a command that is silent for 20 s loses its plan.
+constexpr int kBrokerTimeoutMsMax = 5'000;
 constexpr const char* kMinIsrKey = "min.insync.replicas";
 // DescribeConfigsResponse: set on the resource itself, or for all brokers.
 constexpr int8_t kSourceDynamicTopic = 1;
@@ -88,7 +90,7 @@ template <class Response, class Request>
 std::optional<Response> ask_briefly(Client& client, int32_t broker, const Request& request) {
     std::optional<Response> response;
     try {
-        client.renew(kBrokerTimeoutMs);
+        client.renew(std::clamp(client.broker_timeout_ms(kBrokerTimeoutMs), kBrokerTimeoutMs, kBrokerTimeoutMsMax));
         response = client.ask_node<Response>(broker, request);
     } catch (const Failure& failure) {
         if (failure.exit_code != kNoConnection && failure.exit_code != kNotFound) throw;

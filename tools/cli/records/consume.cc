@@ -357,6 +357,16 @@ void check_group_options(const Options& options) {
     }
 }
 
+/// Brokers refuse a consumer in a share or streams group with errors that also have other causes.
+void explain_group_type(Client& client, const std::string& name, const Failure& refusal) {
+    if (refusal.exit_code != kConflict && refusal.kafka_error != wire_error(ErrorCode::GroupIdNotFound)) return;
+    client.renew();
+    const auto group = GroupClient(client).find(name);
+    if (!group || (group->type != "share" && group->type != "streams")) return;
+    throw Failure{kConflict, fmt::format("'{}' is a {} group, not a consumer group", shown_id(name), group->type),
+                  group->type == "share" ? "Use --share instead of --group." : "Use another group id."};
+}
+
 void consume_in_group(Context& context, const Options& options) {
     check_group_options(options);
     Progress progress(context, options);
@@ -393,6 +403,7 @@ void consume_in_group(Context& context, const Options& options) {
         consumer.close();
         throw;
     } catch (const Failure& failure) {
+        explain_group_type(client, options.group, failure);
         if (failure.exit_code != kInterrupted) throw;
     }
     consumer.close();

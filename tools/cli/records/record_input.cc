@@ -65,9 +65,9 @@ std::optional<std::string> bytes_at(JsonText json, const std::string& name) {
 
 /// Refuses a line without a value. A misspelt "key" or "headers" would be lost unnoticed.
 void check_members(JsonText json, std::string& warning) {
-    constexpr std::array<std::string_view, 15> kKnown = {
+    constexpr std::array<std::string_view, 16> kKnown = {
         "key",       "keyBase64", "value",     "valueBase64", "headers",
-        "timestamp", "topic",     "partition", "offset",
+        "timestamp", "topic",     "partition", "offset",      "deliveryCount",
         "keySchemaId", "keyDecoded", "keyDecodeError", "valueSchemaId", "valueDecoded", "valueDecodeError"};
     bool has_value = false;
     json.for_each([&](const std::string& name, JsonText) {
