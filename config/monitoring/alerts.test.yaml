@@ -85,6 +85,29 @@ tests:
               summary: "Consumer group g lags by 11m 40s"
               fix: "Check the group's consumers: millrace group describe g --members"
 
+  - name: a share group lags and loses dead letters
+    interval: 1m
+    input_series:
+      - {series: 'millrace_sharegroup_behind_seconds{job="millrace", instance="a", group="g"}', values: "700x30"}
+      - {series: 'millrace_share_dead_letter_failures_total{job="millrace", instance="a"}', values: "0x5 3x25"}
+    alert_rule_test:
+      - {eval_time: 5m, alertname: ShareGroupBehind}
+      - eval_time: 12m
+        alertname: ShareGroupBehind
+        exp_alerts:
+          - exp_labels: {severity: warning, job: millrace, instance: a, group: g}
+            exp_annotations:
+              summary: "Share group g lags by 11m 40s"
+              fix: "Check the group's consumers: millrace group describe g --members"
+      - eval_time: 8m
+        alertname: DeadLettersLost
+        exp_alerts:
+          - exp_labels: {severity: warning, job: millrace, instance: a}
+            exp_annotations:
+              summary: "a discarded records that it could not write to a dead-letter topic"
+              fix: "See the broker's log. The topic must exist and have errors.deadletterqueue.group.enable=true."
+      - {eval_time: 25m, alertname: DeadLettersLost}
+
   - name: a page that is full says so
     interval: 1m
     input_series:

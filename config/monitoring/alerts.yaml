@@ -170,6 +170,21 @@ groups:
           summary: "Consumer group {{ $labels.consumergroup }} lags by {{ $value | humanizeDuration }}"
           fix: "Check the group's consumers: millrace group describe {{ $labels.consumergroup }} --members"
 
+      - alert: ShareGroupBehind
+        expr: millrace_sharegroup_behind_seconds{job="millrace"} > 600
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Share group {{ $labels.group }} lags by {{ $value | humanizeDuration }}"
+          fix: "Check the group's consumers: millrace group describe {{ $labels.group }} --members"
+
+      - alert: DeadLettersLost
+        expr: increase(millrace_share_dead_letter_failures_total{job="millrace"}[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} discarded records that it could not write to a dead-letter topic"
+          fix: "See the broker's log. The topic must exist and have errors.deadletterqueue.group.enable=true."
+
       - alert: NodeBusy
         expr: kafka_network_socketserver_networkprocessoravgidle_percent{job="millrace"} < 0.1
         for: 15m

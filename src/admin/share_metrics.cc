@@ -53,12 +53,10 @@ void add_share_metrics(MetricPage& page, const MetricSource& source) {
     }
     page.add(kShareSessions, {}, static_cast<double>(sessions));
     page.add(kShareDeadLetterFailures, {}, static_cast<double>(totals.dead_letter_failures));
-    // Prometheus's linter rejects camel case.
-    const char* type = page.dialect() == Dialect::Msk ? "ackType" : "acktype";
-    page.add(kShareAcks, {{type, "Accept"}}, static_cast<double>(totals.accepted));
-    page.add(kShareAcks, {{type, "Release"}}, static_cast<double>(totals.released));
-    page.add(kShareAcks, {{type, "Reject"}}, static_cast<double>(totals.rejected));
-    page.add(kShareAcks, {{type, "Renew"}}, static_cast<double>(totals.renewed));
+    page.add(kShareAcks, {{"ackType", "Accept"}}, static_cast<double>(totals.accepted));
+    page.add(kShareAcks, {{"ackType", "Release"}}, static_cast<double>(totals.released));
+    page.add(kShareAcks, {{"ackType", "Reject"}}, static_cast<double>(totals.rejected));
+    page.add(kShareAcks, {{"ackType", "Renew"}}, static_cast<double>(totals.renewed));
 }
 
 }  // namespace millrace::admin

@@ -45,6 +45,21 @@ services::SurveyedGroups found(int64_t committed, std::map<TopicPartition, int64
     return groups;
 }
 
+TEST(GroupLags, DoNotCountWhatAShareGroupHasFinished) {
+    GroupLags lags;
+    const auto survey = [&](int64_t now_ms, int64_t end, int64_t lag) {
+        services::SurveyedGroups groups = found(0, {{t0(), end}});
+        groups.groups[0].share_lags[t0()] = lag;
+        lags.on_survey(now_ms, std::move(groups));
+        return lags.groups().at(0);
+    };
+    EXPECT_EQ(survey(0, 100, 0).lag, 0);
+    EXPECT_EQ(survey(3'600'000, 100, 0).behind_ms, 0);
+    const GroupLag late = survey(3'610'000, 101, 1);
+    EXPECT_EQ(late.lag, 1);
+    EXPECT_LE(late.behind_ms, 10'000) << "the record at the stored start offset is an hour old";
+}
+
 TEST(GroupLags, CountsRecordsAndSeconds) {
     GroupLags lags;
     lags.on_survey(0, found(100, {{t0(), 100}, {t1(), 5}}));
