@@ -11,7 +11,9 @@ import urllib.request
 from typing import Any
 
 import yaml  # type: ignore[import-untyped]
-from harness import ROOT, World, check, check_equal, command, die_with_parent, free_ports, main, wait_for
+from group_fixtures import QUICK_GROUPS, start_queue, start_streams
+from harness import ROOT, World, check, check_equal, command, die_with_parent, free_ports, long_only, main, wait_for
+from record_fixtures import Node
 from tiered import TieredCluster
 
 admin = importlib.import_module("0080_admin")
@@ -123,6 +125,18 @@ def test_alerts_and_boards(world: World) -> None:
     check_equal([alert["metric"]["instance"] for alert in down], [f"127.0.0.1:{ports[spare - 1]}"], "who it names")
     cluster.node(spare).start()
     wait_for(lambda: not prometheus.firing(), "the alert to end", 60)
+
+
+@long_only
+def test_the_row_of_share_and_streams_groups(world: World) -> None:
+    node = Node(world, **QUICK_GROUPS).start()
+    prometheus = Prometheus(world, [node.api.port])
+    start_queue(node)
+    start_streams(node)
+    questions = panels("Share and streams groups")
+    check(bool(questions), "the row has no panels")
+    for name, text in questions:
+        wait_for(lambda question=text: prometheus.query(question), f"data for {name}", 60)
 
 
 def test_the_row_of_tiered_storage(world: World) -> None:

@@ -129,6 +129,14 @@ def test_topics(world: World) -> None:
     site.check_all_were_run(page)
 
 
+def test_queues(world: World) -> None:
+    site, page = deployed(world), "docs/queues.md"
+    check_in("encode", site.run(page, "Consume a topic as a queue"))
+    site.run(page, "Keep discarded records")
+    check_in("broken", site.shell("millrace consume dlq.jobs -n 1"))
+    site.check_all_were_run(page)
+
+
 def test_operations(world: World) -> None:
     site, page = deployed(world), "docs/operations.md"
     fill(site)
