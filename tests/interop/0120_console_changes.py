@@ -192,7 +192,7 @@ def test_offset_resets_and_deleting_a_group(world: World) -> None:
 
         coordinators.Client(world, node.broker).become_member("busy")
         confirm(console, "Delete group")
-        console.shows("(?s)Consumer groups.*busy")
+        console.shows("(?s)Groups.*type.*busy")
         check_equal([group["group"] for group in node.json("group", "list")["items"]], ["busy"], "groups")
         console.open("/groups/busy")
         console.shows("Only a group without members can be deleted")

@@ -61,8 +61,7 @@ void report_unserved_groups(std::vector<std::string> ids, const char* type, cons
 void check_unserved_groups(Client& client, const ClusterState& state, Findings& findings) {
     report_unserved_groups(
         find_unserved_groups<wire::ShareGroupHeartbeatRequest>(client, state, "share"), "share",
-        "Upgrade all brokers. Until then, the ids of these groups stay reserved.",
-        findings);
+        "Upgrade all brokers. Until then, the ids of these groups stay reserved.", findings);
     report_unserved_groups(
         find_unserved_groups<wire::StreamsGroupHeartbeatRequest>(client, state, "streams"),
         "streams", "Upgrade all brokers, or set group.protocol=classic in these applications.",

@@ -197,7 +197,7 @@ void reset(Context& context, const ResetOptions& options) {
 void add_group_reset(Command group, Context& context) {
     Command command =
         group.add_subcommand("reset",
-                             "Reset offsets of a group; without --execute, only show the new offsets");
+                             "Reset offsets of a share, streams or consumer group; without --execute, only show them");
     auto options = std::make_shared<ResetOptions>();
     command->add_option("group", options->group, "Group id")->required();
     command->add_flag("--share", options->share, "If the group does not exist, create it as a share group");

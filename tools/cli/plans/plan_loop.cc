@@ -90,7 +90,8 @@ template <class Response, class Request>
 std::optional<Response> ask_briefly(Client& client, int32_t broker, const Request& request) {
     std::optional<Response> response;
     try {
-        client.renew(std::clamp(client.broker_timeout_ms(kBrokerTimeoutMs), kBrokerTimeoutMs, kBrokerTimeoutMsMax));
+        client.renew(std::clamp(client.broker_timeout_ms(kBrokerTimeoutMs), kBrokerTimeoutMs,
+                                kBrokerTimeoutMsMax));
         response = client.ask_node<Response>(broker, request);
     } catch (const Failure& failure) {
         if (failure.exit_code != kNoConnection && failure.exit_code != kNotFound) throw;
