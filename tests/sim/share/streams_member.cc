@@ -64,12 +64,7 @@ StreamsMember::StreamsMember(Stage& stage, StreamsGroup& group, Identity identit
 }
 
 Tasks StreamsMember::claims() const {
-    if (stage_.world.now() >= member_until_) return {};
-    Tasks tasks = owned_;
-    for (const auto& [task, role] : assigned_) {
-        if (role == Role::Active || !tasks.contains(task)) tasks[task] = role;
-    }
-    return tasks;
+    return stage_.world.now() < member_until_ ? owned_ : Tasks();
 }
 
 void StreamsMember::drop_tasks() {
@@ -211,6 +206,10 @@ void StreamsMember::take_assignment(const wire::StreamsGroupHeartbeatResponse& r
                                  identity_.process, epoch_, text_of_tasks(assigned_)));
     stage_.coverage.add(std::ranges::includes(assigned_, owned_) ? Covered::TasksAssigned
                                                                  : Covered::TasksRevoked);
+    // The coordinator takes a task that a heartbeat omits for revoked, so new tasks count at once.
+    for (const auto& [task, role] : assigned_) {
+        if (role == Role::Active || !owned_.contains(task)) owned_[task] = role;
+    }
     const bool slow = !stage_.calm && rng_.chance(1, 3);
     reconciles_at_ = stage_.world.now() + milliseconds(slow ? rng_.between(300, 4000) : 0);
 }

@@ -37,7 +37,7 @@ class StreamsMember {
     const Identity& identity() const { return identity_; }
     bool is_running() const { return !gone_ && !leaving_; }
     const Tasks& owned() const { return owned_; }
-    /// The tasks that it runs or was told to run. Empty if the coordinator may have removed it.
+    /// Its tasks, or none if the coordinator may have removed it.
     Tasks claims() const;
 
     /// It sends nothing, and then goes on as if it still had its tasks.
