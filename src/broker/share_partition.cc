@@ -233,7 +233,7 @@ void SharePartition::load() {
 }
 
 void SharePartition::note_stored(const share::StoredState& state) {
-    stored_ = {state.state_epoch, state.leader_epoch, state.start, state.complete};
+    stored_ = state;
     next_verification_ = shard_.env().clock.now() + kStateVerificationInterval;
 }
 

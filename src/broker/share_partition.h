@@ -99,7 +99,7 @@ class SharePartition {
     std::set<share::Holder> members_;
     bool members_changed_ = false;
     Instant last_used_;
-    share::StoredState stored_;  // what the share coordinator has, without the batches
+    share::StoredState stored_;  // the last read or write
     Instant next_verification_;
     std::unique_ptr<Loaded> loaded_;
     std::list<WaitingAck> acks_;

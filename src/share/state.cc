@@ -25,6 +25,11 @@ bool is_coordinator_key(std::string_view text) {
            Uuid::parse(text.substr(first + 1, second - first - 1));
 }
 
+bool was_reset(const StoredState& known, const StoredState& found) {
+    return found.state_epoch != known.state_epoch || found.start != known.start ||
+           (found.batches.empty() && !known.batches.empty());
+}
+
 std::vector<StateBatch> combine(const std::vector<StateBatch>& batches, int64_t start) {
     using Rank = std::pair<int16_t, RecordState>;
     struct Edge {

@@ -85,10 +85,8 @@ struct StoredState {
 
 /// Whether the state was initialized again since a leader read or wrote `known`. The state epoch
 /// alone does not tell, because it restarts with a group that is created again.
-inline bool was_reset(const StoredState& known, const StoredState& found) {
-    return found.state_epoch != known.state_epoch || found.start != known.start ||
-           (found.complete <= 0 && known.complete > 0);
-}
+/// `found` is the result of a Read, which has no `complete`.
+bool was_reset(const StoredState& known, const StoredState& found);
 
 /// Copies the fields of StoredState that the message has.
 template <class Wire>

@@ -51,6 +51,13 @@ TEST(ShareState, AGroupIdInACoordinatorKeyMayHaveColons) {
     }
 }
 
+TEST(ShareState, AReadWithoutACompleteCountIsNoReset) {
+    const StoredState written{2, 0, 0, 5, {{0, 4, RecordState::Acknowledged, 1}}};
+    EXPECT_FALSE(was_reset(written, {2, 0, 0, -1, written.batches}));
+    EXPECT_TRUE(was_reset(written, {2, 0, 0, -1}));
+    EXPECT_TRUE(was_reset(written, {3, 0, 0, -1, written.batches}));
+}
+
 TEST(ShareSessions, EachEpochIsServedOnce) {
     const PartitionId first{Uuid(), PartitionIndex(0)};
     const PartitionId second{Uuid(), PartitionIndex(1)};
