@@ -81,7 +81,8 @@ class BitnamiScript {
         if (has_defaults_ && describes_node) {
             for (const char* key :
                  {"offsets.topic.replication.factor", "transaction.state.log.min.isr",
-                  "transaction.state.log.replication.factor", "share.coordinator.state.topic.min.isr",
+                  "transaction.state.log.replication.factor",
+                  "share.coordinator.state.topic.min.isr",
                   "share.coordinator.state.topic.replication.factor"}) {
                 script_.set_default(key, "1", kBitnamiDefault);
             }

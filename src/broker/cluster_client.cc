@@ -87,8 +87,7 @@ NodeId ClusterClient::leader_of(const TopicPartition& partition) const {
 
 TopicPartition ClusterClient::coordinator_partition(CoordinatorKind kind,
                                                     std::string_view key) const {
-    return {coordinator_topic(kind),
-            impl_->shard.coordinators().partition_of(kind, key)};
+    return {coordinator_topic(kind), impl_->shard.coordinators().partition_of(kind, key)};
 }
 
 }  // namespace millrace::broker

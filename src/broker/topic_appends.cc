@@ -32,7 +32,8 @@ Buffer batch_of_records(const std::vector<TopicRecord>& records, WallMs now) {
         if (one.value) entry.value = ByteView(*one.value);
         std::vector<record::RecordHeader> headers;
         headers.reserve(one.headers.size());
-        for (const auto& [key, value] : one.headers) headers.push_back({key, ByteView(value)});
+        for (const auto& [key, value] : one.headers)
+            headers.push_back({key, ByteView(value)});
         entry.headers = headers.data();
         entry.header_count = headers.size();
         builder.append(entry);

@@ -159,10 +159,13 @@ std::vector<std::string> unserved_feature_warnings(const metadata::Image& before
                                                    bool serves_tiered) {
     std::vector<std::string> warnings;
     if (serves_tiered) return warnings;
-    if (after.topics.find(kTopicOfTiering) != nullptr && before.topics.find(kTopicOfTiering) == nullptr) {
+    if (after.topics.find(kTopicOfTiering) != nullptr &&
+        before.topics.find(kTopicOfTiering) == nullptr) {
         warnings.push_back(fmt::format(
-            "the topic {} exists: tiered storage is enabled in this cluster, but not on this node. Set "
-            "remote.log.storage.system.enable=true before it gets a replica of a tiered topic", kTopicOfTiering));
+            "the topic {} exists: tiered storage is enabled in this cluster, but not on this node. "
+            "Set "
+            "remote.log.storage.system.enable=true before it gets a replica of a tiered topic",
+            kTopicOfTiering));
     }
     std::set<std::string> tiered;
     for (const metadata::ConfigTarget& target : changes.configs) {

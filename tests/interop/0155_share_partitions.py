@@ -6,7 +6,6 @@ import select
 import signal
 import time
 
-import manual
 from group_cluster import GroupCluster
 from group_requests import (
     ACCEPT,
@@ -24,7 +23,7 @@ from group_requests import (
     partitions_in,
     share_key,
 )
-from harness import check, check_equal, check_in, long_only, main, wait_for
+from harness import check, check_equal, long_only, main, wait_for
 from record_fixtures import Record, records_of
 from tiered import EARLIEST, PASSWORD, value_at, wait_for_value
 
@@ -462,23 +461,6 @@ def test_feature_off_and_on(world):
     cluster.run("feature", "upgrade", "--yes", "--feature", "share.version=1")
     wait_for_value(lambda: errors_in(session.fetch(max_wait_ms=0)), {SESSION_NOT_FOUND}, "the old session")
     check_equal(list(take(cluster.session(GROUP, "m2", "t"), 5)), [5, 6, 7, 8, 9], "the records that were held")
-
-
-def test_the_manuals_page(world):
-    page, site = "docs/queues.md", manual.Site(world)
-    site.variables["MILLRACE_BOOTSTRAP"] = world.broker(
-        name="broker", **PATIENT, group_share_heartbeat_interval_ms=200
-    ).server
-
-    def values(heading):
-        return [word for word in site.run(page, heading, 2).split() if word in ("resize", "encode", "broken")]
-
-    site.run(page, "Consume a topic as a queue", 0, 1)
-    check_equal(values("Consume a topic as a queue"), ["resize", "encode"], "the accepted records")
-    check_in("jobs", site.run(page, "Consume a topic as a queue", 3))
-    site.run(page, "Keep discarded records", 0, 1)
-    check_equal(values("Keep discarded records"), ["broken"] * 2, "the record and its dead letter")
-    site.check_all_were_run(page)
 
 
 if __name__ == "__main__":

@@ -9,12 +9,14 @@
 #include "millrace/base/rng.h"
 
 namespace millrace::share {
+
+using enum RecordState;
+using enum AckType;
+
 namespace {
 
 using Ranges = std::vector<AcquiredRange>;
 using States = std::vector<StateBatch>;
-using enum RecordState;
-using enum AckType;
 
 /// A log, a share coordinator and the driver between them.
 struct Queue {
