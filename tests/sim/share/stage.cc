@@ -40,6 +40,13 @@ bool Stage::is_newest(const Term& term, std::string_view name, int32_t partition
     return term.leads && term.leader_epoch == image->leader_epoch.value;
 }
 
+bool Stage::leads_alone(Process& process, std::string_view name, int32_t partition) {
+    for (Process* other : cluster.all_servers()) {
+        if (other != &process && term(*other, name, partition).leads) return false;
+    }
+    return is_newest(term(process, name, partition), name, partition);
+}
+
 void Stage::wait(const char* invariant, const std::function<std::string()>& why_not) {
     constexpr Duration kWaitMax = seconds(60);
     const Instant deadline = world.now() + kWaitMax;

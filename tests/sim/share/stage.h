@@ -36,6 +36,8 @@ struct Stage {
     Term term(Process& process, std::string_view name, int32_t partition);
     /// Whether no node knows of a later leader.
     bool is_newest(const Term& term, std::string_view name, int32_t partition);
+    /// Whether `process` has the newest term, and no earlier leader still acts as one.
+    bool leads_alone(Process& process, std::string_view name, int32_t partition);
     /// Runs the world until `why_not` is empty. If that takes too long, `invariant` is broken.
     void wait(const char* invariant, const std::function<std::string()>& why_not);
     /// Fails unless `error` is one that a coordinator may return while it moves or loads.

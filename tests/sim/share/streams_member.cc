@@ -179,8 +179,11 @@ void StreamsMember::on_heartbeat(const wire::StreamsGroupHeartbeatResponse& resp
     answered_ = reported_ = true;
     if (response.active_tasks) take_assignment(response);
     if (std::ranges::includes(assigned_, owned_)) reconciled_at_ = sent_at;
-    member_until_ = std::min(sent_at + milliseconds(kSessionTimeoutMs),
-                             reconciled_at_ + milliseconds(rebalance_timeout_ms_));
+    // A deposed coordinator expires members, and its records count if it is elected again.
+    if (stage_.leads_alone(stage_.cluster.node(client_.talks_to()->site().number), kOffsets, 0)) {
+        member_until_ = std::min(sent_at + milliseconds(kSessionTimeoutMs),
+                                 reconciled_at_ + milliseconds(rebalance_timeout_ms_));
+    }
     group_.check_claims(*this);
 }
 

@@ -165,10 +165,7 @@ size_t Reader::on_records(const Asked& asked, bool committed, const Answer& answ
         const Batch* batch = branch.at(next);
         if (batch == nullptr || batch->bytes != view.bytes().text()) {
             // The checksum tells a consumer of a bit that flipped on a disk.
-            // The history has the leader's bytes, which may have been damaged before the commit.
-            const bool damaged =
-                !view.valid_crc() || (batch != nullptr && !batch->view().valid_crc());
-            if (stage_.model.rotten.contains(story.name.to_string()) && damaged) break;
+            if (stage_.model.rotten.contains(story.name.to_string()) && !view.valid_crc()) break;
             if (next < story.log_start && batch == nullptr) break;
             fail("T4", asked,
                  fmt::format("got the batch {}-{} of epoch {}, and expected {}",
