@@ -50,6 +50,12 @@ def check_fails(node: Node, words: str, code: int, text: str) -> None:
     check_equal(found, code, f"exit code of {words}")
 
 
+def doctor(node: Node) -> str:
+    code, out, err = node.run("doctor", code=None)
+    check(code in (0, 10) and out, f"doctor ended with {code}: {err}")
+    return out
+
+
 def metrics(node: Node) -> str:
     with urllib.request.urlopen(f"{node.address}/metrics", timeout=30) as response:
         return response.read().decode()
@@ -83,7 +89,8 @@ def test_share_group(world: World) -> None:
 
     node.run("group", "reset", "workers", "--all-topics", "--to-offset", 9, "-y")
     node.run("group", "reset", "workers", "-t", "jobs", "--shift-by=-1", "-y")
-    check_equal(consume(node, 2), ["8/1", "9/1"], "records after a reset")
+    check_equal(consume(node, 20, "--release"), ["8/1", "9/1"], "records after a reset, each released once")
+    check_equal(consume(node, 2), ["8/2", "9/2"], "the released records")
     check_equal(node.run(*share, "--timeout", "200ms"), "", "records of an empty queue")
     check_fails(node, "group delete workers -t jobs:0 -y", 2, "only for a whole topic")
     node.run("group", "delete", "workers", "-t", "jobs", "-y")
@@ -145,7 +152,7 @@ def test_metrics_and_api(world: World) -> None:
     check_equal([line for line in advice.splitlines() if "camelCase" not in line], [], "advice of promtool")
     lags = {row["group"]: row["lag"] for row in node.json("top", "-n", 1)["groups"]}
     check_equal((lags["workers"], lags["app"]), (6, 4), "lags in top")
-    check("share group" not in node.run("doctor", code=None)[1], "doctor objects to share groups")
+    check("share group" not in doctor(node), "doctor objects to share groups")
 
     path, key = "/configs/groups/workers", "share.delivery.count.limit"
     check_equal(node.api.ask("PATCH", path, {"change": f"{key}=3"})[0], 200, "status of setting a config")
@@ -161,7 +168,7 @@ def test_cluster_that_is_not_prepared(world: World) -> None:
     check_fails(node, "consume jobs --share workers", 1, fix)
     check_fails(node, "group reset workers --share -t jobs --to-earliest -y", 1, fix)
     node.run(*fix.split(), "-y")
-    check("__share_group_state" not in node.run("doctor", code=None)[1], "doctor objects without a share group")
+    check("__share_group_state" not in doctor(node), "doctor objects without a share group")
     worker = Worker(node, "out")
     wait_for(lambda: "workers" in node.run("group", "list"), "the group")
     check_fails(node, "doctor", 10, "share.coordinator.state.topic.replication.factor=1")
@@ -212,11 +219,15 @@ def test_acls(world: World) -> None:
     check_equal(node.json("group", "describe", "workers", alice)["items"][0]["lag"], 1, "lag")
     check_fails(node, f"consume jobs --share workers {alice}", 4, "READ on group workers")
     grant("read", "group:workers")
+    as_alice = ("consume", "jobs", "--share", "workers", "-n", 1, "-f", "%v/%d", alice)
+    wait_for(lambda: "READ on group" not in node.run(*as_alice, code=None)[2], "the ACL of the group")
     check_fails(node, f"consume jobs --share workers {alice}", 4, "READ on topic jobs")
     check_fails(node, f"group reset workers -t jobs --to-latest -y {alice}", 4, "READ on topic jobs")
     check_fails(node, f"group delete workers -t jobs -y {alice}", 4, "DELETE on group workers")
     grant("read", "topic:jobs")
-    check_equal(consume(node, 1, alice), ["b/1"], "alice's record")
+    check_equal(
+        wait_for(lambda: node.run(*as_alice, code=None)[1], "the ACL of the topic").strip(), "b/1", "alice's record"
+    )
 
 
 def lose_a_broker(world: World, how: signal.Signals) -> None:

@@ -8,6 +8,10 @@ from harness import check_equal, wait_for
 from record_fixtures import Node
 
 QUICK_GROUPS = {
+    "group_share_record_lock_duration_ms": 600_000,
+    "group_share_max_record_lock_duration_ms": 600_000,
+    "group_streams_session_timeout_ms": 600_000,
+    "group_streams_max_session_timeout_ms": 600_000,
     "group_share_assignment_interval_ms": 0,
     "group_streams_assignment_interval_ms": 0,
     "group_streams_initial_rebalance_delay_ms": 0,

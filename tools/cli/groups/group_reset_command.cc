@@ -170,6 +170,10 @@ void reset(Context& context, const ResetOptions& options) {
     const auto scope = scope_of(groups, options, spec);
     const ResetPlan plan = plan_reset(groups, options.group, spec, scope);
     const CommittedOffsets before = groups.committed(options.group);
+    if (groups.is_share_group(options.group) && (spec.kind == ResetKind::ShiftBy || spec.kind == ResetKind::ToCurrent)) {
+        std::cerr << "warning: a share group's stored start offset can be below records that it has accepted; "
+                     "all records from the new offset on are delivered again\n";
+    }
     if (!exists && (!execute || !context.json())) {
         std::cerr << fmt::format("note: group '{}' does not exist; committing these offsets creates it as a {}\n",
                                  shown_id(options.group),

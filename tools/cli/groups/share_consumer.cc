@@ -8,6 +8,7 @@
 #include <iostream>
 
 #include "cli/groups/group_member.h"
+#include "cli/groups/share_offsets.h"
 #include "cli/interrupt.h"
 #include "cli/text/shown_text.h"
 #include "millrace/wire/gen/share_group_heartbeat_request.h"
@@ -21,6 +22,8 @@ constexpr int kShareRetryMs = 200;
 /// While one leader has records, the others may delay it only so long.
 constexpr int32_t kShareBusyWaitMs = 10;
 constexpr std::chrono::seconds kShareAssignmentTime{20};
+/// After the first assignment. Other members may have all partitions of a topic.
+constexpr std::chrono::seconds kShareFurtherTopicsTime{3};
 constexpr std::chrono::seconds kShareQuietOutage{10};
 constexpr int32_t kShareLeaveEpoch = -1;
 
@@ -50,7 +53,7 @@ ShareConsumer::ShareConsumer(Client& client, ShareMember member, std::vector<std
     for (const std::string& topic : topics_)
         client_.topic(topic);
     check_group();
-    assignment_due_ = std::chrono::steady_clock::now() + kShareAssignmentTime;
+    topics_due_ = assignment_due_ = std::chrono::steady_clock::now() + kShareAssignmentTime;
     warn_at_ = std::chrono::steady_clock::now() + kShareQuietOutage;
 }
 
@@ -87,7 +90,21 @@ void ShareConsumer::check_group() {
 }
 
 bool ShareConsumer::is_joining() const {
-    return assignment_.empty() && std::chrono::steady_clock::now() < assignment_due_;
+    std::set<Uuid> assigned_topics;
+    for (const SharePartitionId& id : assignment_)
+        assigned_topics.insert(id.first);
+    return assigned_topics.size() < topics_.size() &&
+           std::chrono::steady_clock::now() < topics_due_;
+}
+
+void ShareConsumer::check_available() {
+    if (outage_) throw Failure(*outage_);
+    // While a share coordinator is away, fetches are empty and have no error.
+    client_.renew(kShareControlMs);
+    for (const auto& [partition, state] : read_share_offsets(groups_, member_.group)) {
+        if (std::ranges::count(topics_, partition.topic) == 0) continue;
+        check_error(state.error, std::nullopt, "the share state of " + partition.to_string());
+    }
 }
 
 void ShareConsumer::round(int32_t wait_ms, std::optional<int64_t> limit,
@@ -158,6 +175,7 @@ void ShareConsumer::heartbeat() {
     }
     // A new group needs several heartbeats until it has assigned all topics.
     const auto now = std::chrono::steady_clock::now();
+    if (!assignment_.empty()) topics_due_ = std::min(topics_due_, now + kShareFurtherTopicsTime);
     next_heartbeat_ =
         now + std::chrono::milliseconds(now < assignment_due_ ? kShareRetryMs
                                                               : response.heartbeat_interval_ms);
@@ -206,6 +224,7 @@ void ShareConsumer::fetch(int32_t wait_ms, std::optional<int64_t> limit,
     bool in_sink = false;
     const auto counting_sink = [&](const FetchedRecord& found) {
         had_records_ = true;
+        if (member_.ack_type == AckType::Release) released_.insert(found.partition);
         in_sink = true;
         wants_more = sink(found) && !interrupted();
         in_sink = false;
@@ -214,11 +233,19 @@ void ShareConsumer::fetch(int32_t wait_ms, std::optional<int64_t> limit,
     };
     for (const auto& [id, leader] : leaders_) {
         if (!wants_more || interrupted()) return;
+        // Released records would return at once, until they are discarded at the delivery limit.
+        SharePartitions wanted = leader.partitions;
+        std::erase_if(wanted,
+                      [this](const auto& entry) { return released_.contains(entry.second); });
+        if (wanted.empty()) {
+            ::poll(nullptr, 0, kShareBusyWaitMs);
+            continue;
+        }
         std::optional<Failure> failure;
         try {
             ShareSession& session =
                 sessions_.try_emplace(id, leader.address, member_).first->second;
-            failure = session.consume(leader.partitions, wait_ms, limit, counting_sink);
+            failure = session.consume(wanted, wait_ms, limit, counting_sink);
         } catch (const Failure& thrown) {
             // Trying again while the schema registry is down would use up the record's deliveries.
             if (in_sink) throw;

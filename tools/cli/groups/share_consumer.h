@@ -29,10 +29,14 @@ class ShareConsumer {
 
     bool creates_group() const { return creates_group_; }
     size_t assigned() const { return assignment_.size(); }
-    /// The first assignment has not arrived and is not overdue.
+    /// A topic is not assigned yet, and is not overdue.
     bool is_joining() const;
-    /// Why the last round could not read all partitions.
-    const std::optional<Failure>& outage() const { return outage_; }
+    /// Each assigned partition has had its one fetch of records to release.
+    bool has_released_all() const {
+        return !released_.empty() && released_.size() >= assigned() && !is_joining();
+    }
+    /// Fails if the last round may have missed records because something is unavailable.
+    void check_available();
 
   private:
     struct Leader {
@@ -62,7 +66,9 @@ class ShareConsumer {
     bool had_records_ = false;  // in the last round
     TimePoint next_heartbeat_;
     TimePoint assignment_due_;
-    std::optional<Failure> outage_;
+    TimePoint topics_due_;
+    std::set<TopicPartition> released_;
+    std::optional<Failure> outage_;  // why the last round could not read all partitions
     TimePoint warn_at_;
 };
 

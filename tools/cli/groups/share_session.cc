@@ -17,7 +17,7 @@ namespace millrace::cli {
 namespace {
 
 constexpr std::chrono::seconds kShareConnectTime{5};
-/// A leader may wait 10 s for the share coordinator before it responds to an acknowledgement.
+/// A leader may wait for the share coordinator before it responds to an acknowledgement.
 constexpr std::chrono::seconds kShareResponseTime{15};
 constexpr int32_t kShareFetchBytesMax = 16 * 1024 * 1024;
 constexpr int32_t kShareFetchRecordsMax = 500;

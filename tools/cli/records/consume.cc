@@ -141,12 +141,13 @@ class Silence {
     }
     void restart() { since_ = Clock::now(); }
     /// At the end: fewer records than were asked for are a failure.
-    void check_count(int64_t printed) const {
+    void check_count(int64_t printed,
+                     const char* fix = "Increase --timeout, or use --exit to stop at the current end offsets.") const {
         if (!is_over_ || printed >= count_) return;
         throw Failure{kFailed,
                       fmt::format("received {} of {}, then none for {} ms", counted(printed, "record"), count_,
                                   limit_.count()),
-                      "Increase --timeout, or use --exit to stop at the current end offsets."};
+                      fix};
     }
 
   private:
@@ -450,7 +451,7 @@ void consume_shared(Context& context, const Options& options) {
     FileProgress shown(options, {}, {});
     Silence silence(context, options);
     bool is_new = consumer.creates_group();
-    while (!interrupted() && !progress.full()) {
+    while (!interrupted() && !progress.full() && !consumer.has_released_all()) {
         look_for_reader();
         const size_t assigned = consumer.assigned();
         const bool was_joining = consumer.is_joining();
@@ -466,11 +467,11 @@ void consume_shared(Context& context, const Options& options) {
         shown.show(progress.printed(), {});
         if (was_joining) silence.restart();
         if (!silence.lasts_too_long(progress.seen())) continue;
-        if (consumer.outage()) throw Failure(*consumer.outage());  // the queue may not be empty
+        consumer.check_available();  // the queue may not be empty
         break;
     }
     if (interrupted()) context.exit_code = kInterrupted;
-    silence.check_count(progress.printed());
+    silence.check_count(progress.printed(), "Increase --timeout, or remove -n.");
 }
 
 }  // namespace
