@@ -98,6 +98,7 @@ void SharePartition::on_fetch_of(share::Holder holder) {
 void SharePartition::remove_member(share::Holder holder) {
     if (members_.erase(holder) == 0) return;
     last_used_ = shard_.env().clock.now();
+    next_verification_ = {};
     if (loaded_) loaded_->deliveries.on_session_end(holder);
     wake();
 }
@@ -109,8 +110,9 @@ std::span<const share::LogBatch> SharePartition::next_batches(int64_t from) {
         load();
         return {};
     }
-    if (shard_.env().clock.now() >= loaded_->writing_since + kSlowStateWrite) return {};
-    loaded_->deliveries.on_log_start(partition->log().log_start_offset().value);
+    if (shard_.env().clock.now() >= loaded_->unstored_since + kSlowStateWrite) return {};
+    const Offset start = partition->log().log_start_offset();
+    if (loaded_->deliveries.on_log_start(start.value, start >= partition->high_watermark())) wake();
     const std::optional<int64_t> offset = loaded_->deliveries.next_offset(from);
     if (!offset) return {};
     return loaded_->reader.batches_at(*partition, *offset, settings_.read_committed);
@@ -176,7 +178,6 @@ void SharePartition::acknowledge(share::Holder holder, std::span<const share::Ac
     const share::AckOutcome outcome = loaded_->deliveries.on_acknowledge(now, holder, batches);
     wake();
     if (outcome.revision == 0) return done(outcome);
-    // Each has ended a lock, which bounds the list.
     acks_.push_back({outcome.revision, now + kAcknowledgeTimeout, std::move(done)});
 }
 
@@ -238,9 +239,9 @@ void SharePartition::note_stored(const share::StoredState& state) {
 }
 
 void SharePartition::verify() {
-    if (calling_ || loaded_->writing_since != Instant::never()) return;
-    next_verification_ = shard_.env().clock.now() + kStateVerificationInterval;
+    if (calling_ || loaded_->write_is_open) return;
     call(share::StateOperation::Read, {}, [this](const share::StateResult& result) {
+        next_verification_ = shard_.env().clock.now() + kStateVerificationInterval;
         const bool was_reset =
             result.error == ErrorCode::None && share::was_reset(stored_, result.state);
         if (was_reset || ends_share_state(result.error)) unload();
@@ -275,17 +276,21 @@ void SharePartition::unload() {
 }
 
 void SharePartition::write() {
-    if (calling_ || shard_.env().clock.now() < next_call_) return;
+    if (loaded_->deliveries.revision() == loaded_->deliveries.stored_revision()) return;
+    const Instant now = shard_.env().clock.now();
+    loaded_->unstored_since = std::min(loaded_->unstored_since, now);
+    if (now >= next_verification_) verify();
+    if (calling_ || now < next_call_) return;
     std::optional<share::StoredState> change = loaded_->deliveries.next_write();
-    if (!change) return;
     change->state_epoch = stored_.state_epoch;
-    note_stored(*change);  // verify() waits until a write has succeeded
-    loaded_->writing_since = std::min(loaded_->writing_since, shard_.env().clock.now());
+    note_stored(*change);
+    loaded_->write_is_open = true;
     call(share::StateOperation::Write, *std::move(change),
          [this, revision = loaded_->deliveries.revision()](const share::StateResult& result) {
              if (result.error == ErrorCode::None) {
                  delay_.reset();
-                 loaded_->writing_since = Instant::never();
+                 loaded_->unstored_since = Instant::never();
+                 loaded_->write_is_open = false;
                  loaded_->deliveries.on_stored(revision);
                  return work();
              }

@@ -64,7 +64,8 @@ class SharePartition {
     struct Loaded {
         Loaded(SharePartition& owner, const share::StoredState& stored, bool start_is_stored);
 
-        Instant writing_since = Instant::never();
+        Instant unstored_since = Instant::never();
+        bool write_is_open = false;  // the last one has not succeeded
         share::Deliveries deliveries;
         ShareReader reader;
         DeadLetterWriter dead_letters;

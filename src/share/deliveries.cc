@@ -98,6 +98,7 @@ bool Deliveries::skip(int64_t first, int64_t last) {
         first, last, [this](const Run& run) { return is_free(run); },
         [&](Run& run, uint64_t) {
             run.state = RecordState::Archived;
+            skipped_end_ = std::max(skipped_end_, run.last + 1);
             any = true;
         });
     return any;
@@ -273,8 +274,11 @@ void Deliveries::on_undelivered(Holder holder, std::span<const AcquiredRange> ra
     }
 }
 
-void Deliveries::on_log_start(int64_t offset) {
-    if (skip(start_, offset - 1)) advance();
+bool Deliveries::on_log_start(int64_t offset, bool log_is_empty) {
+    if (!skip(start_, offset - 1)) return false;
+    advance();
+    if (log_is_empty) ++revision_;  // for the group's lag
+    return true;
 }
 
 // --- the end of a lock
@@ -346,6 +350,9 @@ AckOutcome Deliveries::on_acknowledge(Instant now, Holder holder,
         previous = batch.last;
     }
     const uint64_t before = revision_;
+    // A late acknowledgement of a skipped record waits until the start offset is stored. The next
+    // leader may not have compacted that record.
+    if (!batches.empty() && batches.front().first < std::min(start_, skipped_end_)) ++revision_;
     for (const AckBatch& batch : batches) {
         int64_t first = batch.first;
         for (size_t i = 1; i < batch.types.size(); ++i) {

@@ -416,6 +416,19 @@ def test_a_session_outlives_a_reset_and_its_group(world):
         check_equal(drain(session, values[-1]), values, f"the values after a {'deletion' if deleted else 'reset'}")
 
 
+def test_an_old_session_does_not_move_a_group_that_is_created_again(world):
+    cluster = GroupCluster(world, 1, **PATIENT)
+    queue(cluster)
+    old = cluster.session(GROUP, "m1", "t")
+    take(old, 10)
+    confirm(old, (0, 8, ACCEPT))
+    cluster.ask_coordinator(GROUP, "DeleteGroups", groups_names=[GROUP])
+    cluster.start_at_zero(GROUP, "t")
+    old.close()
+    found = take(cluster.session(GROUP, "m2", "t"), 1)
+    check_equal(found, dict.fromkeys(range(10), 1), "the records of the new group")
+
+
 def test_a_partition_is_acknowledged_once_in_a_request(world):
     cluster = GroupCluster(world, 1, **PATIENT)
     queue(cluster)

@@ -105,7 +105,8 @@ class Deliveries {
     /// All batches take effect, or none. REQUIRES: are_well_formed().
     AckOutcome on_acknowledge(Instant now, Holder holder, std::span<const AckBatch> batches);
     void on_session_end(Holder holder);
-    void on_log_start(int64_t offset);
+    /// True: offsets were skipped.
+    bool on_log_start(int64_t offset, bool log_is_empty);
     void on_tick(Instant now);
     Instant wake_at() const { return std::min(next_expiry_, overtake_at_); }
 
@@ -168,6 +169,7 @@ class Deliveries {
     Runs runs_;  // cover [start_, end_) without holes
     int64_t start_;
     int64_t end_;
+    int64_t skipped_end_ = 0;                 // no offset from here on was skipped
     Instant next_expiry_ = Instant::never();  // no lock ends earlier
     Instant overtake_at_ = Instant::never();
     bool overtakes_ = false;

@@ -166,6 +166,27 @@ TEST(Deliveries, ANewLeaderResumesDeadLetters) {
     EXPECT_EQ(q.stored.batches, (States{{0, 1, Archived, 1}, {2, 2, Archiving, 1}}));
 }
 
+TEST(Deliveries, ALateAcknowledgementOfACompactedRecordIsStored) {
+    Queue q;
+    q.fetch(1, {1, 1000, 1});
+    q.pass(q.rules.lock);
+    q.store();
+    q.log.erase(q.log.begin());
+    q.fetch(2);
+    q.ack(2, 5, 9, Accept);
+    q.store();
+    EXPECT_GT(q.ack(1, 0, 4, Accept).revision, q.machine->stored_revision());
+    q.store();
+    EXPECT_EQ(q.stored.start, 10);
+}
+
+TEST(Deliveries, TheStartOfAnEmptiedLogIsStored) {
+    Queue q;
+    EXPECT_TRUE(q.machine->on_log_start(10, true));
+    q.store();
+    EXPECT_EQ(q.stored.start, 10);
+}
+
 TEST(Deliveries, AChosenStartIsStoredBeforeTheFirstDelivery) {
     Queue q;
     q.machine = std::make_unique<Deliveries>(StoredState{0, 0, 7}, false, q.rules, q.counts);
@@ -197,7 +218,10 @@ class History {
         if (dice < 65) return acknowledge(holder, static_cast<AckType>(rng_.between(1, 4)));
         if (dice < 90) return write();
         if (dice < 95) return q_.pass(seconds(rng_.between(1, 20)));
-        if (dice < 96) return q_.machine->on_log_start(log_start_ += rng_.between(0, 9));
+        if (dice < 96) {
+            q_.machine->on_log_start(log_start_ += rng_.between(0, 9), false);
+            return;
+        }
         const bool elects = dice < 98;
         for (auto& [offset, known] : records_) {
             if (elects || known.holder == holder) known.holder = 0;
