@@ -103,7 +103,15 @@ void ClusterWatch::check_compacted(int number, broker::Partition& partition, See
         seen.next = batch.next_offset().value;
     }
     seen.next = std::max(seen.next, end);
-    const std::string missing = whole ? known.missing(present, start, end) : "";
+    if (!whole || known.missing(present, start, end).empty()) return;
+    for (std::string file = seen.segment; !file.empty();
+         file = next_segment(disk, partition.log().directory(), file, segments).value_or("")) {
+        bytes = disk.peek(file, 0, SIZE_MAX);
+        for (record::BatchIterator walk{ByteView(bytes)}; walk.next();) {
+            if (walk.batch().base_offset().value >= end) known.learn_decision(walk.batch(), end);
+        }
+    }
+    const std::string missing = known.missing(present, start, end);
     if (!missing.empty()) fail("I1", name(number, partition) + ", compacted: " + missing);
 }
 

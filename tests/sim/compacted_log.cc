@@ -7,6 +7,7 @@
 
 #include "millrace/base/endian.h"
 #include "millrace/record/batch_iterator.h"
+#include "millrace/record/control_record.h"
 
 namespace millrace::sim {
 
@@ -53,8 +54,13 @@ void CompactedLog::learn(const record::BatchView& batch) {
     end_ = std::max(end_, batch.next_offset().value);
 }
 
+void CompactedLog::learn_decision(const record::BatchView& batch, int64_t end) {
+    if (!batch.is_control() || !batch.valid_crc()) return;
+    if (const auto marker = record::read_end_txn_batch(batch)) decide(batch.producer_id().value, end, marker->commit);
+}
+
 void CompactedLog::decide(int64_t producer, int64_t marker, bool commit) {
-    for (auto it = entries_.rbegin(); it != entries_.rend(); ++it) {
+    for (auto it = std::make_reverse_iterator(entries_.lower_bound(marker)); it != entries_.rend(); ++it) {
         Entry& entry = it->second;
         if (entry.open_producer != producer) continue;
         if (entry.decided_at >= 0) break;

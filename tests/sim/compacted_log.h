@@ -19,6 +19,9 @@ namespace millrace::sim {
 class CompactedLog {
   public:
     void learn(const record::BatchView& batch);
+    /// A batch above a replica's high watermark `end`. A marker there is final, because its coordinator has committed
+    /// the outcome. As in Kafka, a replica that was loaded or truncated may compact by it.
+    void learn_decision(const record::BatchView& batch, int64_t end);
     /// Empty, or which record of a copy's batch is another one. Adds its offsets to `present`.
     std::string compare(const record::BatchView& batch, std::set<int64_t>& present) const;
     /// Empty, or the last record of a key that a copy with `present` in [start, end) lacks. What came
