@@ -17,8 +17,7 @@ def check_layout(console: Console, name: str) -> None:
 
 
 def test_share_and_streams_groups(world: World) -> None:
-    sessions = {"group_streams_session_timeout_ms": 600_000, "group_streams_max_session_timeout_ms": 600_000}
-    node = Node(world, **QUICK_GROUPS, **sessions).start()
+    node = Node(world, **QUICK_GROUPS).start()
     with browser() as chromium:
         start_queue(node)
         start_streams(node)
