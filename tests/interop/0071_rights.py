@@ -18,6 +18,8 @@ PLAIN = "org.apache.kafka.common.security.plain.PlainLoginModule"
 LISTENERS = ("clients", "nodes")
 # Open to everybody, or to nobody once he is logged in.
 FREE = {"ApiVersions", "SaslHandshake", "SaslAuthenticate", "GetTelemetrySubscriptions", "PushTelemetry"}
+# Kafka's controllers advertise these and then fail. Millrace's must answer as Kafka's brokers do.
+ONLY_ADVERTISED = {"DescribeUserScramCredentials", "DescribeDelegationToken"}
 TOLD = ("errorCode", "partitionErrorCode", "topicConfigErrorCode", "name", "topic", "topicName", "groupId", "key",
         "transactionalId", "resourceName", "user", "topicAuthorizedOperations", "clusterAuthorizedOperations",
         "authorizedOperations", "numPartitions")
@@ -144,6 +146,9 @@ def test_every_request_with_every_right(world: World) -> None:
         nonlocal asked
         api, version, request = question
         theirs, ours = (bones(answer) for answer in pair.ask_as(user, api, request, version, listener))
+        if listener == "nodes" and api in ONLY_ADVERTISED:
+            check_equal(theirs["errorCode"], -1, f"the answer of Kafka's controller to {api}")
+            theirs = bones(pair.ask_as(user, api, request, version, "clients")[0])
         asked += 1
         if theirs != ours:
             different.append(f"{user} {api} v{version} to {listener} {json.dumps(request)[:150]}\n"
