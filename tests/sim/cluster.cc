@@ -127,7 +127,10 @@ raft::VoterSet Cluster::voters() {
     return newest;
 }
 
-Cluster::~Cluster() = default;
+/// A process that ends tells its peers, so all must still exist.
+Cluster::~Cluster() {
+    for (auto& process : nodes_) process->kill(Crash::Process);
+}
 
 Process* Cluster::find(const std::string& host) {
     for (auto& process : nodes_) {
