@@ -18,7 +18,6 @@ constexpr Duration kAcknowledgeTimeout = seconds(5);
 /// No records are delivered while a write has taken longer. Their acknowledgements would delay the
 /// members' other partitions.
 constexpr Duration kSlowStateWrite = seconds(1);
-constexpr Duration kStateVerificationInterval = seconds(5);
 /// Of one acquisition, so that a long aborted transaction does not hold up the shard.
 constexpr int kShareReadsMax = 8;
 /// Without members, only the counts are kept, for metrics.
@@ -84,21 +83,20 @@ Partition* SharePartition::led() {
 
 // --- members
 
-/// Nothing tells a leader that the group was reset or deleted, and a session can outlast both.
 void SharePartition::on_fetch_of(share::Holder holder) {
     members_changed_ |= members_.insert(holder).second;
     if (std::exchange(members_changed_, false)) {
-        next_verification_ = {};
+        check_.on_members_changed();
         if (loaded_ && loaded_->deliveries.is_settled() && acks_.empty() && waiters.empty())
             unload();
     }
-    if (loaded_ && shard_.env().clock.now() >= next_verification_) verify();
+    if (loaded_ && check_.is_due(shard_.env().clock.now())) verify();
 }
 
 void SharePartition::remove_member(share::Holder holder) {
     if (members_.erase(holder) == 0) return;
     last_used_ = shard_.env().clock.now();
-    next_verification_ = {};
+    check_.on_members_changed();
     if (loaded_) loaded_->deliveries.on_session_end(holder);
     wake();
 }
@@ -224,7 +222,7 @@ void SharePartition::load() {
                               : ErrorCode::UnknownServerError;
         }
         if (result.error != ErrorCode::None) return back_off(result);
-        note_stored(result.state);
+        check_.on_loaded(shard_.env().clock.now(), result.state);
         if (result.state.start < 0 && settings_.reset == ShareSettings::Reset::Earliest) {
             result.state.start = partition->log().log_start_offset().value;
         }
@@ -233,18 +231,12 @@ void SharePartition::load() {
     });
 }
 
-void SharePartition::note_stored(const share::StoredState& state) {
-    stored_ = state;
-    next_verification_ = shard_.env().clock.now() + kStateVerificationInterval;
-}
-
 void SharePartition::verify() {
-    if (calling_ || loaded_->write_is_open) return;
+    if (calling_ || shard_.env().clock.now() < next_call_) return;
     call(share::StateOperation::Read, {}, [this](const share::StateResult& result) {
-        next_verification_ = shard_.env().clock.now() + kStateVerificationInterval;
-        const bool was_reset =
-            result.error == ErrorCode::None && share::was_reset(stored_, result.state);
-        if (was_reset || ends_share_state(result.error)) unload();
+        const bool has_ended = ends_share_state(result.error);
+        if (result.error != ErrorCode::None && !has_ended) return back_off(result);
+        if (has_ended || !check_.on_checked(shard_.env().clock.now(), result.state)) unload();
         work();
     });
 }
@@ -279,21 +271,21 @@ void SharePartition::write() {
     if (loaded_->deliveries.revision() == loaded_->deliveries.stored_revision()) return;
     const Instant now = shard_.env().clock.now();
     loaded_->unstored_since = std::min(loaded_->unstored_since, now);
-    if (now >= next_verification_) verify();
+    if (check_.is_due(now)) return verify();
     if (calling_ || now < next_call_) return;
     std::optional<share::StoredState> change = loaded_->deliveries.next_write();
-    change->state_epoch = stored_.state_epoch;
-    note_stored(*change);
-    loaded_->write_is_open = true;
+    change->state_epoch = check_.state_epoch();
+    check_.on_write(now, *change);
     call(share::StateOperation::Write, *std::move(change),
          [this, revision = loaded_->deliveries.revision()](const share::StateResult& result) {
              if (result.error == ErrorCode::None) {
                  delay_.reset();
                  loaded_->unstored_since = Instant::never();
-                 loaded_->write_is_open = false;
+                 check_.on_written();
                  loaded_->deliveries.on_stored(revision);
                  return work();
              }
+             check_.on_write_failed();
              back_off(result);
              if (ends_share_state(result.error)) unload();
          });

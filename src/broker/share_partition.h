@@ -17,6 +17,7 @@
 #include "broker/share_settings.h"
 #include "millrace/broker/share_figures.h"
 #include "millrace/broker/share_requests.h"
+#include "millrace/share/state_check.h"
 
 namespace millrace::broker {
 
@@ -65,7 +66,6 @@ class SharePartition {
         Loaded(SharePartition& owner, const share::StoredState& stored, bool start_is_stored);
 
         Instant unstored_since = Instant::never();
-        bool write_is_open = false;  // the last one has not succeeded
         share::Deliveries deliveries;
         ShareReader reader;
         DeadLetterWriter dead_letters;
@@ -81,7 +81,6 @@ class SharePartition {
               MoveFunction<void(share::StateResult)> done);
     void load();
     void verify();
-    void note_stored(const share::StoredState& state);
     void find_start(const Partition& partition, share::StoredState stored);
     void activate(const share::StoredState& stored, bool start_is_stored);
     void unload();
@@ -100,8 +99,7 @@ class SharePartition {
     std::set<share::Holder> members_;
     bool members_changed_ = false;
     Instant last_used_;
-    share::StoredState stored_;  // the last read or write
-    Instant next_verification_;
+    share::StateCheck check_;
     std::unique_ptr<Loaded> loaded_;
     std::list<WaitingAck> acks_;
     bool calling_ = false;  // a read or a write is in progress

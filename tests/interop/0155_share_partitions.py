@@ -429,6 +429,25 @@ def test_an_old_session_does_not_move_a_group_that_is_created_again(world):
     check_equal(found, dict.fromkeys(range(10), 1), "the records of the new group")
 
 
+def test_an_old_session_does_not_move_a_new_group_after_an_outage_of_the_share_coordinator(world):
+    cluster = GroupCluster(world, dedicated=True, **PATIENT, share_coordinator_state_topic_replication_factor=1)
+    queue(cluster, replicas=[[1]])
+    topic_id, names = cluster.topic_id("t"), (f"group-{number}" for number in range(100))
+    group = next(name for name in names if cluster.coordinator(share_key(name, topic_id), SHARE_KEY) == 3)
+    cluster.start_at_zero(group, "t")
+    old = cluster.session(group, "m1", "t")
+    take(old, 10)
+    confirm(old, (0, 4, ACCEPT))
+    confirm(old, (5, 8, ACCEPT))
+    cluster.ask_coordinator(group, "DeleteGroups", groups_names=[group])
+    cluster.start_at_zero(group, "t")
+    cluster.nodes[3].stop()
+    check(errors_in(old.acknowledge((9, 9, RELEASE))), "an acknowledgement succeeded without a share coordinator")
+    cluster.start(3)
+    found = take(cluster.session(group, "m2", "t"), 1)
+    check_equal(found, dict.fromkeys(range(10), 1), "the records of the new group")
+
+
 def test_a_partition_is_acknowledged_once_in_a_request(world):
     cluster = GroupCluster(world, 1, **PATIENT)
     queue(cluster)

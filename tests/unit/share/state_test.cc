@@ -7,6 +7,7 @@
 
 #include "millrace/base/rng.h"
 #include "millrace/share/sessions.h"
+#include "millrace/share/state_check.h"
 
 namespace millrace::share {
 namespace {
@@ -56,6 +57,37 @@ TEST(ShareState, AReadWithoutACompleteCountIsNoReset) {
     EXPECT_FALSE(was_reset(written, {2, 0, 0, -1, written.batches}));
     EXPECT_TRUE(was_reset(written, {2, 0, 0, -1}));
     EXPECT_TRUE(was_reset(written, {3, 0, 0, -1, written.batches}));
+}
+
+TEST(ShareStateCheck, StaysDueUntilAReadSucceeds) {
+    const Instant now = Instant() + seconds(1);
+    StateCheck check;
+    check.on_loaded(now, {2, 0, 5});
+    EXPECT_FALSE(check.is_due(now));
+    EXPECT_TRUE(check.is_due(now + kStateCheckInterval));
+    check.on_write(now, {2, 0, 9});
+    check.on_members_changed();
+    check.on_written();
+    EXPECT_TRUE(check.is_due(now));
+    EXPECT_TRUE(check.on_checked(now, {2, 0, 9}));
+    EXPECT_FALSE(check.is_due(now));
+    EXPECT_FALSE(check.on_checked(now, {2, 0, 5}));
+}
+
+TEST(ShareStateCheck, AnyOfTheFailedWritesMayBeStored) {
+    const Instant now = Instant() + seconds(1);
+    StateCheck check;
+    check.on_loaded(now, {2, 0, 5});
+    for (const int64_t start : {7, 9}) {
+        check.on_write(now, {2, 0, start});
+        check.on_write_failed();
+        EXPECT_TRUE(check.is_due(now));
+    }
+    for (const int64_t start : {5, 7, 9})
+        EXPECT_TRUE(check.on_checked(now, {2, 0, start})) << start;
+    for (const int64_t start : {-1, 4, 10})
+        EXPECT_FALSE(check.on_checked(now, {2, 0, start})) << start;
+    EXPECT_FALSE(check.on_checked(now, {3, 0, 5}));
 }
 
 TEST(ShareSessions, EachEpochIsServedOnce) {
