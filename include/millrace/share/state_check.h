@@ -19,32 +19,26 @@ class StateCheck {
         on_written();
     }
     void on_write(Instant now, const StoredState& change) {
-        last_ = change;
-        is_confirmed_ = false;
+        attempted_ = change;
         due_ = now + kStateCheckInterval;
     }
-    void on_written() {
-        is_confirmed_ = true;
-        confirmed_start_ = last_.start;
-    }
+    void on_written() { confirmed_ = attempted_; }
     void on_write_failed() { due_ = {}; }
     void on_members_changed() { due_ = {}; }
 
     /// Returns false if the state was initialized again. A failed write may have been stored.
     bool on_checked(Instant now, const StoredState& found) {
         due_ = now + kStateCheckInterval;
-        if (is_confirmed_) return !was_reset(last_, found);
-        return found.state_epoch == last_.state_epoch && found.start >= confirmed_start_ &&
-               found.start <= last_.start;
+        const bool has_advanced = found.start > confirmed_.start && found.start <= attempted_.start;
+        return has_advanced ? found.state_epoch == state_epoch() : !was_reset(confirmed_, found);
     }
 
     bool is_due(Instant now) const { return now >= due_; }
-    int32_t state_epoch() const { return last_.state_epoch; }
+    int32_t state_epoch() const { return confirmed_.state_epoch; }
 
   private:
-    StoredState last_;  // the last read or write
-    bool is_confirmed_ = true;
-    int64_t confirmed_start_ = -1;
+    StoredState confirmed_;  // the last read or write that succeeded
+    StoredState attempted_;
     Instant due_;
 };
 

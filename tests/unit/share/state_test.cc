@@ -90,6 +90,16 @@ TEST(ShareStateCheck, AnyOfTheFailedWritesMayBeStored) {
     EXPECT_FALSE(check.on_checked(now, {3, 0, 5}));
 }
 
+TEST(ShareStateCheck, ConfirmedBatchesMustRemainAfterAFailedWrite) {
+    const StoredState confirmed{2, 0, 0, 9, {{0, 8, RecordState::Acknowledged, 1}}};
+    StateCheck check;
+    check.on_loaded({}, confirmed);
+    check.on_write({}, {2, 0, 9});
+    check.on_write_failed();
+    EXPECT_TRUE(check.on_checked({}, confirmed));
+    EXPECT_FALSE(check.on_checked({}, {2, 0, 0}));
+}
+
 TEST(ShareSessions, EachEpochIsServedOnce) {
     const PartitionId first{Uuid(), PartitionIndex(0)};
     const PartitionId second{Uuid(), PartitionIndex(1)};
