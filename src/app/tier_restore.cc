@@ -3,6 +3,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <iostream>
 #include <utility>
 
@@ -11,6 +12,7 @@
 #include "cli/text/output.h"
 #include "cli/tier/bucket_access.h"
 #include "cli/wall_clock.h"
+#include "millrace/registry/registry.h"
 
 namespace millrace::app {
 namespace {
@@ -112,6 +114,11 @@ std::vector<std::string> restore_losses(const tiering::RestorePlan& plan) {
     }
     add(some);
     add(plan.notes);
+    if (std::ranges::count(plan.empty_topics, registry::kSchemasTopic) > 0) {
+        lines.emplace_back(
+            "Load a copy of _schemas before producers start. Otherwise schema ids are used again, "
+            "and restored records are decoded with the wrong schemas.");
+    }
     return lines;
 }
 

@@ -171,6 +171,32 @@ def test_three_nodes_come_back_from_azurite(world):
     restores_three_nodes(world, object_stores.azurite(world))
 
 
+def test_saved_schemas_keep_their_ids(world):
+    cluster = TieredCluster(world, brokers=3, schema_registry_enable="true")
+
+    def register(kind):
+        path = world.folder / f"{kind}.avsc"
+        path.write_text(json.dumps(kind))
+        cluster.run("schema", "register", kind, path)
+
+    def ids():
+        return {item["subject"]: item["id"] for item in cluster.json("schema", "list")["items"]}
+
+    register("long")
+    cluster.create("orders")
+    cluster.write("orders", 1)
+    cluster.wait_until_tiered("orders")
+    wait_for_preview(cluster, lambda found: "_schemas" in found["emptyTopics"], True)
+    run_block(cluster, "Schemas", 0)
+    lose(cluster)
+    check_in("Load a copy of _schemas", follow_procedure(cluster))
+    cluster.wait_until_in_sync("_schemas")
+    check_equal(ids(), {}, "the schemas after the restore")
+    run_block(cluster, "Schemas", 1)
+    register("string")
+    wait_for_value(ids, {"long": 1, "string": 2}, "the schema ids")
+
+
 def store_of_kafka(world, below):
     """The segments of Apache Kafka's topic `plain` that start below an offset."""
     cluster = TieredCluster(world, started=False)
