@@ -3,6 +3,7 @@
 """Producers, consumers, long polls, transactions, offset commits, a scrape, a topic that is deleted in the
 middle, connections that move and a controlled stop, on one node of three shards; the load once more where writes
 wait for the device. The node was built with ThreadSanitizer (the preset `tsan`).
+Then the interop tests of FEATURES run with the same program.
 
     dev races           exit code 1 when something was found, and the reports"""
 import argparse
@@ -10,7 +11,9 @@ import importlib
 import os
 import pathlib
 import re
+import subprocess
 import sys
+import tempfile
 import time
 import urllib.request
 
@@ -40,6 +43,18 @@ LOADS = {
                      "--batch-records", "5", "--name", "raced"],
     "offset commits": ["millrace_group_load", "commits", *SPREAD, "--milliseconds", "2000", "--name", "raced"],
 }
+# Features that pass work between threads: an interop file, and a part of the names of its tests.
+FEATURES = (
+    ("0134_dedup", "on_three_brokers"),
+    ("0141_schema_registry", "built_in_registry"),
+    ("0143_tier_mount", "follows_its_source"),
+    ("0144_tiered_uploads", "life_of_segments"),
+    ("0145_tiered_reads", "reads_of_one_node"),
+    ("0145_tiered_reads", "a_table_is_filled"),
+    ("0146_tiered_replicas", "moved_lagging"),
+    ("0155_share_partitions", ""),
+    ("0158_group_commands", ""),
+)
 
 
 def work(node: harness.Broker, build: pathlib.Path, admin_port: int, topic: str) -> None:
@@ -81,6 +96,19 @@ def findings(log: str) -> list[str]:
             if "WARNING: ThreadSanitizer" in part]
 
 
+def run_features(build: pathlib.Path) -> tuple[list[str], list[str]]:
+    """Returns the reports, and the files whose tests failed."""
+    failed = []
+    with tempfile.TemporaryDirectory(prefix="millrace-races-") as folder:
+        environment = {**os.environ, "TSAN_OPTIONS": f"exitcode=0 log_path={folder}/report"}
+        for name, only in FEATURES:
+            words = [ROOT / f"tests/interop/{name}.py", "--millrace", build / "millrace", "--only", only]
+            if subprocess.run([sys.executable, *words], env=environment, check=False).returncode != 0:
+                failed.append(name)
+        logs = [path.read_text(errors="replace") for path in pathlib.Path(folder).iterdir()]
+    return findings("\n".join(logs)), failed
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--build", type=lambda text: pathlib.Path(text).resolve(), default=ROOT / "build/tsan")
@@ -101,8 +129,10 @@ def main() -> None:
         found = findings(node.log.read_text(errors="replace"))
     finally:
         world.close()
-    print("\n\n".join([*found, f"{len(found)} races found"]))
-    sys.exit(1 if found else 0)
+    reports, failed = run_features(options.build)
+    found += reports
+    print("\n\n".join([*found, *(f"{name} failed" for name in failed), f"{len(found)} races found"]))
+    sys.exit(1 if found or failed else 0)
 
 
 if __name__ == "__main__":

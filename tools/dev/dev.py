@@ -330,7 +330,7 @@ def command_chaos(options):
 
 def command_races(_):
     packages.ensure("build", "test", say=say)
-    folder = build("tsan", ["millrace", "millrace_load", "millrace_group_load"])
+    folder = build("tsan", ["millrace", "millrace-table", "millrace_load", "millrace_group_load"])
     run([sys.executable, ROOT / "tests/chaos/races.py", "--build", folder], "races")
 
 
