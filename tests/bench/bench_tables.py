@@ -4,14 +4,18 @@
 import json
 import os
 import pathlib
+import shutil
 import sys
 import threading
 import time
 
 import harness
+import object_stores
 import spark
 import table_readers
 from bench_report import Figure
+from group_cluster import GroupCluster
+from record_fixtures import Record
 
 import wire
 
@@ -23,6 +27,7 @@ ROWS = {
     "table-raw": "the same as raw values",
     "table-spark": "Spark 3.5 streams the same JSON into Delta Lake, after two runs to warm it",
     "table-delay": "from acknowledged to readable, with a commit interval of 1 s",
+    "table-failover": "the same for a record whose leader, one of three nodes, is killed after acknowledging it",
     "table-memory": "the worker's resident memory",
     "table-backfill": "end to end at 1,000 records/s, beside tables that catch up",
     "dedup": "a full window of 1,000,000 message ids, with 200-byte records",
@@ -60,6 +65,16 @@ class Captured:
         return sum(self.offsets.values())
 
 
+def iceberg_rows(folder):
+    metadata = folder / "_iceberg/metadata"
+    try:
+        version = int((metadata / "version-hint.text").read_text())
+    except FileNotFoundError:
+        return 0
+    snapshots = json.loads((metadata / f"v{version}.metadata.json").read_text())["snapshots"]
+    return max((int(snapshot["summary"]["total-records"]) for snapshot in snapshots), default=0)
+
+
 class Rows:
     def __init__(self, bench):
         self.bench, self.lake, self.tables = bench, bench.folder / "lake", 0
@@ -71,6 +86,7 @@ class Rows:
             "table-raw": lambda: self.capture("raw"),
             "table-spark": self.spark,
             "table-delay": self.delay,
+            "table-failover": self.failover,
             "table-memory": self.memory,
             "table-backfill": self.backfill,
             "dedup": self.dedup,
@@ -157,20 +173,48 @@ class Rows:
                     acknowledged.append(time.monotonic())
 
         def measure():
-            broker, acknowledged, readable = self.broker(), [], []
+            broker, acknowledged, delta, iceberg = self.broker(), [], [], []
             self.ask(broker, "topic", "create", "events", "-p", 1)
             table = self.enable(broker, "events", "json")
             producer = threading.Thread(target=produce, args=(broker, acknowledged))
             producer.start()
             deadline = time.monotonic() + 120
-            while len(readable) < DELAY_RECORDS and time.monotonic() < deadline:
-                readable += [time.monotonic()] * (table.count() - len(readable))
+            while min(len(delta), len(iceberg)) < DELAY_RECORDS and time.monotonic() < deadline:
+                delta += [time.monotonic()] * (table.count() - len(delta))
+                iceberg += [time.monotonic()] * (iceberg_rows(table.log.parent) - len(iceberg))
                 time.sleep(POLL_SECONDS)
             producer.join()
-            delays = sorted(seen - sent for sent, seen in zip(acknowledged, readable, strict=True))
-            return {"p99": delays[len(delays) * 99 // 100], "p50": delays[len(delays) // 2]}
 
-        return self.rounds(measure, (Figure("p99", "p99", "s"), Figure("p50", "p50", "s")))
+            def percentile(readable, percent):
+                delays = sorted(seen - sent for sent, seen in zip(acknowledged, readable, strict=True))
+                return delays[len(delays) * percent // 100]
+
+            return {"p99": percentile(delta, 99), "p50": percentile(delta, 50), "iceberg": percentile(iceberg, 99)}
+
+        figures = (Figure("p99", "p99", "s"), Figure("p50", "p50", "s"), Figure("iceberg", "p99 in Iceberg", "s"))
+        return self.rounds(measure, figures)
+
+    def failover(self):
+        def measure():
+            self.bench.drop_all()
+            self.lake.mkdir(exist_ok=True)
+            world, record = self.bench.worlds["millrace"], Record(b"key", b'{"n":1}')
+            shutil.rmtree(world.folder / object_stores.BUCKET, ignore_errors=True)
+            defaults = dict.fromkeys(("broker.heartbeat.interval.ms", "leader.silence.timeout.ms"))
+            cluster = GroupCluster(world, name=f"failover-{self.tables}-", table_url=self.lake.as_uri(), **defaults)
+            cluster.create("events")
+            leader = cluster.nodes[cluster.leader("events")]
+            table = self.enable(leader, "events", "json")
+            cluster.append("events", [record])
+            harness.wait_for(table.count, "the first commit", 120)
+            cluster.append("events", [record])
+            acknowledged = time.monotonic()
+            leader.kill()
+            harness.check_equal(table.count(), 1, "the records that the killed leader has captured")
+            harness.wait_for(lambda: table.count() == 2, "the new leader's commit", 120)
+            return {"s": time.monotonic() - acknowledged}
+
+        return self.rounds(measure, (Figure("s", "", "s"),))
 
     def memory(self):
         def measure():
