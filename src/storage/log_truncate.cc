@@ -62,6 +62,8 @@ Status Log::State::truncate_fully(Offset offset, WallMs now) {
     MILLRACE_TRY(lower_recovery_point(Offset(0)));
     MILLRACE_TRY(lower_gaps_below(Offset(0)));
     note_truncation(offset);
+    // A tiered log loses its first segment last. After a crash, all below that segment counts as uploaded.
+    if (config->tiered) MILLRACE_TRY(delete_segments(1, segments.size() - 1));
     MILLRACE_TRY(delete_segments(0, segments.size()));
     // First, or after a crash the old epochs would claim remote records up to the new segment.
     if (config->tiered) MILLRACE_TRY(forget_remote_epochs());

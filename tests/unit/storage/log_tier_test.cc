@@ -211,6 +211,28 @@ TEST(TieredLog, AKillDuringRetentionLeavesNoOffsetsThatNoTierHas) {
     }
 }
 
+TEST(TieredLog, ACrashWhileItIsEmptiedLeavesItsFirstSegmentsOrNone) {
+    for (uint64_t run = 0;; ++run) {
+        SCOPED_TRACE(run);
+        TieredWorld w;
+        ASSERT_TRUE(w.world.disk.make_directories("/data").ok());
+        ASSERT_TRUE(w.world.disk.sync_directory("/").ok());
+        w.start(4, 3);
+        ASSERT_TRUE(w.fill_to(14).ok());
+        w.world.disk.halt_after(w.world.disk.steps() + run / 4);
+        const bool whole = w.log->truncate_fully_and_start_at(Offset(0), w.now()).ok();
+        w.stop();
+        Rng rng(run);
+        using support::CrashStyle;
+        w.world.disk.crash(run % 4 == 0 ? CrashStyle::KeepUnsynced : CrashStyle::Random, rng);
+        w.world.disk.clear_faults();
+        ASSERT_TRUE(w.load({}).ok());
+        EXPECT_LE(w.log->local_start_offset(), Offset(3));
+        w.expect_intact();
+        if (whole || HasFailure()) break;
+    }
+}
+
 /// Power fails after each step of the disk.
 TEST(TieredLog, KeepsStartEpochsAndProducersThroughEveryCrash) {
     const LogBeginning beginning = beginning_at_twelve();
