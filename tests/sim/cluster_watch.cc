@@ -221,7 +221,9 @@ void ClusterWatch::look_at_partition(int number, broker::Partition& partition) {
         new_starts_[{key, number}].insert(start);
     }
     seen.end = end;
-    if (end < seen.next) seen.next = -1;  // truncated: look again from the start
+    // Truncated, and perhaps filled again in the same event: look again from the start.
+    if (end < seen.next || seen.generation != partition.log().generation()) seen.next = -1;
+    seen.generation = partition.log().generation();
     if (partition.is_leader() && (!seen.leader || seen.leader_epoch != epoch)) {
         ++elections_;
         led_starts_[key].merge(new_starts_[{key, number}]);

@@ -108,6 +108,7 @@ class ClusterWatch {
         int64_t next = -1;  // offset of the batch at `position`
         int32_t last_epoch = -1;
         int64_t end = -1;  // of the log
+        uint32_t generation = 0;  // of the log
         int looks = 0;  // of a compacted log
     };
     struct Node {

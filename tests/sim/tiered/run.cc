@@ -361,6 +361,7 @@ class Run {
         world_.jump_wall(kHourMs);
         wait("T9", [&] {
             world_.jump_wall(settle_ms / 4);
+            stage().watch.roll_past_unfinished_uploads();
             return stage().watch.leftover(patience);
         });
         rest();

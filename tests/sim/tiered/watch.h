@@ -40,6 +40,9 @@ class Watch {
     /// Empty, or something that should have been deleted, from a disk or from the store. Objects
     /// that landed more than `patience` after their segment's deletion began may stay.
     std::string leftover(Duration patience);
+    /// An unfinished upload stays until other segments have its records. This rolls the active
+    /// segments that have such records, as later writes would.
+    void roll_past_unfinished_uploads();
     /// The batches of a segment's objects; nothing if they are not whole. T2 for the bytes.
     std::optional<std::vector<Batch*>> stored_batches(const Story& story,
                                                       const tiering::RemoteSegment& segment);

@@ -155,6 +155,20 @@ std::string Watch::upload_lag() {
     return {};
 }
 
+void Watch::roll_past_unfinished_uploads() {
+    for (Story* story : live_stories()) {
+        broker::Partition* partition = leader(*story);
+        if (partition == nullptr || !partition->is_tiered()) continue;
+        storage::Log& log = partition->log();
+        const bool waits = std::ranges::any_of(story->segments, [&log](const auto& entry) {
+            const tiering::RemoteSegment& segment = entry.second.remote;
+            return segment.state == SegmentState::CopyStarted &&
+                   segment.end >= log.active_segment_base() && segment.end < log.log_end_offset();
+        });
+        if (waits && !log.roll(world_.wall()).ok()) fail("T9", *story, "the leader cannot roll");
+    }
+}
+
 /// REQUIRES: the wall clock has passed every time limit of the topic.
 std::string Watch::leftover_of(Story& story) {
     const Topic& topic = *story.topic;
