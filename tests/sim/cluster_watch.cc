@@ -345,6 +345,12 @@ void ClusterWatch::check_followers(int number, broker::Partition& partition, boo
     const bool current = leader->partition_epoch() >= partition_epochs_[key];
     if (!current && !moved) return;
     const auto& committed = committed_[key];
+    // A leader that was paused reads old fetches, whose replicas may have been moved away and back.
+    // A later leader has then committed these records first, and its ISR was checked for them.
+    if (const auto above = committed.lower_bound(needed); !current && above != committed.begin()) {
+        const Batch& last = std::prev(above)->second;
+        if (last.next == needed && last.node != number && last.reign > partition.leader_epoch().value) return;
+    }
     if (current && !committed.empty()) needed = std::max(needed, committed.rbegin()->second.next);
     for (const NodeId member : leader->isr()) {
         if (member.value == number || lossy_.contains(member.value)) continue;
