@@ -185,6 +185,7 @@ class Broker:
         self.log = self.directory / "broker.log"
         self.process = None
         self.release = None  # of Kafka, where it is not the oracle's
+        self.millrace = None  # the program's path, where it is not the one under test
         self.settings = {
             "process.roles": "broker,controller",
             "node.id": "1",
@@ -228,7 +229,7 @@ class Broker:
         if self.kind == "kafka":
             command([KAFKA, "format", self.config, CLUSTER_ID, *arguments], env=self.environment)
         else:
-            command([self.world.millrace, "storage", "format", "-t", CLUSTER_ID, "-c", self.config,
+            command([self.millrace or self.world.millrace, "storage", "format", "-t", CLUSTER_ID, "-c", self.config,
                      *arguments])
         return self
 
@@ -236,7 +237,7 @@ class Broker:
         check(self.process is None, f"{self.name} runs already")
         if self.release:  # fetched by the first test that wants it, which is no part of a start
             command([KAFKA, "prepare"], env=self.environment, timeout=FETCH_SECONDS)
-        program = [KAFKA, "start"] if self.kind == "kafka" else [self.world.millrace, "start"]
+        program = [KAFKA, "start"] if self.kind == "kafka" else [self.millrace or self.world.millrace, "start"]
 
         def prepare_child():
             die_with_parent()
