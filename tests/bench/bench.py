@@ -120,6 +120,11 @@ class Bench:
         world.brokers.append(broker)
         return broker
 
+    def cluster_options(self, kind):
+        """With these, the nodes of a Cluster are set up like those of new()."""
+        os.environ["KAFKA_HEAP"] = JVM.format(heap="1g")
+        return {"name": f"{kind}-{len(self.worlds[kind].brokers)}-", **SETTINGS}
+
     def drop(self, broker):
         broker.kill()
         shutil.rmtree(broker.data, ignore_errors=True)

@@ -4,17 +4,15 @@
 import json
 import os
 import pathlib
-import shutil
 import sys
 import threading
 import time
 
 import harness
-import object_stores
 import spark
 import table_readers
 from bench_report import Figure
-from group_cluster import GroupCluster
+from cluster import Cluster
 from record_fixtures import Record
 
 import wire
@@ -199,9 +197,7 @@ class Rows:
             self.bench.drop_all()
             self.lake.mkdir(exist_ok=True)
             world, record = self.bench.worlds["millrace"], Record(b"key", b'{"n":1}')
-            shutil.rmtree(world.folder / object_stores.BUCKET, ignore_errors=True)
-            defaults = dict.fromkeys(("broker.heartbeat.interval.ms", "leader.silence.timeout.ms"))
-            cluster = GroupCluster(world, name=f"failover-{self.tables}-", table_url=self.lake.as_uri(), **defaults)
+            cluster = Cluster(world, table_url=self.lake.as_uri(), **self.bench.cluster_options("millrace"))
             cluster.create("events")
             leader = cluster.nodes[cluster.leader("events")]
             table = self.enable(leader, "events", "json")

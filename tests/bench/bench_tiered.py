@@ -11,9 +11,11 @@ import time
 import harness
 import object_stores
 import tiered
+import tiered_kafka
 from bench_report import CPU, Figure
+from cluster import TIERED_END, list_offset
 from store_proxy import StoreProxy
-from tiered_kafka import PLUGIN, PluginCluster
+from tiered_kafka import PLUGIN
 
 import wire
 
@@ -32,6 +34,7 @@ PACE_BYTES = 100 * MIB
 PACED_SEGMENTS, BESIDE_SECONDS = 4, 5
 UNMEASURED_SECONDS = 0.2 + BESIDE_SECONDS / 5  # at the start of `load latency`
 GROW_PARTITIONS, GROW_SEGMENTS = 8, 10.5  # of each partition, whose active segment is half full as on average
+BROKERS_MAX = 5  # at the end of tier-grow
 POLL_SECONDS = 0.005
 WAIT_SECONDS = 600
 SETTINGS = {
@@ -80,34 +83,25 @@ def fetches(node, topic, end):
             yield at - first
 
 
-class BenchCluster(PluginCluster):
+def start_cluster(bench, kind, brokers=1):
     """Kafka has the plugin's disk cache and read-ahead."""
-
-    def __init__(self, bench, kind, brokers=1):
-        self.bench, world = bench, bench.worlds[kind]
-        shutil.rmtree(world.folder / object_stores.BUCKET, ignore_errors=True)
-        shutil.rmtree(world.folder / "chunks", ignore_errors=True)
-        super().__init__(world, kind, brokers=brokers, **SETTINGS)
-
-    def new_node(self, number):
-        self.admin_ports[number], self.user_ports[number] = harness.free_ports(2)
-        node = self.bench.new(self.kind)
-        node.kind = "millrace"  # until it is formatted
-        return node
-
-    def own_settings(self, number):
-        if self.kind != "kafka":
-            return {"remote.log.storage.url": self.url, "admin.listeners": "none", "balancer.mode": "off"}
-        cache = self.world.folder / f"chunks/{number}"
+    world, options = bench.worlds[kind], bench.cluster_options(kind) | SETTINGS
+    shutil.rmtree(world.folder / object_stores.BUCKET, ignore_errors=True)
+    shutil.rmtree(world.folder / "chunks", ignore_errors=True)
+    if kind != "kafka":
+        return tiered.start(world, brokers=brokers, **options)
+    by_node = {}
+    for number in range(1, BROKERS_MAX + 1):
+        cache = world.folder / f"chunks/{number}"
         cache.mkdir(parents=True)
-        return {
-            **super().own_settings(number),
+        by_node[number] = {
             "rsm.config.fetch.chunk.cache.class": f"{PLUGIN}.fetch.cache.DiskChunkCache",
             "rsm.config.fetch.chunk.cache.path": cache,
             "rsm.config.fetch.chunk.cache.size": 16 << 30,
             "rsm.config.fetch.chunk.cache.retention.ms": 20_000,
             "rsm.config.fetch.chunk.cache.prefetch.max.size": 16 * MIB,
         }
+    return tiered_kafka.start(world, brokers=brokers, by_node=by_node, **options)
 
 
 class Backlog:
@@ -118,7 +112,7 @@ class Backlog:
         bench.topics += 1
         self.topic, segment_mib = f"bench-{bench.topics}", bench.mib(SEGMENT_MIB)
         configs = {"segment.bytes": segment_mib * MIB, "remote.log.copy.disable": "true"}
-        cluster.create(self.topic, **without_test_configs(configs))
+        cluster.create(self.topic, remote_storage_enable="true", **configs)
         load = {"partitions": 1, "batch-bytes": 16384, "connections": 1, "mebibytes": segments * segment_mib + 1}
         bench.load("produce", self.node, topic=self.topic, **load)
         self.end = cluster.local_segments(1, self.topic)[-1]
@@ -138,7 +132,7 @@ class Backlog:
             def is_uploaded():
                 resident.append(self.node.resident_kib())
                 time.sleep(2 * POLL_SECONDS)  # each question costs the broker CPU
-                return tiered.list_offset(connection, self.topic, 0, tiered.TIERED_END)[2] == self.end - 1
+                return list_offset(connection, self.topic, 0, TIERED_END)[2] == self.end - 1
 
             poll(is_uploaded, "the upload")
         return result(self.bytes, started, own_cpu, requests=self.bytes // MIB, resident_kib=max(resident))
@@ -148,7 +142,7 @@ class Backlog:
         self.cluster.run(
             "config", "set", "topic", self.topic, "remote.log.copy.disable=false", "local.retention.bytes=1"
         )
-        self.cluster.wait_until_tiered(self.topic)
+        tiered.wait_until_tiered(self.cluster, self.topic)
         poll(lambda: not any((self.node.data / f"{self.topic}-0").glob("*.log.deleted")), "the local deletion")
         os.sync()
         if self.cluster.store.kind == "directory":  # only Kafka's uploads leave the objects in the page cache
@@ -174,12 +168,10 @@ class Backlog:
 
     def delete(self):
         self.bench.delete(self.node, self.topic)
-        harness.wait_for(lambda: not self.cluster.objects(self.topic), "the objects to be deleted", WAIT_SECONDS)
+        harness.wait_for(
+            lambda: not tiered.objects(self.cluster, self.topic), "the objects to be deleted", WAIT_SECONDS
+        )
         os.sync()
-
-
-def without_test_configs(configs):
-    return {**dict.fromkeys(tiered.TOPIC_CONFIGS), "remote.storage.enable": "true", **configs}
 
 
 def result(size, started, own_cpu, **more):
@@ -203,7 +195,7 @@ class Rows:
         }
 
     def start(self, kind):
-        cluster = BenchCluster(self.bench, kind)
+        cluster = start_cluster(self.bench, kind)
         node = cluster.nodes[1]
         self.clusters[node] = cluster
         self.bench.warm(node, self.upload_and_read)
@@ -241,7 +233,7 @@ class Rows:
         world = self.bench.worlds["millrace"]
         store = object_stores.minio(world)
         proxy = StoreProxy(world, store, delay=0.030)
-        cluster = tiered.TieredCluster(world, store, name="delayed", url=proxy.url(tiered.PREFIX), **SETTINGS)
+        cluster = tiered.start(world, store, name="delayed", url=proxy.url(tiered.PREFIX), **SETTINGS)
         node = cluster.nodes[1]
         self.clusters[node] = cluster
         try:
@@ -270,7 +262,7 @@ class Rows:
                 time.sleep(UNMEASURED_SECONDS)
                 backlog.start_upload()
                 read = cold.read(bytes_per_second)
-            harness.check(cluster.objects(backlog.topic), "nothing was uploaded meanwhile")
+            harness.check(tiered.objects(cluster, backlog.topic), "nothing was uploaded meanwhile")
             cluster.run("config", "set", "broker", "all", f"{COPY_QUOTA}={(1 << 63) - 1}")
             backlog.make_cold().delete()
             cold.delete()
@@ -281,7 +273,8 @@ class Rows:
 
     def move(self, cluster, number):
         """A new broker takes partitions 0 and 1. Returns the seconds, and the bytes that it has copied."""
-        node, path = cluster.add(number), cluster.world.folder / "grow.json"
+        cluster.add(number)
+        node, path = cluster.nodes[number], cluster.world.folder / "grow.json"
         rows = [{"topic": "grow", "partition": index, "replicas": [number]} for index in (0, 1)]
         path.write_text(json.dumps({"version": 1, "partitions": rows}))
         os.sync()
@@ -303,8 +296,8 @@ class Rows:
 
         def measure(kind):
             self.bench.drop_all()
-            cluster, segment_mib = BenchCluster(self.bench, kind, brokers=3), self.bench.mib(SEGMENT_MIB)
-            configs = without_test_configs({"segment.bytes": segment_mib * MIB, "remote.storage.enable": None})
+            cluster, segment_mib = start_cluster(self.bench, kind, brokers=3), self.bench.mib(SEGMENT_MIB)
+            configs = {"segment.bytes": segment_mib * MIB}
             leaders = [index % 3 + 1 for index in range(GROW_PARTITIONS)]
             cluster.create("grow", replicas=[[number] for number in leaders], **configs)
             for index, number in enumerate(leaders):

@@ -6,7 +6,6 @@ exactly the totals of the generated events. The first run downloads Spark, Azuri
 
 import argparse
 import collections
-import importlib
 import json
 import pathlib
 import shlex
@@ -22,6 +21,7 @@ import http_api  # noqa: E402
 import object_stores  # noqa: E402
 import spark  # noqa: E402
 import table_readers  # noqa: E402
+from cluster import Cluster
 
 ROUNDS = 4
 STEP_SECONDS = 180
@@ -39,7 +39,6 @@ class Pipeline:
         self.checkpoint = world.folder / "checkpoint"
         self.started = time.monotonic()
         self.store = self.cluster = self.job = None
-        self.admin_ports = harness.free_ports(3)
 
     def title(self, text):
         print(
@@ -47,8 +46,9 @@ class Pipeline:
         )
 
     def ask(self, *words, **options):
-        living = ",".join(node.server for node in self.cluster.nodes if node.alive())
-        return harness.command([self.world.millrace, *words, "-b", living], timeout=STEP_SECONDS, **options)
+        return harness.command(
+            [self.world.millrace, *words, "-b", self.cluster.servers], timeout=STEP_SECONDS, **options
+        )
 
     def show(self, *words):
         print(f"\n$ millrace {shlex.join(map(str, words))}\n{self.ask(*words).rstrip()}", flush=True)
@@ -57,18 +57,10 @@ class Pipeline:
         return json.loads(self.ask("table", "status", "trips", "-o", "json"))["items"][0]
 
     def start(self):
-        self.store = object_stores.azurite(self.world).export()
-        ports = iter(self.admin_ports)
-
-        class Nodes:
-            """Gives each node of the cluster an admin listener of its own."""
-
-            @staticmethod
-            def broker(**settings):
-                return self.world.broker(admin_listeners=f"http://127.0.0.1:{next(ports)}", **settings)
-
-        self.cluster = importlib.import_module("0012_cluster").Cluster(
-            Nodes(),
+        self.store = object_stores.azurite(self.world)
+        self.cluster = Cluster(
+            self.world,
+            store=self.store,
             table_url=self.store.url("kafka"),
             admin_cors_origins="null",
             default_replication_factor=3,
@@ -86,7 +78,7 @@ class Pipeline:
         self.show("topic", "create", "trips", "-p", PARTITIONS, *(w for config in configs for w in ("-c", config)))
 
     def start_job(self):
-        self.job = spark.Job(self.world, HERE / "enrich_job.py", self.cluster.server, self.checkpoint)
+        self.job = spark.Job(self.world, HERE / "enrich_job.py", self.cluster.servers, self.checkpoint)
 
     def send(self):
         events = list(fleet.events(self.sent, self.round_events))
@@ -107,7 +99,7 @@ class Pipeline:
         harness.wait_for(arrived, f"{count} rows in the table", STEP_SECONDS)
 
     def kill_leader(self):
-        leader = self.cluster.partitions("trips")[0]["leader"]
+        leader = self.cluster.leader("trips")
         self.cluster.node(leader).kill()
         print(f"Broker {leader}, the leader of trips-0, is killed.")
         return self.cluster.node(leader)
@@ -122,10 +114,10 @@ class Pipeline:
 
     def show_live_page(self):
         page = harness.ROOT / "tools/stream-page/index.html"
-        print(f"Live page: {page.as_uri()}?topic=trips&node=http://127.0.0.1:{self.admin_ports[0]}")
-        print(f"Console:   http://127.0.0.1:{self.admin_ports[0]}/tables")
+        print(f"Live page: {page.as_uri()}?topic=trips&node=http://127.0.0.1:{self.cluster.admin_ports[1]}")
+        print(f"Console:   http://127.0.0.1:{self.cluster.admin_ports[1]}/tables")
         print("The page's event stream begins with:")
-        stream = http_api.Stream(http_api.Api(self.admin_ports[0]), "/topics/trips/stream?from=-10")
+        stream = http_api.Stream(http_api.Api(self.cluster.admin_ports[1]), "/topics/trips/stream?from=-10")
         print(*(f"  {value}" for value in stream.values(3)), sep="\n", flush=True)
         stream.close()
 
@@ -167,7 +159,7 @@ class Pipeline:
         self.wait_for_rows(self.sent)
         self.title("The broker returns")
         killed.start()
-        self.cluster.wait_for_isr("trips", 3)
+        self.cluster.wait_until_in_sync("trips")
         self.send()
         self.wait_for_rows(self.sent)
         self.show("table", "status")

@@ -59,10 +59,10 @@ def test_from_topic_to_topic_through_kills(world):
 
 def test_each_row_once_through_kills_of_driver_and_leader(world):
     fetched()
-    cluster = dedup.DedupCluster(world)
+    cluster = dedup.start(world)
     cluster.run("topic", "create", "in", "-p", 2, "-r", 3)
-    cluster.create_topic("out", "-p", 3)
-    servers = ",".join(node.server for node in cluster.brokers.values())
+    cluster.create("out", 3, dedup_header=dedup.HEADER)
+    servers = ",".join(node.server for node in cluster.nodes.values())
     rows = [f"row{i}" for i in range(4 * RECORDS_A_ROUND)]
     cluster.kcat("-P", "-t", "in", "-K", ":", "-X", "enable.idempotence=true",
                  stdin="".join(f"{row}:{row}\n" for row in rows))
@@ -70,18 +70,18 @@ def test_each_row_once_through_kills_of_driver_and_leader(world):
     written = 0
     for _ in range(2):
         job = copy_job(world, servers, "spark_dedup_job.py")
-        wait_for(lambda: cluster.figure("ids", topic="out") > written + 100, "new rows of the micro-batch", 300)
+        wait_for(lambda: dedup.figure(cluster, "ids", topic="out") > written + 100, "new rows of the micro-batch", 300)
         leader = cluster.leader("out")
-        cluster.brokers[leader].kill()
+        cluster.nodes[leader].kill()
         job.kill()
         check(not committed.exists(), "the micro-batch ended before the kill")
         cluster.start(leader)
         wait_for(lambda: cluster.is_in_sync("out"), "the killed broker to catch up", 120)
-        written = len(cluster.values("out"))
+        written = len(cluster.consume("out"))
     copy_job(world, servers, "spark_dedup_job.py")
     wait_for(committed.exists, "the micro-batch to be committed", 300)
-    check_equal(sorted(cluster.values("out")), sorted(rows), "rows")
-    check(cluster.figure("duplicates_total", topic="out") >= written, f"Spark did not repeat {written} rows")
+    check_equal(sorted(cluster.consume("out")), sorted(rows), "rows")
+    check(dedup.figure(cluster, "duplicates_total", topic="out") >= written, f"Spark did not repeat {written} rows")
 
 
 def test_with_a_delegation_token(world):

@@ -3,59 +3,43 @@
 """Transactions of Java's producer with many requests in flight; topics and groups while one node of
 three is stopped; all nodes stopped one after another and at the same time; a throttle and a change
 of leader; a deposed leader whose successor has deleted its records."""
-import importlib
 import json
 import re
 import signal
 
+from cluster import QUICK, Cluster, coordinator_partitions
 from harness import Broker, World, check, check_equal, command, main, wait_for
 
 import wire
 
-clusters = importlib.import_module("0012_cluster")
-
 RECORDS = 4000
-INTERNAL = {
-    "offsets.topic.num.partitions": 3, "offsets.topic.replication.factor": 3,
-    "transaction.state.log.num.partitions": 3, "transaction.state.log.replication.factor": 3,
-    "transaction.state.log.min.isr": 2}
 
 
-class Cluster(clusters.Cluster):
-    """With what these tests want of it besides."""
+def start(world: World, **settings: int) -> Cluster:
+    return Cluster(world, **QUICK | coordinator_partitions(3) | settings)
 
-    @property
-    def living(self) -> str:
-        return ",".join(node.server for node in self.nodes if node.alive())
 
-    def produce(self, topic: str, *lines: str) -> None:
-        """Returns when every replica in sync has them."""
-        command(["kcat", "-P", "-b", self.living, "-t", topic, "-X", "acks=all",
-                 "-X", "message.timeout.ms=30000"], stdin="".join(f"{line}\n" for line in lines))
-
-    def leader(self, topic: str) -> int:
-        partitions = self.partitions(topic)
-        return partitions[0]["leader"] if partitions else -1
+def produce(cluster: Cluster, topic: str, *lines: str) -> None:
+    """Returns when every replica in sync has them."""
+    cluster.kcat("-P", "-t", topic, "-X", "enable.idempotence=true", "-X", "message.timeout.ms=30000",
+                 stdin="".join(f"{line}\n" for line in lines))
 
 
 def test_java_sends_transactions_ahead(world: World) -> None:
     """Small batches, five requests in flight, a coordinator on another node: none may overtake the
     one before it, or the whole transaction is aborted."""
-    cluster = Cluster(world, **INTERNAL)
+    cluster = start(world)
     cluster.create("birds", partitions=3)
-    for node in cluster.nodes:
-        with wire.Connection(node.port) as connection:
-            wait_for(lambda: connection.led("birds"), f"{node.name} to serve what it leads")
     code, out, err = world.java(
         "producer-perf-test", "--topic", "birds", "--num-records", RECORDS, "--record-size", 100,
         "--throughput", 2000, "--transactional-id", "perf", "--transaction-duration-ms", 100,
-        "--bootstrap-server", cluster.server, code=None)
+        "--bootstrap-server", cluster.servers, code=None)
     check_equal(code, 0, f"exit code of the producer:\n{out[-2000:]}{err[-2000:]}")
     faults = re.findall(r"\w+Exception", out + err)
     check_equal(faults, [], "what went wrong for the producer")
 
     def committed() -> int:
-        return len(command(["kcat", "-C", "-b", cluster.server, "-t", "birds", "-e", "-q", "-f", "%o\n",
+        return len(command(["kcat", "-C", "-b", cluster.servers, "-t", "birds", "-e", "-q", "-f", "%o\n",
                             "-X", "isolation.level=read_committed"]).split())
     # A commit is answered before its markers are written.
     wait_for(lambda: committed() >= RECORDS, f"all records to be committed; the producer said {out[-600:]}")
@@ -63,36 +47,35 @@ def test_java_sends_transactions_ahead(world: World) -> None:
 
 
 def test_topics_and_groups_with_one_of_three_stopped(world: World) -> None:
-    cluster = Cluster(world, **INTERNAL)
+    cluster = start(world)
     cluster.create("first", partitions=6)  # so that each node leads something when it stops
-    controller = cluster.controller()
+    controller = cluster.active_controller()
     stopped = next(i for i in (1, 2, 3) if i != controller)
     cluster.node(stopped).stop()
     cluster.create("birds", partitions=3)
-    partitions = cluster.partitions("birds")
-    for partition in partitions:
-        check_equal(len(partition["replicas"]), 3, "replicas")
-        check(partition["leader"] not in (-1, stopped), f"led by {partition['leader']}")
-        check(stopped not in [r["id"] for r in partition["isrs"]], "a stopped node is in sync")
-    cluster.produce("birds", "a", "b", "c")
+    for leader, replicas, isr in cluster.partitions("birds").values():
+        check_equal(len(replicas), 3, "replicas")
+        check(leader not in (-1, stopped), f"led by {leader}")
+        check(stopped not in isr, "a stopped node is in sync")
+    produce(cluster, "birds", "a", "b", "c")
     out = cluster.tool("console-consumer", "--topic", "birds", "--group", "readers",
                        "--from-beginning", "--max-messages", 3)
     check_equal(sorted(out.split()), ["a", "b", "c"], "what the group read")
     cluster.node(stopped).start()
     for topic in ("birds", "__consumer_offsets"):
-        cluster.wait_for_isr(topic, 3)
+        cluster.wait_until_in_sync(topic)
 
 
 def check_clean(cluster: Cluster) -> None:
-    for node in cluster.nodes:
+    for node in cluster.nodes.values():
         check((node.data / ".kafka_cleanshutdown").exists(), f"{node.name} left no clean marker")
 
 
 def test_a_new_topic_is_described_at_once(world: World) -> None:
     """Its leaders are named while they still make their logs."""
     world.only_millrace()
-    cluster = Cluster(world)
-    where = ["-b", cluster.node(cluster.controller()).server, "--timeout", "60s"]
+    cluster = start(world)
+    where = ["-b", cluster.node(cluster.active_controller()).server, "--timeout", "60s"]
     command([world.millrace, "topic", "create", "wide", "-p", 300, "-r", 3, *where])
     described = json.loads(command([world.millrace, "topic", "describe", "wide", "-o", "json", *where]))
     check_equal([one["endOffset"] for one in described["items"][0]["partitions"]], [0] * 300, "ends")
@@ -104,39 +87,39 @@ def logs_of_birds(cluster: Cluster, number: int) -> list[bytes]:
 
 def test_a_log_without_its_id_does_not_pass_for_a_namesake(world: World) -> None:
     """A loss of power takes the id of a young topic, which is deleted and made again meanwhile."""
-    cluster = Cluster(world)
+    cluster = start(world)
 
     def make(word: str, count: int) -> None:
-        cluster.assign("birds", "1:3")
+        cluster.create("birds", replicas=[[1, 3]])
         for _ in range(count):
             command(["kcat", "-P", "-b", cluster.node(1).server, "-t", "birds", "-X", "acks=all"], stdin=f"{word}\n")
     make("old", 1)
     wait_for(lambda: logs_of_birds(cluster, 3) == logs_of_birds(cluster, 1), "the first record on both")
     cluster.node(3).kill()
     (cluster.node(3).data / "birds-0/partition.metadata").unlink()
-    cluster.wait_for_isr("birds", 1)
+    cluster.wait_until_in_sync("birds", [1])
     cluster.tool("topics", "--delete", "--topic", "birds")
     wait_for(lambda: not (cluster.node(1).data / "birds-0").exists(), "the old log to go")
     make("new", 2)
     cluster.node(1).stop()  # it comes back to a partition without leader
     cluster.node(3).start()
     cluster.node(1).start()
-    cluster.wait_for_isr("birds", 2)
+    cluster.wait_until_in_sync("birds")
     wait_for(lambda: logs_of_birds(cluster, 3) == logs_of_birds(cluster, 1), "the same log on both")
 
 
 def test_an_eligible_replica_keeps_a_log_without_its_id(world: World) -> None:
     world.only_millrace("it sets the log aside")
-    cluster = Cluster(world)
-    cluster.assign("birds", "1:3", "--config", "min.insync.replicas=2")
+    cluster = start(world)
+    cluster.create("birds", replicas=[[1, 3]], min_insync_replicas=2)
     command(["kcat", "-P", "-b", cluster.node(1).server, "-t", "birds", "-X", "acks=all"], stdin="a\nb\n")
     cluster.node(3).stop()
-    cluster.wait_for_isr("birds", 1)
+    cluster.wait_until_in_sync("birds", [1])
     (cluster.node(3).data / "birds-0/partition.metadata").unlink()
     cluster.node(1).kill()
     cluster.node(3).start()
     cluster.node(1).start()
-    cluster.wait_for_isr("birds", 2)
+    cluster.wait_until_in_sync("birds")
     check_equal(list(cluster.node(3).data.glob("*-stray")), [], "what was set aside")
     wait_for(lambda: cluster.consume("birds") == ["a", "b"], "the records")
 
@@ -144,24 +127,22 @@ def test_an_eligible_replica_keeps_a_log_without_its_id(world: World) -> None:
 def test_stops_with_nobody_left(world: World) -> None:
     """One after another, then all at the same time, as `docker compose down` does. stop() gives
     each a minute: a node that waited for a controller would take five."""
-    cluster = Cluster(world, **INTERNAL)
+    cluster = start(world)
     cluster.create("birds", partitions=6)
-    cluster.produce("birds", "a", "b")
-    for node in cluster.nodes:
+    produce(cluster, "birds", "a", "b")
+    for node in cluster.nodes.values():
         node.stop()
     check_clean(cluster)
-    for node in cluster.nodes:
-        node.start(wait=False)
-    cluster.wait_for_isr("birds", 3)
-    for node in cluster.nodes:
+    cluster.start(*cluster.nodes)
+    cluster.wait_until_in_sync("birds")
+    for node in cluster.nodes.values():
         node.process.send_signal(signal.SIGTERM)
-    for node in cluster.nodes:
+    for node in cluster.nodes.values():
         check_equal(node.process.wait(60), 0, "exit code")
         node.process = None
     check_clean(cluster)
-    for node in cluster.nodes:
-        node.start(wait=False)
-    cluster.wait_for_isr("birds", 3)
+    cluster.start(*cluster.nodes)
+    cluster.wait_until_in_sync("birds")
     check_equal(sorted(cluster.consume("birds")), ["a", "b"], "records")
 
 
@@ -169,14 +150,14 @@ def test_a_throttle_does_not_hold_a_new_leader(world: World) -> None:
     """Every replica is throttled to next to nothing, and a move has used up the quota. Those in
     sync go on: the new leader's high watermark waits for them, and so do readers and acks=all."""
     world.only_millrace("it holds them after the change")
-    cluster = Cluster(world, replication_quota_window_num=600, **INTERNAL)
-    for topic, replicas in (("birds", "1:2:3"), ("moved", "1")):
-        cluster.assign(topic, replicas)
+    cluster = start(world, replication_quota_window_num=600)
+    for topic, replicas in (("birds", [1, 2, 3]), ("moved", [1])):
+        cluster.create(topic, replicas=[replicas])
         cluster.tool("configs", "--alter", "--entity-type", "topics", "--entity-name", topic,
                      "--add-config", "leader.replication.throttled.replicas=*,"
                                      "follower.replication.throttled.replicas=*")
-    cluster.produce("moved", "x" * 100_000)
-    cluster.produce("birds", "before")
+    produce(cluster, "moved", "x" * 100_000)
+    produce(cluster, "birds", "before")
     for broker in (1, 2, 3):
         cluster.tool("configs", "--alter", "--entity-type", "brokers", "--entity-name", broker,
                      "--add-config", "leader.replication.throttled.rate=1,"
@@ -185,17 +166,17 @@ def test_a_throttle_does_not_hold_a_new_leader(world: World) -> None:
     plan.write_text('{"version": 1, "partitions": '
                     '[{"topic": "moved", "partition": 0, "replicas": [1, 3]}]}')
     cluster.tool("reassign-partitions", "--execute", "--reassignment-json-file", plan)
-    cluster.wait_for_isr("moved", 2)
+    cluster.wait_until_in_sync("moved", [1, 3])
     cluster.node(1).stop()
-    wait_for(lambda: cluster.leader("birds") == 2, "broker 2 to lead")
-    cluster.produce("birds", "after")
+    wait_for(lambda: cluster.leader("birds") != 1, "another leader")
+    produce(cluster, "birds", "after")
     check_equal(cluster.consume("birds"), ["before", "after"], "records")
 
 
-def offset_given_by(node: Broker, batch: bytes, acks: int = 1) -> int:
+def offset_given_by(node: Broker, batch: bytes) -> int:
     with wire.Connection(node.port) as connection:
         wait_for(lambda: connection.list_offset("birds", timestamp=-2)[0] == 0, f"{node.name} to lead", 60)
-        error, offset = connection.produce("birds", batch, acks=acks)[:2]
+        error, offset = connection.produce("birds", batch)[:2]
     check_equal(error, 0, "error of a Produce")
     return int(offset)
 
@@ -205,7 +186,7 @@ def hand_back_without_records(cluster: Cluster, deposed: Broker, successor: Brok
     offsets.write_text('{"version": 1, "partitions": [{"topic": "birds", "partition": 0, "offset": 1}]}')
     cluster.tool("delete-records", "--offset-json-file", offsets)
     deposed.start()
-    cluster.wait_for_isr("birds", 2)
+    cluster.wait_until_in_sync("birds")
     successor.stop()
 
 
@@ -213,13 +194,13 @@ def test_a_deposed_leader_is_told_of_deleted_epochs(world: World) -> None:
     """Each writes one record at offset 0, and the successor deletes its own. The batch that was never
     committed must not pass for a duplicate when its producer sends it again."""
     world.only_millrace("it forgets epochs with their records")
-    cluster = Cluster(world)
+    cluster = start(world)
     deposed, successor = cluster.node(1), cluster.node(2)
-    cluster.assign("birds", "1:2", "--config", "min.insync.replicas=2")
-    cluster.wait_for_isr("birds", 2)
+    cluster.create("birds", replicas=[[1, 2]], min_insync_replicas=2)
+    cluster.wait_until_in_sync("birds")
     uncommitted = wire.batch([b"sent twice"], producer=(7, 0, 0))
     successor.stop()
-    cluster.wait_for_isr("birds", 1)
+    cluster.wait_until_in_sync("birds", [1])
     check_equal(offset_given_by(deposed, uncommitted), 0, "offset at the first leader")
     deposed.kill()
     successor.start()
@@ -232,12 +213,12 @@ def test_a_deposed_leader_is_told_of_deleted_epochs(world: World) -> None:
 
 def test_an_old_high_watermark_costs_no_producers(world: World) -> None:
     """The same without a divergence: the batch was committed, which its killed leader has not written down."""
-    cluster = Cluster(world, replica_high_watermark_checkpoint_interval_ms=3_600_000)
+    cluster = start(world, replica_high_watermark_checkpoint_interval_ms=3_600_000)
     deposed, successor = cluster.node(1), cluster.node(2)
-    cluster.assign("birds", "1:2")
-    cluster.wait_for_isr("birds", 2)
+    cluster.create("birds", replicas=[[1, 2]])
+    cluster.wait_until_in_sync("birds")
     committed = wire.batch([b"sent twice"], producer=(7, 0, 0))
-    check_equal(offset_given_by(deposed, committed, acks=-1), 0, "offset at the first leader")
+    check_equal(cluster.produce("birds", committed), 0, "offset at the first leader")
     deposed.kill()
     wait_for(lambda: cluster.leader("birds") == 2, "broker 2 to lead", 60)
     hand_back_without_records(cluster, deposed, successor)

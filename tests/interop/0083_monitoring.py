@@ -10,11 +10,11 @@ import urllib.parse
 import urllib.request
 from typing import Any
 
+import tiered
 import yaml  # type: ignore[import-untyped]
 from group_fixtures import QUICK_GROUPS, start_queue, start_streams
 from harness import ROOT, World, check, check_equal, command, die_with_parent, free_ports, long_only, main, wait_for
 from record_fixtures import Node
-from tiered import TieredCluster
 
 admin = importlib.import_module("0080_admin")
 MONITORING = ROOT / "config/monitoring"
@@ -140,12 +140,12 @@ def test_the_row_of_share_and_streams_groups(world: World) -> None:
 
 
 def test_the_row_of_tiered_storage(world: World) -> None:
-    cluster = TieredCluster(world)
+    cluster = tiered.start(world)
     prometheus = Prometheus(world, [cluster.admin_ports[1]])
-    cluster.create("t")
-    cluster.write("t", segments=2)
-    cluster.wait_until_tiered("t")
-    cluster.check_records("t")
+    tiered.create(cluster, "t")
+    tiered.write(cluster, "t", segments=2)
+    tiered.wait_until_tiered(cluster, "t")
+    tiered.check_records(cluster, "t")
     questions = panels("Tiered storage")
     check(bool(questions), "the row has no panels")
     for name, text in questions:

@@ -12,12 +12,12 @@ import select
 import struct
 import unittest.mock
 
+from cluster import coordinator_partitions
 from harness import Broker, World, check, check_equal, command, main, wait_for
 
 import wire
 
 clusters = importlib.import_module("0012_cluster")
-three = importlib.import_module("0063_three_nodes")
 shards = importlib.import_module("0090_shards")
 
 SOURCE = pathlib.Path(__file__).with_name("slow_writes.c")
@@ -163,7 +163,8 @@ def test_a_follower_syncs_before_it_acknowledges_with_flush_messages(world: Worl
 def test_java_sends_transactions_to_slow_nodes(world: World) -> None:
     """Five requests in flight, markers among them, segments that end while batches wait."""
     with slow_devices(world):
-        cluster = clusters.Cluster(world, **three.INTERNAL)
+        cluster = clusters.Cluster(world, **coordinator_partitions(3), offsets_topic_replication_factor=3,
+                                   transaction_state_log_replication_factor=3, transaction_state_log_min_isr=2)
     cluster.create("slow", partitions=3, segment_bytes=MIB)
     out = cluster.tool("producer-perf-test", "--topic", "slow", "--num-records", 8000, "--record-size", 1000,
                        "--throughput", -1, "--transactional-id", "perf", "--transaction-duration-ms", 100)

@@ -6,21 +6,16 @@ requests between nodes do not wait for a node that hangs."""
 import signal
 import struct
 
-from coordinators import GROUP, RETRIABLE, TRANSACTION, Client, compact, start_nodes
-from harness import check, check_equal, main, skip, wait_for
+from cluster import QUICK, Cluster
+from coordinators import GROUP, RETRIABLE, TRANSACTION, Client, compact
+from harness import check, check_equal, long_only, main, skip, wait_for
 
 import wire
 
 INCONSISTENT_GROUP_PROTOCOL, UNSUPPORTED_VERSION, NON_EMPTY_GROUP, GROUP_ID_NOT_FOUND = 23, 35, 68, 69
 MEMBER_ID_REQUIRED = 79
 # Requests between nodes time out only after the test has given up, so none can succeed by a timeout.
-REPLICATED = {
-    "broker_session_timeout_ms": 3000,
-    "broker_heartbeat_interval_ms": 500,
-    "request_timeout_ms": 300000,
-    "offsets_topic_replication_factor": 3,
-    "transaction_state_log_replication_factor": 3,
-}
+TIMEOUTS = {"broker.session.timeout.ms": 3000, "request.timeout.ms": 300000}
 
 
 def write_groups(client):
@@ -59,7 +54,8 @@ def write_groups(client):
     check_equal(reader.take("iih")[2], 0, "Produce to __consumer_offsets")
 
 
-def test_a_group_id_has_one_type(world):
+def check_group_types(world, successor):
+    """`successor` is the kind of broker that loads the groups at the end."""
     node = world.broker(group_streams_session_timeout_ms=600000, group_streams_max_session_timeout_ms=600000)
     client = Client(world, node)
     client.create_topic("birds")
@@ -85,15 +81,24 @@ def test_a_group_id_has_one_type(world):
     client.become_member("idle")
     check_equal(client.delete_group("share"), 0, "deleting the share group")
     check_equal(client.join_consumer("share", "birds")[0], 0, "a consumer under the released id")
-    node.stop().kind = "kafka"
+    node.stop().kind = successor
     client = Client(world, node.start())
-    listed = wait_for(client.group_types, "Kafka to load the groups")
+    listed = wait_for(client.group_types, f"{successor} to load the groups")
     check_equal(
         {name: entry[0] for name, entry in listed.items()},
         {"share": "consumer", "idle": "classic", "busy": "streams"},
-        "Kafka's ListGroups",
+        f"ListGroups of {successor}",
     )
     check_equal(client.committed("idle", "birds"), (0, 7), "the offset of the former streams group")
+
+
+def test_a_group_id_has_one_type(world):
+    check_group_types(world, world.kind)
+
+
+@long_only
+def test_kafka_loads_groups_that_changed_their_type(world):
+    check_group_types(world, "kafka")
 
 
 def test_refusals_of_a_consumer_group(world):
@@ -110,7 +115,7 @@ def test_refusals_of_a_consumer_group(world):
 def three_nodes(world):
     if world.kind == "kafka":
         skip("Apache Kafka answers from stale state and waits for its timeouts")
-    nodes = start_nodes(world, [None] * 3, **REPLICATED)
+    nodes = Cluster(world, **QUICK, **TIMEOUTS).nodes
     return nodes, {i: Client(world, node) for i, node in nodes.items()}
 
 

@@ -6,7 +6,8 @@ groups and transactions whose partitions the other leads."""
 import re
 import struct
 
-from coordinators import GROUP, Client, compact, compact_array, start_nodes
+from cluster import QUICK, Cluster, Program
+from coordinators import GROUP, Client, compact, compact_array
 from harness import ROOT, check, check_equal, check_in, main, wait_for
 
 OLDER_KAFKA = "4.0.0"
@@ -61,7 +62,11 @@ def hand_over(clients, topic, old, new):
 
 
 def mixed_cluster(world, controller):
-    nodes = start_nodes(world, [None, OLDER_KAFKA], "--release-version", RELEASE, controller=controller)
+    # The test is about one kind of controller, so the other node must not start an election, not even an early one.
+    passive = {f"controller.quorum.{wait}.timeout.ms": 600_000 for wait in ("election", "fetch")}
+    by_node = {THEIRS: passive} if controller == OURS else {OURS: {**passive, "leader.silence.timeout.ms": -1}}
+    options = {"program": {THEIRS: Program("kafka", OLDER_KAFKA)}, "format_options": ("--release-version", RELEASE)}
+    nodes = Cluster(world, 2, static_quorum=True, by_node=by_node, **options, **QUICK).nodes
     clients = {i: Client(world, node) for i, node in nodes.items()}
     check_equal(clients[OURS].active_controller(), controller, "the active controller")
     internal = ("__consumer_offsets", "__transaction_state")

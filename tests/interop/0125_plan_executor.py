@@ -7,11 +7,12 @@ import re
 import threading
 import time
 
-from balanced_cluster import PLAN_TOPIC, SECONDS
+from cluster import SECONDS
 from harness import check, check_equal, check_in, main, wait_for
-from planned_cluster import PLAN, TOPIC, PlannedCluster, ended
 
+import plans
 import wire
+from plans import PLAN, PLAN_TOPIC, TOPIC, ended
 
 
 def apply(cluster, rows, *options):
@@ -23,28 +24,32 @@ def apply(cluster, rows, *options):
 
 
 def wait_for_partition(cluster, index, leader, replicas):
-    wanted = (leader, replicas)
-    wait_for(lambda: tuple(cluster.partitions(TOPIC)[index][:2]) == wanted, f"{TOPIC}-{index}: {wanted}", SECONDS)
+    """Only an early failover of that leader excuses another one."""
+
+    def reached():
+        found, assigned, _ = cluster.partitions(TOPIC)[index]
+        return assigned == replicas and (found == leader or leader in cluster.silent_brokers())
+
+    wait_for(reached, f"{TOPIC}-{index} on {replicas}, led by {leader}", SECONDS)
 
 
 class Producer(threading.Thread):
-    """Writes to partitions 0 and 1 on broker 1, at a steady rate. It makes up for the time of slow responses."""
+    """Writes to partitions 0 and 1 at a steady rate. It makes up for the time of slow responses."""
 
     def __init__(self, cluster):
         super().__init__(daemon=True)
-        self.port = cluster.brokers[1].port
+        self.cluster = cluster
         self.stopping = threading.Event()
         cluster.world.at_end(self.stopping.set)
         self.start()
 
     def run(self):
         batch = wire.batch([b"x" * 16000])
-        with wire.Connection(self.port) as connection:
-            due = time.monotonic()
-            while not self.stopping.wait(max(0, due - time.monotonic())):
-                due += 0.05
-                for index in (0, 1):
-                    connection.produce(TOPIC, batch, index, acks=1)
+        due = time.monotonic()
+        while not self.stopping.wait(max(0, due - time.monotonic())):
+            due += 0.05
+            for index in (0, 1):
+                self.cluster.ask_leader(TOPIC, index, lambda c, i=index: c.produce(TOPIC, batch, i, acks=1))
 
 
 def check_cordoned_brokers_do_not_block_the_first_plan(cluster):
@@ -70,13 +75,14 @@ def check_the_advised_throttle_is_enough(cluster):
     cluster.run(*apply(cluster, rows, "--throttle", advice.group(1)))
     check(producer.is_alive(), "the producer has ended early")
     producer.stopping.set()
-    plan = cluster.newest()
+    producer.join()
+    plan = plans.newest(cluster)
     check_equal((plan["state"], plan["throttle"]), ("done", int(advice.group(1))), "the plan")
     wait_for_partition(cluster, 1, 1, [1, 3])
 
 
 def check_a_directory_move_and_an_election(cluster):
-    homes = cluster.brokers[1].settings["log.dirs"].split(",")
+    homes = cluster.nodes[1].settings["log.dirs"].split(",")
     where = lambda: [home for home in homes if (cluster.world.folder / home / f"{TOPIC}-0").exists()]  # noqa: E731
     before = where()
     after = [home for home in homes if home not in before]
@@ -89,9 +95,9 @@ def check_a_directory_move_and_an_election(cluster):
 
 
 def check_an_offline_partition_is_skipped(cluster):
-    cluster.brokers[4].stop()
+    cluster.nodes[4].stop()
     wait_for(lambda: 4 not in cluster.unfenced(), "broker 4 to be fenced", SECONDS)
-    error = ended(cluster.begin(*apply(cluster, [("lone", 0, [2]), (TOPIC, 0, [1, 2])])), 1)
+    error = ended(plans.begin(cluster, *apply(cluster, [("lone", 0, [2]), (TOPIC, 0, [1, 2])])), 1)
     check_in("cannot reassign lone-0: no replica is online", error)
     wait_for_partition(cluster, 0, 1, [1, 2])
     status = json.loads(cluster.run(PLAN, "status", "-o", "json"))
@@ -102,23 +108,15 @@ def check_an_offline_partition_is_skipped(cluster):
     wait_for(lambda: cluster.assignment("lone") == {0: [2]}, "the skipped partition to move", SECONDS)
 
 
-class TwoDirectories(PlannedCluster):
-    def add(self, racks):
-        for number, rack in racks.items():
-            self.settings["log.dirs"] = ",".join(str(self.world.folder / f"{name}{number}") for name in "ab")
-            super().add({number: rack})
-
-
 def test_brokers_carry_out_the_executors_decisions(world):
-    cluster = TwoDirectories(world)
-    cluster.add({number: f"FD{number}UD{number}" for number in (1, 2, 3, 4)})
-    cluster.kafka_topics("--create", "--topic", TOPIC, "--replica-assignment", "1:2,1:2")
-    cluster.kafka_topics("--create", "--topic", "lone", "--replica-assignment", "4")
+    cluster = plans.start(world, 4, {number: f"FD{number}UD{number}" for number in (1, 2, 3, 4)}, log_dirs=2)
+    cluster.create(TOPIC, replicas=[[1, 2], [1, 2]])
+    cluster.create("lone", replicas=[[4]])
     check_cordoned_brokers_do_not_block_the_first_plan(cluster)
     check_the_advised_throttle_is_enough(cluster)
     check_a_directory_move_and_an_election(cluster)
     check_an_offline_partition_is_skipped(cluster)
-    cluster.wait_until_clean()
+    plans.wait_until_clean(cluster)
 
 
 if __name__ == "__main__":

@@ -5,48 +5,48 @@
 import json
 import signal
 
-from balanced_cluster import PLAN_TOPIC, SECONDS
+from cluster import CONTROLLER_ID, SECONDS
 from harness import check, check_equal, check_in, main, wait_for
-from planned_cluster import FAST, PLAN, SLOW, TOPIC, PlannedCluster, ended
+
+import plans
+from plans import FAST, PLAN, PLAN_TOPIC, SLOW, TOPIC, ended
 
 RACKS = {1: "a", 2: "b", 3: "c"}
 
 
 def test_a_plan_outlives_its_command_and_every_node(world):
-    cluster = PlannedCluster(world)
-    cluster.add(RACKS)
+    cluster = plans.start(world, 3, RACKS)
     before, after = [[1, 2]] * 3, [[1, 3]] * 3
-    cluster.fill(before)
-    command = cluster.begin(*cluster.apply(after, "--throttle", SLOW))
-    cluster.wait_until_moving(command)
+    plans.fill(cluster, before)
+    command = plans.begin(cluster, *plans.apply(cluster, after, "--throttle", SLOW))
+    plans.wait_until_moving(cluster, command)
     command.send_signal(signal.SIGINT)
     check_in("reassignments in progress were cancelled", ended(command, 130))
-    cluster.wait_for_assignment(before)
-    plan = cluster.newest()
+    plans.wait_for_assignment(cluster, before)
+    plan = plans.newest(cluster)
     check_equal((plan["state"], plan["origin"], plan["principal"]), ("paused", "user", "User:ANONYMOUS"), "the plan")
-    cluster.wait_until_clean()
+    plans.wait_until_clean(cluster)
 
-    command = cluster.begin(PLAN, "resume")
-    cluster.wait_until_moving(command)
+    command = plans.begin(cluster, PLAN, "resume")
+    plans.wait_until_moving(cluster, command)
     command.send_signal(signal.SIGHUP)
     check_in("the cluster continues plan", ended(command, 130))
-    check_in("plan.authorization", cluster.leftovers(), "the configs of a running plan")
+    check_in("plan.authorization", plans.leftovers(cluster), "the configs of a running plan")
 
     # This command only follows the plan, through all restarts.
-    command = cluster.begin(PLAN, "resume", "--announce")
+    command = plans.begin(cluster, PLAN, "resume", "--announce")
     check_in(plan["id"], command.stdout.readline(), "the announcement")
-    cluster.controller.stop().start(wait=False)
+    cluster.node(CONTROLLER_ID).stop().start(wait=False)
     for number in RACKS:
-        wait_for(lambda: cluster.is_in_sync(PLAN_TOPIC), "the plan topic to be in sync", SECONDS)
-        cluster.brokers[number].stop()
-        cluster.start(number)
+        cluster.wait_until_in_sync(PLAN_TOPIC)
+        cluster.restart(number)
     check(command.poll() is None, "the command did not follow the plan through the restarts")
     command.kill()
-    check_equal(cluster.newest()["state"], "running", "the plan after the restarts")
+    check_equal(plans.newest(cluster)["state"], "running", "the plan after the restarts")
     cluster.run(PLAN, "throttle", FAST)
-    cluster.wait_for_plan(plan["id"], "done")
-    cluster.wait_for_assignment(after)
-    cluster.wait_until_clean()
+    plans.wait_for_state(cluster, plan["id"], "done")
+    plans.wait_for_assignment(cluster, after)
+    plans.wait_until_clean(cluster)
 
 
 def drain(cluster, number, *options):
@@ -54,7 +54,7 @@ def drain(cluster, number, *options):
     dry = cluster.items("broker", "drain", number, "--dry-run", *options)[0]
     real = cluster.items("broker", "drain", number, "--yes", *options)[0]
     check_equal(real["plan"]["partitions"], dry["plan"]["partitions"], "the real run's plan")
-    cluster.wait_for_plan(real["id"], "done")
+    plans.wait_for_state(cluster, real["id"], "done")
     return real["plan"]["partitions"]
 
 
@@ -65,23 +65,22 @@ def check_dry_run_fails(cluster, number, code, words, *options):
 
 
 def kill(cluster, number):
-    cluster.brokers[number].kill()
+    cluster.nodes[number].kill()
     wait_for(lambda: number not in cluster.unfenced(), "the broker to be fenced", SECONDS)
 
 
 def test_the_plan_topic_blocks_no_drain(world):
-    cluster = PlannedCluster(world, **{"min.insync.replicas": 2})
-    cluster.add(RACKS)
-    cluster.kafka_topics("--create", "--topic", TOPIC, "--replica-assignment", "3,3")
+    cluster = plans.start(world, 3, RACKS, min_insync_replicas=2)
+    cluster.create(TOPIC, replicas=[[3], [3]])
     drain(cluster, 3, "--detach")
     check_equal(cluster.assignment(PLAN_TOPIC), {0: [1, 2]}, "the new plan topic")
     started = json.loads(cluster.run(PLAN, "rollback", "--yes", "--detach", "-o", "json"))
-    cluster.wait_for_plan(started["id"], "done")
-    cluster.wait_for_assignment([[3], [3]])
+    plans.wait_for_state(cluster, started["id"], "done")
+    plans.wait_for_assignment(cluster, [[3], [3]])
 
     # Too few brokers remain for its replication factor, and the drained broker runs the plan.
     cluster.run("broker", "drain", 3, "--yes")
-    leader = cluster.plan_leader()
+    leader = cluster.leader(PLAN_TOPIC)
     check_in(PLAN_TOPIC, [row["topic"] for row in drain(cluster, leader)], "the drain's topics")
     other = 3 - leader
     wait_for(lambda: cluster.assignment(PLAN_TOPIC) == {0: [other]}, "the plan topic to shrink", SECONDS)
@@ -89,21 +88,21 @@ def test_the_plan_topic_blocks_no_drain(world):
     # Its only replica is lost.
     for number in (3, leader):
         cluster.run("broker", "undrain", number)
-    cluster.run(*cluster.apply([[other, 3]] * 2))
+    cluster.run(*plans.apply(cluster, [[other, 3]] * 2))
     kill(cluster, other)
     check_dry_run_fails(cluster, 3, 3, f"{PLAN_TOPIC} has no leader")
     drain(cluster, other, "--dead")
     check_equal(cluster.assignment(PLAN_TOPIC), {0: [leader, 3]}, "the plan topic after its loss")
 
     # Its only in-sync replica is lost. So is that of the other topic, which cannot move.
-    wait_for(lambda: cluster.is_in_sync(PLAN_TOPIC), "the plan topic to be in sync", SECONDS)
+    cluster.wait_until_in_sync(PLAN_TOPIC)
     kill(cluster, 3)
-    cluster.brokers[leader].stop()
+    cluster.nodes[leader].stop()
     cluster.start(3, other)
     wait_for(lambda: leader not in cluster.unfenced(), "the stopped broker to be fenced", SECONDS)
     check_dry_run_fails(cluster, leader, 1, f"{TOPIC}-0, {TOPIC}-1 cannot move", "--dead")
     cluster.run("topic", "delete", TOPIC, "--yes")
-    wait_for(lambda: TOPIC not in cluster.metadata()["topics"], "the topic to be deleted", SECONDS)
+    wait_for(lambda: TOPIC not in cluster.topics(), "the topic to be deleted", SECONDS)
     drain(cluster, leader, "--dead")
     check_equal(cluster.assignment(PLAN_TOPIC), {0: [other, 3]}, "the plan topic after the election")
 

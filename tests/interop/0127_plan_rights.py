@@ -1,15 +1,18 @@
 #!/usr/bin/env python3
 # tests/interop/0127_plan_rights.py: who may make the cluster run a plan, and when the command runs it.
-"""MILLRACE_RELEASED names the program of an earlier release, for the test of a mixed cluster."""
+"""MILLRACE_BEFORE_PLANS names a release whose brokers run no plans, such as 449113b, for a mixed cluster."""
 
 import json
 import os
 import signal
 
-from balanced_cluster import PLAN_TOPIC, SECONDS
-from harness import check, check_equal, check_in, command, main, skip, wait_for
-from planned_cluster import FAST, PLAN, SLOW, TOPIC, PlannedCluster, ended
+from cluster import CONTROLLER_ID, SECONDS, Program
+from harness import check, check_equal, check_in, command, long_only, main, skip, wait_for
 
+import plans
+from plans import FAST, PLAN, PLAN_TOPIC, SLOW, TOPIC, ended
+
+RACKS = {1: "a", 2: "b"}
 REFUSAL = "cannot be altered by clients"
 BY_COMMAND = "this command runs it"
 
@@ -25,7 +28,13 @@ def store_plan_as_alice(cluster, to):
     """Writes the records of a running plan to the topic, and submits nothing."""
     name = "r-20000101-000000-0000000"
     moves = [{"topic": TOPIC, "partition": 1, "from": [1], "to": to, "bytes": 0, "wave": 0}]
-    state = {"version": 1, "id": name, "state": "running", "by": "alice", "driver": f"broker {cluster.plan_leader()}"}
+    state = {
+        "version": 1,
+        "id": name,
+        "state": "running",
+        "by": "alice",
+        "driver": f"broker {cluster.leader(PLAN_TOPIC)}",
+    }
     state |= dict.fromkeys(("created_ms", "beat_ms", "wave_started_ms", "throttle", "throttle_set", "wave"), 0)
     state |= {"undo_of": "", "note": "", "revision": 1, "writer": "alice"}
     path = cluster.world.folder / "records"
@@ -37,21 +46,14 @@ def store_plan_as_alice(cluster, to):
 
 def test_acls(world):
     """Nodes and commands are ANONYMOUS. Everybody may use topics, which have no ACLs."""
-    cluster = PlannedCluster(
-        world,
-        **{
-            "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-            "allow.everyone.if.no.acl.found": "true",
-        },
-    )
-    cluster.add({1: "a", 2: "b"})
-    cluster.fill([[1], [1]])
+    cluster = plans.start(world, 2, RACKS, acls=True, super_users=None, allow_everyone_if_no_acl_found="true")
+    plans.fill(cluster, [[1], [1]])
     allow(cluster, "ANONYMOUS", "all", "cluster")
     allow(cluster, "alice", "describe,describe-configs,alter-configs", "cluster")
-    cluster.run(*cluster.apply([[2]]))
+    cluster.run(*plans.apply(cluster, [[2]]))
 
     name = store_plan_as_alice(cluster, [2])
-    check_equal(cluster.plans()[name]["driven"], False, "whether anybody runs the plan")
+    check_equal(plans.by_id(cluster)[name]["driven"], False, "whether anybody runs the plan")
     code, _, error = cluster.as_alice("config", "set", "broker", "all", "plan.authorization={}")
     check(code != 0 and REFUSAL in error, f"a client wrote the grant\n{error}")
     code, _, error = cluster.as_alice(PLAN, "resume", name)
@@ -63,96 +65,96 @@ def test_acls(world):
     allow(cluster, "alice", "alter", "cluster")
     cluster.run("acl", "add", "ANONYMOUS", "all", f"topic:{PLAN_TOPIC}")
     allow(cluster, "alice", "read,write", f"topic:{PLAN_TOPIC}")
-    code, _, error = cluster.as_alice(*cluster.apply([[1]], "--detach"))
+    code, _, error = cluster.as_alice(*plans.apply(cluster, [[1]], "--detach"))
     check(code == 0 and BY_COMMAND not in error, f"the cluster did not take alice's plan\n{error}")
-    plan = cluster.wait_for_plan(cluster.newest()["id"], "done")
+    plan = plans.wait_for_state(cluster, plans.newest(cluster)["id"], "done")
     check_equal((plan["by"], plan["principal"]), ("User:alice", "User:alice"), "who started the plan")
-    cluster.wait_until_clean()
+    plans.wait_until_clean(cluster)
 
     # The nodes may not reassign, so the command drives the plan, and SIGTERM pauses it.
     allow(cluster, "ANONYMOUS", "alter", "cluster", "--deny")
     as_alice = ("--command-config", world.folder / "alice.properties")
-    servers = ",".join(f"127.0.0.1:{port}" for port in cluster.sasl_ports.values())
-    process = cluster.begin(*cluster.apply([[2]], "--throttle", SLOW, "--detach", *as_alice), servers=servers)
-    cluster.wait_until_moving(process)
-    check("plan.authorization" not in cluster.leftovers(), "a grant for a plan that the command runs")
+    servers = ",".join(f"127.0.0.1:{cluster.user_ports[number]}" for number in cluster.nodes)
+    process = plans.begin(
+        cluster, *plans.apply(cluster, [[2]], "--throttle", SLOW, "--detach", *as_alice), servers=servers
+    )
+    plans.wait_until_moving(cluster, process)
+    check("plan.authorization" not in plans.leftovers(cluster), "a grant for a plan that the command runs")
     process.send_signal(signal.SIGTERM)
     check_in(BY_COMMAND, ended(process, 130))
-    check_equal(cluster.newest()["state"], "paused", "the plan after SIGTERM")
-    cluster.wait_for_assignment([[1], [1]])
+    check_equal(plans.newest(cluster)["state"], "paused", "the plan after SIGTERM")
+    plans.wait_for_assignment(cluster, [[1], [1]])
 
     # A killed command leaves its throttles. Any command changes them, and resume completes the plan.
-    process = cluster.begin(PLAN, "resume", *as_alice, servers=servers)
-    cluster.wait_until_moving(process)
+    process = plans.begin(cluster, PLAN, "resume", *as_alice, servers=servers)
+    plans.wait_until_moving(cluster, process)
     process.kill()
     process.wait()
     check_equal(cluster.as_alice(PLAN, "throttle", FAST)[0], 0, "the exit code of throttle")
-    cluster.wait_for_assignment([[2], [1]])
-    check_equal(cluster.newest()["state"], "running", "the plan of a killed command")
-    cluster.wait_until_clean()  # by the leader of the plan topic
+    plans.wait_for_assignment(cluster, [[2], [1]])
+    check_equal(plans.newest(cluster)["state"], "running", "the plan of a killed command")
+    plans.wait_until_clean(cluster)  # by the leader of the plan topic
     check_equal(cluster.as_alice(PLAN, "resume")[0], 0, "the exit code of resume")
-    check_equal(cluster.newest()["state"], "done", "the resumed plan")
-    cluster.wait_until_clean()
+    check_equal(plans.newest(cluster)["state"], "done", "the resumed plan")
+    plans.wait_until_clean(cluster)
 
 
-def restart_as(cluster, node, program):
-    current, cluster.world.millrace = cluster.world.millrace, program
-    node.stop().start(wait=False)
-    cluster.world.millrace = current
+def restart_as(cluster, number, path):
+    cluster.restart(number, Program(path=path))
     cluster.run("health", "--wait", "60s", "--brokers", 2)
 
 
+@long_only
 def test_an_earlier_release(world):
-    released = os.environ.get("MILLRACE_RELEASED") or skip("MILLRACE_RELEASED names no earlier release")
-    cluster = PlannedCluster(world)
-    cluster.add({1: "a", 2: "b"})
+    released = os.environ.get("MILLRACE_BEFORE_PLANS") or skip("MILLRACE_BEFORE_PLANS names no earlier release")
+    cluster = plans.start(world, 2, RACKS)
     here, there = [[1], [1]], [[2], [2]]
-    cluster.fill(here)
+    plans.fill(cluster, here)
 
     def old(*words):
-        return command([released, PLAN, *words, "-b", cluster.brokers[1].server], timeout=SECONDS)
+        return command([released, PLAN, *words, "-b", cluster.nodes[1].server], timeout=SECONDS)
 
     # The earlier command controls a plan that the cluster runs, and runs plans itself.
-    cluster.run(*cluster.apply(there, "--throttle", SLOW, "--detach"))
-    plan = cluster.newest()["id"]
-    cluster.wait_until_moving()
+    cluster.run(*plans.apply(cluster, there, "--throttle", SLOW, "--detach"))
+    plan = plans.newest(cluster)["id"]
+    plans.wait_until_moving(cluster)
     check_in("running", old("list"))
     check_in("pauses when wave 1", old("pause"))
     old("throttle", FAST)
-    cluster.wait_for_plan(plan, "paused")
+    plans.wait_for_state(cluster, plan, "paused")
     old("resume")
-    cluster.wait_for_assignment(there)
-    cluster.run(*cluster.apply(here, "--throttle", SLOW, "--detach"))
-    cluster.wait_until_moving()
+    plans.wait_for_assignment(cluster, there)
+    cluster.run(*plans.apply(cluster, here, "--throttle", SLOW, "--detach"))
+    plans.wait_until_moving(cluster)
     check_in("is cancelled", old("cancel"))
-    cluster.wait_for_assignment(there)
-    cluster.wait_until_clean()
+    plans.wait_for_assignment(cluster, there)
+    plans.wait_until_clean(cluster)
 
     # An earlier controller does not protect the grant.
-    restart_as(cluster, cluster.controller, released)
-    check_in("the active controller is", ended(cluster.begin(*cluster.apply(here)), 0))
-    cluster.wait_for_assignment(here)
-    restart_as(cluster, cluster.controller, world.millrace)
+    restart_as(cluster, CONTROLLER_ID, released)
+    check_in("the active controller is", ended(plans.begin(cluster, *plans.apply(cluster, here)), 0))
+    plans.wait_for_assignment(cluster, here)
+    restart_as(cluster, CONTROLLER_ID, world.millrace)
 
     # Earlier brokers lead the plan topic in the middle of a plan: the following command takes it.
-    process = cluster.begin(*cluster.apply(there, "--throttle", SLOW))
-    cluster.wait_until_moving(process)
-    for node in cluster.brokers.values():
-        restart_as(cluster, node, released)
+    process = plans.begin(cluster, *plans.apply(cluster, there, "--throttle", SLOW))
+    plans.wait_until_moving(cluster, process)
+    for number in cluster.nodes:
+        restart_as(cluster, number, released)
     # It keeps its own moves, although somebody has replaced the stored ones.
     moves = [{"topic": TOPIC, "partition": 0, "from": [1], "to": [1, 2], "bytes": 0, "wave": 0}]
-    cluster.run("produce", PLAN_TOPIC, "-k", "|", stdin=f"{cluster.newest()['id']}/moves/0|{json.dumps(moves)}\n")
+    cluster.run("produce", PLAN_TOPIC, "-k", "|", stdin=f"{plans.newest(cluster)['id']}/moves/0|{json.dumps(moves)}\n")
     cluster.run(PLAN, "throttle", FAST)
     check_in("no broker has continued the plan", ended(process, 0))
-    cluster.wait_for_assignment(there)
+    plans.wait_for_assignment(cluster, there)
 
     # They forward a client's grant, which the controller refuses.
-    script = [world.millrace, "shim", "kafka-configs.sh", "--bootstrap-server", cluster.brokers[1].server]
+    script = [world.millrace, "shim", "kafka-configs.sh", "--bootstrap-server", cluster.nodes[1].server]
     change = ["--alter", "--broker-defaults", "--add-config", "plan.authorization=x"]
     code, _, error = command([*script, *change], code=None)
     check(code != 0 and REFUSAL in error, f"a forwarded request wrote the grant\n{error}")
-    check_in(BY_COMMAND, ended(cluster.begin(*cluster.apply(here, "--detach")), 0))
-    wait_for(lambda: cluster.newest()["state"] == "done", "the plan that the command ran", SECONDS)
+    check_in(BY_COMMAND, ended(plans.begin(cluster, *plans.apply(cluster, here, "--detach")), 0))
+    wait_for(lambda: plans.newest(cluster)["state"] == "done", "the plan that the command ran", SECONDS)
 
 
 if __name__ == "__main__":

@@ -4,10 +4,14 @@
 
 import os
 
-from balanced_cluster import PATIENT, PLAN_TOPIC, SECONDS, BalancedCluster, Load
+from cluster import CONTROLLER_ID, SECONDS
 from harness import check, check_equal, check_in, command, main, skip, wait_for
 
+import balancer
+import plans
 import wire
+from balancer import Load
+from plans import PLAN_TOPIC
 
 TOPIC, PARTITIONS = "orders", 12
 RACKS = {1: "a", 2: "b", 3: "c", 4: "d", 5: "c"}
@@ -20,103 +24,114 @@ def check_separated(cluster):
 
 
 def check_nothing_to_do(cluster):
-    cluster.wait_for_state("balanced", broker=1, mode="continuous")
+    balancer.wait_for_state(cluster, "balanced", broker=1, mode="continuous")
     # That decision may be older than the topic. The next ones wait until its traffic is measured.
-    wait_for(lambda: cluster.metrics(1)['state{state="balanced"}'] == 1, "the state in the metrics", SECONDS)
-    check(PLAN_TOPIC not in cluster.metadata()["topics"], "a cluster with nothing to do has a plan topic")
-    check_equal(cluster.metrics(2), {'responsible{mode="continuous"}': 0}, "the metrics of another broker")
+    wait_for(lambda: balancer.metrics(cluster, 1)['state{state="balanced"}'] == 1, "the state in the metrics", SECONDS)
+    check(PLAN_TOPIC not in cluster.topics(), "a cluster with nothing to do has a plan topic")
+    check_equal(balancer.metrics(cluster, 2), {'responsible{mode="continuous"}': 0}, "the metrics of another broker")
 
 
 def check_advice(cluster):
     before = cluster.assignment(TOPIC)
     cluster.configure(balancer_mode="advise")
-    cluster.add({4: RACKS[4], 5: RACKS[5]})
-    wait_for(lambda: cluster.status()["stableForMs"] > 1000, "twice the balancer's delay", SECONDS)
-    advice = cluster.wait_for_state("advice", goal="replicas")["advice"]
+    cluster.add(4, 5)
+    wait_for(lambda: balancer.status(cluster)["stableForMs"] > 1000, "twice the balancer's delay", SECONDS)
+    advice = balancer.wait_for_state(cluster, "advice", goal="replicas")["advice"]
     check_equal({4, 5} - {number for move in advice["moves"] for number in move["to"]}, set(), "brokers left empty")
     check(all(move["bytes"] >= 128_000 for move in advice["moves"]), f"the sizes are missing: {advice}")
 
     def text_and_json_agree():
         """The advice is computed anew every second, from sizes that the producer changes."""
-        count = cluster.wait_for_state("advice", goal="replicas")["advice"]["count"]
+        count = balancer.wait_for_state(cluster, "advice", goal="replicas")["advice"]["count"]
         return f"The plan would change {count} partitions" in cluster.run("balancer", "status")
 
     wait_for(text_and_json_agree, "the text of the status to have the advice's count", SECONDS)
     check_equal(cluster.assignment(TOPIC), before, "the assignment in the mode advise")
-    check_equal(cluster.plans(), {}, "plans in the mode advise")
+    check_equal(plans.by_id(cluster), {}, "plans in the mode advise")
 
 
 def check_filling(cluster, load):
     """The responsible broker restarts while the throttle holds the plan back."""
     cluster.configure(balancer_mode="continuous", balancer_throttle_max_rate=SLOW)
-    status = cluster.wait_for_state("moving", goal="replicas")
+    status = balancer.wait_for_state(cluster, "moving", goal="replicas")
     plan, responsible = status["plan"]["id"], status["broker"]
     check_equal(status["plan"]["throttle"], SLOW, "the throttle")
-    wait_for(lambda: cluster.counts(TOPIC)[4] > 0, "the first reassignments", SECONDS)
+    wait_for(lambda: balancer.counts(cluster, TOPIC)[4] > 0, "the first reassignments", SECONDS)
     check_in(status["reason"], cluster.run("reassign-partitions", "list"), "the list of plans")
     series = f'plan_bytes{{plan="{plan}",goal="replicas",state="running",reason="{status["reason"]}"}}'
-    check_equal(cluster.metrics(responsible).get(series), status["plan"]["bytes"], series)
-    check_equal(load.fewest_in_sync, 3, "the smallest ISR so far")
+    check_equal(balancer.metrics(cluster, responsible).get(series), status["plan"]["bytes"], series)
+    load.check_isrs()
 
-    cluster.brokers[responsible].stop()
-    successor = cluster.wait_for_state("moving")
+    cluster.nodes[responsible].stop()
+    successor = balancer.wait_for_state(cluster, "moving")
     check(successor["broker"] != responsible, f"a stopped broker is responsible: {successor}")
     check_equal(successor["plan"]["id"], plan, "the plan of the next responsible broker")
     cluster.start(responsible)
     cluster.configure(balancer_throttle_max_rate=FAST)
-    wait_for(lambda: cluster.plans()[plan]["state"] != "running", "the plan to end", SECONDS)
-    cluster.wait_for_state("balanced")
-    check_equal(cluster.counts(TOPIC), {1: 8, 2: 8, 3: 6, 4: 8, 5: 6}, "replicas by broker")
+    wait_for(lambda: plans.by_id(cluster)[plan]["state"] != "running", "the plan to end", SECONDS)
+    balancer.wait_for_state(cluster, "balanced")
+    check_equal(balancer.counts(cluster, TOPIC), {1: 8, 2: 8, 3: 6, 4: 8, 5: 6}, "replicas by broker")
     check_separated(cluster)
 
 
 def check_rolling_restart(cluster):
-    before = cluster.assignment(TOPIC), set(cluster.plans())
+    before = cluster.assignment(TOPIC), set(plans.by_id(cluster))
     for number in (2, 1):
-        cluster.brokers[number].stop()
-        cluster.wait_for_state("waiting", f"broker {number} is down and may return")
+        cluster.nodes[number].stop()
+        balancer.wait_for_state(cluster, "waiting", f"broker {number} is down and may return")
         cluster.start(number)
-        wait_for(lambda: cluster.is_in_sync(TOPIC), f"broker {number} to catch up", SECONDS)
-    cluster.wait_for_state("balanced")
-    check_equal((cluster.assignment(TOPIC), set(cluster.plans())), before, "assignment and plans after the restarts")
+        cluster.wait_until_in_sync(TOPIC)
+    balancer.wait_for_state(cluster, "balanced")
+    check_equal(
+        (cluster.assignment(TOPIC), set(plans.by_id(cluster))), before, "assignment and plans after the restarts"
+    )
 
 
 def check_lost_domain(cluster):
     """Leaves brokers 3 and 5 down."""
-    before = cluster.assignment(TOPIC), set(cluster.plans())
+    before = cluster.assignment(TOPIC), set(plans.by_id(cluster))
     for number in (3, 5):
-        cluster.brokers[number].kill()
+        cluster.nodes[number].kill()
     wait_for(lambda: cluster.unfenced() == {1, 2, 4}, "the brokers to be fenced", SECONDS)
     cluster.configure(dead_broker_repair_delay_ms=0)
-    wait_for(lambda: cluster.status()["stableForMs"] > 1000, "twice the balancer's delay", SECONDS)
-    cluster.wait_for_state("waiting", "a whole domain is down (brokers 3, 5)")
-    check_equal((cluster.assignment(TOPIC), set(cluster.plans())), before, "assignment and plans without the domain")
+    wait_for(lambda: balancer.status(cluster)["stableForMs"] > 1000, "twice the balancer's delay", SECONDS)
+    balancer.wait_for_state(cluster, "waiting", "a whole domain is down (brokers 3, 5)")
+    check_equal(
+        (cluster.assignment(TOPIC), set(plans.by_id(cluster))), before, "assignment and plans without the domain"
+    )
 
 
 def check_lost_broker(cluster):
     """dead.broker.repair.delay.ms needs no mode."""
-    before = set(cluster.plans())
+    before = set(plans.by_id(cluster))
     cluster.configure(balancer_mode="off", dead_broker_repair_delay_ms=LONG)
     cluster.start(5)
     wait_for(lambda: all(5 in isr for _, on, isr in cluster.partitions(TOPIC).values() if 5 in on), "broker 5", SECONDS)
     cluster.configure(dead_broker_repair_delay_ms=500)
-    wait_for(lambda: cluster.counts(TOPIC)[3] == 0 and cluster.is_in_sync(TOPIC), "broker 3 to be replaced", SECONDS)
-    cluster.wait_for_state("off")
+    wait_for(
+        lambda: balancer.counts(cluster, TOPIC)[3] == 0 and cluster.is_in_sync(TOPIC),
+        "broker 3 to be replaced",
+        SECONDS,
+    )
+    balancer.wait_for_state(cluster, "off")
     check_separated(cluster)
-    repairs = [plan for key, plan in cluster.plans().items() if key not in before]
+    repairs = [plan for key, plan in plans.by_id(cluster).items() if key not in before]
     check(repairs, "the repair was no plan")
+    # With this short delay, a broker that an early failover has fenced counts as lost too.
+    reason = "repair: broker" if cluster.silent_brokers() - {3} else "repair: broker 3 is lost"
     for plan in repairs:
-        check_in("repair: broker 3 is lost", plan["reason"], "the reason")
+        check_in(reason, plan["reason"], "the reason")
         check(plan["origin"] == "balancer" and plan["throttle"] > 0, f"not a throttled plan of the balancer: {plan}")
-    check("without a throttle" not in cluster.controller.log.read_text(), "the controller has repaired by itself")
+    check(
+        "without a throttle" not in cluster.node(CONTROLLER_ID).log.read_text(), "the controller has repaired by itself"
+    )
 
 
 def test_brokers_join_restart_and_fail(world):
     # Two brokers of five may be down, so it is the rule for domains that stops a repair.
     settings = {"balancer.max.offline.percent": 50, "dead.broker.repair.delay.ms": LONG}
-    cluster = BalancedCluster(world, **PATIENT, **settings)
-    cluster.add({number: RACKS[number] for number in (1, 2, 3)})
-    cluster.create(TOPIC, PARTITIONS, 128)
+    cluster = balancer.start(world, 3, RACKS, **settings)
+    balancer.create(cluster, TOPIC, PARTITIONS, 128)
     load = Load(cluster, TOPIC)
     check_nothing_to_do(cluster)
     check_advice(cluster)

@@ -4,8 +4,12 @@
 
 import json
 
-from balanced_cluster import PATIENT, SECONDS, BalancedCluster, Load
+from cluster import SECONDS
 from harness import check, check_equal, check_in, main, wait_for
+
+import balancer
+import plans
+from balancer import Load
 
 TOPIC, OWN_TOPIC = "orders", "audit"
 SLOW, FAST = 1024, 100_000_000
@@ -14,7 +18,7 @@ DENIED = 4
 
 def running_plan(cluster):
     """The id of the balancer's plan, once broker 4 copies for it."""
-    plan = cluster.wait_for_state("moving", goal="replicas")["plan"]["id"]
+    plan = balancer.wait_for_state(cluster, "moving", goal="replicas")["plan"]["id"]
     wait_for(lambda: any(len(on) > 3 for on in cluster.assignment(TOPIC).values()), "a reassignment", SECONDS)
     return plan
 
@@ -25,7 +29,7 @@ def doctor_on_balancer(cluster):
 
 
 def check_held(cluster, plan, cause):
-    status = cluster.wait_for_state("waiting", f"plan {plan} was {cause} by a user")
+    status = balancer.wait_for_state(cluster, "waiting", f"plan {plan} was {cause} by a user")
     check_equal([(hold["plan"], hold["cause"]) for hold in status["holds"]], [(plan, cause)], "the holds")
 
 
@@ -39,7 +43,7 @@ def check_acls(cluster):
         code, _, error = cluster.as_alice("balancer", *words)
         check_equal(code, DENIED, f"the exit code of {words} with DESCRIBE")
         check_in("lacks ALTER_CONFIGS on the cluster", error)
-    check_equal(cluster.status()["paused"], False, "paused by a user who may not")
+    check_equal(balancer.status(cluster)["paused"], False, "paused by a user who may not")
 
 
 def check_pausing_the_balancer(cluster):
@@ -47,8 +51,8 @@ def check_pausing_the_balancer(cluster):
     check_equal(doctor_on_balancer(cluster), [("ok", "")], "doctor on a balancer that works")
     status = cluster.items("balancer", "pause")[0]
     check_equal((status["state"], status["plan"], status["holds"]), ("paused", None, []), "the status after pause")
-    check_in("the balancer was paused", cluster.wait_for_plan(plan, "cancelled")["note"])
-    wait_for(lambda: cluster.is_in_sync(TOPIC), "the reassignments to be reverted", SECONDS)
+    check_in("the balancer was paused", plans.wait_for_state(cluster, plan, "cancelled")["note"])
+    cluster.wait_until_in_sync(TOPIC)
     check_equal(doctor_on_balancer(cluster), [("warning", "millrace balancer resume")], "doctor while paused")
     cluster.run("balancer", "resume")
     check(running_plan(cluster) != plan, "a cancelled plan runs again")
@@ -61,7 +65,7 @@ def check_user_goes_first(cluster):
         json.dumps({"version": 1, "partitions": [{"topic": OWN_TOPIC, "partition": 0, "replicas": [4, 2, 3]}]})
     )
     cluster.run("reassign-partitions", "apply", path, "--yes")
-    check_in("yielded to", cluster.wait_for_plan(plan, "cancelled")["note"])
+    check_in("yielded to", plans.wait_for_state(cluster, plan, "cancelled")["note"])
     check(running_plan(cluster) != plan, "a cancelled plan runs again")
     check_equal(cluster.assignment(OWN_TOPIC), {0: [2, 3, 4]}, "the user's assignment")
 
@@ -70,25 +74,25 @@ def check_cancel(cluster):
     plan = running_plan(cluster)
     cluster.run("reassign-partitions", "cancel", plan)
     check_held(cluster, plan, "cancelled")
-    known = set(cluster.plans())
+    known = set(plans.by_id(cluster))
     cluster.run("balancer", "pause")
     cluster.run("balancer", "resume")
     check_held(cluster, plan, "cancelled")
-    check_equal(set(cluster.plans()), known, "plans during a hold")
+    check_equal(set(plans.by_id(cluster)), known, "plans during a hold")
     cluster.run("balancer", "resume", "--forget")
 
 
 def check_pausing_a_plan(cluster):
     """Returns the plan, which is complete. The balancer raises its throttle as soon as the limit allows."""
     plan = running_plan(cluster)
-    check(cluster.plans()[plan]["waves"] > 1, "a plan of one wave cannot be paused")
+    check(plans.by_id(cluster)[plan]["waves"] > 1, "a plan of one wave cannot be paused")
     cluster.run("reassign-partitions", "pause", plan)
     cluster.configure(balancer_throttle_max_rate=FAST)
-    check(cluster.wait_for_plan(plan, "paused")["throttle"] > SLOW, "the throttle was not raised")
+    check(plans.wait_for_state(cluster, plan, "paused")["throttle"] > SLOW, "the throttle was not raised")
     check_held(cluster, plan, "paused")
     cluster.run("reassign-partitions", "resume", plan)
-    cluster.wait_for_state("balanced", holds=[])
-    counts = cluster.counts(TOPIC) + cluster.counts(OWN_TOPIC)
+    balancer.wait_for_state(cluster, "balanced", holds=[])
+    counts = balancer.counts(cluster, TOPIC) + balancer.counts(cluster, OWN_TOPIC)
     check_equal(sorted(counts.values()), [9, 10, 10, 10], "replicas by broker")
     return plan
 
@@ -97,14 +101,18 @@ def check_undo(cluster, plan):
     """The hold outlives the responsible broker."""
     cluster.run("reassign-partitions", "rollback", plan, "--yes")
     check_held(cluster, plan, "undone")
-    undone, known = cluster.assignment(TOPIC), set(cluster.plans())
-    check(cluster.counts(TOPIC)[4] < 5, f"broker 4 has kept its replicas: {undone}")
-    responsible = cluster.status()["broker"]
-    cluster.brokers[responsible].kill()
+    undone, known = cluster.assignment(TOPIC), set(plans.by_id(cluster))
+    check(balancer.counts(cluster, TOPIC)[4] < 5, f"broker 4 has kept its replicas: {undone}")
+    responsible = balancer.status(cluster)["broker"]
+    cluster.nodes[responsible].kill()
     cluster.start(responsible)
-    wait_for(lambda: cluster.is_in_sync(TOPIC) and cluster.status()["stableForMs"] > 1000, "a stable cluster", SECONDS)
+    wait_for(
+        lambda: cluster.is_in_sync(TOPIC) and balancer.status(cluster)["stableForMs"] > 1000,
+        "a stable cluster",
+        SECONDS,
+    )
     check_held(cluster, plan, "undone")
-    check_equal((cluster.assignment(TOPIC), set(cluster.plans())), (undone, known), "assignment and plans")
+    check_equal((cluster.assignment(TOPIC), set(plans.by_id(cluster))), (undone, known), "assignment and plans")
 
 
 def test_users_control_the_balancer(world):
@@ -113,18 +121,17 @@ def test_users_control_the_balancer(world):
         "balancer.excluded.topics": f"{OWN_TOPIC},__*",
         "dead.broker.repair.delay.ms": 3_600_000,
     }
-    cluster = BalancedCluster(world, acls=True, **PATIENT, **settings)
-    cluster.add({1: "a", 2: "b", 3: "c"})
-    cluster.create(TOPIC, 12, 512)
-    cluster.create(OWN_TOPIC, 1, 16)
+    cluster = balancer.start(world, 3, {1: "a", 2: "b", 3: "c", 4: "d"}, acls=True, **settings)
+    balancer.create(cluster, TOPIC, 12, 512)
+    balancer.create(cluster, OWN_TOPIC, 1, 16)
     load = Load(cluster, TOPIC)
-    cluster.add({4: "d"})
+    cluster.add(4)
     check_acls(cluster)
     check_pausing_the_balancer(cluster)
     check_user_goes_first(cluster)
     check_cancel(cluster)
     plan = check_pausing_a_plan(cluster)
-    check_equal(load.fewest_in_sync, 3, "the smallest ISR so far")
+    load.check_isrs()
     check_undo(cluster, plan)
     load.check_records()
 

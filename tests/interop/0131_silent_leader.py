@@ -4,19 +4,15 @@
 explain a failover."""
 
 import contextlib
-import importlib
 import os
-import signal
 import subprocess
 import sys
 import time
 
-from coordinators import Client
-from harness import check, check_equal, check_in, command, die_with_parent, main, skip, wait_for
+from cluster import Cluster
+from harness import check, check_equal, check_in, die_with_parent, main, skip, wait_for
+from record_fixtures import Record
 
-import wire
-
-clusters = importlib.import_module("0012_cluster")
 PATIENT = {
     "broker_session_timeout_ms": 3600000,
     "controller_quorum_fetch_timeout_ms": 3600000,
@@ -28,17 +24,6 @@ OBSERVER = 4
 SHORT_PAUSE = 0.4
 SILENCE = 1.0  # the default of leader.silence.timeout.ms
 LONG_PAUSE = 3.0  # longer than a failover takes
-
-
-@contextlib.contextmanager
-def paused(*nodes):
-    for node in nodes:
-        node.process.send_signal(signal.SIGSTOP)
-    try:
-        yield
-    finally:
-        for node in nodes:
-            node.process.send_signal(signal.SIGCONT)
 
 
 @contextlib.contextmanager
@@ -54,124 +39,113 @@ def busy_processors():
             process.wait()
 
 
-class Nodes:
+def start(world, **settings):
     """Three voters and one broker that only observes the quorum."""
+    world.only_millrace("it waits for its session timeout")
+    cluster = Cluster(world, OBSERVER, controllers=VOTERS, **PATIENT, **settings)
+    for voter in VOTERS:
+        for other in set(cluster.nodes) - {voter}:
+            line = f"broker {other} is reachable at"
+            wait_for(lambda v=voter, s=line: s in cluster.nodes[v].log.read_text(), line)
+    return cluster
 
-    def __init__(self, world, **settings):
-        world.only_millrace("it waits for its session timeout")
-        cluster = clusters.Cluster(world, **PATIENT, **settings)
-        observer = clusters.broker_only(world, "millrace", OBSERVER, cluster.nodes, **PATIENT, **settings)
-        wait_for(observer.ready, "the observer", 60)
-        self.nodes = dict(enumerate([*cluster.nodes, observer], 1))
-        self.clients = {i: Client(world, node) for i, node in self.nodes.items()}
-        self.acknowledged = {}
-        for voter in VOTERS:
-            for other in set(self.nodes) - {voter}:
-                line = f"broker {other} is reachable at"
-                wait_for(lambda v=voter, s=line: s in self.nodes[v].log.read_text(), line)
 
-    def roles(self):
-        """The active controller, then the other voters."""
-        active = wait_for(lambda: (found := self.clients[OBSERVER].active_controller()) in VOTERS and found, "a leader")
-        return [active, *(i for i in VOTERS if i != active)]
+def roles_in(cluster):
+    """The active controller, then the other voters."""
+    active = cluster.active_controller()
+    return [active, *(i for i in VOTERS if i != active)]
 
-    def create(self, topic, replicas):
-        check_equal(self.clients[OBSERVER].assign(topic, replicas), 0, f"creating {topic}")
-        for client in self.clients.values():
-            wait_for(lambda c=client: c.state(topic) == (replicas[0], sorted(replicas)), f"{topic} to be known")
-        self.produce(topic, replicas[0])
 
-    def state(self, topic):
-        return self.clients[OBSERVER].state(topic)
+def state(cluster, topic):
+    leader, _, isr = cluster.partitions(topic, OBSERVER)[0]
+    return leader, sorted(isr)
 
-    def produce(self, topic, leader):
-        values = self.acknowledged.setdefault(topic, [])
-        value = f"{topic}-{len(values)}"
-        batch = wire.batch([value.encode()])
-        wait_for(lambda: self.clients[leader].produce(topic, batch, acks=-1)[0] == 0, f"a record in {topic}")
-        values.append(value)
 
-    def logs(self):
-        return "".join(node.log.read_text() for node in self.nodes.values())
+def produce(cluster, topic, value=b"value"):
+    cluster.append(topic, [Record(None, value)])
 
-    def brokers(self):
-        return sorted(broker[0] for broker in self.clients[OBSERVER].metadata([])["brokers"])
 
-    def fail_over(self, topic, leader, successor):
-        """REQUIRES: the leader is paused."""
-        started = time.monotonic()
-        wait_for(lambda: self.state(topic) == (successor, [successor, OBSERVER]), f"a new leader of {topic}", 60)
-        self.produce(topic, successor)
-        print(f"      {topic}: broker {leader} was replaced after {time.monotonic() - started:.2f} s")
+def create(cluster, topic, replicas):
+    cluster.create(topic, replicas=[replicas])
+    check_equal(state(cluster, topic), (replicas[0], sorted(replicas)), f"the leader and ISR of {topic}")
+    produce(cluster, topic, b"created")
 
-    def check_rejoined(self, topic):
-        for client in self.clients.values():
-            wait_for(lambda c=client: len(c.state(topic)[1]) == 3, f"all replicas of {topic} to be in sync", 60)
-        self.produce(topic, self.state(topic)[0])
-        read = command(["kcat", "-b", self.nodes[OBSERVER].server, "-C", "-t", topic, "-e", "-q"]).split()
-        check_equal(list(dict.fromkeys(read)), self.acknowledged[topic], f"the records of {topic}")
+
+def fail_over(cluster, topic, leader, successor):
+    """REQUIRES: the leader is paused."""
+    started = time.monotonic()
+    wait_for(lambda: state(cluster, topic) == (successor, [successor, OBSERVER]), f"a new leader of {topic}", 60)
+    produce(cluster, topic, b"replaced")
+    print(f"      {topic}: broker {leader} was replaced after {time.monotonic() - started:.2f} s")
+
+
+def check_rejoined(cluster, topic):
+    cluster.wait_until_in_sync(topic)
+    produce(cluster, topic, b"rejoined")
+    check_equal(cluster.consume(topic), ["created", "replaced", "rejoined"], f"the records of {topic}")
 
 
 def test_a_paused_leader_is_replaced_and_rejoins(world):
-    cluster = Nodes(world)
+    cluster = start(world)
     for topic, role in (("broker", 1), ("controller", 0)):
-        roles = cluster.roles()
+        roles = roles_in(cluster)
         leader, successor = roles[role], roles[2]
-        cluster.create(topic, [leader, successor, OBSERVER])
-        with paused(cluster.nodes[leader]):
-            cluster.fail_over(topic, leader, successor)
-            wait_for(lambda gone=leader: gone not in cluster.brokers(), "the broker to be fenced")
-            check(cluster.roles()[0] != leader, "the paused node is the active controller")
-        cluster.check_rejoined(topic)
+        create(cluster, topic, [leader, successor, OBSERVER])
+        with cluster.paused(leader):
+            fail_over(cluster, topic, leader, successor)
+            wait_for(lambda gone=leader: gone not in cluster.unfenced(), "the broker to be fenced")
+            check(roles_in(cluster)[0] != leader, "the paused node is the active controller")
+        check_in(leader, cluster.silent_brokers(), "the brokers that were declared silent")
+        check_rejoined(cluster, topic)
 
     # Fencing would take a partition offline that has no other replica.
-    _, leader, successor = cluster.roles()
-    cluster.create("alone", [leader])
-    cluster.create("replicated", [leader, successor, OBSERVER])
-    with paused(cluster.nodes[leader]):
-        cluster.fail_over("replicated", leader, successor)
-        check_equal(cluster.state("alone"), (leader, [leader]), "the partition with one replica")
-        check_in(leader, cluster.brokers(), "the unfenced brokers")
-    cluster.check_rejoined("replicated")
-    cluster.produce("alone", leader)
+    _, leader, successor = roles_in(cluster)
+    create(cluster, "alone", [leader])
+    create(cluster, "replicated", [leader, successor, OBSERVER])
+    with cluster.paused(leader):
+        fail_over(cluster, "replicated", leader, successor)
+        check_equal(state(cluster, "alone"), (leader, [leader]), "the partition with one replica")
+        check_in(leader, cluster.unfenced(), "the unfenced brokers")
+    check_rejoined(cluster, "replicated")
+    produce(cluster, "alone")
 
 
 def test_load_and_stalls_cause_no_failover(world):
-    cluster = Nodes(world)
-    roles = cluster.roles()
+    cluster = start(world)
+    roles = roles_in(cluster)
     topics = {f"led-by-{i}": i for i in VOTERS}
     for topic, leader in topics.items():
-        cluster.create(topic, [leader, leader % 3 + 1, OBSERVER])
+        create(cluster, topic, [leader, leader % 3 + 1, OBSERVER])
     longest = 0.0
     with busy_processors():
         for topic, leader in topics.items():
             started = time.monotonic()
-            with paused(cluster.nodes[leader]):
+            with cluster.paused(leader):
                 time.sleep(SHORT_PAUSE)  # the fault itself
             longest = max(longest, time.monotonic() - started)
             if longest >= SILENCE:
                 skip(f"this machine stretched a short pause to {longest:.1f} s")
-            cluster.produce(topic, leader)
+            produce(cluster, topic)
     # As after a suspended machine, every node finds all its timers expired.
-    with paused(*cluster.nodes.values()):
+    with cluster.paused(*cluster.nodes):
         time.sleep(LONG_PAUSE)
     end = time.monotonic() + SILENCE
     while time.monotonic() < end:
         for topic, leader in topics.items():
-            check_equal(cluster.state(topic)[0], leader, f"the leader of {topic}")
-            cluster.produce(topic, leader)
-    check(" is silent" not in cluster.logs(), "a broker was declared silent")
-    check_equal(cluster.roles(), roles, "the active controller")
+            check_equal(state(cluster, topic)[0], leader, f"the leader of {topic}")
+            produce(cluster, topic)
+    check_equal(cluster.silent_brokers(), set(), "the brokers that were declared silent")
+    check_equal(roles_in(cluster), roles, "the active controller")
 
 
 def test_it_can_be_turned_off(world):
-    cluster = Nodes(world, leader_silence_timeout_ms=-1)
-    _, leader, follower = cluster.roles()
-    cluster.create("birds", [leader, follower, OBSERVER])
-    with paused(cluster.nodes[leader]):
+    cluster = start(world, leader_silence_timeout_ms=-1)
+    _, leader, follower = roles_in(cluster)
+    create(cluster, "birds", [leader, follower, OBSERVER])
+    with cluster.paused(leader):
         time.sleep(LONG_PAUSE)  # the fault itself
-        check_equal(cluster.state("birds")[0], leader, "the leader")
-    cluster.produce("birds", leader)
+        check_equal(state(cluster, "birds")[0], leader, "the leader")
+    produce(cluster, "birds")
 
 
 if __name__ == "__main__":

@@ -5,68 +5,32 @@
 import re
 import typing
 
+from cluster import PASSWORD, QUICK, Cluster
 from console_browser import PICTURES, WIDE, Console, browser
-from harness import Broker, World, check, check_equal, check_in, command, free_ports, main, wait_for
+from harness import World, check, check_equal, check_in, command, long_only, main, wait_for
 from http_api import Api, children
 
-USERS = {"alice": "alice-secret", "bob": "bob-secret"}
-DIRECTORY_IDS = ("AAAAAAAAAAAAAAAAAAAB9A", "AAAAAAAAAAAAAAAAAAAB9Q", "AAAAAAAAAAAAAAAAAAAB9g")
+SETTINGS = {
+    "super.users": "User:ANONYMOUS;User:alice",
+    "replica.fetch.max.bytes": 20000,  # no throttle holds back the first fetch after a start
+    "balancer.disk.high.water.percent": 100,  # the disk of this machine may be nearly full
+}
 PARTITIONS = 3
 SKEWED_PARTITIONS = 6
 OK, BEGUN, FORBIDDEN, NOT_FOUND, CONFLICT = 200, 202, 403, 404, 409
 
 
-class Site:
-    """The nodes and their APIs. The commands of the test use the listener without authentication."""
+def start(world: World) -> Cluster:
+    """The commands of the test use the listener without authentication."""
+    world.only_millrace()
+    cluster = Cluster(world, racks={1: "FD0UD0", 2: "FD1UD1", 3: "FD2UD2"}, acls=True, **QUICK, **SETTINGS)
+    for resource in ("cluster", "topic:*"):
+        cluster.run("acl", "add", "bob", "describe,describe_configs", resource)
+    return cluster
 
-    def __init__(self, world: World) -> None:
-        self.world = world
-        self.nodes = [world.broker(name=f"node{number}", started=False) for number in (1, 2, 3)]
-        self.ports = free_ports(3)
-        places = [f"127.0.0.1:{node.controller_port}" for node in self.nodes]
-        voters = ",".join(f"{i + 1}@{places[i]}:{DIRECTORY_IDS[i]}" for i in range(3))
-        for index, node in enumerate(self.nodes):
-            self.configure(node, index, ",".join(places))
-            node.format("--initial-controllers", voters).start(wait=False)
-        self.wait_until_healthy()
-        self.run("acl", "add", "bob", "describe,describe_configs", "cluster")
-        self.run("acl", "add", "bob", "describe,describe_configs", "topic:*")
 
-    def configure(self, node: Broker, index: int, controllers: str) -> None:
-        (port,) = free_ports(1)
-        for key in ("listeners", "advertised.listeners"):
-            node.settings[key] += f",SASL://127.0.0.1:{port}"
-        node.settings["listener.security.protocol.map"] += ",SASL:SASL_PLAINTEXT"
-        users = " ".join(f'user_{name}="{password}"' for name, password in USERS.items())
-        node.settings |= {
-            "node.id": str(index + 1),
-            "broker.rack": f"FD{index}UD{index}",
-            "controller.quorum.bootstrap.servers": controllers,
-            "admin.listeners": f"http://127.0.0.1:{self.ports[index]}",
-            "sasl.enabled.mechanisms": "PLAIN",
-            "listener.name.sasl.plain.sasl.jaas.config": (
-                f"org.apache.kafka.common.security.plain.PlainLoginModule required {users};"
-            ),
-            "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-            "super.users": "User:ANONYMOUS;User:alice",
-            # No throttle holds back the first fetch after a start.
-            "replica.fetch.max.bytes": "20000",
-            "leader.silence.timeout.ms": "-1",  # a node that a busy machine stalls stays in the ISR
-            "balancer.disk.high.water.percent": "100",  # the disk of this machine may be nearly full
-        }
-        node.write_config()
-
-    def api(self, number: int, user: str = "alice") -> Api:
-        return Api(self.ports[number - 1], user, USERS[user])
-
-    def run(self, *words: object, **options: typing.Any) -> typing.Any:
-        servers = ",".join(node.server for node in self.nodes if node.alive())
-        return command([self.world.millrace, *words, "-b", servers], **options)
-
-    def wait_until_healthy(self) -> None:
-        for node in self.nodes:
-            wait_for(node.ready, f"{node.name} to serve", 90)
-        wait_for(lambda: self.run("broker", "list", code=None)[1].count(" up ") == 3, "three brokers", 90)  # noqa: PLR2004
+def api_at(cluster: Cluster, number: int, user: str = "alice") -> Api:
+    return Api(cluster.admin_ports[number], user, PASSWORD)
 
 
 def post(api: Api, path: str, body: typing.Any = None, status: int = OK) -> typing.Any:
@@ -91,38 +55,39 @@ def all_in_sync(topic: typing.Any) -> bool:
     return all(set(one["replicas"]) - set(one.get("addingReplicas", [])) <= set(one["isr"]) for one in partitions)
 
 
-def create_topic(site: Site, name: str, partitions: int, replicas: int) -> None:
-    post(site.api(1), "/topics", {"name": name, "partitions": partitions, "replicationFactor": replicas})
+def create_topic(cluster: Cluster, name: str, partitions: int, replicas: int) -> None:
+    post(api_at(cluster, 1), "/topics", {"name": name, "partitions": partitions, "replicationFactor": replicas})
     for number in (1, 2, 3):
-        eventually(site.api(number), f"/topics/{name}", all_in_sync, f"node {number} to know {name}")
+        eventually(api_at(cluster, number), f"/topics/{name}", all_in_sync, f"node {number} to know {name}")
 
 
-def fill(site: Site, topic: str, partitions: int, kilobytes: int) -> None:
+def fill(cluster: Cluster, topic: str, partitions: int, kilobytes: int) -> None:
     for partition in range(partitions):
-        kcat = ["kcat", "-P", "-b", site.nodes[0].server, "-t", topic, "-p", partition, "-X", "batch.size=16000"]
+        kcat = ["kcat", "-P", "-b", cluster.nodes[1].server, "-t", topic, "-p", partition, "-X", "batch.size=16000"]
         command(kcat, stdin=("x" * 999 + "\n") * kilobytes)
 
 
-def check_plan_outlives_every_node(site: Site) -> str:
-    api = site.api(1)
-    create_topic(site, "orders", PARTITIONS, 2)
-    fill(site, "orders", PARTITIONS, 4000)
+def check_plan_outlives_every_node(cluster: Cluster) -> str:
+    api = api_at(cluster, 1)
+    create_topic(cluster, "orders", PARTITIONS, 2)
+    fill(cluster, "orders", PARTITIONS, 4000)
     plan = post(api, "/reassignments/plan", {"topics": "orders", "replicationFactor": 3})
-    post(site.api(1, "bob"), "/reassignments", {"plan": plan}, FORBIDDEN)
+    post(api_at(cluster, 1, "bob"), "/reassignments", {"plan": plan}, FORBIDDEN)
     begun = post(api, "/reassignments", {"plan": plan, "throttle": "2kB/s"}, BEGUN)
     path = f"/reassignments/{begun['id']}"
-    wait_for(lambda: not children(site.nodes[0]), "the command to leave the plan to the cluster")
+    wait_for(lambda: not children(cluster.nodes[1]), "the command to leave the plan to the cluster")
 
-    for number, node in enumerate(site.nodes, 1):
-        node.stop().start()
-        site.wait_until_healthy()
+    for number in cluster.nodes:
+        cluster.restart(number)
         for topic in ("orders", "__millrace_plans"):
-            eventually(site.api(number), f"/topics/{topic}", all_in_sync, f"node {number} to be in sync with {topic}")
-        state = eventually(site.api(number), path, lambda one: one["driven"], "a node to run the plan")
+            eventually(
+                api_at(cluster, number), f"/topics/{topic}", all_in_sync, f"node {number} to be in sync with {topic}"
+            )
+        state = eventually(api_at(cluster, number), path, lambda one: one["driven"], "a node to run the plan")
         check_equal(state["state"], "running", f"the plan after the restart of node {number}")
 
-    post(site.api(2), f"{path}/throttle", {"rate": "1GB/s"})
-    state = eventually(site.api(3), path, lambda one: one["state"] != "running", "the plan to end")
+    post(api_at(cluster, 2), f"{path}/throttle", {"rate": "1GB/s"})
+    state = eventually(api_at(cluster, 3), path, lambda one: one["state"] != "running", "the plan to end")
     check_equal(
         (state["state"], state["origin"], state["principal"], state["skipped"]["count"]),
         ("done", "user", "User:alice", 0),
@@ -135,16 +100,16 @@ def check_plan_outlives_every_node(site: Site) -> str:
         "three in-sync replicas",
     )
     # A node that shows a later change has applied all changes of the plan.
-    site.run("config", "set", "topic", "orders", "retention.ms=123456789")
-    wait_for(lambda: "123456789" in site.run("config", "get", "topic", "orders", "-o", "json"), "the later change")
-    check("throttled" not in site.run("config", "get", "topic", "orders"), "the throttle is left behind")
+    cluster.run("config", "set", "topic", "orders", "retention.ms=123456789")
+    wait_for(lambda: "123456789" in cluster.run("config", "get", "topic", "orders", "-o", "json"), "the later change")
+    check("throttled" not in cluster.run("config", "get", "topic", "orders"), "the throttle is left behind")
     return str(begun["id"])
 
 
-def check_balancer_routes(site: Site) -> None:
-    alice, bob = site.api(1), site.api(2, "bob")
+def check_balancer_routes(cluster: Cluster) -> None:
+    alice, bob = api_at(cluster, 1), api_at(cluster, 2, "bob")
     eventually(bob, "/balancer", lambda one: one["items"][0]["state"] == "off", "the balancer to be off")
-    site.run("config", "set", "broker", "all", "balancer.mode=advise")
+    cluster.run("config", "set", "broker", "all", "balancer.mode=advise")
     post(bob, "/balancer/pause", status=FORBIDDEN)
     check(post(alice, "/balancer/pause")["items"][0]["paused"], "the response says paused")
     eventually(bob, "/balancer", lambda one: one["items"][0]["state"] == "paused", "Bob to see the pause")
@@ -153,15 +118,16 @@ def check_balancer_routes(site: Site) -> None:
     def has_balancer_metrics(port: int) -> bool:
         return "\nmillrace_balancer_" in command(["curl", "-s", f"http://127.0.0.1:{port}/metrics"])
 
-    wait_for(lambda: any(map(has_balancer_metrics, site.ports)), "the metrics of the services")
+    wait_for(lambda: any(map(has_balancer_metrics, cluster.admin_ports.values())), "the metrics of the services")
 
 
-def check_maintenance_routes(site: Site) -> None:
-    alice, bob = site.api(1), site.api(2, "bob")
+def check_maintenance_routes(cluster: Cluster) -> None:
+    alice, bob = api_at(cluster, 1), api_at(cluster, 2, "bob")
     check_equal(bob.get("/maintenance")["items"], [], "brokers in maintenance")
     post(bob, "/maintenance/begin", {"target": "UD2"}, FORBIDDEN)
     post(alice, "/maintenance/begin", {"target": "UD9"}, NOT_FOUND)
     check_in("fix", post(alice, "/maintenance/begin", {"target": [2, 3]}, CONFLICT))
+    cluster.wait_until_all_in_sync()  # or maintenance is refused
     (broker,) = post(alice, "/maintenance/begin", {"target": "UD2"})["items"]
     check_equal((broker["broker"], broker["phase"], broker["leaders"]), (3, "maintenance", 0), "the broker")
     eventually(bob, "/maintenance", lambda one: [item["broker"] for item in one["items"]] == [3], "Bob to see it")
@@ -169,32 +135,32 @@ def check_maintenance_routes(site: Site) -> None:
     eventually(bob, "/maintenance", lambda one: not one["items"], "the leaders to return")
 
 
-def skew(site: Site) -> None:
+def skew(cluster: Cluster) -> None:
     """Puts a topic on one broker, and makes the balancer quick to decide and slow to copy."""
-    api = site.api(1)
-    create_topic(site, "skewed", SKEWED_PARTITIONS, 1)
+    api = api_at(cluster, 1)
+    create_topic(cluster, "skewed", SKEWED_PARTITIONS, 1)
     moves = [{"topic": "skewed", "partition": index, "replicas": [1]} for index in range(SKEWED_PARTITIONS)]
     begun = post(api, "/reassignments", {"plan": {"version": 1, "partitions": moves}}, BEGUN)
     eventually(api, f"/reassignments/{begun['id']}", lambda one: one["state"] == "done", "the topic to be on broker 1")
-    fill(site, "skewed", SKEWED_PARTITIONS, 1000)
-    site.run("config", "set", "broker", "all", "balancer.delay.ms=1000", "balancer.throttle.max.rate=1024")
+    fill(cluster, "skewed", SKEWED_PARTITIONS, 1000)
+    cluster.run("config", "set", "broker", "all", "balancer.delay.ms=1000", "balancer.throttle.max.rate=1024")
 
 
-def check_balancer_in_console(site: Site, console: Console) -> None:
+def check_balancer_in_console(cluster: Cluster, console: Console) -> None:
     page = console.page
 
     def keep_picture(name: str) -> None:
         page.screenshot(path=PICTURES / f"balancer-{name}.png", full_page=True)
 
-    skew(site)
+    skew(cluster)
     console.open("/balancer")
     console.shows(r"Advice: [^$]*skewed-\d", seconds=90)
     keep_picture("advice")
 
-    site.run("config", "set", "broker", "all", "balancer.mode=continuous")
+    cluster.run("config", "set", "broker", "all", "balancer.mode=continuous")
     # A plan that only changes leaders may come first.
     status = eventually(
-        site.api(1), "/balancer", lambda one: (one["items"][0]["plan"] or {}).get("bytes"), "a plan that copies"
+        api_at(cluster, 1), "/balancer", lambda one: (one["items"][0]["plan"] or {}).get("bytes"), "a plan that copies"
     )
     plan = status["items"][0]["plan"]
     check(plan["reason"], "the plan has a reason")
@@ -220,13 +186,13 @@ def check_balancer_in_console(site: Site, console: Console) -> None:
     page.get_by_role("button", name="Pause", exact=True).wait_for()
 
 
-def check_console(site: Site, plan: str) -> None:
+def check_console(cluster: Cluster, plan: str) -> None:
     with browser() as chromium:
-        console = Console(chromium, f"http://127.0.0.1:{site.ports[0]}", WIDE)
+        console = Console(chromium, f"http://127.0.0.1:{cluster.admin_ports[1]}", WIDE)
         page = console.page
         console.open(f"/reassign?id={plan}")
         page.get_by_label("User name").fill("alice")
-        page.get_by_label("Password").fill(USERS["alice"])
+        page.get_by_label("Password").fill(PASSWORD)
         page.get_by_role("button", name="Log in").click()
         page.get_by_test_id("progress").wait_for()
         console.shows("by User:alice", "[data-testid=progress]")
@@ -239,17 +205,24 @@ def check_console(site: Site, plan: str) -> None:
         page.get_by_role("button", name="End", exact=True).click()
         console.shows("No broker is in maintenance")
 
-        check_balancer_in_console(site, console)
+        check_balancer_in_console(cluster, console)
         console.end()
 
 
 def test_operations_through_the_api(world: World) -> None:
-    world.only_millrace()
-    site = Site(world)
-    plan = check_plan_outlives_every_node(site)
-    check_balancer_routes(site)
-    check_maintenance_routes(site)
-    check_console(site, plan)
+    cluster = start(world)
+    check_plan_outlives_every_node(cluster)
+    check_balancer_routes(cluster)
+    check_maintenance_routes(cluster)
+
+
+@long_only
+def test_operations_in_the_console(world: World) -> None:
+    cluster = start(world)
+    plan = check_plan_outlives_every_node(cluster)
+    cluster.configure(balancer_mode="advise")
+    cluster.wait_until_all_in_sync()
+    check_console(cluster, plan)
 
 
 if __name__ == "__main__":

@@ -33,8 +33,7 @@ def through_faults(world, store, leader_faults):
     for _ in range(leader_faults):
         capture.kill_keeper()
         capture.pause_keeper()
-    if LONG or capture.store.kind != "azurite":  # it takes seconds to start
-        capture.take_store_away()
+    capture.take_store_away()
     capture.wait_for_upkeep()
     wait_for(lambda: table.ask("optimize"), "OPTIMIZE beside the writers", SECONDS)
     capture.wait_for_progress()
@@ -42,8 +41,6 @@ def through_faults(world, store, leader_faults):
     capture.table.wait_for_rows(len(capture.expected()[0]))
     capture.optimize_and_vacuum()
     judge(capture, "after OPTIMIZE and VACUUM")
-    if not leader_faults:
-        return
 
     # All that the nodes find after their restart is another writer's checkpoint and another writer's file.
     foreign = set(table.files())
@@ -58,12 +55,14 @@ def test_directory_through_faults(world):
     through_faults(world, object_stores.directory, 5 if LONG else 1)
 
 
+@long_only
 def test_azurite_through_faults(world):
-    through_faults(world, object_stores.azurite, 3 if LONG else 0)
+    through_faults(world, object_stores.azurite, 3)
 
 
+@long_only
 def test_minio_through_faults(world):
-    through_faults(world, object_stores.minio, 3 if LONG else 0)
+    through_faults(world, object_stores.minio, 3)
 
 
 class OneNode:

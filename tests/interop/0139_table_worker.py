@@ -3,7 +3,6 @@
 """Its start and end, ACLs and quotas, the retention hold, its memory, and `millrace dev`. 0136 judges the rows."""
 
 import gzip
-import importlib
 import os
 import pathlib
 import random
@@ -14,6 +13,7 @@ import subprocess
 import urllib.request
 
 import object_stores
+from cluster import Cluster
 from harness import (
     LONG,
     check,
@@ -31,8 +31,6 @@ from table_faults import with_children
 from table_readers import SECONDS, Table
 
 import wire
-
-clusters = importlib.import_module("0012_cluster")
 
 TABLE = (("table.enable", "true"), ("table.commit.interval.ms", "100"))
 MIB = 1024  # in KiB
@@ -154,16 +152,16 @@ def test_no_replica_deletes_records_before_their_capture(world):
         "log.retention.check.interval.ms": 100,
         "log.initial.task.delay.ms": 0,
     }
-    cluster = clusters.Cluster(world, **settings)
+    cluster = Cluster(world, **settings)
     first = cluster.node(1)
     short = ("retention.ms=1", "segment.ms=1", "file.delete.delay.ms=0")
     (store.path / "held").write_text("a file where the table's folder belongs")
     for topic in ("held", "free"):
         create(world, first, topic, *short, more=("-p", 1, "-r", 3))
-        cluster.wait_for_topic(topic)
+        cluster.wait_until_known(topic)
 
     def keeps_offset_zero(topic):
-        return [(node.data / f"{topic}-0/{0:020}.log").exists() for node in cluster.nodes]
+        return [(node.data / f"{topic}-0/{0:020}.log").exists() for node in cluster.nodes.values()]
 
     # Retention of the later topic shows that it has run on every replica since these records expired.
     for topic in ("held", "free", "held"):

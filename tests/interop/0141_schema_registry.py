@@ -3,14 +3,12 @@
 """Three brokers with ACLs share one cluster. Commands are super users; HTTP clients log in as alice."""
 
 import json
-import os
 import select
-import signal
 import socket
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 
-from balanced_cluster import PASSWORD, SECONDS, BalancedCluster
+from cluster import DEDICATED, PASSWORD, QUICK, SECONDS, Cluster
 from harness import HERE, check, check_equal, check_in, command, free_ports, main, wait_for
 from schema_registries import Rest, optional, record, serializers_python
 
@@ -26,12 +24,6 @@ def patiently(rest, subject, schema):
         return answer.get("id")
 
     return wait_for(registered, f"the registration of {subject}", SECONDS)
-
-
-def pause(process):
-    """Returns when all its threads have stopped. On a busy machine some run on after the signal is sent."""
-    process.send_signal(signal.SIGSTOP)
-    os.waitid(os.P_PID, process.pid, os.WSTOPPED)
 
 
 def allow(cluster, nodes, operations, resource, path):
@@ -117,7 +109,7 @@ def races_and_a_lost_leader(cluster, nodes):
 
     race([1, 2, 3], range(12))
     leader = cluster.partitions("_schemas")[0][0]
-    cluster.brokers[leader].kill()
+    cluster.nodes[leader].kill()
     others = sorted(cluster.living())
     check_equal(json.loads(nodes[others[0]].get("/schemas/ids/1")["schema"]), record("a"), "an id without a leader")
     race(others, range(12, 18))
@@ -137,32 +129,32 @@ def races_and_a_lost_leader(cluster, nodes):
 
 def a_paused_leader(cluster, nodes):
     """When it goes on, it must not deny an id that its successor has given."""
-    wait_for(lambda: cluster.is_in_sync("_schemas"), "all replicas of _schemas", SECONDS)
+    cluster.wait_until_in_sync("_schemas")
     leader = cluster.partitions("_schemas")[0][0]
-    pause(cluster.brokers[leader].process)
+    cluster.pause(leader)
     given = patiently(nodes[leader % 3 + 1], "paused", record("paused"))
-    cluster.brokers[leader].process.send_signal(signal.SIGCONT)
+    cluster.resume(leader)
     check(nodes[leader].ask("GET", f"/schemas/ids/{given}")[0] != 404, "the old leader has denied an id")
     wait_for(lambda: cluster.unfenced() == {1, 2, 3}, "the old leader", SECONDS)
 
 
 def probes_while_requests_wait(cluster, nodes):
     """Without the other nodes, requests for an unknown id wait. They must not take all 64 connections."""
-    rest, others = nodes[1], [cluster.brokers[number].process for number in (2, 3)]
+    rest, others = nodes[1], (2, 3)
     request = (
         f"GET /schemas/ids/999 HTTP/1.1\r\nHost: 127.0.0.1\r\nAuthorization: {rest.headers['Authorization']}\r\n\r\n"
     )
     connections = [socket.create_connection(("127.0.0.1", cluster.admin_ports[1])) for _ in range(64)]
-    for process in others:
-        pause(process)
+    for number in others:
+        cluster.pause(number)
     for connection in connections:
         connection.sendall(request.encode())
     answered = select.select(connections, [], [], SECONDS)[0]
     check_in("503", answered[0].recv(4096).decode().splitlines()[0])
     with urllib.request.urlopen(rest.url + "/health/live") as response:
         check_equal(response.status, 200, "the probe")
-    for process in others:
-        process.send_signal(signal.SIGCONT)
+    for number in others:
+        cluster.resume(number)
     for connection in connections:
         connection.close()
     wait_for(lambda: rest.ask("GET", "/schemas/ids/999")[0] == 404, "the registry", SECONDS)
@@ -195,13 +187,9 @@ def a_topic_with_retention(cluster, nodes):
 
 
 def test_built_in_registry(world):
-    cluster = BalancedCluster(
-        world,
-        acls=True,
-        **{"balancer.mode": "off", "schema.registry.enable": "true", "offsets.topic.replication.factor": 3},
-    )
-    cluster.add({1: "a", 2: "b", 3: "c"})
-    nodes = {number: Rest(port, ALICE) for number, port in cluster.admin_ports.items()}
+    world.only_millrace()
+    cluster = Cluster(world, controllers=DEDICATED, acls=True, schema_registry_enable="true", **QUICK)
+    nodes = {number: Rest(cluster.admin_ports[number], ALICE) for number in cluster.nodes}
     acls(cluster, nodes)
     commands(cluster, nodes)
     serializers(nodes)

@@ -2,25 +2,13 @@
 # tests/interop/0144_tiered_uploads.py: uploads, expiry, switching off and the deletion of tiered topics.
 """The store is a directory. What must not happen yet is checked once a broker reports that it waits."""
 
-import signal
 import struct
 import time
 
-from harness import check, check_equal, command, long_only, main, wait_for
-from tiered import (
-    COPY_FINISHED,
-    COPY_STARTED,
-    DELETE_FINISHED,
-    DELETE_STARTED,
-    EARLIEST,
-    LOCAL_START,
-    PREFIX,
-    SECONDS,
-    TIERED_END,
-    TieredCluster,
-    time_at,
-    wait_for_value,
-)
+import tiered
+from cluster import EARLIEST, LOCAL_START, SECONDS, TIERED_END, wait_for_value
+from harness import check, check_equal, long_only, main, wait_for
+from tiered import COPY_FINISHED, COPY_STARTED, DELETE_FINISHED, DELETE_STARTED, PREFIX, time_at
 
 import wire
 
@@ -28,25 +16,15 @@ DELETE_RECORDS = 21
 COPY_QUOTA = "remote.log.manager.copy.max.bytes.per.second"
 
 
-def shim(cluster, tool, *words):
-    command([cluster.world.millrace, "shim", tool, "--bootstrap-server", cluster.servers, *words], timeout=SECONDS)
-
-
 def alter(cluster, *configs, topic=None):
     entity = ["topics", "--entity-name", topic] if topic else ["brokers", "--entity-default"]
     words = ["--alter", "--entity-type", *entity, "--add-config", ",".join(configs)]
-    shim(cluster, "kafka-configs.sh", *words)
+    cluster.script("configs", *words)
 
 
 def hold_uploads(cluster):
     """Returns when every broker has the quota. An upload that began earlier would end."""
-    alter(cluster, f"{COPY_QUOTA}=1")
-
-    def quota_of(number):
-        return [i["value"] for i in cluster.json("config", "get", "broker", number)["items"] if i["key"] == COPY_QUOTA]
-
-    for number in cluster.living():
-        wait_for_value(lambda n=number: quota_of(n), ["1"], f"the copy quota of node {number}")
+    cluster.configure(**{COPY_QUOTA: 1})
 
 
 def delete_records(cluster, topic, offset):
@@ -65,62 +43,71 @@ def metric(cluster, name, topic):
     return cluster.metrics(cluster.leader(topic)).get(series)
 
 
+def check_count(cluster, topic, got, wanted, what):
+    """A new leader counts from 0, and may upload a segment again."""
+    if cluster.leader_epoch(topic) == 0:
+        check_equal(got, wanted, what)
+
+
 def wait_for_reason(cluster, topic, reason):
     series = f'millrace_tier_upload_wait_seconds{{topic="{topic}",reason="{reason}"}}'
     wait_for(lambda: series in cluster.metrics(cluster.leader(topic)), f"{topic} to wait for {reason}", SECONDS)
 
 
 def wait_for_remote(cluster, topic, starts):
-    """Until these segments are finished, no other is known, and the store has just their objects."""
+    """Until these segments are finished, no other is known, and the store has just their objects.
+    The leader deletes a duplicate from a failover after 120 task intervals."""
     known = (COPY_STARTED, COPY_FINISHED, DELETE_STARTED)
     wanted = [(start, COPY_FINISHED) for start in starts]
     wait_for(
-        lambda: [(s.start, s.state) for s in cluster.segments(topic, states=known)] == wanted,
+        lambda: [(s.start, s.state) for s in tiered.segments(cluster, topic, states=known)] == wanted,
         f"the remote segments of {topic} to start at {starts}",
         SECONDS,
     )
-    cluster.wait_until_store_matches(topic)
+    tiered.wait_until_store_matches(cluster, topic)
 
 
 def tiered_topic(cluster, topic, segments, **configs):
-    cluster.create(topic, **configs)
-    cluster.write(topic, segments)
-    cluster.wait_until_tiered(topic)
+    tiered.create(cluster, topic, **configs)
+    tiered.write(cluster, topic, segments)
+    tiered.wait_until_tiered(cluster, topic)
 
 
 def expires_by_records_time_and_size(cluster):
     tiered_topic(cluster, "old", 7)
     wait_for_remote(cluster, "old", range(0, 140, 20))
-    size = cluster.segments("old")[0].size
-    check_equal(metric(cluster, "remotecopybytes_total", "old"), 7 * size, "copied bytes")
-    check_equal(metric(cluster, "remotelogsizebytes", "old"), 7 * size, "remote bytes")
-    check_equal(metric(cluster, "remotecopylagsegments", "old"), 0, "copy lag")
+    size = tiered.segments(cluster, "old")[0].size
+    check_count(cluster, "old", metric(cluster, "remotecopybytes_total", "old"), 7 * size, "copied bytes")
+    wait_for_value(lambda: metric(cluster, "remotelogsizebytes", "old"), 7 * size, "remote bytes")
+    wait_for_value(lambda: metric(cluster, "remotecopylagsegments", "old"), 0, "copy lag")
 
     delete_records(cluster, "old", 25)
     wait_for_remote(cluster, "old", range(20, 140, 20))
-    cluster.check_records("old", start=25)
+    tiered.check_records(cluster, "old", start=25)
 
     between = (time_at(59) + time_at(60)) // 2
     alter(cluster, f"retention.ms={int(time.time() * 1000) - between}", topic="old")
     wait_for_remote(cluster, "old", range(60, 140, 20))
-    cluster.check_records("old", start=60)
+    tiered.check_records(cluster, "old", start=60)
 
     alter(cluster, f"retention.bytes={2 * size}", topic="old")
     wait_for_remote(cluster, "old", [100, 120])
-    cluster.check_records("old", start=100)
-    check_equal(len(cluster.segments("old", states=[DELETE_FINISHED])), 5, "deleted segments")
-    check_equal(metric(cluster, "remotedeleterequests_total", "old"), 5, "deletions")
+    tiered.check_records(cluster, "old", start=100)
+    deleted = [segment.start for segment in tiered.segments(cluster, "old", states=[DELETE_FINISHED])]
+    check(set(deleted) >= set(range(0, 100, 20)), f"the deleted segments start at {deleted}")
+    check_count(cluster, "old", len(deleted), 5, "deleted segments")
+    check_count(cluster, "old", metric(cluster, "remotedeleterequests_total", "old"), 5, "deletions")
 
 
 def switches_off_and_on(cluster):
     tiered_topic(cluster, "off", 2)
     cluster.store.stop()  # until the leader knows the new config
-    cluster.write("off", 2)
+    tiered.write(cluster, "off", 2)
     alter(cluster, "remote.log.copy.disable=true", "local.retention.bytes=-2", topic="off")
     wait_for_reason(cluster, "off", "copy-disabled")
     cluster.store.start()
     wait_for_remote(cluster, "off", [0, 20])
-    cluster.check_records("off")
+    tiered.check_records(cluster, "off")
 
     alter(cluster, "remote.storage.enable=false", "remote.log.delete.on.disable=true", topic="off")
     wait_for_remote(cluster, "off", [])
@@ -129,24 +116,24 @@ def switches_off_and_on(cluster):
     alter(
         cluster, "remote.storage.enable=true", "remote.log.copy.disable=false", "local.retention.bytes=1", topic="off"
     )
-    check_equal(cluster.wait_until_tiered("off"), 80, "the local start")
+    check_equal(tiered.wait_until_tiered(cluster, "off"), 80, "the local start")
     wait_for_remote(cluster, "off", [40, 60])
-    cluster.check_records("off", start=40)
+    tiered.check_records(cluster, "off", start=40)
 
 
 def deletes_a_topic_whose_leader_is_dead(cluster):
     tiered_topic(cluster, "gone", 3, replicas=[[3]])
-    folder = cluster.objects("gone")[0].rpartition("/")[0]
+    folder = tiered.objects(cluster, "gone")[0].rpartition("/")[0]
     cluster.store.put(f"{PREFIX}/{folder}/{0:020}-{'A' * 22}.log", b"an upload without a record")
     cluster.nodes[3].kill()
-    shim(cluster, "kafka-topics.sh", "--delete", "--topic", "gone")
-    wait_for(lambda: not cluster.objects("gone"), "the objects to be deleted", SECONDS)
+    cluster.script("topics", "--delete", "--topic", "gone")
+    wait_for(lambda: not tiered.objects(cluster, "gone"), "the objects to be deleted", SECONDS)
     wait_for_remote(cluster, "gone", [])
-    cluster.check_records("old", start=100)
+    tiered.check_records(cluster, "old", start=100)
 
 
 def test_life_of_segments_on_three_nodes(world):
-    cluster = TieredCluster(world, brokers=3, acls=True)
+    cluster = tiered.start(world, brokers=3, acls=True)
     expires_by_records_time_and_size(cluster)
     switches_off_and_on(cluster)
     deletes_a_topic_whose_leader_is_dead(cluster)
@@ -155,24 +142,24 @@ def test_life_of_segments_on_three_nodes(world):
 def waits_for_the_store(cluster):
     tiered_topic(cluster, "away", 1)
     cluster.store.stop()
-    cluster.write("away", 6)
+    tiered.write(cluster, "away", 6)
     wait_for_reason(cluster, "away", "store")
     wait_for(lambda: metric(cluster, "remotecopyerrors_total", "away") >= 6, "repeated attempts", SECONDS)
     wait_for_value(lambda: metric(cluster, "remotecopylagsegments", "away"), 6, "the copy lag")
     check_equal(cluster.offset("away", LOCAL_START), 20, "the local start")
-    cluster.wait_for_status_text("there is no directory", "away")
-    check(len(cluster.segments("away", states=[COPY_STARTED])) <= 4, "attempts add no records")
+    tiered.wait_for_status_text(cluster, "there is no directory", "away")
+    check(len(tiered.segments(cluster, "away", states=[COPY_STARTED])) <= 4, "attempts add no records")
     cluster.nodes[1].kill()
     cluster.store.start()
     cluster.start(1)
-    cluster.wait_until_tiered("away")
-    cluster.check_records("away")
-    cluster.wait_until_store_matches("away")
+    tiered.wait_until_tiered(cluster, "away")
+    tiered.check_records(cluster, "away")
+    tiered.wait_until_store_matches(cluster, "away")
 
 
 def keeps_a_damaged_segment_out(cluster):
-    cluster.create("bad", remote_copy_lag_bytes=1 << 20, remote_copy_lag_ms=1 << 40, local_retention_bytes=-2)
-    cluster.write("bad", 3)
+    tiered.create(cluster, "bad", remote_copy_lag_bytes=1 << 20, remote_copy_lag_ms=1 << 40, local_retention_bytes=-2)
+    tiered.write(cluster, "bad", 3)
     wait_for_reason(cluster, "bad", "copy-lag")
     with (cluster.nodes[1].data / "bad-0" / f"{20:020}.log").open("r+b") as segment:
         segment.seek(200)
@@ -180,16 +167,16 @@ def keeps_a_damaged_segment_out(cluster):
     alter(cluster, "remote.copy.lag.bytes=1", topic="bad")
     wait_for_reason(cluster, "bad", "damaged")
     wait_for_remote(cluster, "bad", [0])
-    cluster.wait_for_status_text("wrong checksum", "bad")
+    tiered.wait_for_status_text(cluster, "wrong checksum", "bad")
     delete_records(cluster, "bad", 40)
     wait_for_remote(cluster, "bad", [40])
 
 
 def obeys_the_copy_quota(cluster):
-    cluster.create("slow")
+    tiered.create(cluster, "slow")
     hold_uploads(cluster)
-    cluster.write("slow", 3)
-    wait_for(lambda: cluster.segments("slow", states=[COPY_STARTED]), "an upload to begin", SECONDS)
+    tiered.write(cluster, "slow", 3)
+    wait_for(lambda: tiered.segments(cluster, "slow", states=[COPY_STARTED]), "an upload to begin", SECONDS)
     wait_for_reason(cluster, "slow", "uploading")
     check(cluster.offset("slow", TIERED_END) < 59, "a byte a second uploads no three segments")
     alter(cluster, f"{COPY_QUOTA}={1 << 30}")
@@ -197,61 +184,57 @@ def obeys_the_copy_quota(cluster):
 
 
 def test_uploads_that_wait(world):
-    cluster = TieredCluster(world)
+    cluster = tiered.start(world)
     waits_for_the_store(cluster)
     keeps_a_damaged_segment_out(cluster)
     obeys_the_copy_quota(cluster)
 
 
 def test_retention_bytes_with_the_default_local_retention(world):
-    cluster = TieredCluster(world, log_retention_check_interval_ms=300_000)
-    cluster.create("size", local_retention_bytes=-2)
-    cluster.write("size", 7)
+    cluster = tiered.start(world, log_retention_check_interval_ms=300_000)
+    tiered.create(cluster, "size", local_retention_bytes=-2)
+    tiered.write(cluster, "size", 7)
     wait_for_remote(cluster, "size", range(0, 140, 20))
     size = (cluster.nodes[1].data / "size-0" / f"{0:020}.log").stat().st_size
     alter(cluster, f"retention.bytes={4 * size}", topic="size")
     for start in (60, 80, 100):
         wait_for_remote(cluster, "size", range(start, start + 80, 20))
-        cluster.check_records("size", start=start)
-        cluster.write("size", 1)
+        tiered.check_records(cluster, "size", start=start)
+        tiered.write(cluster, "size", 1)
 
 
 def begin_endless_uploads(cluster, topic):
     hold_uploads(cluster)
-    cluster.write(topic, 4)
-    wait_for(lambda: len(cluster.segments(topic, states=[COPY_STARTED])) >= 2, "uploads to begin", SECONDS)
+    tiered.write(cluster, topic, 4)
+    wait_for(lambda: len(tiered.segments(cluster, topic, states=[COPY_STARTED])) >= 2, "uploads to begin", SECONDS)
 
 
 @long_only
 def test_uploads_of_dead_and_deposed_leaders_leave_nothing(world):
-    cluster = TieredCluster(world, brokers=3, acls=True, remote_log_manager_task_interval_ms=50)
-    cluster.create("t")
+    cluster = tiered.start(world, brokers=3, acls=True, remote_log_manager_task_interval_ms=50)
+    tiered.create(cluster, "t")
     for end, dies in ((80, True), (160, False)):
         begin_endless_uploads(cluster, "t")
         leader = cluster.leader("t")
-        node = cluster.nodes.pop(leader)  # so that nobody asks it
         if dies:
-            node.kill()
+            cluster.nodes[leader].kill()
         else:
-            node.process.send_signal(signal.SIGSTOP)
-        try:
-            cluster.leader("t")
-            alter(cluster, f"{COPY_QUOTA}={1 << 30}")
-            cluster.wait_until_tiered("t")
-        finally:
-            cluster.nodes[leader] = node
-            if not dies:
-                node.process.send_signal(signal.SIGCONT)
+            cluster.pause(leader)
+        cluster.leader("t")
+        alter(cluster, f"{COPY_QUOTA}={1 << 30}")
+        tiered.wait_until_tiered(cluster, "t")
         if dies:
             cluster.start(leader)
+        else:
+            cluster.resume(leader)
         cluster.wait_until_in_sync("t")
         wait_for_remote(cluster, "t", range(0, end, 20))
-        cluster.check_records("t")
+        tiered.check_records(cluster, "t")
 
     begin_endless_uploads(cluster, "t")
     cluster.store.stop()
-    shim(cluster, "kafka-topics.sh", "--delete", "--topic", "t")
-    wait_for(lambda: cluster.segments("t", states=[DELETE_STARTED]), "the sweep to begin", SECONDS)
+    cluster.script("topics", "--delete", "--topic", "t")
+    wait_for(lambda: tiered.segments(cluster, "t", states=[DELETE_STARTED]), "the sweep to begin", SECONDS)
     for node in cluster.nodes.values():
         node.kill()
     cluster.store.start()
@@ -261,21 +244,21 @@ def test_uploads_of_dead_and_deposed_leaders_leave_nothing(world):
 
 
 def test_tiering_is_switched_on_during_a_sweep(world):
-    cluster = TieredCluster(world)
-    cluster.create("t", local_retention_bytes=-2)
-    cluster.write("t", 2)
+    cluster = tiered.start(world)
+    tiered.create(cluster, "t", local_retention_bytes=-2)
+    tiered.write(cluster, "t", 2)
     wait_for_remote(cluster, "t", [0, 20])
-    earlier = set(cluster.objects("t"))
+    earlier = set(tiered.objects(cluster, "t"))
     cluster.store.stop()
     alter(cluster, "remote.storage.enable=false", "remote.log.delete.on.disable=true", topic="t")
-    wait_for(lambda: cluster.segments("t", states=[DELETE_STARTED]), "the sweep to begin", SECONDS)
+    wait_for(lambda: tiered.segments(cluster, "t", states=[DELETE_STARTED]), "the sweep to begin", SECONDS)
     alter(cluster, "remote.storage.enable=true", "local.retention.bytes=1", topic="t")
-    cluster.write("t", 1)
+    tiered.write(cluster, "t", 1)
     cluster.store.start()
     wait_for_remote(cluster, "t", [0, 20, 40])
-    check_equal(earlier & set(cluster.objects("t")), set(), "objects from before the switch-off")
-    check_equal(cluster.wait_until_tiered("t"), 60, "the local start")
-    cluster.check_records("t")
+    check_equal(earlier & set(tiered.objects(cluster, "t")), set(), "objects from before the switch-off")
+    check_equal(tiered.wait_until_tiered(cluster, "t"), 60, "the local start")
+    tiered.check_records(cluster, "t")
 
 
 if __name__ == "__main__":

@@ -12,20 +12,11 @@ import struct
 import time
 
 import object_stores
+import tiered
+from cluster import LATEST, MAX_TIMESTAMP, SECONDS, batches_of, list_offset
 from harness import ROOT, check, check_equal, command, main, wait_for
 from table_readers import Table
-from tiered import (
-    LATEST,
-    MAX_TIMESTAMP,
-    METADATA_TOPIC,
-    PREFIX,
-    SECONDS,
-    SEGMENT_RECORDS,
-    TieredCluster,
-    batches_of,
-    list_offset,
-    time_at,
-)
+from tiered import METADATA_TOPIC, PREFIX, SEGMENT_RECORDS, time_at
 
 import wire
 
@@ -78,7 +69,7 @@ def metadata_partition(topic_id, partitions):
 def adopt_golden_topic(cluster):
     """Gives the node Kafka's topic `plain` under an id of its own."""
     node, root = cluster.nodes[1], cluster.store.path
-    cluster.create("plain", local_retention_bytes=-2, segment_ms=1 << 60)
+    tiered.create(cluster, "plain", local_retention_bytes=-2, segment_ms=1 << 60)
     folder = node.data / "plain-0"
     file = folder / "partition.metadata"
     name = wait_for(lambda: file.exists() and re.search(r"topic_id: (\S{22})", file.read_text()), "the id", SECONDS)[1]
@@ -115,7 +106,7 @@ def test_the_answers_are_those_of_kafka(world):
         "rsm.config.storage.root": store.path,
         "rsm.config.key.prefix": "some/prefix/",
     }
-    cluster = TieredCluster(world, store, **plugin)
+    cluster = tiered.start(world, store, **plugin)
     adopt_golden_topic(cluster)
     recorded = (GOLDEN / "answers.txt").read_text()
     with wire.Connection(cluster.nodes[1].port, SECONDS) as connection:
@@ -174,7 +165,7 @@ def check_lookups(cluster):
     check_equal(cluster.offset("t", time_at(60) + 1), -1, "a time after the end")
     check_equal(cluster.offset("t", MAX_TIMESTAMP), 60, "the largest timestamp, if it is local")
 
-    cluster.create("falling", internal_segment_bytes=1024, segment_ms=None)
+    tiered.create(cluster, "falling", internal_segment_bytes=1024, segment_ms=None)
     for at in (1, 9, 3, 2):
         batch = wire.batch([b"x" * 800], timestamp=time_at(0) + at)
         cluster.ask_leader("falling", 0, lambda c, b=batch: c.produce("falling", b, acks=-1))
@@ -183,24 +174,24 @@ def check_lookups(cluster):
 
 
 def check_outage(cluster, connection):
-    cluster.create("away", 2)
-    end = cluster.write("away", 1)
-    cluster.write("away", 0, partition=1)
-    cluster.wait_until_tiered("away")
+    tiered.create(cluster, "away", 2)
+    end = tiered.write(cluster, "away", 1)
+    tiered.write(cluster, "away", 0, partition=1)
+    tiered.wait_until_tiered(cluster, "away")
     cluster.store.stop()
     remote, local = fetch(connection, "away", {0: 0, 1: 0}, wait_ms=0)
     check_equal((remote.error, remote.size, remote.watermark), (0, 0, end), "a remote partition without the store")
     check_equal(local.batches, [(0, 4)], "a local partition beside it")
     check_equal(list_offset(connection, "away", 0, time_at(5), timeout_ms=200)[0], TIMED_OUT, "a look-up by time")
     cluster.store.start()
-    cluster.check_records("away")
+    tiered.check_records(cluster, "away")
 
 
 def check_damage(cluster, connection):
-    cluster.create("bad")
-    cluster.write("bad", 3)
-    cluster.wait_until_tiered("bad")
-    first, second, _ = (f"{PREFIX}/{segment.key('log')}" for segment in cluster.segments("bad"))
+    tiered.create(cluster, "bad")
+    tiered.write(cluster, "bad", 3)
+    tiered.wait_until_tiered(cluster, "bad")
+    first, second, _ = (f"{PREFIX}/{segment.key('log')}" for segment in tiered.segments(cluster, "bad"))
     content = cluster.store.get(first)
     cluster.store.put(first, content[:-1] + bytes([content[-1] ^ 1]))
     cluster.store.remove(second)
@@ -227,12 +218,12 @@ def check_quota(cluster, connection):
 
 
 def test_reads_of_one_node(world):
-    cluster = TieredCluster(world, remote_fetch_max_wait_ms=60_000)
-    cluster.create("t", 3)
+    cluster = tiered.start(world, remote_fetch_max_wait_ms=60_000)
+    tiered.create(cluster, "t", 3)
     for partition in range(3):
-        cluster.write("t", 3, partition)
+        tiered.write(cluster, "t", 3, partition)
     for partition in range(3):
-        cluster.wait_until_tiered("t", partition)
+        tiered.wait_until_tiered(cluster, "t", partition)
     with wire.Connection(cluster.nodes[1].port, SECONDS) as connection:
         check_one_budget(connection)
         check_lookups(cluster)
@@ -243,16 +234,16 @@ def test_reads_of_one_node(world):
 
 def test_a_table_is_filled_from_the_store(world):
     store = object_stores.directory(world)
-    cluster = TieredCluster(world, store, table_url=store.url("tables"))
-    cluster.create("t", 2)
-    ends = [cluster.write("t", 3, partition) for partition in range(2)]
+    cluster = tiered.start(world, store, table_url=store.url("tables"))
+    tiered.create(cluster, "t", 2)
+    ends = [tiered.write(cluster, "t", 3, partition) for partition in range(2)]
     for partition in range(2):
-        cluster.wait_until_tiered("t", partition)
+        tiered.wait_until_tiered(cluster, "t", partition)
     cluster.run("topic", "alter", "t", "-c", "table.enable=true", "-c", "table.commit.interval.ms=100")
     table = Table(store, "tables/t")
     wait_for(lambda: table.count() >= sum(ends), "the backfill", SECONDS)
-    ends[0] = cluster.write("t", 1)
-    cluster.wait_until_tiered("t")
+    ends[0] = tiered.write(cluster, "t", 1)
+    tiered.wait_until_tiered(cluster, "t")
     wait_for(lambda: table.count() >= sum(ends), "the new rows", SECONDS)
     check_equal(table.count(), sum(ends), "rows")
 

@@ -9,6 +9,7 @@ import subprocess
 
 import object_stores
 import tiered
+from cluster import PASSWORD, SECONDS, wait_for_value
 from harness import ROOT, check, check_equal, check_in, command, die_with_parent, free_ports, long_only, main, wait_for
 from http_api import Api
 
@@ -113,13 +114,11 @@ def test_plugin_keys_with_s3_and_encryption(world):
     wrong = config_file(world, {**keys, "rsm.config.storage.aws.secret.access.key": "HUSH"})
     check_in("HTTP 403", run(world, "tier", "check", "-c", wrong, code=4))
 
-    cluster = tiered.TieredCluster(world, started=False, remote_log_storage_url=None)
-    cluster.settings.update(keys)
-    cluster.configure(1)
-    cluster.format_and_start().create("t")
-    cluster.write("t", segments=2)
-    cluster.wait_until_tiered("t")
-    cluster.check_records("t")
+    cluster = tiered.start(world, remote_log_storage_url=None, **keys)
+    tiered.create(cluster, "t")
+    tiered.write(cluster, "t", segments=2)
+    tiered.wait_until_tiered(cluster, "t")
+    tiered.check_records(cluster, "t")
     logs = [key for key in store.keys("some/prefix-t-") if key.endswith(".log")]
     check_equal(len(logs), 2, "uploaded segments")
     check(all(b"record " not in store.get(key) for key in logs), "a segment was uploaded in the clear")
@@ -137,7 +136,7 @@ def check_topic_configs(cluster):
             if error == 0:
                 cluster.wait_until_known(f"case{number}")
                 cluster.run("topic", "delete", f"case{number}", "--yes")
-    wait_for(lambda: cluster.status_output("-o", "name").split() == ["t"], "the deletions", tiered.SECONDS)
+    wait_for(lambda: tiered.status_output(cluster, "-o", "name").split() == ["t"], "the deletions", SECONDS)
     refusal = re.search(r"40 (It is invalid to disable.*)", KAFKAS_ANSWERS)[1]
     for change in (["-c", "remote.storage.enable=false"], ["--unset", "remote.storage.enable"]):
         check_in(refusal, " ".join(cluster.run("topic", "alter", "t", *change, code=None)[2].split()))
@@ -151,79 +150,83 @@ def doctor(cluster):
 
 
 def check_figures(cluster):
+    if cluster.leader_epoch("t") > 0:  # two leaders may have uploaded the same segment
+        wait_for(lambda: len(tiered.segments(cluster, "t")) == 3, "duplicates to be deleted", SECONDS)
+        tiered.wait_until_store_matches(cluster, "t")
+
     def agrees():
-        one = cluster.status("t")
+        one = tiered.status(cluster, "t")
         return one["state"] == "ok" and one["replicaBytes"] == 3 * one["localBytes"] and one
 
-    found = wait_for(agrees, "the replicas to agree", tiered.SECONDS)
-    logs = [key for key in cluster.objects("t") if key.endswith(".log")]
+    found = wait_for(agrees, "the replicas to agree", SECONDS)
+    logs = [key for key in tiered.objects(cluster, "t") if key.endswith(".log")]
     remote = sum(len(cluster.store.get(f"{tiered.PREFIX}/{key}")) for key in logs)
     check_equal((found["remoteBytes"], found["remoteSegments"], found["copyLagBytes"]), (remote, 3, 0), "figures")
     names = ("logStartOffset", "localStartOffset", "lastTieredOffset", "logEndOffset")
     check_equal([found["partitions"][0][name] for name in names], [0, 60, 59, 65], "offsets")
     check_equal([found["partitions"][1][name] for name in names], [0, 0, None, 0], "offsets of an empty partition")
     row = re.compile(r"^t +ok +2 .* 3 +0 B$", re.M)
-    wait_for(lambda: row.search(cluster.status_output()), "the table of topics", tiered.SECONDS)
-    check_in("LAST TIERED", cluster.status_output("t"))
-    tiered.wait_for_value(lambda: [row["state"] for row in doctor(cluster)], ["ok"], "doctor")
-    cluster.status_output(tiered.METADATA_TOPIC, code=5)  # not tiered
+    wait_for(lambda: row.search(tiered.status_output(cluster)), "the table of topics", SECONDS)
+    check_in("LAST TIERED", tiered.status_output(cluster, "t"))
+    wait_for_value(lambda: [row["state"] for row in doctor(cluster)], ["ok"], "doctor")
+    tiered.status_output(cluster, tiered.METADATA_TOPIC, code=5)  # not tiered
 
 
 def check_permissions(cluster):
     def seen():
-        return cluster.status_output("-o", "name", as_alice=True).split()
+        return tiered.status_output(cluster, "-o", "name", as_alice=True).split()
 
-    api = Api(cluster.admin_ports[3], "alice", tiered.PASSWORD)
+    api = Api(cluster.admin_ports[3], "alice", PASSWORD)
     check_equal(seen(), [], "topics of a user without ACLs")
     api.get("/tiers/t", 403)
     words = ["--add", "--allow-principal", "User:alice", "--operation", "Describe", "--topic", "t"]
-    command([cluster.world.millrace, "shim", "kafka-acls.sh", "--bootstrap-server", cluster.servers, *words])
+    cluster.script("acls", *words)
     cluster.wait_for_acls(1)
-    tiered.wait_for_value(seen, ["t"], "topics of a user with DESCRIBE")
-    wait_for(lambda: [one["remoteSegments"] for one in api.get("/tiers")["items"]] == [3], "the API", tiered.SECONDS)
+    wait_for_value(seen, ["t"], "topics of a user with DESCRIBE")
+    wait_for(lambda: [one["remoteSegments"] for one in api.get("/tiers")["items"]] == [3], "the API", SECONDS)
     check_equal(len(api.get("/tiers/t")["items"][0]["partitions"]), 2, "partitions in the API")
 
 
 def test_status_and_doctor(world):
-    cluster = tiered.TieredCluster(world, brokers=3, acls=True, admin_allow_plaintext="true")
-    check_in("No topic is tiered", cluster.status_output())
+    cluster = tiered.start(world, brokers=3, acls=True, admin_allow_plaintext="true")
+    check_in("No topic is tiered", tiered.status_output(cluster))
     check_equal(doctor(cluster), [], "doctor without tiered topics")
-    cluster.create("t", partitions=2)
+    tiered.create(cluster, "t", partitions=2)
     check_topic_configs(cluster)
-    cluster.write("t", segments=3)
-    cluster.wait_until_tiered("t")
+    tiered.write(cluster, "t", segments=3)
+    tiered.wait_until_tiered(cluster, "t")
     check_figures(cluster)
     check_permissions(cluster)
 
     cluster.store.stop()
-    cluster.write("t", segments=1)
-    wait_for(lambda: cluster.status("t")["state"] == "failing", "a failed upload", tiered.SECONDS)
-    cluster.wait_for_status_text("fix: Create or mount the directory")
-    (row,) = wait_for(lambda: [r for r in doctor(cluster) if r["state"] == "problem"], "a problem", tiered.SECONDS)
+    tiered.write(cluster, "t", segments=1)
+    wait_for(lambda: tiered.status(cluster, "t")["state"] == "failing", "a failed upload", SECONDS)
+    tiered.wait_for_status_text(cluster, "fix: Create or mount the directory")
+    (row,) = wait_for(lambda: [r for r in doctor(cluster) if r["state"] == "problem"], "a problem", SECONDS)
     check_in("t-0: there is no directory", row["found"])
     cluster.nodes[cluster.leader("t")].stop()  # first, or both leaders could upload the segment
     cluster.store.start()
-    wait_for(lambda: cluster.status("t")["remoteSegments"] == 4, "the next leader's upload", tiered.SECONDS)
-    wait_for(lambda: cluster.status("t")["state"] == "ok", "the failure to be cleared", tiered.SECONDS)
+    wait_for(lambda: tiered.status(cluster, "t")["remoteSegments"] == 4, "the next leader's upload", SECONDS)
+    wait_for(lambda: tiered.status(cluster, "t")["state"] == "ok", "the failure to be cleared", SECONDS)
 
 
 def test_a_killed_upload_leaves_no_file(world):
-    cluster = tiered.TieredCluster(world, remote_log_manager_copy_max_bytes_per_second=1)
-    cluster.create("t")
-    cluster.write("t", segments=1)
+    cluster = tiered.start(world, remote_log_manager_copy_max_bytes_per_second=1)
+    tiered.create(cluster, "t")
+    tiered.write(cluster, "t", segments=1)
     unfinished = wait_for(
         lambda: [key for key in cluster.store.keys("") if "/0/.millrace-put-" in key and key.endswith(".log")],
         "the upload to begin",
-        tiered.SECONDS,
+        SECONDS,
     )
     cluster.nodes[1].kill()
     del cluster.settings["remote.log.manager.copy.max.bytes.per.second"]
-    del cluster.nodes[1].settings["remote.log.manager.copy.max.bytes.per.second"]
-    cluster.configure(1)
+    cluster.settings["remote.log.manager.task.interval.ms"] = 20  # an unfinished upload stays for 120 intervals
+    cluster.write_config(1)
     cluster.start(1)
-    cluster.wait_until_tiered("t")
-    wait_for(lambda: not set(unfinished) & set(cluster.store.keys()), "the unfinished file to go", tiered.SECONDS)
-    cluster.check_records("t")
+    tiered.wait_until_tiered(cluster, "t")
+    wait_for(lambda: not set(unfinished) & set(cluster.store.keys()), "the unfinished file to go", SECONDS)
+    tiered.check_records(cluster, "t")
 
 
 def test_dev(world):
@@ -236,7 +239,7 @@ def test_dev(world):
         with out.open("w") as file:
             node = subprocess.Popen([world.millrace, *words], stdout=file, preexec_fn=die_with_parent)  # noqa: PLW1509
         try:
-            wait_for(lambda out=out: out.read_text().rstrip().endswith("}"), "the node", tiered.SECONDS)
+            wait_for(lambda out=out: out.read_text().rstrip().endswith("}"), "the node", SECONDS)
             server = ["-b", f"localhost:{json.loads(out.read_text())['items'][0]['listeners'][0]['port']}"]
             if flags:
                 configs = ["-c", "remote.storage.enable=true", "-c", "segment.ms=1"]
@@ -247,20 +250,20 @@ def test_dev(world):
                 command([world.millrace, "produce", "t", *server], stdin="one\n")
                 return set((data / ".tiered").glob("t-*/0/0*.rsm-manifest")) - before
 
-            wait_for(uploads, "an upload", tiered.SECONDS)
+            wait_for(uploads, "an upload", SECONDS)
         finally:
             node.terminate()
-            check_equal(node.wait(tiered.SECONDS), 0, "the node's exit code")
+            check_equal(node.wait(SECONDS), 0, "the node's exit code")
 
 
 @long_only
 def test_console(world):
     from console_browser import WIDE, Console, browser
 
-    cluster = tiered.TieredCluster(world)
-    cluster.create("t")
-    cluster.write("t", segments=3)
-    cluster.wait_until_tiered("t")
+    cluster = tiered.start(world)
+    tiered.create(cluster, "t")
+    tiered.write(cluster, "t", segments=3)
+    tiered.wait_until_tiered(cluster, "t")
     with browser() as chromium:
         console = Console(chromium, f"http://127.0.0.1:{cluster.admin_ports[1]}", WIDE)
         console.open("/tiers")
@@ -269,7 +272,7 @@ def test_console(world):
         console.open("/topics/t")
         console.shows(r"0\s+ok\s+\d+ B\s+[\d.]+ KiB\s+0 B\s+60\s+59")
         cluster.store.stop()
-        cluster.write("t", segments=1)
+        tiered.write(cluster, "t", segments=1)
         console.shows("there is no directory")
         console.end()
 

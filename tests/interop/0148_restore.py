@@ -9,8 +9,10 @@ import struct
 
 import manual
 import object_stores
+import tiered
+from cluster import EARLIEST, LATEST, SECONDS, wait_for_value
 from harness import CLUSTER_ID, ROOT, check, check_equal, check_in, command, long_only, main, wait_for
-from tiered import BATCH_RECORDS, EARLIEST, LATEST, METADATA_TOPIC, PREFIX, SECONDS, TieredCluster, wait_for_value
+from tiered import BATCH_RECORDS, METADATA_TOPIC, PREFIX
 
 import wire
 
@@ -22,7 +24,7 @@ KAFKA_STORE = ROOT / "tests/golden/tiered/store"
 
 def run_block(cluster, heading, index, number=1, then="", code=0, **variables):
     node = cluster.nodes[number]
-    script = manual.sections(PAGE)[heading][index].replace("s3://kafka-tier/prod", f"'{cluster.url}'")
+    script = manual.sections(PAGE)[heading][index].replace("s3://kafka-tier/prod", f"'{tiered.url_of(cluster)}'")
     script = script.replace("1,2,3", ",".join(map(str, cluster.nodes)))
     script = f'millrace() {{ "$PROGRAM" "$@"; }}\n{script}{then}'
     variables = {**os.environ, "PROGRAM": str(cluster.world.millrace), "MILLRACE_BOOTSTRAP": node.server, **variables}
@@ -84,7 +86,9 @@ def wait_for_preview(cluster, pick, wanted):
     """The cluster runs, so it may delete a backup that the command has just listed."""
 
     def picked():
-        code, out, err = command([cluster.world.millrace, "tier", "restore", cluster.url, "-o", "json"], code=None)
+        code, out, err = command(
+            [cluster.world.millrace, "tier", "restore", tiered.url_of(cluster), "-o", "json"], code=None
+        )
         return pick(json.loads(out)["items"][0]) if code == 0 else err
 
     wait_for_value(picked, wanted, "the backups")
@@ -96,18 +100,17 @@ def findings(cluster, *words, code=10):
 
 
 def restores_three_nodes(world, store):
-    old = TieredCluster(world, store, brokers=3, acls=True, offsets_topic_num_partitions=3)
-    old.create("orders", partitions=2, max_message_bytes=777_777)
-    old.create("plain", remote_storage_enable=None, local_retention_bytes=None)
-    old.write("plain", 0)
-    old.write("orders", 2)
-    old.wait_until_tiered("orders")
+    old = tiered.start(world, store, brokers=3, acls=True, offsets_topic_num_partitions=3, static_quorum=True)
+    tiered.create(old, "orders", partitions=2, max_message_bytes=777_777)
+    tiered.create(old, "plain", remote_storage_enable=None, local_retention_bytes=None)
+    tiered.write(old, "plain", 0)
+    tiered.write(old, "orders", 2)
+    tiered.wait_until_tiered(old, "orders")
     first_leader = old.leader("orders")
-    old.nodes[first_leader].stop()
-    old.start(first_leader)
+    old.restart(first_leader)
     old.wait_until_in_sync("orders")
-    lost_end = old.write("orders", 2)
-    end = old.wait_until_tiered("orders")
+    lost_end = tiered.write(old, "orders", 2)
+    end = tiered.wait_until_tiered(old, "orders")
     for group, topic, offset in (("behind", "orders", 7), ("ahead", "orders", lost_end), ("other", "plain", 3)):
         commit(old, group, topic, offset)
     old.run("config", "set", "broker", "all", "min.insync.replicas=2")
@@ -117,7 +120,7 @@ def restores_three_nodes(world, store):
     old.wait_for_acls(3)
     acls, quotas = old.json("acl", "list")["items"], old.json("quota", "list")["items"]
     wait_for_preview(old, lambda found: (found["groups"], found["acls"]), (3, len(acls)))
-    topic_id = old.segments("orders")[0].topic_id
+    topic_id = tiered.segments(old, "orders")[0].topic_id
     lose(old)
 
     backups = [key for key in store.keys(f"{PREFIX}/_millrace/{CLUSTER_ID}/")]
@@ -130,9 +133,9 @@ def restores_three_nodes(world, store):
     check_in("plain was not tiered", preview)
     new.wait_until_in_sync("orders")
     check_equal([new.offset("orders", LATEST, p) for p in (0, 1)], [end, 0], "the log ends")
-    new.check_records("orders")
+    tiered.check_records(new, "orders")
     check_equal(new.offset("plain", LATEST), 0, "the end of a topic that was not tiered")
-    check_equal({segment.topic_id for segment in new.segments("orders")}, {topic_id}, "the topic id")
+    check_equal({segment.topic_id for segment in tiered.segments(new, "orders")}, {topic_id}, "the topic id")
     check_equal(committed(new, "behind", "orders"), (7, "note"), "an offset within the log")
     check_equal(committed(new, "ahead", "orders"), (end, "note"), "an offset in the lost tail")
     check_equal(committed(new, "other", "plain"), (0, "note"), "an offset of an empty topic")
@@ -144,12 +147,12 @@ def restores_three_nodes(world, store):
     check_in(" 0 findings", run_block(new, "Procedure", 3))
 
     # The new cluster goes on uploading, survives a restart, and can be restored in its turn.
-    new.write("orders", 2)
-    later_end = new.wait_until_tiered("orders")
+    tiered.write(new, "orders", 2)
+    later_end = tiered.wait_until_tiered(new, "orders")
     leader = new.leader("orders")
     new.nodes[leader].kill()
     new.start(leader)
-    new.check_records("orders")
+    tiered.check_records(new, "orders")
     wait_for_preview(
         new,
         lambda found: (found["sourceCluster"] != CLUSTER_ID, found["partitions"][0]["endOffset"], found["groups"]),
@@ -172,7 +175,7 @@ def test_three_nodes_come_back_from_azurite(world):
 
 
 def test_saved_schemas_keep_their_ids(world):
-    cluster = TieredCluster(world, brokers=3, schema_registry_enable="true")
+    cluster = tiered.start(world, brokers=3, schema_registry_enable="true", static_quorum=True)
 
     def register(kind):
         path = world.folder / f"{kind}.avsc"
@@ -183,9 +186,9 @@ def test_saved_schemas_keep_their_ids(world):
         return {item["subject"]: item["id"] for item in cluster.json("schema", "list")["items"]}
 
     register("long")
-    cluster.create("orders")
-    cluster.write("orders", 1)
-    cluster.wait_until_tiered("orders")
+    tiered.create(cluster, "orders")
+    tiered.write(cluster, "orders", 1)
+    tiered.wait_until_tiered(cluster, "orders")
     wait_for_preview(cluster, lambda found: "_schemas" in found["emptyTopics"], True)
     run_block(cluster, "Schemas", 0)
     lose(cluster)
@@ -199,7 +202,7 @@ def test_saved_schemas_keep_their_ids(world):
 
 def store_of_kafka(world, below):
     """The segments of Apache Kafka's topic `plain` that start below an offset."""
-    cluster = TieredCluster(world, started=False)
+    cluster = tiered.start(world, started=False, static_quorum=True)
     for path in KAFKA_STORE.glob("*/0/*"):
         if int(path.name[:20]) < below:
             cluster.store.put(f"{PREFIX}/{path.relative_to(KAFKA_STORE)}", path.read_bytes())
@@ -231,7 +234,7 @@ def test_a_store_that_only_kafka_wrote(world):
 def test_an_open_transaction_is_aborted_and_mistakes_are_refused(world):
     cluster = store_of_kafka(world, below=12)
     node = cluster.nodes[1]
-    options = ["--restore-from", cluster.url, "--brokers", "1", "--old-cluster-is-gone"]
+    options = ["--restore-from", tiered.url_of(cluster), "--brokers", "1", "--old-cluster-is-gone"]
     check_in("--old-cluster-is-gone", format_node(cluster, *options[:-1], code=2))
     check_in("needs --brokers", format_node(cluster, *options[:2], options[-1], code=2))
     check_in("need --restore-from", format_node(cluster, *options[2:], code=2))
@@ -257,12 +260,12 @@ def test_an_open_transaction_is_aborted_and_mistakes_are_refused(world):
 
 
 def test_verify_finds_and_repairs(world):
-    cluster = TieredCluster(world)
+    cluster = tiered.start(world)
     store = cluster.store
-    cluster.create("t")
-    cluster.write("t", 3)
-    cluster.wait_until_tiered("t")
-    segments = cluster.segments("t")
+    tiered.create(cluster, "t")
+    tiered.write(cluster, "t", 3)
+    tiered.wait_until_tiered(cluster, "t")
+    segments = tiered.segments(cluster, "t")
     check_equal(findings(cluster, code=0), [], "findings of a healthy cluster")
 
     damaged = f"{PREFIX}/{segments[1].key('log')}"
@@ -275,7 +278,7 @@ def test_verify_finds_and_repairs(world):
     check_in("younger than", run_block(cluster, "Verify a running cluster", 1, code=10))
     cluster.run("tier", "verify", "--delete", "--older-than", "0", code=2)
     check_equal(findings(cluster, "--delete", "--yes", "--older-than", "0", code=0), [("orphan", 0, "deleted")], "")
-    cluster.wait_until_store_matches()
+    tiered.wait_until_store_matches(cluster)
     foreign = orphan.replace(PREFIX, "other", 1)
     store.put(foreign, b"of another cluster")
     cluster.run("tier", "verify", "--url", store.url("other"), "--delete", "--yes", "--older-than", "0", code=6)
@@ -287,8 +290,8 @@ def test_verify_finds_and_repairs(world):
     cluster.run("tier", "verify", "--delete", "--yes", "--older-than", "0", code=10)
     check_equal(findings(cluster), lost, "after the loss of the metadata topic, --delete keeps what the log needs")
     check_in("repaired", run_block(cluster, "Verify a running cluster", 0))
-    wait_for(lambda: cluster.status("t")["remoteSegments"] == 3, "the catalog", SECONDS)
-    cluster.check_records("t")
+    wait_for(lambda: tiered.status(cluster, "t")["remoteSegments"] == 3, "the catalog", SECONDS)
+    tiered.check_records(cluster, "t")
     check_equal(findings(cluster, code=0), [], "findings after the repair")
 
 

@@ -6,25 +6,25 @@ by node and handed back."""
 import json
 import re
 
+import tiered
 import tiered_kafka
-from harness import check, check_equal, check_in, long_only, main, wait_for
-from manual import run_on, steps
-from tiered import (
+from cluster import (
     EARLIEST,
     LATEST,
     LOCAL_START,
     MAX_TIMESTAMP,
-    METADATA_TOPIC,
     PENDING_UPLOAD,
-    PREFIX,
     SECONDS,
-    SEGMENT_RECORDS,
+    THIS_BUILD,
     TIERED_END,
     list_offset,
-    time_at,
+    set_program,
 )
+from harness import check, check_equal, check_in, long_only, main, wait_for
+from manual import run_on, steps
+from tiered import METADATA_TOPIC, PREFIX, SEGMENT_RECORDS, time_at
 from tiered_clients import SMALL_SEGMENTS, STREAM, Stream, Transactions, fetch_committed
-from tiered_kafka import COMPRESSION, CUSTOM_METADATA, PluginCluster
+from tiered_kafka import COMPRESSION, CUSTOM_METADATA, PLUGIN_HOST
 
 import wire
 
@@ -42,8 +42,8 @@ def manifest(cluster, segment):
 
 
 def tier(cluster, topic, segments=2):
-    cluster.write(topic, segments)
-    return cluster.wait_until_tiered(topic)
+    tiered.write(cluster, topic, segments)
+    return tiered.wait_until_tiered(cluster, topic)
 
 
 def answers(cluster, topic):
@@ -79,7 +79,7 @@ def check_same_objects(cluster, theirs, ours):
         text = json.dumps(document).replace(segment.id, "").replace(segment.topic_id, "")
         return re.sub(r'"eventTimestampMs": \d+', "", text.replace(f'"{segment.topic}"', ""))
 
-    pairs = list(zip(cluster.segments(theirs), cluster.segments(ours), strict=True))
+    pairs = list(zip(tiered.segments(cluster, theirs), tiered.segments(cluster, ours), strict=True))
     check(pairs, "no segment was uploaded")
     for kafka, millrace in pairs:
         for field in ("start", "end", "broker", "max_timestamp", "epochs", "size"):
@@ -94,18 +94,18 @@ def delete_first_segments(cluster, topic, count):
     start, path = count * SEGMENT_RECORDS + 7, cluster.world.folder / "offsets.json"
     path.write_text(json.dumps({"version": 1, "partitions": [{"topic": topic, "partition": 0, "offset": start}]}))
     cluster.tool("delete-records", "--offset-json-file", path)
-    wait_for(lambda: cluster.segments(topic)[0].end >= start, f"segments of {topic} to be deleted", SECONDS)
-    cluster.wait_until_store_matches(topic)
-    cluster.check_records(topic, start=start)
+    wait_for(lambda: tiered.segments(cluster, topic)[0].end >= start, f"segments of {topic} to be deleted", SECONDS)
+    tiered.wait_until_store_matches(cluster, topic)
+    tiered.check_records(cluster, topic, start=start)
     return start
 
 
 def tier_twice(cluster, topic):
     """The sweep between the two times leaves records in the metadata topic that Kafka must drop."""
-    cluster.create(topic)
+    tiered.create(cluster, topic)
     start = tier(cluster, topic)
     cluster.run("config", "set", "topic", topic, "remote.storage.enable=false", "remote.log.delete.on.disable=true")
-    wait_for(lambda: not cluster.objects(topic), f"the objects of {topic} to go", SECONDS)
+    wait_for(lambda: not tiered.objects(cluster, topic), f"the objects of {topic} to go", SECONDS)
     cluster.run("config", "set", "topic", topic, "remote.storage.enable=true")
     tier(cluster, topic)
     return start
@@ -117,8 +117,7 @@ def take_over(cluster, number):
     commands = [code for step in steps("docs/kafka.md", "Take over tiered topics") for code in step]
     check_config, start, *checks = (code for code in commands if code.startswith("millrace "))
     run_on(node, check_config)
-    node.stop()
-    cluster.become(number, "millrace")
+    set_program(node.stop(), THIS_BUILD)
     run_on(node, start)
     cluster.start()
     for line in checks:
@@ -133,17 +132,17 @@ def check_encrypted(cluster, segments):
 
 
 def test_one_node_changes_hands(world):
-    cluster = PluginCluster(world)
-    cluster.create("theirs")
+    cluster = tiered_kafka.start(world)
+    tiered.create(cluster, "theirs")
     tier(cluster, "theirs", 3)
     transactions = Transactions(cluster, "transactions")
     transactions.write()
-    cluster.wait_until_tiered("transactions")
+    tiered.wait_until_tiered(cluster, "transactions")
     wanted = {topic: answers(cluster, topic) for topic in ("theirs", "transactions")}
 
     take_over(cluster, 1)
     check_same_answers(cluster, wanted)
-    cluster.create("ours")
+    tiered.create(cluster, "ours")
     tier(cluster, "ours", 3)
     check_same_objects(cluster, "theirs", "ours")
     tier(cluster, "theirs")
@@ -151,53 +150,53 @@ def test_one_node_changes_hands(world):
     second_start = tier_twice(cluster, "twice")
 
     cluster.settings.update(tiered_kafka.encryption(world))
-    cluster.configure(1)
-    cluster.replace(1, "millrace")
+    cluster.write_config(1)
+    cluster.restart(1, THIS_BUILD)
     transactions.write()
-    cluster.wait_until_tiered("transactions")
-    check_encrypted(cluster, cluster.segments("transactions")[-3:])
+    tiered.wait_until_tiered(cluster, "transactions")
+    check_encrypted(cluster, tiered.segments(cluster, "transactions")[-3:])
     transactions.check_with_kcat()
     wanted = {topic: answers(cluster, topic) for topic in ("theirs", "ours", "transactions")}
-    uploaded = cluster.objects()
+    uploaded = tiered.objects(cluster)
 
     cluster.settings.update({**SMALL_CHUNKS, **COMPRESSION, **CUSTOM_METADATA})
-    cluster.configure(1)
-    cluster.replace(1, "kafka")
+    cluster.write_config(1)
+    cluster.restart(1, PLUGIN_HOST)
     check_same_answers(cluster, wanted)
-    check_equal(cluster.objects(), uploaded, "objects after Kafka's return")
+    check_equal(tiered.objects(cluster), uploaded, "objects after Kafka's return")
     tier(cluster, "twice", 1)
-    cluster.check_records("twice", start=second_start)
+    tiered.check_records(cluster, "twice", start=second_start)
     tier(cluster, "theirs")
-    check(manifest(cluster, cluster.segments("theirs")[-1])["compression"], "Kafka did not compress")
-    check_encrypted(cluster, cluster.segments("theirs")[-2:])
+    check(manifest(cluster, tiered.segments(cluster, "theirs")[-1])["compression"], "Kafka did not compress")
+    check_encrypted(cluster, tiered.segments(cluster, "theirs")[-2:])
     delete_first_segments(cluster, "ours", 2)
     wanted = {topic: answers(cluster, topic) for topic in ("theirs", "ours")}
 
     # The store is the same, and is now named by the one key.
     cluster.nodes[1].settings = {
         key: value for key, value in cluster.nodes[1].settings.items() if not re.match(NAMES_THE_STORE, key)
-    } | {"remote.log.storage.url": cluster.url}
+    } | {"remote.log.storage.url": tiered.url_of(cluster)}
     cluster.nodes[1].write_config()
-    cluster.replace(1, "millrace")
+    cluster.restart(1, THIS_BUILD)
     check_same_answers(cluster, wanted)
-    cluster.check_records("theirs", start=start)
-    cluster.wait_until_store_matches()
+    tiered.check_records(cluster, "theirs", start=start)
+    tiered.wait_until_store_matches(cluster)
     cluster.run("tier", "verify")
     cluster.tool("topics", "--delete", "--topic", "theirs|ours|twice|transactions")
-    wait_for(lambda: not cluster.objects(), "the objects of the deleted topics to go", SECONDS)
+    wait_for(lambda: not tiered.objects(cluster), "the objects of the deleted topics to go", SECONDS)
 
 
 def move_between_kinds(cluster, millrace, kafka):
     """A new replica gets its epochs and producers from a segment that the other kind has uploaded."""
     for topic, source, target in (("to-kafka", millrace, kafka), ("to-millrace", kafka, millrace)):
-        cluster.create(topic, replicas=[[source]])
+        tiered.create(cluster, topic, replicas=[[source]])
         tier(cluster, topic)
         cluster.move(topic, [target])
         check_equal(cluster.local_segments(target, topic), [2 * SEGMENT_RECORDS], f"local segments of {topic}")
         tier(cluster, topic, 1)
-        cluster.check_records(topic)
+        tiered.check_records(cluster, topic)
     batch = wire.batch([b"once"], producer=(4711, 0, 0))
-    cluster.create("resent", replicas=[[kafka]], **SMALL_SEGMENTS)
+    tiered.create(cluster, "resent", replicas=[[kafka]], **SMALL_SEGMENTS)
     for target in (kafka, millrace):
         if target == millrace:
             check(tier(cluster, "resent") > 0, "the batch is still local")
@@ -212,10 +211,10 @@ class Takeover:
 
     def __init__(self, world, **settings):
         by_node = {2: COMPRESSION, 3: {**COMPRESSION, **CUSTOM_METADATA}}
-        self.cluster = PluginCluster(world, brokers=3, by_node=by_node, **SMALL_CHUNKS, **settings)
+        self.cluster = tiered_kafka.start(world, brokers=3, by_node=by_node, **SMALL_CHUNKS, **settings)
         self.topics = {number: f"led-by-{number}" for number in (1, 2, 3)}
         for number, topic in self.topics.items():
-            self.cluster.create(topic, replicas=[[number, number % 3 + 1, (number + 1) % 3 + 1]])
+            tiered.create(self.cluster, topic, replicas=[[number, number % 3 + 1, (number + 1) % 3 + 1]])
         self.transactions = Transactions(self.cluster, "transactions", [[1, 2, 3]])
         self.stream = Stream(self.cluster, records_per_second=100)
         self.write_and_check()
@@ -232,13 +231,13 @@ class Takeover:
 
         wait_for(preferred, "the preferred leaders", SECONDS)
         for topic in self.topics.values():
-            cluster.write(topic, 1)
+            tiered.write(cluster, topic, 1)
         self.transactions.write()
         for topic in self.topics.values():
-            cluster.wait_until_tiered(topic)
-            cluster.check_records(topic)
+            tiered.wait_until_tiered(cluster, topic)
+            tiered.check_records(cluster, topic)
             check_equal(cluster.offset(topic, time_at(12)), 10, f"an offset of {topic} by time")
-        cluster.wait_until_tiered("transactions")
+        tiered.wait_until_tiered(cluster, "transactions")
         self.transactions.check_with_kcat()
 
     def run(self):
@@ -251,7 +250,7 @@ class Takeover:
         self.transactions.check_with_java()
         check_in("led-by-3", cluster.run("tier", "status"), "tier status")
         for number in self.topics:
-            cluster.replace(number, "kafka")
+            cluster.restart(number, PLUGIN_HOST)
             self.write_and_check()
         self.transactions.check_with_java()
         self.stream.stop_and_check()
@@ -260,21 +259,20 @@ class Takeover:
 
 
 def test_kafka_and_millrace_brokers_exchange_replicas(world):
-    cluster = PluginCluster(world, "millrace", **COMPRESSION, **SMALL_CHUNKS)
-    cluster.create("first")
+    cluster = tiered_kafka.start(world, {1: THIS_BUILD, 2: PLUGIN_HOST}, **COMPRESSION, **SMALL_CHUNKS)
+    tiered.create(cluster, "first")
     tier(cluster, "first")  # so Millrace creates the metadata topic
-    cluster.kind = "kafka"
     cluster.add(2)
     move_between_kinds(cluster, millrace=1, kafka=2)
     cluster.tool("topics", "--delete", "--topic", "first|resent|to-.*")
-    wait_for(lambda: not cluster.objects(), "the objects of the deleted topics to go", SECONDS)
+    wait_for(lambda: not tiered.objects(cluster), "the objects of the deleted topics to go", SECONDS)
 
 
 @long_only
 def test_an_encrypted_cluster_is_taken_over_and_handed_back(world):
     takeover = Takeover(world, **tiered_kafka.encryption(world))
     takeover.run()
-    check_encrypted(takeover.cluster, takeover.cluster.segments())
+    check_encrypted(takeover.cluster, tiered.segments(takeover.cluster))
 
 
 @long_only

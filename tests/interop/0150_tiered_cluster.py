@@ -6,21 +6,11 @@ import contextlib
 import subprocess
 
 import object_stores
-from harness import LONG, check, check_equal, check_in, command, main, wait_for
+import tiered
+from cluster import EARLIEST, LOCAL_START, SECONDS
+from harness import LONG, check, check_equal, check_in, command, long_only, main, wait_for
 from store_proxy import StoreProxy
-from tiered import (
-    COPY_STARTED,
-    DELETE_FINISHED,
-    EARLIEST,
-    LOCAL_START,
-    METADATA_TOPIC,
-    PREFIX,
-    SECONDS,
-    SUFFIXES,
-    TieredCluster,
-    time_at,
-    value_at,
-)
+from tiered import COPY_STARTED, DELETE_FINISHED, METADATA_TOPIC, PREFIX, SUFFIXES, time_at, value_at
 from tiered_clients import PARTITIONS, STREAM, Stream, Transactions, kcat
 
 KILLS = 10 if LONG else 2
@@ -40,11 +30,11 @@ def kill_leaders(cluster, stream, transactions):
 
 def survive_outage(cluster, topic, outage):
     """Nobody has read the topic's remote segments before, so no node has them in memory."""
-    cluster.create(topic)
-    cluster.write(topic, 3)
-    tail = cluster.wait_until_tiered(topic)
+    tiered.create(cluster, topic)
+    tiered.write(cluster, topic, 3)
+    tail = tiered.wait_until_tiered(cluster, topic)
     with outage:
-        end = cluster.write(topic, 2)
+        end = tiered.write(cluster, topic, 2)
         victim = cluster.leader(topic)
         # This consumer would jump to the end if it heard OFFSET_OUT_OF_RANGE.
         words = ["-C", "-t", topic, "-p", 0, "-o", 0, "-c", end, "-q", "-X", "auto.offset.reset=latest"]
@@ -63,7 +53,7 @@ def survive_outage(cluster, topic, outage):
         check(consumer.poll() is None, "the consumer has ended without the store")
     wanted = [value_at(offset).decode() for offset in range(end)]
     check_equal(consumer.communicate(timeout=SECONDS)[0].splitlines(), wanted, "what the consumer read")
-    check(cluster.wait_until_tiered(topic) > tail, "nothing was uploaded after the outage")
+    check(tiered.wait_until_tiered(cluster, topic) > tail, "nothing was uploaded after the outage")
 
 
 def check_offsets_by_clients(cluster, topic):
@@ -80,7 +70,7 @@ def check_rights(cluster, transactions):
     """A consumer needs what it needs for any topic, and gets no access to the metadata topic by that."""
 
     def refused(*words, stdin=""):
-        code, _, error = command([cluster.world.millrace, *words, *cluster.alice()], stdin=stdin, code=None)
+        code, _, error = cluster.as_alice(*words, stdin=stdin)
         check(code != 0, f"alice may {words}")
         check_in("authoriz", error.lower(), f"the error of {words}")
 
@@ -98,17 +88,19 @@ def check_store(cluster):
     """The unfinished uploads of a killed leader stay for an hour, or until their topic is deleted."""
 
     def has_all_objects():
-        finished = {segment.key(suffix) for segment in cluster.segments() for suffix in SUFFIXES}
-        return finished <= set(cluster.objects())
+        finished = {segment.key(suffix) for segment in tiered.segments(cluster) for suffix in SUFFIXES}
+        return finished <= set(tiered.objects(cluster))
 
     def has_all_records():
-        objects = [key for key in cluster.objects() if "/." not in key]  # a directory has temporary files
-        names = tuple(segment.key("") for segment in cluster.segments(states=range(COPY_STARTED, DELETE_FINISHED)))
+        objects = [key for key in tiered.objects(cluster) if "/." not in key]  # a directory has temporary files
+        names = tuple(
+            segment.key("") for segment in tiered.segments(cluster, states=range(COPY_STARTED, DELETE_FINISHED))
+        )
         return all(key.startswith(names) for key in objects)
 
     wait_for(has_all_objects, "the objects of every finished segment", SECONDS)
     wait_for(has_all_records, "a record for every object", SECONDS)
-    cluster.tool("topics", "--delete", "--topic", "|".join({segment.topic for segment in cluster.segments()}))
+    cluster.tool("topics", "--delete", "--topic", "|".join({segment.topic for segment in tiered.segments(cluster)}))
     left = []
 
     def is_empty():
@@ -122,10 +114,10 @@ def check_store(cluster):
 
 
 def exercise(world, store, url, outages):
-    cluster = TieredCluster(world, store, brokers=3, url=url, acls=True)
+    cluster = tiered.start(world, store, brokers=3, url=url, acls=True)
     transactions = Transactions(cluster, "transactions")
     transactions.write()
-    cluster.wait_until_tiered("transactions")
+    tiered.wait_until_tiered(cluster, "transactions")
     stream = Stream(cluster)
     kill_leaders(cluster, stream, transactions)
     for topic, outage in outages.items():
@@ -133,7 +125,7 @@ def exercise(world, store, url, outages):
         check_offsets_by_clients(cluster, topic)
     stream.stop_and_check()
     transactions.write()
-    cluster.wait_until_tiered("transactions")
+    tiered.wait_until_tiered(cluster, "transactions")
     check_rights(cluster, transactions)
     check_store(cluster)
 
@@ -151,18 +143,19 @@ def test_a_directory(world):
     exercise(world, store, None, {"unmounted": unmounted()})
 
 
-def exercise_server(world, store, outage_in_ci):
+def exercise_server(world, store):
     proxy = StoreProxy(world, store)
-    outages = {"away": proxy.away(), "hung": proxy.hung()}
-    exercise(world, store, proxy.url(PREFIX), outages if LONG else {outage_in_ci: outages[outage_in_ci]})
+    exercise(world, store, proxy.url(PREFIX), {"away": proxy.away(), "hung": proxy.hung()})
 
 
+@long_only
 def test_minio(world):
-    exercise_server(world, object_stores.minio(world), "hung")
+    exercise_server(world, object_stores.minio(world))
 
 
+@long_only
 def test_azurite(world):
-    exercise_server(world, object_stores.azurite(world), "away")
+    exercise_server(world, object_stores.azurite(world))
 
 
 if __name__ == "__main__":

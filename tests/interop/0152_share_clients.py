@@ -4,6 +4,8 @@
 0153 has kafka-streams-groups."""
 
 import golang
+import groups
+from cluster import wait_for_value
 from group_applications import (
     BRISK,
     INPUT,
@@ -15,15 +17,13 @@ from group_applications import (
     work_through,
     work_without_node,
 )
-from group_cluster import GroupCluster
 from group_requests import PATIENT
-from harness import LONG, check_equal, check_in, main, skip
+from harness import LONG, check_equal, check_in, long_only, main, skip
 from record_fixtures import Record
-from tiered import wait_for_value
 
 
 def consume_through_kills(world, **programs):
-    cluster = GroupCluster(world, **BRISK)
+    cluster = groups.start(world, **BRISK)
     cluster.create(INPUT, PARTITIONS)
     applications = [ShareApplication(cluster, name, program, members=2) for name, program in programs.items()]
 
@@ -33,7 +33,7 @@ def consume_through_kills(world, **programs):
             application.add_member()
 
     work_through(cluster, applications, replace_consumers if LONG else lambda: None)
-    for number in [1, 2, 3] * 2 if LONG else [cluster.coordinator(applications[0].group)]:
+    for number in [1, 2, 3] * 2 if LONG else [groups.coordinator(cluster, applications[0].group)]:
         work_without_node(cluster, applications, number)
 
 
@@ -41,6 +41,7 @@ def test_java_and_librdkafka(world):
     consume_through_kills(world, java=java_consumer(), librdkafka=librdkafka_consumer())
 
 
+@long_only
 def test_franz_go(world):
     if golang.toolchain() is None:
         skip(f"franz-go's share consumer needs Go 1.{golang.FETCHES_OTHERS} or later")
@@ -48,7 +49,7 @@ def test_franz_go(world):
 
 
 def test_kafkas_tools(world):
-    cluster = GroupCluster(world, 1, **PATIENT, group_share_heartbeat_interval_ms=200)
+    cluster = groups.start(world, 1, **PATIENT, group_share_heartbeat_interval_ms=200)
     cluster.create("jobs")
     cluster.append("jobs", [Record(None, value) for value in (b"a", b"b")])
 
@@ -65,27 +66,27 @@ def test_kafkas_tools(world):
         words += ("--topic", "jobs", "--max-messages", 2, "--formatter-property", "print.delivery=true")
         return rows("--group", "workers", *words, tool="console-share-consumer")
 
-    cluster.configure_group("workers", share_auto_offset_reset="earliest")
+    groups.configure(cluster, "workers", share_auto_offset_reset="earliest")
     check_equal(consume("--release"), [["Delivery:1", "a"], ["Delivery:1", "b"]], "the first delivery")
     check_equal(of_group("--describe")[1:], [["workers", "jobs", "0", "0", "2"]], "the offsets")
     check_equal(consume(), [["Delivery:2", "a"], ["Delivery:2", "b"]], "the second delivery")
-    cluster.wait_for_no_lag("workers")
+    groups.wait_for_no_lag(cluster, "workers")
     wait_until_empty()
     of_group("--reset-offsets", "--topic", "jobs", "--to-earliest", "--execute")
     check_equal(consume("--reject"), [["Delivery:1", "a"], ["Delivery:1", "b"]], "the delivery after a reset")
-    cluster.wait_for_no_lag("workers")
+    groups.wait_for_no_lag(cluster, "workers")
     wait_until_empty()
 
     member = {"group_id": "workers", "member_id": "m1"}
-    cluster.ask_coordinator("workers", "ShareGroupHeartbeat", **member, subscribed_topic_names=["jobs"])
+    groups.ask_coordinator(cluster, "workers", "ShareGroupHeartbeat", **member, subscribed_topic_names=["jobs"])
     check_equal(
         of_group("--describe", "--members")[1:], [["workers", "m1", "/127.0.0.1", "interop", "1", "jobs:0"]], "members"
     )
     check_equal(of_group("--describe", "--state")[1][-2:], ["Stable", "1"], "the state")
     check_equal(rows("--list", "--share", tool="groups")[1:], [["workers", "Share", "share"]], "kafka-groups")
-    cluster.ask_coordinator("workers", "ShareGroupHeartbeat", **member, member_epoch=-1)
+    groups.ask_coordinator(cluster, "workers", "ShareGroupHeartbeat", **member, member_epoch=-1)
     check_in(["jobs", "Successful"], of_group("--delete-offsets", "--topic", "jobs"))
-    check_equal(cluster.lags("workers"), [], "partitions after --delete-offsets")
+    check_equal(groups.lags(cluster, "workers"), [], "partitions after --delete-offsets")
     of_group("--delete")
     check_equal(rows("--list"), [], "groups after --delete")
 

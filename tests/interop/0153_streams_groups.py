@@ -2,11 +2,11 @@
 # tests/interop/0153_streams_groups.py: Kafka Streams with group.protocol=streams, and kafka-streams-groups.
 """Two instances with standby tasks count exactly once on three nodes, while nodes and instances are killed."""
 
+import groups
+from cluster import wait_for_value
 from group_applications import BRISK, INPUT, PARTITIONS, StreamsApplication, work_through, work_without_node
-from group_cluster import GroupCluster
 from group_requests import SECONDS
 from harness import LONG, check_equal, check_in, long_only, main, wait_for
-from tiered import wait_for_value
 
 
 def rows(cluster, *words, tool="streams-groups"):
@@ -33,7 +33,7 @@ def describe_with_tools(cluster, group):
 
 def reset_and_delete_with_tools(cluster, group):
     def committed():
-        answer = cluster.ask_coordinator(group, "OffsetFetch", version=7, group_id=group, topics=None)
+        answer = groups.ask_coordinator(cluster, group, "OffsetFetch", version=7, group_id=group, topics=None)
         return {topic["name"]: [one["committed_offset"] for one in topic["partitions"]] for topic in answer["topics"]}
 
     wait_for_value(lambda: rows(cluster, "--list", "--state")[1:], [[group, "Empty"]], "the groups")
@@ -47,12 +47,12 @@ def reset_and_delete_with_tools(cluster, group):
 
 
 def test_exactly_once_through_kills(world):
-    cluster = GroupCluster(world, **BRISK)
+    cluster = groups.start(world, **BRISK)
     cluster.create(INPUT, PARTITIONS)
     application = StreamsApplication(cluster, members=2)
     application.wait_until_stable()
     check_equal(len(cluster.partitions(f"{application.group}-counts-changelog")[0][1]), 3, "replicas of the changelog")
-    for number in [1, 2, 3] if LONG else [cluster.coordinator(application.group)]:
+    for number in [1, 2, 3] if LONG else [groups.coordinator(cluster, application.group)]:
         if len(application.processes) == 1:
             application.add_member()
         work_without_node(cluster, [application], number)
@@ -66,16 +66,18 @@ def test_exactly_once_through_kills(world):
 
 @long_only
 def test_warm_up_tasks_and_topology_description(world):
-    cluster = GroupCluster(world, 1, **BRISK, group_streams_topology_description_plugin_class="builtin")
+    cluster = groups.start(world, 1, **BRISK, group_streams_topology_description_plugin_class="builtin")
     cluster.create(INPUT, PARTITIONS)
     application = StreamsApplication(cluster, members=0)
     group = application.group
-    cluster.configure_group(group, streams_num_standby_replicas=0, streams_num_warmup_replicas=1)
+    groups.configure(cluster, group, streams_num_standby_replicas=0, streams_num_warmup_replicas=1)
     application.add_member()
     application.wait_until_stable()
 
     def members_with_state(role):
-        members = cluster.ask_coordinator(group, "StreamsGroupDescribe", group_ids=[group])["groups"][0]["members"]
+        members = groups.ask_coordinator(cluster, group, "StreamsGroupDescribe", group_ids=[group])["groups"][0][
+            "members"
+        ]
         return sum(any(row["subtopology_id"] == "1" for row in one["assignment"][role]) for one in members)
 
     def scale_out():

@@ -3,10 +3,11 @@
 """Raw requests. Locks last ten minutes unless a test says otherwise, so no record returns by a timeout."""
 
 import select
-import signal
 import time
 
-from group_cluster import GroupCluster
+import groups
+import tiered
+from cluster import DEDICATED, EARLIEST, PASSWORD, wait_for_value
 from group_requests import (
     ACCEPT,
     PATIENT,
@@ -24,8 +25,8 @@ from group_requests import (
     share_key,
 )
 from harness import check, check_equal, long_only, main, wait_for
-from record_fixtures import Record, records_of
-from tiered import EARLIEST, PASSWORD, value_at, wait_for_value
+from record_fixtures import Record, batch_of, records_of
+from tiered import value_at
 
 GROUP = "workers"
 SAFE_DOWNGRADE = 2
@@ -45,7 +46,7 @@ def queue(cluster, topic="t", batches=2, partitions=1, replicas=None, group=GROU
     for index in range(partitions):
         for first in range(0, 5 * batches, 5):
             cluster.append(topic, numbered(range(first, first + 5)), index)
-    cluster.start_at_zero(group, topic)
+    groups.start_at_zero(cluster, group, topic)
 
 
 def next_answer(session, **fields):
@@ -83,71 +84,79 @@ def drain(session, last_value):
 
 
 def test_compacted_topic(world):
-    cluster = GroupCluster(world, 1, **PATIENT, log_cleaner_backoff_ms=50)
+    cluster = groups.start(world, 1, **PATIENT, log_cleaner_backoff_ms=50)
     cluster.create("t", cleanup_policy="compact", segment_ms=1000, min_cleanable_dirty_ratio=0)
     for numbers in (range(5), range(5, 10), range(10, 15)):
-        cluster.append("t", numbered(numbers), timestamp=10_000)
+        cluster.produce("t", batch_of(numbered(numbers), timestamp=10_000))
     for group in (GROUP, "later"):
-        cluster.start_at_zero(group, "t")
-    session = cluster.session(GROUP, "m1", "t")
+        groups.start_at_zero(cluster, group, "t")
+    session = groups.open_session(cluster, GROUP, "m1", "t")
     take(session, 15, batch_size=5)
     # The first and third of the acquired batches disappear, and the second gets holes.
     replaced = [*range(6), 7, *range(9, 15)]
-    cluster.append("t", numbered(replaced), timestamp=20_000)
-    cluster.append("t", numbered([99]), timestamp=30_000)
+    cluster.produce("t", batch_of(numbered(replaced), timestamp=20_000))
+    cluster.produce("t", batch_of(numbered([99]), timestamp=30_000))
     left = numbered([6, 8, *replaced, 99])
-    wait_for_value(lambda: cluster.records("t"), left, "the compacted log")
+    wait_for_value(lambda: list(cluster.records("t").values()), left, "the compacted log")
     values = [record.value for record in left]
     # A share partition keeps its last read for a while. This one replaces the read from before the compaction.
     check_equal(drain(session, b"99"), values[2:], "the new values")
     confirm(session, (0, 14, RELEASE))
     check_equal(drain(session, b"8"), values[:2], "what is left of the released values")
     check_equal(acquired(session.fetch(max_wait_ms=100)), [], "further records")
-    check_equal(drain(cluster.session("later", "m1", "t"), b"99"), values, "the values of a group that starts later")
+    check_equal(
+        drain(groups.open_session(cluster, "later", "m1", "t"), b"99"),
+        values,
+        "the values of a group that starts later",
+    )
     for group in (GROUP, "later"):
-        cluster.wait_for_no_lag(group)
+        groups.wait_for_no_lag(cluster, group)
 
 
 def test_deduplicated_topic(world):
-    cluster = GroupCluster(world, 1, **PATIENT)
+    cluster = groups.start(world, 1, **PATIENT)
     cluster.create("t", dedup_header="id")
-    cluster.start_at_zero(GROUP, "t")
+    groups.start_at_zero(cluster, GROUP, "t")
     for numbers in ([0, 1, 2], [1, 3, 2], [0, 3], [4]):
         cluster.append("t", numbered(numbers))
-    check_equal(drain(cluster.session(GROUP, "m1", "t"), b"4"), [b"%d" % n for n in range(5)], "the delivered values")
-    cluster.wait_for_no_lag(GROUP)
+    check_equal(
+        drain(groups.open_session(cluster, GROUP, "m1", "t"), b"4"),
+        [b"%d" % n for n in range(5)],
+        "the delivered values",
+    )
+    groups.wait_for_no_lag(cluster, GROUP)
 
 
 def test_tiered_topic(world):
-    cluster = GroupCluster(world, 1, tiered=True, **PATIENT)
-    cluster.create("t", tiered=True)
+    cluster = tiered.start(world, **PATIENT)
+    tiered.create(cluster, "t")
     cluster.create("dlq.t", errors_deadletterqueue_group_enable="true")
-    end = cluster.write("t", segments=3)
-    cluster.wait_until_tiered("t")
+    end = tiered.write(cluster, "t", segments=3)
+    tiered.wait_until_tiered(cluster, "t")
     letters = {"errors_deadletterqueue_topic_name": "dlq.t", "errors_deadletterqueue_copy_record_enable": "true"}
     for group, reset in ((GROUP, "earliest"), ("timed", "by_duration:P400D")):
-        cluster.configure_group(group, share_auto_offset_reset=reset, **letters)
-        cluster.ask_coordinator(
-            group, "ShareGroupHeartbeat", group_id=group, member_id="m1", subscribed_topic_names=["t"]
+        groups.configure(cluster, group, share_auto_offset_reset=reset, **letters)
+        groups.ask_coordinator(
+            cluster, group, "ShareGroupHeartbeat", group_id=group, member_id="m1", subscribed_topic_names=["t"]
         )
-        wait_for(lambda group=group: cluster.lags(group), "the partition to be initialized", SECONDS)
-        session = cluster.session(group, "m1", "t")
+        wait_for(lambda group=group: groups.lags(cluster, group), "the partition to be initialized", SECONDS)
+        session = groups.open_session(cluster, group, "m1", "t")
         check_equal(take(session, 10, max_records=5), dict.fromkeys(range(10), 1), f"the first records with {reset}")
         confirm(session, (0, 3, ACCEPT), (4, 4, REJECT), (5, 9, RELEASE))
         check_equal(drain(session, value_at(end - 1)), [value_at(o) for o in range(5, end)], "the delivered values")
-        cluster.wait_for_no_lag(group)
-    check_equal([record.value for record in cluster.records("dlq.t")], [value_at(4)] * 2, "the dead letters")
+        groups.wait_for_no_lag(cluster, group)
+    check_equal([record.value for record in cluster.records("dlq.t").values()], [value_at(4)] * 2, "the dead letters")
 
 
 @long_only
 def test_a_slow_member_gets_tiered_records(world):
     """A read from the store ends after the fetch that started it, and must still be there for the next."""
-    cluster = GroupCluster(world, 1, tiered=True, **PATIENT)
-    cluster.create("t", tiered=True)
-    cluster.write("t", segments=3)
-    cluster.wait_until_tiered("t")
-    cluster.start_at_zero(GROUP, "t")
-    session = cluster.session(GROUP, "m1", "t")
+    cluster = tiered.start(world, **PATIENT)
+    tiered.create(cluster, "t")
+    tiered.write(cluster, "t", segments=3)
+    tiered.wait_until_tiered(cluster, "t")
+    groups.start_at_zero(cluster, GROUP, "t")
+    session = groups.open_session(cluster, GROUP, "m1", "t")
 
     def fetched():
         time.sleep(2.2)  # the member's pace
@@ -158,7 +167,7 @@ def test_a_slow_member_gets_tiered_records(world):
 
 def test_sessions_across_shards(world):
     cluster, partitions = (
-        GroupCluster(world, 1, **PATIENT, shards=4, share_coordinator_state_topic_num_partitions=4),
+        groups.start(world, 1, **PATIENT, shards=4, share_coordinator_state_topic_num_partitions=4),
         range(8),
     )
     queue(cluster, batches=1, partitions=len(partitions))
@@ -170,7 +179,7 @@ def test_sessions_across_shards(world):
                 found += [(row["partition_index"], *one.values()) for one in row["acquired_records"]]
         return found
 
-    first, second = (cluster.session(GROUP, member, "t", partitions) for member in ("m1", "m2"))
+    first, second = (groups.open_session(cluster, GROUP, member, "t", partitions) for member in ("m1", "m2"))
     held = holdings(first, 1, max_records=5, share_acquire_mode=1)
     check_equal(len(held), 1, "batches within a limit of five records")
     held += holdings(first, len(partitions) - 1)
@@ -187,13 +196,14 @@ def test_sessions_across_shards(world):
     everything = [{"first_offset": 0, "last_offset": 5, "acknowledge_types": [ACCEPT]}]
     rows = [{"partition_index": index, "acknowledgement_batches": everything} for index in partitions]
     second.acknowledge(topics=[{"topic_id": second.topic_id, "partitions": rows}])
-    check_equal(cluster.lags(GROUP), [0] * len(partitions), "the lags")
+    check_equal(groups.lags(cluster, GROUP), [0] * len(partitions), "the lags")
 
 
 def test_reassignment_and_killed_nodes(world):
-    cluster = GroupCluster(world, **PATIENT, broker_session_timeout_ms=4000)
+    # No early failover: a leader change would end the sessions and alter the exact delivery counts below.
+    cluster = groups.start(world, **PATIENT, broker_session_timeout_ms=4000, leader_silence_timeout_ms=-1)
     queue(cluster, replicas=[[1]])
-    old = cluster.session(GROUP, "m1", "t")
+    old = groups.open_session(cluster, GROUP, "m1", "t")
     take(old, 10)
     confirm(old, (0, 1, ACCEPT), (4, 6, ACCEPT, RELEASE, REJECT))
     old.call = old.link.post
@@ -207,7 +217,7 @@ def test_reassignment_and_killed_nodes(world):
     check_equal([node["port"] for node in refused["node_endpoints"]], [cluster.nodes[2].port], "its endpoints")
     check(row["acknowledge_error_code"] in (NOT_LEADER, UNKNOWN_TOPIC_OR_PARTITION), f"a late acknowledgement: {row}")
 
-    session = cluster.session(GROUP, "m1", "t")
+    session = groups.open_session(cluster, GROUP, "m1", "t")
     check_equal(take(session, 6), {2: 1, 3: 1, 5: 2, 7: 1, 8: 1, 9: 1}, "the records after the reassignment")
     confirm(session, (3, 3, ACCEPT), (5, 5, RELEASE), (8, 9, ACCEPT))
     for index in cluster.partitions(STATE_TOPIC):  # the leader's node becomes the share coordinator too
@@ -215,14 +225,14 @@ def test_reassignment_and_killed_nodes(world):
         cluster.move(STATE_TOPIC, [2, 1, 3], index)
     confirm(session, (7, 7, ACCEPT))
     cluster.nodes[2].kill()
-    session = cluster.session(GROUP, "m2", "t")
+    session = groups.open_session(cluster, GROUP, "m2", "t")
     check_equal(take(session, 2), {2: 1, 5: 3}, "the records after the kill")
     confirm(session, (2, 2, ACCEPT), (5, 5, ACCEPT))
-    cluster.wait_for_no_lag(GROUP)
+    groups.wait_for_no_lag(cluster, GROUP)
 
 
 def test_dead_letters_on_other_nodes(world):
-    cluster = GroupCluster(world, acls=True, **PATIENT, errors_deadletterqueue_auto_create_topics_enable="true")
+    cluster = groups.start(world, acls=True, **PATIENT, errors_deadletterqueue_auto_create_topics_enable="true")
     queue(cluster, batches=1, partitions=2, replicas=[[1], [1]])
     cluster.create("dlq.made", replicas=[[2, 3], [3, 2]], errors_deadletterqueue_group_enable="true")
     cluster.create("dlq.closed")
@@ -230,23 +240,23 @@ def test_dead_letters_on_other_nodes(world):
         topic = f"dlq.{group}"
         letters = {"errors_deadletterqueue_topic_name": topic, "errors_deadletterqueue_copy_record_enable": "true"}
         group += str(partition)  # noqa: PLW2901
-        cluster.configure_group(group, share_delivery_count_limit=2, **letters)
-        cluster.start_at_zero(group, "t")
-        session = cluster.session(group, "m1", "t", [partition])
+        groups.configure(cluster, group, share_delivery_count_limit=2, **letters)
+        groups.start_at_zero(cluster, group, "t")
+        session = groups.open_session(cluster, group, "m1", "t", [partition])
         take(session, 5)
         confirm(session, (0, 4, ACCEPT, REJECT, ACCEPT, RELEASE, ACCEPT))
         check_equal(take(session, 1), {3: 2}, "the second delivery")
         confirm(session, (3, 3, RELEASE))
-        wait_for_value(lambda group=group: sorted(cluster.lags(group)), [0, 5], f"the lags of {group}")
-        found = cluster.records(topic, written_to or 0)
+        wait_for_value(lambda group=group: sorted(groups.lags(cluster, group)), [0, 5], f"the lags of {group}")
+        found = cluster.records(topic, written_to or 0).values()
         got = {(one.key, one.value, dict(one.headers)[b"__dlq.errors.delivery.count"]) for one in found}
         check_equal(got, set() if written_to is None else {(b"key 1", b"1", b"1"), (b"key 3", b"3", b"2")}, topic)
 
 
 def test_acls(world):
-    cluster = GroupCluster(world, 1, acls=True, **PATIENT)
+    cluster = groups.start(world, 1, acls=True, **PATIENT)
     queue(cluster)
-    admin, alice = cluster.link(), Link(world, cluster.user_ports[1]).log_in("alice", PASSWORD)
+    admin, alice = groups.connect(cluster), Link(world, cluster.user_ports[1]).log_in("alice", PASSWORD)
     session = Session(alice.call, GROUP, "m1", admin.topic_id("t"))
 
     def set_acl(count, resource_type, name, permission):
@@ -265,20 +275,20 @@ def test_acls(world):
     set_acl(3, topic, "t", deny)
     for answer in (session.fetch(topics=[]), session.acknowledge((0, 4, ACCEPT)), session.fetch((0, 4, ACCEPT))):
         check_equal(errors_in(answer), {TOPIC_DENIED}, "a request in a session that began with the permission")
-    check_equal(cluster.lags(GROUP), [10], "the lag after denied acknowledgements")
+    check_equal(groups.lags(cluster, GROUP), [10], "the lag after denied acknowledgements")
 
 
 def test_a_throttled_fetch_spends_no_delivery(world):
-    cluster = GroupCluster(world, 1, **PATIENT, quota_window_num=2)
+    cluster = groups.start(world, 1, **PATIENT, quota_window_num=2)
     queue(cluster, batches=0)
     entity, limit = (
         {"entity_type": "client-id", "entity_name": "interop"},
         {"key": "consumer_byte_rate", "value": 50_000},
     )
-    cluster.link().succeed("AlterClientQuotas", entries=[{"entity": [entity], "ops": [limit]}])
+    groups.connect(cluster).succeed("AlterClientQuotas", entries=[{"entity": [entity], "ops": [limit]}])
     for _ in range(10):
         cluster.append("t", [Record(None, bytes(10_000))])
-    session, ranges, throttles = cluster.session(GROUP, "m1", "t"), [], []
+    session, ranges, throttles = groups.open_session(cluster, GROUP, "m1", "t"), [], []
 
     def fetched_all():
         answer = session.fetch(max_records=1)
@@ -292,9 +302,9 @@ def test_a_throttled_fetch_spends_no_delivery(world):
 
 
 def test_session_limit(world):
-    cluster = GroupCluster(world, 1, **PATIENT, shards=4, group_share_max_share_sessions=3, group_share_max_size=3)
+    cluster = groups.start(world, 1, **PATIENT, shards=4, group_share_max_share_sessions=3, group_share_max_size=3)
     queue(cluster, batches=0)
-    sessions = [cluster.session(GROUP, f"m{number}", "t") for number in range(5)]
+    sessions = [groups.open_session(cluster, GROUP, f"m{number}", "t") for number in range(5)]
 
     def opening(number):
         return sessions[number].fetch(share_session_epoch=0, max_wait_ms=10)["error_code"]
@@ -309,15 +319,15 @@ def test_session_limit(world):
 
 def test_a_hung_consumer(world):
     """It does not even read its response, which is larger than the socket's buffers."""
-    cluster = GroupCluster(world, 1, **PATIENT)
+    cluster = groups.start(world, 1, **PATIENT)
     queue(cluster, batches=0)
     cluster.run("produce", "t", stdin=("x" * 900_000 + "\n") * 12)
-    hung, other = (cluster.session(GROUP, member, "t") for member in ("hung", "other"))
-    cluster.configure_group(GROUP, share_record_lock_duration_ms=1000)
+    hung, other = (groups.open_session(cluster, GROUP, member, "t") for member in ("hung", "other"))
+    groups.configure(cluster, GROUP, share_record_lock_duration_ms=1000)
     hung.call = hung.link.post
     unread = hung.fetch(max_bytes=1 << 24)
     check(select.select([hung.link.socket], [], [], SECONDS)[0], "the first fetch got no response")
-    cluster.configure_group(GROUP, share_record_lock_duration_ms=600_000)
+    groups.configure(cluster, GROUP, share_record_lock_duration_ms=600_000)
     cluster.append("t", numbered([12]))
     counts = take(other, 13)
     held = {offset for first, last, _ in acquired(unread()) for offset in range(first, last + 1)}
@@ -327,130 +337,135 @@ def test_a_hung_consumer(world):
 
 
 def test_members_overtake_a_hung_consumer(world):
-    cluster = GroupCluster(world, 1, **PATIENT, group_share_partition_max_record_locks=100)
+    cluster = groups.start(world, 1, **PATIENT, group_share_partition_max_record_locks=100)
     queue(cluster, batches=50)
-    hung, other = (cluster.session(GROUP, member, "t") for member in ("hung", "other"))
+    hung, other = (groups.open_session(cluster, GROUP, member, "t") for member in ("hung", "other"))
     take(hung, 5, max_records=5)
     check_equal(drain(other, b"249"), [b"%d" % n for n in range(5, 250)], "the other member's values")
     confirm(hung, (0, 4, ACCEPT))
-    cluster.wait_for_no_lag(GROUP)
+    groups.wait_for_no_lag(cluster, GROUP)
 
 
-def cluster_without_failover(world):
-    """Neither a request nor a node's session times out before the test does."""
+def cluster_without_timeouts(world):
+    """Neither a request nor a node's session times out before the test does. Share state has one replica, so an early
+    failover cannot move a share coordinator."""
     settings = dict.fromkeys(("broker.session.timeout.ms", "request.timeout.ms"), 600_000)
     settings["share.coordinator.state.topic.replication.factor"] = 1
-    return GroupCluster(world, dedicated=True, **PATIENT, **settings)
+    return groups.start(world, controllers=DEDICATED, **PATIENT, **settings)
 
 
 def test_a_hung_share_coordinator(world):
-    cluster = cluster_without_failover(world)
+    cluster = cluster_without_timeouts(world)
     queue(cluster, replicas=[[1]])
-    topic_id, groups = cluster.topic_id("t"), {1: [], 2: [], 3: []}
+    topic_id, by_node = groups.topic_id(cluster, "t"), {1: [], 2: [], 3: []}
     for group in (f"group-{number}" for number in range(30)):
-        groups[cluster.coordinator(share_key(group, topic_id), SHARE_KEY)].append(group)
+        by_node[groups.coordinator(cluster, share_key(group, topic_id), SHARE_KEY)].append(group)
     sessions = []
-    for group in (groups[1][0], groups[2][0], *groups[3][:2]):
-        cluster.start_at_zero(group, "t")
-        sessions.append(cluster.session(group, "m1", "t"))
+    for group in (by_node[1][0], by_node[2][0], *by_node[3][:2]):
+        groups.start_at_zero(cluster, group, "t")
+        sessions.append(groups.open_session(cluster, group, "m1", "t"))
     local, remote, writing, loading = sessions
     take(writing, 5, max_records=5)
-    cluster.nodes[3].process.send_signal(signal.SIGSTOP)
+    cluster.pause(3)
     writing.call = writing.link.post
     unconfirmed = writing.acknowledge((0, 4, ACCEPT))
     check_equal(acquired(loading.fetch(max_wait_ms=100)), [], "records of a partition whose state cannot be read")
     for session in (local, remote):
         check_equal(len(drain(session, b"9")), 10, "records of a group with another coordinator")
     check_equal(errors_in(unconfirmed()), {COORDINATOR_NOT_AVAILABLE}, "an acknowledgement that cannot be written")
-    cluster.nodes[3].process.send_signal(signal.SIGCONT)
+    cluster.resume(3)
     check_equal(take(loading, 10), dict.fromkeys(range(10), 1), "records once the state is read")
 
 
 @long_only
 def test_a_session_with_a_hung_and_a_healthy_coordinator(world):
-    cluster = cluster_without_failover(world)
+    cluster = cluster_without_timeouts(world)
     queue(cluster, partitions=10, replicas=[[1]] * 10)
-    topic_id = cluster.topic_id("t")
-    partition_of = {cluster.coordinator(share_key(GROUP, topic_id, index), SHARE_KEY): index for index in range(10)}
-    session = cluster.session(GROUP, "m1", "t", [partition_of[3]])
+    topic_id = groups.topic_id(cluster, "t")
+    partition_of = {
+        groups.coordinator(cluster, share_key(GROUP, topic_id, index), SHARE_KEY): index for index in range(10)
+    }
+    session = groups.open_session(cluster, GROUP, "m1", "t", [partition_of[3]])
     take(session, 5, max_records=5)
-    cluster.nodes[3].process.send_signal(signal.SIGSTOP)
+    cluster.pause(3)
     check_equal(errors_in(session.acknowledge((0, 4, ACCEPT))), {COORDINATOR_NOT_AVAILABLE}, "the acknowledgement")
     session.partitions = [partition_of[2], partition_of[3]]
     delivering = [row["partition_index"] for row in partitions_in(next_answer(session)) if row["acquired_records"]]
     check_equal(delivering, [partition_of[2]], "partitions that deliver")
     confirm(session, (0, 9, ACCEPT))
-    cluster.nodes[3].process.send_signal(signal.SIGCONT)
+    cluster.resume(3)
     check_equal(take(session, 5), dict.fromkeys(range(5, 10), 1), "the other partition's records")
 
 
 @long_only
 def test_lag_with_a_hung_leader(world):
-    cluster = GroupCluster(
-        world, dedicated=True, share_coordinator_state_topic_num_partitions=1, broker_session_timeout_ms=600_000
+    cluster = groups.start(
+        world, controllers=DEDICATED, share_coordinator_state_topic_num_partitions=1, broker_session_timeout_ms=600_000
     )
     queue(cluster, batches=0, replicas=[[1], [2], [3]])
-    coordinator = cluster.coordinator(GROUP)
-    cluster.nodes[min({1, 2, 3} - {coordinator, cluster.leader(STATE_TOPIC)})].process.send_signal(signal.SIGSTOP)
-    answer = cluster.link(coordinator).call("DescribeShareGroupOffsets", groups=[{"group_id": GROUP, "topics": None}])
+    coordinator = groups.coordinator(cluster, GROUP)
+    cluster.pause(min({1, 2, 3} - {coordinator, cluster.leader(STATE_TOPIC)}))
+    answer = groups.connect(cluster, coordinator).call(
+        "DescribeShareGroupOffsets", groups=[{"group_id": GROUP, "topics": None}]
+    )
     found = sorted((one["error_code"], one["lag"]) for one in answer["groups"][0]["topics"][0]["partitions"])
     check_equal(found, [(0, 0), (0, 0), (LEADER_NOT_AVAILABLE, -1)], "errors and lags")
 
 
 def test_a_session_outlives_a_reset_and_its_group(world):
-    cluster = GroupCluster(world, 1, **PATIENT)
+    cluster = groups.start(world, 1, **PATIENT)
     queue(cluster)
-    session = cluster.session(GROUP, "m1", "t")
+    session = groups.open_session(cluster, GROUP, "m1", "t")
     values = drain(session, b"9")
     for deleted in (False, True):
-        cluster.ask_coordinator(GROUP, "ShareGroupHeartbeat", **session.names, subscribed_topic_names=["t"])
+        groups.ask_coordinator(cluster, GROUP, "ShareGroupHeartbeat", **session.names, subscribed_topic_names=["t"])
         session.fetch(
             topics=[], forgotten_topics_data=[{"topic_id": session.topic_id, "partitions": [0]}], max_wait_ms=0
         )
-        cluster.ask_coordinator(GROUP, "ShareGroupHeartbeat", **session.names, member_epoch=-1)
+        groups.ask_coordinator(cluster, GROUP, "ShareGroupHeartbeat", **session.names, member_epoch=-1)
         if deleted:
-            cluster.ask_coordinator(GROUP, "DeleteGroups", groups_names=[GROUP])
+            groups.ask_coordinator(cluster, GROUP, "DeleteGroups", groups_names=[GROUP])
             cluster.append("t", numbered([10]))
             values.append(b"10")
-        cluster.start_at_zero(GROUP, "t")
+        groups.start_at_zero(cluster, GROUP, "t")
         check_equal(drain(session, values[-1]), values, f"the values after a {'deletion' if deleted else 'reset'}")
 
 
 def test_an_old_session_does_not_move_a_group_that_is_created_again(world):
-    cluster = GroupCluster(world, 1, **PATIENT)
+    cluster = groups.start(world, 1, **PATIENT)
     queue(cluster)
-    old = cluster.session(GROUP, "m1", "t")
+    old = groups.open_session(cluster, GROUP, "m1", "t")
     take(old, 10)
     confirm(old, (0, 8, ACCEPT))
-    cluster.ask_coordinator(GROUP, "DeleteGroups", groups_names=[GROUP])
-    cluster.start_at_zero(GROUP, "t")
+    groups.ask_coordinator(cluster, GROUP, "DeleteGroups", groups_names=[GROUP])
+    groups.start_at_zero(cluster, GROUP, "t")
     old.close()
-    found = take(cluster.session(GROUP, "m2", "t"), 1)
+    found = take(groups.open_session(cluster, GROUP, "m2", "t"), 1)
     check_equal(found, dict.fromkeys(range(10), 1), "the records of the new group")
 
 
 def test_an_old_session_does_not_move_a_new_group_after_an_outage_of_the_share_coordinator(world):
-    cluster = GroupCluster(world, dedicated=True, **PATIENT, share_coordinator_state_topic_replication_factor=1)
+    cluster = groups.start(world, controllers=DEDICATED, **PATIENT, share_coordinator_state_topic_replication_factor=1)
     queue(cluster, replicas=[[1]])
-    topic_id, names = cluster.topic_id("t"), (f"group-{number}" for number in range(100))
-    group = next(name for name in names if cluster.coordinator(share_key(name, topic_id), SHARE_KEY) == 3)
-    cluster.start_at_zero(group, "t")
-    old = cluster.session(group, "m1", "t")
+    topic_id, names = groups.topic_id(cluster, "t"), (f"group-{number}" for number in range(100))
+    group = next(name for name in names if groups.coordinator(cluster, share_key(name, topic_id), SHARE_KEY) == 3)
+    groups.start_at_zero(cluster, group, "t")
+    old = groups.open_session(cluster, group, "m1", "t")
     take(old, 10)
     confirm(old, (0, 8, ACCEPT))
-    cluster.ask_coordinator(group, "DeleteGroups", groups_names=[group])
-    cluster.start_at_zero(group, "t")
+    groups.ask_coordinator(cluster, group, "DeleteGroups", groups_names=[group])
+    groups.start_at_zero(cluster, group, "t")
     cluster.nodes[3].stop()
     check(errors_in(old.acknowledge((9, 9, RELEASE))), "an acknowledgement succeeded without a share coordinator")
     cluster.start(3)
-    found = take(cluster.session(group, "m2", "t"), 1)
+    found = take(groups.open_session(cluster, group, "m2", "t"), 1)
     check_equal(found, dict.fromkeys(range(10), 1), "the records of the new group")
 
 
 def test_a_partition_is_acknowledged_once_in_a_request(world):
-    cluster = GroupCluster(world, 1, **PATIENT)
+    cluster = groups.start(world, 1, **PATIENT)
     queue(cluster)
-    session = cluster.session(GROUP, "m1", "t")
+    session = groups.open_session(cluster, GROUP, "m1", "t")
     take(session, 10)
     rows = [{"acknowledgement_batches": [{"last_offset": 9, "acknowledge_types": [RENEW]}]}] * 2
     answer = session.acknowledge(is_renew_ack=True, topics=[{"topic_id": session.topic_id, "partitions": rows}])
@@ -459,12 +474,12 @@ def test_a_partition_is_acknowledged_once_in_a_request(world):
 
 def test_pruned_state_survives_a_restart(world):
     jobs = {f"share.coordinator.{job}.interval.ms": 200 for job in ("state.topic.prune", "cold.partition.snapshot")}
-    cluster = GroupCluster(world, 1, **PATIENT, **jobs, share_coordinator_snapshot_update_records_per_snapshot=7)
+    cluster = groups.start(world, 1, **PATIENT, **jobs, share_coordinator_snapshot_update_records_per_snapshot=7)
     queue(cluster, batches=8)
     for group in ("idle", "deleted"):
-        cluster.start_at_zero(group, "t")
-    cluster.ask_coordinator("deleted", "DeleteGroups", groups_names=["deleted"])
-    idle, busy = (cluster.session(group, "m1", "t") for group in ("idle", GROUP))
+        groups.start_at_zero(cluster, group, "t")
+    groups.ask_coordinator(cluster, "deleted", "DeleteGroups", groups_names=["deleted"])
+    idle, busy = (groups.open_session(cluster, group, "m1", "t") for group in ("idle", GROUP))
     take(idle, 40)
     confirm(idle, (0, 38, ACCEPT), (39, 39, RELEASE))
     take(busy, 40)
@@ -473,14 +488,16 @@ def test_pruned_state_survives_a_restart(world):
     wait_for(lambda: cluster.offset(STATE_TOPIC, EARLIEST) > 30, "the state topic to be pruned", SECONDS)
     cluster.nodes[1].kill()
     cluster.start(1)
-    check_equal(take(cluster.session("idle", "m1", "t"), 1), {39: 2}, "the records of the idle group")
-    check_equal(take(cluster.session(GROUP, "m1", "t"), 4), {0: 1, 10: 2, 20: 2, 30: 2}, "those of the busy group")
+    check_equal(take(groups.open_session(cluster, "idle", "m1", "t"), 1), {39: 2}, "the records of the idle group")
+    check_equal(
+        take(groups.open_session(cluster, GROUP, "m1", "t"), 4), {0: 1, 10: 2, 20: 2, 30: 2}, "those of the busy group"
+    )
 
 
 def test_feature_off_and_on(world):
-    cluster = GroupCluster(world, 1, **PATIENT)
+    cluster = groups.start(world, 1, **PATIENT)
     queue(cluster)
-    session, admin = cluster.session(GROUP, "m1", "t"), cluster.link()
+    session, admin = groups.open_session(cluster, GROUP, "m1", "t"), groups.connect(cluster)
     take(session, 10)
     confirm(session, (0, 4, ACCEPT))
     admin.succeed("UpdateFeatures", feature_updates=[{"feature": "share.version", "upgrade_type": SAFE_DOWNGRADE}])
@@ -491,7 +508,9 @@ def test_feature_off_and_on(world):
         check_equal(errors_in(admin.call(api, **names)), {UNSUPPORTED_VERSION}, api)
     cluster.run("feature", "upgrade", "--yes", "--feature", "share.version=1")
     wait_for_value(lambda: errors_in(session.fetch(max_wait_ms=0)), {SESSION_NOT_FOUND}, "the old session")
-    check_equal(list(take(cluster.session(GROUP, "m2", "t"), 5)), [5, 6, 7, 8, 9], "the records that were held")
+    check_equal(
+        list(take(groups.open_session(cluster, GROUP, "m2", "t"), 5)), [5, 6, 7, 8, 9], "the records that were held"
+    )
 
 
 if __name__ == "__main__":

@@ -1,10 +1,10 @@
-# tests/interop/coordinators.py: requests to group and transaction coordinators, and nodes to send them to.
+# tests/interop/coordinators.py: requests to group and transaction coordinators.
 """Unlike a client library these functions never retry and never look for another coordinator, so a test
 decides which node gets a request and sees its error code."""
 
 import struct
 
-from harness import READY_SECONDS, check_equal, wait_for
+from harness import check_equal, wait_for
 
 import wire
 
@@ -19,33 +19,6 @@ def compact(text):
 
 def compact_array(items):
     return bytes([len(items) + 1]) + b"".join(items)
-
-
-def start_nodes(world, releases, *format_arguments, controller=None, **settings):
-    """Nodes 1 to N by id, each a broker and a voter. `releases`: a release of Kafka for each, or None for the
-    kind under test. `controller`: the only node that starts an election."""
-    nodes = {
-        i: world.broker(kind="kafka" if release else None, name=f"node{i}", started=False, node_id=i, **settings)
-        for i, release in enumerate(releases, 1)
-    }
-    for i, node in nodes.items():
-        node.release = releases[i - 1]
-        del node.settings["controller.quorum.bootstrap.servers"]
-        node.settings["controller.quorum.voters"] = ",".join(
-            f"{number}@127.0.0.1:{voter.controller_port}" for number, voter in nodes.items()
-        )
-        node.settings["advertised.listeners"] = f"PLAINTEXT://{node.server}"
-        if controller not in (None, i):
-            node.settings.update({f"controller.quorum.{wait}.timeout.ms": "600000" for wait in ("election", "fetch")})
-            node.settings["leader.silence.timeout.ms"] = "-1"
-        node.write_config()
-        node.format(*format_arguments, static=True).start(wait=False)
-    for node in nodes.values():
-        wait_for(node.ready, f"{node.name} to be ready", 2 * READY_SECONDS)
-    for node in nodes.values():
-        with wire.Connection(node.port) as connection:
-            wait_for(lambda c=connection: len(c.metadata([])["brokers"]) == len(nodes), "all brokers")
-    return nodes
 
 
 class Client(wire.Connection):

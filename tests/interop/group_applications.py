@@ -1,10 +1,11 @@
 # tests/interop/group_applications.py: share consumers and a Kafka Streams application, and checks of their output.
-"""All read the topic INPUT of a GroupCluster."""
+"""All read the topic INPUT of a cluster from groups.start."""
 
 import collections
 import subprocess
 
 import golang
+import groups
 import table_readers
 from group_requests import SECONDS
 from harness import CACHE, HERE, KAFKA, Failure, check, check_equal, command, die_with_parent, jvm, wait_for
@@ -12,7 +13,6 @@ from harness import CACHE, HERE, KAFKA, Failure, check, check_equal, command, di
 INPUT, OUTPUT, PARTITIONS = "in", "out", 3
 # Killed nodes and members are noticed soon.
 BRISK = {
-    "leader.silence.timeout.ms": None,
     "broker.session.timeout.ms": 4000,
     "group.share.min.record.lock.duration.ms": 5000,
     "group.share.record.lock.duration.ms": 5000,
@@ -82,7 +82,7 @@ class ShareApplication(Application):
         self.program = program
         self.accepted = set()  # at the last check
         self.final = []  # (number of a line, records that must not come after it)
-        cluster.configure_group(group, share_auto_offset_reset="earliest")
+        groups.configure(cluster, group, share_auto_offset_reset="earliest")
         for _ in range(members):
             self.add_member()
 
@@ -112,7 +112,7 @@ class ShareApplication(Application):
             return written == set(self.deliveries())
 
         self.wait_for(complete, "exactly the records of the log")
-        self.cluster.wait_for_no_lag(self.group)
+        groups.wait_for_no_lag(self.cluster, self.group)
         for line, accepted in self.final:
             check_equal(accepted.intersection(self.deliveries()[line:]), set(), f"records that {self.group} got again")
         self.accepted = written
@@ -125,7 +125,7 @@ class StreamsApplication(Application):
         super().__init__(cluster, "counter")
         self.started = 0
         cluster.create(OUTPUT, PARTITIONS)
-        cluster.configure_group(self.group, streams_num_standby_replicas=1)
+        groups.configure(cluster, self.group, streams_num_standby_replicas=1)
         for _ in range(members):
             self.add_member()
 
@@ -155,7 +155,7 @@ class StreamsApplication(Application):
         """Until each process is a member, every task is active once, and has its standby if there are two."""
 
         def stable():
-            answer = self.cluster.ask_coordinator(self.group, "StreamsGroupDescribe", group_ids=[self.group])
+            answer = groups.ask_coordinator(self.cluster, self.group, "StreamsGroupDescribe", group_ids=[self.group])
             group = answer["groups"][0]
             return group["group_state"] == "Stable" and len(group["members"]) == len(self.processes) and group
 
@@ -168,7 +168,7 @@ class StreamsApplication(Application):
     def check_output(self):
         def caught_up():
             counts = self.counts()
-            records = (record for index in range(PARTITIONS) for record in self.cluster.records(INPUT, index))
+            records = (record for index in range(PARTITIONS) for record in self.cluster.records(INPUT, index).values())
             written = collections.Counter(record.key.decode() for record in records)
             return all(len(counts[key]) >= count for key, count in written.items()) and (counts, written)
 
@@ -179,7 +179,7 @@ class StreamsApplication(Application):
 
 def work_through(cluster, applications, disturb):
     """Calls `disturb` while records flow; then checks all output so far."""
-    with cluster.feeding(INPUT):
+    with groups.feeding(cluster, INPUT):
         for application in applications:
             application.wait_for_progress()
         disturb()

@@ -5,9 +5,9 @@ import base64
 import struct
 
 import by_schema
+from cluster import batches_of, dotted
 from harness import check_equal, wait_for
 from record_fixtures import records_of
-from tiered import batches_of, dotted
 
 import wire
 

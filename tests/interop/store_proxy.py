@@ -1,6 +1,6 @@
 # tests/interop/store_proxy.py: a TCP proxy in front of Azurite or MinIO that delays, hangs or refuses.
 """proxy = StoreProxy(world, store)
-    cluster = TieredCluster(world, store, url=proxy.url(PREFIX))
+    cluster = tiered.start(world, store, url=proxy.url(PREFIX))
     with proxy.away():
         ...
 

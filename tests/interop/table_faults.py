@@ -2,31 +2,25 @@
 """The expected rows are what a read_committed consumer finds in the topic."""
 
 import contextlib
-import importlib
 import json
 import os
 import pathlib
 import signal
 import struct
 
+from cluster import LATEST, QUICK, Cluster
 from harness import check, command, wait_for
 from table_readers import SECONDS, Table, helper
 
 import wire
 
-clusters = importlib.import_module("0012_cluster")
-
 TOPIC = "events"
 SETTINGS = {
+    **QUICK,
     "shards": 1,
-    "admin.listeners": "none",
     "broker.heartbeat.interval.ms": 300,
     "broker.session.timeout.ms": 2000,
     "replica.lag.time.max.ms": 3000,
-    "transaction.state.log.replication.factor": 3,
-    "transaction.state.log.min.isr": 2,
-    "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-    "super.users": "User:ANONYMOUS",
 }
 
 
@@ -40,18 +34,15 @@ def with_children(pid):
 
 class Capture:
     def __init__(self, world, store):
-        self.world, self.store = world, store.export()
-        self.cluster = clusters.Cluster(world, **SETTINGS, **{"table.url": store.url("kafka")})
+        self.world, self.store = world, store
+        self.cluster = Cluster(world, acls=True, store=store, table_url=store.url("kafka"), **SETTINGS)
         self.table, self.errors = Table(store, f"kafka/{TOPIC}"), Table(store, f"kafka/{TOPIC}__errors")
-        configs = ("table.enable=true", "table.format=json", "table.commit.interval.ms=100", "min.insync.replicas=2")
-        configs += ("table.schema=tags array<string>",)
-        words = [word for config in configs for word in ("-c", config)]
-        command([world.millrace, "topic", "create", TOPIC, "-p", 3, "-r", 3, *words, "-b", self.cluster.server])
-        self.cluster.wait_for_topic(TOPIC)
+        table = {"table.format": "json", "table.commit.interval.ms": 100, "table.schema": "tags array<string>"}
+        self.cluster.create(TOPIC, 3, table_enable="true", min_insync_replicas=2, **table)
         self.aborted = 0
 
     def start_load(self):
-        helper()("start_load", servers=self.cluster.server, topic=TOPIC)
+        helper()("start_load", servers=self.cluster.servers, topic=TOPIC)
         self.wait_for_progress()
 
     def stop_load(self):
@@ -74,58 +65,41 @@ class Capture:
 
         wait_for(lambda: len(partitions()) == 3, "a commit of each partition", SECONDS)
 
-    def partitions(self, node):
-        with wire.Connection(node.port) as connection:
-            return sorted(connection.metadata([TOPIC])["topics"][TOPIC][1])
-
-    def wait_for_replicas(self):
-        def in_sync(node):
-            return all(len(isr) == 3 and leader > 0 for _, _, leader, _, isr in self.partitions(node))
-
-        wait_for(lambda: all(in_sync(node) for node in self.cluster.nodes), "all replicas", SECONDS)
-
     def keeper(self):
-        """The leader of partition 0."""
-        self.wait_for_replicas()
-        return self.cluster.node(wait_for(lambda: max(self.partitions(self.cluster.node(1))[0][2], 0), "a keeper"))
+        """The id of the leader of partition 0."""
+        self.cluster.wait_until_in_sync(TOPIC)
+        return self.cluster.leader(TOPIC)
 
     def kill_keeper(self):
-        node = self.keeper().kill()
+        number = self.keeper()
+        self.cluster.nodes[number].kill()
         self.wait_for_progress()
-        node.start()
+        self.cluster.start(number)
 
     def pause_keeper(self):
         """The node and its worker stop wherever they are, and go on after others have taken over."""
 
         def keeper_with_worker():
-            node = self.keeper()
-            processes = with_children(node.process.pid)
-            return len(processes) > 1 and (node, processes)
+            number = self.keeper()
+            workers = with_children(self.cluster.nodes[number].process.pid)[1:]
+            return workers and (number, workers[0])
 
-        node, processes = wait_for(keeper_with_worker, "the keeper's worker", SECONDS)
-        other = next(one for one in self.cluster.nodes if one is not node)
-        for pid in processes:
-            os.kill(pid, signal.SIGSTOP)
-        try:
-            gone = int(node.settings["node.id"])
-            wait_for(lambda: all(p[2] not in (gone, -1) for p in self.partitions(other)), "new leaders", SECONDS)
-            self.wait_for_progress()
-        finally:
-            for pid in processes:
-                os.kill(pid, signal.SIGCONT)
+        number, worker = wait_for(keeper_with_worker, "the keeper's worker", SECONDS)
+        with self.cluster.paused(number):
+            os.kill(worker, signal.SIGSTOP)
+            try:
+                for index in range(3):
+                    self.cluster.leader(TOPIC, index)
+                self.wait_for_progress()
+            finally:
+                os.kill(worker, signal.SIGCONT)
         self.wait_for_progress()
-
-    def end_offset(self):
-        """Of partition 1, or -1 while its leader changes."""
-        leader = self.partitions(self.cluster.node(1))[1][2]
-        with wire.Connection(self.cluster.node(max(leader, 1)).port) as connection:
-            return connection.list_offset(TOPIC, 1)[2]
 
     def take_store_away(self):
         """Produce goes on meanwhile."""
         self.store.stop()
-        end = wait_for(lambda: max(self.end_offset(), 0), "a leader", SECONDS)
-        wait_for(lambda: self.end_offset() > end + 40, "records while the store is away", SECONDS)
+        end = self.cluster.offset(TOPIC, LATEST, 1)
+        wait_for(lambda: self.cluster.offset(TOPIC, LATEST, 1) > end + 40, "records while the store is away", SECONDS)
         self.store.start()
         self.wait_for_progress()
 
@@ -140,7 +114,7 @@ class Capture:
 
     def restart_from(self, checkpoint):
         """Kills all nodes. They start with a log that begins at the version that `checkpoint` writes and returns."""
-        for node in self.cluster.nodes:
+        for node in self.cluster.nodes.values():
             node.kill()
         self.table.version()
         log = f"{self.table.folder}/_delta_log/"
@@ -149,13 +123,10 @@ class Capture:
                 self.store.remove(key)
         for old in range(checkpoint()):
             self.store.remove(f"{log}{old:020}.json")
-        for node in self.cluster.nodes:
-            node.start(wait=False)
-        for node in self.cluster.nodes:
-            wait_for(node.ready, node.name, SECONDS)
+        self.cluster.start(*self.cluster.nodes)
 
     def consumed(self, isolation):
-        read = ["kcat", "-C", "-b", self.cluster.server, "-t", TOPIC, "-e", "-q", "-f", "%p %o %s\n"]
+        read = ["kcat", "-C", "-b", self.cluster.servers, "-t", TOPIC, "-e", "-q", "-f", "%p %o %s\n"]
         lines = command([*read, "-X", f"isolation.level={isolation}", "-X", "fetch.wait.max.ms=10"]).splitlines()
         return sorted((int(p), int(o), value) for p, o, value in (line.split(" ", 2) for line in lines))
 
@@ -164,8 +135,8 @@ class Capture:
 
         def are_stable():
             # The markers of the last transaction are written after its response.
-            for _, index, leader, *_ in self.partitions(self.cluster.node(1)):
-                with wire.Connection(self.cluster.node(max(leader, 1)).port) as connection:
+            for index in range(3):
+                with wire.Connection(self.cluster.node(self.cluster.leader(TOPIC, index)).port) as connection:
                     ends = [stable_end(connection, index, level) for level in (1, 0)]
                 if ends[0] != ends[1] or ends[0] < 0:
                     return False

@@ -6,8 +6,9 @@ import struct
 import subprocess
 import threading
 
+import tiered
+from cluster import LATEST, SECONDS, TIERED_END
 from harness import check_equal, command, die_with_parent, jvm, wait_for
-from tiered import LATEST, SECONDS, TIERED_END
 
 import wire
 
@@ -23,7 +24,7 @@ class Transactions:
         self.cluster, self.topic = cluster, topic
         self.committed, self.rounds = [], 0
         jvm("TieredTransactions", source=True)  # compiles it into the class path of the tools
-        cluster.create(topic, 1, replicas, **SMALL_SEGMENTS)
+        tiered.create(cluster, topic, 1, replicas, **SMALL_SEGMENTS)
 
     def write(self):
         self.rounds += 1
@@ -64,7 +65,7 @@ class Stream:
 
     def __init__(self, cluster, records_per_second=500):
         self.cluster, self.sent, self.stopping = cluster, 0, threading.Event()
-        cluster.create(STREAM, PARTITIONS, internal_segment_bytes=16384, segment_ms=None, min_insync_replicas=2)
+        tiered.create(cluster, STREAM, PARTITIONS, internal_segment_bytes=16384, segment_ms=None, min_insync_replicas=2)
         self.errors = cluster.world.folder / "kcat.log"
         settings = ("enable.idempotence=true", "batch.size=4096", "message.timeout.ms=240000", "retry.backoff.ms=20")
         with self.errors.open("w") as errors:
@@ -93,7 +94,7 @@ class Stream:
         self.thread.join()
         check_equal(self.process.wait(SECONDS), 0, f"the exit code of kcat, which said {self.errors.read_text()}")
         for index in range(PARTITIONS):
-            self.cluster.wait_until_tiered(STREAM, index)
+            tiered.wait_until_tiered(self.cluster, STREAM, index)
         words = ["-C", "-t", STREAM, "-e", "-q", "-f", "%p %k\n", "-X", "check.crcs=true", "-X", "fetch.wait.max.ms=50"]
         lines = command(["kcat", "-b", self.cluster.servers, *words], timeout=SECONDS).splitlines()
         records = [tuple(map(int, line.split())) for line in lines]

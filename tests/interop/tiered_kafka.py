@@ -1,11 +1,13 @@
 # tests/interop/tiered_kafka.py: Apache Kafka with Aiven's tiered storage plugin, alone or among Millrace nodes.
 """The plugin's jars come from Maven Central, once a machine. Central has only its directory backend."""
 
+import object_stores
+import tiered
+from cluster import Program
 from harness import command
-from object_stores import installed
-from tiered import PREFIX, TieredCluster
 
 OLDER_KAFKA = "4.3.1"  # the plugin needs a class that 4.4 has moved
+PLUGIN_HOST = Program("kafka", OLDER_KAFKA)
 PLUGIN_RELEASE = "1.0.0"
 PLUGIN = "io.aiven.kafka.tieredstorage"
 COMPRESSION = {"rsm.config.compression.enabled": "true"}
@@ -27,7 +29,7 @@ def plugin_jars():
         copy = ["dependency:copy-dependencies", "-DoutputDirectory=libs", "-DexcludeGroupIds=org.slf4j"]
         command(["mvn", "-q", "-B", *copy], cwd=folder, timeout=500)
 
-    return installed(f"tiered-storage-plugin-{PLUGIN_RELEASE}", install) / "libs"
+    return object_stores.installed(f"tiered-storage-plugin-{PLUGIN_RELEASE}", install) / "libs"
 
 
 def encryption(world):
@@ -44,42 +46,22 @@ def encryption(world):
     }
 
 
-class PluginCluster(TieredCluster):
-    """Its nodes start as `kind`. Both kinds read the same config: that of Kafka with the plugin and a directory.
-    `by_node` has more settings for single nodes."""
-
-    def __init__(self, world, kind="kafka", by_node=None, **options):
-        self.kind, self.by_node = kind, by_node or {}
-        super().__init__(world, **options)
-
-    def own_settings(self, number):
-        return {
-            "remote.log.storage.manager.class.name": f"{PLUGIN}.RemoteStorageManager",
-            "remote.log.storage.manager.class.path": f"{plugin_jars()}/*",
-            "remote.log.metadata.manager.listener.name": "PLAINTEXT",
-            "rsm.config.storage.backend.class": f"{PLUGIN}.storage.filesystem.FileSystemStorage",
-            "rsm.config.storage.root": self.store.path,
-            "rsm.config.key.prefix": f"{PREFIX}/",
-            "rsm.config.chunk.size": 4 << 20,
-            "admin.listeners": f"http://127.0.0.1:{self.admin_ports[number]}",
-            **self.by_node.get(number, {}),
-        }
-
-    def format_and_start(self):
-        return super().format_and_start("--release-version", OLDER_KAFKA.rsplit(".", 1)[0])
-
-    def become(self, number, kind):
-        """For the node's next start."""
-        node = self.nodes[number]
-        node.kind, node.release = kind, OLDER_KAFKA if kind == "kafka" else None
-
-    def start(self, *numbers):
-        for number in numbers:
-            if not self.nodes[number].log.exists():  # Millrace has formatted it, which saves a JVM
-                self.become(number, self.kind)
-        super().start(*numbers)
-
-    def replace(self, number, kind):
-        self.nodes[number].stop()
-        self.become(number, kind)
-        self.start(number)
+def start(world, program=PLUGIN_HOST, brokers=1, **options):
+    """Millrace and Kafka nodes read the same config: that of Kafka with the plugin and a directory."""
+    store, replicas = object_stores.directory(world), min(brokers, 3)
+    plugin = {
+        "remote.log.storage.url": None,
+        "remote.log.storage.manager.class.name": f"{PLUGIN}.RemoteStorageManager",
+        "remote.log.storage.manager.class.path": f"{plugin_jars()}/*",
+        "remote.log.metadata.manager.listener.name": "PLAINTEXT",
+        "rlmm.config.remote.log.metadata.topic.replication.factor": replicas,
+        "rlmm.config.remote.log.metadata.topic.min.isr": min(replicas, 2),
+        "rsm.config.storage.backend.class": f"{PLUGIN}.storage.filesystem.FileSystemStorage",
+        "rsm.config.storage.root": store.path,
+        "rsm.config.key.prefix": f"{tiered.PREFIX}/",
+        "rsm.config.chunk.size": 4 << 20,
+    }
+    release = ("--release-version", OLDER_KAFKA.rsplit(".", 1)[0])
+    return tiered.start(
+        world, store, brokers, program=program, static_quorum=True, format_options=release, **plugin | options
+    )

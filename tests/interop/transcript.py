@@ -3,9 +3,9 @@ import functools
 import itertools
 import json
 
+from cluster import batches_of
 from group_requests import OFFSETS_TOPIC, SECONDS, STATE_TOPIC, Link, Session, decode_record
 from harness import wait_for
-from tiered import batches_of
 
 OWN_TEXTS = ("error_message", "acknowledge_error_message", "status_detail")
 ORDERED = (
