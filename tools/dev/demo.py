@@ -101,11 +101,9 @@ class Demo:
     # ---- the cluster and its load ----
 
     def start(self):
-        """Brokers are only killed here. One that a busy machine stalls for some seconds is not fenced."""
         self.cluster = subprocess.Popen(
             [self.millrace, "dev", "--brokers", str(len(IDS)), "--racks", "3x3", "--port",
-             str(self.port), "--data", str(self.data), "--override",
-             "leader.silence.timeout.ms=-1", "--override", "broker.heartbeat.interval.ms=500"],
+             str(self.port), "--data", str(self.data), "--override", "broker.heartbeat.interval.ms=500"],
             start_new_session=True, stderr=open(self.folder / "nodes.log", "w"))
         self.ask("health", "--wait", "60s", "--brokers", len(IDS))
 
@@ -189,6 +187,7 @@ class Demo:
         self.title("Nine brokers in 3 x 3 domains, and two topics that are not rack-safe")
         self.start()
         self.fill()
+        self.wait(self.whole, "all replicas to be in sync")  # a stalled broker may have left the ISR
         self.show("cluster")
         self.show("doctor")
         self.title("The reassignment plan")
@@ -243,6 +242,7 @@ class Demo:
         self.show("broker", "decommission", str(DEAD_ID), "--yes")
         self.show("leader", "elect")
         self.show("cluster")
+        self.wait(self.whole, "all replicas to be in sync")
         state = json.loads(self.ask("cluster", "-o", "json"))["items"][0]
         checks = [("partitions that are not rack-safe", state["notRackSafePartitions"]),
                   ("under-replicated partitions", state["underReplicatedPartitions"]),
