@@ -5,6 +5,9 @@ project(millrace VERSION 0.1.0 LANGUAGES CXX)
 list(APPEND CMAKE_MODULE_PATH "${CMAKE_SOURCE_DIR}/tools/dev/cmake")
 include(millrace_build)
 
+# First, because its compiler runs are the longest: started last, they would leave cores idle.
+add_subdirectory(tools/cli)
+
 # Floors bottom up (docs/architecture.md). A floor may link only what its own CMakeLists.txt names.
 set(MILLRACE_FLOORS base env record wire worker_link dedup share columns security objects transport raft placement
                     plans balancer registry table storage metadata tiering quorum config replication coordinator
@@ -17,7 +20,7 @@ foreach(floor IN LISTS MILLRACE_FLOORS)
         add_subdirectory(src/${floor})
     endif()
 endforeach()
-set(parts tools/cli tools/bench tools/packaging)
+set(parts tools/packaging)
 if(MILLRACE_TESTS)
     list(APPEND parts tests tests/sim tests/fuzz tests/bench)
 endif()

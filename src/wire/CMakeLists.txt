@@ -2,14 +2,10 @@ find_package(Python3 REQUIRED COMPONENTS Interpreter)
 set(wiregen "${CMAKE_SOURCE_DIR}/tools/wiregen")
 # The generated folder is shared by all build folders; wiregen replaces only what changed.
 file(GLOB schemas CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/schema/*.schema")
-set(codecs "")
-foreach(part frequent_0 frequent_1 rare_0 rare_1)
-    list(APPEND codecs "${MILLRACE_GEN_DIR}/src/wire_${part}.cc")
-endforeach()
-set_source_files_properties("${MILLRACE_GEN_DIR}/src/wire_rare_0.cc" "${MILLRACE_GEN_DIR}/src/wire_rare_1.cc"
-                            PROPERTIES COMPILE_OPTIONS -Os)
+set(codecs "${MILLRACE_GEN_DIR}/src/wire_frequent_0.cc" "${MILLRACE_GEN_DIR}/src/wire_frequent_1.cc")
+set(rare_codecs "${MILLRACE_GEN_DIR}/src/wire_rare_0.cc" "${MILLRACE_GEN_DIR}/src/wire_rare_1.cc")
 set(testkit "${MILLRACE_GEN_DIR}/src/wire_testkit.cc")
-set(testkit_count 5)
+set(testkit_count 2)
 foreach(i RANGE 1 ${testkit_count})
     math(EXPR n "${i} - 1")
     list(APPEND testkit "${MILLRACE_GEN_DIR}/src/wire_testkit_${n}.cc")
@@ -24,7 +20,7 @@ foreach(schema IN LISTS schemas)
                           "${MILLRACE_GEN_DIR}/millrace/wire/gen/${stem}.cc")
 endforeach()
 add_custom_command(
-    OUTPUT ${codecs} ${testkit}
+    OUTPUT ${codecs} ${rare_codecs} ${testkit}
     BYPRODUCTS ${generated}
     COMMAND Python3::Interpreter "${wiregen}/wiregen.py" "${CMAKE_CURRENT_SOURCE_DIR}/schema"
             "${MILLRACE_GEN_DIR}" ${testkit_count}
@@ -35,9 +31,11 @@ add_custom_target(millrace_wire_messages DEPENDS ${codecs})  # without libraries
 
 millrace_floor(wire
     SOURCES api_key.cc gen_support.cc headers.cc reader.cc captured_offset.cc service_call.cc writer.cc ${codecs}
+    SELDOM ${rare_codecs}
     DEPS base)
 target_include_directories(millrace_wire PUBLIC "${MILLRACE_GEN_DIR}")
 add_dependencies(millrace_wire millrace_wire_messages)
+add_dependencies(millrace_wire_seldom millrace_wire_messages)
 if(NOT MILLRACE_TESTS)
     return()
 endif()
@@ -47,7 +45,7 @@ add_library(millrace_wire_testkit STATIC EXCLUDE_FROM_ALL testkit.cc ${testkit})
 target_link_libraries(millrace_wire_testkit PUBLIC millrace_wire)
 target_include_directories(millrace_wire_testkit PUBLIC "${CMAKE_SOURCE_DIR}/src")
 if(NOT MILLRACE_FUZZ)
-    target_compile_options(millrace_wire_testkit PRIVATE -O0)
+    target_compile_options(millrace_wire_testkit PRIVATE -O0 -fno-exceptions)
 endif()
 if(TARGET millrace_wire_test)
     target_link_libraries(millrace_wire_test PRIVATE millrace_wire_testkit)

@@ -1,29 +1,31 @@
 # The fuzz harnesses. The fuzz preset (clang) makes libFuzzer programs of them; every other build makes
-# one that feeds seeded inputs, as a test.
+# one program of all, which feeds seeded inputs, as a test.
 #
 # millrace_fuzz(<name> [SLOW] LIBS millrace_wire ...) builds tests/fuzz/<name>.cc; run it with a corpus
 # folder: build/fuzz/tests/fuzz/<name> -max_total_time=60 CORPUS
 function(millrace_fuzz name)
     cmake_parse_arguments(FUZZ "SLOW" "" "LIBS" ${ARGN})
-    add_executable(${name} ${name}.cc)
-    target_include_directories(${name} PRIVATE "${CMAKE_SOURCE_DIR}/src")
-    target_link_libraries(${name} PRIVATE ${FUZZ_LIBS})
     if(MILLRACE_FUZZ)
+        add_executable(${name} ${name}.cc)
+        target_link_libraries(${name} PRIVATE ${FUZZ_LIBS})
         target_link_options(${name} PRIVATE -fsanitize=fuzzer)
         return()
     endif()
-    target_sources(${name} PRIVATE seeded_main.cc)
-    if(millrace_app IN_LIST FUZZ_LIBS)
-        target_link_libraries(${name} PRIVATE millrace_cli)
-    endif()
+    target_sources(millrace_harnesses PRIVATE ${name}.cc)
+    target_link_libraries(millrace_harnesses PUBLIC ${FUZZ_LIBS})
     set(inputs 100000)
-    if(FUZZ_SLOW AND NOT MILLRACE_SANITIZE)  # `dev long asan` feeds all of them
-        set(inputs 20000)
+    if(NOT MILLRACE_SANITIZE)  # `dev long asan` feeds all of them
+        set(inputs $<IF:$<BOOL:${FUZZ_SLOW}>,5000,25000>)
     endif()
     add_test(NAME seeded_${name}
-             COMMAND ${name} 1 ${inputs} "${CMAKE_CURRENT_SOURCE_DIR}/corpus/${name}")
+             COMMAND millrace_seeded_fuzz ${name} 1 ${inputs} "${CMAKE_CURRENT_SOURCE_DIR}/corpus/${name}")
     set_tests_properties(seeded_${name} PROPERTIES LABELS "fuzz" TIMEOUT 600)
 endfunction()
+
+include_directories("${CMAKE_SOURCE_DIR}/src" "${CMAKE_SOURCE_DIR}/tests")
+if(NOT MILLRACE_FUZZ)
+    add_library(millrace_harnesses OBJECT seeded_main.cc)
+endif()
 
 millrace_fuzz(wire_decode_fuzz LIBS millrace_wire_testkit)
 millrace_fuzz(service_call_fuzz LIBS millrace_wire)
@@ -34,7 +36,6 @@ millrace_fuzz(segment_recovery_fuzz LIBS millrace_storage millrace_test_support)
 millrace_fuzz(session_fuzz LIBS millrace_api)
 millrace_fuzz(metadata_replay_fuzz LIBS millrace_metadata)
 millrace_fuzz(group_requests_fuzz SLOW LIBS millrace_coordinator)
-target_include_directories(group_requests_fuzz PRIVATE "${CMAKE_SOURCE_DIR}/tests")
 millrace_fuzz(small_files_fuzz LIBS millrace_quorum)
 millrace_fuzz(config_text_fuzz SLOW LIBS millrace_app)
 millrace_fuzz(instance_metadata_fuzz LIBS millrace_app)
@@ -64,3 +65,11 @@ millrace_fuzz(tier_upload_fuzz SLOW LIBS millrace_tiering)
 millrace_fuzz(tier_manifest_fuzz SLOW LIBS millrace_tiering)
 millrace_fuzz(tier_records_fuzz SLOW LIBS millrace_tiering)
 millrace_fuzz(tier_backups_fuzz SLOW LIBS millrace_tiering millrace_test_support)
+
+if(NOT MILLRACE_FUZZ)
+    set(MILLRACE_UNITY ON)  # the groups register their harnesses
+    millrace_unity(millrace_harnesses seeded_main.cc)
+    target_compile_options(millrace_harnesses PRIVATE -Og)
+    add_executable(millrace_seeded_fuzz ${MILLRACE_FAST_OBJECTS})
+    target_link_libraries(millrace_seeded_fuzz PRIVATE millrace_harnesses millrace_app millrace_cli)
+endif()

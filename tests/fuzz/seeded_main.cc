@@ -1,4 +1,4 @@
-// tests/fuzz/seeded_main.cc: runs a fuzz harness without libFuzzer: PROGRAM SEED INPUTS [CORPUS].
+// tests/fuzz/seeded_main.cc: fuzzing without libFuzzer: PROGRAM HARNESS SEED INPUTS [CORPUS].
 //
 // Every file of the corpus as it is, then INPUTS variants of them and of inputs made before. The same
 // seed gives the same inputs; a finding prints its number and bytes before the program ends.
@@ -15,9 +15,7 @@
 #include <vector>
 
 #include "millrace/base/rng.h"
-
-// libFuzzer's name. NOLINTNEXTLINE(readability-identifier-naming)
-extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size);
+#include "seeded_harness.h"
 
 namespace {
 
@@ -26,6 +24,7 @@ using Input = std::vector<uint8_t>;
 constexpr size_t kInputBytesMax = 4096;
 constexpr size_t kPoolMax = 512;
 
+millrace::fuzz::Entry g_entry = nullptr;
 const Input* g_running = nullptr;
 uint64_t g_number = 0;
 
@@ -43,7 +42,7 @@ void tell_and_end(int signal) {
 void run(const Input& input) {
     g_running = &input;
     g_number += 1;
-    LLVMFuzzerTestOneInput(input.data(), input.size());
+    g_entry(input.data(), input.size());
 }
 
 /// One to four edits: a byte, a number at an edge, a piece gone, doubled, or taken from `other`.
@@ -97,16 +96,17 @@ int main(int argc, char** argv) {
         return at < argc &&
                std::from_chars(argv[at], argv[at] + std::strlen(argv[at]), value).ec == std::errc();
     };
-    if (!number(1, seed) || !number(2, inputs)) {
-        std::fprintf(stderr, "usage: %s SEED INPUTS [CORPUS]\n", argv[0]);
+    if (!number(2, seed) || !number(3, inputs) || !millrace::fuzz::harnesses().contains(argv[1])) {
+        std::fprintf(stderr, "usage: %s HARNESS SEED INPUTS [CORPUS]\n", argv[0]);
         return 2;
     }
+    g_entry = millrace::fuzz::harnesses().at(argv[1]);
     for (const int signal : {SIGABRT, SIGSEGV, SIGFPE, SIGILL, SIGBUS})
         std::signal(signal, tell_and_end);
 
     std::vector<Input> pool;
-    if (argc > 3 && std::filesystem::is_directory(argv[3])) {
-        std::vector<std::filesystem::path> files(std::filesystem::directory_iterator(argv[3]), {});
+    if (argc > 4 && std::filesystem::is_directory(argv[4])) {
+        std::vector<std::filesystem::path> files(std::filesystem::directory_iterator(argv[4]), {});
         std::sort(files.begin(), files.end());
         for (const auto& path : files) {
             std::ifstream file(path, std::ios::binary);

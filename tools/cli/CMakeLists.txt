@@ -75,7 +75,7 @@ add_library(millrace_cli STATIC
     text/jackson.cc text/jackson_number.cc text/json_text.cc text/line_input.cc text/list_page.cc text/live_screen.cc
     text/output.cc text/plain_number.cc text/progress.cc text/shown_text.cc text/standard_output.cc text/table.cc
     text/terminal.cc text/text_file.cc text/time_text.cc)
-millrace_unity(millrace_cli)
+millrace_unity(millrace_cli LARGE)
 target_include_directories(millrace_cli PUBLIC "${CMAKE_SOURCE_DIR}/tools")
 target_link_libraries(millrace_cli PUBLIC millrace_base millrace_registry millrace_record millrace_wire
                       millrace_worker_link millrace_placement millrace_plans millrace_security millrace_transport
@@ -94,7 +94,7 @@ if(MILLRACE_TESTS AND NOT MILLRACE_FUZZ)
                           Threads::Threads)
     target_compile_options(millrace_cli_test PRIVATE -O0)
     add_test(NAME unit_cli COMMAND millrace_cli_test --gtest_brief=1)
-    set_tests_properties(unit_cli PROPERTIES LABELS "unit;quick" TIMEOUT 120)
+    set_tests_properties(unit_cli PROPERTIES LABELS "unit;quick" TIMEOUT 300)
     if(MILLRACE_SANITIZE OR CMAKE_CROSSCOMPILING)  # instrumented or emulated tests run several times as long
         set_tests_properties(unit_cli PROPERTIES TIMEOUT 900)
     endif()

@@ -16,6 +16,8 @@ import sys
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 GROUP_LINES = 6000  # what one compiler run takes at most: a minute, and a GB of memory
+LARGE_GROUP_LINES = 15_000
+FUZZ_ENTRY = "LLVMFuzzerTestOneInput"
 MANY_CLASHES = 5
 # Templates that every compiler run that reads them compiles again; their readers are put together.
 DEAR_HEADERS = ("CLI/", "boost/", "yaml-cpp/", "regex", "nlohmann/")
@@ -130,19 +132,25 @@ class Source:
         self.names, self.overloads = hidden - overloads, hidden & overloads
         self.said = set(re.findall(r"(?<![.\w:>])\w+", code)) | set(re.findall(r"(?<!-)>\s*(\w+)", code))
         self.members = set(re.findall(r"(?:\.|->|::)\s*(\w+)", code))
+        # A fuzz harness gets a namespace for its names and using-directives, unless it opens one of the product.
+        self.is_harness = FUZZ_ENTRY in self.said and path.stem.endswith("_fuzz")
+        self.is_nested = self.is_harness and "\nnamespace millrace" not in text
+        if self.is_nested:
+            self.names = self.overloads = set()
         self.fixed = self.names & self.members
 
     def clashes(self, other: "Source") -> bool:
-        return bool(self.overloads & other.overloads
+        return bool(self.is_nested != other.is_nested
+                    or self.overloads & other.overloads
                     or self.fixed & (other.said - (other.names - other.fixed))
                     or other.fixed & (self.said - (self.names - self.fixed)))
 
 
-def plan(sources: list[Source]) -> list[list[Source]]:
+def plan(sources: list[Source], group_lines: int = GROUP_LINES) -> list[list[Source]]:
     """Groups of about equal length: the few sources that clash with many begin at the last one, the others fill
     up from the first, the readers of the dearest headers before all."""
     total = sum(source.lines for source in sources)
-    count = max(1, -(-total // GROUP_LINES))
+    count = max(1, -(-total // group_lines))
     groups: list[list[Source]] = [[] for _ in range(count)]
 
     def length(group: list[Source]) -> int:
@@ -162,6 +170,16 @@ def plan(sources: list[Source]) -> list[list[Source]]:
     return [group for group in groups if group]
 
 
+def harness_lines(source: Source, include: str) -> list[str]:
+    """Gives the entry point a name of its own, and registers it for tests/fuzz/seeded_main.cc."""
+    name = source.path.stem
+    lines = [include, f'const auto {name}_entry = millrace::fuzz::harnesses()["{name}"] = {FUZZ_ENTRY};  // NOLINT']
+    if source.is_nested:
+        lines = [f"namespace {name} {{", *lines, "}"]
+    rename = f"#define {FUZZ_ENTRY} {FUZZ_ENTRY}_{name}"
+    return ['#include "tests/fuzz/seeded_harness.h"', rename, *lines, f"#undef {FUZZ_ENTRY}"]
+
+
 def unity_text(sources: list[Source]) -> str:
     lines = ["// Made by tools/dev/unity.py."]
     lines += dict.fromkeys(line for source in sources for line in source.includes)
@@ -170,14 +188,16 @@ def unity_text(sources: list[Source]) -> str:
         others = set().union(*(other.said for other in sources if other is not source))
         renamed = sorted((source.names - source.fixed) & others)
         lines += [f"#define {name} {name}{ending}" for name in renamed]
-        lines.append(f'#include "{from_root(source.path)}"')
+        include = f'#include "{from_root(source.path)}"'
+        lines += harness_lines(source, include) if source.is_harness else [include]
         lines += [f"#undef {name}" for name in renamed]
     return "\n".join(lines) + "\n"
 
 
 def main(arguments: list[str]) -> int:
-    if arguments[:1] == ["plan"]:  # plan SOURCE...: a line for each group, its sources between commas
-        for group in plan([Source(pathlib.Path(name)) for name in arguments[1:]]):
+    if arguments[:1] in (["plan"], ["plan-large"]):  # plan SOURCE...: a line for each group, its sources between commas
+        lines = GROUP_LINES if arguments[0] == "plan" else LARGE_GROUP_LINES
+        for group in plan([Source(pathlib.Path(name)) for name in arguments[1:]], lines):
             print(",".join(str(source.path) for source in group))
     elif arguments[:1] == ["write"] and len(arguments) > 2:  # write OUTPUT SOURCE...
         output = pathlib.Path(arguments[1])

@@ -68,7 +68,7 @@ def api_messages(messages):
     return "\n".join(lines) + "\n"
 
 
-# Messages that a busy broker reads and writes all the time: compiled for speed, the others for size.
+# Messages that a busy broker reads and writes all the time: compiled for speed, the others with -Og.
 FREQUENT = re.compile(r"^(Produce|Fetch|ListOffsets|OffsetForLeaderEpoch|Metadata|FindCoordinator|OffsetCommit"
                       r"|OffsetFetch|JoinGroup|SyncGroup|Heartbeat|ConsumerGroupHeartbeat|InitProducerId"
                       r"|AddPartitionsToTxn|AddOffsetsToTxn|TxnOffsetCommit|EndTxn|WriteTxnMarkers|AlterPartition"

@@ -53,7 +53,7 @@ void say_what_is_ignored(const LiveOptions& options) {
                      "correctly placed partitions are not moved\n";
 }
 
-std::string asked_for(const LiveOptions& options, bool waves) {
+std::string live_asked_for(const LiveOptions& options, bool waves) {
     std::string text = asked_for(options.plan, waves);
     std::vector<std::string> dead = words_of("--deadhosts", options.dead_hosts);
     std::sort(dead.begin(), dead.end());
@@ -70,7 +70,7 @@ void make_files(const LiveOptions& options, const LivePlan& live) {
                       fmt::format("cannot create directory {}: {}", options.directory, error.message()), ""};
     write_text_file(path_in(options, kPlanFileName),
                     with_origin(plan_json(live.plan),
-                                {who_am_i(), rfc3339(now_ms()), asked_for(options, true)}));
+                                {who_am_i(), rfc3339(now_ms()), live_asked_for(options, true)}));
 }
 
 /// How the write rate compares, where somebody asked for a throttle.
@@ -126,10 +126,10 @@ std::vector<FileMove> rows_of(const LiveOptions& options, const std::string& tex
 
 /// Whether the plan of the folder is what these options ask for. None ask for whatever is there.
 bool is_asked_for(const LiveOptions& options, const PlanOrigin& origin) {
-    if (asked_for(options, true).empty()) return true;
+    if (live_asked_for(options, true).empty()) return true;
     // A file of others can still be split into other waves.
-    if (origin.by.empty()) return asked_for(options, false).empty();
-    return asked_for(options, true) == origin.asked;
+    if (origin.by.empty()) return live_asked_for(options, false).empty();
+    return live_asked_for(options, true) == origin.asked;
 }
 
 /// The plan of the folder; where the options ask for another, that one, made now.
@@ -142,7 +142,7 @@ std::string text_to_execute(const Context& context, const LiveOptions& options, 
         return text;
     }
     std::cerr << fmt::format("{} ({}) does not match {}; creating a new plan\n", origin.text(), path,
-                             asked_for(options, true));
+                             live_asked_for(options, true));
     const LivePlan live = plan_live(client, options.plan, options.dead_hosts, options.rate_window);
     client.renew();
     make_files(options, live);

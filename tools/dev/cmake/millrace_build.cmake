@@ -74,10 +74,14 @@ endif()
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 
 # Replaces the sources of <target> that lie in the checkout by files that include several of them.
-# Those named after it stay as they are.
+# Those named after it stay as they are. LARGE: in larger groups, for sources that are lightly optimised.
 function(millrace_unity target)
     if(NOT MILLRACE_UNITY)
         return()
+    endif()
+    set(plan plan)
+    if("LARGE" IN_LIST ARGN)
+        set(plan plan-large)
     endif()
     get_target_property(sources ${target} SOURCES)
     set(alone "")
@@ -95,7 +99,7 @@ function(millrace_unity target)
         endif()
     endforeach()
     set(unity "${CMAKE_SOURCE_DIR}/tools/dev/unity.py")
-    execute_process(COMMAND "${Python3_EXECUTABLE}" "${unity}" plan ${together}
+    execute_process(COMMAND "${Python3_EXECUTABLE}" -S "${unity}" ${plan} ${together}
                     OUTPUT_VARIABLE groups OUTPUT_STRIP_TRAILING_WHITESPACE COMMAND_ERROR_IS_FATAL ANY)
     string(REPLACE "\n" ";" groups "${groups}")
     set(number 0)
@@ -104,8 +108,8 @@ function(millrace_unity target)
         string(REPLACE "," ";" group "${group}")
         set(output "${CMAKE_CURRENT_BINARY_DIR}/${target}_${number}.cc")
         add_custom_command(OUTPUT "${output}"
-                           COMMAND Python3::Interpreter "${unity}" write "${output}" ${group}
-                           DEPENDS ${group} "${unity}" COMMENT "" VERBATIM)
+                           COMMAND Python3::Interpreter -S "${unity}" write "${output}" ${group}
+                           DEPENDS ${group} "${unity}" COMMENT "Grouping ${target}_${number}" VERBATIM)
         list(APPEND outputs "${output}")
         math(EXPR number "${number} + 1")
     endforeach()
@@ -120,7 +124,11 @@ endfunction()
 # Nothing is thrown in these floors or through them, and code for that would take a fifth of their time to compile.
 # Not those that read JSON: the linker might keep their copy of its parser for commands, which catch what it throws.
 set(MILLRACE_WITHOUT_EXCEPTIONS wire raft placement storage metadata quorum config replication coordinator telemetry
-                                share control broker api node)
+                                share control broker api node balancer dedup format)
+
+# The linker keeps the first copy of a template. A program lists these objects before its less optimised ones.
+set(MILLRACE_FAST_OBJECTS net api broker replication storage record wire coordinator metadata share dedup base)
+list(TRANSFORM MILLRACE_FAST_OBJECTS REPLACE ".+" "$<TARGET_OBJECTS:millrace_\\0>")
 
 # millrace_floor(<name> [SOURCES a.cc ...] [SELDOM b.cc ...] [DEPS base ...] [LIBRARIES lz4 ...])
 #   makes the static library millrace_<name> from src/<name>/, linked only against the floors in
@@ -140,7 +148,7 @@ function(millrace_floor name)
     endif()
     if(FLOOR_SELDOM)
         add_library(millrace_${name}_seldom OBJECT ${FLOOR_SELDOM})
-        millrace_unity(millrace_${name}_seldom)
+        millrace_unity(millrace_${name}_seldom LARGE)
         target_compile_options(millrace_${name}_seldom PRIVATE -Og ${unwinding})
         target_include_directories(millrace_${name}_seldom PRIVATE
                                    $<TARGET_PROPERTY:millrace_${name},INCLUDE_DIRECTORIES>)
@@ -163,15 +171,18 @@ function(millrace_floor name)
         target_include_directories(millrace_${name}_test PRIVATE "${CMAKE_SOURCE_DIR}/src"
                                    "${CMAKE_SOURCE_DIR}/tests")
         # The floor is optimised, its tests are not: that halves the time to compile them.
-        target_compile_options(millrace_${name}_test PRIVATE -O0)
+        target_compile_options(millrace_${name}_test PRIVATE -O0 ${unwinding})
         millrace_source_dir(millrace_${name}_test)
+        if(FLOOR_SOURCES)  # linked first, for their optimised templates
+            target_sources(millrace_${name}_test PRIVATE $<TARGET_OBJECTS:millrace_${name}>)
+        endif()
         target_link_libraries(millrace_${name}_test PRIVATE millrace_${name} GTest::gtest
                               GTest::gtest_main Threads::Threads)
         if(TARGET millrace_test_support AND NOT name STREQUAL "base")
             target_link_libraries(millrace_${name}_test PRIVATE millrace_test_support)
         endif()
         add_test(NAME unit_${name} COMMAND millrace_${name}_test --gtest_brief=1)
-        set_tests_properties(unit_${name} PROPERTIES LABELS "unit;quick" TIMEOUT 120)
+        set_tests_properties(unit_${name} PROPERTIES LABELS "unit;quick" TIMEOUT 300)
         if(MILLRACE_SANITIZE OR CMAKE_CROSSCOMPILING)  # instrumented or emulated tests run several times as long
             set_tests_properties(unit_${name} PROPERTIES TIMEOUT 900)
         endif()

@@ -20,10 +20,12 @@ macro(millrace_without_worker why)
         message(FATAL_ERROR "millrace-table cannot be built: ${why}")
     endif()
     message(WARNING "millrace-table is left out, so tables and schemas are not available: ${why}")
+    file(WRITE "${CMAKE_BINARY_DIR}/without_worker.txt" "${why}")  # for `dev`
     return()
 endmacro()
 
 set(MILLRACE_WITH_WORKER OFF)
+file(REMOVE "${CMAKE_BINARY_DIR}/without_worker.txt")
 if(NOT MILLRACE_ARROW MATCHES "^(auto|system|pinned|off)$")
     message(FATAL_ERROR "MILLRACE_ARROW must be auto, system, pinned or off, not ${MILLRACE_ARROW}")
 elseif(MILLRACE_ARROW STREQUAL "off" OR (MILLRACE_ARROW STREQUAL "auto" AND CMAKE_CROSSCOMPILING))
