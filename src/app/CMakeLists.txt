@@ -6,7 +6,7 @@ millrace_floor(app
            config_zookeeper.cc data_directories.cc dev_layout.cc dev_security.cc environment.cc first_start.cc
            format.cc host_name.cc image_bitnami.cc image_script.cc node_size.cc pid_file.cc process_limits.cc
            ready_probe.cc roll_call.cc service_manager.cc startup_probes.cc store_succession.cc
-           cloud_domains.cc instance_metadata.cc plain_http.cc dev_tables.cc tier_store.cc
+           cloud_domains.cc instance_metadata.cc plain_http.cc dev_features.cc tier_store.cc
            tier_restore.cc
     DEPS base security transport metadata config format broker node env net
     LIBRARIES lib::yaml-cpp)
@@ -18,12 +18,14 @@ if(TARGET millrace_app_test)
 endif()
 
 # The program. tools/cli is a library of commands; what runs a node is here.
-add_executable(millrace main.cc dev_cluster.cc dev_signals.cc node_commands.cc node_tls.cc node_tokens.cc
-               process_facts.cc run.cc tier_check.cc)
-millrace_unity(millrace)
-target_include_directories(millrace PRIVATE "${CMAKE_SOURCE_DIR}/src" "${CMAKE_SOURCE_DIR}/tools")
-# The linker keeps the first copy of a template. So those that serve requests come first: app and the command line
-# are compiled with less care.
+add_library(millrace_main OBJECT main.cc dev_cluster.cc dev_signals.cc node_commands.cc node_tls.cc node_tokens.cc
+            process_facts.cc run.cc tier_check.cc)
+millrace_unity(millrace_main)
+target_compile_options(millrace_main PRIVATE -Og)
+target_include_directories(millrace_main PRIVATE "${CMAKE_SOURCE_DIR}/src")
+target_link_libraries(millrace_main PRIVATE millrace_app millrace_cli)
+add_executable(millrace ${MILLRACE_FAST_OBJECTS} $<TARGET_OBJECTS:millrace_admin> $<TARGET_OBJECTS:millrace_placement>
+               $<TARGET_OBJECTS:millrace_main>)
 target_link_libraries(millrace PRIVATE millrace_net millrace_api millrace_admin millrace_broker millrace_replication
                       millrace_storage millrace_record millrace_app millrace_cli)
 # Some builds of OpenSSL use these libraries too. They must call the system's version, not the one in the program.

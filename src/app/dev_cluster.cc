@@ -15,7 +15,7 @@
 
 #include "app/dev_layout.h"
 #include "app/dev_security.h"
-#include "app/dev_tables.h"
+#include "app/dev_features.h"
 #include "app/dev_signals.h"
 #include "app/format.h"
 #include "app/pid_file.h"
@@ -112,6 +112,7 @@ void spawn(DevNode& node, int ready) {
     }
     RunOptions run;
     run.quiet = true;
+    run.worker_is_optional = true;
     run.config_path = node.config_path;
     run.on_ready = [ready, id = node.id](const std::vector<int>&) {
         static_cast<void>(::write(ready, &id, sizeof id));
@@ -222,7 +223,7 @@ void print_ready(const std::vector<DevNode>& nodes, const std::string& data, con
         }
         std::cout << fmt::format("  Metrics     {}/metrics (each node has its own)\n", admin);
     }
-    std::cout << describe_dev_tables(read_dev_config(nodes.front()));
+    std::cout << describe_dev_features(read_dev_config(nodes.front()));
     if (!clients.admin.empty()) std::cout << describe_client_configs(clients);
     const std::string login = clients.admin.empty() ? "" : " --command-config " + clients.admin;
     std::cout << fmt::format(
@@ -263,7 +264,7 @@ int run_dev_cluster(const DevClusterOptions& options) {
     if (nodes.empty()) {
         nodes = lay_out_dev_nodes(options);
         create(nodes);
-        make_dev_table_folder(read_dev_config(nodes.front()), options.data);
+        make_dev_store_folders(read_dev_config(nodes.front()), options.data);
     } else {
         check_dev_nodes(nodes, options);
         // Its certificate is made anew, or it would end one day.

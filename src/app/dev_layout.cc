@@ -16,7 +16,7 @@
 
 #include "app/config_file.h"
 #include "app/dev_security.h"
-#include "app/dev_tables.h"
+#include "app/dev_features.h"
 #include "app/format.h"
 #include "app/process_limits.h"
 #include "cli/text/output.h"
@@ -139,7 +139,7 @@ std::string config_text(const DevNode& node, const std::vector<DevNode>& nodes,
     // They share the machine.
     if (count > 1) map["shards"] = std::to_string(std::max(1U, core_count() / static_cast<uint32_t>(count)));
     for (const auto& [key, value] : security) map[key] = value;
-    add_dev_table_url(map, data);
+    add_dev_features(map, data, overrides);
     if (!node.rack.empty()) map["broker.rack"] = node.rack;
     for (const std::string& override : overrides) {
         const auto [key, typed] = split_override(override);

@@ -31,7 +31,7 @@ struct DevClusterOptions {
     std::string racks;           // "3x2": fault domains times update domains; empty: none
     std::vector<std::string> overrides;  // key=value of every node's config
     bool secure = false;                 // TLS, logins and ACLs
-    bool tiered = false;                 // tiered storage, in a folder of `data`
+    bool tiered = false;                 // refuses an existing cluster without tiered storage
     bool json = false;                   // what is printed when it is ready
 };
 

@@ -22,7 +22,7 @@
 #include "app/dev_cluster.h"
 #include "app/dev_security.h"
 #include "app/dev_signals.h"
-#include "app/dev_tables.h"
+#include "app/dev_features.h"
 #include "app/environment.h"
 #include "app/format.h"
 #include "app/node_tls.h"
@@ -218,7 +218,7 @@ metadata::ConfigMap dev_config(const DevClusterOptions& options, int port) {
             map[key] = value;
         }
     }
-    add_dev_table_url(map, options.data);
+    add_dev_features(map, options.data, options.overrides);
     ConfigFile file;
     file.values = std::move(map);
     apply_overrides(file, options.overrides);
@@ -262,7 +262,7 @@ void print_ready(const config::BrokerConfig& config, int port, const std::string
     const std::string admin = config.text("admin.listeners");
     const std::string pages =
         (admin == "none" ? "" : fmt::format("  Console     {0}/\n  Metrics     {0}/metrics\n", admin)) +
-        describe_dev_tables(config);
+        describe_dev_features(config);
     std::cout << cli::paragraph(
                      fmt::format("millrace {} · single node · data in {}{}", cli::kVersion, data,
                                  temporary ? " (deleted on exit; keep it with --data DIR)" : ""),
@@ -294,28 +294,13 @@ std::string dev_data(const DevClusterOptions& options, std::unique_ptr<Scratch>&
     return options.data;
 }
 
-/// A single node that had it keeps it. The nodes of a cluster have it in their config files.
-void add_dev_tiered_storage(DevClusterOptions& options) {
-    std::error_code error;
-    // Only hidden folders may stand beside partitions.
-    const std::filesystem::path folder = std::filesystem::canonical(options.data, error) / ".tiered";
-    if (!options.tiered && (is_dev_cluster(options) || !std::filesystem::exists(folder, error))) return;
-    std::filesystem::create_directory(folder, error);  // `tier status` shows a failure
-    std::string url = "remote.log.storage.url=file://";
-    for (const char c : folder.string()) {
-        const bool plain = c > ' ' && c < 0x7f && c != '%' && c != '?' && c != '$';
-        url += plain ? std::string(1, c) : fmt::format("%{:02X}", static_cast<unsigned char>(c));
-    }
-    options.overrides.insert(options.overrides.begin(), {"remote.log.storage.system.enable=true", url});
-}
-
 void dev(Context& context, DevClusterOptions options) {
     const auto started = std::chrono::steady_clock::now();
     cli::go_on_without_output();
     std::unique_ptr<Scratch> scratch;
     options.data = dev_data(options, scratch);
     options.json = context.json();
-    add_dev_tiered_storage(options);
+    if (options.tiered) options.overrides.insert(options.overrides.begin(), "remote.log.storage.system.enable=true");
     if (is_dev_cluster(options)) {
         context.exit_code = run_dev_cluster(options);
         return;
@@ -328,9 +313,10 @@ void dev(Context& context, DevClusterOptions options) {
         throw Failure{cli::kUsage, config.status().message(), "Correct --host or --override."};
     }
     take_cloud_domains(*config);
-    make_dev_table_folder(*config, options.data);
+    make_dev_store_folders(*config, options.data);
     RunOptions run;
     run.quiet = true;
+    run.worker_is_optional = true;
     run.format_if_empty = true;
     run.json = context.json();
     run.on_ready = [&](const std::vector<int>& ports) {
@@ -553,7 +539,7 @@ void add_node_commands(cli::Command root, Context& context) {
                       "Number of brokers, one process each (default: one per rack)")
         ->between(1, kDevBrokersMax);
     quick->add_flag("--secure", dev_options->secure, "Enable TLS, authentication and ACLs");
-    quick->add_flag("--tiered", dev_options->tiered, "Enable tiered storage, with a folder as the store");
+    quick->add_flag("--tiered", dev_options->tiered, "Enable tiered storage (the default)");
     quick->add_option("--racks", dev_options->racks, "Racks as fault domains x update domains, for example 3x2");
     cli::add_output_option(*quick, context);
     add_dev_signals(*quick, context, dev_options);

@@ -410,6 +410,7 @@ class Run {
 
     /// Without it tables would never be written, and their topics would fill the disk.
     bool has_worker_program() const {
+        if (options_.worker_is_optional) return true;
         const bool has_tables = !config_.table_url.empty();
         if (!config_.broker_role || (!has_tables && !config_.schema_registry_enable)) return true;
         const Result<std::string> program = transport::find_worker_program();

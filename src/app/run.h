@@ -14,6 +14,7 @@ struct RunOptions {
     bool quiet = false;             // log warnings and errors only
     bool json = false;              // failures in the machine form
     bool format_if_empty = false;   // `dev` and `start`, where first_start.h allows it
+    bool worker_is_optional = false;  // `dev`: tables and schemas wait for millrace-table
     std::string cluster_id;         // of a directory that is formatted; empty: a new one
     std::string initial_controllers;  // of a new dynamic quorum, as storage format takes them
     std::vector<std::string> scram_users;  // of a directory that is formatted, as --add-scram takes them
