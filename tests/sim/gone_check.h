@@ -12,6 +12,13 @@
 
 namespace millrace::sim {
 
+/// Switches early failover off in a third of the seeds. With this salt, the seeds in seeds.txt
+/// have the setting with which they found their faults.
+inline bool draws_late_failover(Rng& rng, uint64_t seed) {
+    constexpr uint64_t kSalt = 2311;
+    return rng.chance(2, 3) && Rng(seed ^ kSalt).chance(1, 2);
+}
+
 /// Some runs use this leader.silence.timeout.ms, to test safety under many failovers. The simulated
 /// network holds responses back for longer than that, so a healthy broker may be called silent.
 inline constexpr int kTooShortSilenceMs = 200;

@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <deque>
 
+#include "sim/gone_check.h"
 #include "sim/share/consumer.h"
 #include "sim/share/operator.h"
 #include "sim/share/streams_group.h"
@@ -18,7 +19,7 @@ namespace {
 
 constexpr uint64_t kShareSalt = 0x7368617265ULL;
 
-metadata::ConfigMap draw_config(Rng& rng) {
+metadata::ConfigMap draw_config(Rng& rng, uint64_t seed) {
     metadata::ConfigMap config = {
         {"auto.create.topics.enable", "false"},
         {"default.replication.factor", "3"},
@@ -62,7 +63,7 @@ metadata::ConfigMap draw_config(Rng& rng) {
     set("replica.lag.time.max.ms", 800, 2000);
     set("replica.fetch.backoff.ms", 100, 500);
     set("replica.socket.timeout.ms", 2000, 4000);
-    if (rng.chance(2, 3)) set("leader.silence.timeout.ms", -1, -1);
+    if (draws_late_failover(rng, seed)) set("leader.silence.timeout.ms", -1, -1);
     return config;
 }
 
@@ -72,7 +73,7 @@ ClusterOptions draw_cluster(Rng& rng, uint64_t seed, int shards) {
     for (int node = 1; node <= options.nodes; ++node) {
         options.shards.push_back(shards_of_node(shards, seed, node));
     }
-    options.config = draw_config(rng);
+    options.config = draw_config(rng, seed);
     return options;
 }
 

@@ -7,6 +7,7 @@
 #include <array>
 #include <memory>
 
+#include "sim/gone_check.h"
 #include "sim/tiered/operator.h"
 #include "sim/tiered/reader.h"
 #include "sim/tiered/restore.h"
@@ -130,7 +131,7 @@ class Run {
         set("log.flush.start.offset.checkpoint.interval.ms", 1000, 20'000);
         set("log.flush.offset.checkpoint.interval.ms", 1000, 20'000);
         set("replica.high.watermark.checkpoint.interval.ms", 1000, 5000);
-        if (rng_.chance(2, 3)) set("leader.silence.timeout.ms", -1, -1);
+        if (draws_late_failover(rng_, seed_)) set("leader.silence.timeout.ms", -1, -1);
         if (rng_.chance(1, 3)) set("leader.imbalance.check.interval.seconds", 2, 6);
         if (rng_.chance(1, 4)) set("remote.log.manager.copier.thread.pool.size", 1, 3);
         if (rng_.chance(1, 8) && !large_) {
