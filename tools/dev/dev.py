@@ -13,33 +13,31 @@ import signal
 import socket
 import subprocess
 import sys
-import tempfile
 import time
 import xml.etree.ElementTree
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "tools" / "dev"))
 import binary_needs  # noqa: E402
+import build_progress  # noqa: E402
 import lint  # noqa: E402
 import long_suite  # noqa: E402
 import packages  # noqa: E402
+import resources  # noqa: E402
 import skips  # noqa: E402
+import test_summary  # noqa: E402
 from floors import FLOORS  # noqa: E402
 
-JOBS = long_suite.JOBS
-# A third of the time the tests of CI wait for timeouts and elections: one more for every two cores fills it.
-TESTS_AT_ONCE = str((os.cpu_count() or 2) * 3 // 2)
-FIRST_BUILD_CORE_MINUTES = 10  # of compilers, for the program alone, with an empty ccache
+# CPU-minutes on a 2 GHz Xeon, with an empty ccache. docs/testing.md has the method.
+BROKER_MINUTES, WORKER_MINUTES, TEST_PROGRAM_MINUTES, TEST_MINUTES = 20, 3, 20, 24
 READY_SECONDS = 30
 OUTPUT_BYTES_KEPT = str(1 << 20)  # of a test that passed: its skips are read from there
 FAILURE_LINES = 15  # of each failure, repeated at the end of a run
-# Those of the lowest floors: a second compiler, with sanitizers, for the rest of the product would take
-# longer than all the tests. The other harnesses run in the release (tests/fuzz/seeded_main.cc).
-CI_FUZZERS = ("batch_decode_fuzz", "segment_recovery_fuzz")
 # format: cpack's generator, the file that it makes, and the package sets that it needs
 PACKAGE_FORMATS = {"deb": ("DEB", "millrace*.deb", ["package"]), "rpm": ("RPM", "millrace-*.rpm", ["rpm"]),
                    "tar": ("TGZ", "millrace-*.tar.gz", [])}
-TEST_SETS = ("build", "package", "rpm", "test")
+TEST_SETS = ("build", "test")
+LONG_SETS = (*TEST_SETS, "package", "rpm", "long")
 
 
 def say(text):
@@ -65,6 +63,9 @@ def configure(preset, werror=False):
     folder = ROOT / "build" / preset
     presets, applied = (ROOT / "CMakePresets.json").read_text(), folder / "applied_presets.json"
     is_current = (folder / "build.ninja").exists() and applied.exists() and applied.read_text() == presets
+    if is_current and (folder / "without_worker.txt").exists():  # Arrow may be within reach by now
+        fetch = [sys.executable, ROOT / "tools/dev/pinned_arrow.py", os.uname().machine]
+        is_current = subprocess.run(fetch, capture_output=True, check=False).returncode != 0
     if not is_current or (werror and "MILLRACE_WERROR:BOOL=ON" not in (folder / "CMakeCache.txt").read_text()):
         say(f"configuring build/{preset}")
         run(["cmake", "--preset", preset, "-Wno-dev", "--log-level=WARNING",
@@ -73,17 +74,17 @@ def configure(preset, werror=False):
     return folder
 
 
+def minutes_here(cpu_minutes, at_once):
+    return f"about {max(2, round(cpu_minutes / at_once))} minutes"
+
+
 def build(preset, targets=(), werror=False):
     """Configures when needed and builds; returns the build folder."""
     packages.ensure("build", say=say)
     folder = configure(preset, werror)
     say(f"building build/{preset}" + (f": {' '.join(targets)}" if targets else ""))
-    if not (folder / ".ninja_log").exists():
-        minutes = max(1, round(FIRST_BUILD_CORE_MINUTES / int(JOBS)))
-        say(f"the first build of the broker takes about {minutes} minutes; later builds compile only what changed")
-    command = ["cmake", "--build", folder, "--parallel", JOBS]
-    run(command + (["--target", *targets] if targets else []), f"building build/{preset}",
-        env={**os.environ, "NINJA_STATUS": "[%f/%t %es] "})
+    if code := build_progress.build(folder, list(targets), resources.compilers(folder)):
+        fail(f"building build/{preset} failed (exit {code})")
     return folder
 
 
@@ -95,9 +96,11 @@ def fetch_kafkas():
         run([ROOT / "tools/dev/kafka", "prepare"], "Apache Kafka", env={**os.environ, "MILLRACE_KAFKA_VERSION": release})
 
 
-def fetch_for_tests():
-    fetch_kafkas()
-    run([sys.executable, ROOT / "tests/interop/fetch_programs.py"], "installing object stores and table readers")
+def fetch_for_tests(long):
+    if long:
+        fetch_kafkas()
+    run([sys.executable, ROOT / "tests/interop/fetch_programs.py", *(["--long"] if long else [])],
+        "installing the clients and servers of the tests")
 
 
 def targets_of(folder):
@@ -107,7 +110,7 @@ def targets_of(folder):
 
 def say_failures(report):
     """The end of a run is what gets read; what failed stands thousands of lines above."""
-    for test in xml.etree.ElementTree.parse(report).iterfind("testcase[@status='fail']"):
+    for test in xml.etree.ElementTree.fromstring(report).iterfind("testcase[@status='fail']"):
         lines = test.findtext("system-out", "").splitlines()
         begins = [at for at, line in enumerate(lines) if re.match(r"FAIL |--- FAIL|.*: Failure$", line)]
         for at in begins[:3] or [max(0, len(lines) - FAILURE_LINES)]:
@@ -116,7 +119,7 @@ def say_failures(report):
 
 def say_skips(report, strict):
     """Lists the tests that did not run; False when `strict` and one of them is not expected."""
-    skipped = skips.skips_in(report.read_text(errors="replace"))
+    skipped = skips.skips_in(report)
     unexpected = skips.unexpected(skipped, skips.EXPECTED.read_text()) if strict else []
     for skip in skipped:
         print(f"{'UNEXPECTED skip' if skip in unexpected else 'skipped'}: {skip}", flush=True)
@@ -125,31 +128,50 @@ def say_skips(report, strict):
     return not unexpected
 
 
-def ctest(folder, *arguments, strict_skips=False):
-    report = folder / "Testing/report.xml"
-    report.unlink(missing_ok=True)
-    command = ["ctest", "--test-dir", str(folder), "--output-on-failure", "--no-tests=error",
-               "--output-junit", str(report), "--test-output-size-passed", OUTPUT_BYTES_KEPT,
-               "-j", TESTS_AT_ONCE, *arguments]
-    sys.stderr.flush()
-    code = subprocess.run(command, cwd=ROOT, check=False).returncode
-    if not report.exists():
-        return code or 1
-    all_expected = say_skips(report, strict_skips)
-    say_failures(report)
-    return code or (0 if all_expected else 1)
+def ctest(folder, *selections, strict_skips=False):
+    """Runs ctest with each list of arguments in turn, and sums them up."""
+    path, reports, code = folder / "Testing/report.xml", [], 0
+    for arguments in selections:
+        path.unlink(missing_ok=True)
+        command = ["ctest", "--test-dir", str(folder), "--output-on-failure", "--no-tests=error",
+                   "--output-junit", str(path), "--test-output-size-passed", OUTPUT_BYTES_KEPT,
+                   "--no-label-summary", "-j", str(resources.tests_at_once()), *arguments]
+        code = subprocess.run(command, cwd=ROOT, check=False).returncode or code
+        if not path.exists():
+            return code or 1
+        reports.append(path.read_text(errors="replace"))
+    for report in reports:
+        say_failures(report)
+    expected = [say_skips(report, strict_skips) for report in reports]
+    print(*test_summary.lines(reports), sep="\n", flush=True)
+    return code or (0 if all(expected) else 1)
+
+
+def selects_long_tests(folder, pattern):
+    listed = subprocess.run(["ctest", "--test-dir", str(folder), "-N", "-R", pattern, "-L", "long"],
+                            capture_output=True, text=True, check=False).stdout
+    return bool(os.environ.get("MILLRACE_LONG")) or "Total Tests: 0" not in listed
+
+
+def announce_tests(folder):
+    parts = {"millrace": BROKER_MINUTES, "millrace-table": WORKER_MINUTES, "tests/sim/millrace_sim": TEST_PROGRAM_MINUTES}
+    if unbuilt := sum(minutes for program, minutes in parts.items() if not (folder / program).exists()):
+        say("the tests need Debian packages; the missing ones are listed below, and none enables a service")
+        say("Apache Kafka, Azurite, MinIO, Helm and Python clients take 2.5 GB in ~/.cache/millrace and build/")
+        say(f"at 2 GHz, the build takes {minutes_here(unbuilt, resources.compilers(folder))}")
+    say(f"at 2 GHz, the tests take {minutes_here(TEST_MINUTES, resources.tests_at_once() / resources.TESTS_PER_CORE)}")
 
 
 # ---- commands ---------------------------------------------------------------------------------
 
 def command_setup(options):
-    sets = ["build"] if options.minimal else [*TEST_SETS, "extra"]
+    sets = ["build"] if options.minimal else [*LONG_SETS, "lint", "fuzz", "extra"]
     if options.list:
-        print(*(package for package, _, _ in packages.rows(*sets)))
+        print(*(package for package, _, _ in packages.rows(*sets) if package not in packages.UNPACKED))
         return
     packages.ensure(*sets, say=say)
     if not options.minimal:
-        fetch_for_tests()
+        fetch_for_tests(long=True)
     say("all required packages are installed")
 
 
@@ -205,21 +227,24 @@ def command_test(options):
         if options.floor not in FLOORS:
             fail(f"unknown library '{options.floor}'; the libraries are: {' '.join(FLOORS)}", 2)
         folder = build(options.preset, [f"millrace_{options.floor}_test"], options.werror)
-        sys.exit(ctest(folder, "-R", f"^unit_{options.floor}$"))
+        sys.exit(ctest(folder, ["-R", f"^unit_{options.floor}$"]))
     if options.quick:
         packages.ensure("build", "quick", say=say)
-        sys.exit(ctest(build(options.preset, werror=options.werror), "-L", "quick"))
+        sys.exit(ctest(build(options.preset, werror=options.werror), ["-L", "quick"]))
     if options.strict_skips and not options.only and not shutil.which("micromamba"):
-        fail("the Kubernetes tests need micromamba, which apt does not provide. Install it, or omit --strict-skips.", 2)
+        fail("the tests with MinIO and Helm need micromamba, which apt does not provide. Install it, or omit --strict-skips.", 2)
+    if not options.only:
+        announce_tests(ROOT / "build" / options.preset)
     packages.ensure(*TEST_SETS, say=say)
+    long = selects_long_tests(configure(options.preset, options.werror), options.only or "^$")
+    if long:
+        packages.ensure(*LONG_SETS, say=say)
     with concurrent.futures.ThreadPoolExecutor(1) as beside:  # it waits for the network, the build for the cores
-        fetched = beside.submit(fetch_for_tests)
+        fetched = beside.submit(fetch_for_tests, long)
         folder = build(options.preset, werror=options.werror)
         fetched.result()
-    if options.only:
-        sys.exit(ctest(folder, "-R", options.only, strict_skips=options.strict_skips))
-    build_fuzzers(CI_FUZZERS, options.werror)  # before ctest, so that compilers do not compete with tests for the cores
-    sys.exit(ctest(folder, strict_skips=options.strict_skips))
+    selections = [["-R", options.only]] if options.only else [["-L", "quick"], ["-LE", "quick|long|lint"]]
+    sys.exit(ctest(folder, *selections, strict_skips=options.strict_skips))
 
 
 def command_long(options):
@@ -237,14 +262,14 @@ def command_tidy(_):
     sys.exit(subprocess.run([sys.executable, ROOT / "tools/dev/tidy.py"], check=False).returncode)
 
 
-def command_lint(_):
-    packages.ensure("build", "test", say=say)
-    build("release", ["millrace_wire"])  # the generated headers
-    sys.exit(subprocess.run([sys.executable, ROOT / "tools/dev/lint.py"], check=False).returncode)
+def command_lint(options):
+    packages.ensure("build", "lint", say=say)
+    build("release", ["millrace_wire_messages"])
+    sys.exit(lint.main(0, not options.no_analyzer, [pathlib.Path(name).resolve() for name in options.files]))
 
 
 def command_fmt(options):
-    packages.ensure("test", say=say)
+    packages.ensure("lint", say=say)
     files = [pathlib.Path(name).resolve() for name in options.files] or lint.new_files(lint.FORMATTED_SINCE)
     if not lint.run_formatters(files, check=False):
         fail("a formatter failed")
@@ -256,7 +281,7 @@ def command_sim(options):
 
 
 def command_interop(options):
-    packages.ensure(*TEST_SETS, say=say)
+    packages.ensure(*LONG_SETS, say=say)
     fetch_kafkas()
     arguments = ["--broker", options.broker]
     if options.broker == "millrace":
@@ -276,12 +301,12 @@ def command_interop(options):
 def command_conformance(_):
     packages.ensure("build", "test", say=say)
     run([ROOT / "tools/dev/kafka", "prepare"], "Apache Kafka")
-    sys.exit(ctest(build("release", ["wire_roundtrip"]), "-R", "^conformance", "-V"))
+    sys.exit(ctest(build("release", ["wire_roundtrip"]), ["-R", "^conformance", "-V"]))
 
 
-def build_fuzzers(wanted=(), werror=False):
-    packages.ensure("build", "test", say=say)
-    folder = configure("fuzz", werror)
+def build_fuzzers(wanted):
+    packages.ensure("build", "fuzz", say=say)
+    folder = configure("fuzz")
     names = [line.split(":")[0] for line in targets_of(folder).splitlines()
              if re.match(r"(?!cmake_)\w+_fuzz: phony", line)]
     unknown = [name for name in wanted if name not in names]
@@ -329,7 +354,7 @@ def command_chaos(options):
 
 
 def command_races(_):
-    packages.ensure("build", "test", say=say)
+    packages.ensure(*LONG_SETS, say=say)
     folder = build("tsan", ["millrace", "millrace-table", "millrace_load", "millrace_group_load"])
     run([sys.executable, ROOT / "tests/chaos/races.py", "--build", folder], "races")
 
@@ -403,24 +428,55 @@ def round_trip(binary, port):
     print("\nThe round trip succeeded: create, produce, consume.", flush=True)
 
 
-def command_run(options):
-    folder = build("release", ["millrace"])
-    binary = folder / "millrace"
-    port = options.port or (free_port() if options.once else 9092)
+def require_free(port):
     with socket.socket() as probe:
         probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         try:
             probe.bind(("127.0.0.1", port))
-        except OSError:
-            fail(f"port {port} is in use; stop the program that listens on it, or use --port N", 3)
-    data = tempfile.mkdtemp(prefix="millrace-run-")
+        except (OSError, OverflowError):
+            fail(f"port {port} is in use or not allowed; stop the program that listens on it, or use --port N", 3)
+
+
+def build_worker(folder):
+    """While the broker runs: it looks for millrace-table when a table or a schema needs it. False if a compiler failed."""
+    if (reason := folder / "without_worker.txt").exists():
+        say(f"tables and schemas are not available, because millrace-table cannot be built: {reason.read_text().strip()}")
+        say("everything else works; the next `dev run` tries again")
+        return True
+    say("the broker accepts records; building millrace-table, for tables and schemas")
+    if build_progress.build(folder, ["programs"], resources.compilers(folder)) != 0:
+        say("tables and schemas are not available, because the build of millrace-table failed")
+        return False
+    if (folder / "millrace-table").exists():
+        say("tables and schemas are ready")
+    return True
+
+
+def command_run(options):
+    port = options.port or (0 if options.once else 9092)
+    require_free(port)  # before the build, too, which may take long
+    folder = ROOT / "build/release"
+    binary = folder / "millrace"
+    if not binary.exists():
+        say(f"at 2 GHz, the first build of the broker takes {minutes_here(BROKER_MINUTES, resources.compilers(folder))}; "
+            "later builds compile only what changed")
+    # A broker must not meet the millrace-table of an earlier build.
+    build("release", ["programs" if (folder / "millrace-table").exists() else "millrace"])
+    port = port or free_port()
+    require_free(port)
+    data = ROOT / f"build/run-{port}"
+    shutil.rmtree(data, ignore_errors=True)  # of a run that was killed
     # Its own session: Ctrl-C reaches dev, which stops the broker and removes the directory.
     process = subprocess.Popen([binary, "dev", "--data", data, "--port", str(port)], cwd=ROOT,
                                start_new_session=True)
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
+    for ending in (signal.SIGTERM, signal.SIGHUP):
+        if signal.getsignal(ending) != signal.SIG_IGN:
+            signal.signal(ending, lambda number, _: sys.exit(128 + number))
     try:
         wait_until_listening(process, port)
         round_trip(binary, port)
+        if not (folder / "millrace-table").exists() and not build_worker(folder) and options.once:
+            sys.exit(1)
         if not options.once:
             print(f"\nThe broker is listening on localhost:{port}. Its data is in {data}.\n"
                   "Press Ctrl-C to stop the broker and delete the data.", flush=True)
@@ -472,7 +528,7 @@ def parser():
     test.add_argument("floor", nargs="?", metavar="LIBRARY", help="Only this library's unit tests")
     test.add_argument("--quick", action="store_true", help="Only unit tests and source checks")
     test.add_argument("--preset", default="release", help="CMake preset (default: release)")
-    test.add_argument("--only", metavar="REGEX", help="Only the tests whose names match")
+    test.add_argument("--only", metavar="REGEX", help="Only the tests whose names match, including long ones")
     test.add_argument("--strict-skips", action="store_true",
                       help="Fail on a skip that tests/expected_skips.txt does not list, as CI does")
     add_werror(test)
@@ -481,9 +537,11 @@ def parser():
     long.add_argument("--seeds", type=int, default=long_suite.SEEDS, help="Number of simulator seeds")
     long.add_argument("--first-seed", type=int, default=random.randrange(1 << 30), help="First seed (default: random)")
     add("tidy", command_tidy, "Check library layering, determinism and citations, and print the size report")
-    add("lint", command_lint, "Run clang-tidy, ruff, mypy and the format checks on newer files")
+    linter = add("lint", command_lint, "Run the linters, type checkers and format checks on newer files")
+    linter.add_argument("files", nargs="*", metavar="PATH", help="Only these files or folders")
+    linter.add_argument("--no-analyzer", action="store_true", help="Omit clang-tidy's static analyzer, as CI does")
     add("fmt", command_fmt, "Format the named files, or all whose format CI checks").add_argument("files", nargs="*")
-    once = add("run", command_run, "Build and start a broker, and check it with a round trip")
+    once = add("run", command_run, "Build and start a broker with tables, tiered storage and a schema registry")
     once.add_argument("--once", action="store_true", help="Stop the broker after the round trip")
     once.add_argument("--port", type=int, help="Port of the broker (default: 9092)")
     sim = add("sim", command_sim, "Run the simulator with the given arguments, such as --seed N")

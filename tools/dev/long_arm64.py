@@ -9,8 +9,9 @@ import shutil
 import sys
 
 import packages
+import resources
 from floors import FLOORS
-from long_suite import JOBS, ROOT, succeeds
+from long_suite import ROOT, succeeds
 
 BUILD = ROOT / "build/arm64"
 SYSROOT = BUILD / "sysroot"
@@ -58,8 +59,11 @@ def build() -> bool:
     definitions = [f"-D{name}={value}" for name, value in settings.items()]
     libraries = [name for name in (*FLOORS, "cli") if name not in WORKER_LIBRARIES]
     tests = [f"millrace_{name}_test" for name in libraries if any(ROOT.glob(f"tests/unit/{name}/*_test.cc"))]
-    return succeeds("cmake", "-B", str(BUILD), "-G", "Unix Makefiles", "-Wno-dev", *definitions) and succeeds(
-        "cmake", "--build", str(BUILD), "--parallel", JOBS, "--target", "millrace", *tests, "--", "--keep-going"
+    if not succeeds("cmake", "-B", str(BUILD), "-G", "Unix Makefiles", "-Wno-dev", *definitions):
+        return False
+    jobs = str(resources.compilers(BUILD))
+    return succeeds(
+        "cmake", "--build", str(BUILD), "--parallel", jobs, "--target", "millrace", *tests, "--", "--keep-going"
     )
 
 
@@ -76,8 +80,9 @@ def main() -> int:
     packages.ensure("build", "arm64")
     if not (make_sysroot() and build()):
         return 1
+    jobs = str(resources.machine().jobs(resources.TEST_BYTES))
     units = succeeds(
-        "ctest", "--test-dir", str(BUILD), "--output-on-failure", "--no-tests=error", "-L", "^unit$", "-j", JOBS
+        "ctest", "--test-dir", str(BUILD), "--output-on-failure", "--no-tests=error", "-L", "^unit$", "-j", jobs
     )
     # kcat computes its own checksums and uses every codec.
     round_trip = succeeds(sys.executable, "tests/interop/0001_kcat.py", "--millrace", str(emulated_program()))

@@ -10,10 +10,12 @@ import sys
 import time
 from collections.abc import Callable, Sequence
 
+import releases
+import resources
+
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-JOBS = os.environ.get("CMAKE_BUILD_PARALLEL_LEVEL") or str(os.cpu_count() or 2)  # compilers at once
 DEV = str(ROOT / "tools/dev/dev")
-PARTS = ("lint", "races", "asan", "spark", "chaos", "variants", "seeds", "debian13", "arm64")
+PARTS = ("lint", "races", "asan", "spark", "chaos", "variants", "releases", "seeds", "debian13", "arm64")
 SEEDS = 2000
 # The simulator's settings, and the share of the seeds that each gets.
 SEED_KINDS = (
@@ -43,14 +45,24 @@ def files_with_variants() -> list[str]:
 
 
 def variants_pass() -> bool:
-    """The repetitions and sizes that CI leaves out of its own tests."""
+    """The files, cases, repetitions and sizes that `dev test` leaves out."""
+    files = files_with_variants() + re.findall(r"^\w+", (ROOT / "tests/interop/long_files.txt").read_text(), re.M)
+    numbers = "|".join(sorted({name[:4] for name in files}))
     commands = (
-        ("env", "MILLRACE_LONG=1", DEV, "test", "--only", f"^interop_({'|'.join(files_with_variants())})$"),
+        ("env", "MILLRACE_LONG=1", DEV, "test", "--only", f"^interop_({numbers})_|_long$|^demo$"),
         (sys.executable, "tests/placement/brute_check.py", "--millrace", str(ROOT / "build/release/millrace")),
         (DEV, "fuzz", "60", "batch_decode_fuzz", "segment_recovery_fuzz"),
     )
     results = [succeeds(*command) for command in commands]
     return all(results)
+
+
+def mixed_clusters_pass() -> bool:
+    """With earlier releases. Those that their variables do not name are built."""
+    programs = {name: os.environ.get(name) or releases.program(commit) for name, commit in releases.COMMITS.items()}
+    variables = [f"{name}={path}" for name, path in programs.items()]
+    tests = (DEV, "test", "--strict-skips", "--only", "^interop_(0127|0160)_")
+    return all(programs.values()) and succeeds("env", "MILLRACE_LONG=1", *variables, *tests)
 
 
 def seed_runs(first: int, count: int) -> list[tuple[str, ...]]:
@@ -91,7 +103,7 @@ def seeds_pass(simulator: pathlib.Path, first: int, count: int) -> bool:
     runs: list[tuple[str, ...]] = [steady, tables]
     for make_runs in (balancer_runs, tiered_runs, share_runs, seed_runs):
         runs += make_runs(first, count)
-    with concurrent.futures.ThreadPoolExecutor(os.cpu_count() or 1) as pool:
+    with concurrent.futures.ThreadPoolExecutor(resources.machine().jobs(resources.TEST_BYTES)) as pool:
         return all(list(pool.map(lambda run: succeeds(str(simulator), *run), runs)))
 
 
@@ -100,10 +112,11 @@ def run(parts: Sequence[str], seeds: Callable[[], bool]) -> bool:
     steps: dict[str, Callable[[], bool]] = {
         "lint": lambda: succeeds(DEV, "lint"),
         "races": lambda: succeeds(DEV, "races"),
-        "asan": lambda: succeeds(DEV, "test", "--preset", "asan", "--only", ASAN_TESTS),
+        "asan": lambda: succeeds("env", "MILLRACE_LONG=1", DEV, "test", "--preset", "asan", "--only", ASAN_TESTS),
         "spark": lambda: all([succeeds(DEV, "interop", "spark"), succeeds(DEV, "demo", "pipeline")]),
         "chaos": lambda: succeeds(DEV, "chaos"),
         "variants": variants_pass,
+        "releases": mixed_clusters_pass,
         "seeds": seeds,
         "debian13": lambda: succeeds(sys.executable, "tools/dev/long_debian13.py"),
         "arm64": lambda: succeeds(sys.executable, "tools/dev/long_arm64.py"),

@@ -1,16 +1,20 @@
 # tools/dev/packages.py: the one list of Debian packages, why each is needed, and how to install them.
-"""`build` is enough to build and run the broker. The other sets add what `dev package`, `dev test`, `dev bench` and
-parts of `dev long` need. Only missing packages are installed."""
+"""`build` is enough to build and run the broker. The other sets add what `dev package`, `dev test`, `dev lint`,
+`dev bench` and `dev long` need. Only missing packages are installed. Those with a service are unpacked instead."""
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 import sys
+import tempfile
 
 MMDEBSTRAP = (
     ("mmdebstrap", "mmdebstrap", "creates minimal Debian systems for tests"),
     ("debian-archive-keyring", "", "verifies the packages of those systems"),
 )
+GIT = ("git", "git", "lists the tracked files for lint and the documentation tests")
+VENV = ("python3-venv", "", "installs Python clients, linters and formatters")
 KCAT = ("kcat", "kcat", "an independent command-line client")
 YAML = ("python3-yaml", "", "reads YAML files in tests")
 # (package in Debian 13 and Ubuntu 24.04, command that makes it unnecessary or "", purpose)
@@ -57,36 +61,45 @@ PACKAGES = {
     ),
     "quick": (YAML,),
     "test": (
-        ("git", "git", "lists the tracked files for lint and the documentation tests"),
+        GIT,
         ("default-jdk-headless", "javac", "runs Apache Kafka and its clients for comparison"),
         ("maven", "mvn", "downloads Apache Kafka from Maven Central"),
-        ("golang-go", "go", "builds franz-go, an independent client"),
         ("curl", "curl", "runs the HTTP examples of the manual"),
         KCAT,
         ("librdkafka-dev", "", "an independent C client"),
         YAML,
-        ("python3-venv", "", "installs ruff, mypy, clang-tidy and Python clients"),
-        ("clang", "clang++", "builds the fuzzers"),
-        ("libclang-rt-dev", "", "run-time libraries of libFuzzer and the sanitizers"),
+        VENV,
         ("glpk-utils", "glpsol", "computes optimal placements for comparison"),
         ("iproute2", "ip", "creates network namespaces"),
+        ("openssl", "openssl", "creates certificates and signed tokens for tests"),
+        ("krb5-kdc", "", "runs a Kerberos realm for tests"),
+        ("krb5-admin-server", "", "creates the principals of that realm"),
+        ("libverto1t64", "", "the event loop of that realm's KDC"),
+        ("krb5-user", "kinit", "obtains Kerberos tickets for kcat"),
+        ("libsasl2-modules-gssapi-mit", "", "Kerberos authentication for kcat"),
+        ("prometheus", "", "scrapes a test cluster"),
+        ("promtool", "", "checks metrics and alerts"),
+        ("nodejs", "node", "runs Azurite and kafkajs"),
+        ("npm", "npm", "downloads Azurite and kafkajs"),
+        ("chromium", "chromium", "runs the web console's tests"),
+        ("valgrind", "valgrind", "counts the instructions of produce and fetch requests"),
+    ),
+    "lint": (
+        GIT,
+        VENV,
+        ("node-typescript", "tsc", "checks the web console's types"),
+    ),
+    "fuzz": (
+        ("clang", "clang++", "builds the fuzzers"),
+        ("libclang-rt-dev", "", "run-time libraries of libFuzzer and the sanitizers"),
+    ),
+    "long": (
+        ("golang-go", "go", "builds franz-go, an independent client"),
+        ("python3-gssapi", "", "Kerberos authentication for kafka-python"),
         *MMDEBSTRAP,
         ("buildah", "buildah", "builds docker/Dockerfile without a Docker engine"),
         ("systemd", "systemd-analyze", "checks the sandboxing of the systemd unit"),
         ("mandoc", "mandoc", "checks the man pages"),
-        ("openssl", "openssl", "creates certificates and signed tokens for tests"),
-        ("krb5-kdc", "krb5kdc", "runs a Kerberos realm for tests"),
-        ("krb5-admin-server", "kadmin.local", "creates the principals of that realm"),
-        ("krb5-user", "kinit", "obtains Kerberos tickets for kcat"),
-        ("libsasl2-modules-gssapi-mit", "", "Kerberos authentication for kcat"),
-        ("python3-gssapi", "", "Kerberos authentication for kafka-python"),
-        ("nodejs", "node", "runs kafkajs, an independent client"),
-        ("npm", "npm", "downloads kafkajs"),
-        ("prometheus", "promtool", "scrapes a test cluster and checks metrics and alerts"),
-        ("chromium", "chromium", "runs the web console's tests"),
-        ("node-typescript", "tsc", "checks the web console's types"),
-        ("clang-format", "clang-format", "checks the format of new sources"),
-        ("valgrind", "valgrind", "counts the instructions of produce and fetch requests"),
     ),
     "extra": (
         ("strace", "strace", "counts system calls for dev bench"),
@@ -100,7 +113,9 @@ PACKAGES = {
     ),
 }
 # Debian 12's libboost-dev is 1.74.
-NAMES_IN_DEBIAN_12 = {"libboost-dev": "libboost1.81-dev"}
+NAMES_IN_DEBIAN_12 = {"libboost-dev": "libboost1.81-dev", "libverto1t64": "libverto1", "promtool": "prometheus"}
+# Installing the servers among these would enable a service. The tests need only their programs.
+UNPACKED = ("krb5-kdc", "krb5-admin-server", "prometheus", "promtool")
 
 
 def debian_suite():
@@ -112,8 +127,36 @@ def debian_suite():
 def rows(*sets):
     """The rows of the sets, with the names that this distribution uses."""
     names = NAMES_IN_DEBIAN_12 if debian_suite() == "bookworm" else {}
-    return list(dict.fromkeys((names.get(package, package), command, purpose)
-                              for name in sets for package, command, purpose in PACKAGES[name]))
+    found = {names.get(package, package): rest for name in sets for package, *rest in PACKAGES[name]}
+    return [(package, *rest) for package, rest in found.items()]
+
+
+def unpacked_folder(package):
+    cache = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache")
+    return cache / f"millrace/debian-{debian_suite()}" / package
+
+
+def unpacked_programs():
+    """The folders for PATH."""
+    return [str(folder) for package in UNPACKED for folder in unpacked_folder(package).glob("usr/*bin")]
+
+
+def unpack(package):
+    """Runs none of the package's scripts. False if it fails."""
+    folder = unpacked_folder(package)
+    folder.parent.mkdir(parents=True, exist_ok=True)
+    with tempfile.TemporaryDirectory(dir=folder.parent) as work:
+        script = 'apt-get -qq download "$0" && dpkg-deb --extract ./*.deb files && mv -T files "$1"'
+        subprocess.run(["sh", "-c", script, package, folder], cwd=work, capture_output=True, check=False)
+    return folder.exists()
+
+
+def space_needed(names):
+    """What apt would install with these packages, in words."""
+    answer = subprocess.run(["apt-get", "install", "--no-install-recommends", "--print-uris", "-y", *names],
+                            env={**os.environ, "LC_ALL": "C"}, capture_output=True, text=True, check=False).stdout
+    found = re.search(r"(\d+) newly installed.*After this operation, (.+?) of additional", answer, re.S)
+    return f"{found[1]} packages with their dependencies, {found[2]} on disk" if found else "these packages"
 
 
 def installed(names):
@@ -129,6 +172,7 @@ def missing(sets):
     if not shutil.which("dpkg-query"):
         return [package for package, command, _ in wanted if command and not shutil.which(command)]
     have = installed([package for package, _, _ in wanted])
+    have |= {package for package in UNPACKED if os.path.exists(unpacked_folder(package))}
     return [package for package, command, _ in wanted
             if package not in have and not (command and shutil.which(command))]
 
@@ -147,9 +191,20 @@ def ensure(*sets, say=print):
         return
     why = {package: purpose for package, _, purpose in rows(*sets)}
     for package in wanted:
-        say(f"missing package {package}: {why[package]}")
+        how = f"; is only unpacked, into {unpacked_folder(package)}" if package in UNPACKED else ""
+        say(f"missing package {package}: {why[package]}{how}")
     if not shutil.which("apt-get"):
         sys.exit("dev: this system has no apt-get. Install the equivalents of these Debian packages: " + " ".join(wanted))
+    left = [package for package in wanted if package not in UNPACKED or not unpack(package)]
+    if left:  # unpacking also fails while apt's lists are missing or outdated
+        install([package for package in left if package not in UNPACKED], say)
+    for package in left:
+        if package in UNPACKED and not unpack(package):
+            sys.exit(f"dev: the package {package} could not be unpacked. For the cause, run: apt-get download {package}")
+
+
+def install(wanted, say):
+    """Updates apt's lists, and installs the packages."""
     by_hand = f"Run this as root, then try again:\n  apt-get update && apt-get install {' '.join(wanted)}"
     sudo = as_root()
     if sudo is None:
@@ -157,6 +212,8 @@ def ensure(*sets, say=print):
     env = ["env", "DEBIAN_FRONTEND=noninteractive"]
     apt = sudo + env + ["apt-get", "-y", "-q", "-o", "DPkg::Lock::Timeout=300"]
     for command in (apt + ["update"], apt + ["install", "--no-install-recommends", *wanted]):
+        if "install" in command:
+            say(f"installing {space_needed(wanted)}")
         say("$ " + " ".join(command))
         if subprocess.run(command, stdin=subprocess.DEVNULL, check=False).returncode != 0:
             sys.exit(f"dev: the packages could not be installed. {by_hand}")

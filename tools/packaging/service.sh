@@ -1,4 +1,5 @@
 # tools/packaging/service.sh: what all packages do for the user, the data directory and the systemd units.
+# shellcheck shell=sh
 
 reload_systemd() {
     if [ -d /run/systemd/system ]; then

@@ -1,4 +1,5 @@
 # docker/helm/scripts/common.sh: functions that the other scripts share.
+# shellcheck shell=sh
 set -eu
 # The first process of a container ignores signals that have no handler.
 trap 'exit 143' TERM

@@ -1,4 +1,5 @@
 # docker/helm/scripts/configure.sh: the init container. Adds the settings of this pod to the shared configuration.
+# shellcheck shell=sh
 . /opt/millrace/chart/common.sh
 umask 077
 
@@ -36,7 +37,7 @@ esac
 ordinal=${POD_NAME##*-}
 id=$((FIRST_NODE_ID + ordinal))
 host=$POD_NAME.$NODES_DOMAIN
-roles= listeners= advertised=
+roles='' listeners='' advertised=''
 
 # add_listener NAME PORT [ADVERTISED HOST:PORT]
 add_listener() {

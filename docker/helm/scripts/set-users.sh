@@ -1,4 +1,5 @@
 # docker/helm/scripts/set-users.sh: the Job after each install and upgrade. Sets the passwords of the SCRAM users.
+# shellcheck shell=sh
 . /opt/millrace/chart/common.sh
 umask 077
 

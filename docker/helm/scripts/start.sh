@@ -1,4 +1,5 @@
 # docker/helm/scripts/start.sh: the main container. Starts the node, which formats a new volume.
+# shellcheck shell=sh
 . /opt/millrace/chart/common.sh
 
 quorum_is_running() {

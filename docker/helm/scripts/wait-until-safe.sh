@@ -1,4 +1,5 @@
 # docker/helm/scripts/wait-until-safe.sh: the preStop hook. Delays SIGTERM until /health/safe-to-stop succeeds.
+# shellcheck shell=sh
 # The pod stops whatever the exit code is. A failure makes Kubernetes record the output in a FailedPreStopHook event.
 . /opt/millrace/chart/common.sh
 

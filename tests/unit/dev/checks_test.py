@@ -11,6 +11,7 @@ sys.path.insert(0, str(ROOT / "tools/dev"))
 import lint
 import long_suite
 import skips
+import test_summary
 
 IN_A_LIBRARY = "/usr/include/x.h:1:2: error: null [clang-analyzer-core.NullDereference,-warnings-as-errors]\n"
 
@@ -68,6 +69,20 @@ class Skips(unittest.TestCase):
             output = subprocess.check_output([sys.executable, script.name, "--broker", "kafka"], text=True)
         self.assertEqual(output.splitlines()[-1], "1 passed, 0 failed, 2 skipped")
         self.assertEqual(skips.OF_HARNESS.findall(output)[0], ("test_cannot_run", "no disk"))
+
+
+class Summary(unittest.TestCase):
+    def test_cases_are_counted_and_a_crash_is_a_failure(self):
+        tests = (
+            ("unit_a", "fail", 2, "[  FAILED  ] A.B (1 ms)\n[  PASSED  ] 7 tests.\n[  FAILED  ] A.B\n"),
+            ("unit_b", "fail", 1, "Segmentation fault"),
+            ("interop_1", "fail", 30, "skipped test_c: no disk\n3 passed, 2 failed, 1 skipped\n"),
+            ("sim", "run", 9, ""),
+        )
+        row = '<testcase name="{}" status="{}" time="{}"><system-out>{}</system-out></testcase>'
+        lines = test_summary.lines([f"<testsuite>{row.format(*test)}</testsuite>" for test in tests])
+        self.assertEqual([line.split()[-1] for line in lines[1:5]], ["interop_1", "sim", "unit_a", "unit_b"])
+        self.assertEqual(lines[-2:], ["failed: interop_1", "11 passed, 4 failed, 1 skipped"])
 
 
 class LongSuite(unittest.TestCase):

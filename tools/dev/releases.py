@@ -1,0 +1,33 @@
+# tools/dev/releases.py: builds earlier releases from this clone's history, for the tests of mixed clusters.
+import pathlib
+import subprocess
+
+import build_progress
+import resources
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+# The variables in which the interop tests expect the programs.
+COMMITS = {"MILLRACE_RELEASED": "6c73c76", "MILLRACE_BEFORE_PLANS": "449113b"}
+
+
+def program(commit: str) -> pathlib.Path | None:
+    """build/releases/COMMIT/millrace, which is built unless it is there. None if that fails."""
+    folder = ROOT / "build/releases" / commit
+    binary, source = folder / "millrace", folder / "source"
+    if binary.exists():
+        return binary
+    source.mkdir(parents=True, exist_ok=True)
+    archive = str(folder / "source.tar")
+    for command in (
+        ["git", "-C", str(ROOT), "archive", "--output", archive, commit],
+        ["tar", "--extract", "--file", archive],
+        ["tools/dev/dev", "setup", "--minimal"],
+        ["cmake", "--preset", "release", "-Wno-dev", "--log-level=WARNING"],
+    ):
+        if subprocess.run(command, cwd=source, check=False).returncode != 0:
+            return None
+    build = source / "build/release"
+    if build_progress.build(build, ["millrace"], resources.compilers(build)) != 0:
+        return None
+    binary.symlink_to(build / "millrace")
+    return binary
