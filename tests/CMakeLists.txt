@@ -10,19 +10,18 @@ add_test(NAME checks_test COMMAND Python3::Interpreter
          "${CMAKE_CURRENT_SOURCE_DIR}/unit/dev/checks_test.py")
 add_test(NAME bench_test COMMAND Python3::Interpreter "${CMAKE_CURRENT_SOURCE_DIR}/unit/dev/bench_test.py")
 add_test(NAME docs_test COMMAND Python3::Interpreter "${CMAKE_CURRENT_SOURCE_DIR}/unit/dev/docs_test.py")
-set_tests_properties(tidy tidy_test unity_test checks_test bench_test docs_test PROPERTIES LABELS "quick" TIMEOUT 120)
+add_test(NAME build_test COMMAND Python3::Interpreter "${CMAKE_CURRENT_SOURCE_DIR}/unit/dev/build_test.py")
+set_tests_properties(tidy tidy_test unity_test checks_test bench_test docs_test build_test
+                     PROPERTIES LABELS "quick" TIMEOUT 300)
 set_tests_properties(docs_test PROPERTIES SKIP_RETURN_CODE 77)
 
 if(MILLRACE_FUZZ)
     return()
 endif()
 
-# clang-tidy, ruff and mypy over files that came after the first release; 77: a clone without history.
-# It takes half of the cores. The tests beside it mostly wait.
-cmake_host_system_information(RESULT cores QUERY NUMBER_OF_LOGICAL_CORES)
-math(EXPR lint_jobs "(${cores} + 1) / 2")
-add_test(NAME lint COMMAND Python3::Interpreter "${CMAKE_SOURCE_DIR}/tools/dev/lint.py" ${lint_jobs} --no-analyzer)
-set_tests_properties(lint PROPERTIES LABELS "lint" PROCESSORS ${lint_jobs} COST 1000 TIMEOUT 4500 SKIP_RETURN_CODE 77)
+# `dev test` runs the tests with the labels "long" and "lint" only if --only selects them. 77: a clone without history.
+add_test(NAME lint COMMAND "${CMAKE_SOURCE_DIR}/tools/dev/dev" lint --no-analyzer)
+set_tests_properties(lint PROPERTIES LABELS "lint" RUN_SERIAL TRUE TIMEOUT 4500 SKIP_RETURN_CODE 77)
 
 # One ctest per file. Those that start Apache Kafka too take turns: two cores are not enough for
 # two brokers in JVMs.
@@ -36,6 +35,10 @@ if(TARGET millrace)
                  COMMAND Python3::Interpreter "${script}" --millrace "$<TARGET_FILE:millrace>")
         set_tests_properties(interop_${name} PROPERTIES LABELS "interop" TIMEOUT 1800)
     endforeach()
+    set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS interop/long_files.txt)
+    file(STRINGS interop/long_files.txt long_files REGEX "^[0-9]")
+    list(TRANSFORM long_files PREPEND interop_)
+    set_tests_properties(${long_files} PROPERTIES LABELS "interop;long" TIMEOUT 3600)
     set_tests_properties(interop_0005_handover interop_0006_dump_log interop_0008_compaction
                          interop_0050_same_records interop_0051_same_answers
                          interop_0052_same_groups interop_0053_same_tool interop_0107_tiered_directory
@@ -53,7 +56,9 @@ if(TARGET millrace)
                  COMMAND Python3::Interpreter "${CMAKE_SOURCE_DIR}/tools/dev/demo.py"
                          --millrace "$<TARGET_FILE:millrace>" --records 30000)
         set_tests_properties(dev_run_once demo PROPERTIES LABELS "interop" TIMEOUT 600)
-        set_tests_properties(dev_run_once interop_0110_packages PROPERTIES RESOURCE_LOCK ninja)  # both run it here
+        set_property(TEST demo APPEND PROPERTY LABELS long)
+        set_tests_properties(dev_run_once interop_0110_packages interop_0161_first_run
+                             PROPERTIES RESOURCE_LOCK ninja)  # they run it here
     endif()
 endif()
 
@@ -82,8 +87,8 @@ if(EXISTS "${CMAKE_CURRENT_SOURCE_DIR}/conformance/CMakeLists.txt")
     add_subdirectory(conformance)
 endif()
 
-# Ten seconds of libFuzzer (clang, ASan, UBSan) over what reads record batches and segments; `dev test`
-# has built it by now. tests/fuzz/CMakeLists.txt runs every harness in this build too.
+# Ten seconds of libFuzzer (clang, ASan, UBSan) over what reads record batches and segments.
+# tests/fuzz/CMakeLists.txt runs every harness in this build too.
 add_test(NAME fuzz COMMAND "${CMAKE_SOURCE_DIR}/tools/dev/dev" fuzz 10 batch_decode_fuzz
                            segment_recovery_fuzz)
-set_tests_properties(fuzz PROPERTIES LABELS "fuzz" TIMEOUT 1800)
+set_tests_properties(fuzz PROPERTIES LABELS "fuzz;long" TIMEOUT 1800)

@@ -141,6 +141,7 @@ def test_kafka_opens_ours_after_kill_9(world):
     hand_over(world, world.kind, "kafka", lambda broker: broker.kill(), **SNAPSHOTS)
 
 
+@long_only
 def test_ours_opens_kafkas_after_a_clean_stop(world):
     hand_over(world, "kafka", world.kind, lambda broker: broker.stop())
 
@@ -181,6 +182,7 @@ def lose_indexes(folder):
     return False
 
 
+@long_only
 def test_torn_tail_of_kafka(world):
     opened_after_damage(world, "kafka", world.kind, lambda b: b.kill(), cut_tail)
 
@@ -190,6 +192,7 @@ def test_torn_tail_of_ours(world):
     opened_after_damage(world, world.kind, "kafka", lambda b: b.kill(), cut_tail)
 
 
+@long_only
 def test_lost_indexes_of_kafka(world):
     opened_after_damage(world, "kafka", world.kind, lambda b: b.stop(), lose_indexes)
 

@@ -6,7 +6,7 @@ import json
 import re
 
 import wire
-from harness import check, check_equal, main
+from harness import check, check_equal, long_only, main
 
 NOW = 1_790_000_000_000  # fixed: record timestamps must not depend on when the test runs
 # Room for 50 offset index entries: the segment rolls because its index is full.
@@ -111,6 +111,7 @@ def metadata_records(world, broker):
     return found
 
 
+@long_only
 def test_metadata_log_tells_the_same(world):
     """Record by record, without ids, ports and heartbeats: what the controllers wrote is the same."""
     told = {}

@@ -6,7 +6,7 @@ import struct
 import time
 import zlib
 
-from harness import ROOT, check, check_equal, command, main, wait_for
+from harness import ROOT, check, check_equal, command, long_only, main, wait_for
 
 TOPIC = "table"
 HORIZON = 0x40
@@ -64,6 +64,7 @@ def cleaned(broker, kind):
     return files(broker)
 
 
+@long_only
 def test_both_cleaners_make_the_same_files(world):
     broker = filled(world)
     before = files(broker)

@@ -9,7 +9,7 @@ import time
 
 import wire
 from harness import (CACHE, HERE, check, check_equal, check_in, command, compiled, die_with_parent,
-                     jvm, main, wait_for)
+                     jvm, long_only, main, wait_for)
 
 
 def create(world, broker, name, partitions):
@@ -353,6 +353,7 @@ def verifiable(broker, tool, *arguments):
     return [json.loads(line) for line in out.splitlines()]
 
 
+@long_only
 def test_perf_and_verifiable_tools(world):
     broker = world.broker(group_initial_rebalance_delay_ms=100)
     create(world, broker, "birds", 3)
@@ -418,6 +419,7 @@ def test_a_member_stays_over_kill_9(world):
     check_equal(state(world, broker, "stay")[1:], ("Stable", "1"), "state")
 
 
+@long_only
 def test_kafka_goes_on_with_our_groups_and_we_with_its(world):
     broker = world.broker("millrace", group_initial_rebalance_delay_ms=100)
     create(world, broker, "birds", 3)

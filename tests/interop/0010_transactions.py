@@ -83,6 +83,7 @@ def test_java_producer(world):
     check_equal(states.count("CompleteAbort"), 6, "aborts in the coordinator's log")
 
 
+@long_only
 def test_older_versions(world):
     """transaction.version 1 and 0: the epoch stays, clients add partitions themselves."""
     broker = world.broker()
@@ -234,6 +235,7 @@ def test_hanging(world):
     check_equal(consume(world, broker, "work", "read_committed"), ["after"] * 2, "what is left")
 
 
+@long_only
 def test_handover(world):
     """Kafka goes on with our transactions, and we with Kafka's."""
     other = "kafka" if world.kind == "millrace" else "millrace"
@@ -278,6 +280,7 @@ def in_order(broker, topic):
                      "-e", "-q", "-X", "isolation.level=read_committed"]).split() for p in range(2)]
 
 
+@long_only
 def test_copier_under_kill(world):
     """kill -9 of the broker among consume-transform-produce: nothing lost, nothing twice, in order,
     and no commit gone that was answered (which the copier itself checks)."""

@@ -11,7 +11,7 @@ import subprocess
 import tempfile
 import time
 
-from harness import CLUSTER_ID, LONG, check, check_equal, check_in, command, die_with_parent, main, wait_for
+from harness import CLUSTER_ID, LONG, check, check_equal, check_in, command, die_with_parent, long_only, main, wait_for
 from manual import run_on, steps, swapped
 
 DIRECTORY_IDS = ["3Db5QLSqSZieL3rJBUUegA", "cFGEuQDYRUOkmNcZyLDAeA", "xNBBTE3tRSyxLjz0aGhqQA"]
@@ -509,6 +509,7 @@ def test_a_java_broker_leads_and_follows(world):
     check_all_there(cluster, "theirs", wanted)
 
 
+@long_only
 def test_metadata_version_is_raised_in_a_mixed_cluster(world):
     cluster = Cluster(world, release=("--release-version", "4.0"))
     java = broker_only(world, "kafka", 4, cluster.nodes)
@@ -549,6 +550,7 @@ def test_metadata_version_is_raised_in_a_mixed_cluster(world):
     check_equal([level(node) for node in (java, cluster.node(1))], ["4.4-IV2"] * 2, "level after")
 
 
+@long_only
 def test_the_level_is_raised_once_the_last_node_is_new(world):
     """The order of an upgrade: a node that is still of an older release keeps the level down."""
     ours = world.broker(name="ours", started=False)
@@ -604,6 +606,7 @@ def test_the_oldest_metadata_is_raised_under_load(world):
     check_all_there(cluster, "birds", producer.stop())
 
 
+@long_only
 def test_our_brokers_under_a_java_controller(world):
     java = world.broker(kind="kafka")
     ours = [broker_of_the_manual(world, number, [java]) for number in (2, 3)]
@@ -648,6 +651,7 @@ def test_our_brokers_under_a_java_controller(world):
     check_in("late", kcat("-C", "-t", "ours", "-e", "-q"))
 
 
+@long_only
 def test_what_java_tools_write_is_carried_to_java_brokers(world):
     """SCRAM keys, quotas, features and ACLs of Kafka's tools: each record replays on a Java broker."""
     authorizer = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
@@ -712,6 +716,7 @@ def test_what_java_tools_write_is_carried_to_java_brokers(world):
     check_equal(listed(), wanted, "ACLs after a restart")
 
 
+@long_only
 def test_our_node_observes_a_java_quorum_while_topics_change(world):
     java = world.broker(kind="kafka")
     ours = broker_only(world, "millrace", 2, [java])

@@ -6,7 +6,7 @@ import importlib
 import json
 import threading
 
-from harness import LONG, check, check_equal, check_in, command, main, wait_for
+from harness import LONG, check, check_equal, check_in, command, long_only, main, wait_for
 
 clusters = importlib.import_module("0012_cluster")
 txn = importlib.import_module("0010_transactions")
@@ -47,6 +47,7 @@ def count_committed(cluster, topic):
                         "-X", "isolation.level=read_committed"]).split())
 
 
+@long_only
 def test_clients(world):
     cluster = cluster_of(world)
     cluster.create("c-topic", partitions=2)
@@ -113,6 +114,7 @@ class Input:
         return values
 
 
+@long_only
 def test_leadership_goes_between_java_and_ours(world):
     """Input, output, offsets and transaction state are led by Java, by us, by Java again, under a
     copying program; then each side is killed while it leads. Nothing lost, nothing twice."""

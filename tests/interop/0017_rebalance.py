@@ -12,7 +12,7 @@ import re
 import signal
 import subprocess
 
-from harness import check, check_equal, check_in, command, die_with_parent, main, wait_for
+from harness import check, check_equal, check_in, command, die_with_parent, long_only, main, wait_for
 
 clusters = importlib.import_module("0012_cluster")
 RUNBOOK = pathlib.Path(__file__).resolve().parents[2] / "tools/rebalance_rackaware.py"
@@ -292,6 +292,7 @@ def test_orders_between_a_plan_and_its_start(world):
     dev.settles(dev.throttles, [], "throttles")
 
 
+@long_only
 def test_brokers_and_controllers_die_in_mid_plan(world):
     dev = Dev(world)
     dev.create("big", [[1004, 1005]], records=4000)

@@ -6,7 +6,7 @@ import re
 import socket
 import subprocess
 
-from harness import check, check_equal, check_in, command, die_with_parent, main, wait_for
+from harness import check, check_equal, check_in, command, die_with_parent, long_only, main, wait_for
 
 
 def meta(node, key):
@@ -117,6 +117,7 @@ def test_controllers_come_and_go(world):
     check_equal(quorum.tool("topics", "--list").split(), ["birds"], "topics")
 
 
+@long_only
 def test_a_java_controller_votes_and_leads(world):
     """Java's and ours in one quorum: each leads after the other stopped; all logs are the same."""
     quorum = Quorum(world)
@@ -250,6 +251,7 @@ def test_kraft_version_is_raised(world):
                 2, "voters")
 
 
+@long_only
 def test_a_controller_follows_no_newer_metadata_version(world):
     """One that did would take a vote, be elected one day, and end then: nobody would lead."""
     world.only_millrace()

@@ -121,7 +121,7 @@ def test_any_number_of_shards_serves_the_same_data(world):
         for number, connection in enumerate(connections):
             for partition, values in enumerate(written):
                 values.append(b"start %d, connection %d, partition %d." % (start, number, partition))
-                produced(connection, "birds", batch(values[-1]), partition)
+                produced(connection, "birds", filler, partition)
         for connection in connections:
             for partition, values in enumerate(written):
                 found = connection.fetch("birds", 0, partition)[2]
@@ -313,10 +313,11 @@ def test_the_page_cache_keeps_what_its_bound_allows(world):
         check_equal(connection.create_topic("birds")[0], 0, "create")
         for value in values:
             produced(connection, "birds", batch(value))
+        filler = batch(b"x" * 1_000_000)  # its checksum takes Python long
 
         def few_pages():  # a stretch leaves when the device has it, and the next one comes
             values.append(b"x" * 1_000_000)
-            produced(connection, "birds", batch(values[-1]))
+            produced(connection, "birds", filler)
             return cached() < 2 * bound
         wait_for(few_pages, "old pages to leave")
         for path in logs.iterdir():

@@ -5,7 +5,7 @@ import re
 import stat
 
 import wire
-from harness import CLUSTER_ID, check, check_equal, check_in, command, main, wait_for
+from harness import CLUSTER_ID, check, check_equal, check_in, command, long_only, main, wait_for
 
 SECOND_DIR = "DncJ8rZqQ8uKx2hWNSkZ3w"
 OLDER_KAFKA = "4.3.1"
@@ -155,6 +155,7 @@ def test_releases_and_feature_dependencies(world):
         check_equal(command([world.millrace, "storage", *arguments]), world.java("storage", *arguments), arguments)
 
 
+@long_only
 def test_scram_credentials_work_in_kafka(world):
     """Kafka reads the credentials out of what we wrote."""
     broker = world.broker(kind="kafka", name="scram", started=False)
@@ -167,6 +168,7 @@ def test_scram_credentials_work_in_kafka(world):
     check_in("SCRAM-SHA-512=iterations=8192", text)
 
 
+@long_only
 def test_what_the_formatter_was_told_counts(world):
     """Release, features and credentials, whoever formats and whoever starts, Kafka 4.3 too."""
     for formatter, starter, release in (("kafka", world.kind, None), (world.kind, "kafka", None),
@@ -185,6 +187,7 @@ def test_what_the_formatter_was_told_counts(world):
         broker.stop()
 
 
+@long_only
 def test_kafka_starts_on_ours_and_we_on_kafkas(world):
     for first, second in ((world.kind, "kafka"), ("kafka", world.kind)):
         broker = world.broker(kind=first, name=f"{first}-then-{second}-{len(world.brokers)}", started=False)
@@ -196,6 +199,7 @@ def test_kafka_starts_on_ours_and_we_on_kafkas(world):
         broker.stop()
 
 
+@long_only
 def test_the_metadata_log_on_a_disk_of_its_own(world):
     broker = world.broker(name="own-disk", started=False)
     (broker.directory / "metadata/lost+found").mkdir(parents=True)

@@ -12,7 +12,7 @@ import subprocess
 import time
 
 import wire
-from harness import check, check_equal, command, free_ports, main, skip, wait_for
+from harness import check, check_equal, command, free_ports, long_only, main, skip, wait_for
 
 clusters = importlib.import_module("0012_cluster")
 OLDER_KAFKA = "4.2.1"
@@ -98,6 +98,7 @@ def nobody(_):
     return f"127.0.0.1:{free_ports(1)[0]}"
 
 
+@long_only
 def test_a_reset_connection_ends_no_session(world):
     for kind in ("millrace", "kafka"):
         controller, broker, state = misled(world, kind, nobody, kind)
@@ -130,6 +131,7 @@ def test_a_dead_leader_is_missed_shortly_whoever_answers_elsewhere(world):
         controller.kill()
 
 
+@long_only
 def test_a_broker_under_an_older_controller(world):
     java = world.broker(kind="kafka", name="older", started=False)
     java.release = OLDER_KAFKA

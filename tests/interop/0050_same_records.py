@@ -7,7 +7,7 @@ import json
 import re
 import subprocess
 
-from harness import CLUSTER_ID, check_equal, command, die_with_parent, jvm, main, wait_for
+from harness import CLUSTER_ID, check_equal, command, die_with_parent, jvm, long_only, main, wait_for
 
 FEATURES = {"metadata.version": (7, 33), "kraft.version": (0, 1), "transaction.version": (0, 2),
             "group.version": (0, 1), "eligible.leader.replicas.version": (0, 1),
@@ -226,10 +226,12 @@ def test_the_newest_release(world):
     same(world, "4.4-IV2")
 
 
+@long_only
 def test_before_eligible_leader_replicas(world):
     same(world, "3.9-IV0")
 
 
+@long_only
 def test_before_directories(world):
     same(world, "3.6-IV2")
 

@@ -7,7 +7,7 @@ import os
 import pathlib
 import shutil
 
-from harness import ROOT, Broker, World, check, check_equal, command, main, wait_for
+from harness import ROOT, Broker, World, check, check_equal, command, long_only, main, wait_for
 
 TOPIC = "attic"
 GOLDEN = ROOT / "tests/golden/legacy/mixed.log"
@@ -70,6 +70,7 @@ def test_is_read_as_kafka_reads_it(world: World) -> None:
     check("no problems found" in command([world.millrace, "log", "verify", path.parent]), "log verify complains")
 
 
+@long_only
 def test_is_copied_to_followers(world: World) -> None:
     broker = put_old_log(world, world.broker()).start()
     others = [clusters.broker_only(world, kind, number, [broker])
@@ -100,6 +101,7 @@ def cleaned(broker: Broker, kind: str) -> bytes:
     return (broker.data / f"{TOPIC}-0" / LOG).read_bytes()
 
 
+@long_only
 def test_is_cleaned_as_kafka_cleans_it(world: World) -> None:
     broker = with_old_log(world, world.kind, log_cleaner_enable="false", log_cleaner_backoff_ms=100)
     broker.start()

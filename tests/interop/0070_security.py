@@ -20,6 +20,7 @@ from harness import (
     check_in,
     command,
     free_ports,
+    long_only,
     main,
     wait_for,
 )
@@ -165,6 +166,7 @@ def answers(port: int, sent: list[bytes], ends: bool) -> list[str]:
             + text[:12] for text in heard]
 
 
+@long_only
 def test_the_same_words_as_kafka(world: World) -> None:
     delay = {"connection_failed_authentication_delay_ms": "300"}
     _, ours = node_with_sasl(world, "millrace", **delay)
@@ -196,6 +198,7 @@ def test_librdkafka(world: World) -> None:
         check_in("Authentication failed", str(result), f"what librdkafka says of a wrong password with {mechanism}")
 
 
+@long_only
 def test_franz_go(world: World) -> None:
     node, port = node_with_sasl(world)
     with wire.Connection(node.port) as connection:

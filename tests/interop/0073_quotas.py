@@ -7,7 +7,7 @@ import struct
 import time
 import typing
 
-from harness import Broker, World, check, check_equal, check_in, main, wait_for
+from harness import Broker, World, check, check_equal, check_in, long_only, main, wait_for
 
 import wire
 
@@ -118,6 +118,7 @@ def wait_in(milliseconds: int, seconds: int) -> str:
     return f"below {seconds} s" if 0 < milliseconds <= seconds * MS else f"{milliseconds} ms"
 
 
+@long_only
 def test_same_waits_as_kafka(world: World) -> None:
     theirs = waits(world, world.broker("kafka"))
     check_equal(theirs["small"][1], 0, "what Kafka says to the first 8 KB")

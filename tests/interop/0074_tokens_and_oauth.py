@@ -29,6 +29,7 @@ from harness import (
     command,
     die_with_parent,
     jvm,
+    long_only,
     main,
     wait_for,
 )
@@ -203,6 +204,7 @@ def bones(answer: Json) -> typing.Any:
     return [names, times, len(answer.get("hmac", ""))]
 
 
+@long_only
 def test_the_same_answers_about_tokens(world: World) -> None:
     settings = {**SECRET, **security.AUTHORIZER}
     nodes = [security.node_with_sasl(world, kind, **settings) for kind in ("kafka", "millrace")]

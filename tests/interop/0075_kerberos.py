@@ -45,7 +45,11 @@ class Realm:
             " dns_canonicalize_hostname = false\n rdns = false\n udp_preference_limit = 1\n"
             f"[realms]\n {REALM} = {{\n  kdc = 127.0.0.1:{port}\n }}\n")
         profile = self.folder / "kdc.conf"
+        # The KDC's package may be only unpacked, with the database module beside its programs.
+        prefix = pathlib.Path(shutil.which("krb5kdc", path=PATH)).resolve().parents[1]
+        modules = "".join(f" db_module_dir = {folder}\n" for folder in prefix.glob("lib/*/krb5/plugins/kdb"))
         profile.write_text(
+            f"[dbmodules]\n{modules}"
             f"[kdcdefaults]\n kdc_listen = 127.0.0.1:{port}\n kdc_tcp_listen = 127.0.0.1:{port}\n"
             f"[realms]\n {REALM} = {{\n"
             f"  database_name = {self.folder}/principal\n  key_stash_file = {self.folder}/stash\n"

@@ -22,6 +22,7 @@ from harness import (
     command,
     die_with_parent,
     free_ports,
+    long_only,
     main,
     take_port,
     wait_for,
@@ -323,6 +324,7 @@ def is_shown(node: Broker, authority: Authority) -> bool:
     return True
 
 
+@long_only
 def test_an_authority_gives_way_in_a_mixed_cluster(world: World) -> None:
     """All trust both, then all have new certificates, then the old authority counts for nothing; one node after the
     other, ours while they run, Java's by a kill. One of ours is killed in each step. Nothing acknowledged is lost."""

@@ -6,7 +6,7 @@ import struct
 import threading
 import time
 
-from harness import LONG, Broker, World, check, check_equal, main, wait_for
+from harness import LONG, Broker, World, check, check_equal, long_only, main, wait_for
 
 import wire
 
@@ -68,6 +68,7 @@ class Clients:
             thread.join()
 
 
+@long_only
 def test_the_limit_is_that_of_all_nodes(world: World) -> None:
     cluster = clusters.Cluster(world, quota_window_num=str(WINDOWS))
     cluster.assign("t", "1,2,3")
@@ -93,6 +94,7 @@ def test_the_limit_is_that_of_all_nodes(world: World) -> None:
         check(0.7 < rate < 1.3, f"{name}: {rate:.2f} of the limit")  # noqa: PLR2004
 
 
+@long_only
 def test_a_java_broker_among_ours(world: World) -> None:
     """It knows no such scope: it gives the whole limit by itself, and says nothing of what it gave. Ours leave it an
     equal part, keep theirs together, and ask it once in a while, which it does not mind."""
@@ -140,6 +142,7 @@ def test_java_producers_and_consumers_are_held_by_all_nodes_together(world: Worl
     check(time.monotonic() - started > megabytes / 4 - 3 * WINDOWS + 3, "the consumer was too fast")
 
 
+@long_only
 def test_kafka_ignores_the_question(world: World) -> None:
     """DescribeClientQuotas with the tagged field by which our brokers ask each other."""
     # One quota: user "", client id "c", producer_byte_rate 0.0, in the layout of the API's answer.

@@ -6,7 +6,7 @@ import json
 import typing
 
 import rights
-from harness import World, check_equal, command, jvm, main, wait_for
+from harness import World, check_equal, command, jvm, long_only, main, wait_for
 
 pairs = importlib.import_module("0071_rights")
 answers = importlib.import_module("0051_same_answers")
@@ -64,6 +64,7 @@ def test_an_expression_matches_what_may_be_described(world: World) -> None:
     check_equal([m.beat() for m in members["nobody"]], [set(), set()], "topics of who may describe none")
 
 
+@long_only
 def test_javas_consumer_with_an_expression(world: World) -> None:
     pair = pairs.Pair(world)
     for topic in TOPICS:

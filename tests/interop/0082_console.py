@@ -10,7 +10,7 @@ import re
 from typing import Any
 
 from console_browser import NARROW, PICTURES, WIDE, Console, browser
-from harness import LONG, World, check, check_equal, check_in, main, wait_for
+from harness import LONG, World, check, check_equal, check_in, long_only, main, wait_for
 
 import wire
 
@@ -81,6 +81,7 @@ def test_an_evening_of_an_operator(world: World) -> None:
         console.end()
 
 
+@long_only
 def test_a_domain_is_killed_and_repaired(world: World) -> None:
     """The domain of the first address that is printed; at last a second one, and the quorum with it."""
     world.only_millrace()
@@ -158,6 +159,7 @@ def test_records_stay_text(world: World) -> None:
         console.end()
 
 
+@long_only
 def test_records_of_many_partitions_and_a_tab_behind(world: World) -> None:
     world.only_millrace()
     node = world.broker(started=False)
@@ -239,6 +241,7 @@ def behind(console: Console) -> int:
     return round(float(found[1]) * (1000 if found[2] else 1)) if found else -1
 
 
+@long_only
 def test_a_cancelled_move_a_stream_and_a_plot(world: World) -> None:
     """One cluster for what takes a while by itself: the plots have a point every ten seconds."""
     world.only_millrace()
@@ -299,6 +302,7 @@ def look_at(console: Console, name: str, scheme: str) -> list[str]:
                      for one in found if one["impact"] in ("serious", "critical")]
 
 
+@long_only
 def test_every_page_in_every_size_and_scheme(world: World) -> None:
     world.only_millrace()
     _, address = cluster_with_moves_to_make(world)

@@ -12,7 +12,7 @@ import struct
 import threading
 import time
 
-from harness import Broker, World, check, free_ports, main, wait_for
+from harness import Broker, World, check, free_ports, long_only, main, wait_for
 
 import wire
 
@@ -73,6 +73,7 @@ def secured_node(world: World, **settings: str) -> tuple[Broker, dict[bool, int]
     return node, ports, Honest(ports[True], authority.certificate)
 
 
+@long_only
 def test_crowds(world: World) -> None:
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))

@@ -17,6 +17,7 @@ from harness import (
     command,
     die_with_parent,
     jvm,
+    long_only,
     main,
     wait_for,
 )
@@ -145,6 +146,7 @@ def test_kafkas_tool_and_javas_clients(world: World) -> None:
     node.stop()
 
 
+@long_only
 def test_librdkafka(world: World) -> None:
     world.only_millrace()
     node, port = node_with_metrics(world)

@@ -9,7 +9,7 @@ import subprocess
 from concurrent.futures import Future
 
 from containers import ENDS_WITH_TEST
-from harness import Failure, World, check, check_equal, check_in, main, wait_for
+from harness import Failure, World, check, check_equal, check_in, long_only, main, wait_for
 from manual import Site, deployed
 
 import wire
@@ -201,6 +201,7 @@ def wait_until_stopped(running: "Future[str]") -> None:
         running.result()
 
 
+@long_only
 def test_placement(world: World) -> None:
     site, page = deployed(world), "docs/placement.md"
     site.run("docs/operations.md", "Add a broker", 0, 1, on=4)

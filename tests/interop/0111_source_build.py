@@ -6,7 +6,7 @@ import os
 import pathlib
 import shutil
 
-from harness import ROOT, World, check, check_equal, check_in, command, main, skip
+from harness import ROOT, World, check, check_equal, check_in, command, long_only, main, skip
 from installs import PAGE
 from manual import sections
 
@@ -30,6 +30,7 @@ def clone(world: World) -> pathlib.Path:
     return world.folder / "clone"
 
 
+@long_only
 def test_plain_cmake_needs_no_ninja_ccache_or_lld(world: World) -> None:
     world.only_millrace()
     source, staged = clone(world), world.folder / "staged"

@@ -14,7 +14,7 @@ from typing import Any
 
 import coordinators
 from console_browser import PICTURES, WIDE, Console, browser
-from harness import World, check, check_equal, check_in, command, main, wait_for
+from harness import World, check, check_equal, check_in, command, long_only, main, wait_for
 from record_fixtures import (
     AWKWARD,
     STATUS,
@@ -255,6 +255,7 @@ def test_exports_keep_every_byte(world: World) -> None:
         console.end()
 
 
+@long_only
 def test_large_records_stay_within_the_limits(world: World) -> None:
     node = Node(world).start()
     node.create("large", 40)
@@ -274,6 +275,7 @@ def test_large_records_stay_within_the_limits(world: World) -> None:
         console.end()
 
 
+@long_only
 def test_an_offline_partition_does_not_block_the_others(world: World) -> None:
     nodes = start_three_nodes(world, broker_session_timeout_ms=15000, broker_heartbeat_interval_ms=500)
     first, lost = nodes[0], nodes[2]

@@ -7,7 +7,7 @@ from typing import Any
 
 import coordinators
 from console_browser import NARROW, PICTURES, WIDE, Console, browser
-from harness import World, check, check_equal, check_in, main, wait_for
+from harness import World, check, check_equal, check_in, long_only, main, wait_for
 from http_api import Api
 from record_fixtures import AWKWARD, STATUS, Node, Record, confirm, press
 
@@ -78,6 +78,7 @@ def test_produce_with_headers(world: World) -> None:
         console.end()
 
 
+@long_only
 def test_resend_keeps_every_byte(world: World) -> None:
     node = Node(world).start()
     node.create("failed", 2)
@@ -200,6 +201,7 @@ def test_offset_resets_and_deleting_a_group(world: World) -> None:
         console.end()
 
 
+@long_only
 def test_permissions_and_read_only_mode(world: World) -> None:
     node = Node(world, **WITH_ACLS)
     admin, alice = Api(node.api.port, "admin", "admin-pw"), Api(node.api.port, "alice", "alice-pw")

@@ -14,7 +14,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from certificates import Certificate
 from console_browser import WIDE, Console, browser
-from harness import Broker, World, check, check_equal, check_in, command, free_ports, main, wait_for
+from harness import Broker, World, check, check_equal, check_in, command, free_ports, long_only, main, wait_for
 from http_api import Api, Stream
 from reverse_proxy import ReverseProxy
 
@@ -342,6 +342,7 @@ def test_a_broker_that_ignores_the_principal_gets_no_request(world: World) -> No
         check_equal(served.result(), [api_versions] * 2, "requests")
 
 
+@long_only
 def test_time_zones_and_what_if_figures_are_labelled(world: World) -> None:
     _, api = start_node(world, broker_rack="FD0UD0")
     change(api, "POST", "/topics", {"name": "orders", "config": "retention.ms=-1"})

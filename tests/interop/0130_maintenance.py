@@ -9,7 +9,7 @@ import types
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
-from harness import World, check, check_equal, check_in, command, main, wait_for
+from harness import World, check, check_equal, check_in, command, long_only, main, wait_for
 from manual import Site, deployed
 
 clusters = importlib.import_module("0012_cluster")
@@ -204,6 +204,7 @@ def test_each_missing_acl_is_named(world: World) -> None:
     check_equal([as_alice(*words)[0] for words in (["begin", "1", "--force"], ["end", "1"])], [0, 0], "exit codes")
 
 
+@long_only
 def test_apache_kafka_does_not_support_it(world: World) -> None:
     world.only_millrace()
     kafka = world.broker(kind="kafka")

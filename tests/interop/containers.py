@@ -171,7 +171,7 @@ class PrometheusImage(Image):
 
     def __init__(self, place: Place) -> None:
         super().__init__(place, clean_debian())
-        command(["cp", "/usr/bin/prometheus", self.root / "bin/prometheus"])
+        command(["cp", shutil.which("prometheus"), self.root / "bin/prometheus"])
         (self.root / "prometheus").mkdir()
         os.chown(self.root / "prometheus", 65534, 65534)
         self.config |= {"Entrypoint": ["/bin/prometheus"], "User": "nobody", "StopSignal": "SIGTERM",

@@ -25,6 +25,10 @@ import wire
 
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
+sys.path.append(str(ROOT / "tools/dev"))
+import packages  # noqa: E402
+
+os.environ["PATH"] = os.pathsep.join([*packages.unpacked_programs(), os.environ["PATH"]])
 KAFKA = ROOT / "tools/dev/kafka"
 CACHE = ROOT / "build/interop"
 CLUSTER_ID = "MkU3OEVBNTcwNTJENDM2Qg"
@@ -51,7 +55,7 @@ def skip(reason):
 
 
 def long_only(test):
-    """Marks a variant of a test that CI runs. It runs with MILLRACE_LONG=1, or when --only selects it."""
+    """Leaves a test to `dev long`. It runs with MILLRACE_LONG=1, or when --only selects it."""
     test.long_only = True
     return test
 

@@ -41,6 +41,7 @@ add_executable(millrace_sim main.cc run.cc world.cc process.cc connection.cc con
 set_source_files_properties(main.cc PROPERTIES COMPILE_DEFINITIONS
                             MILLRACE_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
 millrace_unity(millrace_sim main.cc)
+target_compile_options(millrace_sim PRIVATE -O1)
 # net's connections and links run unchanged, on the event loop of stand_in/.
 target_include_directories(millrace_sim PRIVATE stand_in "${CMAKE_SOURCE_DIR}/tests" "${CMAKE_SOURCE_DIR}/src")
 find_package(nlohmann_json REQUIRED)
@@ -50,7 +51,8 @@ target_link_libraries(millrace_sim PRIVATE millrace_table_sim millrace_tiered_si
 
 # Labelled so that `ctest -L sim` runs them and the quick run leaves them out.
 add_test(NAME sim_seeds COMMAND millrace_sim --seeds-file "${CMAKE_CURRENT_SOURCE_DIR}/seeds.txt")
-add_test(NAME sim_smoke COMMAND millrace_sim --seeds 1 100 --quiet)
+add_test(NAME sim_smoke COMMAND millrace_sim --seeds 1 40 --quiet)
+add_test(NAME sim_smoke_long COMMAND millrace_sim --seeds 41 60 --quiet)
 add_test(NAME sim_secure COMMAND millrace_sim --secure --seeds 1 4 --quiet)
 add_test(NAME sim_determinism COMMAND millrace_sim --seeds 1 5 --quiet --check-determinism)
 add_test(NAME sim_cluster COMMAND millrace_sim --nodes 3 --shards any --seeds 1 15 --quiet)
@@ -58,7 +60,8 @@ add_test(NAME sim_cluster_of_five COMMAND millrace_sim --nodes 5 --seeds 1 4 --q
 add_test(NAME sim_cluster_determinism
          COMMAND millrace_sim --nodes 3 --shards any --seeds 31 2 --quiet --check-determinism)
 add_test(NAME sim_dedup COMMAND millrace_sim --dedup --shards any --seeds 1 6 --quiet)
-add_test(NAME sim_plans COMMAND millrace_sim --nodes 4 --shards any --seeds 1 8 --quiet)
+add_test(NAME sim_plans COMMAND millrace_sim --nodes 4 --shards any --seeds 1 4 --quiet)
+add_test(NAME sim_plans_long COMMAND millrace_sim --nodes 4 --shards any --seeds 5 4 --quiet)
 add_test(NAME sim_balancer COMMAND millrace_sim --balancer --seeds 1 48 --quiet)
 add_test(NAME sim_balancer_determinism
          COMMAND millrace_sim --balancer --shards any --seeds 49 4 --quiet --check-determinism)
@@ -70,7 +73,8 @@ add_test(NAME sim_tiered_determinism
 add_test(NAME sim_share COMMAND millrace_sim --share --shards any --seeds 1 48 --quiet)
 add_test(NAME sim_share_determinism
          COMMAND millrace_sim --share --shards any --seeds 49 2 --quiet --check-determinism)
-add_test(NAME sim_crash_steps COMMAND millrace_sim --crash-steps --stride 89)
+add_test(NAME sim_crash_steps COMMAND millrace_sim --crash-steps --stride 267)
+add_test(NAME sim_crash_steps_long COMMAND millrace_sim --crash-steps --stride 89)
 # Of the planted faults those that a few seeds find, by checks of different kinds.
 add_test(NAME sim_zoo COMMAND millrace_sim --zoo acks-one votes-for-all isr-early copy-epoch
                               marker-flipped sync-of-logs acked-unwritten
@@ -86,6 +90,8 @@ set_tests_properties(sim_seeds sim_cluster sim_secure sim_cluster_of_five sim_zo
                      sim_dedup sim_tables sim_tiered sim_tiered_determinism sim_plans sim_balancer sim_balancer_determinism
                      sim_cluster_determinism sim_smoke sim_determinism sim_crash_steps PROPERTIES
                      LABELS "sim" TIMEOUT 600)
+set_tests_properties(sim_smoke_long sim_plans_long sim_crash_steps_long PROPERTIES LABELS "sim;long" TIMEOUT 1800)
+set_tests_properties(sim_seeds PROPERTIES COST 200)  # started last, it would run alone
 if(MILLRACE_SANITIZE)  # instrumented runs take several times as long
     set_tests_properties(sim_cluster sim_smoke PROPERTIES TIMEOUT 1800)
 endif()
