@@ -186,7 +186,8 @@ int probe_port(int port) {
 metadata::ConfigMap dev_config(const DevClusterOptions& options, int port) {
     const std::string host = options.host.empty() ? "127.0.0.1" : options.host;
     const char* listener = options.secure ? kDevSecureListener : "PLAINTEXT";
-    int admin = probe_port(kDevAdminPort);
+    // Nodes that start at the same time with --port 0 would all find the usual port free.
+    int admin = options.port == 0 ? 0 : probe_port(kDevAdminPort);
     if (admin == 0) admin = probe_port(0);
     // The same controller port at every start where it can be had: the quorum remembers it.
     int controller = port < 65'535 ? probe_port(port + 1) : 0;
@@ -539,7 +540,7 @@ void add_node_commands(cli::Command root, Context& context) {
                       "Number of brokers, one process each (default: one per rack)")
         ->between(1, kDevBrokersMax);
     quick->add_flag("--secure", dev_options->secure, "Enable TLS, authentication and ACLs");
-    quick->add_flag("--tiered", dev_options->tiered, "Enable tiered storage (the default)");
+    quick->add_flag("--tiered", dev_options->tiered, "Enable tiered storage (the default for new data)");
     quick->add_option("--racks", dev_options->racks, "Racks as fault domains x update domains, for example 3x2");
     cli::add_output_option(*quick, context);
     add_dev_signals(*quick, context, dev_options);

@@ -236,6 +236,7 @@ def test_dev_needs_one_topic_config(world):
     world.only_millrace()
     store, port, output = object_stores.directory(world), free_ports(1)[0], world.folder / "output"
     words = [world.millrace, "dev", "--data", world.folder / "dev", "--port", str(port)]
+    words += ["--override", "admin.listeners=none"]  # other tests compete for the default port
     server = ["-b", f"localhost:{port}"]
     for rows in (1, 2):  # the folder of tables must not keep the node from its second start
         with output.open("w") as file:

@@ -159,7 +159,7 @@ def announce_tests(folder):
         say("the tests need Debian packages; the missing ones are listed below, and none enables a service")
         say("Apache Kafka, Azurite, MinIO, Helm and Python clients take 2.5 GB in ~/.cache/millrace and build/")
         say(f"at 2 GHz, the build takes {minutes_here(unbuilt, resources.compilers(folder))}")
-    say(f"at 2 GHz, the tests take {minutes_here(TEST_MINUTES, resources.tests_at_once() / resources.TESTS_PER_CORE)}")
+    say(f"at 2 GHz, the tests take {minutes_here(TEST_MINUTES, resources.machine().jobs(resources.TEST_BYTES))}")
 
 
 # ---- commands ---------------------------------------------------------------------------------
@@ -447,8 +447,6 @@ def build_worker(folder):
     if build_progress.build(folder, ["programs"], resources.compilers(folder)) != 0:
         say("tables and schemas are not available, because the build of millrace-table failed")
         return False
-    if (folder / "millrace-table").exists():
-        say("tables and schemas are ready")
     return True
 
 
@@ -466,8 +464,10 @@ def command_run(options):
     require_free(port)
     data = ROOT / f"build/run-{port}"
     shutil.rmtree(data, ignore_errors=True)  # of a run that was killed
+    console_port = options.console_port or (options.once and free_port())
+    console = ["--override", f"admin.listeners=http://127.0.0.1:{console_port}"] if console_port else []
     # Its own session: Ctrl-C reaches dev, which stops the broker and removes the directory.
-    process = subprocess.Popen([binary, "dev", "--data", data, "--port", str(port)], cwd=ROOT,
+    process = subprocess.Popen([binary, "dev", "--data", data, "--port", str(port), *console], cwd=ROOT,
                                start_new_session=True)
     for ending in (signal.SIGTERM, signal.SIGHUP):
         if signal.getsignal(ending) != signal.SIG_IGN:
@@ -477,6 +477,8 @@ def command_run(options):
         round_trip(binary, port)
         if not (folder / "millrace-table").exists() and not build_worker(folder) and options.once:
             sys.exit(1)
+        if (folder / "millrace-table").exists():
+            say("tables and schemas are ready")
         if not options.once:
             print(f"\nThe broker is listening on localhost:{port}. Its data is in {data}.\n"
                   "Press Ctrl-C to stop the broker and delete the data.", flush=True)
@@ -544,6 +546,7 @@ def parser():
     once = add("run", command_run, "Build and start a broker with tables, tiered storage and a schema registry")
     once.add_argument("--once", action="store_true", help="Stop the broker after the round trip")
     once.add_argument("--port", type=int, help="Port of the broker (default: 9092)")
+    once.add_argument("--console-port", type=int, help="Port of the console and the registry (default: 9644 if free)")
     sim = add("sim", command_sim, "Run the simulator with the given arguments, such as --seed N")
     sim.add_argument("--preset", default="release", help="CMake preset (default: release)")
     interop = add("interop", command_interop, "Test the broker with real clients and Apache Kafka")
