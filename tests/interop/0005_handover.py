@@ -141,7 +141,6 @@ def test_kafka_opens_ours_after_kill_9(world):
     hand_over(world, world.kind, "kafka", lambda broker: broker.kill(), **SNAPSHOTS)
 
 
-@long_only
 def test_ours_opens_kafkas_after_a_clean_stop(world):
     hand_over(world, "kafka", world.kind, lambda broker: broker.stop())
 

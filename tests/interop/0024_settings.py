@@ -8,7 +8,7 @@ import struct
 import time
 
 import wire
-from harness import check, check_equal, check_in, command, free_ports, main, skip, wait_for
+from harness import check, check_equal, check_in, command, free_ports, long_only, main, skip, wait_for
 
 SEGMENT = 1 << 20
 
@@ -121,7 +121,7 @@ def test_any_number_of_shards_serves_the_same_data(world):
         for number, connection in enumerate(connections):
             for partition, values in enumerate(written):
                 values.append(b"start %d, connection %d, partition %d." % (start, number, partition))
-                produced(connection, "birds", filler, partition)
+                produced(connection, "birds", batch(values[-1]), partition)
         for connection in connections:
             for partition, values in enumerate(written):
                 found = connection.fetch("birds", 0, partition)[2]
@@ -298,6 +298,7 @@ def test_retention_follows_its_settings(world):
         wait_for(lambda: connection.list_offset("kept", timestamp=-2)[2] == 12, "log.retention.ms")
 
 
+@long_only
 def test_the_page_cache_keeps_what_its_bound_allows(world):
     """What left it comes from the device again, also where no index is in memory."""
     bound, values = 8 << 20, [bytes([65 + i % 26]) * 1_000_000 for i in range(48)]

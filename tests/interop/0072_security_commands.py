@@ -10,7 +10,7 @@ import select
 import subprocess
 import typing
 
-from harness import Broker, World, check, check_equal, check_in, command, die_with_parent, main, wait_for
+from harness import Broker, World, check, check_equal, check_in, command, die_with_parent, long_only, main, wait_for
 
 logins = importlib.import_module("0070_security")
 
@@ -217,6 +217,7 @@ def test_quotas(world: World) -> None:
     check_equal(admin("quota", "remove", "--user", "bob", code=None)[0], NOT_FOUND, "exit code without a quota")
 
 
+@long_only
 def test_tokens(world: World) -> None:
     for kind in sorted({world.kind, "kafka"}):
         tokens_of(world, kind)

@@ -163,6 +163,7 @@ def rate_of(out: str, unit: str) -> float:
     return float(found[-1])
 
 
+@long_only
 def test_java_clients_are_held(world: World) -> None:
     """One user has 1 MB/s each way, another one has no quota."""
     node, port = security.node_with_sasl(world)

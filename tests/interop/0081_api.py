@@ -8,7 +8,7 @@ import os
 import re
 import typing
 
-from harness import ROOT, Broker, World, check, check_equal, check_in, command, free_ports, main, wait_for
+from harness import ROOT, Broker, World, check, check_equal, check_in, command, free_ports, long_only, main, wait_for
 from http_api import Api, Stream, children
 
 import wire
@@ -151,6 +151,7 @@ def test_streams(world: World) -> None:
     node.stop()
 
 
+@long_only
 def test_a_slow_reader_holds_back_his_own_stream(world: World) -> None:
     world.only_millrace()
     node, api = node_with_api(world)

@@ -204,6 +204,7 @@ def avro_file(schema: str, value: bytes) -> bytes:
     return head + sync + wire.varint(1) + wire.varint(len(value)) + value + sync
 
 
+@long_only
 def test_a_record_in_avro_is_shown_decoded(world: World) -> None:
     """By a schema that is pasted in, also behind the number of a registry, or by the one that it brings."""
     world.only_millrace()

@@ -101,6 +101,7 @@ def test_rules_and_labels(world: World) -> None:
     check_equal(dockers["metric_relabel_configs"], ours["metric_relabel_configs"], "labels for Strimzi's boards")
 
 
+@long_only
 def test_alerts_and_boards(world: World) -> None:
     world.only_millrace()
     cluster, ports = admin.cluster_with_admin(world, offsets_topic_replication_factor="3")
@@ -139,6 +140,7 @@ def test_the_row_of_share_and_streams_groups(world: World) -> None:
         wait_for(lambda question=text: prometheus.query(question), f"data for {name}", 60)
 
 
+@long_only
 def test_the_row_of_tiered_storage(world: World) -> None:
     cluster = tiered.start(world)
     prometheus = Prometheus(world, [cluster.admin_ports[1]])

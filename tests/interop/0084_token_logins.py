@@ -13,7 +13,7 @@ import threading
 import typing
 import urllib.parse
 
-from harness import Broker, World, check, check_equal, check_in, command, main, wait_for
+from harness import Broker, World, check, check_equal, check_in, command, long_only, main, wait_for
 
 security = importlib.import_module("0070_security")
 tokens = importlib.import_module("0074_tokens_and_oauth")
@@ -213,6 +213,7 @@ def settings_of_links(endpoint: Endpoint) -> dict[str, str]:
             "super.users": "User:node;User:alice"}
 
 
+@long_only
 def test_three_nodes_among_themselves(world: World) -> None:
     """Tokens end all the time and are fetched anew; one node is killed and comes back; our commands by every way."""
     world.only_millrace()

@@ -10,7 +10,7 @@ import signal
 import subprocess
 from typing import Any
 
-from harness import World, check, check_equal, check_in, command, die_with_parent, long_only, main, wait_for
+from harness import World, check, check_equal, check_in, command, die_with_parent, main, wait_for
 
 console = importlib.import_module("0082_console")
 api = importlib.import_module("0081_api")
@@ -108,7 +108,6 @@ def test_rights_users_and_quotas_change_there(world: World) -> None:
         view.end()
 
 
-@long_only
 def test_somebody_with_few_rights(world: World) -> None:
     """Who may read one topic sees it and its records, nothing of others, and no button that would be refused."""
     world.only_millrace()

@@ -137,6 +137,7 @@ def test_queues(world: World) -> None:
     site.check_all_were_run(page)
 
 
+@long_only
 def test_operations(world: World) -> None:
     site, page = deployed(world), "docs/operations.md"
     fill(site)

@@ -54,6 +54,18 @@ def test_plain_cmake_needs_no_ninja_ccache_or_lld(world: World) -> None:
     check_in("millrace-table", command([staged / "usr/local/lib/millrace/millrace-table", "--version"]))
 
 
+def test_the_build_installs_below_a_prefix(world: World) -> None:
+    world.only_millrace()
+    build, prefix = pathlib.Path(world.millrace).parent, world.folder / "prefix"
+    if not (build / "cmake_install.cmake").exists():
+        skip("the program is not in a build directory")
+    command(["cmake", "--install", build, "--prefix", prefix], timeout=300)
+    world.millrace = str(prefix / "bin/millrace")
+    node = world.broker(schema_registry_enable="true")  # it starts only if it finds millrace-table
+    check_in("1 brokers", command(["kcat", "-b", node.server, "-L", "-m", 60]))
+    check_in("millrace-table", command([prefix / "lib/millrace/millrace-table", "--version"]))
+
+
 def test_dev_lists_the_packages_that_it_cannot_install(world: World) -> None:
     world.only_millrace()
     shutil.copytree(ROOT / "tools/dev", world.folder / "tools/dev")

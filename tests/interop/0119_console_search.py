@@ -136,6 +136,7 @@ def test_pages_of_compacted_and_transactional_topics(world: World) -> None:
     check_both_orders(node, "ledger", committed, "-n", 2, "--committed")
 
 
+@long_only
 def test_a_quota_delays_pages_but_loses_nothing(world: World) -> None:
     node = Node(world, quota_window_num=2).start()
     node.create("orders", 2)

@@ -47,6 +47,8 @@ def check_count(cluster, topic, got, wanted, what):
     """A new leader counts from 0, and may upload a segment again."""
     if cluster.leader_epoch(topic) == 0:
         check_equal(got, wanted, what)
+    else:
+        print(f"skipped check_count: the leader of {topic} has changed, so the {what} are not exact")
 
 
 def wait_for_reason(cluster, topic, reason):

@@ -17,6 +17,7 @@ from manual import sections, swapped
 
 SECONDS = 120
 TABLE = ["-c", "table.enable=true", "-c", "table.commit.interval.ms=100"]
+TIERED = ["-c", "remote.storage.enable=true", "-c", "segment.ms=1"]
 
 
 class Dev:
@@ -65,7 +66,7 @@ def check_registry(dev):
 
 
 def check_uploads(dev):
-    dev.run("topic", "create", "old", "-c", "remote.storage.enable=true", "-c", "segment.ms=1")
+    dev.run("topic", "create", "old", *TIERED)
 
     def uploads():
         dev.run("produce", "old", stdin="one\n")
@@ -78,8 +79,8 @@ def test_the_readme(world):
     world.only_millrace()
     if world.millrace != str(ROOT / "build/release/millrace"):
         skip("dev run starts only build/release")
-    port = free_ports(1)[0]
-    dev = Dev(world, ROOT / "tools/dev/dev", "run", port=port, until="Press Ctrl-C")
+    port, console_port = free_ports(2)
+    dev = Dev(world, ROOT / "tools/dev/dev", "run", "--console-port", console_port, port=port, until="Press Ctrl-C")
     script = sections("README.md")["From Spark to the data lake"][0]
     script = swapped(script, {"9092": str(port), "build/python": str(world.folder / "python")})
     installed = swapped(script.split("\n", 1)[1], {"python3": str(table_readers.python())})
@@ -115,6 +116,28 @@ def test_the_second_program_comes_later(world):
     (world.folder / "millrace-table").symlink_to(f"{world.millrace}-table")
     check_table(dev, "t")
     check_registry(dev)
+
+
+def check_server(world, store):
+    urls = (f"table.url={store.export().url('lake')}", f"remote.log.storage.url={store.url('tier')}")
+    dev = Dev(world, world.millrace, "dev", "--override", urls[0], "--override", urls[1])
+    dev.run("topic", "create", "t", *TABLE, *TIERED)
+    for value in ("one", "two"):
+        dev.run("produce", "t", stdin=f"{value}\n")
+    table = table_readers.Table(store, "lake/t")
+    wait_for(lambda: table.count() >= 2, "the rows", SECONDS)
+    check_equal([row["value"] for row in table.rows("deltalake")], ["one", "two"], "the rows")
+    wait_for(lambda: any(key.endswith(".rsm-manifest") for key in store.keys("tier/t-")), "an upload", SECONDS)
+
+
+def test_stores_in_minio(world):
+    world.only_millrace()
+    check_server(world, object_stores.minio(world))
+
+
+def test_stores_in_azurite(world):
+    world.only_millrace()
+    check_server(world, object_stores.azurite(world))
 
 
 def test_overrides_replace_the_features(world):

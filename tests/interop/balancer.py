@@ -78,7 +78,7 @@ class Load:
         while not self.stopping.wait(0.02):
             try:
                 partitions = self.cluster.partitions(self.topic, min(self.cluster.living()))
-                self.isrs = self.isrs | {frozenset(isr) for _, _, isr in partitions.values()}
+                self.isrs = self.isrs | {(frozenset(ids), frozenset(isr)) for _, ids, isr in partitions.values()}
                 index = self.acknowledged % len(partitions)
                 batch = wire.batch([f"record {self.acknowledged} ".encode().ljust(200, b"x")])
                 with wire.Connection(self.cluster.nodes[partitions[index][0]].port) as connection:
@@ -89,7 +89,8 @@ class Load:
     def check_isrs(self):
         """Every ISR so far had three replicas, counting those that an early failover has removed."""
         seen, silent = self.isrs, self.cluster.silent_brokers()
-        check_equal([set(isr) for isr in seen if len(isr | silent) < 3], [], "ISRs of fewer than three replicas")
+        small = [set(isr) for replicas, isr in seen if len(isr | (silent & replicas)) < 3]
+        check_equal(small, [], "ISRs of fewer than three replicas")
 
     def check_records(self):
         check(self.thread.is_alive(), "the producer has ended early")

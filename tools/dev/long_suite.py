@@ -49,7 +49,7 @@ def variants_pass() -> bool:
     files = files_with_variants() + re.findall(r"^\w+", (ROOT / "tests/interop/long_files.txt").read_text(), re.M)
     numbers = "|".join(sorted({name[:4] for name in files}))
     commands = (
-        ("env", "MILLRACE_LONG=1", DEV, "test", "--only", f"^interop_({numbers})_|_long$|^demo$"),
+        ("env", "MILLRACE_LONG=1", DEV, "test", "--strict-skips", "--only", f"^interop_({numbers})_|_long$|^demo$"),
         (sys.executable, "tests/placement/brute_check.py", "--millrace", str(ROOT / "build/release/millrace")),
         (DEV, "fuzz", "60", "batch_decode_fuzz", "segment_recovery_fuzz"),
     )

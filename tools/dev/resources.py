@@ -11,8 +11,8 @@ MB = 1_000_000
 COMPILER_BYTES = 1700 * MB
 SANITIZING_COMPILER_BYTES = 2 * COMPILER_BYTES
 TEST_BYTES = 800 * MB
-# Tests wait for elections and timeouts about half of their time.
-TESTS_PER_CORE = 2
+# Tests wait for elections and timeouts more than half of their time.
+TESTS_PER_CORE = 3
 
 
 @dataclasses.dataclass(frozen=True)
