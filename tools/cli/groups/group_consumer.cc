@@ -102,8 +102,8 @@ void GroupConsumer::keep_membership() {
             fetcher_.stop(partition);
         owned_.clear();
     }
-    const auto now_owned = membership_->rebalance(
-        owned_, [this](const std::set<TopicPartition>& given_up) {
+    const auto now_owned = membership_->rebalance(  // with a copy: it may come back as `given_up`
+        std::set<TopicPartition>(owned_), [this](const std::set<TopicPartition>& given_up) {
             commit(given_up);
             for (const TopicPartition& partition : given_up) {
                 fetcher_.stop(partition);
