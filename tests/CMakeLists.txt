@@ -46,6 +46,8 @@ if(TARGET millrace)
                          interop_0154_group_handover PROPERTIES RESOURCE_LOCK kafka_broker)
     # Minutes of callgrind: started last, it would run alone.
     set_tests_properties(interop_0099_linear_cost PROPERTIES COST 900)
+    set_tests_properties(interop_0012_cluster interop_0017_rebalance interop_0153_streams_groups
+                         interop_0155_share_partitions PROPERTIES COST 150)
     # Connections move to shards that have time, which those of a busy machine have not.
     set_tests_properties(interop_0090_shards PROPERTIES RUN_SERIAL TRUE)
 

@@ -91,7 +91,7 @@ set_tests_properties(sim_seeds sim_cluster sim_secure sim_cluster_of_five sim_zo
                      sim_cluster_determinism sim_smoke sim_determinism sim_crash_steps PROPERTIES
                      LABELS "sim" TIMEOUT 600)
 set_tests_properties(sim_smoke_long sim_plans_long sim_crash_steps_long PROPERTIES LABELS "sim;long" TIMEOUT 1800)
-set_tests_properties(sim_seeds PROPERTIES COST 200)  # started last, it would run alone
+set_tests_properties(sim_seeds PROPERTIES COST 200 TIMEOUT 1800)  # started last, it would run alone
 if(MILLRACE_SANITIZE)  # instrumented runs take several times as long
     set_tests_properties(sim_cluster sim_smoke PROPERTIES TIMEOUT 1800)
 endif()
