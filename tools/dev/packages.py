@@ -81,6 +81,7 @@ PACKAGES = {
         ("promtool", "", "checks metrics and alerts"),
         ("nodejs", "node", "runs Azurite and kafkajs"),
         ("npm", "npm", "downloads Azurite and kafkajs"),
+        ("dbus-x11", "systemctl", "keeps Chromium from installing systemd on a system without it"),
         ("chromium", "chromium", "runs the web console's tests"),
         ("valgrind", "valgrind", "counts the instructions of produce and fetch requests"),
     ),
