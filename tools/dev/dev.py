@@ -29,7 +29,7 @@ import test_summary  # noqa: E402
 from floors import FLOORS  # noqa: E402
 
 # CPU-minutes on a 2 GHz Xeon, with an empty ccache. docs/testing.md has the method.
-BROKER_MINUTES, WORKER_MINUTES, TEST_PROGRAM_MINUTES, TEST_MINUTES = 20, 3, 20, 24
+BROKER_MINUTES, WORKER_MINUTES, TEST_PROGRAM_MINUTES, TEST_MINUTES = 23, 2, 16, 26
 READY_SECONDS = 30
 OUTPUT_BYTES_KEPT = str(1 << 20)  # of a test that passed: its skips are read from there
 FAILURE_LINES = 15  # of each failure, repeated at the end of a run

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 MB = 1_000_000
 # The most memory that one job takes.
-COMPILER_BYTES = 1700 * MB
+COMPILER_BYTES = 1800 * MB
 SANITIZING_COMPILER_BYTES = 2 * COMPILER_BYTES
 TEST_BYTES = 800 * MB
 # Tests wait for elections and timeouts more than half of their time.

@@ -68,7 +68,7 @@ class Resources(InFolder):
         self.assertEqual(self.machine(files), resources.Machine(2, 4 * GB))
 
     def test_compilers_fit_into_memory(self):
-        for cores, free, jobs in ((2, 3.5, 2), (2, 3, 1), (16, 7.5, 4), (2, 20, 2), (4, 1, 1)):
+        for cores, free, jobs in ((2, 3.7, 2), (2, 3, 1), (16, 7.5, 4), (2, 20, 2), (4, 1, 1)):
             self.assertEqual(resources.Machine(cores, int(free * GB)).jobs(resources.COMPILER_BYTES), jobs)
 
 
