@@ -12,7 +12,7 @@ import re
 import signal
 import subprocess
 
-from harness import check, check_equal, check_in, command, die_with_parent, long_only, main, wait_for
+from harness import check, check_equal, check_in, command, die_with_parent, long_only, main, skip, wait_for
 
 clusters = importlib.import_module("0012_cluster")
 RUNBOOK = pathlib.Path(__file__).resolve().parents[2] / "tools/rebalance_rackaware.py"
@@ -411,7 +411,9 @@ class Pair(Dev):
         self.world = world
         self.small = world.folder / "small"
         self.small.mkdir()
-        command(["mount", "-t", "tmpfs", "-o", f"size={size}", "none", self.small])
+        code, _, err = command(["mount", "-t", "tmpfs", "-o", f"size={size}", "none", self.small], code=None)
+        if code != 0:
+            skip(f"a file system cannot be mounted here: {err.strip()}")
         world.at_end(lambda: command(["umount", "--lazy", self.small]))
         first = world.broker()
         second = clusters.broker_only(world, world.kind, 2, [first],

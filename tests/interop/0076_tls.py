@@ -45,6 +45,7 @@ class Authority:
         self.folder.mkdir()
         self.certificate, self.key = self.folder / "ca.pem", self.folder / "ca.key"
         command(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
+                 "-addext", "keyUsage=critical,digitalSignature,keyCertSign,cRLSign",  # Python 3.13 requires it
                  "-days", "30", "-subj", f"/CN={name}", "-keyout", self.key, "-out", self.certificate])
         self.trust = self.folder / "trust.jks"
         command(["keytool", "-importcert", "-noprompt", "-alias", "ca", "-file", self.certificate, "-storetype", "JKS",

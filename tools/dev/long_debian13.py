@@ -18,7 +18,10 @@ AUTHORITIES = "usr/local/share/ca-certificates"
 PASSED_ON = ("CMAKE_BUILD_PARALLEL_LEVEL", "http_proxy", "https_proxy", "no_proxy")
 NO_SERVICE = "! find /etc/systemd/system /etc/rc?.d | grep -E 'krb5|prometheus'"
 # The mounts end with the command, so that removing the directory never reaches this machine's /dev.
-ENTER = 'mount --rbind /proc "$0/proc" && mount --rbind /dev "$0/dev" && exec chroot "$0" "$@"'
+# Kafka finds a directory's free space only below a mount point.
+ENTER = (
+    'mount --bind "$0" "$0" && mount --rbind /proc "$0/proc" && mount --rbind /dev "$0/dev" && exec chroot "$0" "$@"'
+)
 
 
 def make_system() -> bool:

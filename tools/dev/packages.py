@@ -83,6 +83,7 @@ PACKAGES = {
         ("npm", "npm", "downloads Azurite and kafkajs"),
         ("dbus-x11", "systemctl", "keeps Chromium from installing systemd on a system without it"),
         ("chromium", "chromium", "runs the web console's tests"),
+        ("chromium-sandbox", "", "isolates Chromium where a user cannot create namespaces"),
         ("valgrind", "valgrind", "counts the instructions of produce and fetch requests"),
     ),
     "lint": (
