@@ -60,18 +60,30 @@ std::optional<std::string> unsafe_reason(const PlannedMove& move, const ClusterV
     if (same_brokers(replicas->second, move.to)) return std::nullopt;
     const auto found = view.isr.find(move.partition);
     const std::vector<int32_t>& isr = found == view.isr.end() ? replicas->second : found->second;
-    const std::vector<int32_t> lagging = without(replicas->second, isr);
-    const std::vector<int32_t> isr_after = without(move.to, lagging);
     for (const int32_t id : without(move.to, replicas->second)) {
         if (!view.living.contains(id)) return fmt::format("broker {} is down", id);
     }
-    if (isr_after.size() < isr.size()) {
-        return fmt::format("the move would shrink the ISR from {} to {}", isr.size(),
-                           isr_after.size());
+    const std::vector<int32_t> lagging = without(replicas->second, isr);
+    const std::vector<int32_t> isr_after = without(move.to, lagging);
+    std::vector<int32_t> before = replicas->second;
+    size_t needed = isr.size();
+    size_t least = isr_after.size();
+    if (const auto old = view.ongoing.find(move.partition);
+        move.replaces && old != view.ongoing.end()) {
+        // The whole list is longer than any replication factor. The original replicas are the
+        // measure, unless the replaced reassignment lowered their number and this move does too.
+        const OngoingReassignment& replaced = old->second;
+        before = without(replaced.replicas, replaced.adding);
+        if (move.to.size() < before.size()) before = without(replaced.replicas, replaced.removing);
+        needed = std::min(needed, before.size());
+        // The controller drops the adding replicas that the move does not want when it starts.
+        least = std::min(least, without(isr, without(replaced.adding, move.to)).size());
     }
-    if (const auto axis = lowered_axis(replicas->second, move.to, view))
+    if (least < needed)
+        return fmt::format("the move would shrink the ISR from {} to {}", isr.size(), least);
+    if (const auto axis = lowered_axis(without(before, without(lagging, move.to)), move.to, view))
         return fmt::format("the move would lower the separation on axis {}", *axis);
-    if (const auto axis = lowered_axis(isr, isr_after, view))
+    if (const auto axis = lowered_axis(without(before, lagging), isr_after, view))
         return fmt::format("the move would lower the separation of the ISR on axis {}", *axis);
     return std::nullopt;
 }

@@ -64,6 +64,13 @@ bool read_value(const RecordJson& json, int32_t& into) {
     return into == wide;
 }
 
+bool read_value(const RecordJson& json, Uuid& into) {
+    std::string text;
+    const std::optional<Uuid> id = read_value(json, text) ? Uuid::parse(text) : std::nullopt;
+    if (id) into = *id;
+    return id.has_value();
+}
+
 template <class T>
 bool read_value(const RecordJson& json, std::vector<T>& into, size_t limit = kListEntriesMax) {
     if (!json.is_array() || json.size() > limit) return false;
@@ -107,6 +114,8 @@ RecordJson json_of(const PlannedMove& move) {
                        {"wave", move.wave}};
     if (!move.log_dirs.empty()) json["log_dirs"] = move.log_dirs;
     if (!move.from_dirs.empty()) json["from_dirs"] = move.from_dirs;
+    if (!move.topic_id.is_zero()) json["topic_id"] = move.topic_id.to_string();
+    if (move.replaces) json["replaces"] = true;
     return json;
 }
 
@@ -117,7 +126,9 @@ bool read_move(const RecordJson& json, PlannedMove& move) {
            !move.to.empty() && read_limited(json, "bytes", move.bytes, kMoveBytesMax) &&
            read_limited(json, "wave", move.wave, kWaveMax) &&
            read_optional(json, "log_dirs", move.log_dirs) &&
-           read_optional(json, "from_dirs", move.from_dirs);
+           read_optional(json, "from_dirs", move.from_dirs) &&
+           read_optional(json, "topic_id", move.topic_id) &&
+           read_optional(json, "replaces", move.replaces);
 }
 
 RecordJson json_of(const Reasons& reasons) {
@@ -183,7 +194,8 @@ bool read_state(const RecordJson& json, StoredPlan& plan) {
            read_cordon(json, plan.cordon) && read_reasons(json, "skipped", plan.skipped) &&
            read_reasons(json, "stalled", plan.stalled) && read_absent(json, plan.absent) &&
            read_optional(json, "paused_by", plan.paused_by) &&
-           read_optional(json, "incomplete", plan.incomplete);
+           read_optional(json, "incomplete", plan.incomplete) &&
+           read_optional(json, "forced", plan.forced);
 }
 
 StoredPlan& entry_of(std::map<std::string, StoredPlan>& plans, const std::string& id) {
@@ -305,6 +317,7 @@ void copy_state(const StoredPlan& from, StoredPlan& to) {
     to.absent = from.absent;
     to.paused_by = from.paused_by;
     to.incomplete = from.incomplete;
+    to.forced = from.forced;
 }
 
 std::string state_json(const StoredPlan& plan, int64_t revision, const std::string& writer) {
@@ -332,6 +345,7 @@ std::string state_json(const StoredPlan& plan, int64_t revision, const std::stri
     if (!plan.absent.empty()) json["absent"] = plan.absent;
     if (!plan.paused_by.empty()) json["paused_by"] = plan.paused_by;
     if (plan.incomplete) json["incomplete"] = true;
+    if (plan.forced) json["forced"] = true;
     return json_text(json);
 }
 

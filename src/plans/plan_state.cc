@@ -114,6 +114,7 @@ void reopen(StoredPlan& plan) {
     plan.absent.clear();
     plan.paused_by.clear();
     plan.incomplete = false;
+    plan.forced = false;
 }
 
 int32_t StoredPlan::waves() const {
@@ -168,6 +169,19 @@ std::optional<PlanPhase> phase_left_behind(const StoredPlan& plan, const PlanVie
     return untouched == plan.moves.size() ? PlanPhase::Cancelled : PlanPhase::Paused;
 }
 
+void bind_topics(std::vector<PlannedMove>& moves, const PlanView& view) {
+    for (PlannedMove& move : moves) {
+        const auto found = view.topic_ids.find(move.partition.topic);
+        if (move.topic_id.is_zero() && found != view.topic_ids.end()) move.topic_id = found->second;
+    }
+}
+
+bool is_recreated(const PlannedMove& move, const PlanView& view) {
+    const auto found = view.topic_ids.find(move.partition.topic);
+    return found != view.topic_ids.end() && !found->second.is_zero() && !move.topic_id.is_zero() &&
+           found->second != move.topic_id;
+}
+
 MoveState state_of(const PlannedMove& move, const PlanView& view) {
     MoveState state = replicas_state(move, view);
     if (state != MoveState::Done || view.dirs.empty()) return state;
@@ -184,15 +198,16 @@ MoveState state_of(const PlannedMove& move, const PlanView& view) {
 
 MoveState replicas_state(const PlannedMove& move, const PlanView& view) {
     const auto replicas = view.replicas.find(move.partition);
-    if (replicas == view.replicas.end()) return MoveState::Gone;
+    if (replicas == view.replicas.end() || is_recreated(move, view)) return MoveState::Gone;
     if (const auto found = view.ongoing.find(move.partition); found != view.ongoing.end()) {
         const std::vector<int32_t> target = without(found->second.replicas, found->second.removing);
-        return std::is_permutation(target.begin(), target.end(), move.to.begin(), move.to.end())
-                   ? MoveState::Moving
-                   : MoveState::Drifted;
+        if (same_brokers(target, move.to)) return MoveState::Moving;
+        return move.replaces && found->second.replicas == move.from ? MoveState::Pending
+                                                                    : MoveState::Drifted;
     }
     if (replicas->second == move.to) return MoveState::Done;
-    return replicas->second == move.from ? MoveState::Pending : MoveState::Drifted;
+    return replicas->second == move.from && !move.replaces ? MoveState::Pending
+                                                           : MoveState::Drifted;
 }
 
 std::vector<TopicPartition> bound_to_go_on(const std::vector<PlannedMove>& moves,

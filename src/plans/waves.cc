@@ -180,8 +180,10 @@ Waves::Outcome Waves::start(Open& one, Pass& pass) {
         return Outcome::Closed;
     }
     const std::vector<int32_t>& replicas = view.replicas.at(move.partition);
-    const bool changed = view.ongoing.contains(move.partition) ||
-                         !(same_brokers(replicas, move.from) || same_brokers(replicas, move.to));
+    const bool changed =
+        move.replaces ? replicas_state(move, view) != MoveState::Pending
+                      : view.ongoing.contains(move.partition) ||
+                            !(same_brokers(replicas, move.from) || same_brokers(replicas, move.to));
     if (plan_.origin == PlanOrigin::Balancer && changed)
         return skip(one, "somebody else has reassigned the partition", pass);
     if (const auto obstacle = reassignment_obstacle(move, false, pass.around))

@@ -178,7 +178,8 @@ void PlanRun::send(Exchange& exchange) {
         on_response();
     };
     if constexpr (std::is_same_v<Exchange, plans::DescribeDirs> ||
-                  std::is_same_v<Exchange, plans::MoveDirs>) {
+                  std::is_same_v<Exchange, plans::MoveDirs> ||
+                  std::is_same_v<Exchange, plans::AskService>) {
         context_.cluster.call<Response>(
             NodeId(exchange.broker), exchange.request,
             {{Request::kMinVersion, Request::kMaxVersion}, plans::kBrokerTimeout}, take);

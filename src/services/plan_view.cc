@@ -70,12 +70,17 @@ plans::ClusterView plan_view(const metadata::Image& image, const plans::ViewScop
         if (!broker->fenced) view.living[id.value] = broker->rack.value_or("");
     }
     for (const plans::TopicPartition& name : scope.partitions) {
-        const auto* partition = image.topics.partition(name.topic, PartitionIndex(name.partition));
+        const metadata::TopicImage* topic = image.topics.find(name.topic);
+        if (topic == nullptr) continue;
+        view.topic_ids[name.topic] = topic->id;
+        const auto* partition = topic->partition(PartitionIndex(name.partition));
         if (partition != nullptr) view_partition(name, *partition, view);
     }
-    for (const std::string& topic : scope.topics) {
-        if (image.topics.find(topic) != nullptr)
-            view_topic(topic, image.configs.topic(topic), default_min_isr, view);
+    for (const std::string& name : scope.topics) {
+        const metadata::TopicImage* topic = image.topics.find(name);
+        if (topic == nullptr) continue;
+        view.topic_ids[name] = topic->id;
+        view_topic(name, image.configs.topic(name), default_min_isr, view);
     }
     // The controller also changes the configs of brokers that are down.
     for (const int32_t id : scope.brokers) {

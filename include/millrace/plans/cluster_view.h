@@ -25,7 +25,7 @@ using ConfigValues = std::map<std::pair<std::string, std::string>, std::string>;
 /// What the next view must cover. It may cover more.
 struct ViewScope {
     std::set<TopicPartition> partitions;
-    std::set<std::string> topics;  // for topic_configs and min_isr
+    std::set<std::string> topics;  // for topic_configs, min_isr and topic_ids
     std::set<int32_t> brokers;     // for broker_configs
 };
 
@@ -45,7 +45,8 @@ struct ClusterView : PlanView {
 };
 
 /// Why the move, if it starts now, would lower the ISR size or the separation on an axis. Nothing
-/// when it is safe. Uses `replicas`, `isr` and `living`. Checked for every move of the balancer.
+/// when it is safe. Uses `replicas`, `isr`, `ongoing` and `living`. Checked for every move of the
+/// balancer. A replica that is out of sync and leaves does not count for the separation.
 std::optional<std::string> unsafe_reason(const PlannedMove& move, const ClusterView& view);
 
 }  // namespace millrace::plans

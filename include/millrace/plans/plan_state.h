@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "millrace/base/uuid.h"
 #include "millrace/placement/throttle_note.h"
 #include "millrace/plans/partition.h"
 
@@ -35,6 +36,13 @@ struct PlannedMove {
     int64_t bytes = 0;                  // of one copy
     int32_t wave = 0;
     std::vector<std::string> from_dirs{};  // beside `from`, or empty; only for a rollback
+
+    // Earlier releases ignore these two, so moves_digest() leaves them out.
+    /// Zero: not known. The move is then bound to the topic that has its name (bind_topics).
+    Uuid topic_id{};
+    /// The move replaces a reassignment in progress. `from` is the whole replica list of that
+    /// reassignment, with its adding and removing replicas.
+    bool replaces = false;
 
     std::vector<int32_t> adding() const;
     std::vector<int32_t> removing() const;
@@ -102,6 +110,9 @@ struct StoredPlan {
     /// The plan reached its end with skipped partitions. A user's plan is then Paused, although
     /// nobody paused it. A plan of the balancer is Failed.
     bool incomplete = false;
+    /// Set by `resume --force`. The next executor takes the replicas that it finds first for the
+    /// expected ones, and clears this.
+    bool forced = false;
 
     /// What take_record has read of the plan. Not stored.
     struct Reading {
@@ -147,6 +158,7 @@ const StoredPlan* choose_plan(const std::map<std::string, StoredPlan>& plans,
 /// The newest that is not over, which is what one stops, resumes or limits. Null for none.
 const StoredPlan* newest_unfinished(const std::map<std::string, StoredPlan>& plans);
 
+/// Gone: the partition does not exist, or its topic was deleted and created again.
 enum class MoveState : uint8_t { Pending, Moving, Done, Drifted, Gone };
 
 /// What a look at the cluster says of the partitions of a plan.
@@ -156,7 +168,13 @@ struct PlanView {
     std::map<TopicPartition, std::vector<int32_t>> isr{};
     /// Optional. A replica without an entry counts as being in its planned log directory.
     std::map<PartitionReplica, ReplicaDirs> dirs{};
+    /// By name. A topic without an entry counts as the one that was planned for.
+    std::map<std::string, Uuid> topic_ids{};
 };
+/// Gives the moves without a topic id the one of the view.
+void bind_topics(std::vector<PlannedMove>& moves, const PlanView& view);
+/// Whether another topic has the name of the move's topic now.
+bool is_recreated(const PlannedMove& move, const PlanView& view);
 MoveState state_of(const PlannedMove& move, const PlanView& view);
 
 bool any_moving(const StoredPlan& plan, const PlanView& view);

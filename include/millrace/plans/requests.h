@@ -9,6 +9,8 @@
 #include "millrace/wire/gen/alter_partition_reassignments_response.h"
 #include "millrace/wire/gen/alter_replica_log_dirs_request.h"
 #include "millrace/wire/gen/alter_replica_log_dirs_response.h"
+#include "millrace/wire/gen/describe_cluster_request.h"
+#include "millrace/wire/gen/describe_cluster_response.h"
 #include "millrace/wire/gen/describe_log_dirs_request.h"
 #include "millrace/wire/gen/describe_log_dirs_response.h"
 #include "millrace/wire/gen/elect_leaders_request.h"
@@ -42,9 +44,12 @@ using AlterConfigs =
 // To `broker`. The driver waits for at most kBrokerTimeout.
 using DescribeDirs = Exchange<wire::DescribeLogDirsRequest, wire::DescribeLogDirsResponse>;
 using MoveDirs = Exchange<wire::AlterReplicaLogDirsRequest, wire::AlterReplicaLogDirsResponse>;
+/// Carries a service call that only reads (wire/service_call.h).
+using AskService = Exchange<wire::DescribeClusterRequest, wire::DescribeClusterResponse>;
 inline constexpr Duration kBrokerTimeout = seconds(2);
 
-using Call = std::variant<Reassign, ListMoves, Elect, AlterConfigs, DescribeDirs, MoveDirs>;
+using Call =
+    std::variant<Reassign, ListMoves, Elect, AlterConfigs, DescribeDirs, MoveDirs, AskService>;
 using Calls = std::vector<Call>;
 
 /// Has records or calls, never both.

@@ -367,6 +367,8 @@ class Cluster : public Metadata {
         }
     }
 
+    static void handle(AskService&) {}
+
     void handle(DescribeDirs& call) {
         const Broker& broker = brokers.at(call.broker);
         for (const std::string path : {"/a", "/b"}) {

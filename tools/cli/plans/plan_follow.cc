@@ -271,6 +271,11 @@ bool runs_in_cluster(const StoredPlan& plan) {
 
 StoredPlan run_stored_plan(Client& client, PlanStore& store, StoredPlan plan,
                            const Following& how) {
+    if (how.force && plan.driver == driver_name()) {
+        plan = store.update(plan.id, [](StoredPlan& now) {
+            if (now.driver == driver_name()) now.forced = true;
+        });
+    }
     return PlanFollower(client, store, std::move(plan), how).run();
 }
 

@@ -15,6 +15,8 @@ struct Following {
     int wait_ms = 0;      // return after this time; 0 for never
     /// Called once, when the cluster has taken the plan or this process is about to drive it.
     std::function<void()> started{};
+    /// Of a resume: also moves the partitions whose replicas have changed since the plan was made.
+    bool force = false;
 };
 void add_detach(Command command, bool& detach);
 

@@ -44,17 +44,17 @@ bool is_dynamic_source(int8_t source) {
     return source >= kSourceDynamicTopic && source <= kSourceDynamicDefaultBroker;
 }
 
-void read_partitions(Client& client, const std::set<TopicPartition>& partitions,
-                     plans::ClusterView& view) {
-    std::set<std::string> topics;
-    for (const TopicPartition& partition : partitions)
+void read_partitions(Client& client, const plans::ViewScope& scope, plans::ClusterView& view) {
+    std::set<std::string> topics = scope.topics;
+    for (const TopicPartition& partition : scope.partitions)
         topics.insert(partition.topic);
     // The list comes first: a move that ends in between then looks in progress, not undone.
-    if (!topics.empty()) view.ongoing = list_reassignments(client);
+    if (!scope.partitions.empty()) view.ongoing = list_reassignments(client);
     const auto metadata = client.metadata(std::vector<std::string>(topics.begin(), topics.end()));
     for (const auto& broker : metadata.brokers)
         view.living[broker.node_id] = broker.rack.value_or("");
     for (const auto& topic : metadata.topics) {
+        if (topic.error_code == 0) view.topic_ids[topic.name.value_or("")] = topic.topic_id;
         for (const auto& one : topic.partitions) {
             const TopicPartition name{topic.name.value_or(""), one.partition_index};
             view.replicas[name] = one.replica_nodes;
@@ -181,7 +181,7 @@ plans::Executor make_executor(const StoredPlan& plan, plans::Claim claim) {
 
 plans::ClusterView read_view(Client& client, const plans::ViewScope& scope) {
     plans::ClusterView view;
-    read_partitions(client, scope.partitions, view);
+    read_partitions(client, scope, view);
     read_topic_configs(client, scope.topics, view);
     for (const int32_t broker : scope.brokers) {
         if (view.living.contains(broker)) read_broker_configs(client, broker, view);

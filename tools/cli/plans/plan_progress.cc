@@ -208,6 +208,7 @@ PlanView look_at(Client& client, const std::vector<PlannedMove>& moves) {
     if (topics.empty()) return view;
     const auto metadata = client.metadata(std::vector<std::string>(topics.begin(), topics.end()));
     for (const auto& topic : metadata.topics) {
+        if (topic.error_code == 0) view.topic_ids[topic.name.value_or("")] = topic.topic_id;
         for (const auto& one : topic.partitions) {
             const TopicPartition name{topic.name.value_or(""), one.partition_index};
             view.replicas[name] = one.replica_nodes;

@@ -12,6 +12,7 @@
 #include <thread>
 #include <utility>
 
+#include "cli/plans/plan_loop.h"
 #include "cli/records/record_sender.h"
 #include "millrace/plans/plan_topic.h"
 #include "millrace/wire/gen/create_topics_response.h"
@@ -86,7 +87,28 @@ StoredPlan PlanStore::find_unfinished(const std::string& id) {
     return open != nullptr ? *open : find(id);
 }
 
+void PlanStore::bind_moves(StoredPlan& plan) {
+    if (const StoredPlan* undone = book_.find(plan.undo_of)) {
+        PlanView then;
+        for (const PlannedMove& move : undone->moves)
+            then.topic_ids[move.partition.topic] = move.topic_id;
+        plans::bind_topics(plan.moves, then);
+    }
+    plans::ViewScope scope;
+    for (const PlannedMove& move : plan.moves)
+        scope.partitions.insert(move.partition);
+    const plans::ClusterView view = read_view(client_, scope);
+    plans::bind_topics(plan.moves, view);
+    // With --additional, a plan may be made for a partition that is being reassigned.
+    for (PlannedMove& move : plan.moves) {
+        const auto ongoing = view.ongoing.find(move.partition);
+        if (ongoing != view.ongoing.end() && ongoing->second.replicas == move.from)
+            move.replaces = true;
+    }
+}
+
 void PlanStore::add(StoredPlan& plan) {
+    bind_moves(plan);
     if (!started_) make_topic();  // CreateTopics needs an ACL even if the topic exists
     plans::Records records = book_.forgotten();
     for (plans::Record& record : plans::new_plan_records(plan, new_writer_name()))

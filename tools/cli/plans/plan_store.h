@@ -33,7 +33,8 @@ class PlanStore {
     /// Makes the topic when it is missing.
     void make_topic();
     /// A new plan with its moves; makes the topic when it is missing. A Failure (kConflict) when
-    /// another has the same id.
+    /// another has the same id. Binds the moves to their topics: to those of the plan that this one
+    /// undoes, or else to those that have the names now.
     void add(StoredPlan& plan);
     /// The state alone, made from the revision that `plan` has. True when it counts: nobody else
     /// wrote since. Then it is acknowledged by all in-sync replicas, and `plan` has its revision.
@@ -46,6 +47,8 @@ class PlanStore {
     void write(const plans::Records& records);
 
   private:
+    void bind_moves(StoredPlan& plan);
+
     Client& client_;
     Fetcher fetcher_;
     bool started_ = false;
