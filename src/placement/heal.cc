@@ -14,7 +14,7 @@ constexpr int kMaxRounds = 40;
 
 class Healer {
   public:
-    explicit Healer(Draft& draft) : draft_(draft), model_(draft.model) {}
+    Healer(Draft& draft, bool skips) : draft_(draft), model_(draft.model), skips_(skips) {}
 
     std::optional<Refusal> run() {
         if (auto refusal = find_changed()) return refusal;
@@ -26,7 +26,10 @@ class Healer {
             return model_.parts[a].size > model_.parts[b].size;
         });
         draft_.picker.respect(&draft_.disks);
-        return under_limits(std::move(order));
+        std::optional<Refusal> refusal = under_limits(order);
+        if (!refusal || !skips_) return refusal;
+        place_what_fits(order);
+        return {};
     }
 
   private:
@@ -38,10 +41,31 @@ class Healer {
         return draft_.separation.violates(draft_.rule(part), model_.now(part));
     }
 
+    /// Whether too few brokers can take its replicas now, but enough once those that are down return.
+    bool waits_for_brokers(const Part& part) {
+        const auto stays = [](Role role) { return role == Role::Target || role == Role::Pinned; };
+        return !draft_.rule(part).possible && std::ranges::count_if(model_.role, stays) >= part.want;
+    }
+
+    /// Places the partitions that fit, the smallest first, and leaves the others where they are.
+    void place_what_fits(const std::vector<size_t>& largest_first) {
+        for (auto at = largest_first.rbegin(); at != largest_first.rend(); ++at) {
+            if (place(*at, 0) >= 0) continue;
+            Part& part = model_.parts[*at];
+            part.hold = Hold::NoSpace;
+            draft_.bound_bytes -= part.size * least_of(*at);
+            draft_.put(part, model_.now(part));
+        }
+        std::erase_if(draft_.changed, [this](size_t at) { return !model_.free(model_.parts[at]); });
+        draft_.optimal = draft_.bytes() == draft_.bound_bytes;
+        draft_.price_by_load();
+    }
+
     std::optional<Refusal> find_changed() {
         Refusal refusal{false, "replication-factor-over-brokers", "", {}, 0};
         for (size_t at = 0; at < model_.parts.size(); ++at) {
-            const Part& part = model_.parts[at];
+            Part& part = model_.parts[at];
+            if (skips_ && model_.free(part) && waits_for_brokers(part)) part.hold = Hold::NoBroker;
             if (!model_.free(part)) {
                 for (const Index b : model_.now(part))
                     ++draft_.load[static_cast<size_t>(b)];
@@ -210,11 +234,12 @@ class Healer {
 
     Draft& draft_;
     Model& model_;
+    const bool skips_;
     std::vector<int> least_;  // parallel to draft.changed
 };
 
 }  // namespace
 
-std::optional<Refusal> heal(Draft& draft) { return Healer(draft).run(); }
+std::optional<Refusal> heal(Draft& draft, bool skips) { return Healer(draft, skips).run(); }
 
 }  // namespace millrace::placement

@@ -12,6 +12,7 @@
 namespace millrace::placement {
 
 /// Finds what must change and gives it new sets; a refusal names those for which there is none.
-std::optional<Refusal> heal(Draft& draft);
+/// With `skips`, a partition without a place is held instead. REQUIRES then: no other replication factor.
+std::optional<Refusal> heal(Draft& draft, bool skips);
 
 }  // namespace millrace::placement

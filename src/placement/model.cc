@@ -137,6 +137,11 @@ MaybeRefusal load_labels(Model& model) {
             if (text != nullptr) {
                 const auto next = static_cast<int32_t>(numbers[a].size());
                 model.value[b * axes + a] = numbers[a].emplace(*text, next).first->second;
+            } else if (model.role[b] == Role::Pinned && model.request->move_what_can) {
+                const auto next = static_cast<int32_t>(numbers[a].size());
+                // A domain of its own, under a name that no label has.
+                const std::string name = '\0' + std::to_string(b);
+                model.value[b * axes + a] = numbers[a].emplace(name, next).first->second;
             } else if (static_cast<int>(a) < model.hard && model.role[b] != Role::Leave) {
                 missing += (missing.empty() ? "" : ", ") + model.axes[a];
             }
@@ -267,11 +272,14 @@ class TopicLoader {
         return {};
     }
 
-    Hold hold_of(const Partition& p, bool has_dead) const {
+    Hold hold_of(const Partition& p, bool has_dead, bool leaves) const {
         if (only_down_would_stay(p)) return Hold::OnlyDown;
         if (has_dead) return Hold::No;
         if (p.leader && *p.leader < 0) return Hold::NoLeader;
         if (p.isr && p.isr->empty()) return Hold::NoLeader;
+        // A reassignment ends when its new replicas are in sync, so the ISR shrinks only with the replica count.
+        const bool fewer = request_.replication_factor && *request_.replication_factor < std::ssize(p.replicas);
+        if (leaves && !fewer) return Hold::No;
         if (p.isr && p.isr->size() < p.replicas.size()) return Hold::ShortIsr;
         return Hold::No;
     }
@@ -314,7 +322,7 @@ class TopicLoader {
         if (chosen && model_.request->only_leaving && !leaves)
             part.hold = Hold::NotLeaving;
         else if (chosen)
-            part.hold = hold_of(p, has_dead);
+            part.hold = hold_of(p, has_dead, leaves);
         part.want = part.copies;
         if (chosen && part.hold == Hold::No && request_.replication_factor)
             part.want = static_cast<int16_t>(

@@ -26,7 +26,7 @@ struct Dir {
 };
 
 /// Why a partition is left alone although it was chosen. NotLeaving: nobody asked for more.
-enum class Hold : uint8_t { No, NoLeader, ShortIsr, OnlyDown, NotLeaving };
+enum class Hold : uint8_t { No, NoLeader, ShortIsr, OnlyDown, NoBroker, NoSpace, NotLeaving };
 
 struct Part {
     int32_t topic = 0;  // into Model::topics

@@ -16,8 +16,8 @@ namespace millrace::placement {
 
 namespace {
 
-std::optional<Refusal> solve(Draft& draft, const Request& request) {
-    if (auto refusal = heal(draft)) return refusal;
+std::optional<Refusal> solve(Draft& draft, const Request& request, bool skips) {
+    if (auto refusal = heal(draft, skips)) return refusal;
     // Where balancing is wanted, many partitions will move anyway; few are worth a good start.
     constexpr size_t kFew = 2'000;
     if (!request.balance || draft.changed.size() <= kFew) even_out(draft);
@@ -64,9 +64,7 @@ bool fill(Draft& draft, Disks disks) {
     return true;
 }
 
-}  // namespace
-
-Outcome make_plan(const Snapshot& snapshot, const Request& request) {
+Outcome plan_once(const Snapshot& snapshot, const Request& request, bool skips) {
     Model model;
     if (auto refusal = load_model(snapshot, request, model)) return {std::move(refusal), {}};
     const Disks disks(model);
@@ -75,12 +73,22 @@ Outcome make_plan(const Snapshot& snapshot, const Request& request) {
         // its proof holds; the searches under limits prove less.
         Model roomy = without_limits(model);
         Draft draft(roomy);
-        if (auto refusal = solve(draft, request)) return {std::move(refusal), {}};
+        if (auto refusal = solve(draft, request, skips)) return {std::move(refusal), {}};
         if (fill(draft, disks)) return {std::nullopt, make_report(draft)};
     }
     Draft draft(model);
-    if (auto refusal = solve(draft, request)) return {std::move(refusal), {}};
+    if (auto refusal = solve(draft, request, skips)) return {std::move(refusal), {}};
     return {std::nullopt, make_report(draft)};
+}
+
+}  // namespace
+
+Outcome make_plan(const Snapshot& snapshot, const Request& request) {
+    Outcome whole = plan_once(snapshot, request, false);
+    if (!whole.refusal || whole.refusal->bad_input || !request.move_what_can || request.replication_factor)
+        return whole;
+    Outcome part = plan_once(snapshot, request, true);
+    return part.refusal || part.plan.changes.empty() ? std::move(whole) : std::move(part);
 }
 
 }  // namespace millrace::placement

@@ -138,6 +138,10 @@ class Reporter {
             return "the partition has no leader; start a broker that has one of its replicas";
         if (part.hold == Hold::OnlyDown)
             return "all remaining replicas would be on brokers that are down; start one of them first";
+        if (part.hold == Hold::NoBroker)
+            return "too few brokers can take a replica; start the brokers that are down, or add one";
+        if (part.hold == Hold::NoSpace)
+            return "no suitable broker has disk space below the high-water mark; add disks or brokers";
         const Partition& p = source_of(part);
         std::string missing;
         for (const int32_t id : p.replicas) {

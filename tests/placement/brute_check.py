@@ -185,7 +185,11 @@ class Case:
             return True
         if any(self.role[b] == "dead" for b in p["replicas"]):
             return False
-        return p.get("leader", 0) < 0 or "isr" in p and len(p["isr"]) < len(p["replicas"])
+        if p.get("leader", 0) < 0 or p.get("isr") == []:
+            return True
+        if any(self.role[b] == "away" for b in p["replicas"]) and self.want(key) >= len(p["replicas"]):
+            return False
+        return "isr" in p and len(p["isr"]) < len(p["replicas"])
 
     def want(self, key):
         return self.rf if self.rf and key[0] in self.chosen else len(self.parts[key]["replicas"])

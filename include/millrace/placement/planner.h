@@ -28,6 +28,9 @@ struct Request {
     /// Only empties these: partitions without a copy there stay, and those that are not separated are
     /// told in summary.violations_after.
     bool only_leaving = false;
+    /// For emptying brokers of a damaged cluster. A partition that has no place, because disks are full or
+    /// brokers are down, is skipped as long as another one can move. A broker that is down needs no label.
+    bool move_what_can = false;
     std::optional<int32_t> replication_factor;
     bool balance = false;
     Leaders leaders = Leaders::Changed;

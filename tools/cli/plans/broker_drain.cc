@@ -159,7 +159,7 @@ void drain(Context& context, DrainOptions options) {
         if (staying.empty()) return;
         throw Failure{kFailed, fmt::format("broker {} would not be empty: {} cannot move now", broker.id,
                                            some_names(staying)),
-                      "Wait until these partitions have a leader and all replicas in sync. See: millrace health"};
+                      "These partitions need a leader, and a broker with disk space. See: millrace health"};
     }
     confirm(context, fmt::format("move {} away from broker {}?",
                                  counted(broker.replicas, "replica"), broker.id));

@@ -208,17 +208,34 @@ void run(Context& context, const LiveOptions& options) {
         plan(context, options, client);
 }
 
-}  // namespace
+/// Only a log directory that is online and not cordoned can take a replica.
+void close_unusable_dirs(const ClusterBroker& broker, placement::Broker& planned) {
+    if (planned.state != placement::BrokerState::Up || broker.dirs.empty()) return;
+    const auto is_open = [](const BrokerDir& dir) { return !dir.offline && !dir.cordoned; };
+    if (std::ranges::none_of(broker.dirs, is_open)) {
+        planned.state = placement::BrokerState::Cordoned;
+        return;
+    }
+    for (const BrokerDir& dir : broker.dirs) {
+        if (!is_open(dir)) std::erase_if(planned.log_dirs, [&](const auto& one) { return one.path == dir.path; });
+    }
+}
 
-placement::Snapshot live_snapshot(Client& client, int32_t rate_window) {
+/// With `past_silent`, a broker that does not respond keeps its replicas and gets no new ones.
+placement::Snapshot read_snapshot_of(Client& client, int32_t rate_window, bool past_silent) {
     ClusterState state = read_cluster(client);
     if (rate_window > 0) measure_leader_growth(client, state, rate_window);
     std::set<int32_t> known;
     for (const ClusterBroker& broker : state.brokers) {
         known.insert(broker.id);
-        if (!broker.fenced && !broker.answers)
+        placement::Broker& planned = *std::ranges::find(state.snapshot.brokers, broker.id, &placement::Broker::id);
+        close_unusable_dirs(broker, planned);
+        if (broker.fenced || broker.answers) continue;
+        if (!past_silent)
             throw Failure{kNoConnection, fmt::format("broker {} does not respond", broker.id),
                           "Wait until the broker responds or is fenced, then try again."};
+        std::cerr << fmt::format("broker {} does not respond: it gets no new replicas\n", broker.id);
+        planned.state = placement::BrokerState::Cordoned;
     }
     // Copies on brokers that were unregistered: absent like those that are down.
     for (const placement::Topic& topic : state.snapshot.topics) {
@@ -232,6 +249,12 @@ placement::Snapshot live_snapshot(Client& client, int32_t rate_window) {
         }
     }
     return std::move(state.snapshot);
+}
+
+}  // namespace
+
+placement::Snapshot live_snapshot(Client& client, int32_t rate_window) {
+    return read_snapshot_of(client, rate_window, false);
 }
 
 void leave_out_adding(placement::Snapshot& snapshot,
@@ -360,12 +383,13 @@ LivePlan plan_live(Client& client, const PlanOptions& options,
             request.dead.push_back(id);
     }
     LivePlan live;
-    live.snapshot = live_snapshot(client, rate_window);
+    const bool empties = !request.away_from.empty() || !request.dead.empty();
+    request.move_what_can = empties;
+    live.snapshot = read_snapshot_of(client, rate_window, empties);
     const auto ongoing = list_reassignments(client);
     revert_balancer_moves(client, live.snapshot, ongoing);
     leave_out_adding(live.snapshot, ongoing);
     // Emptying a broker needs no racks; where there are none, no copies are kept apart.
-    const bool empties = !request.away_from.empty() || !request.dead.empty();
     if (empties && !has_racks(live.snapshot)) request.soft_axes = live.snapshot.axes;
     placement::Outcome outcome = plan_with_plan_topic(live.snapshot, request);
     if (outcome.refusal) {
