@@ -4,6 +4,7 @@
 #include <fmt/core.h>
 
 #include "balancer/averages.h"
+#include "balancer/disk_faults.h"
 #include "balancer/goals.h"
 #include "balancer/waits.h"
 
@@ -28,13 +29,14 @@ void assign_waves(Goal goal, std::vector<plans::PlannedMove>& moves) {
 /// One decision. Each step returns true when it has set the verdict.
 class Decider {
   public:
-    Decider(const Input& input, Averages& averages, Fruitless& fruitless)
+    Decider(const Input& input, Averages& averages, Fruitless& fruitless, DiskFaults& disks)
         : input_(input),
           settings_(input.settings),
           averages_(averages),
           fruitless_(fruitless),
           layout_(input),
-          absent_(absent_brokers(layout_)) {
+          absent_(absent_brokers(layout_)),
+          faults_(disks.update(input.now, layout_)) {
         averages.update(input.now, layout_);
         survey();
     }
@@ -42,8 +44,8 @@ class Decider {
     Decision run() {
         if (settings_.paused) {
             conclude(Verdict::Paused, Goal::None, "balancer.paused is true");
-        } else if (!off() && !waits(Goal::None, wait_for_operators(input_)) && !repair() &&
-                   !restore_separation() && !even_out()) {
+        } else if (!off() && !waits(Goal::None, wait_for_maintenance(input_)) && !repair() &&
+                   !yields() && !restore_separation() && !even_out()) {
             conclude_without_moves();
         }
         return std::move(decision_);
@@ -55,13 +57,13 @@ class Decider {
     void survey() {
         Findings& findings = decision_.findings;
         findings.brokers_down = std::ssize(absent_);
+        findings.on_bad_disks = faults_.due.replicas + faults_.recent.replicas;
         for (const Part& part : layout_.parts) {
             const SetView set = layout_.set(part);
             if (part.healthy || std::all_of(set.begin(), set.end(),
                                             [this](size_t n) { return layout_.nodes[n].up; }))
                 continue;
             ++findings.under_replicated;
-            repairable_ = repairable_ || part.source->leader >= 0;
         }
         for (const Node& node : layout_.nodes) {
             for (const Dir& dir : node.dirs) {
@@ -98,7 +100,7 @@ class Decider {
     bool plans_moves(Goal goal, const std::string& why) {
         layout_.reset_steps();
         if (layout_.moves().empty()) return false;
-        decision_.moves = layout_.moves();
+        decision_.moves = goal == Goal::Repair ? by_urgency(layout_) : layout_.moves();
         decision_.bytes = layout_.bytes_copied();
         assign_waves(goal, decision_.moves);
         const int64_t count = std::ssize(decision_.moves);
@@ -112,42 +114,92 @@ class Decider {
     }
 
     /// Notes work for which there is no move. Later goals go on, and the first note is reported.
-    void stuck(Goal goal, std::string reason) {
-        if (!stuck_) stuck_.emplace(goal, std::move(reason));
+    void stuck(Goal goal, std::string reason, std::optional<Duration> left = std::nullopt) {
+        if (!stuck_) stuck_.emplace(goal, Wait{std::move(reason), left});
     }
 
+    bool is_damaged() const { return !absent_.empty() || decision_.findings.on_bad_disks > 0; }
+
     bool off() {
-        if (settings_.mode != Mode::Off || !absent_.empty()) return false;
+        if (settings_.mode != Mode::Off || is_damaged()) return false;
         return conclude(Verdict::Off, Goal::None,
                         "balancer.mode is off, and no broker needs to be replaced");
     }
 
     bool repair() {
-        if (absent_.empty()) return false;
+        if (!is_damaged()) return false;
         if (waits(Goal::Repair, wait_for_outage(layout_, absent_))) return true;
         Set lost;
-        Duration longest;
+        Duration down;  // the longest time
+        std::optional<Duration> shortest;
         MaybeWait returning;
         for (const size_t n : absent_) {
             const int32_t id = layout_.nodes[n].id;
             if (auto wait = wait_for_return(input_, id)) {
-                if (!returning) returning = std::move(wait);
+                if (!returning || !returning->left || (wait->left && wait->left < returning->left))
+                    returning = std::move(wait);
                 continue;
             }
             layout_.nodes[n].lost = true;
             lost.push_back(n);
-            longest = std::max(longest, input_.stability.down_for(id, input_.now));
+            const Duration time = input_.stability.down_for(id, input_.now);
+            down = std::max(down, time);
+            shortest = std::min(time, shortest.value_or(time));
         }
-        if (!lost.empty()) {
-            if (waits(Goal::Repair, wait_before_repair(input_, longest))) return true;
-            const Unrepaired left = replace_lost(layout_, lost);
-            const std::string who =
-                brokers_text(layout_, lost) + (lost.size() == 1 ? " is" : " are") + " lost";
-            if (plans_moves(Goal::Repair, who + " (down for " + time_text(longest) + ")"))
-                return true;
-            stuck(Goal::Repair, who + ", but " + unrepaired_text(left));
+        if (returning) decision_.repair_due_in = returning->left;
+        if (faults_.recent.replicas > 0) {
+            const Duration left = settings_.lost_after() - faults_.recent.longest;
+            decision_.repair_due_in = std::min(left, decision_.repair_due_in.value_or(left));
         }
-        return waits(Goal::Repair, returning);
+        const FaultGroup& due = faults_.due;
+        if (due.replicas > 0) shortest = std::min(due.shortest, shortest.value_or(due.shortest));
+        if (shortest) {
+            const Duration longest = std::max(down, due.longest);
+            if (waits(Goal::Repair, wait_before_repair(input_, *shortest, longest))) return true;
+            if (replaces_failed(lost, down)) return true;
+        }
+        // While a broker may be restarting, nothing else starts either.
+        if (returning && returning->left) return waits(Goal::Repair, returning);
+        if (returning) stuck(Goal::Repair, returning->reason);
+        if (const FaultGroup& recent = faults_.recent; recent.replicas > 0) {
+            const Wait wait = *wait_until(recent.longest, settings_.lost_after(),
+                                          recent.text(layout_) + ", and may recover");
+            stuck(Goal::Repair, wait.reason, wait.left);
+        }
+        return false;
+    }
+
+    bool replaces_failed(const Set& lost, Duration down) {
+        const Unrepaired left = replace_failed(layout_, input_);
+        if (input_.running && !layout_.moves().empty() && !outdoes(layout_, *input_.running))
+            return conclude(Verdict::Waiting, Goal::Repair, "the running plan repairs what it can");
+        const auto causes = [&](const std::string& time) {
+            std::string text = faults_.due.text(layout_);
+            if (lost.empty()) return text;
+            return fmt::format("{} {} lost{}{}{}", brokers_text(layout_, lost),
+                               lost.size() == 1 ? "is" : "are", time, text.empty() ? "" : " and ",
+                               text);
+        };
+        if (plans_moves(Goal::Repair, causes(" (down for " + time_text(down) + ")"))) return true;
+        if (left.resting) {
+            stuck(Goal::Repair, causes("") + ", but " + left.resting->reason, left.resting->left);
+        } else if (left.no_place + left.no_leader > 0) {
+            stuck(Goal::Repair, causes("") + ", but " + unrepaired_text(left));
+        } else if (left.in_users_plan > 0) {
+            stuck(Goal::Repair, causes("") + "; a user's plan moves the replicas");
+        } else {
+            stuck(Goal::Repair, causes("") + "; the reassignments in progress will free space");
+        }
+        return false;
+    }
+
+    /// Only a repair starts beside another plan.
+    bool yields() {
+        if (!input_.user_is_active && !input_.running) return false;
+        if (stuck_) return waits(stuck_->first, stuck_->second);
+        return conclude(
+            Verdict::Waiting, Goal::None,
+            input_.running ? "the balancer's plan is running" : "a user's plan is running");
     }
 
     std::string unrepaired_text(const Unrepaired& left) const {
@@ -157,14 +209,12 @@ class Decider {
                 count_text(left.no_place, "partition"),
                 layout_.lacked_space ? "within its disk space" : "and keep the replicas separated");
         }
-        if (left.reassigning > 0)
-            return "a reassignment of " + count_text(left.reassigning, "partition") + " is running";
         return "there is no leader to copy " + count_text(left.no_leader, "partition") + " from";
     }
 
     bool restore_separation() {
         if (settings_.mode == Mode::Off) return false;
-        if (waits_before(Goal::Separation) || waits(Goal::None, wait_for_replicas(layout_))) {
+        if (waits_before(Goal::Separation)) {
             decision_.goal = Goal::None;
             return true;
         }
@@ -176,15 +226,17 @@ class Decider {
             return false;
         }
         layout_.lacked_space = false;
+        layout_.lacked_readiness.reset();
         const int64_t count = decision_.findings.not_separated = separate(layout_);
         if (count == 0) return false;
         const std::string why =
             "the replicas of " + count_text(count, "partition") + " are not in separate domains";
         if (plans_moves(Goal::Separation, why)) return true;
+        note_unready(Goal::Separation, why);
         stuck(Goal::Separation,
               why + (layout_.lacked_space
                          ? ", and no suitable broker has disk space"
-                         : ", but they are out of sync or held, or have no safe move"));
+                         : ", but they are held or being reassigned, or have no safe move"));
         return false;
     }
 
@@ -196,8 +248,6 @@ class Decider {
         }
         layout_.reserve_for_swings();
         if (relieve()) return true;
-        // The counts mean little while a lost broker's replicas are still to be placed.
-        if (repairable_) return false;
         if (waits_before(Goal::Leaders)) {
             decision_.goal = Goal::None;
             return true;
@@ -234,7 +284,17 @@ class Decider {
         return false;
     }
 
+    void note_unready(Goal goal, const std::string& why) {
+        if (!layout_.lacked_readiness) return;
+        const Node& node = layout_.nodes[*layout_.lacked_readiness];
+        stuck(goal, fmt::format("{}, but broker {} has {}", why, node.id,
+                                node.broker->reported
+                                    ? count_text(node.lagging, "replica") + " out of sync"
+                                    : "not reported its load"));
+    }
+
     void note_limits(Goal goal, const std::string& why) {
+        note_unready(goal, why);
         if (layout_.lacked_budget)
             stuck(goal, why + ", but a move would exceed balancer.max.bytes.per.day");
         else if (layout_.lacked_space)
@@ -274,9 +334,28 @@ class Decider {
         });
     }
 
+    /// What has to end before the cluster can be called balanced.
+    MaybeWait unsettled() const {
+        int64_t reassigning = 0;
+        for (const Part& part : layout_.parts) {
+            if (auto wait = wait_after_setback(input_, part, Goal::Separation)) return wait;
+            reassigning += part.source->reassigning ? 1 : 0;
+        }
+        if (reassigning > 0)
+            return Wait{"a reassignment of " + count_text(reassigning, "partition") + " is running",
+                        {}};
+        for (const Node& node : layout_.nodes) {
+            if (node.up && !node.broker->reported)
+                return Wait{fmt::format("broker {} has not reported its load", node.id), {}};
+        }
+        return std::nullopt;
+    }
+
     void conclude_without_moves() {
         if (stuck_) {
-            conclude(Verdict::Waiting, stuck_->first, stuck_->second);
+            waits(stuck_->first, stuck_->second);
+        } else if (const MaybeWait wait = unsettled()) {
+            waits(Goal::None, wait);
         } else if (settings_.mode == Mode::Repair) {
             conclude(Verdict::Balanced, Goal::None,
                      "no broker is lost, and replicas are separated");
@@ -302,16 +381,16 @@ class Decider {
     Fruitless& fruitless_;
     Layout layout_;
     const Set absent_;
+    const DiskFaults::Found faults_;
     Decision decision_;
 
     // Before any move.
     Load bytes_;
     Load leaders_;
     bool unmeasured_ = false;
-    bool repairable_ = false;  // a partition with a leader has a replica on an absent broker
     std::pair<int32_t, std::string> first_full_;
 
-    std::optional<std::pair<Goal, std::string>> stuck_;
+    std::optional<std::pair<Goal, Wait>> stuck_;
 };
 
 }  // namespace
@@ -319,6 +398,7 @@ class Decider {
 struct Balancer::State {
     Averages averages;
     Fruitless fruitless;
+    DiskFaults disks;
 };
 
 Balancer::Balancer() : state_(std::make_unique<State>()) {}
@@ -332,7 +412,7 @@ Decision Balancer::decide(const Input& input) {
         decision.reason = "balancer.mode is off";
         return decision;
     }
-    return Decider(input, state_->averages, state_->fruitless).run();
+    return Decider(input, state_->averages, state_->fruitless, state_->disks).run();
 }
 
 }  // namespace millrace::balancer

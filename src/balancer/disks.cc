@@ -11,7 +11,9 @@ bool move_to_emptiest(Layout& layout, Part& part, size_t from, int32_t percent) 
     for (const size_t to : layout.targets) {
         if (!layout.step()) return false;
         if (best && layout.nodes[to].bytes >= layout.nodes[*best].bytes) continue;
-        if (layout.may_replace(part, from, to) && layout.fits(to, part.size, percent)) best = to;
+        if (layout.may_replace(part, from, to) && layout.fits(to, part.size, percent) &&
+            (part.healthy || layout.is_safe(part, layout.replaced(part, from, to))))
+            best = to;
     }
     return best && layout.move(part, layout.replaced(part, from, *best), percent);
 }
@@ -22,7 +24,8 @@ void empty_down_to(Layout& layout, size_t node, Dir& dir, int32_t percent, const
     std::vector<bool> tried(layout.parts.size());
     const auto moves = [&](Part& part) {
         const auto at = static_cast<size_t>(&part - layout.parts.data());
-        if (tried[at] || !part.free() || part.size == 0 || layout.dir_of(part, node) != &dir)
+        if (tried[at] || !part.movable() || part.excluded || part.size == 0 ||
+            layout.dir_of(part, node) != &dir)
             return false;
         tried[at] = true;
         return move(part);

@@ -3,16 +3,23 @@
 
 #include "balancer/layout.h"
 #include "balancer/levelling.h"
+#include "balancer/waits.h"
 
 namespace millrace::balancer {
 
-/// Partitions on lost brokers that got no move, by cause.
+/// Partitions with a failed replica that got no move, by cause.
 struct Unrepaired {
     int64_t no_leader = 0;
-    int64_t reassigning = 0;
     int64_t no_place = 0;
+    int64_t in_users_plan = 0;
+    MaybeWait resting;  // the wait that ends first
 };
-Unrepaired replace_lost(Layout& layout, const Set& lost);
+/// Replaces the replicas for which Layout::is_failed().
+Unrepaired replace_failed(Layout& layout, const Input& input);
+/// The moves of replace_failed(), with the partitions that are closest to loss first.
+std::vector<plans::PlannedMove> by_urgency(const Layout& layout);
+/// Whether those moves repair more than the running repair will.
+bool outdoes(const Layout& layout, const RunningPlan& running);
 
 /// Returns the number of partitions that were not separated.
 int64_t separate(Layout& layout);

@@ -6,6 +6,7 @@
 #include <iterator>
 #include <map>
 
+#include "balancer/waits.h"
 #include "millrace/placement/planner.h"
 
 namespace millrace::balancer {
@@ -20,6 +21,8 @@ constexpr int32_t kFillGapPercent = 5;
 constexpr double kReservedSwings = 2;
 /// One large deletion looks like a swing too, and must not block a directory.
 constexpr int64_t kReservePercentMax = 10;
+/// A broker is catching up while more than one in this many of its replicas are out of sync.
+constexpr int64_t kLaggingOneIn = 10;
 
 bool is_valid(const std::vector<int32_t>& replicas) {
     if (replicas.empty() || replicas.size() > placement::kMaxReplicationFactor) return false;
@@ -63,7 +66,11 @@ Layout::Layout(const Input& input) : settings(input.settings) {
         total += topic.partitions.size();
     parts.reserve(total);
     for (const Topic& topic : input.cluster.topics)
-        load_topic(topic, input.memory);
+        load_topic(topic, input);
+    for (Node& node : nodes) {
+        node.unready =
+            node.up && (!node.broker->reported || node.lagging * kLaggingOneIn > node.replicas);
+    }
 }
 
 void Layout::load_brokers(const Cluster& cluster) {
@@ -90,6 +97,7 @@ void Layout::load_brokers(const Cluster& cluster) {
             open = open || !dir.cordoned;
         }
         node.up = broker->up;
+        if (node.up) view_.living[id] = broker->rack;
         node.target = broker->up && open && !broker->cordoned && !broker->maintenance;
         if (node.target) targets.push_back(nodes.size() - 1);
     }
@@ -126,7 +134,7 @@ void Layout::load_domains() {
     cell_count_ = cells.size();
 }
 
-void Layout::load_topic(const Topic& topic, const Memory& memory) {
+void Layout::load_topic(const Topic& topic, const Input& input) {
     const bool internal = placement::is_internal_topic(topic.name);
     const bool excluded = is_excluded(topic.name, settings.excluded_topics);
     for (const Partition& partition : topic.partitions) {
@@ -135,19 +143,43 @@ void Layout::load_topic(const Topic& topic, const Memory& memory) {
         part.topic = &topic;
         part.source = &partition;
         part.first = sets_.size();
-        part.copies = partition.replicas.size();
         part.size = std::clamp<int64_t>(partition.size_bytes, 0, kPartitionBytesMax);
         part.internal = internal;
         part.excluded = excluded;
-        part.pinned = memory.pins(topic.name, partition);
-        part.healthy = partition.leader >= 0 && !partition.reassigning;
-        for (const int32_t id : partition.replicas) {
-            const size_t node = node_of(id);
-            sets_.push_back(node);
-            nodes[node].parts.push_back(parts.size() - 1);
-            part.healthy = part.healthy && nodes[node].up && in_isr(partition, id);
+        if (const auto& setbacks = input.setbacks.partitions; !setbacks.empty()) {
+            const auto found = setbacks.find({topic.name, partition.index});
+            if (found != setbacks.end()) part.setback = &found->second;
         }
+        part.pinned = input.memory.pins(topic.name, partition) ||
+                      wait_after_setback(input, part, Goal::Separation).has_value();
+        load_replicas(part);
         count(part, 1);
+    }
+}
+
+void Layout::load_replicas(Part& part) {
+    const Partition& partition = *part.source;
+    const bool has_target =
+        std::any_of(partition.replicas.begin(), partition.replicas.end(),
+                    [&](int32_t id) { return !has_id(partition.removing, id); });
+    part.healthy = partition.leader >= 0 && !partition.reassigning;
+    for (const int32_t id : partition.replicas) {
+        const size_t n = node_of(id);
+        Node& node = nodes[n];
+        node.used = true;
+        const bool in_sync = in_isr(partition, id);
+        part.healthy = part.healthy && node.up && in_sync;
+        const bool removed = has_target && has_id(partition.removing, id);
+        Dir* dir = in_sync && !partition.reassigning ? nullptr : dir_of(part, n);
+        if (dir != nullptr && (removed || has_id(partition.changing_dirs, id)))
+            dir->leaving += part.size;
+        if (removed) continue;
+        sets_.push_back(n);
+        node.parts.push_back(parts.size() - 1);
+        ++part.copies;
+        if (!in_sync && partition.leader >= 0 && !has_id(partition.adding, id) &&
+            !has_id(partition.offline, id) && (dir == nullptr || !dir->source->full))
+            ++node.lagging;
     }
 }
 
@@ -175,8 +207,9 @@ Set Layout::in_order(const Part& part, SetView members) const {
 Dir* Layout::dir_of(const Part& part, size_t node) {
     std::vector<Dir>& dirs = nodes[node].dirs;
     const Partition& partition = *part.source;
-    if (dirs.size() == 1) return dirs.data();
-    for (size_t slot = 0; slot < std::min(part.copies, partition.dirs.size()); ++slot) {
+    if (dirs.size() == 1) return has_id(partition.offline, nodes[node].id) ? nullptr : dirs.data();
+    for (size_t slot = 0; slot < std::min(partition.replicas.size(), partition.dirs.size());
+         ++slot) {
         const int16_t dir = partition.dirs[slot];
         if (partition.replicas[slot] == nodes[node].id && dir >= 0 && dir < std::ssize(dirs))
             return &dirs[static_cast<size_t>(dir)];
@@ -237,6 +270,18 @@ Separation Layout::compare(SetView before, SetView after) const {
     return result;
 }
 
+bool Layout::may_take_place(const Part& part, SetView to) const {
+    const Partition& partition = *part.source;
+    plans::PlannedMove move;
+    move.replaces = true;
+    for (const size_t n : to)
+        move.to.push_back(nodes[n].id);
+    view_.replicas[move.partition] = partition.replicas;
+    view_.isr[move.partition] = partition.isr;
+    view_.ongoing[move.partition] = {partition.replicas, partition.adding, partition.removing};
+    return !plans::unsafe_reason(move, view_);
+}
+
 bool Layout::is_safe(const Part& part, SetView to) const {
     const SetView now = set(part);
     if (to.size() != now.size()) return false;
@@ -244,6 +289,14 @@ bool Layout::is_safe(const Part& part, SetView to) const {
         return compare(only(now, counts), only(to, counts)) != Separation::Lower;
     };
     if (part.healthy) return compare(now, to) != Separation::Lower;
+    // A replica that a reassignment removes may stay only if it works.
+    for (const size_t n : to) {
+        if (has(now, n) || !has_copy(part, n)) continue;
+        if (!nodes[n].up || is_failed(part, n) || !in_isr(*part.source, nodes[n].id)) return false;
+    }
+    if (part.changes_brokers() && !std::equal(now.begin(), now.end(), to.begin()) &&
+        !may_take_place(part, to))
+        return false;
     // Without the balancer's modes, a lost replica is replaced even if its domain is gone.
     const bool keep_domains = settings.mode >= Mode::Repair || !settings.repair_delay;
     return keeps([&](size_t n) {
@@ -280,6 +333,10 @@ bool Layout::fits(size_t node, int64_t size, int32_t percent) {
         lacked_space = true;
         return false;
     }
+    if (nodes[node].unready && !takes_unready) {
+        lacked_readiness = node;
+        return false;
+    }
     lacked_budget = lacked_budget || size > budget;
     return size <= budget;
 }
@@ -300,7 +357,14 @@ plans::PlannedMove& Layout::add_move(Part& part, SetView to) {
     for (const size_t n : to)
         planned.to.push_back(nodes[n].id);
     planned.bytes = part.size;
+    planned.replaces = part.changes_brokers();
     return planned;
+}
+
+void Layout::change_set(Part& part, SetView to) {
+    count(part, -1);
+    std::copy(to.begin(), to.end(), sets_.begin() + static_cast<std::ptrdiff_t>(part.first));
+    count(part, 1);
 }
 
 void Layout::copy_to(Dir* dir, int64_t size) {
@@ -312,7 +376,7 @@ void Layout::copy_to(Dir* dir, int64_t size) {
 bool Layout::move(Part& part, const Set& to, int32_t percent) {
     if (part.moved || moves_.size() >= kMovesMax || !is_safe(part, to)) return false;
     const SetView now = set(part);
-    const Set adding = only(to, [&](size_t n) { return !has(now, n); });
+    const Set adding = only(to, [&](size_t n) { return !has_copy(part, n); });
     for (const size_t n : adding) {
         if (!fits(n, part.size, percent)) return false;
     }
@@ -333,9 +397,20 @@ bool Layout::move(Part& part, const Set& to, int32_t percent) {
         Dir* dir = has(to, n) ? nullptr : dir_of(part, n);
         if (dir != nullptr) dir->leaving += part.size;
     }
-    count(part, -1);
-    std::copy(to.begin(), to.end(), sets_.begin() + static_cast<std::ptrdiff_t>(part.first));
-    count(part, 1);
+    change_set(part, to);
+    return true;
+}
+
+bool Layout::move_back(Part& part) {
+    const Partition& partition = *part.source;
+    Set before;
+    for (const int32_t id : partition.replicas) {
+        if (!has_id(partition.adding, id)) before.push_back(node_of(id));
+    }
+    if (part.moved || moves_.size() >= kMovesMax || before.empty() || !may_take_place(part, before))
+        return false;
+    add_move(part, before);
+    if (before.size() == part.copies) change_set(part, before);
     return true;
 }
 
@@ -343,7 +418,7 @@ bool Layout::move_between_dirs(Part& part, size_t node, int32_t percent) {
     Dir* from = dir_of(part, node);
     Dir* to = emptiest_dir(nodes[node], percent);
     if (part.moved || moves_.size() >= kMovesMax || from == nullptr || to == nullptr ||
-        to == from || !fits(node, part.size, percent))
+        to == from || part.source->reassigning || !fits(node, part.size, percent))
         return false;
     plans::PlannedMove& planned = add_move(part, set(part));
     for (const size_t n : set(part)) {

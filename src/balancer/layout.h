@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "millrace/balancer/balancer.h"
+#include "millrace/plans/cluster_view.h"
 
 namespace millrace::balancer {
 
@@ -20,6 +21,10 @@ using SetView = std::span<const size_t>;
 
 inline bool has(SetView set, size_t node) {
     return std::find(set.begin(), set.end(), node) != set.end();
+}
+
+inline bool has_id(const std::vector<int32_t>& ids, int32_t id) {
+    return std::find(ids.begin(), ids.end(), id) != ids.end();
 }
 
 struct Dir {
@@ -40,6 +45,10 @@ struct Node {
     bool up = false;
     bool target = false;  // may get replicas and leaders
     bool lost = false;    // its replicas are to be replaced
+    bool used = false;    // it has a replica, perhaps one that a reassignment removes
+    /// It has not reported its disks, or it is catching up. Only a repair gives it a new replica.
+    bool unready = false;
+    int64_t lagging = 0;  // replicas that are out of sync, although their disks work
     std::vector<Dir> dirs;
     std::vector<size_t> parts;  // before the moves
     bool parts_by_size = false;
@@ -62,6 +71,9 @@ struct Part {
     bool pinned = false;  // by the memory
     bool excluded = false;
     bool moved = false;
+    const Setback* setback = nullptr;
+    Set stranded;  // brokers whose replica has been in a failed or full directory for too long
+    Duration stranded_for;  // the shortest of those times
 
     // From Averages.
     bool measured = false;
@@ -71,6 +83,11 @@ struct Part {
 
     /// Whether it may move to even out the cluster.
     bool free() const { return healthy && !pinned && !excluded && !moved; }
+    /// Whether it may move for separation or for a full disk. Replicas may be out of sync.
+    bool movable() const {
+        return source->leader >= 0 && !source->reassigning && !pinned && !moved;
+    }
+    bool changes_brokers() const { return !source->adding.empty() || !source->removing.empty(); }
 };
 
 enum class Separation : uint8_t { Lower, Same, Higher };
@@ -96,14 +113,30 @@ class Layout {
     /// Whether a safe move was refused for the budget, or for disk space.
     bool lacked_budget = false;
     bool lacked_space = false;
+    /// A broker that was refused a replica because it is unready.
+    std::optional<size_t> lacked_readiness;
+    bool takes_unready = false;
 
+    /// REQUIRES: the broker is registered or has a replica.
     size_t node_of(int32_t id) const;
+    std::optional<size_t> find_node(int32_t id) const {
+        const size_t n = node_of(id);
+        return n < nodes.size() && nodes[n].id == id ? std::optional(n) : std::nullopt;
+    }
     size_t domain(size_t node, size_t axis) const { return domains_[node * axes.size() + axis]; }
     /// Brokers that have the same domains on all axes are in one cell.
     size_t cell(size_t node) const { return cell_of_[node]; }
     size_t cell_count() const { return cell_count_; }
-    /// With the planned move.
+    /// With the planned move. Of a partition that is being reassigned, it is the target.
     SetView set(const Part& part) const { return {sets_.data() + part.first, part.copies}; }
+    /// Whether a repair replaces the replica on that broker.
+    bool is_failed(const Part& part, size_t node) const {
+        return nodes[node].lost || has(part.stranded, node);
+    }
+    /// Before the moves. A reassignment may be adding or removing that replica.
+    bool has_copy(const Part& part, size_t node) const {
+        return has_id(part.source->replicas, nodes[node].id);
+    }
     Set replaced(const Part& part, size_t out, size_t in) const;
     /// These brokers as the partition's next set. Replicas that stay keep their positions.
     Set in_order(const Part& part, SetView members) const;
@@ -131,6 +164,10 @@ class Layout {
     bool move(Part& part, const Set& to, int32_t percent);
     /// Plans a move to another directory of the same broker, if the replica fits there.
     bool move_between_dirs(Part& part, size_t node, int32_t percent);
+    /// Whether the target of the partition's reassignment is less safe than its former replicas.
+    bool has_unsafe_target(const Part& part) const { return !may_take_place(part, set(part)); }
+    /// Plans the way back to the replicas before a reassignment, if the ISR allows it.
+    bool move_back(Part& part);
     const std::vector<plans::PlannedMove>& moves() const { return moves_; }
     int64_t bytes_copied() const { return bytes_copied_; }
     /// Counts a step of a search. False once the plan is full or the searches took too long.
@@ -149,11 +186,15 @@ class Layout {
 
     void load_brokers(const Cluster& cluster);
     void load_domains();
-    void load_topic(const Topic& topic, const Memory& memory);
+    void load_topic(const Topic& topic, const Input& input);
+    void load_replicas(Part& part);
     bool keeps_domains(SetView now, size_t out, size_t in) const;
+    /// Whether the executor lets this set take the place of the partition's reassignment.
+    bool may_take_place(const Part& part, SetView to) const;
     static Dir* emptiest_dir(Node& node, int32_t percent);
     void count(const Part& part, int64_t sign);
     plans::PlannedMove& add_move(Part& part, SetView to);
+    void change_set(Part& part, SetView to);
     void copy_to(Dir* dir, int64_t size);
 
     std::vector<int32_t> ids_;
@@ -162,6 +203,7 @@ class Layout {
     size_t cell_count_ = 0;
     std::map<std::pair<size_t, size_t>, bool> shiftable_;  // by broker and cell
     std::vector<size_t> sets_;
+    mutable plans::ClusterView view_;  // for may_take_place()
     std::vector<plans::PlannedMove> moves_;
     int64_t bytes_copied_ = 0;
     int64_t steps_ = 0;

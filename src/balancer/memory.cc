@@ -310,6 +310,16 @@ const Hold* Memory::sparing(int32_t broker) const {
     return nullptr;
 }
 
+const Hold* Memory::sparing(std::string_view topic, int32_t partition, WallMs now) const {
+    for (const Hold& hold : holds_) {
+        const bool lasts = is_paused_own(hold) || now.value - hold.since_ms < kGoalHoldMs;
+        if (hold.goal == Goal::Repair && lasts &&
+            hold.partitions.contains(partition_key(topic, partition)))
+            return &hold;
+    }
+    return nullptr;
+}
+
 bool Memory::pins(std::string_view topic, const Partition& partition) const {
     if (holds_.empty() && moved_.empty()) return false;
     const uint64_t key = partition_key(topic, partition.index);

@@ -1,9 +1,10 @@
-// src/balancer/repair.cc: replaces lost replicas and separates replica sets.
+// src/balancer/repair.cc: replaces failed replicas and separates replica sets.
 //
 // The planner proposes the sets. Where its set is not safe or has no space, single replicas are
 // replaced instead, and else several at once.
 #include <map>
 #include <set>
+#include <tuple>
 
 #include "balancer/goals.h"
 #include "balancer/planning.h"
@@ -12,23 +13,31 @@
 namespace millrace::balancer {
 namespace {
 
-/// The safe replacement of `to[slot]` that separates best, then the one with the fewest replicas.
+bool failed_there_before(const Layout& layout, const Part& part, size_t node) {
+    return part.setback != nullptr && part.setback->targets.contains(layout.nodes[node].id);
+}
+
+/// The safe replacement of `to[slot]` that separates best. Next it prefers a broker where the
+/// partition has not failed, one that has its data, and the one with the fewest replicas.
 std::optional<size_t> best_replacement(Layout& layout, const Part& part, Set to, size_t slot,
                                        int32_t percent) {
     std::optional<size_t> best;
-    std::pair<int64_t, int64_t> least;
+    std::tuple<int64_t, bool, bool, int64_t> least;
     for (const size_t n : layout.targets) {
         if (!layout.step()) return std::nullopt;
         if (has(to, n) || has(layout.set(part), n)) continue;
-        const Node& node = layout.nodes[n];
-        std::pair<int64_t, int64_t> cost{0, part.internal ? node.replicas : node.user_replicas};
+        int64_t crowding = 0;
         for (size_t other = 0; other < to.size(); ++other) {
             for (size_t axis = 0; other != slot && axis < layout.axes.size(); ++axis)
-                cost.first += layout.domain(to[other], axis) == layout.domain(n, axis) ? 1 : 0;
+                crowding += layout.domain(to[other], axis) == layout.domain(n, axis) ? 1 : 0;
         }
+        const Node& node = layout.nodes[n];
+        const bool copies = !layout.has_copy(part, n);
+        const std::tuple cost(crowding, failed_there_before(layout, part, n), copies,
+                              part.internal ? node.replicas : node.user_replicas);
         if (best && cost >= least) continue;
         to[slot] = n;
-        if (!layout.is_safe(part, to) || !layout.fits(n, part.size, percent)) continue;
+        if (!layout.is_safe(part, to) || (copies && !layout.fits(n, part.size, percent))) continue;
         best = n;
         least = cost;
     }
@@ -39,7 +48,7 @@ void replace_one_by_one(Layout& layout, Part& part, int32_t percent) {
     Set to(layout.set(part).begin(), layout.set(part).end());
     bool changed = false;
     for (size_t slot = 0; slot < to.size(); ++slot) {
-        if (!layout.nodes[to[slot]].lost) continue;
+        if (!layout.is_failed(part, to[slot])) continue;
         const auto found = best_replacement(layout, part, to, slot, percent);
         to[slot] = found.value_or(to[slot]);
         changed = changed || found.has_value();
@@ -97,53 +106,269 @@ std::vector<size_t> crowded_partitions(const Layout& layout) {
     return crowded;
 }
 
-}  // namespace
+using MovesByName = std::map<plans::TopicPartition, const plans::PlannedMove*>;
 
-Unrepaired replace_lost(Layout& layout, const Set& lost) {
-    Unrepaired left;
-    std::vector<size_t> hit;
-    for (size_t at = 0; at < layout.parts.size(); ++at) {
-        const Part& part = layout.parts[at];
-        if (!has_lost_replica(layout, part)) continue;
+plans::TopicPartition name_of(const Part& part) { return {part.topic->name, part.source->index}; }
+
+MovesByName by_name(const std::vector<plans::PlannedMove>& moves) {
+    MovesByName found;
+    for (const plans::PlannedMove& move : moves)
+        found.emplace(move.partition, &move);
+    return found;
+}
+
+/// Whether the running plan's move of the partition is as good as a fresh one.
+bool does_as_well(const Layout& layout, const Part& part, const plans::PlannedMove& old,
+                  const plans::PlannedMove& fresh, bool skipped) {
+    if (skipped) return old.to == fresh.to;
+    // Otherwise the partition has changed, and the plan will not start the move.
+    if (old.from != fresh.from && old.to != fresh.to) return false;
+    const auto unusable = [&](const plans::PlannedMove& move) {
+        return std::count_if(move.to.begin(), move.to.end(), [&](int32_t id) {
+            const std::optional<size_t> n = layout.find_node(id);
+            return !n || !layout.nodes[*n].up ||
+                   (has(part.stranded, *n) && !move.wanted_dirs().contains(id));
+        });
+    };
+    return unusable(old) <= unusable(fresh);
+}
+
+/// One search for the places of all failed replicas.
+class Replacement {
+  public:
+    Replacement(Layout& layout, const Input& input) : layout_(layout), input_(input) {
+        if (input.users_plan) users_moves_ = by_name(*input.users_plan->moves);
+    }
+
+    Unrepaired run() {
+        find();
+        std::vector<size_t> chosen;
+        for (const size_t at : hit_) {
+            const Part& part = layout_.parts[at];
+            if (part.stranded.empty() && !part.changes_brokers() && part.setback == nullptr &&
+                has_enough_brokers(layout_, part))
+                chosen.push_back(at);
+        }
+        // The planner knows lost brokers, but not single failed replicas.
+        const Proposal proposal = propose(layout_, chosen, Ask::Heal);
+        const int32_t mark = layout_.settings.high_water_percent;
+        for (const int32_t percent : {mark, std::max(mark, kRepairFillPercent)}) {
+            layout_.lacked_readiness.reset();
+            place_all(proposal, percent);
+            if (layout_.lacked_readiness) {
+                layout_.takes_unready = true;
+                place_all(proposal, percent);
+                layout_.takes_unready = false;
+            }
+            if (!layout_.lacked_space) break;
+        }
+        for (const size_t at : hit_) {
+            Part& part = layout_.parts[at];
+            if (is_open(part) && !(is_better_undone(part) && layout_.move_back(part)))
+                ++left_.no_place;
+        }
+        return left_;
+    }
+
+  private:
+    Set failed_of(const Part& part) const {
+        Set failed;
+        for (const size_t n : layout_.set(part)) {
+            if (layout_.is_failed(part, n)) failed.push_back(n);
+        }
+        return failed;
+    }
+
+    /// Whether one of these brokers has a failed replica.
+    bool any_failed(const Part& part, const std::vector<int32_t>& ids) const {
+        return std::any_of(ids.begin(), ids.end(), [&](int32_t id) {
+            return has_id(part.source->replicas, id) &&
+                   layout_.is_failed(part, layout_.node_of(id));
+        });
+    }
+
+    /// For a partition without a place. The next plan repairs its former replicas.
+    bool is_better_undone(const Part& part) const {
+        return part.changes_brokers() &&
+               (any_failed(part, part.source->adding) || layout_.has_unsafe_target(part));
+    }
+
+    /// The move of the user's plan, if it ends with working replicas and is not in trouble.
+    const plans::PlannedMove* users_repair(const Part& part) const {
+        if (users_moves_.empty()) return nullptr;
+        const auto found = users_moves_.find(name_of(part));
+        if (found == users_moves_.end() || input_.users_plan->troubled.contains(found->first))
+            return nullptr;
+        const plans::PlannedMove& move = *found->second;
+        const bool works = std::all_of(move.to.begin(), move.to.end(), [&](int32_t id) {
+            const std::optional<size_t> n = layout_.find_node(id);
+            return n && layout_.nodes[*n].up &&
+                   (!layout_.is_failed(part, *n) || move.wanted_dirs().contains(id));
+        });
         const std::vector<int32_t>& replicas = part.source->replicas;
-        const int32_t leader = part.source->leader;
-        if (std::find(replicas.begin(), replicas.end(), leader) == replicas.end() ||
-            !layout.nodes[layout.node_of(leader)].up)
-            ++left.no_leader;
-        else if (part.source->reassigning)
-            ++left.reassigning;
-        else
-            hit.push_back(at);
+        const std::vector<int32_t>& expected = part.changes_brokers() ? move.to : move.from;
+        const bool applies = std::all_of(replicas.begin(), replicas.end(), [&](int32_t id) {
+            return has_id(expected, id) || has_id(part.source->removing, id);
+        });
+        return works && applies ? &move : nullptr;
     }
-    // The partitions with the fewest in-sync replicas get the first waves.
-    std::stable_sort(hit.begin(), hit.end(), [&](size_t a, size_t b) {
-        return layout.parts[a].source->isr.size() < layout.parts[b].source->isr.size();
-    });
-    std::vector<size_t> chosen;
-    for (const size_t at : hit) {
-        if (has_enough_brokers(layout, layout.parts[at])) chosen.push_back(at);
+
+    /// A user who starts such a plan after the fault has chosen the targets and the throttle.
+    bool is_left_to_user(const Part& part) const {
+        if (users_repair(part) == nullptr) return false;
+        const Duration age = input_.users_plan->age;
+        const std::vector<int32_t>& replicas = part.source->replicas;
+        return (part.stranded.empty() || part.stranded_for >= age) &&
+               std::none_of(replicas.begin(), replicas.end(), [&](int32_t id) {
+                   return layout_.nodes[layout_.node_of(id)].lost &&
+                          input_.stability.down_for(id, input_.now) < age;
+               });
     }
-    const Proposal proposal = propose(layout, chosen, Ask::Heal);
-    const int32_t mark = layout.settings.high_water_percent;
-    for (const int32_t percent : {mark, std::max(mark, kRepairFillPercent)}) {
-        layout.lacked_space = false;
-        for (const size_t at : hit) {
-            Part& part = layout.parts[at];
+
+    /// The user's plan then finds its move done.
+    void follow_user(Part& part, int32_t percent) {
+        const plans::PlannedMove* move = users_repair(part);
+        if (move == nullptr || move->keeps_brokers()) return;
+        Set to;
+        for (const int32_t id : move->to) {
+            if (!has(to, layout_.node_of(id))) to.push_back(layout_.node_of(id));
+        }
+        layout_.move(part, to, percent);
+    }
+
+    bool rests(const Part& part, bool only_disks) {
+        MaybeWait wait = only_disks ? wait_for_objection(input_, part) : std::nullopt;
+        if (!wait) wait = wait_after_setback(input_, part, Goal::Repair);
+        if (!wait) return false;
+        const MaybeWait& first = left_.resting;
+        if (!first || (wait->left && (!first->left || *wait->left < *first->left)))
+            left_.resting = std::move(wait);
+        return true;
+    }
+
+    void find() {
+        const MovesByName running = input_.running ? by_name(input_.running->moves) : MovesByName();
+        // The fewest in-sync replicas first. The rest decides what leaves a full directory.
+        std::vector<std::tuple<size_t, bool, int64_t, size_t>> order;
+        for (size_t at = 0; at < layout_.parts.size(); ++at) {
+            const Part& part = layout_.parts[at];
+            if (part.healthy && part.stranded.empty()) continue;
+            const Partition& partition = *part.source;
+            if (!any_failed(part, partition.replicas)) continue;
+            const bool only_disks =
+                std::none_of(partition.replicas.begin(), partition.replicas.end(),
+                             [&](int32_t id) { return layout_.nodes[layout_.node_of(id)].lost; });
+            if (!has_id(partition.replicas, partition.leader) ||
+                !layout_.nodes[layout_.node_of(partition.leader)].up) {
+                ++left_.no_leader;
+            } else if (is_left_to_user(part)) {
+                ++left_.in_users_plan;
+            } else if (!rests(part, only_disks)) {
+                order.emplace_back(partition.isr.size(), !running.contains(name_of(part)),
+                                   part.stranded.empty() ? 0 : -part.size, at);
+            }
+        }
+        std::sort(order.begin(), order.end());
+        for (const auto& entry : order)
+            hit_.push_back(std::get<3>(entry));
+    }
+
+    /// Whether a failed replica can stay: it is in a full directory, and gets space without a move.
+    bool recovers(const Part& part, size_t node) {
+        const Dir* dir = layout_.dir_of(part, node);
+        if (layout_.nodes[node].lost || dir == nullptr || !dir->source->full) return false;
+        if (has_id(part.source->changing_dirs, layout_.nodes[node].id)) return true;
+        // Below the mark it lacks something else than bytes, such as inodes or a quota.
+        return !part.internal && dir->space(layout_.settings.high_water_percent) < 0 &&
+               dir->space(layout_.fill_percent()) + dir->leaving >= 0;
+    }
+
+    bool is_open(const Part& part) {
+        if (part.moved) return false;
+        if (part.changes_brokers()) return true;
+        const Set failed = failed_of(part);
+        return !std::all_of(failed.begin(), failed.end(),
+                            [&](size_t n) { return recovers(part, n); });
+    }
+
+    void place(Part& part, const Set* proposed, int32_t percent) {
+        follow_user(part, percent);
+        if (part.moved) return;
+        const Set failed = failed_of(part);
+        // A reassignment that removes the failed replicas is a repair. The plan takes it over, so
+        // that it gets the throttle of a repair.
+        if (failed.empty()) {
+            layout_.move(part, {layout_.set(part).begin(), layout_.set(part).end()}, percent);
+        } else if (proposed != nullptr) {
+            layout_.move(part, *proposed, percent);
+        } else if (failed.size() == 1 && !layout_.nodes[failed.front()].lost) {
+            layout_.move_between_dirs(part, failed.front(), layout_.fill_percent());
+        }
+        if (!part.moved) replace_one_by_one(layout_, part, percent);
+    }
+
+    void place_all(const Proposal& proposal, int32_t percent) {
+        layout_.lacked_space = false;
+        for (const size_t at : hit_) {
             const auto set = proposal.sets.find(at);
-            if (set != proposal.sets.end()) layout.move(part, set->second, percent);
-            if (!part.moved) replace_one_by_one(layout, part, percent);
+            if (is_open(layout_.parts[at]))
+                place(layout_.parts[at], set == proposal.sets.end() ? nullptr : &set->second,
+                      percent);
         }
         // This search also asks brokers for space whose domains do not suit.
-        const bool lacked_space = layout.lacked_space;
-        SetSearch search(layout, &Node::user_replicas, percent);
-        for (const size_t at : chosen) {
-            if (!layout.parts[at].moved) search.move_off(layout.parts[at], lost);
+        const bool lacked_space = layout_.lacked_space;
+        SetSearch search(layout_, &Node::user_replicas, percent);
+        for (const size_t at : hit_) {
+            Part& part = layout_.parts[at];
+            if (is_open(part) && has_enough_brokers(layout_, part))
+                search.move_off(part, failed_of(part));
         }
-        layout.lacked_space = lacked_space;
-        if (!lacked_space) break;
+        layout_.lacked_space = lacked_space;
     }
-    left.no_place = std::ssize(hit) - std::ssize(layout.moves());
-    return left;
+
+    Layout& layout_;
+    const Input& input_;
+    MovesByName users_moves_;
+    std::vector<size_t> hit_;
+    Unrepaired left_;
+};
+
+}  // namespace
+
+Unrepaired replace_failed(Layout& layout, const Input& input) {
+    return Replacement(layout, input).run();
+}
+
+std::vector<plans::PlannedMove> by_urgency(const Layout& layout) {
+    std::map<plans::TopicPartition, size_t> in_sync;
+    for (const Part& part : layout.parts) {
+        if (part.moved) in_sync[name_of(part)] = part.source->isr.size();
+    }
+    std::vector<plans::PlannedMove> moves = layout.moves();
+    std::stable_sort(moves.begin(), moves.end(), [&](const auto& a, const auto& b) {
+        return in_sync.at(a.partition) < in_sync.at(b.partition);
+    });
+    return moves;
+}
+
+bool outdoes(const Layout& layout, const RunningPlan& running) {
+    const MovesByName old_moves = by_name(running.moves);
+    const MovesByName new_moves = by_name(layout.moves());
+    std::optional<size_t> uncovered;  // the smallest ISR of such a partition
+    size_t covered = 0;               // the largest
+    for (const Part& part : layout.parts) {
+        if (!part.moved) continue;
+        const plans::TopicPartition name = name_of(part);
+        const auto old = old_moves.find(name);
+        const size_t in_sync = part.source->isr.size();
+        if (old != old_moves.end() && does_as_well(layout, part, *old->second, *new_moves.at(name),
+                                                   running.skipped.contains(name)))
+            covered = std::max(covered, in_sync);
+        else
+            uncovered = std::min(in_sync, uncovered.value_or(in_sync));
+    }
+    // A full plan is followed by another one anyway.
+    return uncovered && (running.moves.size() < kMovesMax || *uncovered < covered);
 }
 
 int64_t separate(Layout& layout) {
@@ -151,7 +376,7 @@ int64_t separate(Layout& layout) {
     const int32_t percent = layout.settings.high_water_percent;
     for (const auto& [at, to] : proposal.sets) {
         Part& part = layout.parts[at];
-        if (!part.healthy || part.pinned) continue;
+        if (!part.movable()) continue;
         if (!layout.move(part, to, percent)) separate_by_one(layout, part, percent);
     }
     return proposal.violations;

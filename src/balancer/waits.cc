@@ -17,30 +17,27 @@ constexpr Duration kPauseMax = seconds(3'600);
 constexpr Duration kRepairPauseMax = seconds(60);
 /// Brokers delete a moved replica's files late. Until then the directory still looks full.
 constexpr Duration kDeletionTime = seconds(90);
-/// A broker is catching up while more than one in this many of its replicas are out of sync.
-constexpr int64_t kLaggingOneIn = 10;
 constexpr int64_t kMinuteMs = 60'000;
 
 Duration time_since(const Input& input, int64_t ms) { return milliseconds(input.wall.value - ms); }
-
-MaybeWait wait_until(Duration elapsed, Duration needed, const std::string& event) {
-    if (elapsed >= needed) return std::nullopt;
-    return Wait{fmt::format("{}; waiting {} more", event, time_text(needed - elapsed)),
-                needed - elapsed};
-}
 
 MaybeWait wait_for_stability(const Input& input, Duration needed) {
     return wait_until(input.stability.stable_for(input.now), needed,
                       "the cluster is not stable yet: " + input.stability.last_change());
 }
 
+Duration pause_after(int64_t failures, Duration first, Duration most) {
+    Duration pause = first;
+    for (int64_t n = 1; n < failures && pause < most; ++n)
+        pause = pause * 2;
+    return std::min(pause, most);
+}
+
+/// For a failure that is not one of single partitions.
 MaybeWait wait_after_failure(const Input& input, Duration first, Duration most) {
     const Memory::Times& times = input.memory.times();
-    if (times.failures == 0) return std::nullopt;
-    Duration pause = first;
-    for (int64_t n = 1; n < times.failures && pause < most; ++n)
-        pause = pause * 2;
-    return wait_until(time_since(input, times.failure_ms), std::min(pause, most),
+    if (times.failures == 0 || input.setbacks.explain_last_failure) return std::nullopt;
+    return wait_until(time_since(input, times.failure_ms), pause_after(times.failures, first, most),
                       "the balancer's last plan did not complete");
 }
 
@@ -82,10 +79,16 @@ bool all_sources_are_up(const plans::StoredPlan& plan, const std::vector<Broker>
 
 }  // namespace
 
+MaybeWait wait_until(Duration elapsed, Duration needed, const std::string& event) {
+    if (elapsed >= needed) return std::nullopt;
+    return Wait{fmt::format("{}; waiting {} more", event, time_text(needed - elapsed)),
+                needed - elapsed};
+}
+
 Set absent_brokers(const Layout& layout) {
     Set absent;
     for (size_t n = 0; n < layout.nodes.size(); ++n) {
-        if (!layout.nodes[n].up && !layout.nodes[n].parts.empty()) absent.push_back(n);
+        if (!layout.nodes[n].up && layout.nodes[n].used) absent.push_back(n);
     }
     return absent;
 }
@@ -116,10 +119,9 @@ std::string count_text(int64_t count, const char* noun) {
     return fmt::format("{} {}{}", count, noun, count == 1 ? "" : "s");
 }
 
-MaybeWait wait_for_operators(const Input& input) {
+MaybeWait wait_for_maintenance(const Input& input) {
     if (const Broker* broker = in_maintenance(input.cluster.brokers))
         return Wait{fmt::format("broker {} is in maintenance", broker->id), {}};
-    if (input.user_is_active) return Wait{"a user's plan is running", {}};
     return std::nullopt;
 }
 
@@ -158,40 +160,32 @@ MaybeWait wait_for_return(const Input& input, int32_t broker) {
                       fmt::format("broker {} is down and may return", broker));
 }
 
-MaybeWait wait_before_repair(const Input& input, Duration longest) {
-    if (auto wait = wait_after_failure(input, kPauseMin, kRepairPauseMax)) return wait;
+MaybeWait wait_before_repair(const Input& input, Duration shortest, Duration longest) {
     const Duration lost_after = input.settings.lost_after();
+    // A plan that failed before the latest fault was due says nothing about its repair.
+    if (time_since(input, input.memory.times().failure_ms) <= shortest - lost_after) {
+        if (auto wait = wait_after_failure(input, kPauseMin, kRepairPauseMax)) return wait;
+    }
     if (longest >= lost_after * kRepairDelaysMax) return std::nullopt;
     return wait_for_stability(input, std::min(input.settings.delay, lost_after));
 }
 
-MaybeWait wait_for_replicas(const Layout& layout) {
-    int64_t reassigning = 0;
-    std::vector<int64_t> lagging(layout.nodes.size());
-    for (const Part& part : layout.parts) {
-        if (part.healthy) continue;
-        reassigning += part.source->reassigning ? 1 : 0;
-        const std::vector<int32_t>& isr = part.source->isr;
-        for (const size_t n : layout.set(part)) {
-            const bool in_sync = std::find(isr.begin(), isr.end(), layout.nodes[n].id) != isr.end();
-            lagging[n] += part.source->leader >= 0 && !in_sync ? 1 : 0;
-        }
-    }
-    if (reassigning > 0)
-        return Wait{"a reassignment of " + count_text(reassigning, "partition") + " is running",
-                    {}};
-    for (size_t n = 0; n < layout.nodes.size(); ++n) {
-        const Node& node = layout.nodes[n];
-        if (!node.up) continue;
-        if (lagging[n] * kLaggingOneIn > node.replicas) {
-            return Wait{fmt::format("broker {} has {} out of sync", node.id,
-                                    count_text(lagging[n], "replica")),
-                        {}};
-        }
-        if (!node.broker->reported)
-            return Wait{fmt::format("broker {} has not reported its load", node.id), {}};
-    }
-    return std::nullopt;
+MaybeWait wait_after_setback(const Input& input, const Part& part, Goal goal) {
+    if (part.setback == nullptr) return std::nullopt;
+    const Duration pause = goal == Goal::Repair
+                               ? pause_after(part.setback->count, kPauseMin, kRepairPauseMax)
+                               : pause_after(part.setback->count,
+                                             std::max(input.settings.delay, kPauseMin), kPauseMax);
+    const Duration elapsed = time_since(input, part.setback->last_ms);
+    if (elapsed < Duration{} - pause) return std::nullopt;  // by a clock that was wrong
+    return wait_until(elapsed, pause,
+                      fmt::format("the last plan skipped {}-{} ({})", part.topic->name,
+                                  part.source->index, part.setback->reason));
+}
+
+MaybeWait wait_for_objection(const Input& input, const Part& part) {
+    const Hold* hold = input.memory.sparing(part.topic->name, part.source->index, input.wall);
+    return hold == nullptr ? std::nullopt : MaybeWait(wait_for_hold(*hold));
 }
 
 MaybeWait wait_before(const Input& input, Goal goal) {
@@ -223,6 +217,7 @@ std::optional<std::string> reason_to_stop(const plans::StoredPlan& plan,
     if (goal == Goal::Repair) {
         if (!settings.repairs()) return "automatic repair was turned off";
         if (stability.stable_for(now) >= std::min(settings.delay, settings.lost_after()) &&
+            plan.reason.find(kDirectoryWords) == std::string::npos &&
             all_sources_are_up(plan, brokers))
             return "the lost brokers are up again";
         return std::nullopt;

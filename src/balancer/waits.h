@@ -11,6 +11,9 @@ struct Wait {
 };
 using MaybeWait = std::optional<Wait>;
 
+/// The reason of a repair has these words if it moves replicas of running brokers.
+inline constexpr std::string_view kDirectoryWords = "a log directory of";
+
 /// Brokers that are down and have replicas.
 Set absent_brokers(const Layout& layout);
 /// "broker 3", "brokers 3, 4 and 7 more".
@@ -20,16 +23,19 @@ std::string size_text(int64_t bytes);
 /// "1 partition", "2 partitions".
 std::string count_text(int64_t count, const char* noun);
 
-/// Maintenance and a user's plan. These stop every goal.
-MaybeWait wait_for_operators(const Input& input);
+/// It stops every goal.
+MaybeWait wait_for_maintenance(const Input& input);
 /// A whole domain or a large part of the cluster is down.
 MaybeWait wait_for_outage(const Layout& layout, const Set& absent);
 /// Nothing if the absent broker is lost.
 MaybeWait wait_for_return(const Input& input, int32_t broker);
-/// Before a repair of brokers of which one has been down for `longest`.
-MaybeWait wait_before_repair(const Input& input, Duration longest);
-/// Replicas are moving or catching up, or a load report is missing.
-MaybeWait wait_for_replicas(const Layout& layout);
+/// Before a repair of faults that have lasted from `shortest` to `longest`.
+MaybeWait wait_before_repair(const Input& input, Duration shortest, Duration longest);
+/// A plan has given up this partition a short time ago.
+MaybeWait wait_after_setback(const Input& input, const Part& part, Goal goal);
+/// A user has stopped the repair of this partition's disk.
+MaybeWait wait_for_objection(const Input& input, const Part& part);
+MaybeWait wait_until(Duration elapsed, Duration needed, const std::string& event);
 /// The cluster changed a short time ago, a user objected, or it is the wrong time of day.
 MaybeWait wait_before(const Input& input, Goal goal);
 

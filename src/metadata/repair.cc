@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <charconv>
 #include <set>
+#include <utility>
 
 #include "metadata/commands.h"
 #include "metadata/placement.h"
@@ -56,11 +57,16 @@ class Repair {
 
     std::vector<Record> run() {
         describe_brokers();
-        const size_t moving = context_.state.indexes.reassigning(context_.image()).size();
+        const size_t moving = repairs_in_progress();
         if (moving >= kRepairsAtOnce) return {};
         for (int look = 0; look < kLooksMax; ++look) {
             find_partitions(kRepairsAtOnce - moving);
-            if (snapshot_.topics.empty()) break;
+            if (snapshot_.topics.empty()) {
+                if (!std::exchange(only_last_copies_, false)) break;
+                looked_at_ = {kZeroUuid, PartitionIndex(-1)};
+                find_partitions(kRepairsAtOnce - moving);
+                if (snapshot_.topics.empty()) break;
+            }
             const placement::Outcome outcome = plan_what_has_a_place();
             if (!outcome.refusal && !outcome.plan.changes.empty()) return records_of(outcome.plan);
         }
@@ -68,6 +74,27 @@ class Repair {
     }
 
   private:
+    /// The replicas that the partition has when its reassignment, if any, has ended.
+    static std::vector<NodeId> target_of(const PartitionImage& partition) {
+        std::vector<NodeId> target = partition.replicas;
+        std::erase_if(target, [&](NodeId node) { return std::ranges::count(partition.removing, node) > 0; });
+        return target;
+    }
+
+    bool any_dead(const std::vector<NodeId>& nodes) const {
+        return std::ranges::any_of(nodes, [this](NodeId node) { return dead_.contains(node); });
+    }
+
+    /// Other reassignments, which may be slow or never end, do not count against the limit.
+    size_t repairs_in_progress() const {
+        size_t count = 0;
+        for (const PartitionKey& key : context_.state.indexes.reassigning(context_.image())) {
+            const PartitionImage& partition = *context_.image().topics.partition(key.topic, key.index);
+            if (partition.has_leader() && any_dead(partition.removing) && !any_dead(target_of(partition))) ++count;
+        }
+        return count;
+    }
+
     /// Those that have no place must not hold up the others.
     placement::Outcome plan_what_has_a_place() {
         placement::Outcome outcome = placement::make_plan(snapshot_, request_);
@@ -100,11 +127,11 @@ class Repair {
 
     /// Whether there are as many brokers as the partition has replicas. Those without a place are
     /// not even looked at: however many there are, they must not use up the looks of a sweep.
-    bool has_place(const PartitionImage& partition) const {
+    bool has_place(const std::vector<NodeId>& replicas) const {
         size_t places = usable_;
-        for (const NodeId node : partition.replicas)
+        for (const NodeId node : replicas)
             places += keeping_.contains(node) ? 1 : 0;
-        return places >= partition.replicas.size();
+        return places >= replicas.size();
     }
 
     /// The next so many behind those of the last look.
@@ -117,15 +144,14 @@ class Repair {
                 if (limit == 0) break;
                 if (std::pair(id, index) <= looked_at_) continue;
                 looked_at_ = {id, index};
-                if (partition->is_reassigning() || !partition->has_leader()) continue;
-                const bool hit =
-                    std::any_of(partition->replicas.begin(), partition->replicas.end(),
-                                [this](NodeId node) { return dead_.contains(node); });
-                if (!hit || !has_place(*partition)) continue;
+                if (!partition->has_leader() || !any_dead(partition->replicas)) continue;
+                if (only_last_copies_ != (partition->isr.size() == 1)) continue;
+                const std::vector<NodeId> target = target_of(*partition);
+                if (!any_dead(target) || !has_place(target)) continue;
                 --limit;
                 placement::Partition& one = found.partitions.emplace_back();
                 one.partition = index.value;
-                one.replicas = to_numbers(partition->replicas);
+                one.replicas = to_numbers(target);
             }
             if (found.partitions.empty()) continue;
             found.name = topic->name;
@@ -165,6 +191,7 @@ class Repair {
     const std::set<NodeId> dead_;
     placement::Snapshot snapshot_;
     placement::Request request_;
+    bool only_last_copies_ = true;  // partitions with one in-sync replica go first
     size_t usable_ = 0;
     std::set<NodeId> keeping_;  // brokers that keep what they have and get nothing
     std::pair<Uuid, PartitionIndex> looked_at_{kZeroUuid, PartitionIndex(-1)};

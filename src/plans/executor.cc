@@ -56,7 +56,7 @@ bool has_successor(const PlanBook& book, const StoredPlan& lost) {
 
 class Executor::Machine {
   public:
-    enum class OrderKind : uint8_t { Stop, Leave, Adjust, Sweep, Fail };
+    enum class OrderKind : uint8_t { Stop, HandOver, Leave, Adjust, Sweep, Fail };
     struct Order {
         OrderKind kind;
         PlanPhase phase = PlanPhase::Paused;
@@ -336,6 +336,10 @@ void Executor::Machine::carry_out(const Order& order, Turn& turn) {
             last_phase_ = order.phase;
             plan.note = order.note;
             return enter(Stage::Reverting, turn);
+        case OrderKind::HandOver:
+            plan.note = order.note;
+            plan.incomplete = false;
+            return wind_up(Ending::Stopped, PlanPhase::Cancelled, 0, turn);
         case OrderKind::Leave:
         case OrderKind::Sweep: return wind_up(Ending::Left, std::nullopt, std::nullopt, turn);
         case OrderKind::Adjust:
@@ -401,7 +405,8 @@ void Executor::Machine::run(Turn& turn) {
     // Until its claim is stored, this driver sets no config: another may be removing them.
     const bool may_configure = options_.may_throttle && !inherited_;
     if (may_configure && waves_->has_open_moves()) {
-        const bool outdated = !throttles_.busy() && throttles_.outdated(turn.stored, turn.view) &&
+        const bool outdated = !throttles_.busy() &&
+                              throttles_.outdated(turn.book, turn.stored, turn.view) &&
                               turn.now - throttles_checked_ >= kLeftOutEvery;
         if (throttles_.wanted() != rate || outdated) {
             throttles_.begin(turn.now, rate, turn.stored);
@@ -680,6 +685,10 @@ void Executor::set_rate(int64_t bytes_per_second) {
 
 void Executor::stop(PlanPhase phase, std::string note, bool force) {
     machine_->order({Machine::OrderKind::Stop, phase, std::move(note), force});
+}
+
+void Executor::hand_over(std::string note) {
+    machine_->order({Machine::OrderKind::HandOver, PlanPhase::Cancelled, std::move(note)});
 }
 
 void Executor::leave() { machine_->order({Machine::OrderKind::Leave}); }

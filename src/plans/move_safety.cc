@@ -63,7 +63,10 @@ std::optional<std::string> unsafe_reason(const PlannedMove& move, const ClusterV
     for (const int32_t id : without(move.to, replicas->second)) {
         if (!view.living.contains(id)) return fmt::format("broker {} is down", id);
     }
-    const std::vector<int32_t> lagging = without(replicas->second, isr);
+    std::vector<int32_t> lagging = without(replicas->second, isr);
+    // A replica that is still being added joins the ISR before the move ends.
+    if (const auto old = view.ongoing.find(move.partition); old != view.ongoing.end())
+        lagging = without(lagging, old->second.adding);
     const std::vector<int32_t> isr_after = without(move.to, lagging);
     std::vector<int32_t> before = replicas->second;
     size_t needed = isr.size();

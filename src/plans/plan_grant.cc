@@ -7,6 +7,7 @@
 #include <limits>
 #include <nlohmann/json.hpp>
 
+#include "millrace/base/assert.h"
 #include "millrace/base/json_limits.h"
 #include "millrace/base/sha2.h"
 
@@ -16,13 +17,14 @@ namespace {
 constexpr std::string_view kNodeDriverPrefix = "broker ";
 constexpr int kGrantVersion = 1;
 constexpr size_t kGrantTextBytesMax = 4'096;
-constexpr JsonLimits kGrantJsonLimits{kJsonBytesMax, 4, 32};
+constexpr JsonLimits kGrantJsonLimits{kJsonBytesMax, 4, 64};
+constexpr auto kReplaceInvalid = nlohmann::json::error_handler_t::replace;
 
 /// A '$' is escaped, because a config value with "${" would be taken for a provider's variable.
 std::string versioned_body(nlohmann::json json) {
     json["version"] = kGrantVersion;
     std::string text;
-    for (const char c : json.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace)) {
+    for (const char c : json.dump(-1, ' ', false, kReplaceInvalid)) {
         if (c == '$') {
             text += "\\u0024";
         } else {
@@ -58,6 +60,11 @@ class BodyFields {
     bool flag(const char* name) {
         const nlohmann::json& value = field(name);
         return require(value.is_boolean()) && value.get<bool>();
+    }
+    /// The text of an object that may be missing.
+    std::string object(const char* name) const {
+        const nlohmann::json& value = field(name);
+        return value.is_object() ? value.dump(-1, ' ', false, kReplaceInvalid) : "";
     }
     PlanOrigin origin() {
         const std::string name = text("origin");
@@ -96,7 +103,22 @@ class BodyFields {
     bool valid_ = true;
 };
 
+nlohmann::json grant_fields(const PlanGrant& grant) {
+    return {{"version", kGrantVersion},
+            {"plan", grant.plan},
+            {"digest", grant.digest},
+            {"principal", grant.principal},
+            {"origin", origin_name(grant.origin)},
+            {"revision", grant.revision},
+            {"may_throttle", grant.may_throttle},
+            {"rate_fixed", grant.rate_fixed}};
+}
+
 }  // namespace
+
+bool is_repair(const StoredPlan& plan) {
+    return plan.origin == PlanOrigin::Balancer && plan.reason.starts_with("repair:");
+}
 
 std::string node_driver(int32_t broker) { return fmt::format("{}{}", kNodeDriverPrefix, broker); }
 
@@ -123,21 +145,39 @@ std::string moves_digest(const std::vector<PlannedMove>& moves) {
     return fmt::format("{:02x}", fmt::join(digest, ""));
 }
 
-std::string grant_json(const PlanGrant& grant) {
-    return versioned_body({{"plan", grant.plan},
-                           {"digest", grant.digest},
-                           {"principal", grant.principal},
-                           {"origin", origin_name(grant.origin)},
-                           {"revision", grant.revision},
-                           {"may_throttle", grant.may_throttle},
-                           {"rate_fixed", grant.rate_fixed}});
-}
+std::string grant_json(const PlanGrant& grant) { return versioned_body(grant_fields(grant)); }
 
 std::optional<PlanGrant> read_grant(std::string_view text) {
     BodyFields fields(text);
     return fields.if_valid(PlanGrant{
         fields.text("plan"), fields.text("digest"), fields.text("principal"), fields.origin(),
         fields.count("revision"), fields.flag("may_throttle"), fields.flag("rate_fixed")});
+}
+
+std::string grants_json(const PlanGrants& grants) {
+    MILLRACE_ASSERT(!grants.empty(), "without a grant the config is deleted");
+    nlohmann::json json = grant_fields(grants.begin()->second);
+    if (grants.size() > 1) json["beside"] = grant_fields(grants.at(PlanOrigin::Balancer));
+    return versioned_body(std::move(json));
+}
+
+PlanGrants read_grants(std::string_view text) {
+    PlanGrants grants;
+    const std::optional<PlanGrant> first = read_grant(text);
+    if (!first) return grants;
+    grants.emplace(first->origin, *first);
+    if (const auto second = read_grant(BodyFields(text).object("beside")))
+        grants.emplace(second->origin, *second);
+    return grants;
+}
+
+std::string prepare_json(bool keep_repair) {
+    return versioned_body({{"keep_repair", keep_repair}});
+}
+
+bool keeps_repair(std::string_view request) {
+    BodyFields fields(request);
+    return fields.if_valid(fields.flag("keep_repair")).value_or(false);
 }
 
 std::string empty_body() { return versioned_body(nlohmann::json::object()); }

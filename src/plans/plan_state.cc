@@ -9,6 +9,7 @@
 #include <cstdlib>
 #include <limits>
 
+#include "millrace/plans/plan_grant.h"
 #include "plans/plan_records.h"
 #include "plans/replica_lists.h"
 
@@ -17,6 +18,12 @@ namespace {
 
 constexpr size_t kNamesPerReason = 5;
 constexpr size_t kReasonsShown = 5;
+
+/// A user who names no plan means the running plan of a user, and not a repair that began later.
+bool is_beside(const StoredPlan& plan, const StoredPlan* earlier) {
+    return earlier != nullptr && earlier->origin == PlanOrigin::User && is_repair(plan) &&
+           (earlier->phase == PlanPhase::Running || earlier->phase == PlanPhase::Pausing);
+}
 
 struct PhaseRow {
     PlanPhase phase;
@@ -132,7 +139,7 @@ const StoredPlan* choose_plan(const std::map<std::string, StoredPlan>& plans,
                               const std::string& id) {
     const StoredPlan* newest = nullptr;  // ids sort by time
     for (const auto& [name, plan] : plans) {
-        if (plan.is_whole() && (id.empty() || name == id)) newest = &plan;
+        if (plan.is_whole() && (id.empty() ? !is_beside(plan, newest) : name == id)) newest = &plan;
     }
     return newest;
 }
@@ -140,7 +147,7 @@ const StoredPlan* choose_plan(const std::map<std::string, StoredPlan>& plans,
 const StoredPlan* newest_unfinished(const std::map<std::string, StoredPlan>& plans) {
     const StoredPlan* newest = nullptr;
     for (const auto& [name, plan] : plans) {
-        if (plan.is_whole() && !is_over(plan.phase)) newest = &plan;
+        if (plan.is_whole() && !is_over(plan.phase) && !is_beside(plan, newest)) newest = &plan;
     }
     return newest;
 }
@@ -248,7 +255,8 @@ std::vector<TopicPartition> drifted_moves(const std::vector<PlannedMove>& moves,
 ThrottleLists throttle_lists(const StoredPlan& plan) {
     ThrottleLists lists;
     for (const PlannedMove& move : plan.moves) {
-        const auto adding = move.adding();
+        // Of a replaced reassignment, `from` does not tell which replicas are still copying.
+        const auto adding = move.replaces ? move.to : move.adding();
         for (const auto& [broker, path] : move.wanted_dirs()) {
             if (!has(adding, broker)) lists.dir_brokers.insert(broker);
         }

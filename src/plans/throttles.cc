@@ -7,6 +7,7 @@
 #include <charconv>
 
 #include "millrace/base/error_code.h"
+#include "millrace/plans/plan_grant.h"
 #include "plans/calls.h"
 
 namespace millrace::plans {
@@ -36,15 +37,28 @@ const std::string* value_in(const ClusterView& view,
     return found == values.end() ? nullptr : &found->second;
 }
 
+int64_t number_in(std::string_view text, int64_t otherwise) {
+    text.remove_prefix(std::min(text.find_first_not_of(" \t+"), text.size()));
+    std::from_chars(text.data(), text.data() + text.size(), otherwise);
+    return otherwise;
+}
+
 bool is_rate(const std::string& text) {
-    int64_t rate = 0;
-    std::from_chars(text.data(), text.data() + text.size(), rate);
+    const int64_t rate = number_in(text, 0);
     return rate > 0 && std::to_string(rate) == text;
+}
+
+bool notes_rate(const StoredPlan* plan, const std::tuple<int8_t, std::string, std::string>& key,
+                const std::string& rate) {
+    return plan != nullptr && std::ranges::any_of(plan->throttles, [&](const OwnThrottle& note) {
+               return std::tie(note.type, note.name, note.key) == key &&
+                      placement::list_entries(note.value).contains(rate);
+           });
 }
 
 }  // namespace
 
-Throttles::Throttles(const StoredPlan& plan) {
+Throttles::Throttles(const StoredPlan& plan) : origin_(plan.origin), is_repair_(is_repair(plan)) {
     ThrottleLists lists = throttle_lists(plan);
     for (auto& [topic, entries] : lists.leaders)
         needed_[{kTopicType, topic, kLeaderListKey}] = std::move(entries);
@@ -72,6 +86,9 @@ void Throttles::begin(Instant now, int64_t rate, const StoredPlan& stored) {
     acknowledged_.clear();
     left_out_.clear();
     unregistered_.clear();
+    rates_.clear();
+    unfinished_ = false;
+    watches_ = rate > 0 && is_node_driver(stored.driver);
     stage_ = rate == 0 && notes_.empty() ? Stage::StoreNotes : Stage::Change;
 }
 
@@ -107,12 +124,35 @@ std::vector<OwnThrottle> Throttles::notes_to_store(const StoredPlan& stored) con
     return notes;
 }
 
-bool Throttles::outdated(const StoredPlan& stored, const ClusterView& view) const {
-    return stored.throttles != last_stored_ ||
-           std::ranges::any_of(left_out_, [&](int32_t id) { return view.living.contains(id); });
+const StoredPlan* Throttles::neighbour(const PlanBook& book) const {
+    for (auto at = book.plans().rbegin(); at != book.plans().rend(); ++at) {
+        const StoredPlan& plan = at->second;
+        const bool runs = plan.phase == PlanPhase::Running || plan.phase == PlanPhase::Pausing;
+        if (runs && plan.is_whole() && plan.origin != origin_ && (is_repair_ || is_repair(plan)))
+            return &plan;
+    }
+    return nullptr;
+}
+
+bool Throttles::outdated(const PlanBook& book, const StoredPlan& stored,
+                         const ClusterView& view) const {
+    if (stored.throttles != last_stored_ || unfinished_ ||
+        std::ranges::any_of(left_out_, [&](int32_t id) { return view.living.contains(id); }))
+        return true;
+    if (!watches_) return false;
+    const StoredPlan* beside = neighbour(book);
+    return beside_ != (beside == nullptr ? "" : beside->id) ||
+           std::ranges::any_of(rates_, [&](const auto& one) {
+               const std::string* set = value_in(view, one.first);
+               return is_reachable(one.first, view) && (set == nullptr || *set != one.second);
+           });
 }
 
 void Throttles::widen(ViewScope& scope) const {
+    if (watches_) {
+        for (const auto& [name, id] : brokers_)
+            scope.brokers.insert(id);
+    }
     if (stage_ != Stage::Change && stage_ != Stage::AwaitView) return;
     for (const auto& [key, entries] : wanted_ == 0 ? notes_ : needed_) {
         const std::string& name = std::get<1>(key);
@@ -129,49 +169,99 @@ bool Throttles::is_reachable(const Key& key, const ClusterView& view) const {
     return view.configurable.contains(brokers_.at(name)) && !unregistered_.contains(name);
 }
 
-void Throttles::plan_setting(const ClusterView& view, std::vector<std::string>& lines) {
-    const std::string rate = std::to_string(*wanted_);
+bool Throttles::plan_rate(const Key& key, const std::string* set, const StoredPlan* beside) {
+    const auto noted = notes_.find(key);
+    if (noted == notes_.end()) never_set_.insert(key);
+    const bool own = set != nullptr && noted != notes_.end() && noted->second.contains(*set);
+    // A value that both plans have noted is the user's.
+    if (set != nullptr && (notes_rate(beside, key, *set) ? is_repair_ : !own)) {
+        rates_[key] = *set;
+        return false;
+    }
+    const std::string& rate = rates_[key] = std::to_string(*wanted_);
+    Entries& rates = notes_[key];
+    rates.insert(rate);
+    if (!own || rates.size() > 1 || !confirmed_) changes_[key] = {kSet, rate};
+    return true;
+}
+
+void Throttles::plan_list(const Key& key, const Entries& wanted, const std::string* set) {
+    const auto noted = notes_.find(key);
+    if (noted == notes_.end()) never_set_.insert(key);
+    if (set != nullptr && *set == "*") return;
+    if (const auto sent = changes_.find(key);
+        sent != changes_.end() && sent->second.operation != kAppend)
+        return;
+    const Entries present = set == nullptr ? Entries{} : placement::list_entries(*set);
+    Entries added;
+    Entries dropped;
+    for (const std::string& entry : needed_.at(key)) {
+        const bool own = noted != notes_.end() && noted->second.contains(entry);
+        if (!wanted.contains(entry)) {
+            if (own && present.contains(entry)) dropped.insert(entry);
+        } else if (!present.contains(entry) || (own && !confirmed_)) {
+            added.insert(entry);
+        }
+    }
+    if (!dropped.empty() && !acknowledged_.contains(key)) {
+        changes_[key] = {dropped == present ? kDelete : kSubtract, joined(dropped)};
+        unfinished_ = unfinished_ || !added.empty();
+        return;
+    }
+    unfinished_ = unfinished_ || !dropped.empty();
+    if (added.empty()) return;
+    changes_[key] = {kAppend, joined(added)};
+    notes_[key].merge(added);
+}
+
+void Throttles::plan_setting(const PlanBook& book, const ClusterView& view,
+                             std::vector<std::string>& lines) {
     const auto say = [&](std::string line) {
         if (said_.insert(line).second) lines.push_back(std::move(line));
     };
+    const StoredPlan* beside = neighbour(book);
+    beside_ = beside == nullptr ? "" : beside->id;
+    std::set<std::pair<std::string, int64_t>> too_slow;  // the key of a list, and a broker
     for (const auto& [key, entries] : needed_) {
         const auto& [type, name, config] = key;
-        if (!is_reachable(key, view)) {
-            if (type == kBrokerType) {
-                left_out_.insert(brokers_.at(name));
-            } else {
-                notes_.erase(key);
-                say(fmt::format("skipped topic {}: it no longer exists", name));
-            }
-            continue;
-        }
+        if (type != kBrokerType) continue;
         const std::string* set = value_in(view, key);
-        const auto noted = notes_.find(key);
-        if (noted == notes_.end()) never_set_.insert(key);
-        if (type == kBrokerType) {
-            if (set != nullptr && (noted == notes_.end() || !noted->second.contains(*set))) {
-                say(fmt::format("broker {} keeps its existing {}={}", name, config, *set));
-                continue;
-            }
-            Entries& rates = notes_[key];
-            rates.insert(rate);
-            if (set == nullptr || rates.size() > 1 || !confirmed_) changes_[key] = {kSet, rate};
+        if (!is_reachable(key, view)) {
+            left_out_.insert(brokers_.at(name));
+        } else if (plan_rate(key, set, beside)) {
+            continue;
+        } else if (is_repair_ && config != kDirRateKey && number_in(*set, *wanted_) < *wanted_) {
+            too_slow.emplace(config == kLeaderRateKey ? kLeaderListKey : kFollowerListKey,
+                             brokers_.at(name));
+            say(fmt::format("broker {} has {}={}; the repair does not use it", name, config, *set));
+        } else {
+            say(fmt::format("broker {} keeps its existing {}={}", name, config, *set));
+        }
+    }
+    std::set<std::pair<std::string, int64_t>> repaired;
+    for (size_t i = 0; beside != nullptr && !is_repair_ && i < beside->moves.size(); ++i)
+        repaired.emplace(beside->moves[i].partition.topic, beside->moves[i].partition.partition);
+    for (const auto& [key, entries] : needed_) {
+        const auto& [type, name, config] = key;
+        if (type != kTopicType) continue;
+        if (!is_reachable(key, view)) {
+            notes_.erase(key);
+            say(fmt::format("skipped topic {}: it no longer exists", name));
             continue;
         }
-        if (set != nullptr && *set == "*") continue;
-        const Entries present = set == nullptr ? Entries{} : placement::list_entries(*set);
-        Entries added;
-        for (const std::string& entry : entries) {
-            const bool own = noted != notes_.end() && noted->second.contains(entry);
-            if (!present.contains(entry) || (own && !confirmed_)) added.insert(entry);
+        Entries wanted;
+        for (const std::string& entry : entries) {  // "partition:broker"
+            const int64_t broker = number_in(entry.substr(entry.find(':') + 1), -1);
+            if (!repaired.contains({name, number_in(entry, -1)}) &&
+                !too_slow.contains({config, broker}))
+                wanted.insert(entry);
         }
-        if (added.empty()) continue;
-        changes_[key] = {kAppend, joined(added)};
-        notes_[key].merge(added);
+        plan_list(key, wanted, value_in(view, key));
     }
 }
 
-bool Throttles::plan_removal(Instant now, const ClusterView& view) {
+bool Throttles::plan_removal(Instant now, const PlanBook& book, const ClusterView& view) {
+    const StoredPlan* user = is_repair_ ? neighbour(book) : nullptr;
     bool all_shown = true;
     for (const auto& [key, entries] : notes_) {
         const auto& [type, name, config] = key;
@@ -180,6 +270,7 @@ bool Throttles::plan_removal(Instant now, const ClusterView& view) {
             continue;
         }
         const std::string* set = value_in(view, key);
+        if (type == kBrokerType && set != nullptr && notes_rate(user, key, *set)) continue;
         const OwnThrottle note{type, name, config, joined(entries)};
         const auto removal = set == nullptr ? std::nullopt : placement::removal_of(note, *set);
         if (removal)
@@ -240,6 +331,10 @@ void Throttles::close_notes(std::vector<std::string>& lines) {
     if (wanted_ != 0) {
         for (const auto& [key, change] : changes_) {
             if (change.operation == kSet) notes_[key] = {change.value};
+            if (change.operation != kSubtract && change.operation != kDelete) continue;
+            for (const std::string& entry : placement::list_entries(change.value))
+                notes_[key].erase(entry);
+            if (notes_[key].empty()) notes_.erase(key);
         }
         return;
     }
@@ -260,9 +355,9 @@ void Throttles::step(Instant now, const PlanBook& book, const StoredPlan& stored
                       [this](const auto& one) { return !acknowledged_.contains(one.first); });
         left_out_.clear();
         if (wanted_ == 0) {
-            if (!plan_removal(now, view)) return;
+            if (!plan_removal(now, book, view)) return;
         } else {
-            plan_setting(view, out.lines);
+            plan_setting(book, view, out.lines);
             out.records = book.note_records(stored.id, notes_to_store(stored));
             if (!out.records.empty()) return;
         }

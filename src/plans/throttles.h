@@ -3,6 +3,11 @@
 // A config is noted in the plan topic before it is set, and its note goes after it is removed. A
 // value that an operator has set stays as it is. Only configs that the plan's own moves need are
 // changed, whatever the notes say.
+//
+// A broker has one rate for all throttled replicas, and a repair may run beside a user's plan:
+//   - The user's rate replaces the repair's.
+//   - A repair lists no replica on a broker that has somebody else's lower rate.
+//   - The user's plan lists no replica of a partition that is being repaired.
 #pragma once
 
 #include <tuple>
@@ -27,8 +32,9 @@ class Throttles {
     /// The rate of the last round that began, and of the last that is in place.
     std::optional<int64_t> wanted() const { return wanted_; }
     std::optional<int64_t> in_place() const { return in_place_; }
-    /// Whether somebody has changed the notes, or a broker that was left out is back.
-    bool outdated(const StoredPlan& stored, const ClusterView& view) const;
+    /// Whether somebody has changed the notes or a rate, a broker that was left out is back, or a
+    /// plan beside this one has begun or ended.
+    bool outdated(const PlanBook& book, const StoredPlan& stored, const ClusterView& view) const;
     /// Adds the configs that a round reads.
     void widen(ViewScope& scope) const;
 
@@ -49,21 +55,33 @@ class Throttles {
 
     void take_notes(const StoredPlan& stored);
     std::vector<OwnThrottle> notes_to_store(const StoredPlan& stored) const;
-    void plan_setting(const ClusterView& view, std::vector<std::string>& lines);
+    /// The plan of the other origin that runs beside this one, or null.
+    const StoredPlan* neighbour(const PlanBook& book) const;
+    void plan_setting(const PlanBook& book, const ClusterView& view,
+                      std::vector<std::string>& lines);
+    /// False if the rate is somebody else's.
+    bool plan_rate(const Key& key, const std::string* set, const StoredPlan* beside);
+    void plan_list(const Key& key, const Entries& wanted, const std::string* set);
     /// False while a noted config may be set although the view does not show it yet.
-    bool plan_removal(Instant now, const ClusterView& view);
+    bool plan_removal(Instant now, const PlanBook& book, const ClusterView& view);
     void add_calls(Calls& calls);
     bool is_seen(const ClusterView& view) const;
     void close_notes(std::vector<std::string>& lines);
     bool is_reachable(const Key& key, const ClusterView& view) const;
 
+    PlanOrigin origin_;
+    bool is_repair_;
     /// Every config that the plan may set. For a topic: the entries of its list.
     std::map<Key, Entries> needed_;
     std::map<std::string, int32_t> brokers_;  // by resource name
     std::map<Key, Entries> notes_;
     std::map<Key, Change> changes_;  // of this round
     std::set<Key> acknowledged_;
-    std::set<Key> never_set_;  // noted by this object and not sent
+    std::set<Key> never_set_;           // noted by this object and not sent
+    std::map<Key, std::string> rates_;  // that the last round left in place
+    std::string beside_;                // the id of neighbour() in the last round
+    bool watches_ = false;              // a node's view has the rates at no cost
+    bool unfinished_ = false;           // a list needs another round
     std::set<int32_t> left_out_;
     std::set<std::string> unregistered_;
     std::set<std::string> said_;

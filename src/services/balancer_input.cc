@@ -87,7 +87,16 @@ std::optional<ReplicaInterval> interval_of(const LoadReports& earlier, const Loa
     return ReplicaInterval{*before, *after, millis};
 }
 
-balancer::Partition balancer_partition(const std::string& topic, int32_t index,
+bool is_offline_replica(const metadata::ClusterImage& cluster,
+                        const metadata::PartitionImage& state, NodeId id) {
+    const metadata::BrokerImage* broker = state.in_isr(id) ? nullptr : cluster.broker(id);
+    if (broker == nullptr) return false;
+    return !broker->directory_online(
+        state.directory_of(id).value_or(metadata::kDirectoryMigrating));
+}
+
+balancer::Partition balancer_partition(const metadata::ClusterImage& cluster,
+                                       const std::string& topic, int32_t index,
                                        const metadata::PartitionImage& state,
                                        const LoadReports& earlier, const LoadReports& reports) {
     balancer::Partition partition;
@@ -97,6 +106,10 @@ balancer::Partition balancer_partition(const std::string& topic, int32_t index,
     partition.isr.reserve(state.isr.size());
     for (const NodeId id : state.isr)
         partition.isr.push_back(id.value);
+    for (const NodeId id : state.adding)
+        partition.adding.push_back(id.value);
+    for (const NodeId id : state.removing)
+        partition.removing.push_back(id.value);
     partition.replicas.reserve(state.replicas.size());
     partition.dirs.reserve(state.replicas.size());
     for (const NodeId id : state.replicas) {
@@ -104,7 +117,9 @@ balancer::Partition balancer_partition(const std::string& topic, int32_t index,
         const ReplicaLoad* replica = report == nullptr ? nullptr : report->find(topic, index);
         partition.replicas.push_back(id.value);
         partition.dirs.push_back(replica == nullptr ? int16_t{-1} : replica->dir);
+        if (is_offline_replica(cluster, state, id)) partition.offline.push_back(id.value);
         if (replica == nullptr) continue;
+        if (replica->moving) partition.changing_dirs.push_back(id.value);
         partition.size_bytes = std::max(partition.size_bytes, replica->size_bytes);
         partition.reassigning = partition.reassigning || replica->moving;
     }
@@ -194,8 +209,8 @@ balancer::Cluster balancer_cluster(const metadata::Image& image, const LoadRepor
         topic.name = state->name;
         topic.partitions.reserve(state->partitions.size());
         for (const auto& [index, partition] : state->partitions) {
-            topic.partitions.push_back(
-                balancer_partition(topic.name, index.value, *partition, earlier, reports));
+            topic.partitions.push_back(balancer_partition(image.cluster, topic.name, index.value,
+                                                          *partition, earlier, reports));
         }
     }
     return cluster;

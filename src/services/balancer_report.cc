@@ -12,6 +12,8 @@ namespace millrace::services {
 namespace {
 
 constexpr int8_t kLoadVersion = 1;
+/// Earlier releases read it as a bool: cordoned.
+constexpr int8_t kDirFull = 2;
 /// Of times and counters: the difference or the sum of two stays in range.
 constexpr int64_t kLoadCounterMax = std::numeric_limits<int64_t>::max() / 2;
 
@@ -118,7 +120,7 @@ std::string encode_load_report(const LoadReport& report) {
         writer.string(dir.path, true);
         writer.varlong(dir.capacity_bytes);
         writer.varlong(dir.used_bytes);
-        writer.boolean(dir.cordoned);
+        writer.i8(dir.full ? kDirFull : static_cast<int8_t>(dir.cordoned));
     }
     writer.uvarint(static_cast<uint32_t>(report.topics.size()));
     for (const auto& [topic, replicas] : report.topics) {
@@ -152,7 +154,9 @@ std::optional<LoadReport> decode_load_report(std::string_view body) {
         dir.path = reader.string(true);
         dir.capacity_bytes = load_number(reader, -1, LoadReport::kSizeBytesMax);
         dir.used_bytes = load_number(reader, 0, LoadReport::kSizeBytesMax);
-        dir.cordoned = reader.boolean();
+        const int8_t state = reader.i8();
+        dir.cordoned = state != 0;
+        dir.full = state == kDirFull;
     }
     for (uint32_t topics = reader.uvarint(); topics > 0 && reader.ok(); --topics) {
         auto& replicas = report.topics[reader.string(true)];

@@ -4,7 +4,7 @@
 // Numbers are zigzag varints, strings are compact, and a list starts with its unsigned length.
 //   query:  int8 version, bool all, [topic, partition]
 //   report: int8 version, taken, produce latency, follower lag,
-//           [path, capacity, used, bool cordoned],
+//           [path, capacity, used, int8: 0 open, 1 cordoned, 2 full],
 //           [topic, [partition, dir, bool moving, size, leader epoch, bytes in, bytes out]]
 #pragma once
 

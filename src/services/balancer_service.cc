@@ -1,7 +1,8 @@
 // src/services/balancer_service.cc: the loop of the balancer, on the responsible broker.
 //
-// A round either decides (gather, decide on a background thread, start the plan) or adjusts the
-// throttle of the running plan. One round is under way at a time.
+// A round decides (gather, decide on a background thread, start the plan), adjusts the throttle of
+// the running plan, or both: a repair does not wait for that plan. One round is under way at a
+// time.
 #include "millrace/services/balancer_service.h"
 
 #include <fmt/core.h>
@@ -39,6 +40,8 @@ constexpr Duration kDecisionPeriodMax = seconds(30);
 constexpr Duration kFullReportTimeout = seconds(10);
 /// A plan that the runner has put off for this long counts as blocked.
 constexpr Duration kStartPatience = seconds(30);
+/// A stored time of creation is not trusted.
+constexpr int64_t kPlanAgeMaxMs = 365 * balancer::Memory::kDayMs;
 
 /// One decision. The background thread touches nothing else.
 struct DecisionJob {
@@ -61,6 +64,8 @@ struct DecisionJob {
         }
         decision = balancer->decide(input);
         grow_plan_topic(input, decision);
+        for (plans::PlannedMove& move : decision.moves)
+            move.topic_id = image->topics.find(move.partition.topic)->id;
         measure_write_rates(decision.moves, *image, earlier, reports, write_rates);
         // The large parts are freed here, and not on the shard.
         input.cluster = {};
@@ -72,11 +77,30 @@ struct DecisionJob {
 bool starts_from_image(const std::vector<plans::PlannedMove>& moves, const metadata::Image& image) {
     return std::all_of(moves.begin(), moves.end(), [&](const plans::PlannedMove& move) {
         const metadata::PartitionImage* state =
-            image.topics.partition(move.partition.topic, PartitionIndex(move.partition.partition));
+            image.topics.partition(move.topic_id, PartitionIndex(move.partition.partition));
         return state != nullptr &&
                std::equal(move.from.begin(), move.from.end(), state->replicas.begin(),
                           state->replicas.end(), [](int32_t a, NodeId b) { return a == b.value; });
     });
+}
+
+/// The first open wave, and what later waves have started while a move of it is stalled.
+std::vector<plans::PlannedMove> moves_in_progress(const plans::StoredPlan& plan,
+                                                  const metadata::Image& image) {
+    std::vector<plans::PlannedMove> moves;
+    for (const plans::PlannedMove& move : plan.moves) {
+        if (move.wave < plan.wave) continue;
+        const metadata::PartitionImage* state =
+            image.topics.partition(move.partition.topic, PartitionIndex(move.partition.partition));
+        if (move.wave == plan.wave || (state != nullptr && state->is_reassigning()))
+            moves.push_back(move);
+    }
+    return moves;
+}
+
+void add_names(const plans::Reasons& reasons, std::set<plans::TopicPartition>& names) {
+    for (const auto& [partition, reason] : reasons.named)
+        names.insert(partition);
 }
 
 class ClusterBalancer final : public BalancerService {
@@ -155,6 +179,10 @@ class ClusterBalancer final : public BalancerService {
         uint64_t decided_version = 0;
         Instant decided_at;
         Duration decision_time;
+        Instant next_decision;  // while a plan runs
+        int64_t forgot_ms = 0;  // when a user last ended all holds
+        std::string users_plan;
+        std::shared_ptr<const std::vector<plans::PlannedMove>> users_moves;  // of that plan
         Instant put_off_since = Instant::never();
         std::optional<Obstacle> obstacle;  // to starting the plan of the last decision
 
@@ -167,10 +195,10 @@ class ClusterBalancer final : public BalancerService {
     NodeId self() const { return shard_.config().node_id; }
     bool is_responsible() const { return responsible_ == self(); }
     bool enabled() const { return settings_.mode != balancer::Mode::Off || settings_.repairs(); }
-    bool has_nothing_to_decide() const {
-        const auto up = [](const balancer::Broker& broker) { return broker.up; };
-        return settings_.mode == balancer::Mode::Off &&
-               (!settings_.repairs() || std::all_of(brokers_.begin(), brokers_.end(), up));
+    /// As far as the last decision knows the disks.
+    bool is_damaged() const {
+        return !std::ranges::all_of(brokers_, &balancer::Broker::up) ||
+               (term_.decision && term_.decision->findings.on_bad_disks > 0);
     }
     Duration period() const {
         return std::clamp(Duration{settings_.delay.nanos / 10}, kDecisionPeriodMin,
@@ -296,18 +324,14 @@ class ClusterBalancer final : public BalancerService {
             round_wanted_ = true;
             return;
         }
-        // Without the plan topic the running plan cannot go on, and a repair needs the controller.
         plan = running_plan();
-        if (plan != nullptr && !plan_topic_lacks_replicas()) return watch(*plan);
-        if (has_nothing_to_decide()) {
-            term_.decision.reset();
-            term_.obstacle.reset();
-            if (plan != nullptr) wake_in(period());
-            return;
-        }
+        const bool due = term_.decided_version != version_ || now() >= term_.next_decision;
+        if (plan != nullptr && !(enabled() && (due || plan_topic_lacks_replicas())))
+            return watch(*plan);
         in_round_ = true;
         survey_.gather({}, kFullReportTimeout, [this, version = version_](LoadReports reports) {
             if (version != version_) return end_round(kBalancerSettle);
+            if (const plans::StoredPlan* running = running_plan()) adjust(*running, reports);
             decide(std::move(reports));
         });
     }
@@ -326,10 +350,14 @@ class ClusterBalancer final : public BalancerService {
         keep_as_earlier(term_.earlier, reports);
         job->reports = std::move(reports);
         learn();
-        // A user's plan cannot end without the plan topic, so that topic's repair must not wait.
-        const bool yields = runner_.user_is_active() && !plan_topic_lacks_replicas();
-        job->input = {
-            {}, settings_, stability_, term_.memory, yields, now(), shard_.env().clock.wall()};
+        job->input = {{},
+                      settings_,
+                      stability_,
+                      term_.memory,
+                      runner_.user_is_active(),
+                      now(),
+                      shard_.env().clock.wall()};
+        add_plans(job->input);
         // Evening out must not make a broker without a balancer the leader of the plan topic.
         if (some_broker_lacks_balancer()) {
             job->input.settings.excluded_topics.emplace_back(placement::kPlansTopic);
@@ -345,7 +373,33 @@ class ClusterBalancer final : public BalancerService {
             });
     }
 
+    void add_plans(balancer::Input& input) {
+        input.setbacks = balancer::Setbacks::of(runner_.plans(), term_.forgot_ms, input.wall);
+        // No plan goes on without the plan topic, so that topic's repair is left to none of them.
+        if (plan_topic_lacks_replicas()) return;
+        if (const plans::StoredPlan* own = running_plan()) {
+            balancer::RunningPlan& running = input.running.emplace();
+            if (plans::is_repair(*own)) running.moves = own->moves;
+            add_names(own->skipped, running.skipped);
+        }
+        const plans::StoredPlan* users = runner_.users_plan();
+        if (users == nullptr || users->phase != plans::PlanPhase::Running || !is_damaged()) {
+            term_.users_moves.reset();
+            return;
+        }
+        if (std::exchange(term_.users_plan, users->id) != users->id || !term_.users_moves)
+            term_.users_moves = std::make_shared<std::vector<plans::PlannedMove>>(users->moves);
+        balancer::UsersPlan& plan = input.users_plan.emplace();
+        plan.moves = term_.users_moves;
+        plan.age = milliseconds(input.wall.value - std::clamp(users->created_ms,
+                                                              input.wall.value - kPlanAgeMaxMs,
+                                                              input.wall.value));
+        add_names(users->skipped, plan.troubled);
+        add_names(users->stalled, plan.troubled);
+    }
+
     void decided(DecisionJob& job) {
+        if (job.input.running) term_.was_calm = false;
         if (std::exchange(term_.was_calm, !job.reassigning) && !job.reassigning) {
             term_.throttle.observe_idle(pressure_of(job.reports));
         }
@@ -353,13 +407,33 @@ class ClusterBalancer final : public BalancerService {
         term_.decided_version = version_;
         term_.decided_at = job.input.now;
         term_.decision_time = now() - job.input.now;
+        const Duration next = std::clamp(std::min(decision.retry_after.value_or(period()),
+                                                  decision.repair_due_in.value_or(period())),
+                                         kBalancerSettle, period());
+        term_.next_decision = now() + next;
+        if (job.input.running) {
+            if (decision.verdict == balancer::Verdict::Start) make_way_for(decision);
+            term_.obstacle.reset();
+            return end_round(balancer::Throttle::kStep);
+        }
         if (decision.verdict == balancer::Verdict::Start) {
             term_.write_rates = std::move(job.write_rates);
             return start_plan(decision);
         }
         term_.obstacle.reset();
         term_.put_off_since = Instant::never();
-        end_round(std::clamp(decision.retry_after.value_or(period()), kBalancerSettle, period()));
+        end_round(next);
+    }
+
+    /// The decision is made again when the running plan has ended.
+    void make_way_for(const balancer::Decision& repair) {
+        const plans::StoredPlan* plan = running_plan();
+        if (plan == nullptr) return;
+        const std::string why = "followed by " + repair.reason;
+        if (std::exchange(stopping_, plan->id) != plan->id)
+            log_info(kBalancerLog, "cancelling plan {}: {}", plan->id, why);
+        if (plans::is_repair(*plan)) return runner_.hand_over_own(why);
+        runner_.stop_own(why);
     }
 
     void start_plan(const balancer::Decision& decision) {
@@ -391,7 +465,7 @@ class ClusterBalancer final : public BalancerService {
     /// The topic takes no plan until it has enough replicas, so its own repair needs no plan.
     void restore_plan_topic(const balancer::Decision& decision) {
         const bool was_moving = plan_partition()->is_reassigning();
-        const bool sent = !was_moving && decision.goal == balancer::Goal::Repair &&
+        const bool sent = decision.goal == balancer::Goal::Repair &&
                           reassign_plan_topic(shard_.controller(), decision.moves);
         if (sent && term_.put_off_since == Instant::never()) {
             log_info(kBalancerLog, "replacing the lost replicas of {}", placement::kPlansTopic);
@@ -434,31 +508,30 @@ class ClusterBalancer final : public BalancerService {
         term_.was_calm = false;
         term_.obstacle.reset();
         if (plan.throttle == 0) return wake_in(balancer::Throttle::kStep);
-        std::vector<plans::PlannedMove> wave;
         LoadQuery query{std::set<TopicPartition>()};
-        for (const plans::PlannedMove& move : plan.moves) {
-            if (move.wave != plan.wave) continue;
-            wave.push_back(move);
-            if (query.partitions->size() == LoadQuery::kPartitionsMax) continue;
+        for (const plans::PlannedMove& move : moves_in_progress(plan, shard_.image())) {
+            if (query.partitions->size() == LoadQuery::kPartitionsMax) break;
             query.partitions->insert(
                 {move.partition.topic, PartitionIndex(move.partition.partition)});
         }
         in_round_ = true;
         survey_.gather(query, balancer::Throttle::kStep,
-                       [this, id = plan.id, moves = std::move(wave)](const LoadReports& reports) {
+                       [this, id = plan.id](const LoadReports& reports) {
                            const plans::StoredPlan* running = running_plan();
-                           if (running != nullptr && running->id == id) adjust(moves, reports);
+                           if (running != nullptr && running->id == id) adjust(*running, reports);
                            end_round(balancer::Throttle::kStep);
                        });
     }
 
-    void adjust(const std::vector<plans::PlannedMove>& wave, const LoadReports& reports) {
+    void adjust(const plans::StoredPlan& plan, const LoadReports& reports) {
+        if (plan.throttle == 0) return;
+        const std::vector<plans::PlannedMove> wave = moves_in_progress(plan, shard_.image());
         WriteRates& rates = term_.write_rates;
         measure_write_rates(wave, shard_.image(), term_.earlier_wave, reports, rates);
         keep_as_earlier(term_.earlier_wave, reports);
         const int64_t needed = plans::rate_floor(wave, rates).enough;
         term_.rate = term_.throttle.adjust(now(), pressure_of(reports), needed, settings_);
-        if (term_.rate != running_plan()->throttle) runner_.set_rate(term_.rate);
+        if (term_.rate != plan.throttle) runner_.set_rate(term_.rate);
     }
 
     // --- the memory
@@ -516,6 +589,7 @@ class ClusterBalancer final : public BalancerService {
         }
         learn();
         term_.memory.forget_holds();
+        term_.forgot_ms = shard_.env().clock.wall().value;
         store([this, then = std::move(respond)](const Status& stored) mutable {
             changed();
             if (!stored.ok()) return then({ErrorCode::NotEnoughReplicas, stored.message()});
@@ -566,7 +640,7 @@ class ClusterBalancer final : public BalancerService {
             return set(BalancerState::Blocked,
                        fmt::format("{} has no leader", placement::kPlansTopic));
         }
-        if (has_nothing_to_decide()) {
+        if (settings_.mode == balancer::Mode::Off && !is_damaged()) {
             return set(
                 BalancerState::Off,
                 "balancer.mode is off; dead.broker.repair.delay.ms is set, and no broker is down");

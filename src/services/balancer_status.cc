@@ -81,6 +81,7 @@ StatusJson findings_json(const BalancerStatus& status) {
             {"underReplicated", found.under_replicated},
             {"notSeparated", found.not_separated},
             {"fullDirs", found.full_dirs},
+            {"replicasOnBadDisks", found.on_bad_disks},
             {"replicaSpread", found.replica_spread},
             {"bytesImbalancePercent", found.bytes_imbalance_percent},
             {"leaderImbalancePercent", found.leader_imbalance_percent}};

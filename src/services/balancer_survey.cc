@@ -32,6 +32,7 @@ LoadReport report_of_directories(broker::Shard& shard,
         const int16_t dir =
             report.add_dir(directory.path, directory.total_bytes, directory.usable_bytes,
                            named || !directory.takes_records);
+        if (dir >= 0) report.dirs.back().full = !directory.takes_records;
         for (const broker::LogDescription& log : directory.logs) {
             report.add_log(dir, log.partition.topic, log.partition.partition.value, log.size_bytes,
                            log.is_future);

@@ -1,4 +1,4 @@
-// src/services/grant_store.cc: the grant in the cluster-wide config plan.authorization.
+// src/services/grant_store.cc: the grants in the cluster-wide config plan.authorization.
 #include "services/grant_store.h"
 
 #include <utility>
@@ -66,16 +66,16 @@ void check_may_reassign(broker::Shard& shard, MoveFunction<void(const Status&)> 
 
 }  // namespace
 
-std::optional<plans::PlanGrant> stored_grant(const metadata::Image& image) {
+plans::PlanGrants stored_grants(const metadata::Image& image) {
     const metadata::ConfigMap& configs = image.configs.broker("");
     const auto found = configs.find(metadata::kPlanAuthorizationKey);
-    return found == configs.end() ? std::nullopt : plans::read_grant(found->second);
+    return found == configs.end() ? plans::PlanGrants() : plans::read_grants(found->second);
 }
 
-void store_grant(broker::Shard& shard, const std::optional<plans::PlanGrant>& grant,
-                 MoveFunction<void(const Status&)> done) {
+void store_grants(broker::Shard& shard, const plans::PlanGrants& grants,
+                  MoveFunction<void(const Status&)> done) {
     std::optional<std::string> value;
-    if (grant) value = plans::grant_json(*grant);
+    if (!grants.empty()) value = plans::grants_json(grants);
     control::call_controller(
         shard.controller(), grant_request("", std::move(value)), {},
         Reply<GrantResponse>([done = std::move(done)](const GrantResponse& response) mutable {

@@ -1,4 +1,4 @@
-// src/services/grant_store.h: the grant in the cluster-wide config plan.authorization.
+// src/services/grant_store.h: the grants in the cluster-wide config plan.authorization.
 //
 // The callbacks may run inside the call, and after their owner is gone.
 #pragma once
@@ -15,12 +15,12 @@
 
 namespace millrace::services {
 
-/// Nothing if there is no grant, or one that this release cannot read.
-std::optional<plans::PlanGrant> stored_grant(const metadata::Image& image);
+/// Empty if there is no grant, or none that this release can read.
+plans::PlanGrants stored_grants(const metadata::Image& image);
 
-/// Without a grant, it removes the stored one. Errc::Unsupported: the controller refuses it.
-void store_grant(broker::Shard& shard, const std::optional<plans::PlanGrant>& grant,
-                 MoveFunction<void(const Status&)> done);
+/// Replaces all stored grants. Errc::Unsupported: the controller refuses it.
+void store_grants(broker::Shard& shard, const plans::PlanGrants& grants,
+                  MoveFunction<void(const Status&)> done);
 
 /// Changes nothing. Errc::Unsupported: the active controller would let clients write a grant, or
 /// this node's principal may not reassign partitions or throttle these topics.

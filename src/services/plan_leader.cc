@@ -106,7 +106,9 @@ void PlanLeader::on_record(std::string_view key, std::optional<std::string_view>
     if (is_under_way(plan) && names_a_command(*plan)) {
         commands_[id] = instant();
         // A command of an earlier release does not ask the balancer to stop.
-        if (was_ready_ && run_ && run_->grant().plan != id) stop_own("yielded to plan " + id);
+        const StoredPlan* own = was_ready_ ? own_plan() : nullptr;
+        if (own != nullptr && own->id != id && !plans::is_repair(*own))
+            stop_own("yielded to plan " + id);
     } else {
         commands_.erase(id);
     }
@@ -130,62 +132,88 @@ Instant PlanLeader::command_drives_until(const std::string& id) const {
 void PlanLeader::advance() {
     if (!ready()) return;
     if (!std::exchange(was_ready_, true)) events_.changed();
-    if (run_) tend_run();
-    if (!run_ && !busy_) tend_grant();
+    for (const PlanOrigin origin : {PlanOrigin::Balancer, PlanOrigin::User}) {
+        if (runs_.contains(origin)) tend_run(origin);
+        if (!runs_.contains(origin) && !busy_) tend_grant(origin);
+    }
     if (submit_) tend_submit();
 }
 
-// --- the granted plan
+// --- the granted plans
 
-void PlanLeader::tend_run() {
-    const PlanGrant& grant = run_->grant();
-    if (submit_ && submit_->submission.plan == grant.plan && run_->claimed() &&
+PlanRun* PlanLeader::run_of(PlanOrigin origin) const {
+    const auto found = runs_.find(origin);
+    return found == runs_.end() ? nullptr : found->second.get();
+}
+
+const StoredPlan* PlanLeader::plan_of(PlanOrigin origin) const {
+    const PlanRun* run = run_of(origin);
+    return run == nullptr ? nullptr : log_.book().find(run->grant().plan);
+}
+
+plans::PlanGrants PlanLeader::present_grants() const {
+    plans::PlanGrants grants = stored_grants(context_.shard.image());
+    for (const auto& [origin, run] : runs_)
+        grants[origin] = run->grant();
+    return grants;
+}
+
+void PlanLeader::runs_changed() {
+    std::vector<std::string> running;
+    for (const auto& [origin, run] : runs_)
+        running.push_back(run->grant().plan);
+    throttles_.set_running(std::move(running));
+    events_.changed();
+}
+
+void PlanLeader::tend_run(PlanOrigin origin) {
+    const PlanRun& run = *run_of(origin);
+    const PlanGrant& grant = run.grant();
+    if (submit_ && submit_->submission.plan == grant.plan && run.claimed() &&
         submit_->submission.revision <= grant.revision)
         respond(ErrorCode::None, plans::empty_body());
-    if (run_->ended()) {
+    if (run.ended()) {
         const StoredPlan* plan = log_.book().find(grant.plan);
         if (plan != nullptr) {
             log_info(kPlansLog, "{}: no longer run by this broker; it is {}", grant.plan,
                      plans::phase_name(plan->phase));
         }
-        if (is_under_way(plan)) next_grant_work_ = instant() + kGrantRetry;
-        return end_run();
+        if (is_under_way(plan)) next_grant_work_[origin] = instant() + kGrantRetry;
+        runs_.erase(origin);
+        return runs_changed();
     }
     // The grant has changed, or a late request of an earlier leader has replaced it.
-    if (busy_ || stored_grant(context_.shard.image()) == grant) return;
+    if (busy_) return;
+    const plans::PlanGrants stored = stored_grants(context_.shard.image());
+    if (stored.contains(origin) && stored.at(origin) == grant) return;
     if (instant() < next_grant_rewrite_) return wake_at(next_grant_rewrite_);
-    write_grant(grant);
+    write_grants(present_grants(), next_grant_rewrite_);
 }
 
-void PlanLeader::end_run() {
-    run_.reset();
-    throttles_.set_running("");
-    events_.changed();
-}
-
-void PlanLeader::tend_grant() {
-    const std::optional<PlanGrant> grant = stored_grant(context_.shard.image());
-    if (!grant) return;
-    if (instant() < next_grant_work_) return wake_at(next_grant_work_);
-    const StoredPlan* plan = log_.book().find(grant->plan);
-    if (!is_under_way(plan)) return write_grant(std::nullopt);
+void PlanLeader::tend_grant(PlanOrigin origin) {
+    const plans::PlanGrants stored = stored_grants(context_.shard.image());
+    if (!stored.contains(origin)) return;
+    const PlanGrant& grant = stored.at(origin);
+    if (instant() < next_grant_work_[origin]) return wake_at(next_grant_work_[origin]);
+    const StoredPlan* plan = log_.book().find(grant.plan);
+    if (!is_under_way(plan)) return remove_grant(origin);
     // Another command took the plan after the submitter, for example to cancel it.
     const Instant until = command_drives_until(plan->id);
-    if (plan->revision != grant->revision && instant() < until) return wake_at(until);
-    adopt(*grant);
+    if (plan->revision != grant.revision && instant() < until) return wake_at(until);
+    adopt(grant);
 }
 
 void PlanLeader::adopt(const PlanGrant& grant) {
     auto admission = std::make_shared<Admission>();
     admission->grant = grant;
     admission->is_granted = true;
-    admission->done = [this, id = grant.plan](const Status& status) {
+    admission->done = [this, id = grant.plan, origin = grant.origin](const Status& status) {
         if (status.ok()) return;
         if (std::exchange(last_problem_, status.message()) != status.message())
             log_warn(kPlansLog, "{}: cannot continue the plan: {}", id, status.message());
         const bool refused = status.errc() == Errc::Unsupported;
-        next_grant_work_ = instant() + (refused ? kGrantRetryWhenRefused : kGrantRetry);
-        if (status.errc() == Errc::InvalidInput) write_grant(std::nullopt);
+        next_grant_work_[origin] = instant() + (refused ? kGrantRetryWhenRefused : kGrantRetry);
+        if (status.errc() == Errc::InvalidInput) remove_grant(origin);
     };
     admit(admission, [options = next_options()](const plans::PlanBook& book, Admission& found) {
         const StoredPlan* plan = plan_of_grant(book, found.grant);
@@ -197,18 +225,22 @@ void PlanLeader::adopt(const PlanGrant& grant) {
     });
 }
 
-void PlanLeader::write_grant(const std::optional<PlanGrant>& grant) {
+void PlanLeader::remove_grant(PlanOrigin origin) {
+    plans::PlanGrants grants = present_grants();
+    grants.erase(origin);
+    write_grants(grants, next_grant_work_[origin]);
+}
+
+void PlanLeader::write_grants(const plans::PlanGrants& grants, Instant& next) {
     busy_ = true;
-    store_grant(
-        context_.shard, grant,
-        [this, guard = alive_.watch(), removes = !grant](const Status& status) {
+    store_grants(
+        context_.shard, grants, [this, guard = alive_.watch(), &next](const Status& status) {
             if (!guard) return;
             busy_ = false;
             if (!status.ok() && std::exchange(last_problem_, status.message()) != status.message())
                 log_warn(kPlansLog, "cannot write plan.authorization: {}", status.message());
             const bool refused = status.errc() == Errc::Unsupported;
-            (removes ? next_grant_work_ : next_grant_rewrite_) =
-                instant() + (refused ? kGrantRetryWhenRefused : kGrantRetry);
+            next = instant() + (refused ? kGrantRetryWhenRefused : kGrantRetry);
             wake_at(instant());
         });
 }
@@ -217,7 +249,11 @@ void PlanLeader::write_grant(const std::optional<PlanGrant>& grant) {
 
 void PlanLeader::admit(const AdmissionPtr& admission, Inspect inspect) {
     busy_ = true;
-    if (admission->grant.origin == PlanOrigin::Balancer) admitting_own_ = admission->grant.plan;
+    if (admission->grant.origin == PlanOrigin::Balancer) {
+        admitting_own_ = admission->grant.plan;
+        if (const StoredPlan* plan = log_.book().find(admitting_own_))
+            admitting_repair_ = plans::is_repair(*plan);
+    }
     log_.read([admission, task = std::move(inspect)](const auto& book) { task(book, *admission); },
               [this, admission] {
                   const ServiceResponse& refusal = admission->refusal;
@@ -241,9 +277,12 @@ void PlanLeader::continue_admission(const AdmissionPtr& admission, int stage,
         switch (stage) {
             case 0: return check_controller(context_.shard, admission->throttled_topics, next);
             case 1: return append(admission->before_grant);
-            case 2:
+            case 2: {
                 if (admission->is_granted) return next(Status());
-                return store_grant(context_.shard, admission->grant, next);
+                plans::PlanGrants grants = present_grants();
+                grants[admission->grant.origin] = admission->grant;
+                return store_grants(context_.shard, grants, next);
+            }
             case 3: return append(admission->after_grant);
             default: start_run(*admission);
         }
@@ -263,21 +302,24 @@ void PlanLeader::start_run(const Admission& admission) {
     auto report = std::make_shared<plans::RunReport>();
     report->run = next_options().writer;
     report->may_throttle = grant.may_throttle;
-    run_ = std::make_unique<PlanRun>(context_, log_, admission.work, report, [this] { advance(); });
-    if (stop_note_) run_->stop(*stop_note_);
-    throttles_.set_running(grant.plan);
+    auto& run = runs_[grant.origin];
+    MILLRACE_ASSERT(!run, "one plan of each origin runs at a time");
+    run = std::make_unique<PlanRun>(context_, log_, admission.work, report, [this] { advance(); });
+    if (stop_note_) run->stop(*stop_note_);
     next_grant_rewrite_ = instant() + kGrantRetry;
-    next_grant_work_ = {};
+    next_grant_work_[grant.origin] = {};
     last_problem_.clear();
-    events_.started(grant.plan, std::move(report));
-    events_.changed();
+    events_.started(grant, std::move(report));
+    runs_changed();
 }
 
 // --- users
 
-plans::Prepared PlanLeader::prepare(const std::string& principal) {
+plans::Prepared PlanLeader::prepare(const std::string& principal, bool keep_repair) {
     users_until_ = instant() + kUsersTime;
+    if (!keep_repair) repair_waits_until_ = users_until_;
     advance();
+    if (keep_repair && own_is_repair()) return {};
     stop_own("yielded to a plan of " + principal);
     const StoredPlan* own = own_plan();
     return {own != nullptr ? own->id : admitting_own_};
@@ -294,7 +336,7 @@ void PlanLeader::respond(ErrorCode error, std::string body) {
     if (!submit_) return;
     Respond send = std::move(submit_->respond);
     submit_.reset();
-    if (error == ErrorCode::None) users_until_ = {};
+    if (error == ErrorCode::None) users_until_ = repair_waits_until_ = {};
     send({error, std::move(body)});
 }
 
@@ -307,14 +349,20 @@ void PlanLeader::tend_submit() {
     if (busy_ || plan == nullptr || plan->revision < submission.revision) return;
     if (!is_under_way(plan) || (names_a_command(*plan) && plan->driver != submission.driver))
         return respond(ErrorCode::InvalidRequest, "another command has changed the plan");
-    if (run_ && run_->grant().plan == submission.plan) {
-        if (submission.revision <= run_->grant().revision) return;  // it responds when claimed
-        end_run();
-    } else if (run_) {
-        const StoredPlan* running = log_.book().find(run_->grant().plan);
-        if (run_->grant().origin == PlanOrigin::Balancer)
-            return stop_own("yielded to plan " + submission.plan);
-        const bool ends = !is_under_way(running) || (run_->claimed() && names_a_command(*running));
+    for (const auto& [origin, run] : runs_) {
+        if (run->grant().plan != submission.plan) continue;
+        if (submission.revision <= run->grant().revision) return;  // it responds when claimed
+        runs_.erase(PlanOrigin(origin));
+        runs_changed();
+        break;
+    }
+    const bool of_user = submission.origin == PlanOrigin::User;
+    if (runs_.contains(PlanOrigin::Balancer) && !(of_user && own_is_repair()))
+        return stop_own("yielded to plan " + submission.plan);
+    if (const PlanRun* run = run_of(PlanOrigin::User);
+        run != nullptr && (of_user || !plans::is_repair(*plan))) {
+        const StoredPlan* running = users_plan();
+        const bool ends = !is_under_way(running) || (run->claimed() && names_a_command(*running));
         if (ends) return;
         return respond(ErrorCode::ReassignmentInProgress,
                        fmt::format("plan {} is already being run by {}", running->id, driver_));
@@ -362,25 +410,35 @@ void PlanLeader::admit_submitted() {
 
 // --- the balancer
 
-const StoredPlan* PlanLeader::own_plan() const {
-    if (!run_ || run_->grant().origin != PlanOrigin::Balancer) return nullptr;
-    return log_.book().find(run_->grant().plan);
+const StoredPlan* PlanLeader::own_plan() const { return plan_of(PlanOrigin::Balancer); }
+const StoredPlan* PlanLeader::users_plan() const { return plan_of(PlanOrigin::User); }
+
+bool PlanLeader::own_is_repair() const {
+    const StoredPlan* own = own_plan();
+    return own != nullptr ? plans::is_repair(*own) : !admitting_own_.empty() && admitting_repair_;
 }
 
 bool PlanLeader::user_is_active() const {
     if (submit_ || instant() < users_until_) return true;
-    const auto grant = run_ ? run_->grant() : stored_grant(context_.shard.image());
-    if (grant && grant->origin == PlanOrigin::User && is_under_way(log_.book().find(grant->plan)))
-        return true;
+    const plans::PlanGrants grants = present_grants();
+    const auto grant = grants.find(PlanOrigin::User);
+    if (grant != grants.end() && is_under_way(log_.book().find(grant->second.plan))) return true;
     return std::ranges::any_of(
         commands_, [this](const auto& one) { return instant() < command_drives_until(one.first); });
 }
 
 void PlanLeader::start(OwnPlan own, MoveFunction<void(Result<std::string>)> done) {
-    const auto grant = stored_grant(context_.shard.image());
-    if (run_ || busy_ || user_is_active() || (grant && is_under_way(log_.book().find(grant->plan))))
-        return done(Status(Errc::Busy, "another plan is running"));
     auto plan = std::make_shared<StoredPlan>();
+    plan->origin = PlanOrigin::Balancer;
+    plan->reason = std::move(own.reason);
+    const bool repairs = plans::is_repair(*plan);
+    const plans::PlanGrants grants = present_grants();
+    const auto grant = grants.find(PlanOrigin::Balancer);
+    const bool yields = repairs ? submit_ || instant() < repair_waits_until_ : user_is_active();
+    if (runs_.contains(PlanOrigin::Balancer) || busy_ || yields ||
+        (grant != grants.end() && is_under_way(log_.book().find(grant->second.plan))))
+        return done(Status(Errc::Busy, "another plan is running"));
+    admitting_repair_ = repairs;
     plan->created_ms = plan->beat_ms = context_.shard.env().clock.wall().value;
     do {
         const auto random = static_cast<uint32_t>(context_.shard.rng().next());
@@ -388,8 +446,6 @@ void PlanLeader::start(OwnPlan own, MoveFunction<void(Result<std::string>)> done
     } while (log_.book().plans().contains(plan->id));
     plan->by = plans::kBalancerName;
     plan->driver = driver_;
-    plan->origin = PlanOrigin::Balancer;
-    plan->reason = std::move(own.reason);
     plan->throttle = own.throttle;
     plan->moves = std::move(own.moves);
 
@@ -413,15 +469,19 @@ void PlanLeader::start(OwnPlan own, MoveFunction<void(Result<std::string>)> done
 }
 
 void PlanLeader::set_rate(int64_t bytes_per_second) {
-    if (own_plan() != nullptr) run_->set_rate(bytes_per_second);
+    if (own_plan() != nullptr) run_of(PlanOrigin::Balancer)->set_rate(bytes_per_second);
 }
 
 void PlanLeader::stop_own(const std::string& note) {
     if (own_plan() != nullptr) {
-        run_->stop(note);
+        run_of(PlanOrigin::Balancer)->stop(note);
     } else if (!admitting_own_.empty()) {
         stop_note_ = note;
     }
+}
+
+void PlanLeader::hand_over_own(const std::string& note) {
+    if (own_plan() != nullptr) run_of(PlanOrigin::Balancer)->stop(note, true);
 }
 
 }  // namespace millrace::services

@@ -89,9 +89,10 @@ void PlanRun::set_rate(int64_t bytes_per_second) {
     orders_.rate = last_rate_ = bytes_per_second;
 }
 
-void PlanRun::stop(const std::string& note) {
+void PlanRun::stop(const std::string& note, bool hands_over) {
     if (std::exchange(stopping_, true)) return;
     orders_.stop = note;
+    orders_.hands_over = hands_over;
     if (timer_ != env::kNoTimer) step_at(context_.shard.env().clock.now());
 }
 
@@ -127,7 +128,10 @@ void PlanRun::step() {
             if (const auto at = std::exchange(work->answered_at, std::nullopt))
                 executor.answered(*at, work->output.calls);
             if (orders.rate) executor.set_rate(*orders.rate);
-            if (orders.stop) executor.stop(plans::PlanPhase::Cancelled, *orders.stop, false);
+            if (orders.hands_over)
+                executor.hand_over(orders.stop.value_or(""));
+            else if (orders.stop)
+                executor.stop(plans::PlanPhase::Cancelled, *orders.stop, false);
             work->output = executor.step(now, book, plan_view(*image, executor.scope(), min_isr));
             refuse_ungranted(*work);
         },

@@ -48,13 +48,14 @@ class PlanRun {
 
     /// Does nothing once a user has changed the throttle.
     void set_rate(int64_t bytes_per_second);
-    /// Cancels the plan. Only the first call counts.
-    void stop(const std::string& note);
+    /// Cancels the plan, and its reassignments unless `hands_over`. Only the first call counts.
+    void stop(const std::string& note, bool hands_over = false);
 
   private:
     struct Orders {
         std::optional<int64_t> rate;
         std::optional<std::string> stop;
+        bool hands_over = false;
     };
 
     void step_at(Instant when);

@@ -40,8 +40,8 @@ class ClusterPlanRunner final : public PlanRunner {
         }
         if (!ready()) return respond({ErrorCode::NotLeaderOrFollower, not_plan_leader().message()});
         if (call.name == plans::kPrepareCall)
-            return respond(
-                {ErrorCode::None, plans::prepared_json(leader_->prepare(call.principal))});
+            return respond({ErrorCode::None, plans::prepared_json(leader_->prepare(
+                                                 call.principal, plans::keeps_repair(call.body)))});
         std::optional<plans::Submission> submission = plans::read_submission(call.body);
         if (!submission)
             return respond({ErrorCode::UnsupportedVersion, "the broker cannot read the request"});
@@ -54,6 +54,9 @@ class ClusterPlanRunner final : public PlanRunner {
     }
     const plans::StoredPlan* own_plan() const override {
         return ready() ? leader_->own_plan() : nullptr;
+    }
+    const plans::StoredPlan* users_plan() const override {
+        return ready() ? leader_->users_plan() : nullptr;
     }
     bool user_is_active() const override { return ready() && leader_->user_is_active(); }
     void watch(std::function<void()> changed) override { watchers_.push_back(std::move(changed)); }
@@ -70,6 +73,9 @@ class ClusterPlanRunner final : public PlanRunner {
     }
     void stop_own(const std::string& note) override {
         if (ready()) leader_->stop_own(note);
+    }
+    void hand_over_own(const std::string& note) override {
+        if (ready()) leader_->hand_over_own(note);
     }
 
     const std::optional<std::string>& memory() const override {
@@ -139,9 +145,9 @@ class ClusterPlanRunner final : public PlanRunner {
         PlanLeader::Events events;
         events.changed = [this] { notify(); };
         events.lost = [this] { soon(restart_timer_, [this] { begin_term(term_in_image()); }); };
-        events.started = [this](const std::string& plan, std::shared_ptr<plans::RunReport> report) {
-            reported_plan_ = plan;
-            report_ = std::move(report);
+        events.started = [this](const plans::PlanGrant& grant,
+                                std::shared_ptr<plans::RunReport> report) {
+            reports_[grant.origin] = {grant.plan, std::move(report)};
         };
         leader_ = std::make_unique<PlanLeader>(context_, term->second, std::move(events));
     }
@@ -168,8 +174,11 @@ class ClusterPlanRunner final : public PlanRunner {
             return {ErrorCode::TopicAuthorizationFailed, "a report needs Read on the plan topic"};
         const auto query = plans::read_report_query(call.body);
         if (!query) return {ErrorCode::UnsupportedVersion, "the broker cannot read the request"};
-        const bool known = report_ && query->plan == reported_plan_;
-        return {ErrorCode::None, plans::report_json(known ? *report_ : plans::RunReport())};
+        for (const auto& [origin, last] : reports_) {
+            if (last.first == query->plan)
+                return {ErrorCode::None, plans::report_json(*last.second)};
+        }
+        return {ErrorCode::None, plans::report_json({})};
     }
 
     void create_topic(MoveFunction<void(Result<std::string>)> done) {
@@ -192,8 +201,8 @@ class ClusterPlanRunner final : public PlanRunner {
     std::vector<std::function<void()>> watchers_;
     std::map<uint64_t, Owed> owed_;
     uint64_t next_owed_ = 0;
-    std::string reported_plan_;
-    std::shared_ptr<plans::RunReport> report_;
+    /// The plan and the report of the last run of each origin.
+    std::map<plans::PlanOrigin, std::pair<std::string, std::shared_ptr<plans::RunReport>>> reports_;
     env::TimerId notify_timer_ = env::kNoTimer;
     env::TimerId restart_timer_ = env::kNoTimer;
     bool stopped_ = false;

@@ -73,7 +73,8 @@ void ThrottleKeeperDriver::arm() {
 
 void ThrottleKeeperDriver::on_timer() {
     const Instant now = shard_.env().clock.now();
-    if (!running_.empty()) keeper_.on_record(now, running_, std::nullopt);
+    for (const std::string& plan : running_)
+        keeper_.on_record(now, plan, std::nullopt);
     if (!log_.caught_up() || busy_) return;
     if (auto duty = keeper_.look(now, shard_.image())) carry_out(*std::move(duty));
 }

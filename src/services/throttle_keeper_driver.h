@@ -24,8 +24,8 @@ class ThrottleKeeperDriver {
     ThrottleKeeperDriver& operator=(const ThrottleKeeperDriver&) = delete;
 
     void on_record(std::string_view key, std::optional<std::string_view> value);
-    /// The plan that this node runs, or "". Its lease does not end.
-    void set_running(std::string plan) { running_ = std::move(plan); }
+    /// The plans that this node runs. Their leases do not end.
+    void set_running(std::vector<std::string> plans) { running_ = std::move(plans); }
 
   private:
     void arm();
@@ -36,7 +36,7 @@ class ThrottleKeeperDriver {
     broker::Shard& shard_;
     PlanLog& log_;
     ThrottleKeeper keeper_;
-    std::string running_;
+    std::vector<std::string> running_;
     bool busy_ = false;  // with the controller or the log
     env::TimerId timer_ = env::kNoTimer;
     Lifetime alive_;

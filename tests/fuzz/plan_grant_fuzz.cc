@@ -20,6 +20,11 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     namespace plans = millrace::plans;
     const std::string_view text(reinterpret_cast<const char*>(data), size);
     check_round_trip(text, plans::read_grant, plans::grant_json);
+    const auto read_any_grants = [](std::string_view value) {
+        const plans::PlanGrants grants = plans::read_grants(value);
+        return grants.empty() ? std::nullopt : std::optional(grants);
+    };
+    check_round_trip(text, read_any_grants, plans::grants_json);
     check_round_trip(text, plans::read_submission, plans::submission_json);
     check_round_trip(text, plans::read_prepared, plans::prepared_json);
     check_round_trip(text, plans::read_report_query, plans::report_query_json);

@@ -3,8 +3,8 @@
 // Pure and deterministic. The caller has this loop:
 //   1. Pass the brokers to Stability::observe and the stored plans to Memory::learn.
 //   2. While a plan of the balancer runs, ask reason_to_stop() and Throttle::adjust().
-//   3. Otherwise gather the load and call Balancer::decide(), which may take seconds.
-//   4. For Verdict::Start, start the plan with Decision::reason unchanged.
+//   3. Gather the load and call Balancer::decide(), which may take seconds.
+//   4. For Verdict::Start, end the running plan, and start one with Decision::reason unchanged.
 #pragma once
 
 #include <memory>
@@ -12,6 +12,7 @@
 #include "millrace/balancer/cluster.h"
 #include "millrace/balancer/goal.h"
 #include "millrace/balancer/memory.h"
+#include "millrace/balancer/setbacks.h"
 #include "millrace/balancer/stability.h"
 #include "millrace/plans/plan_state.h"
 
@@ -22,6 +23,19 @@ inline constexpr size_t kMovesMax = 5'000;
 /// A repair may fill a log directory up to here if there is no place below the high-water mark.
 inline constexpr int32_t kRepairFillPercent = 95;
 
+/// The balancer's own plan. While it runs, only a repair that it does not cover is decided.
+struct RunningPlan {
+    std::vector<plans::PlannedMove> moves;  // only of a repair
+    std::set<plans::TopicPartition> skipped;
+};
+
+/// A user's running plan.
+struct UsersPlan {
+    std::shared_ptr<const std::vector<plans::PlannedMove>> moves;
+    std::set<plans::TopicPartition> troubled;  // skipped or stalled
+    Duration age;
+};
+
 /// Owns all its data, so that another thread can decide.
 struct Input {
     Cluster cluster;
@@ -31,6 +45,9 @@ struct Input {
     bool user_is_active = false;  // a user's plan runs or is about to start
     Instant now;
     WallMs wall;
+    std::optional<RunningPlan> running{};
+    std::optional<UsersPlan> users_plan{};  // needed only while the cluster is damaged
+    Setbacks setbacks{};
 };
 
 enum class Verdict : uint8_t {
@@ -53,6 +70,7 @@ struct Findings {
     int64_t replica_spread = 0;
     int64_t bytes_imbalance_percent = 0;  // the largest deviation from the average
     int64_t leader_imbalance_percent = 0;
+    int64_t on_bad_disks = 0;  // replicas in failed or full log directories
 };
 
 struct Decision {
@@ -65,6 +83,8 @@ struct Decision {
     int64_t bytes = 0;  // that the moves copy
     /// For a wait that ends by itself: the time until then.
     std::optional<Duration> retry_after;
+    /// The time until the next fault has lasted for the repair delay.
+    std::optional<Duration> repair_due_in;
     Findings findings;
 };
 

@@ -47,7 +47,8 @@ struct Directory {
     std::string path;
     int64_t capacity_bytes = -1;  // of the file system; negative: unknown, so it is never full
     int64_t used_bytes = 0;       // of the file system, not only of the replicas
-    bool cordoned = false;
+    bool cordoned = false;        // by an operator, or because it is full
+    bool full = false;            // it rejects records
 };
 
 /// A registered broker.
@@ -77,6 +78,12 @@ struct Partition {
     /// Beside `replicas`: the position in that broker's `dirs`, or -1. Empty or -1 is enough for a
     /// broker with one directory.
     std::vector<int16_t> dirs;
+    /// Of a reassignment between brokers. Both are among `replicas`.
+    std::vector<int32_t> adding{};
+    std::vector<int32_t> removing{};
+    /// Brokers whose replica is in a failed log directory, or is moving to another directory.
+    std::vector<int32_t> offline{};
+    std::vector<int32_t> changing_dirs{};
 };
 
 struct Topic {

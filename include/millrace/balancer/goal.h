@@ -8,7 +8,7 @@ namespace millrace::balancer {
 
 enum class Goal : uint8_t {
     None,
-    Repair,      // replace the replicas of lost brokers
+    Repair,      // replace the replicas of lost brokers, and of failed or full log directories
     Separation,  // put replicas into separate domains
     Disk,        // bring log directories below the high-water mark
     Leaders,     // even out leader traffic; copies nothing

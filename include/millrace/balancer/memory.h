@@ -58,6 +58,8 @@ class Memory {
     /// The hold that stops this goal, or null. A repair is stopped by broker: see sparing().
     const Hold* holding(Goal goal, const std::vector<Broker>& brokers, WallMs now) const;
     const Hold* sparing(int32_t broker) const;
+    /// The hold of a repair that was to move this partition off a failed or full disk, or null.
+    const Hold* sparing(std::string_view topic, int32_t partition, WallMs now) const;
     /// Whether a hold names the partition, or somebody has put its replicas back by other means.
     bool pins(std::string_view topic, const Partition& partition) const;
     /// The bytes of the plans that evened out the cluster in the last 24 hours, by whole hours.

@@ -43,7 +43,7 @@ struct ExecutorOptions {
 
 enum class Ending : uint8_t {
     Finished,    // Done, Failed, Paused by an order, or Paused and `incomplete`
-    Stopped,     // after stop()
+    Stopped,     // after stop() or hand_over()
     Left,        // after leave(), adjust() or sweep()
     Failed,      // after fail(), or refusal() says what the cluster refused
     TakenAway,   // another driver has the plan, or has ended it
@@ -78,6 +78,8 @@ class Executor {
     /// Cancels the reassignments in progress, removes the throttles and stores that phase. Without
     /// `force`, those that min.insync.replicas needs continue, throttled, and the plan is Paused.
     void stop(PlanPhase phase, std::string note, bool force);
+    /// Removes the throttles and stores the plan as Cancelled. Its reassignments go on.
+    void hand_over(std::string note);
     /// Stores the plan without a driver. Reassignments and throttles stay.
     void leave();
     /// Like leave(), but first applies the stored throttle, or removes the throttles if no

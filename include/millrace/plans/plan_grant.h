@@ -21,10 +21,13 @@ inline constexpr const char* kBalancerName = "balancer";
 std::string node_driver(int32_t broker);
 bool is_node_driver(std::string_view driver);
 
+/// A plan of the balancer that replaces failed replicas. It may run beside a user's plan.
+bool is_repair(const StoredPlan& plan);
+
 /// SHA-256 of all fields of the moves, in their order, as 64 hexadecimal digits.
 std::string moves_digest(const std::vector<PlannedMove>& moves);
 
-/// The value of the cluster-wide config plan.authorization.
+/// What allows a node to run one plan.
 struct PlanGrant {
     std::string plan;
     std::string digest;
@@ -38,6 +41,13 @@ struct PlanGrant {
 std::string grant_json(const PlanGrant& grant);
 /// Like all readers below: nothing for malformed text and for a later version.
 std::optional<PlanGrant> read_grant(std::string_view text);
+
+/// The value of the cluster-wide config plan.authorization: at most one grant of each origin.
+/// With both, the balancer's is in a field of the user's, which earlier releases ignore.
+using PlanGrants = std::map<PlanOrigin, PlanGrant>;
+/// REQUIRES: there is a grant.
+std::string grants_json(const PlanGrants& grants);
+PlanGrants read_grants(std::string_view text);
 
 /// The requests that a node may send for a granted plan. The state and the throttle notes are not
 /// covered by the digest, so the node checks every request of the executor.
@@ -60,8 +70,11 @@ class GrantedCalls {
 };
 
 /// Stops the balancer's plan, and keeps the balancer from starting one for a short time. Needs
-/// Alter on the cluster. The request is empty_body().
+/// Alter on the cluster. The request is prepare_json().
 inline constexpr const char* kPrepareCall = "plans.prepare";
+/// With `keep_repair`, a repair goes on and may start. Earlier releases stop it nevertheless.
+std::string prepare_json(bool keep_repair);
+bool keeps_repair(std::string_view request);
 struct Prepared {
     std::string stopping;  // the balancer's plan, until it has stopped
     bool operator==(const Prepared&) const = default;
@@ -92,7 +105,7 @@ std::optional<Submission> read_submission(std::string_view text);
 /// The broker does not lead the plan topic, or has not finished yet.
 bool should_submit_again(ErrorCode error);
 
-/// Needs Read on the plan topic. A broker remembers only its last run.
+/// Needs Read on the plan topic. A broker remembers only its last run of each origin.
 inline constexpr const char* kReportCall = "plans.report";
 struct ReportQuery {
     std::string plan;

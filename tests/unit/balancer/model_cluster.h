@@ -212,8 +212,11 @@ class ModelCluster {
             dirs.push_back(wanted_dir(move, id).value_or(kept ? before : int16_t{0}));
             if (dirs.back() != before)
                 broker(id).dirs[static_cast<size_t>(dirs.back())].used_bytes += p.size_bytes;
-            if (!kept) p.isr.push_back(id);
+            if (!lists(p.isr, id) && (!kept || lists(p.adding, id))) p.isr.push_back(id);
         }
+        std::erase_if(p.offline, [&](int32_t id) { return !lists(move.to, id); });
+        p.adding = p.removing = {};
+        p.reassigning = false;
         std::erase_if(p.isr, [&](int32_t id) { return !lists(move.to, id); });
         p.replicas = move.to;
         p.dirs = dirs;
@@ -259,11 +262,14 @@ class ModelCluster {
         SCOPED_TRACE(move.partition.to_string() + ", " + decision.reason);
         const Partition& p = partition(move.partition);
         EXPECT_EQ(move.from, p.replicas);
-        EXPECT_EQ(std::set(move.to.begin(), move.to.end()).size(), p.replicas.size());
+        EXPECT_EQ(std::set(move.to.begin(), move.to.end()).size(),
+                  p.replicas.size() - p.removing.size());
         EXPECT_GE(p.leader, 0);
         plans::ClusterView view;
         view.replicas[move.partition] = p.replicas;
         view.isr[move.partition] = p.isr;
+        EXPECT_EQ(move.replaces, p.reassigning);
+        if (p.reassigning) view.ongoing[move.partition] = {p.replicas, p.adding, p.removing};
         view.leaders[move.partition] = p.leader;
         for (const Broker& one : input.cluster.brokers) {
             if (one.up) view.living[one.id] = one.rack;

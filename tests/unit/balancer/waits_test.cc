@@ -52,19 +52,25 @@ TEST_F(Waits, MaintenanceHoldsRepairAndItsTimeDoesNotCount) {
     EXPECT_EQ(decide(seconds(1)).verdict, Verdict::Start);
 }
 
-TEST_F(Waits, ReplicasMustBeAtRestAndReported) {
+TEST_F(Waits, OnlyPartitionsThatAreNotAtRestStay) {
     partition({"t", 0}).reassigning = true;
-    EXPECT_TRUE(waits_for(next_plan(), "a reassignment of 1 partition"));
-    partition({"t", 0}).reassigning = false;
+    partition({"t", 3}).isr = partition({"t", 6}).isr = {1, 2};
     broker(2).reported = false;
-    EXPECT_TRUE(waits_for(next_plan(), "broker 2 has not reported"));
-    broker(2).reported = true;
-    partition({"t", 0}).isr = partition({"t", 3}).isr = {1, 2};
-    EXPECT_TRUE(waits_for(next_plan(), "broker 3 has 2 replicas out of sync"));
-    partition({"t", 3}).isr = {1, 2, 3};
-    settle();
-    EXPECT_EQ(spread(), 0);
-    EXPECT_EQ(partition({"t", 0}).replicas, (Ids{1, 2, 3}));
+    EXPECT_TRUE(waits_for(settle(), "a reassignment of 1 partition"));
+    EXPECT_EQ(replicas_on(4), 9);
+    for (const int32_t index : {0, 3, 6})
+        EXPECT_EQ(partition({"t", index}).replicas, (Ids{1, 2, 3}));
+}
+
+TEST_F(Waits, ABrokerGetsReplicasWhenItHasReportedAndCaughtUp) {
+    broker(4).reported = false;
+    EXPECT_TRUE(waits_for(next_plan(), "broker 4 has not reported"));
+    broker(4).reported = true;
+    Partition& lagging = add_topic("lagging", 1, {{1, 4}}).partitions[0];
+    lagging.isr = {1};
+    EXPECT_TRUE(waits_for(next_plan(), "broker 4 has 1 replica out of sync"));
+    lagging.isr = {1, 4};
+    EXPECT_EQ(decide().verdict, Verdict::Start);
 }
 
 TEST_F(Waits, TheClusterIsNotCalledBalancedWhileAMoveIsOnlyPutOff) {

@@ -125,6 +125,33 @@ TEST_F(Repair, WaitsWhilePausedOrInMaintenance) {
     EXPECT_TRUE(f->partition("t").is_reassigning());
 }
 
+TEST_F(Repair, ReplacesReassignmentsThatCannotEndAndDoesNotCountOthers) {
+    start("60000", {"a", "b", "c", "d", "e"});
+    f->create(f->assigned("t", std::vector<std::vector<int32_t>>(151, {1, 2})));
+    wire::AlterPartitionReassignmentsRequest request;
+    auto& topic = request.topics.emplace_back();
+    topic.name = "t";
+    for (int32_t index = 0; index <= 150; ++index) {
+        auto& partition = topic.partitions.emplace_back();
+        partition.partition_index = index;
+        partition.replicas = std::vector<int32_t>{1, index == 150 ? 4 : 3};
+    }
+    f->run<wire::AlterPartitionReassignmentsResponse>(request);
+    live(seconds(80), {4});
+    EXPECT_FALSE(f->partition("t", 150).has_replica(NodeId(4)));
+    EXPECT_EQ(replicas(0), (std::vector<int32_t>{1, 3, 2})) << "it is only slow";
+}
+
+TEST_F(Repair, BeginsWithPartitionsThatHaveOneReplicaLeft) {
+    start("60000", {"a", "b", "c", "d", "e"});
+    std::vector<std::vector<int32_t>> sets(150, {1, 2, 3});
+    sets.push_back({1, 3, 5});
+    f->create(f->assigned("t", sets));
+    live(seconds(30), {3});
+    live(seconds(50), {3, 5});
+    EXPECT_TRUE(f->partition("t", 150).is_reassigning());
+}
+
 TEST_F(Repair, IsOffUnlessAsked) {
     start("", kGrid);
     f->create(f->assigned("t", {{1, 2, 3}}));

@@ -430,8 +430,9 @@ struct Faults {
 
 class Driver {
   public:
-    Driver(Cluster& cluster, const ExecutorOptions& options, uint64_t seed)
-        : executor(cluster.stored(), options),
+    Driver(Cluster& cluster, const ExecutorOptions& options, uint64_t seed,
+           const std::string& plan = "r-1")
+        : executor(cluster.stored(plan), options),
           name_(options.writer),
           cluster_(cluster),
           rng_(seed) {}

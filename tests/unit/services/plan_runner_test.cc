@@ -87,7 +87,7 @@ TEST_F(PlanRunnerTest, RunsAPlanOnlyForAnAuthorizedSubmitter) {
     append({plans::next_state(plan, "w2")});
     world.run(seconds(30));
     EXPECT_FALSE(has_moved(0)) << "a state that names the broker is no grant";
-    EXPECT_FALSE(stored_grant(image()));
+    EXPECT_TRUE(stored_grants(image()).empty());
 
     ASSERT_EQ(submit(submission), ErrorCode::None);
     EXPECT_EQ(submit(submission), ErrorCode::None) << "the call may be repeated";
@@ -110,7 +110,7 @@ TEST_F(PlanRunnerTest, RefusesASecondPlanAndANewLeaderContinuesTheFirst) {
     ASSERT_FALSE(has_moved(kMoves - 1));
     ASSERT_TRUE(world.run_until([&] { return is_done(); }));
     EXPECT_TRUE(has_moved(kMoves - 1));
-    EXPECT_TRUE(world.run_until([&] { return !stored_grant(image()); }));
+    EXPECT_TRUE(world.run_until([&] { return stored_grants(image()).empty(); }));
 }
 
 TEST_F(PlanRunnerTest, MovesThatWereReplacedAfterTheGrantDoNotRun) {
@@ -119,7 +119,7 @@ TEST_F(PlanRunnerTest, MovesThatWereReplacedAfterTheGrantDoNotRun) {
     for (const auto& [key, value] : plans::move_records(plan))
         append({{key, value}});
     world.member(2).hung = true;
-    EXPECT_TRUE(world.run_until([&] { return !stored_grant(image()); }));
+    EXPECT_TRUE(world.run_until([&] { return stored_grants(image()).empty(); }));
     world.run(seconds(10));
     EXPECT_FALSE(has_moved(kMoves));
 }
@@ -148,7 +148,7 @@ TEST_F(PlanRunnerTest, ClientsCannotWriteTheGrant) {
     }
     world.run(seconds(2));
     EXPECT_EQ(messages, decltype(messages)(4, metadata::kPlanAuthorizationRefusal));
-    EXPECT_FALSE(stored_grant(image()));
+    EXPECT_TRUE(stored_grants(image()).empty());
 }
 
 }  // namespace

@@ -50,6 +50,21 @@ void wait_for_reverted_moves(Client& client, const StoredPlan& plan) {
     }
 }
 
+bool is_repair_in_the_way(const PlanStore& store, const std::vector<PlannedMove>& moves,
+                          int32_t drained) {
+    std::set<TopicPartition> names;
+    for (const PlannedMove& move : moves)
+        names.insert(move.partition);
+    const auto overlaps = [&](const PlannedMove& move) {
+        return names.contains(move.partition) || std::ranges::count(move.to, drained) > 0;
+    };
+    return std::ranges::any_of(store.plans(), [&](const auto& entry) {
+        const StoredPlan& plan = entry.second;
+        return plans::is_repair(plan) && !is_over(plan.phase) && plan.phase != PlanPhase::Paused &&
+               std::ranges::any_of(plan.moves, overlaps);
+    });
+}
+
 }  // namespace
 
 std::string acting_user(Client& client) {
@@ -61,15 +76,16 @@ std::string acting_user(Client& client) {
     return known ? response->body : who_am_i();
 }
 
-bool stop_balancer_plan(Client& client, PlanStore& store) {
+bool stop_balancer_plan(Client& client, PlanStore& store, const std::vector<PlannedMove>& moves,
+                        int32_t drained) {
     client.renew();
     store.refresh();
     if (store.plans().empty()) return false;
+    const std::string request = plans::prepare_json(!is_repair_in_the_way(store, moves, drained));
     std::string stopped;
     const auto until = std::chrono::steady_clock::now() + kPlanCallsTime;
     while (std::chrono::steady_clock::now() < until) {
-        const auto response =
-            call_plan_leader(client, plans::kPrepareCall, plans::empty_body(), kPlanCallMs);
+        const auto response = call_plan_leader(client, plans::kPrepareCall, request, kPlanCallMs);
         if (!response) break;
         if (!plans::should_submit_again(response->error)) {
             // After an error, the caller finds the running plan by itself.

@@ -13,8 +13,10 @@ namespace millrace::cli {
 /// For StoredPlan::by: the Kafka principal of an authenticated user, or else "user@host".
 std::string acting_user(Client& client);
 
-/// Waits until the balancer runs no plan. True if it had to stop one.
-bool stop_balancer_plan(Client& client, PlanStore& store);
+/// Waits until the balancer runs no plan that is in the way of these moves. A repair of other
+/// partitions goes on, unless it adds replicas to the broker `drained`. True if a plan was stopped.
+bool stop_balancer_plan(Client& client, PlanStore& store, const std::vector<PlannedMove>& moves,
+                        int32_t drained = -1);
 
 /// Nothing if the leader of the plan topic does not have the call. REQUEST_TIMED_OUT if no leader
 /// has decided in time.

@@ -10,6 +10,7 @@
 #include "cli/plans/plan_loop.h"
 #include "cli/report.h"
 #include "cli/text/output.h"
+#include "millrace/plans/plan_grant.h"
 
 namespace millrace::cli {
 namespace {
@@ -140,14 +141,22 @@ const char* cure_of(const std::string& reason) {
 
 void check_nothing_runs(Client& client, PlanStore& store, bool additional) {
     store.refresh();
+    std::vector<TopicPartition> repaired;
     for (const auto& [id, plan] : store.plans()) {
         if (is_over(plan.phase) || !is_driven(plan)) continue;
+        if (plans::is_repair(plan)) {  // a user's plan runs beside it
+            for (const PlannedMove& move : plan.moves)
+                repaired.push_back(move.partition);
+            continue;
+        }
         throw Failure{
             kConflict, fmt::format("plan {} is already being run by {}", id, plan.driver),
             fmt::format(
                 "Wait for it to finish, or cancel it: millrace reassign-partitions cancel {}", id)};
     }
-    const auto ongoing = list_reassignments(client);
+    auto ongoing = list_reassignments(client);
+    for (const TopicPartition& partition : repaired)
+        ongoing.erase(partition);
     if (ongoing.empty() || additional) return;
     throw Failure{
         kConflict,

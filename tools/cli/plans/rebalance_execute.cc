@@ -128,7 +128,7 @@ StoredPlan run_moves(const Context& context, Client& client, std::vector<Planned
                      const Execution& how) {
     PlanStore store(client);
     const auto make_way = [&] {
-        if (stop_balancer_plan(client, store) && how.replan) moves = how.replan();
+        if (stop_balancer_plan(client, store, moves, how.cordon) && how.replan) moves = how.replan();
         client.renew();
         check_nothing_runs(client, store, how.additional);
     };
@@ -173,7 +173,7 @@ StoredPlan resume_plan(Client& client, PlanStore& store, const std::string& id, 
     if (found.phase == PlanPhase::Running && runs_in_cluster(found) && is_driven(found))
         return run_stored_plan(client, store, found, how);
     if (found.phase != PlanPhase::Paused) refuse_driven(found);
-    stop_balancer_plan(client, store);
+    stop_balancer_plan(client, store, found.moves, found.cordon.broker);
     client.renew();
     check_nothing_runs(client, store, true);
     StoredPlan plan = store.update(id, [](StoredPlan& now) {

@@ -1,0 +1,146 @@
+#!/usr/bin/env python3
+# tests/interop/0191_repair_under_faults.py: automatic repair while disks are bad and other plans or tools interfere.
+"""Every fault stays in place until the test ends."""
+
+import os
+import shutil
+
+from cluster import SECONDS
+from harness import check, check_equal, command, long_only, main, skip, wait_for
+
+import balancer
+import plans
+import wire
+
+REPAIR = {"balancer.mode": "repair"}
+RATE = "leader.replication.throttled.rate"
+
+
+def start(world, brokers, **options):
+    return balancer.start(world, brokers, None, **REPAIR | options)
+
+
+def create(cluster, topic, assignment, kibibytes, **configs):
+    cluster.create(topic, replicas=assignment, **configs)
+    write(cluster, topic, len(assignment), kibibytes)
+
+
+def write(cluster, topic, partitions, kibibytes):
+    for index in range(partitions):
+        for _ in range(kibibytes // 16):
+            cluster.produce(topic, wire.batch([b"x" * 16000]), index)
+
+
+def wait_until_repaired(cluster, topic, without):
+    def repaired():
+        partitions = cluster.partitions(topic).values()
+        return all(len(replicas) == len(isr) == 3 and without not in replicas for _, replicas, isr in partitions)
+
+    wait_for(repaired, f"{topic} to have three in-sync replicas without broker {without}", SECONDS)
+
+
+def own_plans(cluster):
+    return [plan for _, plan in sorted(plans.by_id(cluster).items()) if plan["origin"] == "balancer"]
+
+
+def rate_of(cluster, number):
+    return {item["key"]: item["value"] for item in cluster.items("config", "get", "broker", number)}.get(RATE)
+
+
+def test_failed_directory(world):
+    cluster = start(world, 4, log_dirs=2)
+    create(cluster, "t", [[2, 3, 1]] * 4, 32, internal_segment_bytes=40_000)
+    load = balancer.Load(cluster, "t")
+    good, bad = cluster.log_dirs(1)
+    kept = {int(path.name.removeprefix("t-")) for path in good.glob("t-*")}
+    check_equal(len(kept), 2, "the replicas in the good directory")
+    gone = bad.with_name("gone")
+    bad.rename(gone)
+    bad.write_text("")
+    shutil.rmtree(gone, ignore_errors=True)
+    write(cluster, "t", 4, 96)  # a new segment cannot be created
+    wanted = {index: [1, 2, 3] if index in kept else [2, 3, 4] for index in range(4)}
+    wait_for(lambda: cluster.assignment("t") == wanted, f"the assignment {wanted}", SECONDS)
+    cluster.wait_until_in_sync("t")
+    check("a log directory of broker 1 has failed" in own_plans(cluster)[0]["reason"], "the plan's reason")
+    load.check_records()
+
+
+def test_beside_a_slow_plan_of_a_user(world):
+    """The plan's rate is on the sources of the repair, and its lists name a partition that needs repair."""
+    cluster = start(world, 6)
+    plans.fill(cluster, [[1, 2, 3], [1, 2, 5]])
+    create(cluster, "u", [[1, 2, 5]], 1024)
+    cluster.run(*plans.apply(cluster, [[1, 2, 4], [1, 2, 4]], "--throttle", plans.SLOW, "--detach"))
+    users = plans.newest(cluster)["id"]
+    plans.wait_until_moving(cluster)
+    cluster.nodes[5].kill()
+    wait_until_repaired(cluster, "u", 5)
+    wait_for(lambda: cluster.assignment("t")[1] == [1, 2, 4], "the repair to take the user's target", SECONDS)
+    wait_for(lambda: own_plans(cluster)[-1]["state"] == "done", "the end of the repair", SECONDS)
+    check_equal(plans.by_id(cluster)[users]["state"], "running", "the user's plan")
+    check_equal(cluster.assignment("t")[0], [1, 2, 3, 4], "the user's move, which is still throttled")
+    wait_for(lambda: rate_of(cluster, 4) == rate_of(cluster, 1) == plans.SLOW, "the user's rate", SECONDS)
+    cluster.run(plans.PLAN, "throttle", plans.FAST)
+    plans.wait_for_state(cluster, users, "done")
+    plans.wait_until_clean(cluster)
+
+
+def test_reassignment_that_cannot_end_and_a_leftover_rate(world):
+    cluster = start(world, 6, **{"balancer.mode": "off"})
+    create(cluster, "t", [[1, 2, 3]], 1024)
+    cluster.run("config", "set", "broker", 1, f"{RATE}=100")
+    cluster.nodes[4].kill()
+    file = plans.apply(cluster, [[1, 2, 4]])[2]
+    cluster.script("reassign-partitions", "--execute", "--reassignment-json-file", file)
+    cluster.nodes[2].kill()
+    cluster.configure(**REPAIR)
+    wait_until_repaired(cluster, "t", 4)
+    check_equal(rate_of(cluster, 1), "100", "the other tool's rate")
+
+
+def test_a_slow_repair_goes_on_beside_a_new_plan_and_a_second_loss(world):
+    slow = {"balancer.throttle.min.rate": 1024, "balancer.throttle.max.rate": 1024}
+    cluster = start(world, 7, **slow)
+    create(cluster, "u", [[1, 2, 7]], 1024)
+    create(cluster, "v", [[3, 4, 6]], 1024)
+    cluster.create(plans.TOPIC, replicas=[[1]])
+    cluster.nodes[7].kill()
+    first = balancer.wait_for_state(cluster, "moving", goal="repair")["plan"]["id"]
+    wait_for(lambda: len(cluster.assignment("u")[0]) == 4, "the repair's reassignment", SECONDS)
+    copying = cluster.assignment("u")
+
+    cluster.run(*plans.apply(cluster, [[2]]))
+    check_equal(plans.by_id(cluster)[first]["state"], "running", "the repair after a user's plan")
+
+    cluster.nodes[6].kill()
+    if 6 not in copying[0]:
+        wait_for(lambda: len(cluster.assignment("v")[0]) == 4, "the second repair", SECONDS)
+        check_equal(cluster.assignment("u"), copying, "the copy that the first repair began")
+    cluster.configure(**{"balancer.throttle.max.rate": 100_000_000, "balancer.throttle.min.rate": 100_000_000})
+    wait_until_repaired(cluster, "u", 7)
+    wait_until_repaired(cluster, "v", 6)
+    plans.wait_until_clean(cluster)
+
+
+@long_only
+def test_full_directory(world):
+    cluster = start(world, 4, started=False, **{"log.dir.min.free.bytes": 4 << 20, "replica.lag.time.max.ms": 3000})
+    disk = world.folder / "small"
+    disk.mkdir()
+    code, _, error = command(["mount", "-t", "tmpfs", "-o", "size=30m", "none", disk], code=None)
+    if code != 0:
+        skip(f"a file system cannot be mounted here: {error.strip()}")
+    world.at_end(lambda: command(["umount", "--lazy", disk]))
+    cluster.by_node[1] = {"log.dirs": disk / "logs", "metadata.log.dir": world.folder / "metadata"}
+    cluster.write_config(1)
+    cluster.format_and_start()
+    create(cluster, "t", [[2, 3, 1]] * 4, 64, min_insync_replicas=2)
+    space = os.statvfs(disk)
+    (disk / "ballast").write_bytes(b"x" * (space.f_bavail * space.f_frsize - (1 << 19)))
+    write(cluster, "t", 4, 512)
+    wait_until_repaired(cluster, "t", 1)
+
+
+if __name__ == "__main__":
+    main()
