@@ -18,6 +18,7 @@
 #include "millrace/base/reply.h"
 #include "millrace/broker/directory_requests.h"
 #include "millrace/metadata/topic_name.h"
+#include "millrace/wire/expected_assignment.h"
 #include "millrace/wire/gen/alter_replica_log_dirs_request.h"
 #include "millrace/wire/gen/alter_replica_log_dirs_response.h"
 #include "millrace/wire/gen/describe_log_dirs_request.h"
@@ -116,15 +117,18 @@ void handle(RequestContext&& context, Request request, Reply<Response> reply) {
 void handle(RequestContext&& context, wire::AlterReplicaLogDirsRequest request,
             Reply<wire::AlterReplicaLogDirsResponse> reply) {
     std::vector<broker::DirectoryMove> moves;
-    std::vector<TopicPartition> refused;
+    std::vector<std::pair<TopicPartition, ErrorCode>> refused;
     for (const auto& dir : request.dirs) {
         for (const auto& topic : dir.topics) {
+            const metadata::TopicImage* known = context.shard().image().topics.find(std::string_view(topic.name));
+            const bool other = known != nullptr && wire::expects_other_topic(topic.unknown_tags, known->id);
             for (const int32_t index : topic.partitions) {
                 TopicPartition partition{topic.name, PartitionIndex(index)};
-                if (future_name_fits(topic.name, index)) {
+                if (!other && future_name_fits(topic.name, index)) {
                     moves.push_back({std::move(partition), dir.path});
                 } else {
-                    refused.push_back(std::move(partition));
+                    refused.emplace_back(std::move(partition),
+                                         other ? ErrorCode::UnknownTopicId : ErrorCode::InvalidTopicException);
                 }
             }
         }
@@ -142,7 +146,7 @@ void handle(RequestContext&& context, wire::AlterReplicaLogDirsRequest request,
                 entry.error_code = code(error);
             };
             for (size_t i = 0; i < moves.size(); ++i) add(moves[i].partition, errors[i]);
-            for (const TopicPartition& name : refused) add(name, ErrorCode::InvalidTopicException);
+            for (const auto& [name, error] : refused) add(name, error);
             AlterResponse response;
             for (auto& [name, topic] : by_topic) {
                 topic.topic_name = name;

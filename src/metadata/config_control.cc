@@ -15,6 +15,7 @@
 #include "metadata/tiered_control.h"
 #include "millrace/metadata/cluster_marker.h"
 #include "millrace/metadata/topic_name.h"
+#include "millrace/wire/expected_assignment.h"
 
 namespace millrace::metadata {
 
@@ -369,6 +370,12 @@ CommandResult run_command(const CommandContext& context,
         ApiError error = check_shape(ops);
         if (twice.count({resource.resource_type, resource.resource_name}) != 0) {
             error = kResourceTwice;
+        }
+        const TopicImage* topic = target.type == ConfigResource::Topic
+                                      ? context.image().topics.find(std::string_view(target.name))
+                                      : nullptr;
+        if (topic != nullptr && wire::expects_other_topic(resource.unknown_tags, topic->id)) {
+            error = {ErrorCode::UnknownTopicId, wire::kOtherTopicMessage};
         }
         if (!error.failed()) error = alter_config(context, target, ops, false, result.records);
         add_response(response, resource, error);

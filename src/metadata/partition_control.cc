@@ -7,6 +7,7 @@
 #include "metadata/commands.h"
 #include "metadata/make_records.h"
 #include "metadata/wire_nodes.h"
+#include "millrace/wire/expected_assignment.h"
 
 namespace millrace::metadata {
 
@@ -285,11 +286,13 @@ CommandResult run_command(const CommandContext& context, const wire::ElectLeader
             auto& results = response.replica_election_results.emplace_back();
             results.topic = wanted.topic;
             const TopicImage* topic = topics.find(std::string_view(wanted.topic));
+            const bool other = topic != nullptr && wire::expects_other_topic(wanted.unknown_tags, topic->id);
             for (int32_t number : wanted.partitions) {
                 const PartitionIndex index(number);
                 add_election_result(
                     results, index,
-                    elect_one(context, topic, wanted.topic, index, type, result.records));
+                    other ? ApiError{ErrorCode::UnknownTopicId, wire::kOtherTopicMessage}
+                          : elect_one(context, topic, wanted.topic, index, type, result.records));
             }
         }
     }

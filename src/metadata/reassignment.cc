@@ -7,12 +7,14 @@
 #include "metadata/commands.h"
 #include "metadata/make_records.h"
 #include "metadata/wire_nodes.h"
+#include "millrace/wire/expected_assignment.h"
 
 namespace millrace::metadata {
 
 namespace {
 
 using Nodes = std::vector<NodeId>;
+using AskedTopic = wire::AlterPartitionReassignmentsRequest::ReassignableTopic;
 using Asked = wire::AlterPartitionReassignmentsRequest::ReassignablePartition;
 
 Nodes without(const Nodes& nodes, const Nodes& gone) {
@@ -97,18 +99,27 @@ ApiError change_targets(const CommandContext& context, const TopicImage& topic,
     return {};
 }
 
-ApiError reassign(const CommandContext& context, const std::string& name, const Asked& asked,
+ApiError reassign(const CommandContext& context, const AskedTopic& asked_topic, const Asked& asked,
                   bool allow_factor_change, std::vector<Record>& records) {
+    const std::string& name = asked_topic.name;
     const TopicImage* topic = context.image().topics.find(std::string_view(name));
     if (topic == nullptr) {
         return {ErrorCode::UnknownTopicOrPartition,
                 fmt::format("Unable to find a topic named {}.", name)};
     }
+    if (wire::expects_other_topic(asked_topic.unknown_tags, topic->id))
+        return {ErrorCode::UnknownTopicId, wire::kOtherTopicMessage};
     const PartitionIndex index(asked.partition_index);
     const PartitionImage* partition = topic->partition(index);
     if (partition == nullptr) {
         return {ErrorCode::UnknownTopicOrPartition,
                 fmt::format("Unable to find partition {}:{}.", name, index.value)};
+    }
+    if (wire::expects_other_replicas(asked.unknown_tags,
+                                     {to_numbers(partition->replicas), to_numbers(partition->adding),
+                                      to_numbers(partition->removing)})) {
+        return {ErrorCode::InvalidUpdateVersion,
+                "The partition does not have the replicas that the request expects."};
     }
     PartitionTargets targets;
     const ApiError error =
@@ -139,7 +150,7 @@ CommandResult run_command(const CommandContext& context,
         topic_result.name = topic.name;
         for (const auto& partition : topic.partitions) {
             const ApiError error =
-                reassign(context, topic.name, partition, request.allow_replication_factor_change,
+                reassign(context, topic, partition, request.allow_replication_factor_change,
                          result.records);
             auto& entry = topic_result.partitions.emplace_back();
             entry.partition_index = partition.partition_index;
