@@ -45,6 +45,9 @@ struct TierReplica {
     std::shared_ptr<env::AsyncObjectStore> store;
     /// For the keys of objects. It differs from `name` only if `mounted`.
     tiering::RemotePartition stored_as;
+    /// Why this follower's last attempt to start behind the remote segments failed, and when.
+    std::string start_problem{};
+    Instant start_failed_at{};
 
     tiering::Lineage lineage() const { return {state.epochs, state.log_end}; }
 };

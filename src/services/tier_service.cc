@@ -509,10 +509,9 @@ void TierService::find_replica_start(const broker::ReplicaStartQuery& query,
                                      Reply<broker::ReplicaStart> reply) {
     const PartitionId id{query.topic_id, query.partition};
     const TierReplica* asking = replica(id);
-    if (asking == nullptr || !asking->mounted) {
-        return reads_->find_replica_start(query, std::move(reply));
-    }
-    if (asking->catalog->holding(query.offset, query.epoch) == nullptr) mounts_->hurry(id);
+    const bool mounted = asking != nullptr && asking->mounted;
+    if (mounted && asking->catalog->holding(query.offset, query.epoch) == nullptr)
+        mounts_->hurry(id);
     // The reads may abandon their reply.
     const std::shared_ptr<Reply<broker::ReplicaStart>> owed(
         new Reply<broker::ReplicaStart>(std::move(reply)), [](auto* unsent) {
@@ -520,8 +519,12 @@ void TierService::find_replica_start(const broker::ReplicaStartQuery& query,
             delete unsent;
         });
     reads_->find_replica_start(
-        query, Reply<broker::ReplicaStart>([owed](broker::ReplicaStart start) {
-            start.epoch_checkpoint = Buffer::copy_of(kMountedEpochCheckpoint);
+        query, Reply<broker::ReplicaStart>([this, id, mounted, owed](broker::ReplicaStart start) {
+            if (const auto found = replicas_.find(id); found != replicas_.end()) {
+                found->second.start_problem = start.error == ErrorCode::None ? "" : start.reason;
+                found->second.start_failed_at = context_.shard.env().clock.now();
+            }
+            if (mounted) start.epoch_checkpoint = Buffer::copy_of(kMountedEpochCheckpoint);
             owed->send(std::move(start));
         }));
 }

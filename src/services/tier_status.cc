@@ -208,6 +208,11 @@ class TierStatusPart final : public TierPart {
         status.remote_bytes = replica.catalog->finished_bytes();
         status.remote_segments = static_cast<int64_t>(replica.catalog->finished_count());
         if (leads_tiered(replica)) add_leader_status(replica, status);
+        // A follower that still needs the store asks it again sooner than this.
+        constexpr Duration kStartProblemLasts = seconds(10);
+        if (!status.leader &&
+            context_.shard().env().clock.now() - replica.start_failed_at < kStartProblemLasts)
+            status.problem = replica.start_problem;
         if (state.awaits_store)
             status.problem = guards_.continuations.problem_of(replica.name.id());
         if (!replica.ready) status.problem = context_.why_not_ready(replica);
