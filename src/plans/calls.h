@@ -2,6 +2,7 @@
 #pragma once
 
 #include "millrace/plans/requests.h"
+#include "millrace/wire/expected_assignment.h"
 
 namespace millrace::plans {
 
@@ -15,8 +16,16 @@ inline constexpr Duration kPoll = milliseconds(300);
 /// How long to wait for a view that shows what the controller has acknowledged.
 inline constexpr Duration kSeenLimit = seconds(5);
 
-/// New replicas by partition. Nothing cancels the reassignment.
-using Targets = std::map<TopicPartition, std::optional<std::vector<int32_t>>>;
+struct Target {
+    std::optional<std::vector<int32_t>> replicas;  // nothing cancels the reassignment
+    wire::ExpectedReplicas expected;
+};
+using Targets = std::map<TopicPartition, Target>;
+
+/// REQUIRES: the view has the partition.
+wire::ExpectedReplicas assignment_in(const PlanView& view, const TopicPartition& partition);
+/// Makes each request that changes a topic depend on the topic's id.
+void expect_topics(const std::map<std::string, Uuid>& ids, Calls& calls);
 
 void add_reassignments(const Targets& targets, Calls& calls);
 void add_elections(const std::set<TopicPartition>& partitions, Calls& calls);

@@ -69,7 +69,9 @@ class Executor::Machine {
           options_(std::move(options)),
           inherited_(plan.driver),
           inherited_beat_ms_(plan.beat_ms),
-          throttles_(plan) {}
+          throttles_(plan) {
+        note_topic_ids();
+    }
 
     Output step(Now now, const PlanBook& book, const ClusterView& view);
     void answered(Instant now, const Calls& calls);
@@ -136,6 +138,9 @@ class Executor::Machine {
     bool keep_stored(Turn& turn);
     std::string next_writer() { return fmt::format("{}:{}", options_.writer, ++writes_); }
     void update_scope();
+    void note_topic_ids();
+    /// The view without the topics that were created again. Nothing if there are none.
+    std::optional<ClusterView> without_recreated(const ClusterView& view) const;
 
     ExecutorOptions options_;
     Stage stage_ = Stage::Claiming;
@@ -145,6 +150,7 @@ class Executor::Machine {
     int64_t inherited_beat_ms_;
     int64_t stored_rate_ = 0;
 
+    std::map<std::string, Uuid> topic_ids_;  // of the moves, where known
     Throttles throttles_;
     Instant throttles_checked_;
     bool has_set_configs_ = false;  // perhaps after another driver took the plan
@@ -217,7 +223,7 @@ void Executor::Machine::write_state(const StoredPlan& state, Turn& turn) {
 bool Executor::Machine::is_stored(const StoredPlan& stored) const {
     return stored.driver == options_.driver && stored.wave == plan.wave &&
            stored.wave_started_ms == plan.wave_started_ms && stored.throttle == plan.throttle &&
-           stored.throttle_set == plan.throttle_set;
+           stored.throttle_set == plan.throttle_set && stored.forced == plan.forced;
 }
 
 /// Writes the state if it has changed or a beat is due. True if it did.
@@ -356,6 +362,25 @@ void Executor::Machine::carry_out(const Order& order, Turn& turn) {
 
 // Running it.
 
+void Executor::Machine::note_topic_ids() {
+    for (const PlannedMove& move : plan.moves) {
+        if (!move.topic_id.is_zero()) topic_ids_.try_emplace(move.partition.topic, move.topic_id);
+    }
+}
+
+std::optional<ClusterView> Executor::Machine::without_recreated(const ClusterView& view) const {
+    std::optional<ClusterView> rest;
+    for (const auto& [name, id] : view.topic_ids) {
+        const auto planned = topic_ids_.find(name);
+        if (planned == topic_ids_.end() || planned->second == id || id.is_zero()) continue;
+        if (!rest) rest = view;
+        rest->min_isr.erase(name);
+        for (const char* key : kViewedTopicKeys)
+            rest->topic_configs.erase({name, key});
+    }
+    return rest;
+}
+
 void Executor::Machine::step_throttles(Turn& turn) {
     ViewScope needed;
     throttles_.widen(needed);
@@ -363,7 +388,8 @@ void Executor::Machine::step_throttles(Turn& turn) {
         turn.out.wake = turn.now;
         return;
     }
-    throttles_.step(turn.now, turn.book, turn.stored, turn.view, turn.out);
+    const std::optional<ClusterView> rest = without_recreated(turn.view);
+    throttles_.step(turn.now, turn.book, turn.stored, rest ? *rest : turn.view, turn.out);
     has_set_configs_ = has_set_configs_ || !turn.out.calls.empty();
     plan.throttle_set = throttles_.in_place().value_or(plan.throttle_set);
     if (!throttles_.busy()) turn.out.wake = turn.now;
@@ -378,7 +404,12 @@ void Executor::Machine::step_throttles(Turn& turn) {
 
 void Executor::Machine::survey(Turn& turn) {
     if (!scope_is_whole_) return enter(Stage::Surveying, turn);
-    if (!waves_) waves_.emplace(plan);
+    if (!waves_) {
+        bind_topics(plan.moves, turn.view);  // an earlier release has stored the plan
+        note_topic_ids();
+        waves_.emplace(plan);
+        if (std::exchange(plan.forced, false)) waves_->accept(turn.view);
+    }
     const bool moving = waves_->adopt(turn.view);
     if (std::exchange(surveyed_, true) && !moving) return conclude(turn);
     if (plan.wave_started_ms == 0) {
@@ -445,7 +476,7 @@ void Executor::Machine::conclude(Turn& turn) {
         plan.note = "paused by " + plan.paused_by;
     } else if (plan.wave < plan.waves()) {
         return enter(Stage::Running, turn);  // resumed at the last moment
-    } else if (plan.skipped.count > 0) {
+    } else if (plan.skipped.count > 0 && missing > 0) {
         plan.incomplete = true;
         plan.note = "skipped " + plan.skipped.text() + (plan.note.empty() ? "" : "; ") + plan.note;
         if (plan.origin == PlanOrigin::User) phase = PlanPhase::Paused;
@@ -636,6 +667,7 @@ Output Executor::Machine::step(Now now, const PlanBook& book, const ClusterView&
         Turn turn{now.instant, std::max<int64_t>(now.wall.value, 1), book, *stored, view, out};
         check_write(turn);
         advance(turn);
+        expect_topics(topic_ids_, out.calls);
     }
     update_scope();
     if (ending) out.wake = now.instant;

@@ -3,6 +3,7 @@
 
 #include "millrace/plans/cluster_view.h"
 #include "millrace/plans/plan_grant.h"
+#include "plans/replica_reports.h"
 
 namespace millrace::plans {
 
@@ -23,6 +24,7 @@ bool GrantedCalls::allows(const Call& call) const {
     if (const auto* elect = std::get_if<Elect>(&call)) return allows(elect->request);
     if (const auto* alter = std::get_if<AlterConfigs>(&call)) return allows(alter->request);
     if (const auto* dirs = std::get_if<MoveDirs>(&call)) return allows(dirs->broker, dirs->request);
+    if (const auto* ask = std::get_if<AskService>(&call)) return ReplicaReports::is_own_call(*ask);
     return std::holds_alternative<ListMoves>(call) || std::holds_alternative<DescribeDirs>(call);
 }
 

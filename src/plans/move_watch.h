@@ -2,6 +2,7 @@
 #pragma once
 
 #include "plans/dir_watch.h"
+#include "plans/replica_reports.h"
 
 namespace millrace::plans {
 
@@ -16,7 +17,14 @@ struct Surroundings {
     const StoredPlan& plan;  // its origin, throttle and absent brokers
     const ClusterView& view;
     const DirWatch& dirs;
+    const ReplicaReports& reports;
 };
+
+/// The brokers that must join the ISR before the controller completes the move.
+std::vector<int32_t> awaited_brokers(const PlannedMove& move, const ClusterView& view);
+/// Adds the replicas whose log directories explain the obstacles and the progress of the move.
+void add_watched(const PlannedMove& move, const ClusterView& view,
+                 std::set<PartitionReplica>& watched);
 
 /// The obstacle of a reassignment that has not ended.
 std::optional<Obstacle> reassignment_obstacle(const PlannedMove& move, bool in_progress,
@@ -24,28 +32,5 @@ std::optional<Obstacle> reassignment_obstacle(const PlannedMove& move, bool in_p
 /// The obstacle of a move to a log directory of this broker.
 std::optional<Obstacle> directory_obstacle(int32_t broker, const std::string& path,
                                            const Surroundings& around);
-
-/// When each broker last sent or received data for any move of the plan.
-using Transfers = std::map<int32_t, Instant>;
-
-struct Stall {
-    std::string reason;
-    /// No data has arrived for minutes, and the plan's throttle is not the cause.
-    bool lasting = false;
-};
-
-/// Follows the bytes of one move that has no obstacle.
-class CopyWatch {
-  public:
-    /// Why the move makes no progress. Nothing while it does. Updates `transfers`.
-    std::optional<Stall> look(Instant now, const PlannedMove& move, const Surroundings& around,
-                              Transfers& transfers);
-
-  private:
-    std::optional<int64_t> copied_;
-    std::optional<int64_t> least_left_;
-    Instant copied_at_;
-    Instant gained_at_;
-};
 
 }  // namespace millrace::plans

@@ -226,12 +226,14 @@ std::vector<TopicPartition> bound_to_go_on(const std::vector<PlannedMove>& moves
         const auto isr = view.isr.find(move.partition);
         const auto least = min_isr.find(move.partition.topic);
         if (isr == view.isr.end()) continue;
-        const auto adding = move.adding();
+        const auto ongoing = view.ongoing.find(move.partition);
+        if (ongoing == view.ongoing.end()) continue;  // it only changes log directories
+        const auto& [replicas, adding, removing] = ongoing->second;
         const size_t left = without(isr->second, adding).size();
         // At least one: else the partition would have no leader.
         const auto asked = static_cast<size_t>(
             std::max(1, least == min_isr.end() ? 1 : least->second));
-        if (left < std::min(asked, move.from.size()) && left < isr->second.size())
+        if (left < std::min(asked, without(replicas, adding).size()) && left < isr->second.size())
             bound.push_back(move.partition);
     }
     return bound;

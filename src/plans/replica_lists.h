@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "millrace/plans/plan_state.h"
+#include "millrace/plans/cluster_view.h"
 
 namespace millrace::plans {
 
@@ -24,6 +24,12 @@ inline std::vector<int32_t> without(const std::vector<int32_t>& a, const std::ve
 
 inline bool same_brokers(const std::vector<int32_t>& a, const std::vector<int32_t>& b) {
     return std::is_permutation(a.begin(), a.end(), b.begin(), b.end());
+}
+
+/// -1: none.
+inline int32_t leader_in(const ClusterView& view, const TopicPartition& partition) {
+    const auto found = view.leaders.find(partition);
+    return found == view.leaders.end() ? -1 : found->second;
 }
 
 /// Without surrounding spaces and trailing slashes.

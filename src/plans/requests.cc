@@ -21,10 +21,42 @@ bool is_transient(int16_t error_code) {
     }
 }
 
+wire::ExpectedReplicas assignment_in(const PlanView& view, const TopicPartition& partition) {
+    const auto found = view.ongoing.find(partition);
+    if (found == view.ongoing.end()) return {view.replicas.at(partition)};
+    return {found->second.replicas, found->second.adding, found->second.removing};
+}
+
+void expect_topics(const std::map<std::string, Uuid>& ids, Calls& calls) {
+    const auto expect = [&ids](const std::string& name, wire::UnknownTags& tags) {
+        const auto found = ids.find(name);
+        if (found != ids.end()) tags.add(wire::encode_expected_topic(found->second));
+    };
+    for (Call& call : calls) {
+        if (auto* reassign = std::get_if<Reassign>(&call)) {
+            for (auto& topic : reassign->request.topics)
+                expect(topic.name, topic.unknown_tags);
+        } else if (auto* elect = std::get_if<Elect>(&call)) {
+            for (auto& topic : *elect->request.topic_partitions)
+                expect(topic.topic, topic.unknown_tags);
+        } else if (auto* alter = std::get_if<AlterConfigs>(&call)) {
+            for (auto& resource : alter->request.resources) {
+                if (resource.resource_type == OwnThrottle::kTopic)
+                    expect(resource.resource_name, resource.unknown_tags);
+            }
+        } else if (auto* dirs = std::get_if<MoveDirs>(&call)) {
+            for (auto& dir : dirs->request.dirs) {
+                for (auto& topic : dir.topics)
+                    expect(topic.name, topic.unknown_tags);
+            }
+        }
+    }
+}
+
 void add_reassignments(const Targets& targets, Calls& calls) {
     using Request = Reassign::Request;
     size_t count = 0;
-    for (const auto& [partition, replicas] : targets) {
+    for (const auto& [partition, target] : targets) {
         if (count++ % kPartitionsPerCall == 0) calls.emplace_back(Reassign{});
         Request& request = std::get<Reassign>(calls.back()).request;
         request.timeout_ms = kControllerTimeoutMs;
@@ -32,7 +64,8 @@ void add_reassignments(const Targets& targets, Calls& calls) {
             topic_entry(request.topics, &Request::ReassignableTopic::name, partition.topic)
                 .partitions.emplace_back();
         entry.partition_index = partition.partition;
-        entry.replicas = replicas;
+        entry.replicas = target.replicas;
+        entry.unknown_tags.add(wire::encode_expected_replicas(target.expected));
     }
 }
 

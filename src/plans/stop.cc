@@ -9,6 +9,20 @@
 #include "plans/replica_lists.h"
 
 namespace millrace::plans {
+namespace {
+
+/// The controller does not go back to the reassignment that a repair has replaced. It only drops
+/// the adding replicas, and Apache Kafka keeps those of the replaced reassignment.
+bool must_finish_repair(const PlannedMove& move, const ClusterView& view) {
+    const auto ongoing = view.ongoing.find(move.partition);
+    if (!move.replaces || ongoing == view.ongoing.end()) return false;
+    const auto& [replicas, adding, removing] = ongoing->second;
+    const auto isr = view.isr.find(move.partition);
+    return without(replicas, adding).size() != move.to.size() || isr == view.isr.end() ||
+           without(isr->second, adding) != isr->second;
+}
+
+}  // namespace
 
 Stopped judge_stop(const StoredPlan& plan, const ClusterView& view, bool force) {
     std::map<std::string, int32_t> least = view.min_isr;
@@ -21,8 +35,9 @@ Stopped judge_stop(const StoredPlan& plan, const ClusterView& view, bool force) 
     if (!force) stopped.bound = bound_to_go_on(plan.moves, view, least);
     const std::set<TopicPartition> bound(stopped.bound.begin(), stopped.bound.end());
     for (const PlannedMove& move : plan.moves) {
-        if (state_of(move, view) == MoveState::Moving && !bound.contains(move.partition))
-            stopped.back.push_back(move.partition);
+        if (state_of(move, view) != MoveState::Moving || bound.contains(move.partition)) continue;
+        const bool goes_on = plan.origin == PlanOrigin::Balancer && must_finish_repair(move, view);
+        (goes_on ? stopped.bound : stopped.back).push_back(move.partition);
     }
     return stopped;
 }
@@ -46,6 +61,7 @@ void Revert::widen(ViewScope& scope) const {
 void Revert::choose(const ClusterView& view) {
     ClusterView fresh;
     fresh.min_isr = view.min_isr;
+    fresh.topic_ids = view.topic_ids;
     for (const auto& [partition, ongoing] : ongoing_) {
         fresh.replicas[partition] = ongoing.replicas;
         fresh.ongoing[partition] = ongoing;
@@ -61,7 +77,8 @@ void Revert::choose(const ClusterView& view) {
 /// A cancelled reassignment leaves the replicas in another order, with another preferred leader.
 void Revert::restore_order(const TopicPartition& partition, const std::vector<int32_t>& replicas) {
     const std::vector<int32_t>& original = original_.at(partition);
-    if (replicas != original && same_brokers(replicas, original)) reorders_[partition] = original;
+    if (replicas != original && same_brokers(replicas, original))
+        reorders_[partition] = {original, {replicas}};
 }
 
 bool Revert::resolve_unsure(Instant now, const ClusterView& view) {
@@ -70,7 +87,9 @@ bool Revert::resolve_unsure(Instant now, const ClusterView& view) {
         return view.ongoing.contains(partition) && !continuing_.contains(partition);
     });
     if (stale && now - *unsure_since_ < kSeenLimit) return false;
-    for (const TopicPartition& partition : unsure_) {
+    for (const PlannedMove& move : plan_.moves) {
+        const TopicPartition& partition = move.partition;
+        if (!unsure_.contains(partition) || is_recreated(move, view)) continue;
         const auto replicas = view.replicas.find(partition);
         if (replicas == view.replicas.end() || view.ongoing.contains(partition) ||
             !same_brokers(replicas->second, original_.at(partition)))
@@ -83,10 +102,10 @@ bool Revert::resolve_unsure(Instant now, const ClusterView& view) {
 }
 
 /// A request for the directory that has the replica cancels the move to another one.
-void Revert::cancel_dirs(Calls& calls) {
+void Revert::cancel_dirs(const ClusterView& view, Calls& calls) {
     std::map<PartitionReplica, std::string> paths;
     for (const PlannedMove& move : plan_.moves) {
-        if (continuing_.contains(move.partition)) continue;
+        if (continuing_.contains(move.partition) || is_recreated(move, view)) continue;
         for (const auto& [broker, path] : move.wanted_dirs()) {
             const ReplicaDirs* dirs = dirs_.find(broker, move.partition);
             if (dirs == nullptr || !dirs->current || dirs->future != path) continue;
@@ -110,8 +129,10 @@ bool Revert::step(Instant now, const ClusterView& view, Output& out) {
     if (stage_ == Stage::Cancel) {
         choose(view);
         Targets cancels;
-        for (const TopicPartition& partition : result_.back)
-            cancels[partition];
+        for (const TopicPartition& partition : result_.back) {
+            const auto& [replicas, adding, removing] = ongoing_.at(partition);
+            cancels[partition].expected = {replicas, adding, removing};
+        }
         add_reassignments(cancels, out.calls);
         continuing_.insert(result_.bound.begin(), result_.bound.end());
         stage_ = Stage::Reorder;  // unless a response is missing
@@ -137,7 +158,7 @@ bool Revert::step(Instant now, const ClusterView& view, Output& out) {
         if (!out.calls.empty()) return false;
     }
     if (stage_ == Stage::CancelDirs) {
-        cancel_dirs(out.calls);
+        cancel_dirs(view, out.calls);
         stage_ = Stage::Ended;
         result_.back.assign(cancelled_.begin(), cancelled_.end());
     }
@@ -182,7 +203,11 @@ void Revert::take_results(Instant now, const Reassign& call) {
             unsure_.erase(partition);
             cancelled_.insert(partition);
             restore_order(partition, without(was.replicas, was.adding));
+        } else if (error == ErrorCode::InvalidUpdateVersion) {
+            retry_at_ = now + Executor::kRetry;  // it has ended, or is somebody else's by now
+            stage_ = Stage::List;
         } else if (error != ErrorCode::NoReassignmentInProgress &&
+                   error != ErrorCode::UnknownTopicId &&
                    error != ErrorCode::UnknownTopicOrPartition) {
             continuing_.insert(partition);
             if (!refusal_) refusal_ = result;

@@ -35,7 +35,7 @@ class Revert {
     void restore_order(const TopicPartition& partition, const std::vector<int32_t>& replicas);
     void take_list(Instant now, const ListMoves& call);
     void take_results(Instant now, const Reassign& call);
-    void cancel_dirs(Calls& calls);
+    void cancel_dirs(const ClusterView& view, Calls& calls);
 
     StoredPlan plan_;  // only its moves and origin
     std::map<TopicPartition, std::vector<int32_t>> original_;

@@ -396,7 +396,8 @@ std::optional<Refusal> Throttles::answered(Instant now, const AlterConfigs& call
             unregistered_.insert(result.resource_name);
             continue;
         }
-        if (error != ErrorCode::None && error != ErrorCode::UnknownTopicOrPartition) {
+        if (error != ErrorCode::None && error != ErrorCode::UnknownTopicOrPartition &&
+            error != ErrorCode::UnknownTopicId) {
             abandon();
             refused_ = true;
             return Refusal{result.error_code, result.error_message.value_or("")};

@@ -24,8 +24,15 @@ constexpr Duration kWishPatience = seconds(30);
 constexpr Duration kFirstPoll = milliseconds(100);
 /// Each open move lengthens the time between two polls, so that large plans cost little.
 constexpr Duration kPollPerMove = microseconds(50);
+/// How long stalled moves hold up a pause, or a wave when they are too many.
+constexpr Duration kCrowdedPatience = seconds(60);
+
+constexpr const char* kRecreatedReason = "the topic was deleted and created again";
+constexpr const char* kReassignedReason = "somebody else has reassigned the partition";
+constexpr const char* kCancelledReason = "somebody else has cancelled the reassignment";
 
 bool needs_election(const PlannedMove& move) {
+    if (move.replaces) return true;
     if (move.from.empty()) return false;
     return move.from == move.to ? move.wanted_dirs().empty() : move.from.front() != move.to.front();
 }
@@ -43,6 +50,8 @@ struct Waves::Pass {
     std::map<PartitionReplica, std::string> dir_moves{};
     std::set<PartitionReplica> watched{};
     std::set<int32_t> urgent{};
+    std::set<PartitionReplica> suspects{};
+    std::vector<std::pair<TopicPartition, std::string>> set_aside{};  // stalled, with the reason
     Reasons skipped{};
     Reasons stalled{};
 };
@@ -51,6 +60,10 @@ Waves::Waves(StoredPlan& plan) : plan_(plan), wave_count_(plan.waves()) {
     for (const PlannedMove& move : plan.moves) {
         if (move.to.empty() || !moves_.emplace(move.partition, &move).second) continue;
         if (move.wave >= plan.wave) unopened_[move.wave].push_back(&move);
+    }
+    // Only a resume tries these again.
+    for (const auto& [partition, reason] : plan.skipped.named) {
+        if (reason == kReassignedReason || reason == kCancelledReason) given_up_.insert(partition);
     }
 }
 
@@ -80,17 +93,26 @@ bool Waves::adopt(const ClusterView& view) {
     if (first != unopened_.end() && std::ranges::any_of(first->second, [this](const auto* move) {
             return open_.contains(move->partition);
         })) {
-        for (const PlannedMove* move : first->second)
-            open(*move);
+        for (const PlannedMove* move : first->second) {
+            if (!given_up_.contains(move->partition)) open(*move);
+        }
         unopened_.erase(first);
     }
     return any;
+}
+
+void Waves::accept(const ClusterView& view) {
+    for (const auto& [partition, move] : moves_) {
+        if (replicas_state(*move, view) == MoveState::Drifted)
+            accepted_[partition] = assignment_in(view, partition);
+    }
 }
 
 void Waves::widen(ViewScope& scope) const {
     for (const auto& [partition, one] : open_)
         scope.partitions.insert(scope.partitions.end(), partition);
     scope.brokers.merge(dirs_.cordoned_brokers());
+    reports_.widen(scope);
 }
 
 Waves::Outcome Waves::skip(const Open& one, const std::string& reason, Pass& pass) {
@@ -116,13 +138,36 @@ Waves::Outcome Waves::wait_out(Open& one, const Obstacle& obstacle, Pass& pass) 
 }
 
 Waves::Outcome Waves::watch_copy(Open& one, Pass& pass) {
-    const auto stall = one.copy.look(pass.now, *one.move, pass.around, transfers_);
+    const auto stall = one.copy.look(pass.now, *one.move, pass.around, transfers_, pass.suspects);
+    const bool was_paced = std::exchange(one.paced, stall && stall->paced);
     if (!stall) return Outcome::Working;
+    if (was_paced && !stall->paced) {
+        one.copy = {};  // the silence so far was the throttle's
+        return Outcome::Working;
+    }
     // Nobody watches a plan of the balancer, and its next plan has to wait for this one.
     if (stall->lasting && plan_.origin == PlanOrigin::Balancer)
         return skip(one, stall->reason, pass);
     pass.stalled.add(one.move->partition, stall->reason);
-    return Outcome::Working;
+    if (stall->paced) return Outcome::Working;
+    pass.set_aside.emplace_back(one.move->partition, stall->reason);
+    return Outcome::Waiting;
+}
+
+bool Waves::limit_stalled(size_t limit, Pass& pass) {
+    auto& stalled = pass.set_aside;
+    if (stalled.size() <= limit) return true;
+    if (!crowded_since_) crowded_since_ = pass.now;
+    if (pass.now - *crowded_since_ < kCrowdedPatience) return false;
+    // Those that have copied the least lose the least.
+    std::ranges::stable_sort(stalled, std::greater{},
+                             [this](const auto& one) { return open_.at(one.first).copy.copied(); });
+    for (; stalled.size() > limit; stalled.pop_back()) {
+        const auto& [partition, reason] = stalled.back();
+        skip(open_.at(partition), reason, pass);
+        open_.erase(partition);
+    }
+    return false;
 }
 
 std::optional<Obstacle> Waves::advance_wishes(Open& one, Pass& pass, bool arrived) {
@@ -169,23 +214,35 @@ std::optional<Obstacle> Waves::advance_wishes(Open& one, Pass& pass, bool arrive
     return blocking;
 }
 
+bool Waves::is_changed(const PlannedMove& move, const ClusterView& view) const {
+    const wire::ExpectedReplicas now = assignment_in(view, move.partition);
+    const auto accepted = accepted_.find(move.partition);
+    if (accepted != accepted_.end() && accepted->second == now) return false;
+    if (view.ongoing.contains(move.partition)) return !move.replaces || now.replicas != move.from;
+    if (move.keeps_brokers() && !move.replaces) return now.replicas != move.from;
+    // A cancelled reassignment leaves another order, and so may one that this move has adopted.
+    return !same_brokers(now.replicas, move.to) &&
+           (move.replaces || !same_brokers(now.replicas, move.from));
+}
+
 /// The reassignment is not in progress and not complete.
 Waves::Outcome Waves::start(Open& one, Pass& pass) {
     const PlannedMove& move = *one.move;
     const ClusterView& view = pass.around.view;
-    if (one.acknowledged) {
+    if (is_changed(move, view)) {
+        // The view of a command comes from two requests, which may show different moments.
+        const bool at_once = plan_.origin == PlanOrigin::Balancer && !one.started;
+        return wait_out(one, {kReassignedReason, at_once ? Duration{} : kSeenLimit}, pass);
+    }
+    if (one.outdated_since && !one.acknowledged && pass.now - *one.outdated_since >= kStartGrace)
+        return skip(one, kReassignedReason, pass);
+    const bool placed = same_brokers(view.replicas.at(move.partition), move.to);
+    if (one.acknowledged || (one.seen_moving && !placed)) {
         if (!one.idle_since) one.idle_since = pass.now;
         if (pass.now - *one.idle_since < (one.seen_moving ? kEndGrace : kStartGrace))
             return Outcome::Working;
-        return Outcome::Closed;
+        return skip(one, placed ? kReassignedReason : kCancelledReason, pass);
     }
-    const std::vector<int32_t>& replicas = view.replicas.at(move.partition);
-    const bool changed =
-        move.replaces ? replicas_state(move, view) != MoveState::Pending
-                      : view.ongoing.contains(move.partition) ||
-                            !(same_brokers(replicas, move.from) || same_brokers(replicas, move.to));
-    if (plan_.origin == PlanOrigin::Balancer && changed)
-        return skip(one, "somebody else has reassigned the partition", pass);
     if (const auto obstacle = reassignment_obstacle(move, false, pass.around))
         return wait_out(one, *obstacle, pass);
     one.obstacle_since.reset();
@@ -197,7 +254,7 @@ Waves::Outcome Waves::start(Open& one, Pass& pass) {
         pass.out.wake = pass.now;
         return Outcome::Working;
     }
-    pass.targets[move.partition] = move.to;
+    pass.targets[move.partition] = {move.to, assignment_in(view, move.partition)};
     unconfirmed_[move.partition] = false;
     return Outcome::Working;
 }
@@ -207,9 +264,7 @@ Waves::Outcome Waves::follow(Open& one, Pass& pass) {
     const PlannedMove& move = *one.move;
     one.started = one.seen_moving = true;
     one.idle_since.reset();
-    const auto leader = pass.around.view.leaders.find(move.partition);
-    if (leader != pass.around.view.leaders.end())
-        pass.watched.insert({leader->second, move.partition});
+    one.outdated_since.reset();
     advance_wishes(one, pass, false);
     if (const auto obstacle = reassignment_obstacle(move, true, pass.around))
         return wait_out(one, *obstacle, pass);
@@ -220,6 +275,7 @@ Waves::Outcome Waves::follow(Open& one, Pass& pass) {
 /// The partition has its planned replicas. Directories and the election are left.
 Waves::Outcome Waves::finish(Open& one, Pass& pass) {
     const PlannedMove& move = *one.move;
+    arrived_.insert(move.partition);
     if (const auto obstacle = advance_wishes(one, pass, true))
         return wait_out(one, *obstacle, pass);
     one.obstacle_since.reset();
@@ -240,12 +296,14 @@ Waves::Outcome Waves::finish(Open& one, Pass& pass) {
 
 Waves::Outcome Waves::advance(Open& one, Pass& pass) {
     const MoveState state = replicas_state(*one.move, pass.around.view);
+    if (is_recreated(*one.move, pass.around.view)) {
+        one.started = false;  // nothing is left to cancel
+        return skip(one, kRecreatedReason, pass);
+    }
     if (state == MoveState::Gone) return Outcome::Closed;
     if (state == MoveState::Done) return finish(one, pass);
-    if (state == MoveState::Moving || !one.admitted) {
-        for (const int32_t id : one.move->adding())
-            pass.watched.insert({id, one.move->partition});
-    }
+    if (state == MoveState::Moving || !one.admitted)
+        add_watched(*one.move, pass.around.view, pass.watched);
     return state == MoveState::Moving ? follow(one, pass) : start(one, pass);
 }
 
@@ -296,7 +354,7 @@ Waves::Status Waves::step(Instant now, const ClusterView& view, bool may_start, 
             if (!one.started) one.admitted = false;
         }
     }
-    Pass pass{now, {plan_, view, dirs_}, may_start, out};
+    Pass pass{now, {plan_, view, dirs_, reports_}, may_start, out};
     out.wake = std::min(out.wake, now + kPoll + kPollPerMove * std::ssize(open_));
     bool working = false;
     bool in_progress = false;
@@ -314,6 +372,13 @@ Waves::Status Waves::step(Instant now, const ClusterView& view, bool may_start, 
     if (!pass.targets.empty()) out.wake = std::min(out.wake, now + kFirstPoll);
     if (!pass.elections.empty()) out.wake = now;
     dirs_.ask(now, pass.watched, pass.urgent, view, out.calls);
+    reports_.ask(now, std::move(pass.suspects), dirs_, view, out.calls);
+    const bool has_next = !unopened_.empty() || std::ranges::any_of(open_, [](const auto& one) {
+        return !one.second.admitted && !one.second.obstacle_since;
+    });
+    if (working || !(pausing || has_next) || limit_stalled(pausing ? 0 : kStalledMovesMax, pass))
+        crowded_since_.reset();
+    working = working || crowded_since_.has_value();
     const bool opened = !working && !pausing && open_wave(pass);
     report(pass);
     if (opened) return Status::WaveOpened;
@@ -329,7 +394,15 @@ void Waves::take_results(Instant now, const Reassign& call) {
             found->second.retry_at = now + kPoll;
             continue;
         }
-        unconfirmed_[partition] = found->second.acknowledged = true;
+        unconfirmed_[partition] = true;
+        // A later view shows what has changed. It may be an earlier copy of this request.
+        if (result.error_code == wire_error(ErrorCode::InvalidUpdateVersion) ||
+            result.error_code == wire_error(ErrorCode::UnknownTopicId)) {
+            found->second.retry_at = now + kPoll;
+            if (!found->second.outdated_since) found->second.outdated_since = now;
+            continue;
+        }
+        found->second.acknowledged = true;
         if (result.error_code == 0) continue;
         open_.erase(found);
         if (result.error_code == wire_error(ErrorCode::UnknownTopicOrPartition)) continue;
@@ -345,7 +418,10 @@ void Waves::take_results(const MoveDirs& call) {
     for (const auto& topic : call.response->results) {
         for (const auto& result : topic.partitions) {
             const auto found = open_.find({topic.topic_name, result.partition_index});
-            if (found == open_.end() || is_transient(result.error_code)) continue;
+            // Either the view or the broker learns of a re-created topic later.
+            if (found == open_.end() || is_transient(result.error_code) ||
+                result.error_code == wire_error(ErrorCode::UnknownTopicId))
+                continue;
             const auto wish = found->second.wishes.find(call.broker);
             if (wish == found->second.wishes.end()) continue;
             // A broker without the replica remembers the directory.
@@ -387,6 +463,7 @@ void Waves::answered(Instant now, const Call& call) {
     if (const auto* moved = std::get_if<MoveDirs>(&call)) take_results(*moved);
     if (const auto* elect = std::get_if<Elect>(&call)) take_results(now, *elect);
     if (const auto* described = std::get_if<DescribeDirs>(&call)) dirs_.answered(now, *described);
+    if (const auto* report = std::get_if<AskService>(&call)) reports_.answered(*report);
 }
 
 std::vector<PlannedMove> Waves::take_abandoned() { return std::exchange(abandoned_, {}); }
@@ -406,20 +483,26 @@ std::vector<PlannedMove> Waves::unconfirmed() const {
 
 int64_t Waves::count_missing(const ClusterView& view) {
     int64_t missing = 0;
+    int64_t recreated = 0;
     for (const auto& [partition, move] : moves_) {
         const MoveState state = replicas_state(*move, view);
         const bool skipped = plan_.skipped.named.contains(partition);
+        const bool given_up = skipped || given_up_.contains(partition);
         // The view does not show log directories.
-        const bool misplaced = (skipped || given_up_.contains(partition)) &&
-                               move->keeps_brokers() && !move->wanted_dirs().empty();
-        if (state != MoveState::Gone && (state != MoveState::Done || misplaced)) {
+        const bool misplaced = given_up && move->keeps_brokers() && !move->wanted_dirs().empty();
+        // What happens to a partition after its move is no fault of the plan.
+        const bool arrived =
+            state == MoveState::Done || (arrived_.contains(partition) && !given_up);
+        if (given_up && is_recreated(*move, view)) {
+            ++recreated;
+        } else if (state != MoveState::Gone && (!arrived || misplaced)) {
             ++missing;
         } else if (skipped) {
             plan_.skipped.named.erase(partition);
             --plan_.skipped.count;
         }
     }
-    plan_.skipped.count = std::min(plan_.skipped.count, missing);
+    plan_.skipped.count = std::min(plan_.skipped.count, missing + recreated);
     if (plan_.skipped.count < std::ssize(plan_.skipped.named)) plan_.skipped = {};
     return missing;
 }

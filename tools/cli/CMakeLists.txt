@@ -55,7 +55,7 @@ add_library(millrace_cli STATIC
     plans/broker_drain.cc plans/cluster_snapshot.cc plans/cordon.cc plans/dead_hosts.cc plans/plan_driver.cc
     plans/plan_file.cc plans/plan_list.cc plans/plan_loop.cc plans/plan_output.cc plans/plan_progress.cc plans/plan_request.cc
     plans/plan_stop.cc plans/plan_store.cc plans/plan_throttle.cc
-    plans/plan_calls.cc plans/plan_follow.cc plans/plan_topic.cc
+    plans/plan_calls.cc plans/plan_follow.cc plans/plan_topic.cc plans/plan_cure.cc
     plans/reassign_commands.cc plans/reassign_json.cc plans/rebalance.cc plans/rebalance_execute.cc
     plans/rebalance_live.cc plans/snapshot_file.cc
     records/consume.cc records/control_text.cc records/log_dump.cc records/log_dump_json.cc records/log_file.cc

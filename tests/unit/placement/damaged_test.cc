@@ -1,4 +1,5 @@
-// tests/unit/placement/damaged_test.cc: emptying a broker while replicas, disks or other brokers have failed.
+// tests/unit/placement/damaged_test.cc: emptying a broker while replicas, disks or other brokers
+// have failed.
 #include <gtest/gtest.h>
 
 #include "unit/placement/shapes.h"
@@ -37,8 +38,11 @@ TEST(Damaged, EveryPartitionWithALeaderLeavesAndKeepsItsInSyncCount) {
             for (const Partition& p : topic.partitions) {
                 const Ids to = test::planned(outcome.plan, topic.name, p);
                 EXPECT_FALSE(names(to, leaving)) << "seed " << seed;
-                const auto in_sync = [&](int32_t id) { return names(*p.isr, id) || !names(p.replicas, id); };
-                EXPECT_GE(std::ranges::count_if(to, in_sync), std::ssize(*p.isr)) << "seed " << seed;
+                const auto in_sync = [&](int32_t id) {
+                    return names(*p.isr, id) || !names(p.replicas, id);
+                };
+                EXPECT_GE(std::ranges::count_if(to, in_sync), std::ssize(*p.isr))
+                    << "seed " << seed;
                 lagging_moves += to != p.replicas && p.isr->size() < p.replicas.size() ? 1 : 0;
             }
         }
@@ -83,7 +87,8 @@ TEST(Damaged, ABrokerThatIsDownHoldsUpOnlyWhatNeedsIt) {
     EXPECT_EQ(plan.skipped[0].name.partition, 0);
 
     snapshot = test::cluster({"a", "b", "c"}, {{0, 1, 2}, {0, 1}});
-    EXPECT_EQ(make_plan(snapshot, drain_of(0)).refusal.value().rule, "replication-factor-over-brokers")
+    EXPECT_EQ(make_plan(snapshot, drain_of(0)).refusal.value().rule,
+              "replication-factor-over-brokers")
         << "the cluster is too small, not damaged";
 }
 

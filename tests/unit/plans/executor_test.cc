@@ -385,24 +385,28 @@ TEST(Executor, SaysWhyAMoveMakesNoProgress) {
     };
     EXPECT_EQ(reason([](World& world) { world.plan.throttle = kSlow; }), "");
     EXPECT_EQ(reason([](World& world) { world.plan.throttle = 1; }),
-              "t-0: no data arrives; the move waits for the throttle of 1 B/s");
+              "t-0: no data arrives; the move waits for the plan's throttle "
+              "leader.replication.throttled.rate=1 on broker 1");
     EXPECT_EQ(reason([](World& world) {
                   world.plan.throttle = kFast;
                   world.add({"a", 0}, {1, 2}, {1, 4}, 0, int64_t{1} << 40);
               }),
-              "t-0: no data arrives; the move waits for the throttle of 5 MB/s");
+              "t-0: no data arrives; the move waits for the plan's throttle "
+              "leader.replication.throttled.rate=5000000 on broker 1");
     EXPECT_EQ(reason([](World& world) {
                   world.plan.throttle = kFast;
                   world.cluster.broker_configs[{"3", kFollowerRateKey}] = "1";
               }),
-              "t-0: broker 3 receives no data from broker 1; check their throttles and logs");
+              "t-0: no data arrives; the move waits for the throttle "
+              "follower.replication.throttled.rate=1 on broker 3");
     EXPECT_EQ(reason([](World& world) { world.cluster.brokers[3].hung = true; }),
               "t-0: broker 3 does not respond");
     EXPECT_EQ(reason([](World& world) {
                   world.plan.throttle = kSlow;
                   world.cluster.partitions[tp(0)].write_rate = 2 * kSlow;
               }),
-              "t-0: the throttle of 1 kB/s does not keep up with the producers");
+              "t-0: the plan's throttle leader.replication.throttled.rate=1000 on broker 1 does "
+              "not keep up with the producers");
 }
 
 TEST(Executor, OnlyTheBalancerSkipsAMoveThatGetsNoDataForMinutes) {
@@ -556,7 +560,8 @@ TEST(Executor, ADeletedTopicIsNoFailureButAnOutsideCancelIs) {
     world.cluster.partitions.erase(tp(0));
     world.cluster.create(tp(0), {1, 2}, 1);
     ASSERT_TRUE(world.ends(15));
-    EXPECT_EQ(world.cluster.stored().note, "1 partition did not reach the planned assignment");
+    EXPECT_EQ(world.cluster.stored().note,
+              "skipped t-0: somebody else has cancelled the reassignment");
     EXPECT_TRUE(world.is_clean());
 }
 

@@ -15,6 +15,8 @@
 #include "millrace/base/error_code.h"
 #include "millrace/base/rng.h"
 #include "millrace/plans/executor.h"
+#include "millrace/wire/expected_assignment.h"
+#include "millrace/wire/service_call.h"
 
 namespace millrace::plans::fake {
 
@@ -35,6 +37,7 @@ struct Replica {
     int64_t bytes = 0;
     std::optional<std::string> future;
     int64_t future_bytes = 0;
+    bool damaged = false;  // nobody can copy it
 };
 
 struct Partition {
@@ -44,6 +47,8 @@ struct Partition {
     int64_t write_rate = 0;
     std::map<int32_t, Replica> logs;
     std::map<int32_t, std::string> preferred_dirs;
+    bool store_hangs = false;  // a new replica cannot start
+    bool unfetched = false;    // the same, and no broker knows why
 
     bool reassigning() const { return !adding.empty() || !removing.empty(); }
 };
@@ -58,6 +63,7 @@ struct Broker {
 struct Metadata {
     std::map<int32_t, Broker> brokers;
     std::map<TopicPartition, Partition> partitions;
+    std::map<std::string, Uuid> topic_ids;
     ConfigValues topic_configs, broker_configs;
     int32_t min_isr = 1;
 
@@ -70,6 +76,8 @@ struct Metadata {
         }
         for (const auto& [name, one] : partitions) {
             if (scope.topics.contains(name.topic)) view.min_isr[name.topic] = min_isr;
+            if (scope.topics.contains(name.topic) || scope.partitions.contains(name))
+                view.topic_ids[name.topic] = topic_ids.at(name.topic);
             if (!scope.partitions.contains(name)) continue;
             view.replicas[name] = one.replicas;
             view.isr[name] = one.isr;
@@ -96,6 +104,7 @@ class Cluster : public Metadata {
     }
 
     Partition& create(const TopicPartition& name, const Ids& replicas, int64_t size) {
+        topic_ids.try_emplace(name.topic, Uuid{1, topic_ids.size()});
         Partition& one = partitions[name];
         one.replicas = one.isr = replicas;
         one.leader = replicas.front();
@@ -103,6 +112,19 @@ class Cluster : public Metadata {
         for (const int32_t id : replicas)
             one.logs[id].bytes = size;
         return one;
+    }
+
+    /// The topic is deleted and created again, with the same number of partitions.
+    Partition& recreate(const TopicPartition& name, const Ids& replicas) {
+        ++topic_ids.at(name.topic).high;
+        std::erase_if(topic_configs,
+                      [&](const auto& one) { return one.first.first == name.topic; });
+        for (auto& [other, one] : partitions) {
+            if (other.topic != name.topic) continue;
+            one = {};
+            create(other, replicas, 1);
+        }
+        return partitions.at(name);
     }
 
     void set_up(int32_t id, bool up) {
@@ -173,6 +195,8 @@ class Cluster : public Metadata {
     std::string trace;  // records and config changes, for the message of a failure
     bool topic_writable = true;
     bool controller_up = true;
+    /// False: like Apache Kafka, it ignores the topic id and the replicas that a request expects.
+    bool checks_expectations = true;
     /// In-sync replicas of throttled partitions use the quota too.
     bool counts_like_kafka = false;
     int16_t reassign_error = 0;
@@ -231,6 +255,7 @@ class Cluster : public Metadata {
         }
         Replica& replica = one.logs[id];
         if (broker.full.contains(replica.dir)) return;
+        if (one.store_hangs || one.unfetched || one.logs[one.leader].damaged) return;
         int64_t taken = std::min(one.bytes - replica.bytes, kLinkBytesPerSecond / kTicksPerSecond);
         const bool sends = listed(name, kLeaderListKey, one.leader);
         const bool receives = listed(name, kFollowerListKey, id);
@@ -271,6 +296,7 @@ class Cluster : public Metadata {
         keep_only(name, one, target);
     }
 
+  public:
     ErrorCode reassign(const TopicPartition& name, const std::optional<Ids>& target) {
         if (!partitions.contains(name)) return ErrorCode::UnknownTopicOrPartition;
         Partition& one = partitions.at(name);
@@ -292,6 +318,18 @@ class Cluster : public Metadata {
         return ErrorCode::None;
     }
 
+  private:
+    bool is_other_topic(const std::string& name, const wire::UnknownTags& tags) const {
+        return checks_expectations && topic_ids.contains(name) &&
+               wire::expects_other_topic(tags, topic_ids.at(name));
+    }
+
+    bool has_other_replicas(const TopicPartition& name, const wire::UnknownTags& tags) const {
+        if (!checks_expectations || !partitions.contains(name)) return false;
+        const Partition& one = partitions.at(name);
+        return wire::expects_other_replicas(tags, {one.replicas, one.adding, one.removing});
+    }
+
     void handle(Reassign& call) {
         call.response->error_code = reassign_error;
         if (reassign_error != 0) return;
@@ -301,8 +339,13 @@ class Cluster : public Metadata {
             for (const auto& one : topic.partitions) {
                 auto& result = results.partitions.emplace_back();
                 result.partition_index = one.partition_index;
-                result.error_code =
-                    wire_error(reassign({topic.name, one.partition_index}, one.replicas));
+                const TopicPartition name{topic.name, one.partition_index};
+                if (is_other_topic(topic.name, topic.unknown_tags))
+                    result.error_code = wire_error(ErrorCode::UnknownTopicId);
+                else if (has_other_replicas(name, one.unknown_tags))
+                    result.error_code = wire_error(ErrorCode::InvalidUpdateVersion);
+                else
+                    result.error_code = wire_error(reassign(name, one.replicas));
             }
         }
     }
@@ -322,6 +365,7 @@ class Cluster : public Metadata {
 
     void handle(Elect& call) {
         for (const auto& topic : *call.request.topic_partitions) {
+            if (is_other_topic(topic.topic, topic.unknown_tags)) continue;
             for (const int32_t index : topic.partitions) {
                 const auto found = partitions.find({topic.topic, index});
                 if (found == partitions.end()) continue;
@@ -353,7 +397,9 @@ class Cluster : public Metadata {
             result.resource_type = resource.resource_type;
             result.resource_name = resource.resource_name;
             result.error_code = config_error;
-            if (config_error != 0) continue;
+            if (is_other_topic(resource.resource_name, resource.unknown_tags))
+                result.error_code = wire_error(ErrorCode::UnknownTopicId);
+            if (result.error_code != 0) continue;
             const bool topic = resource.resource_type == OwnThrottle::kTopic;
             for (const auto& config : resource.configs) {
                 ++config_changes;
@@ -367,7 +413,24 @@ class Cluster : public Metadata {
         }
     }
 
-    static void handle(AskService&) {}
+    void handle(AskService& call) {
+        const bool of_damage =
+            wire::find_service_request(call.request.unknown_tags)->name == "log.damage";
+        std::string rows = "{}";
+        for (const auto& [name, one] : partitions) {
+            if (!one.logs.contains(call.broker)) continue;
+            if (of_damage ? !one.logs.at(call.broker).damaged
+                          : !one.store_hangs || among(one.isr, call.broker))
+                continue;
+            rows += R"(,{"topic":")" + name.topic + R"(","partition":)" +
+                    std::to_string(name.partition) +
+                    (of_damage ? R"(,"unavailable":[{"first":20,"last":39}]})"
+                               : R"(,"problem":"the store does not answer"})");
+        }
+        const std::string list = of_damage ? "damaged" : "replicas";
+        call.response->unknown_tags.add(wire::encode_service_response(
+            {ErrorCode::None, R"({"version":1,")" + list + R"(":[)" + rows + "]}"}));
+    }
 
     void handle(DescribeDirs& call) {
         const Broker& broker = brokers.at(call.broker);
@@ -414,7 +477,9 @@ class Cluster : public Metadata {
                     auto& result = results.partitions.emplace_back();
                     result.partition_index = index;
                     result.error_code = wire_error(
-                        move_dir(call.broker, partitions.at({topic.name, index}), dir.path));
+                        is_other_topic(topic.name, topic.unknown_tags)
+                            ? ErrorCode::UnknownTopicId
+                            : move_dir(call.broker, partitions.at({topic.name, index}), dir.path));
                 }
             }
         }
@@ -512,7 +577,8 @@ struct World {
     PlannedMove& add(const TopicPartition& name, const Ids& from, const Ids& to, int32_t wave = 0,
                      int64_t bytes = 1'000'000) {
         cluster.create(name, from, bytes);
-        return plan.moves.emplace_back(PlannedMove{name, from, to, {}, bytes, wave});
+        return plan.moves.emplace_back(
+            PlannedMove{name, from, to, {}, bytes, wave, {}, cluster.topic_ids.at(name.topic)});
     }
 
     void store() {

@@ -172,6 +172,116 @@ TEST(RandomPlans, ACancelAtAnyMomentLeavesEachPartitionBeforeOrAfterItsMove) {
     }
 }
 
+/// Others re-create topics and reassign partitions, and some partitions cannot be copied.
+class Intruders {
+  public:
+    Intruders(World& world, Rng& rng) : world_(world), rng_(rng) {
+        for (const PlannedMove& move : world.plan.moves) {
+            if (!rng.chance(1, 5)) continue;
+            Partition& partition = world.cluster.partitions.at(move.partition);
+            (rng.chance(1, 2) ? partition.store_hangs : partition.unfetched) = true;
+            stuck.insert(move.partition);
+        }
+    }
+
+    void act() {
+        Cluster& cluster = world_.cluster;
+        const PlannedMove& move = world_.plan.moves[rng_.below(world_.plan.moves.size())];
+        if (rng_.chance(1, 4)) {
+            // Often with the replicas that the plan expects, so that only the id differs.
+            const Ids replicas = rng_.chance(1, 2) ? move.from : random_replicas(rng_, 3);
+            cluster.recreate(move.partition, replicas);
+            recreated.insert(move.partition.topic);
+            for (const auto& [name, partition] : cluster.partitions) {
+                if (name.topic == move.partition.topic) theirs[name] = replicas;
+            }
+            return;
+        }
+        // No plan has this broker, so no plan can take the result for its own.
+        Ids target = random_replicas(rng_, rng_.below(3));
+        target.push_back(kRandomBrokers + 1);
+        const Partition& now = world_.at(move.partition);
+        if (except(now.isr, now.adding).empty()) return;
+        cluster.reassign(move.partition, target);
+        theirs[move.partition] = target;
+    }
+
+    std::set<TopicPartition> stuck;
+    std::set<std::string> recreated;
+    std::map<TopicPartition, Ids> theirs;  // the last assignment that they asked for
+
+  private:
+    World& world_;
+    Rng& rng_;
+};
+
+TEST(RandomPlans, RespectWhatOthersChangeAndMoveTheRestWhileSomeMovesStall) {
+    int64_t skipped = 0;
+    int64_t stalled = 0;
+    for (uint64_t seed = 1; seed <= seed_count(60) && !HasFailure(); ++seed) {
+        SCOPED_TRACE("seed " + std::to_string(seed));
+        Rng rng(seed);
+        World world(kRandomBrokers + 1);
+        world.seed = seed;
+        add_random_moves(world, rng);
+        world.plan.throttle = rng.between(0, 2) * 2'000'000;
+        // Without the controller's check, only a current view protects the others.
+        world.cluster.checks_expectations = seed % 3 != 0;
+        const Faults faults = world.cluster.checks_expectations
+                                  ? Faults{rng.below(20), rng.below(60), rng.below(90)}
+                                  : Faults{rng.below(20), 0, 0};
+        Intruders intruders(world, rng);
+        const auto respected = [&] {
+            return std::ranges::all_of(intruders.theirs, [&](const auto& one) {
+                const Partition& now = world.at(one.first);
+                return except(now.replicas, now.removing) == one.second;
+            });
+        };
+        world.start().faults = faults;
+        for (int i = 0; i < 60; ++i) {
+            if (rng.chance(1, 25)) intruders.act();
+            if (rng.chance(1, 40) && world.cluster.stored().phase == PlanPhase::Running) {
+                world.drivers.clear();
+                world.start("node" + std::to_string(i), Claim::TakeOver).faults = faults;
+            }
+            world.tick();
+            ASSERT_TRUE(respected()) << world.cluster.trace;
+        }
+        // The stalls last.
+        const auto others_arrived = [&] {
+            return std::ranges::all_of(world.plan.moves, [&](const PlannedMove& move) {
+                return intruders.stuck.contains(move.partition) ||
+                       intruders.theirs.contains(move.partition) ||
+                       world.at(move.partition).replicas == move.to;
+            });
+        };
+        EXPECT_TRUE(world.until(others_arrived, 300)) << world.cluster.trace;
+        stalled += world.cluster.stored().stalled.count;
+        if (seed % 4 == 0 && !is_over(world.cluster.stored().phase)) {
+            world.cancel(true).faults = faults;
+        } else {
+            for (auto& [name, partition] : world.cluster.partitions)
+                partition.store_hangs = partition.unfetched = false;
+            finish(world);
+        }
+        ASSERT_TRUE(world.ends(200));
+        EXPECT_TRUE(respected()) << world.cluster.trace;
+        EXPECT_TRUE(world.cluster.topic_configs.empty()) << world.cluster.trace;
+        const StoredPlan& plan = world.cluster.stored();
+        skipped += plan.skipped.count;
+        for (const PlannedMove& move : world.plan.moves) {
+            const Partition& now = world.at(move.partition);
+            if (intruders.recreated.contains(move.partition.topic)) {
+                EXPECT_TRUE(now.preferred_dirs.empty());
+            } else if (!intruders.theirs.contains(move.partition) && seed % 4 != 0) {
+                EXPECT_EQ(now.replicas, move.to);
+            }
+        }
+    }
+    EXPECT_GT(skipped, 0);
+    EXPECT_GT(stalled, 0);
+}
+
 size_t domains_of(const Cluster& cluster, const Ids& ids, size_t axis) {
     std::set<std::string> domains;
     for (const int32_t id : ids)

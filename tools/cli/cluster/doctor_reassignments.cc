@@ -5,6 +5,8 @@
 
 #include "cli/client/reassign_client.h"
 #include "cli/cluster/doctor_checks.h"
+#include "cli/plans/plan_cure.h"
+#include "cli/plans/plan_loop.h"
 #include "cli/plans/plan_store.h"
 #include "millrace/wire/gen/describe_configs_response.h"
 #include "millrace/wire/gen/describe_log_dirs_request.h"
@@ -101,13 +103,62 @@ std::optional<Finding> throttles_of_a_plan(Client& client) {
     return std::nullopt;
 }
 
+/// The plans that have not ended. None if the plan topic cannot be read now.
+std::vector<StoredPlan> unfinished_plans(Client& client, const ClusterState& state) {
+    const bool led = std::ranges::any_of(state.snapshot.topics, [](const placement::Topic& topic) {
+        return topic.name == kPlansTopic && !topic.partitions.empty() &&
+               topic.partitions[0].leader.value_or(-1) >= 0;
+    });
+    if (!led) return {};
+    PlanStore store(client);
+    try {
+        store.refresh();
+    } catch (const Failure& failure) {
+        if (failure.exit_code == kInterrupted) throw;
+        client.forget_connections();
+        return {};
+    }
+    std::vector<StoredPlan> found;
+    for (const auto& [id, plan] : store.plans()) {
+        if (plan.is_whole() && !is_over(plan.phase)) found.push_back(plan);
+    }
+    return found;
+}
+
 }  // namespace
 
 void check_reassignments(Client& client, const ClusterState& state, Findings& findings) {
     if (state.quorum.leaderless()) return;
-    const auto count = static_cast<int64_t>(list_reassignments(client).size());
-    if (count > 0)
-        findings.push_back({Grade::Fine, counted(count, "partition") + " being reassigned"});
+    auto ongoing = list_reassignments(client);
+    if (!ongoing.empty())
+        findings.push_back(
+            {Grade::Fine, counted(std::ssize(ongoing), "partition") + " being reassigned"});
+    for (const StoredPlan& plan : unfinished_plans(client, state)) {
+        if (plan.skipped.count > 0) {
+            findings.push_back(
+                {Grade::Warning, fmt::format("plan {} skipped {}", plan.id, plan.skipped.text()),
+                 fmt::format("{} See the plan: millrace reassign-partitions status {}",
+                             cure_of(plan.skipped, plan.id), plan.id)});
+        }
+        if (!is_driven(plan)) continue;
+        // Its driver has watched its moves for longer than this command can.
+        if (const plans::Reasons stalled = without_pace(plan.stalled); stalled.count > 0) {
+            findings.push_back(
+                {Grade::Warning,
+                 fmt::format("plan {} makes no progress on {}", plan.id, stalled.text()),
+                 cure_of(stalled, plan.id)});
+        }
+        PlanView view;
+        view.ongoing = ongoing;
+        for (const auto& [partition, one] : ongoing)
+            view.replicas[partition] = one.replicas;
+        for (const PlannedMove& move : plan.moves) {
+            if (state_of(move, view) == MoveState::Moving) ongoing.erase(move.partition);
+        }
+    }
+    if (const plans::Reasons stalled = survey_stalls(client, ongoing); stalled.count > 0)
+        findings.push_back(
+            {Grade::Warning, "no progress on " + stalled.text(), cure_of(stalled, "")});
 }
 
 void check_throttles(Client& client, const ClusterState& state, Findings& findings) {

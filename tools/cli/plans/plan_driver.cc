@@ -3,10 +3,12 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <iostream>
 #include <utility>
 
 #include "cli/interrupt.h"
+#include "cli/plans/plan_cure.h"
 #include "cli/plans/plan_loop.h"
 #include "cli/report.h"
 #include "cli/text/output.h"
@@ -118,25 +120,6 @@ class Driver {
     bool stopping_ = false;
 };
 
-/// What to do about the reason that the executor gave for a skipped partition.
-const char* cure_of(const std::string& reason) {
-    const std::pair<const char*, const char*> cures[] = {
-        {"has no free space",
-         "Free space there (millrace doctor lists the largest topics), or create a plan without "
-         "the broker."},
-        {"has an offline log directory",
-         "Find the cause in the broker's log, repair the disk or free space on it, and restart the "
-         "broker."},
-        {"cannot use log directory",
-         "Check the broker's log directories: millrace broker describe ID."},
-        {"is down", "Start the broker, or create a plan without it."},
-    };
-    for (const auto& [words, cure] : cures) {
-        if (reason.find(words) != std::string::npos) return cure;
-    }
-    return "Start the brokers that have the partition's replicas. Find them: millrace health.";
-}
-
 }  // namespace
 
 void check_nothing_runs(Client& client, PlanStore& store, bool additional) {
@@ -175,15 +158,30 @@ StoredPlan drive(Client& client, PlanStore& store, StoredPlan plan, int wait_ms)
 
 void check_complete(const StoredPlan& plan) {
     if (!plan.incomplete || plan.skipped.count == 0) return;
-    const auto& named = plan.skipped.named;
-    const char* cure = cure_of(named.empty() ? "" : named.begin()->second);
+    const std::string cure = cure_of(plan.skipped, is_over(plan.phase) ? "" : plan.id);
+    const bool all_changed = std::ranges::all_of(plan.skipped.named, [](const auto& one) {
+        return one.second.starts_with("somebody else has reassigned") ||
+               one.second.starts_with("the topic was deleted");
+    });
+    if (all_changed) {
+        throw Failure{
+            kConflict,
+            fmt::format("skipped {}; {}", plan.skipped.text(), throttles_text(plan)),
+            is_over(plan.phase)
+                ? cure
+                : fmt::format("Keep the new replicas and end the plan: millrace reassign-partitions "
+                              "cancel {0}; or move them as planned: millrace reassign-partitions "
+                              "resume {0} --force",
+                              plan.id)};
+    }
     throw Failure{
         kFailed,
         fmt::format("cannot reassign {}; these reassignments were cancelled, {}",
                     plan.skipped.text(), throttles_text(plan)),
         is_over(plan.phase)
-            ? std::string(cure)
-            : fmt::format("{0} Then run: millrace reassign-partitions resume {1} (or cancel {1})",
+            ? cure
+            : fmt::format("{0} Then run: millrace reassign-partitions resume {1}; or: millrace "
+                          "reassign-partitions cancel {1}",
                           cure, plan.id)};
 }
 

@@ -9,6 +9,7 @@
 #include <iostream>
 
 #include "cli/interrupt.h"
+#include "millrace/plans/stall_survey.h"
 #include "millrace/wire/gen/describe_configs_response.h"
 
 namespace millrace::cli {
@@ -207,6 +208,21 @@ plans::Ending run_to_end(Client& client, PlanStore& store, plans::Executor& exec
     }
     client.renew();
     return *executor.ending();
+}
+
+plans::Reasons survey_stalls(Client& client,
+                             const std::map<TopicPartition, OngoingReassignment>& ongoing) {
+    plans::StallSurvey survey(ongoing);
+    while (!survey.ended() && !interrupted()) {
+        client.renew();
+        const plans::ClusterView view = read_view(client, survey.scope());
+        plans::Output output = survey.step(steady_now(), view);
+        for (plans::Call& call : output.calls)
+            std::visit([&](auto& one) { send_call(client, one, false); }, call);
+        survey.answered(steady_now(), output.calls);
+        sleep_until(output.wake);
+    }
+    return survey.stalled();
 }
 
 Failure failure_of(const plans::Executor& executor) {

@@ -27,6 +27,9 @@ struct LoopOptions {
 /// Steps the executor until it has ended. Throws when the cluster cannot be read or written.
 plans::Ending run_to_end(Client& client, PlanStore& store, plans::Executor& executor,
                          const LoopOptions& options = {});
+/// Watches these reassignments for a few seconds. Returns those that make no progress.
+plans::Reasons survey_stalls(Client& client,
+                             const std::map<TopicPartition, OngoingReassignment>& ongoing);
 /// The error of an executor that has ended as Failed.
 Failure failure_of(const plans::Executor& executor);
 

@@ -9,6 +9,7 @@
 #include <iostream>
 #include <utility>
 
+#include "cli/plans/plan_cure.h"
 #include "cli/text/output.h"
 #include "cli/text/progress.h"
 #include "cli/wall_clock.h"
@@ -123,6 +124,8 @@ std::string reasons_text(const StoredPlan& plan) {
     if (plan.skipped.count > 0 && !plan.incomplete)
         text += paragraph("skipped " + plan.skipped.text(), 2);
     if (plan.stalled.count > 0) text += paragraph("no progress on " + plan.stalled.text(), 2);
+    if (const plans::Reasons stalled = without_pace(plan.stalled); stalled.count > 0)
+        text += cure_of(stalled, plan.id) + "\n";
     return text;
 }
 

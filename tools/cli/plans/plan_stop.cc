@@ -3,6 +3,8 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
+
 #include "cli/plans/plan_file.h"
 #include "cli/plans/plan_loop.h"
 #include "cli/report.h"
@@ -70,6 +72,15 @@ std::string throttles_text(const StoredPlan& plan) {
 
 void check_stopped(const StoredPlan& plan, const Stopped& stopped) {
     if (stopped.bound.empty()) return;
+    const auto is_bound_repair = [&](const PlannedMove& move) {
+        return move.replaces && std::ranges::count(stopped.bound, move.partition) > 0;
+    };
+    if (plan.origin == plans::PlanOrigin::Balancer && std::ranges::any_of(plan.moves, is_bound_repair)) {
+        throw Failure{kFailed,
+                      fmt::format("cannot cancel the repair of {}: that would remove an in-sync replica or leave "
+                                  "another replication factor", some_names(stopped.bound)),
+                      "Wait for it to finish. Check it: millrace reassign-partitions status " + plan.id};
+    }
     throw Failure{
         kFailed,
         fmt::format("cannot cancel {} of {}: too few of the original replicas are in sync; {}: {}",

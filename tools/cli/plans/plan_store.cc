@@ -14,6 +14,7 @@
 
 #include "cli/plans/plan_loop.h"
 #include "cli/records/record_sender.h"
+#include "millrace/plans/plan_grant.h"
 #include "millrace/plans/plan_topic.h"
 #include "millrace/wire/gen/create_topics_response.h"
 
@@ -97,13 +98,24 @@ void PlanStore::bind_moves(StoredPlan& plan) {
     plans::ViewScope scope;
     for (const PlannedMove& move : plan.moves)
         scope.partitions.insert(move.partition);
-    const plans::ClusterView view = read_view(client_, scope);
+    plans::ClusterView view = read_view(client_, scope);
     plans::bind_topics(plan.moves, view);
-    // With --additional, a plan may be made for a partition that is being reassigned.
+    // With --additional, a plan may be made for a partition that is being reassigned, from its whole
+    // replica list or from its original replicas. It does not replace a repair that runs beside it.
+    for (const auto& [id, other] : plans()) {
+        if (!plans::is_repair(other) || is_over(other.phase) || !is_driven(other)) continue;
+        for (const PlannedMove& move : other.moves)
+            view.ongoing.erase(move.partition);
+    }
     for (PlannedMove& move : plan.moves) {
-        const auto ongoing = view.ongoing.find(move.partition);
-        if (ongoing != view.ongoing.end() && ongoing->second.replicas == move.from)
-            move.replaces = true;
+        const auto found = view.ongoing.find(move.partition);
+        if (found == view.ongoing.end()) continue;
+        const OngoingReassignment& ongoing = found->second;
+        std::vector<int32_t> original = ongoing.replicas;
+        std::erase_if(original, [&](int32_t id) { return std::ranges::count(ongoing.adding, id) > 0; });
+        if (move.from != ongoing.replicas && move.from != original) continue;
+        move.from = ongoing.replicas;
+        move.replaces = true;
     }
 }
 

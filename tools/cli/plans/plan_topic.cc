@@ -141,7 +141,13 @@ placement::Outcome plan_with_plan_topic(const placement::Snapshot& snapshot,
     // A drain creates the topic again, on the brokers that are chosen here.
     const bool is_lost = request.dead.size() == 1 && partition->replicas == request.dead &&
                          request.topics.empty() && !request.exclude_internal;
-    if (!is_lost && !holds_plan_topic_back(outcome)) return outcome;
+    // A plan that moves the topic also takes it off the brokers that are down.
+    const bool lacks_broker =
+        request.dead.empty() && !outcome.refusal &&
+        !brokers_down(snapshot, partition->replicas).empty() &&
+        std::ranges::count(outcome.plan.changes, placement::PartitionName{kPlansTopic, 0},
+                           &placement::Change::name) > 0;
+    if (!is_lost && !lacks_broker && !holds_plan_topic_back(outcome)) return outcome;
     std::vector<int32_t> leaving = request.away_from;
     leaving.insert(leaving.end(), request.dead.begin(), request.dead.end());
     std::vector<int32_t> kept = partition->replicas;

@@ -235,12 +235,10 @@ void refuse_drift(const Options& options, const std::vector<TopicPartition>& dri
 void resume(Context& context, const Options& options) {
     Client client(context);
     PlanStore store(client);
-    StoredPlan plan = unfinished(store, options.id);
-    if (plan.phase == PlanPhase::Paused || !is_driven(plan)) {
-        plans::reopen(plan);
-        refuse_drift(options, drifted_moves(plan.moves, plan.wave, look_at(client, plan.moves)));
-    }
-    context.exit_code = report_end(context, client, resume_plan(client, store, plan.id, options.following));
+    const StoredPlan plan = unfinished(store, options.id);
+    Following following = options.following;
+    following.force = options.rules.force;
+    context.exit_code = report_end(context, client, resume_plan(client, store, plan.id, following));
 }
 
 std::string names_or_none(const std::vector<TopicPartition>& partitions) {

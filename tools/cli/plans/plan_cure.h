@@ -1,0 +1,16 @@
+// tools/cli/plans/plan_cure.h: what a user can do about a move that is stalled or skipped.
+#pragma once
+
+#include <string>
+
+#include "cli/plans/plan_state.h"
+
+namespace millrace::cli {
+
+/// Sentences about the first named partition, each with a full stop. `plan` is the id of the
+/// unfinished plan that has the move, or empty.
+std::string cure_of(const plans::Reasons& reasons, const std::string& plan);
+/// Leaves out the moves that only wait for their plan's own throttle.
+plans::Reasons without_pace(const plans::Reasons& stalled);
+
+}  // namespace millrace::cli
