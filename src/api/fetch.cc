@@ -56,6 +56,7 @@ struct FetchOperation final : broker::PartitionRequest<broker::ReadRecords>,
     Instant deadline;
     bool may_wait = false;
     bool asked_store = false;
+    size_t early_parts = 0;       // when it looked last
     uint64_t follower_calls = 0;  // of the shard, when it looked last
     broker::LongPoll poll;
 
@@ -75,6 +76,7 @@ struct ReadSummary {
     bool answer_now = false;
     bool remote = false;    // the records of some partition are in the store
     Instant end_unknown_until;  // of some partition
+    size_t early_parts = 0;
 };
 
 /// Kafka's session knows its topics by name: it looks for the name of an id that is gone.
@@ -162,12 +164,23 @@ bool keep_within(int64_t max_bytes, std::vector<broker::ReadRecords::Part>& part
     return is_full;
 }
 
-ReadSummary summarize(const std::vector<broker::ReadRecords::Part>& parts) {
+/// A follower names a leader epoch that this broker has yet to see. It would back off after the error, Kafka's for a
+/// second. So its fetch waits for the image, and an incremental response leaves the partition out.
+bool is_early(const broker::ReadRecords& terms, const broker::ReadRecords::Part& part) {
+    return part.read.error == ErrorCode::UnknownLeaderEpoch && terms.replica.value >= 0 &&
+           part.current_leader_epoch > part.mark.leader_epoch.value;
+}
+
+ReadSummary summarize(const broker::ReadRecords& terms, const std::vector<broker::ReadRecords::Part>& parts) {
     ReadSummary summary;
     for (const broker::ReadRecords::Part& part : parts) {
         if (unresolved(part)) continue;
         summary.readable = true;
-        summary.answer_now |= part.read.error != ErrorCode::None || part.nearer != kNoNode;
+        if (part.read.error != ErrorCode::None || part.nearer != kNoNode) [[unlikely]] {
+            const bool early = is_early(terms, part);
+            summary.early_parts += early ? 1 : 0;
+            summary.answer_now |= !early;
+        }
         if (part.read.extras) [[unlikely]] {
             summary.remote |= part.read.is_remote();
             summary.answer_now |= part.read.diverges() || part.read.is_remote();
@@ -301,7 +314,11 @@ replication::FetchFinish finish_session(FetchOperation& operation) {
         facts.back().must_tell |= part.nearer != kNoNode;
     }
     broker::Shard& shard = operation.context.shard();
-    return shard.fetch_sessions().finish(operation.session, facts, shard.env().clock.now());
+    replication::FetchFinish finish = shard.fetch_sessions().finish(operation.session, facts, shard.env().clock.now());
+    for (size_t i = 0; operation.early_parts > 0 && i < finish.include.size(); ++i) {
+        if (is_early(operation.terms, operation.parts[i])) finish.include[i] = false;
+    }
+    return finish;
 }
 
 void fetch_finish(FetchOperation& operation) {
@@ -384,7 +401,9 @@ Instant look_again_at(FetchOperation& operation, Instant now) {
 void FetchOperation::on_answered() {
     broker::Shard& shard = context.shard();
     const bool is_full = shard.shards().count() > 1 && keep_within(terms.max_bytes, parts);
-    const ReadSummary summary = summarize(parts);
+    const ReadSummary summary = summarize(terms, parts);
+    // The epoch has come. Only a new request tells the leader where the follower is.
+    if (summary.early_parts < std::exchange(early_parts, summary.early_parts)) may_wait = false;
     const bool called = terms.replica.value >= 0 && shard.follower_calls() != follower_calls;
     const Instant now = shard.env().clock.now();
     const bool in_time = may_wait && !called && now < deadline;

@@ -26,9 +26,11 @@ class AppendAtOffset final : public PartitionRequest<AppendRecords> {
 /// Leaves all other refusals to the append.
 void check_expected_offset(Shard& owner, AppendRecords::Part& part, Offset expected) {
     const HostedPartition hosted = find_hosted(owner, part);
-    if (hosted.error != ErrorCode::None || !hosted.partition->is_leader()) return;
+    if (hosted.error != ErrorCode::None) return;
     const Offset end = hosted.partition->log().log_end_offset();
-    if (end != expected) {
+    if (!hosted.partition->is_leader()) {
+        part.outcome.error = ErrorCode::NotLeaderOrFollower;  // it must not wait for an election
+    } else if (end != expected) {
         part.outcome.error = ErrorCode::OffsetOutOfRange;
         part.outcome.error_message = "The log ends at offset " + std::to_string(end.value) +
                                      ", not at " + std::to_string(expected.value);

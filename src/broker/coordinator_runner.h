@@ -58,8 +58,7 @@ class CoordinatorRunner {
         std::vector<LedPtr> lost;
         for (auto& [index, led] : led_) {
             const Partition* partition = leading(topic, index);
-            if (partition == nullptr || partition->topic_id() != led->topic_id ||
-                partition->leader_epoch() != led->epoch) {
+            if (partition == nullptr || partition->topic_id() != led->topic_id || !partition->leads_since(led->epoch)) {
                 lost.push_back(led);
             }
         }
@@ -128,7 +127,7 @@ class CoordinatorRunner {
     struct Led {
         PartitionIndex index;
         Uuid topic_id;
-        LeaderEpoch epoch;
+        LeaderEpoch epoch;                 // of the election; the machine stays while the leader does
         std::unique_ptr<Machine> machine;
         std::map<RequestId, Reply<Response>> waiting;
         env::TimerId timer = env::kNoTimer;
@@ -313,7 +312,7 @@ class CoordinatorRunner {
                 storage::VerificationGuard guard) {
         Partition* partition = shard_.partition(led->topic_id, led->index);
         CoordinatorAppend done{ErrorCode::NotLeaderOrFollower, kNoOffset};
-        if (partition != nullptr && !led->gone && partition->leader_epoch() == led->epoch) {
+        if (partition != nullptr && !led->gone && partition->leads_since(led->epoch)) {
             done = append_coordinator_batch(*partition, batch, guard, builder_, hooks_.compression);
         }
         if (done.error != ErrorCode::None) {
@@ -370,7 +369,7 @@ class CoordinatorRunner {
         if (led->gone || led->told_high_watermark == kNoOffset) return;
         const Partition* partition = shard_.partition(led->topic_id, led->index);
         // The watermark of another leadership says nothing about our records (KAFKA-20634).
-        if (partition == nullptr || partition->leader_epoch() != led->epoch) return;
+        if (partition == nullptr || !partition->leads_since(led->epoch)) return;
         const Offset high_watermark = partition->high_watermark();
         if (high_watermark <= led->told_high_watermark) return;
         led->told_high_watermark = high_watermark;

@@ -38,6 +38,16 @@ constexpr Duration kWritePatience = milliseconds(200);
 /// A partition that starts after its remote segments waits for the fetch of the others. If that is
 /// long, the leader deletes the segment at the new start meanwhile, and the partition starts again.
 constexpr int32_t kWaitMsBesideStart = 10;
+/// So long the partitions of a side request stay out of the session if it is not answered.
+constexpr Duration kSideTimeout = seconds(1);
+/// A leader's metadata is often a little older. The log mentions it from pauses of this length on.
+constexpr Duration kLagPauseLogged = milliseconds(100);
+
+/// What a leader answers before it has the metadata that makes it the leader, or this broker a replica.
+bool may_be_lag(ErrorCode error) {
+    return error == ErrorCode::UnknownLeaderEpoch || error == ErrorCode::NotLeaderOrFollower ||
+           error == ErrorCode::UnknownTopicId || error == ErrorCode::UnknownTopicOrPartition;
+}
 
 /// A closed port is no silence: the controller detects that itself (control/session_watch).
 bool ends_silence(const Status& failure) {
@@ -81,6 +91,7 @@ FetchDriver::Link& FetchDriver::link_to(NodeId leader) {
     if (!link) {
         replication::Fetcher::Options options;
         options.back_off = milliseconds(shard_.config().replica_fetch_backoff_ms);
+        options.max_wait = milliseconds(shard_.config().replica_fetch_wait_max_ms);
         link = std::make_unique<Link>(leader, options);
     }
     return *link;
@@ -253,9 +264,10 @@ void FetchDriver::hold_throttled(Link& link, Instant now) {
 }
 
 void FetchDriver::pump(Link& link) {
-    if (stopped_ || link.fetch != 0) return;
+    if (stopped_) return;
     const Instant now = shard_.env().clock.now();
     if (waits_for_writes(link, now)) return;
+    if (link.fetch != 0) return pump_side(link);
     auto target = BrokerCalls::locate(shard_, link.leader, env::PeerPurpose::Replication);
     // Without an endpoint there is nobody to ask; the image that brings one comes back here.
     if (!target.has_value()) return;
@@ -280,6 +292,34 @@ void FetchDriver::pump(Link& link) {
         });
 }
 
+/// Producers wait for an in-sync replica, so it does not wait for the end of a long poll that lacks it.
+void FetchDriver::pump_side(Link& link) {
+    const auto in_sync = [this](const FetchKey& key) {
+        const metadata::PartitionImage* state = shard_.image().topics.partition(key.topic_id, key.partition);
+        return state != nullptr && state->in_isr(shard_.config().node_id);
+    };
+    const replication::Fetcher::Side side = link.machine.next_side(shard_.env().clock.now(), in_sync);
+    wake_link_at(link, side.wake_at);
+    if (!side.plan.has_value()) return;
+    env::PeerAddress address = link.asked.address;
+    address.purpose = env::PeerPurpose::ReplicaOffsets;
+    const quorum::PeerCallHead head{
+        fetch_version(shard_.image().features.metadata_version()), next_correlation_++, client_id()};
+    quorum::call_peer<wire::FetchResponse>(
+        shard_.env().peers, address, head, request_for(*side.plan), kSideTimeout,
+        [this, alive = alive_.watch(), leader = link.leader](Result<wire::FetchResponse> response) {
+            if (alive && !stopped_) on_side_answer(leader, std::move(response));
+        });
+}
+
+void FetchDriver::on_side_answer(NodeId leader, Result<wire::FetchResponse> response) {
+    Link& link = *links_.at(leader);
+    const bool answered = response.ok() && response->error_code == 0;
+    if (answered) take_all(link, *response, true);
+    link.machine.on_side_ended(answered);
+    pump(link);
+}
+
 void FetchDriver::on_answer(NodeId leader, uint64_t fetch, Result<wire::FetchResponse> response) {
     const auto found = links_.find(leader);
     if (found == links_.end() || found->second->fetch != fetch) return;
@@ -301,26 +341,44 @@ void FetchDriver::on_answer(NodeId leader, uint64_t fetch, Result<wire::FetchRes
         log_info(kLog, "a fetch from broker {} failed with {}", leader.value, error_code_name(error));
         static_cast<void>(link.machine.on_answered(now, error, 0));
     } else {
-        Refusals refusals;
-        for (auto& topic : response->responses) {
-            for (auto& partition : topic.partitions) {
-                take(link, {topic.topic_id, PartitionIndex(partition.partition_index)}, partition, refusals);
-            }
-        }
-        for (const auto& [refused, names] : refusals) {
-            log_info(kLog, "broker {} returned {} for {}{}", leader.value, error_code_name(refused), names.first,
-                     names.count == 1 ? "" : fmt::format(" and {} more", names.count - 1));
-        }
+        take_all(link, *response, false);
         static_cast<void>(link.machine.on_answered(now, error, response->session_id));
     }
     pump(link);
 }
 
-void FetchDriver::take(Link& link, const FetchKey& key,
+void FetchDriver::take_all(Link& link, wire::FetchResponse& response, bool of_side) {
+    Refusals refusals;
+    for (auto& topic : response.responses) {
+        for (auto& partition : topic.partitions) {
+            const FetchKey key{topic.topic_id, PartitionIndex(partition.partition_index)};
+            const auto asked = of_side ? link.machine.asked_aside(key) : link.machine.asked_for(key);
+            if (asked.has_value()) take(link, key, *asked, partition, refusals);
+        }
+    }
+    for (const auto& [refused, names] : refusals) {
+        log_info(kLog, "broker {} returned {} for {}{}", link.leader.value, error_code_name(refused), names.first,
+                 names.count == 1 ? "" : fmt::format(" and {} more", names.count - 1));
+    }
+}
+
+void FetchDriver::on_refused(Link& link, Partition& here, const wire::FetchResponsePartitionData& answer,
+                             Refusals& refusals) {
+    const FetchKey key{here.topic_id(), here.name().partition};
+    const Instant now = shard_.env().clock.now();
+    const auto error = static_cast<ErrorCode>(answer.error_code);
+    if (!may_be_lag(error)) {
+        link.machine.pause(now, key);
+    } else if (link.machine.pause_for_leader(now, key) < kLagPauseLogged) {
+        return;
+    }
+    if (refusals[error].count++ == 0) refusals[error].first = here.name().to_string();
+}
+
+void FetchDriver::take(Link& link, const FetchKey& key, const replication::FetchPosition& asked,
                        wire::FetchResponsePartitionData& answer, Refusals& refusals) {
-    const auto asked = link.machine.asked_for(key);
     Partition* const here = partition(key);
-    if (!asked.has_value() || here == nullptr) return;
+    if (here == nullptr) return;
     const Instant now = shard_.env().clock.now();
     const auto error = static_cast<ErrorCode>(answer.error_code);
     switch (replication::judge_fetch_error(error)) {
@@ -341,7 +399,7 @@ void FetchDriver::take(Link& link, const FetchKey& key,
             if (!answer.unknown_tags.empty()) {
                 if (const auto captured = wire::find_captured_offset(answer.unknown_tags)) here->set_captured(*captured);
             }
-            const FollowResult result = here->on_fetched(*asked, std::move(fetched));
+            const FollowResult result = here->on_fetched(asked, std::move(fetched));
             note_position(link, key, Offset(answer.high_watermark));
             if (here->is_writing()) wait_for_write(link, key, Offset(answer.high_watermark));
             if (result == FollowResult::Pause) link.machine.pause(now, key);
@@ -350,15 +408,15 @@ void FetchDriver::take(Link& link, const FetchKey& key,
             if (result == FollowResult::Stale) copy_again(link, key, Offset(answer.log_start_offset));
             return;
         }
-        case replication::FetchVerdict::BackOff:
-            if (refusals[error].count++ == 0) refusals[error].first = here->name().to_string();
-            link.machine.pause(now, key);
-            break;
+        case replication::FetchVerdict::BackOff: on_refused(link, *here, answer, refusals); break;
         case replication::FetchVerdict::AskOffsets: ask_offsets(link, key); break;
         case replication::FetchVerdict::StartTiered: start_tiered(link, key); break;
         case replication::FetchVerdict::WaitForImage: link.machine.suspend(key); break;
     }
     link.machine.on_position(key, here->follow_position());
+    if (answer.current_leader.leader_id == shard_.config().node_id.value) {
+        here->expect_election(LeaderEpoch(answer.current_leader.leader_epoch));
+    }
 }
 
 void FetchDriver::note_position(Link& link, const FetchKey& key, Offset leader_mark) {

@@ -72,6 +72,8 @@ class FetchDriver {
     Link& link_to(NodeId leader);
     void schedule();
     void pump(Link& link);
+    void pump_side(Link& link);
+    void on_side_answer(NodeId leader, Result<wire::FetchResponse> response);
     void give_up_if_gone(Link& link);
     void arm_silence_check(Instant when);
     void check_silence();
@@ -81,8 +83,10 @@ class FetchDriver {
     std::string client_id() const;
     wire::FetchRequest request_for(const replication::FetchPlan& plan) const;
     void on_answer(NodeId leader, uint64_t fetch, Result<wire::FetchResponse> response);
-    void take(Link& link, const replication::FetchKey& key,
+    void take_all(Link& link, wire::FetchResponse& response, bool of_side);
+    void take(Link& link, const replication::FetchKey& key, const replication::FetchPosition& asked,
               wire::FetchResponsePartitionData& answer, Refusals& refusals);
+    void on_refused(Link& link, Partition& here, const wire::FetchResponsePartitionData& answer, Refusals& refusals);
     void note_position(Link& link, const replication::FetchKey& key, Offset leader_mark);
     void wait_for_write(Link& link, const replication::FetchKey& key, Offset leader_mark);
     bool waits_for_writes(Link& link, Instant now);

@@ -20,6 +20,10 @@ constexpr LogChannel kLog{"partition"};
 constexpr size_t kDeferredBatchBytesMax = 32U << 10;
 // So long a producer waits for the answer of a leader that is gone: request.timeout.ms of Java's.
 constexpr Duration kFirstBatchPatience = seconds(30);
+// Followers that have not fetched in this epoch are called again after this part of its age, within these limits.
+constexpr int64_t kCallsPerEpochAge = 8;
+constexpr Duration kCallPauseMin = milliseconds(20);
+constexpr Duration kCallPauseMax = seconds(1);
 }
 
 Partition::Partition(PartitionHost& host, TopicPartition name, Uuid topic_id, storage::Log& log,
@@ -88,8 +92,14 @@ Status Partition::apply(const metadata::PartitionImage& image) {
     if (offline_) return {};
     adding_ = image.adding;
     on_tier_change();
-    if (image.leader != host_.node_id || must_ask_store(image.leader_epoch)) return become_follower(image);
-    if (!leader_ || image.leader_epoch != leader_epoch_) return become_leader(image);
+    const bool leads = image.leader == host_.node_id && !must_ask_store(image.leader_epoch);
+    if (!leads || !leader_ || image.leader_epoch != leader_epoch_) {
+        // An image may skip epochs, and another broker may have led in those.
+        const bool stays = leads && leader_ && image.leader_epoch.value - 1 == leader_epoch_.value;
+        const Status status = stays ? lead_next_epoch(image) : leads ? become_leader(image) : become_follower(image);
+        if (leader_epoch_ >= expected_epoch_) end_election_wait();
+        return status;
+    }
     if (image.partition_epoch != partition_epoch_) {
         partition_epoch_ = image.partition_epoch;
         leader_->on_partition_change(host_.clock.now(), image.partition_epoch, image.replicas,
@@ -132,6 +142,7 @@ Status Partition::become_leader(const metadata::PartitionImage& image) {
     start.replica_lag_time_max = host_.replica_lag_time_max;
     start.now = host_.clock.now();
     led_since_ = start.now;
+    first_led_epoch_ = leader_epoch_;
     leader_ = std::make_unique<replication::Leader>(std::move(start));
     bytes_told_ = log_->size_bytes();
     log_->set_high_watermark(leader_->high_watermark());
@@ -142,10 +153,48 @@ Status Partition::become_leader(const metadata::PartitionImage& image) {
         leader_->on_tick(host_.clock.now(), output_);
         carry_out(output_);
     }
+    begin_epoch();
     return {};
 }
 
+/// The log is as it was, so whatever waits for a turn, a write, a sync or the followers goes on waiting.
+Status Partition::lead_next_epoch(const metadata::PartitionImage& image) {
+    if (flush_epoch_ == leader_epoch_) flush_epoch_ = image.leader_epoch;
+    leader_epoch_ = image.leader_epoch;
+    partition_epoch_ = image.partition_epoch;
+    hold_uncaptured();
+    const Offset end = log_->log_end_offset();
+    if (Status status = log_->assign_leader_epoch(leader_epoch_, end); !status.ok()) {
+        fail(status);
+        return status;
+    }
+    leader_->on_next_epoch(host_.clock.now(), end, partition_epoch_, image.replicas, image.isr, output_);
+    carry_out(output_);
+    settle_deletions();
+    begin_epoch();
+    return {};
+}
+
+/// Waiting fetches name the last epoch, or have waited for this one.
+void Partition::begin_epoch() {
+    epoch_began_ = host_.clock.now();
+    watches_.notify(kWakeEveryFetch);
+    follower_watches_.notify(kWakeEveryFetch);
+    call_absent_followers();
+}
+
+/// A follower of Apache Kafka or of an older release adds a partition only when its long poll ends. It may learn
+/// of this epoch after the call, so the call is repeated while records or deletions wait for it.
+void Partition::call_absent_followers() {
+    if (!leader_ || !leader_->awaits_first_fetch()) return;
+    if (leader_->high_watermark() >= told_end_ && deletions_.empty()) return;
+    host_.call_followers();
+    const Instant now = host_.clock.now();
+    arm_timer(now + std::clamp(Duration{(now - epoch_began_).nanos / kCallsPerEpochAge}, kCallPauseMin, kCallPauseMax));
+}
+
 void Partition::stop(ErrorCode error) {
+    host_.timers.cancel(std::exchange(election_timer_, env::kNoTimer));
     dedup_.reset();
     on_tier_change();
     if (leader_) {
@@ -269,7 +318,7 @@ void Partition::refuse_for_space(ProduceOutcome& outcome) {
 /// the first batch would be out of order until the producer gives it up. After a while whoever goes
 /// on in the middle is one that the log has forgotten.
 bool Partition::overtakes_first(ProducerId producer, int32_t sequence) const {
-    if (sequence <= 0 || leader_epoch_ <= LeaderEpoch(0)) return false;
+    if (sequence <= 0 || first_led_epoch_ <= LeaderEpoch(0)) return false;
     if (host_.clock.now() >= led_since_ + kFirstBatchPatience) return false;
     return !log_->producer(producer);
 }
@@ -430,6 +479,7 @@ void Partition::arm_timer(Instant wake_at) {
         leader_->on_tick(host_.clock.now(), output_);
         carry_out(output_);
         settle_deletions();
+        call_absent_followers();
     });
 }
 

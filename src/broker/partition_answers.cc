@@ -51,6 +51,9 @@ void append_in_turn(Shard& owner, const AppendRequest& request, AppendRecords::P
     if (partition.takes_now(part)) return append_part<&Partition::produce_once>(owner, request, part, partition);
     request->hold();
     partition.when_its_turn(part, request->terms.timeout, [&owner, request, &part, &partition](ErrorCode error) {
+        if (error == ErrorCode::None && partition.check_epoch(request->terms.leader_epoch, false) != ErrorCode::None) {
+            error = ErrorCode::NotLeaderOrFollower;
+        }
         if (error == ErrorCode::None) {
             append_part<&Partition::produce_once>(owner, request, part, partition);
         } else {
@@ -101,13 +104,13 @@ namespace {
 /// A throttle is for followers that lag: out of the ISR and without all that is committed. Those
 /// the high watermark waits for are neither held nor counted (Kafka counts them: what is produced
 /// then leaves no room for what moves).
-bool is_throttled(const Partition& partition, const ReadRecords& terms,
+bool is_throttled(Shard& owner, const Partition& partition, const ReadRecords& terms,
                   const ReadRecords::Part& part) {
     if (terms.replica.value < 0 || !partition.leader_throttled()) return false;
     const replication::Leader* leader = partition.leader();
     if (leader == nullptr || part.fetch_offset >= leader->high_watermark().value) return false;
-    const std::vector<NodeId>& isr = leader->isr();
-    return std::find(isr.begin(), isr.end(), terms.replica) == isr.end();
+    return !leader->in_isr(terms.replica) &&
+           !leader->is_joining(owner.env().clock.now(), terms.replica, Offset(part.fetch_offset));
 }
 
 /// The follower in the consumer's rack that it had better ask (KIP-392); -1: nobody.
@@ -197,7 +200,7 @@ void read_part(Shard& owner, const ReadRequest& request, ReadRecords::Part& part
         return;
     }
     PartitionFetch fetch = fetch_of(terms, part);
-    part.throttled = is_throttled(partition, terms, part);
+    part.throttled = is_throttled(owner, partition, terms, part);
     part.held = part.throttled && room.throttled_bytes <= 0;
     if (!part.held) {
         const int64_t left = part.throttled ? std::min(room.bytes, room.throttled_bytes) : room.bytes;

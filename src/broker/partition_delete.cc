@@ -87,6 +87,7 @@ void Partition::when_deleted(Offset required, Instant deadline,
     // A follower's fetch waits for records, not for a new log start.
     host_.call_followers();
     settle_deletions();
+    call_absent_followers();
 }
 
 /// Whenever a follower fetched, the metadata changed, or time passed.

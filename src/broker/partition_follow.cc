@@ -34,6 +34,7 @@ Status Partition::become_follower(const metadata::PartitionImage& image) {
             return {Errc::IoError, name_.to_string() + " cannot be truncated"};
         }
     }
+    watches_.notify(kWakeEveryFetch);
     follower_watches_.notify(kWakeEveryFetch);
     flush_copy();  // the first fetch also acknowledges what this replica wrote as leader
     return offline_ ? Status(Errc::IoError, name_.to_string() + " cannot be flushed") : Status();

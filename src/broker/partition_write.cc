@@ -23,17 +23,41 @@ constexpr size_t kWaitingBytesMax = 256U << 20;
 constexpr Duration kOutOfSpacePause = seconds(1);
 // A request that needs no acknowledgement of followers may have any timeout.
 constexpr Duration kWindowWaitMin = seconds(1);
+// So long batches wait for an image that another broker has already.
+constexpr Duration kElectionWaitMax = seconds(1);
 }  // namespace
 
 bool Partition::takes_now(AppendRecords::Part& part) {
-    return (!reads_window() && turns_.empty() && log_->deferred_bytes() == 0) || !has_to_wait(part);
+    return (leader_ && !reads_window() && turns_.empty() && log_->deferred_bytes() == 0) || !has_to_wait(part);
 }
 
 /// The check gives the batch its time, which may end a segment. One that fails it needs no turn.
 bool Partition::has_to_wait(AppendRecords::Part& part) {
+    // A follower has not verified the transaction of a batch, so it cannot append that one later.
+    if (!leader_ && (election_timer_ == env::kNoTimer || host_.waiting_bytes > kWaitingBytesMax ||
+                     part.batch.size() < record::kBatchHeaderBytes ||
+                     record::BatchView(part.batch.view()).is_transactional())) {
+        return false;
+    }
     if (!part.checked) AppendRecords::check(part, settings_->produce, name_, host_.clock.wall(), host_.scratch);
-    return part.outcome.error == ErrorCode::None && (reads_window() || !turns_.empty() || would_wait(part.batch)) &&
-           leader_;
+    if (part.outcome.error != ErrorCode::None) return false;
+    return !leader_ || reads_window() || !turns_.empty() || would_wait(part.batch);
+}
+
+void Partition::expect_election(LeaderEpoch epoch) {
+    if (offline_ || leader_ || epoch <= std::max(leader_epoch_, expected_epoch_)) return;
+    expected_epoch_ = epoch;
+    if (election_timer_ != env::kNoTimer) return;
+    election_timer_ = host_.timers.arm(host_.clock.now() + kElectionWaitMax, [this] { end_election_wait(); });
+}
+
+/// The batches that waited are appended, or refused as by any follower.
+void Partition::end_election_wait() {
+    if (election_timer_ == env::kNoTimer) return;
+    host_.timers.cancel(std::exchange(election_timer_, env::kNoTimer));
+    while (!leader_ && !turns_.empty()) end_first_turn(ErrorCode::NotLeaderOrFollower);
+    if (!turns_.empty() && reads_window()) dedup_->wake_at(turns_.front().deadline);
+    give_turns();
 }
 
 bool Partition::would_wait(const Buffer& batch) const {
@@ -49,13 +73,13 @@ void Partition::when_its_turn(const AppendRecords::Part& part, Duration timeout,
     host_.waiting_bytes += part.batch.size();
     turns_.push_back({&part.batch, host_.clock.now() + std::max(timeout, kWindowWaitMin), std::move(done)});
     if (reads_window()) return dedup_->wake_at(turns_.back().deadline);
-    if (host_.waiting_bytes <= kWaitingBytesMax || giving_turns_ || log_->is_out_of_space()) return;
+    if (!leader_ || host_.waiting_bytes <= kWaitingBytesMax || giving_turns_ || log_->is_out_of_space()) return;
     if (const Status status = log_->write_out(); !status.ok()) return fail(status);
     on_written();  // of a lack of space the end of the write that was under way, or due, tells
 }
 
 void Partition::give_turns() {
-    if (turns_.empty() || std::exchange(giving_turns_, true)) return;
+    if (turns_.empty() || !leader_ || std::exchange(giving_turns_, true)) return;
     const Lifetime::Watch alive = alive_.watch();
     while (!turns_.empty() && !reads_window() && !would_wait(*turns_.front().batch)) {
         end_first_turn(ErrorCode::None);
@@ -185,7 +209,7 @@ void Partition::advance_to(Offset end) {
     told_end_ = end;
     if (leader_) {
         leader_->on_appended(host_.clock.now(), end, output_);
-        if (leader_->awaits_first_fetch()) host_.call_followers();
+        if (leader_->awaits_first_fetch()) call_absent_followers();
         carry_out(output_);
     }
     if (!follower_watches_.empty() && end > follower_told_end_) {

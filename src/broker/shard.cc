@@ -344,7 +344,9 @@ Partition& Shard::add_partition(const TopicPartition& name, const Uuid& topic_id
 void Shard::silence(Partition& partition) {
     const Uuid topic_id = partition.topic_id();
     const PartitionIndex index = partition.name().partition;
-    partition.stop(ErrorCode::UnknownTopicOrPartition);
+    // After a move, the error comes with the new leader (KIP-951).
+    const bool exists = image_->topics.partition(topic_id, index) != nullptr;
+    partition.stop(exists ? ErrorCode::NotLeaderOrFollower : ErrorCode::UnknownTopicOrPartition);
     fetch_driver_->forget(topic_id, index);
     log_dir_moves_->forget(topic_id, index);
 }

@@ -82,8 +82,7 @@ Partition* SharePartition::led() {
     if (deposed_) return nullptr;
     Partition* const partition = shard_.partition(id_.topic_id, id_.index);
     // A reassignment raises the epoch under the same leader, which keeps its locks.
-    if (partition != nullptr && partition->is_leader() &&
-        partition->leader_epoch().value - epoch_.value <= 1) {
+    if (partition != nullptr && partition->leads_since(epoch_)) {
         epoch_ = partition->leader_epoch();
         return partition;
     }

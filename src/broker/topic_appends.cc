@@ -64,6 +64,7 @@ class OwnerAppend final : public PartitionRequest<AppendRecords> {
     ~OwnerAppend() override { reply_.abandon(); }
 
     /// The epoch is checked here, because the image of the shard that asked may be another one.
+    /// With kNoLeaderEpoch, any will do.
     static void start(Shard& owner, AppendRecords::Part part, LeaderEpoch epoch, Duration timeout,
                       Reply<Appended> reply) {
         const HostedPartition hosted = find_hosted(owner, part);
@@ -74,6 +75,7 @@ class OwnerAppend final : public PartitionRequest<AppendRecords> {
         const auto request = std::make_shared<OwnerAppend>(std::move(reply));
         request->terms.acks = kAcksOfAll;
         request->terms.timeout = timeout;
+        request->terms.leader_epoch = epoch.value;
         request->parts.push_back(std::move(part));
         ask_partitions<AppendRecords>(owner, request);
     }
@@ -175,7 +177,7 @@ void TopicAppends::append_here(uint64_t id, const LeaderRoute& route) {
                                 done({outcome.error, Offset(outcome.base_offset)});
                             });
     }
-    auto work = [asked = std::move(part), epoch = route.epoch, timeout](
+    auto work = [asked = std::move(part), epoch = append.as_leader_in.value_or(kNoLeaderEpoch), timeout](
                     Shard& there, Reply<Appended> reply) mutable {
         OwnerAppend::start(there, std::move(asked), epoch, timeout, std::move(reply));
     };

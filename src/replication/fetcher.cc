@@ -55,6 +55,17 @@ void Fetcher::pause(Instant now, const FetchKey& key) {
     hold(key, found->second.pause.begin(now, options_));
 }
 
+Duration Fetcher::pause_for_leader(Instant now, const FetchKey& key) {
+    const auto found = partitions_.find(key);
+    if (found == partitions_.end()) return {};
+    Pause& pause = found->second.pause;
+    const bool again = pause.length.nanos > 0 && now < pause.end + options_.back_off;
+    pause.length = std::min(options_.back_off, again ? Duration{pause.length.nanos / 4 * 5} : kLagPauseFirst);
+    pause.end = now + pause.length;
+    hold(key, pause.end);
+    return pause.length;
+}
+
 void Fetcher::hold(const FetchKey& key, Instant until) {
     const auto found = partitions_.find(key);
     if (found == partitions_.end()) return;
@@ -70,7 +81,7 @@ void Fetcher::suspend(const FetchKey& key) {
 }
 
 bool Fetcher::may_ask(const Entry& entry, Instant now) const {
-    return !entry.suspended && now >= entry.paused_until;
+    return !entry.suspended && !entry.aside && now >= entry.paused_until;
 }
 
 std::optional<FetchPlan> Fetcher::next(Instant now) {
@@ -91,7 +102,9 @@ std::optional<FetchPlan> Fetcher::next(Instant now) {
         entry.moved = false;
         if (!may_ask(entry, now)) {
             if (entry.asked.has_value()) plan.forgotten.push_back(*at);
-            if (!entry.suspended) plan.pause_ends = std::min(plan.pause_ends, entry.paused_until);
+            if (!entry.suspended) {
+                plan.pause_ends = std::min(plan.pause_ends, entry.aside ? now + kSideWait : entry.paused_until);
+            }
             entry.asked.reset();
             ++at;
             continue;
@@ -105,14 +118,50 @@ std::optional<FetchPlan> Fetcher::next(Instant now) {
     gone_.clear();
     asked_count_ = count;
     in_flight_ = true;
+    side_from_ = now + kSideDelay;
+    side_until_ = now + (std::min(plan.pause_ends - now, options_.max_wait) - kSideWait);
     return plan;
+}
+
+Fetcher::Side Fetcher::next_side(Instant now, const std::function<bool(const FetchKey&)>& urgent) {
+    Side side;
+    if (!in_flight_ || !side_.empty() || now >= side_until_) return side;
+    FetchPlan plan;
+    plan.session_epoch = -1;
+    plan.pause_ends = now + kSideWait;
+    for (const FetchKey& key : touched_) {
+        Entry& entry = partitions_.at(key);
+        if (entry.asked.has_value() || entry.suspended || !urgent(key)) continue;
+        if (const Instant from = std::max(entry.paused_until, side_from_); now < from) {
+            if (from < side_until_) side.wake_at = std::min(side.wake_at, from);
+            continue;
+        }
+        entry.aside = entry.position;
+        side_.push_back(key);
+        plan.changed.emplace_back(key, entry.position);
+    }
+    if (!side_.empty()) side = {std::move(plan), Instant::never()};
+    return side;
+}
+
+std::optional<FetchPosition> Fetcher::asked_aside(const FetchKey& key) const {
+    const auto entry = partitions_.find(key);
+    return entry == partitions_.end() ? std::nullopt : entry->second.aside;
+}
+
+void Fetcher::on_side_ended(bool answered) {
+    MILLRACE_ASSERT(!side_.empty(), "the end of no side request");
+    for (const FetchKey& key : std::exchange(side_, {})) {
+        if (const auto entry = partitions_.find(key); entry != partitions_.end()) entry->second.aside.reset();
+    }
+    if (!answered) side_until_ = {};
 }
 
 Instant Fetcher::wake_at(Instant now) const {
     if (in_flight_) return Instant::never();
     Instant earliest = Instant::never();
     for (const auto& [key, entry] : partitions_) {
-        if (!entry.suspended) earliest = std::min(earliest, std::max(entry.paused_until, now));
+        if (!entry.suspended && !entry.aside) earliest = std::min(earliest, std::max(entry.paused_until, now));
     }
     return earliest == Instant::never() ? earliest : std::max(earliest, pause_.end);
 }

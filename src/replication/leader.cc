@@ -69,6 +69,13 @@ bool Leader::awaits_first_fetch() const {
     });
 }
 
+bool Leader::is_joining(Instant now, NodeId id, Offset fetch_offset) const {
+    const auto follower = std::ranges::find(followers_, id, &Follower::id);
+    if (follower == followers_.end() || !follower->eligible || fetch_offset < follower->log_end) return false;
+    const Offset last_end = follower->leader_end_at_last_fetch;
+    return caught_up(now, *follower) || (last_end != kNoOffset && fetch_offset >= last_end);
+}
+
 ErrorCode Leader::check_acks_all() const {
     return static_cast<int32_t>(isr_.size()) < effective_min_isr() ? ErrorCode::NotEnoughReplicas
                                                                     : ErrorCode::None;
@@ -177,6 +184,24 @@ void Leader::on_partition_change(Instant now, int32_t partition_epoch,
     maybe_advance(now, output);
     // A shrunk ISR may be below the minimum: who waits hears of it when the watermark moves.
     set_wake(output);
+}
+
+void Leader::on_next_epoch(Instant now, Offset epoch_start, int32_t partition_epoch, std::vector<NodeId> replicas,
+                           std::vector<NodeId> isr, LeaderOutput& output) {
+    MILLRACE_ASSERT(epoch_start >= log_end_, "an epoch begins at the end of the log");
+    epoch_ = LeaderEpoch(epoch_.value + 1);
+    epoch_start_ = epoch_start;
+    partition_epoch_ = partition_epoch;
+    proposed_isr_.clear();  // the controller refuses a proposal of the last epoch
+    // What the followers have confirmed is still in their logs, and may be committed by the new ISR.
+    on_partition_change(now, partition_epoch, std::move(replicas), std::move(isr), output);
+    for (Follower& follower : followers_) {
+        Follower absent;
+        absent.id = follower.id;
+        absent.broker_epoch = follower.broker_epoch;
+        if (in_isr(follower.id)) absent.last_caught_up = now;
+        follower = absent;
+    }
 }
 
 void Leader::on_isr_decision(Instant now, const IsrProposal& proposal, const IsrDecision& decision,

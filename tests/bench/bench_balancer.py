@@ -27,6 +27,7 @@ CALM_SECONDS = 15
 DELAY_MS = 5000
 PHASE_SECONDS_MAX = 900
 POLL_SECONDS = 0.2
+STALL_SECONDS = 0.05
 
 
 def assignment_at(port):
@@ -36,27 +37,39 @@ def assignment_at(port):
 
 
 def produce(ports, stop, results):
-    """Sends on a fixed schedule with acks=all, and asks for the leaders again after an error. Puts the planned time
-    and the latency of every record into `results`; the record's number is its position there."""
+    """Sends on a fixed schedule with acks=all, and asks for the leaders again after an error. Puts three things into
+    `results`: the planned time and the latency of every record, whose number is its position there; the number of
+    errors from brokers that led before and after them; and a line for each record that was long under way."""
     leaders, connections, timings, started = {}, {}, [], time.monotonic()
+    last_leaders, refused, stalls = {}, 0, []
 
-    def acknowledged(partition, batch):
-        leader = leaders.get(partition, -1)
-        if leader < 0:
-            return False
-        if leader not in connections:
-            connections[leader] = wire.Connection(ports[leader], timeout=60)
-        return connections[leader].produce(TOPIC, batch, partition, acks=-1)[0] == 0
+    def send(partition, batch):
+        """Returns the broker that acknowledged the batch, and (broker, error) of the attempts before."""
+        errors = []
+        while True:
+            if (leader := leaders.get(partition, -1)) >= 0:
+                if leader not in connections:
+                    connections[leader] = wire.Connection(ports[leader], timeout=60)
+                if (error := connections[leader].produce(TOPIC, batch, partition, acks=-1)[0]) == 0:
+                    return leader, errors
+                errors.append((leader, error))
+            leaders.update({index: state[0] for index, state in assignment_at(ports[1]).items()})
 
     while not stop.is_set():
         number = len(timings)
         batch = wire.batch([f"record {number} ".encode().ljust(RECORD_BYTES, b"x")])
         planned = started + number / RECORDS_PER_SECOND
         time.sleep(max(0, planned - time.monotonic()))
-        while not acknowledged(number % PARTITIONS, batch):
-            leaders = {partition: state[0] for partition, state in assignment_at(ports[1]).items()}
+        partition, sent = number % PARTITIONS, time.time()
+        leader, errors = send(partition, batch)
         timings.append((planned, time.monotonic() - planned))
-    results.put(timings)
+        if last_leaders.get(partition) == leader:
+            refused += sum(broker == leader for broker, _ in errors)
+        last_leaders[partition] = leader
+        if (took := time.time() - sent) > STALL_SECONDS:
+            at = f"{time.strftime('%T', time.gmtime(sent))}.{int(sent % 1 * 1000):03}"
+            stalls.append(f"{at} {TOPIC}-{partition} on broker {leader} took {took * 1e3:.0f} ms, {len(errors)} errors")
+    results.put((timings, refused, stalls))
 
 
 def p99(timings, spans):
@@ -178,15 +191,18 @@ class GrowShrink:
         try:
             calm = self.grow_and_shrink()
             stop.set()
-            timings = results.get(timeout=90)
+            timings, refused, stalls = results.get(timeout=90)
         finally:
             producer.kill()
             producer.join()
+        for stall in stalls:
+            self.bench.say(f"grow-shrink: {stall}")
         return {
             "moved": self.moved_bytes / self.bound_bytes,
             "lost": self.lost(len(timings)),
             "violations": len(self.violations),
             "spread": self.spread,
+            "refused": refused,
             "p99_moving": p99(timings, self.moving),
             "p99_calm": p99(timings, calm),
         }
@@ -215,6 +231,7 @@ class Rows:
             Figure("lost", "lost", "records"),
             Figure("violations", "not separated", "partitions"),
             Figure("spread", "replica spread", ""),
+            Figure("refused", "errors from a leader that stays", ""),
             Figure("p99_moving", "p99 during moves", "ms", 1e3),
             Figure("p99_calm", "p99 without", "ms", 1e3),
         )

@@ -161,6 +161,9 @@ class Partition {
     /// Leads, and does not know yet how much was committed before its epoch (KIP-207).
     bool inherits_watermark() const;
     LeaderEpoch leader_epoch() const { return leader_epoch_; }
+    /// Leads, and has led without a break since that epoch. The end of a reassignment raises the epoch, and may
+    /// keep the leader.
+    bool leads_since(LeaderEpoch epoch) const { return leader_ != nullptr && first_led_epoch_ <= epoch; }
     const PartitionTraffic& traffic() const { return traffic_; }
     /// Committed records of the leader that this replica has yet to copy, as of its last fetch.
     int64_t follower_lag() const;
@@ -178,12 +181,15 @@ class Partition {
     /// Deleted or no longer assigned here.
     void stop(ErrorCode error);
 
-    /// False: the device is behind, or the window of message ids is being read, and the part has to wait for
-    /// when_its_turn(). May check its contents.
+    /// The last leader names this broker as the leader of that epoch, and tells producers the same. Their batches
+    /// wait for the image that says so, for a limited time.
+    void expect_election(LeaderEpoch epoch);
+    /// False: the device is behind, the window of message ids is being read, or an election is expected, and the
+    /// part has to wait for when_its_turn(). May check its contents.
     bool takes_now(AppendRecords::Part& part);
     /// takes_now(), and produce_once() would do no more than produce().
     bool takes_plainly(AppendRecords::Part& part) {
-        return !dedup_ && ((turns_.empty() && log_->deferred_bytes() == 0) || !has_to_wait(part));
+        return !dedup_ && ((leader_ && turns_.empty() && log_->deferred_bytes() == 0) || !has_to_wait(part));
     }
     /// Calls `done` once, in the order of these calls: with None it is to produce_once() at once. `part` lives
     /// till then. `timeout` bounds only the wait for the window of message ids.
@@ -311,6 +317,9 @@ class Partition {
     };
 
     Status become_leader(const metadata::PartitionImage& image);
+    Status lead_next_epoch(const metadata::PartitionImage& image);
+    void begin_epoch();
+    void call_absent_followers();
     Status become_follower(const metadata::PartitionImage& image);
     FollowResult cut_to(Offset offset, const char* why);
     FollowResult start_anew_at(Offset offset, const char* why, bool continues_log = false);
@@ -346,6 +355,7 @@ class Partition {
     bool has_to_wait(AppendRecords::Part& part);
     bool would_wait(const Buffer& batch) const;
     void give_turns();
+    void end_election_wait();
     void end_first_turn(ErrorCode error);
     void on_appended();
     void write_later();
@@ -374,7 +384,11 @@ class Partition {
     storage::Log* log_;
     std::shared_ptr<const TopicSettings> settings_;
     std::unique_ptr<replication::Leader> leader_;
-    Instant led_since_;
+    Instant led_since_;                // without a break
+    LeaderEpoch first_led_epoch_{-1};  // the epoch of that moment
+    Instant epoch_began_;              // the present one, while it leads
+    LeaderEpoch expected_epoch_{-1};   // the last of expect_election()
+    env::TimerId election_timer_ = env::kNoTimer;  // while batches wait for that epoch
     LeaderEpoch leader_epoch_{-1};
     int32_t partition_epoch_ = -1;
     NodeId leader_id_ = kNoNode;       // of leader_epoch_, as the metadata says

@@ -97,6 +97,7 @@ struct AppendRecords {
     };
     int16_t acks = 0;  // -1, 0 or 1
     Duration timeout;  // of acks=-1
+    int32_t leader_epoch = -1;  // if set: a part that had to wait for its turn is appended only in this epoch
 
     static void serve(Shard& owner, const std::shared_ptr<PartitionRequest<AppendRecords>>& request);
     static void before_leaving(Shard& here, Part& part);

@@ -113,6 +113,8 @@ class Leader {
     std::vector<FollowerView> followers() const;
     /// A member of the ISR has not fetched in this epoch: acks=all waits for its first fetch.
     bool awaits_first_fetch() const;
+    /// The high watermark waits for this follower outside the ISR, or will after its fetch at that offset.
+    bool is_joining(Instant now, NodeId follower, Offset fetch_offset) const;
 
     /// NOT_ENOUGH_REPLICAS when acks=all must be refused before the append.
     ErrorCode check_acks_all() const;
@@ -131,6 +133,10 @@ class Leader {
     /// The controller published new replicas, ISR or configuration in the same leader epoch.
     void on_partition_change(Instant now, int32_t partition_epoch, std::vector<NodeId> replicas,
                              std::vector<NodeId> isr, LeaderOutput& output);
+    /// The same with the next leader epoch, whose records begin at `epoch_start`. Nobody else has led
+    /// meanwhile, so requests go on waiting. Every follower has to fetch in the new epoch.
+    void on_next_epoch(Instant now, Offset epoch_start, int32_t partition_epoch, std::vector<NodeId> replicas,
+                       std::vector<NodeId> isr, LeaderOutput& output);
     /// The answer to `proposal`; ignored when newer metadata has settled that one meanwhile, for
     /// the one in flight now is another and still counts.
     void on_isr_decision(Instant now, const IsrProposal& proposal, const IsrDecision& decision,

@@ -79,7 +79,7 @@ TEST_F(Fetch, ANewLeaderTellsNoEndThatItDoesNotKnow) {
         *world_.node.node->shard().image().topics.find("t")->partition(PartitionIndex(0));
     const auto elect = [&] {
         image.replicas = image.isr = {image.leader, NodeId(7)};
-        image.leader_epoch = LeaderEpoch(image.leader_epoch.value + 1);
+        image.leader_epoch = LeaderEpoch(image.leader_epoch.value + 2);  // another broker led between
         ++image.partition_epoch;
         ASSERT_TRUE(partition.apply(image).ok());
     };
@@ -113,6 +113,56 @@ TEST_F(Fetch, ANewLeaderTellsNoEndThatItDoesNotKnow) {
     const auto late = world_.answer<Response>(18, milliseconds(150));
     ASSERT_TRUE(late) << "where no follower comes, other partitions are not held up for long";
     EXPECT_EQ(first_offset(late->responses.at(0).partitions.at(1)), 0);
+}
+
+TEST_F(Fetch, AFollowerThatKnowsAnEpochFirstWaitsForIt) {
+    broker::Partition& partition = *world_.node.partition("t", 0);
+    metadata::PartitionImage image = *world_.node.node->shard().image().topics.find("t")->partition(PartitionIndex(0));
+    Request early = request(0, 100);
+    early.replica_state.replica_id = 7;
+    early.session_epoch = 0;
+    early.topics[0].partitions[0].current_leader_epoch = 1;
+    world_.send(early);
+    EXPECT_FALSE(world_.answer<Response>(18, milliseconds(90)));
+    const auto full = world_.answer<Response>(18, milliseconds(20));
+    ASSERT_TRUE(full);
+    EXPECT_EQ(full->responses.at(0).partitions.at(0).error_code, static_cast<int16_t>(ErrorCode::UnknownLeaderEpoch));
+
+    early.session_id = full->session_id;
+    early.session_epoch = 1;
+    const auto incremental = world_.ask<Response>(early);
+    ASSERT_TRUE(incremental);
+    EXPECT_TRUE(incremental->responses.empty()) << "the follower would back off";
+
+    early.session_epoch = 2;
+    early.max_wait_ms = 4000;
+    world_.send(early);
+    EXPECT_FALSE(world_.answer<Response>(18, milliseconds(100)));
+    image.replicas = image.isr = {image.leader, NodeId(7)};
+    image.leader_epoch = LeaderEpoch(1);
+    ++image.partition_epoch;
+    ASSERT_TRUE(partition.apply(image).ok());
+    const auto woken = world_.answer<Response>(18, milliseconds(10));
+    ASSERT_TRUE(woken);
+    EXPECT_EQ(woken->responses.at(0).partitions.at(0).error_code, 0);
+}
+
+TEST_F(Fetch, AWaitingConsumerLearnsOfANewEpochAtOnce) {
+    metadata::PartitionImage image = *world_.node.node->shard().image().topics.find("t")->partition(PartitionIndex(0));
+    for (const NodeId leader : {NodeId(1), NodeId(7), NodeId(8), NodeId(1)}) {
+        Request waiting = request(0, 4000);
+        waiting.topics[0].partitions[0].current_leader_epoch = image.leader_epoch.value++;
+        world_.send(waiting);
+        EXPECT_FALSE(world_.answer<Response>(18, milliseconds(100)));
+        image.replicas = image.isr = {NodeId(1), NodeId(7), NodeId(8)};
+        image.leader = leader;
+        ++image.partition_epoch;
+        ASSERT_TRUE(world_.node.partition("t", 0)->apply(image).ok());
+        const auto answer = world_.answer<Response>(18, milliseconds(10));
+        ASSERT_TRUE(answer) << leader.value;
+        EXPECT_EQ(answer->responses.at(0).partitions.at(0).error_code,
+                  static_cast<int16_t>(ErrorCode::FencedLeaderEpoch));
+    }
 }
 
 TEST_F(Fetch, SaysWhatIsWrong) {

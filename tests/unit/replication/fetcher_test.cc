@@ -14,6 +14,66 @@ FetchPosition at(int64_t offset, int32_t epoch = 0) {
 }
 Instant ms(int64_t n) { return Instant{} + milliseconds(n); }
 
+bool any_key(const FetchKey&) { return true; }
+
+TEST(Fetcher, AsksAsideForWhatALongPollLacks) {
+    Fetcher fetcher({});
+    fetcher.follow(kA, at(0));
+    ASSERT_TRUE(fetcher.next(ms(0)).has_value());
+    EXPECT_FALSE(fetcher.next_side(ms(1), any_key).plan.has_value());
+    fetcher.follow(kB, at(5));
+    EXPECT_EQ(fetcher.next_side(ms(1), any_key).wake_at, ms(2)) << "a busy leader answers before that";
+    EXPECT_FALSE(fetcher.next_side(ms(2), [](const FetchKey&) { return false; }).plan.has_value());
+    auto plan = fetcher.next_side(ms(2), any_key).plan;
+    ASSERT_TRUE(plan.has_value());
+    EXPECT_EQ(plan->session_epoch, -1);
+    EXPECT_EQ(plan->changed, (std::vector{std::pair(kB, at(5))}));
+    EXPECT_EQ(fetcher.asked_aside(kB), at(5));
+    EXPECT_EQ(fetcher.asked_for(kB), std::nullopt);
+    EXPECT_FALSE(fetcher.next_side(ms(3), any_key).plan.has_value()) << "one at a time";
+
+    // The long poll ends first. The next one leaves the partition out, and is short.
+    EXPECT_TRUE(fetcher.on_answered(ms(3), ErrorCode::None, 77));
+    plan = fetcher.next(ms(3));
+    ASSERT_TRUE(plan.has_value());
+    EXPECT_TRUE(plan->changed.empty());
+    EXPECT_EQ(plan->pause_ends, ms(3) + Fetcher::kSideWait);
+    fetcher.on_position(kB, at(6));
+    fetcher.on_side_ended(true);
+    EXPECT_FALSE(fetcher.next_side(ms(6), any_key).plan.has_value());
+    EXPECT_TRUE(fetcher.on_answered(ms(8), ErrorCode::None, 77));
+    EXPECT_EQ(fetcher.next(ms(8))->changed, (std::vector{std::pair(kB, at(6))}));
+}
+
+TEST(Fetcher, ASideAnswerOfAnotherEpochOrAFailureCountsForNothing) {
+    Fetcher fetcher({});
+    fetcher.follow(kA, at(0));
+    ASSERT_TRUE(fetcher.next(ms(0)).has_value());
+    fetcher.follow(kB, at(5));
+    ASSERT_TRUE(fetcher.next_side(ms(10), any_key).plan.has_value());
+    fetcher.unfollow(kB);
+    fetcher.follow(kB, at(5, 1));
+    EXPECT_EQ(fetcher.asked_aside(kB), std::nullopt);
+    fetcher.on_side_ended(false);
+    EXPECT_FALSE(fetcher.next_side(ms(20), any_key).plan.has_value());
+    EXPECT_TRUE(fetcher.on_answered(ms(500), ErrorCode::None, 77));
+    EXPECT_EQ(fetcher.next(ms(500))->changed, (std::vector{std::pair(kB, at(5, 1))}));
+}
+
+TEST(Fetcher, WaitsForALateLeaderLittleLongerThanItIsLate) {
+    Fetcher fetcher({});
+    fetcher.follow(kA, at(0));
+    Instant now = ms(0);
+    Duration pause;
+    for (int i = 0; i < 30; ++i) {
+        pause = fetcher.pause_for_leader(now, kA);
+        EXPECT_LE(pause, Duration{(now - ms(0)).nanos / 4} + Fetcher::kLagPauseFirst);
+        EXPECT_EQ(fetcher.wake_at(now), now + pause);
+        now = now + pause;
+    }
+    EXPECT_EQ(pause, seconds(1));
+}
+
 TEST(Fetcher, OpensASessionAndSendsOnlyWhatChanged) {
     Fetcher fetcher({});
     EXPECT_FALSE(fetcher.next(ms(0)).has_value()) << "nothing is followed";

@@ -43,6 +43,44 @@ TEST(Leader, AcksWaitForTheSlowestInSyncReplica) {
     EXPECT_EQ(output.acks[0].error, ErrorCode::None);
 }
 
+TEST(Leader, AProposalEndsWithItsEpoch) {
+    const std::vector<NodeId> all{NodeId(1), NodeId(2), NodeId(3)};
+    Leader leader(start_with(all, {NodeId(1), NodeId(2)}, 2));
+    LeaderOutput output;
+    leader.on_follower_fetch(Instant{0}, {NodeId(3), Offset(0)}, output);
+    ASSERT_TRUE(output.propose.has_value());
+    const IsrProposal old = *output.propose;
+    leader.on_appended(Instant{0}, Offset(5), output);
+    output.clear();
+    leader.on_next_epoch(Instant{1}, Offset(6), 1, all, {NodeId(1), NodeId(2)}, output);
+    EXPECT_TRUE(leader.awaits_first_fetch());
+    leader.on_isr_decision(Instant{2}, old, {ErrorCode::None, LeaderEpoch(0), 1, all}, output);
+    EXPECT_FALSE(leader.in_isr(NodeId(3)));
+    leader.on_follower_fetch(Instant{2}, {NodeId(3), Offset(5)}, output);
+    EXPECT_FALSE(output.propose.has_value()) << "it lacks a record of the last epoch";
+    leader.on_appended(Instant{3}, Offset(6), output);
+    leader.on_follower_fetch(Instant{3}, {NodeId(3), Offset(6)}, output);
+    ASSERT_TRUE(output.propose.has_value());
+    EXPECT_EQ(output.propose->epoch, LeaderEpoch(1));
+}
+
+TEST(Leader, AFollowerIsJoiningExactlyWhenTheWatermarkWaitsForIt) {
+    Leader leader(start_with({NodeId(1), NodeId(2)}, {NodeId(1)}, 1));
+    LeaderOutput output;
+    leader.on_appended(Instant{0}, Offset(10), output);
+    EXPECT_FALSE(leader.is_joining(Instant{0}, NodeId(2), Offset(0)));
+    leader.on_follower_fetch(Instant{0}, {NodeId(2), Offset(0)}, output);
+    leader.on_appended(Instant{1}, Offset(11), output);
+    EXPECT_EQ(leader.high_watermark(), Offset(11));
+    EXPECT_FALSE(leader.is_joining(Instant{2}, NodeId(2), Offset(9)));
+    EXPECT_TRUE(leader.is_joining(Instant{2}, NodeId(2), Offset(10)));
+    leader.on_follower_fetch(Instant{2}, {NodeId(2), Offset(10)}, output);
+    leader.on_appended(Instant{3}, Offset(12), output);
+    EXPECT_EQ(leader.high_watermark(), Offset(11));
+    EXPECT_TRUE(leader.is_joining(Instant{3}, NodeId(2), Offset(10)));
+    EXPECT_FALSE(leader.is_joining(Instant{3}, NodeId(2), Offset(0))) << "it copies the log again";
+}
+
 TEST(Leader, WaiterTimesOutWithKafkasCode) {
     const std::vector<NodeId> all{NodeId(1), NodeId(2)};
     Leader leader(start_with(all, all, 1));
