@@ -1,11 +1,9 @@
 // src/metadata/placement.h: which brokers get the replicas of new partitions.
 //
-// Brokers whose racks name a fault domain and an update domain (FD0UD1, /a/b) are served by the
-// placement engine: every replica in domains of its own wherever that is possible. Where any rack is
-// plain or absent: StripedReplicaPlacer of 4.3.1 (KAFKA.md 2.6), leaders rotate over racks and
-// brokers, replicas spread over racks, fenced brokers fill only non-leader places. Either way one that
+// placement/placer.h chooses them. Where any rack is plain or absent, a partition is spread over the
+// racks as by Kafka's StripedReplicaPlacer (KAFKA.md 2.6), but the counts are even. A broker that
 // is in controlled shutdown counts as fenced already (Kafka leaves it out until it is gone: a topic
-// that needs all brokers cannot be made in that time), brokers whose every log directory is cordoned
+// that needs all brokers cannot be made in that time), brokers whose every online log directory is cordoned
 // (KIP-1066) get nothing new, and refusals are Kafka's. The exception: a full disk counts as cordoned, and
 // must not stop every group and transaction, so cordoned brokers fill up the topics of the coordinators.
 #pragma once
@@ -26,7 +24,7 @@ struct PlacementError {
 };
 using Placement = std::vector<std::vector<NodeId>>;  // replicas per new partition, leader first
 
-/// Every log directory is cordoned.
+/// Every online log directory is cordoned.
 bool fully_cordoned(const BrokerImage& broker);
 
 /// The placements of one command: a topic sees what the ones before it were given.
@@ -34,9 +32,10 @@ class ReplicaPlacer {
   public:
     ReplicaPlacer(const ClusterImage& cluster, const PartitionIndexes& loads, Rng& rng);
 
-    /// For the new partitions of one topic, from number `first` on.
+    /// For the new partitions of one topic, from number `first` on, which follow the `earlier` ones.
     std::variant<Placement, PlacementError> place(std::string_view topic, int32_t first,
-                                                  int32_t partitions, int16_t replication_factor);
+                                                  int32_t partitions, int16_t replication_factor,
+                                                  const placement::ReplicaLists& earlier = {});
 
   private:
     std::string refusal(int16_t replication_factor) const;

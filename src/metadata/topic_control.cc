@@ -523,7 +523,9 @@ ApiError grow_topic(const CommandContext& context, ReplicaPlacer& placer, Mutati
         ApiError error = grow_manually(context, topic, factor, present, partitions);
         if (error.failed()) return error;
     } else {
-        auto placed = placer.place(topic.name, present, additional, static_cast<int16_t>(factor));
+        placement::ReplicaLists earlier;
+        for (const auto& [index, partition] : image->partitions) earlier.push_back(to_numbers(partition->replicas));
+        auto placed = placer.place(topic.name, present, additional, static_cast<int16_t>(factor), earlier);
         if (const auto* error = std::get_if<PlacementError>(&placed)) {
             return {ErrorCode::InvalidReplicationFactor, error->message};
         }

@@ -1,4 +1,4 @@
-// tests/unit/metadata/placement_test.cc: the promises of both placements, for many shapes.
+// tests/unit/metadata/placement_test.cc: the promises of the controller's placement, for many shapes.
 #include "metadata/placement.h"
 
 #include <gtest/gtest.h>
@@ -55,13 +55,8 @@ TEST(Placement, LeadersAreEvenAndReplicasDistinct) {
                 const std::string& second = racks[static_cast<size_t>(replicas[1].value)];
                 EXPECT_TRUE(first.empty() || first != second) << "racks before anything";
             }
-            // With several brokers to a rack, a rack that follows advances too, and Kafka's
-            // stripes are even only over the reshuffles.
-            if (std::set<std::string>(racks.begin(), racks.end()).size() == racks.size() ||
-                racks[0].empty()) {
-                for (const auto& [id, count] : leaders)
-                    EXPECT_EQ(count, 10) << id.value;
-            }
+            for (const auto& [id, count] : leaders)
+                EXPECT_EQ(count, 10) << id.value;
         }
     }
 }
@@ -108,6 +103,24 @@ TEST(Placement, WhoCannotBePlacedOn) {
     cordoned->directories.push_back(Uuid{9, 77});
     image.brokers.set(NodeId(1), cordoned);
     EXPECT_EQ(refusal(image, 2), "") << "one directory is still open";
+}
+
+/// The controller takes a failed directory out of the broker's list.
+TEST(Placement, ABrokerWithOnlyOfflineAndCordonedDirectoriesGetsNothing) {
+    for (const auto& racks : {std::vector<std::string>{"", "", "", ""},
+                              std::vector<std::string>{"a", "b", "b", "b"},
+                              std::vector<std::string>{"FD0UD0", "FD1UD1", "FD2UD2", "FD1UD2"}}) {
+        ClusterImage image = cluster(racks);
+        auto closed = std::make_shared<BrokerImage>(*image.broker(NodeId(0)));
+        closed->cordoned_directories = {closed->directories[0], Uuid{9, 77}};
+        image.brokers.set(NodeId(0), closed);
+        std::map<NodeId, int> leaders;
+        for (const auto& replicas : place(image, 12, 3, 1)) {
+            EXPECT_EQ(std::count(replicas.begin(), replicas.end(), NodeId(0)), 0);
+            ++leaders[replicas[0]];
+        }
+        for (const auto& [id, count] : leaders) EXPECT_EQ(count, 4) << id.value;
+    }
 }
 
 TEST(Placement, CordonedBrokersFillUpTheTopicsOfCoordinators) {

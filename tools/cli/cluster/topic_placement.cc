@@ -15,7 +15,8 @@ PlacementPreview::PlacementPreview(const ClusterState& state) : state_(state) {
             ++preferred[partition.replicas.front()];
     }
     for (const ClusterBroker& broker : state.brokers) {
-        if (broker.cordoned()) continue;
+        const auto closed = [](const BrokerDir& dir) { return dir.offline || dir.cordoned; };
+        if (!broker.dirs.empty() && std::all_of(broker.dirs.begin(), broker.dirs.end(), closed)) continue;
         sites_.push_back({broker.id, state.labels_of(broker.id).labels, broker.fenced,
                           broker.replicas, preferred[broker.id]});
     }
@@ -25,8 +26,13 @@ PlacementPreview::PlacementPreview(const ClusterState& state) : state_(state) {
 std::vector<std::vector<int32_t>> PlacementPreview::place(const std::string& topic, int32_t first,
                                                           int32_t partitions,
                                                           int32_t replication_factor) {
+    placement::ReplicaLists earlier;
+    for (const placement::Topic& each : state_.snapshot.topics) {
+        if (each.name != topic) continue;
+        for (const placement::Partition& partition : each.partitions) earlier.push_back(partition.replicas);
+    }
     Rng rng(placement::placement_seed(topic, first));
-    return placement::place_new(sites_, partitions, replication_factor, rng);
+    return placement::place_new(sites_, partitions, replication_factor, rng, earlier);
 }
 
 std::string PlacementPreview::rack_of(int32_t id) const { return state_.broker(id).rack; }

@@ -17,7 +17,7 @@ class PlacementPreview {
   public:
     explicit PlacementPreview(const ClusterState& state);
 
-    /// False where racks are plain or missing: the controller then chooses as Kafka does, by chance.
+    /// False where racks are plain or missing: the controller then takes a random seed.
     bool known() const { return known_; }
     /// Replicas of each partition from `first` on. REQUIRES: known(); few enough copies.
     std::vector<std::vector<int32_t>> place(const std::string& topic, int32_t first,
