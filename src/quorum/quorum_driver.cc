@@ -244,10 +244,13 @@ void QuorumDriverImpl::after_event() {
 void QuorumDriverImpl::carry_out(raft::QuorumOutput& out) {
     if (out.persist_state.has_value()) {
         voted_for_ = out.persist_state->voted.id;
-        const Status status = write_quorum_state(
-            env_.files, log_->directory(),
-            print_quorum_state(*out.persist_state, quorum_->kraft_version(), quorum_->voters()));
-        if (!status.ok()) return fail(status);
+        std::string text = print_quorum_state(*out.persist_state, quorum_->kraft_version(), quorum_->voters());
+        // A lost pre-vote changes nothing in the file, and its two syncs would block the shard.
+        if (text != written_state_) {
+            const Status status = write_quorum_state(env_.files, log_->directory(), text);
+            if (!status.ok()) return fail(status);
+            written_state_ = std::move(text);
+        }
     }
     if (const Status status = change_log(out); !status.ok()) return fail(status);
     for (raft::PeerSend& request : out.send_now) send(std::move(request));

@@ -190,6 +190,7 @@ class QuorumDriverImpl : public QuorumDriver {
     std::unique_ptr<storage::MetadataSnapshotWriter> partial_snapshot_;
     std::optional<raft::SnapshotId> fetched_snapshot_;  // complete; the quorum is yet to be told
     NodeId voted_for_ = kNoNode;  // in the present epoch
+    std::string written_state_;   // quorum-state, as this process last wrote it
     QuorumChannel channel_;
     Offset timed_offset_ = kNoOffset;  // the proposal whose commit is awaited
     Instant timed_at_;

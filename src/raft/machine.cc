@@ -12,6 +12,7 @@ namespace {
 // A step may change the state, and the new state may have something due at once; the longest chain
 // is Resigned, Unattached, Prospective, Candidate, Leader.
 constexpr int kStepsPerEventMax = 16;
+constexpr int kTimeoutDoublingsMax = 3;
 }  // namespace
 
 QuorumMachine::QuorumMachine(QuorumConfig config, const LogView& log, Rng rng)
@@ -116,8 +117,21 @@ Endpoints QuorumMachine::leader_endpoints() const {
 
 ElectionState QuorumMachine::election_state() const { return {leader_id(), epoch_, voted()}; }
 
+/// An election needs four writes of quorum-state in a row. If they take longer than the timeouts, every
+/// candidate gives up before its votes arrive, and every new leader is deposed before it commits. Only
+/// a majority can raise the epoch, so a node that is merely cut off keeps its timeouts.
+Duration QuorumMachine::stretched(Duration timeout) const {
+    if (!is_voter()) return timeout;
+    return timeout * (int64_t{1} << std::max(epochs_without_commit_ - 1, 0));
+}
+
+void QuorumMachine::enter_epoch(LeaderEpoch epoch) {
+    if (epoch > epoch_ && epochs_without_commit_ <= kTimeoutDoublingsMax) ++epochs_without_commit_;
+    epoch_ = epoch;
+}
+
 Instant QuorumMachine::random_election_deadline(Instant now) {
-    const int64_t timeout = config_.election_timeout.nanos;
+    const int64_t timeout = stretched(config_.election_timeout).nanos;
     if (timeout == 0) return now;
     return now + Duration{timeout + rng_.between(0, timeout - 1)};
 }
@@ -204,7 +218,7 @@ void QuorumMachine::to_unattached(Instant now, LeaderEpoch epoch, NodeId leader_
     if (next.election_deadline == Instant::never() && may_stand()) {
         next.election_deadline = random_election_deadline(now);  // it just became a voter
     }
-    epoch_ = epoch;
+    enter_epoch(epoch);
     enter(std::move(next), true, out);
 }
 
@@ -221,7 +235,7 @@ void QuorumMachine::to_prospective(Instant now, QuorumOutput& out) {
 
 void QuorumMachine::to_candidate(Instant now, QuorumOutput& out) {
     MILLRACE_ASSERT(role() == QuorumRole::Prospective, "pre-vote comes before the vote");
-    epoch_ = LeaderEpoch(epoch_.value + 1);
+    enter_epoch(LeaderEpoch(epoch_.value + 1));
     enter(
         StateCandidate{VoteTally(history_.last(), config_.local.id), random_election_deadline(now)},
         true, out);
@@ -237,7 +251,7 @@ void QuorumMachine::to_leader(Instant now, QuorumOutput& out) {
     high_watermark_.reset();
     const bool alone = history_.last().is_only_voter(config_.local);
     leader.check_quorum_deadline =
-        alone ? Instant::never() : now + Duration{config_.fetch_timeout.nanos * 3 / 2};
+        alone ? Instant::never() : now + Duration{fetch_timeout().nanos * 3 / 2};
     leader.begin_epoch_at = now;
     enter(std::move(leader), true, out);
     auto& state = std::get<StateLeader>(state_);
@@ -258,14 +272,14 @@ void QuorumMachine::to_follower(Instant now, LeaderEpoch epoch, NodeId leader_id
     next.leader_id = leader_id;
     next.leader_endpoints = std::move(endpoints);
     if (epoch == epoch_) next.voted = voted();
-    next.fetch_deadline = now + config_.fetch_timeout;
     next.update_voter_at = now + config_.fetch_timeout;
     // A former leader that hangs would hold the only fetch until the request times out.
     if (config_.silence_timeout > Duration{}) {
         links_.abandon_fetch(leader_id);
         next.is_leader_new = epoch != epoch_ || leader_id != this->leader_id();
     }
-    epoch_ = epoch;
+    enter_epoch(epoch);
+    next.fetch_deadline = now + fetch_timeout();
     enter(std::move(next), true, out);
 }
 

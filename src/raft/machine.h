@@ -121,6 +121,10 @@ class QuorumMachine {
     bool may_stand() const;
     bool has_lost_records() const { return participation_ != Participation::Full; }
     ReplicaKey voted() const;
+    /// A timeout in force: it doubles with each further epoch that began without a commit.
+    Duration stretched(Duration timeout) const;
+    Duration fetch_timeout() const { return stretched(config_.fetch_timeout); }
+    void enter_epoch(LeaderEpoch epoch);
     Instant random_election_deadline(Instant now);
     Endpoints endpoints_of(NodeId id) const;
     void note_role(QuorumOutput& out);
@@ -224,6 +228,7 @@ class QuorumMachine {
     PeerLinks links_;
     QuorumState state_;
     LeaderEpoch epoch_{0};
+    int epochs_without_commit_ = 0;         // entered since a leader last showed a high watermark
     std::optional<Offset> high_watermark_;  // of the current state; a new leader forgets it
     Offset committed_{-1};                  // largest high watermark ever told
     Offset replicated_end_{0};              // follower: end after the appends ordered so far

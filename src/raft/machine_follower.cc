@@ -35,7 +35,7 @@ void QuorumMachine::send_fetch(Instant now, QuorumOutput& out) {
     auto* follower = std::get_if<StateFollower>(&state_);
     // A fetch from before a lost pre-vote may still be unanswered.
     if (follower != nullptr && links_.has_fetch_in_flight() && !follower->fetching_snapshot) {
-        follower->silence.start(now + kFetchMaxWait, config_.silence_timeout);
+        follower->silence.start(now + kFetchMaxWait, stretched(config_.silence_timeout));
     }
     // One fetch in total; its position must be that of a log which is written and, for a node that
     // may vote, durable, because asking for an offset claims everything below it.
@@ -53,7 +53,7 @@ void QuorumMachine::send_fetch(Instant now, QuorumOutput& out) {
         } else {
             send(now, follower->leader_id, follower->leader_endpoints, RequestKind::Fetch,
                  make_fetch(), out);
-            follower->silence.start(now + kFetchMaxWait, config_.silence_timeout);
+            follower->silence.start(now + kFetchMaxWait, stretched(config_.silence_timeout));
         }
         return;
     }
@@ -252,7 +252,7 @@ void QuorumMachine::on_fetch_response(Instant now, const PeerLinks::InFlight& re
         follow_high_watermark(response.high_watermark, out);
     }
     if (failed_) return;
-    follower->fetch_deadline = now + config_.fetch_timeout;
+    follower->fetch_deadline = now + fetch_timeout();
     follower->has_fetched_from_leader = true;
     follower->leader_lost_count = 0;
     follower->silence.stop();
@@ -331,6 +331,7 @@ void QuorumMachine::follow_high_watermark(Offset leader_high_watermark, QuorumOu
         return fail(out, "the leader's high watermark decreased to " + std::to_string(mark.value));
     }
     high_watermark_ = mark;
+    epochs_without_commit_ = 0;
     if (mark > committed_) {
         committed_ = mark;
         out.committed = mark;
@@ -350,7 +351,7 @@ void QuorumMachine::on_fetch_snapshot_response(Instant now, const PeerLinks::InF
         if (is_damaged) pause_fetching(now);
         if (before != nullptr && response.epoch == epoch_) {
             before->fetching_snapshot.reset();
-            before->fetch_deadline = now + config_.fetch_timeout;
+            before->fetch_deadline = now + fetch_timeout();
             out.drop_partial_snapshot = true;
         }
         return;
@@ -369,7 +370,7 @@ void QuorumMachine::on_fetch_snapshot_response(Instant now, const PeerLinks::InF
     const bool last = response.position + size >= response.size_bytes;
     out.snapshot_chunk = SnapshotChunk{id, response.position, std::move(response.bytes), last};
     follower->snapshot_position += size;
-    follower->fetch_deadline = now + config_.fetch_timeout;
+    follower->fetch_deadline = now + fetch_timeout();
     log_changed_ = true;
     if (!last) return;
     out.truncate = Truncation{id.end_offset, id};

@@ -97,6 +97,7 @@ void QuorumMachine::update_high_watermark(Instant now, StateLeader& leader, Quor
     if (!end.has_value() || *end <= leader.epoch_start_offset) return;
     if (high_watermark_.has_value() && *end <= *high_watermark_) return;
     high_watermark_ = *end;
+    epochs_without_commit_ = 0;
     if (*end > committed_) {
         committed_ = *end;
         out.committed = *end;
@@ -194,7 +195,7 @@ bool QuorumMachine::position_is_valid(const FetchRequest& request, FetchResponse
 void QuorumMachine::note_alive(Instant now, StateLeader& leader, const ReplicaKey& key) {
     if (leader.note_voter_alive(history_.last(), key, config_.local) &&
         leader.check_quorum_deadline != Instant::never()) {
-        leader.check_quorum_deadline = now + Duration{config_.fetch_timeout.nanos * 3 / 2};
+        leader.check_quorum_deadline = now + Duration{fetch_timeout().nanos * 3 / 2};
     }
 }
 

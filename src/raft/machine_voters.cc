@@ -85,7 +85,7 @@ void QuorumMachine::append_control(Instant now, StateLeader& leader,
     if (history_.last().is_only_voter(config_.local)) {
         leader.check_quorum_deadline = Instant::never();
     } else if (leader.check_quorum_deadline == Instant::never()) {
-        leader.check_quorum_deadline = now + Duration{config_.fetch_timeout.nanos * 3 / 2};
+        leader.check_quorum_deadline = now + Duration{fetch_timeout().nanos * 3 / 2};
     }
     retry_parked(now, out);
 }
@@ -319,7 +319,7 @@ void QuorumMachine::on_voter_change_response(Instant now, const PeerLinks::InFli
     auto* follower = std::get_if<StateFollower>(&state_);
     if (follower == nullptr) return;
     follower->has_updated_leader = true;
-    follower->fetch_deadline = now + config_.fetch_timeout;
+    follower->fetch_deadline = now + fetch_timeout();
 }
 
 }  // namespace millrace::raft
