@@ -1,8 +1,9 @@
 // src/placement/placer.cc: new partitions in three steps: counts per broker, replica sets, leaders.
 //
-// A replica set is a flow from the source over a domain of each axis to the sink. The counts of P partitions are the
-// cheapest such flow with P times the capacities, in which each further replica on a broker costs more. Any such flow
-// is a sum of P sets with the best separation, so no assignment has more even counts.
+// A replica set is a flow from the source over a domain of each axis to the sink. The counts of P
+// partitions are the cheapest such flow with P times the capacities, in which each further replica
+// on a broker costs more. Any such flow is a sum of P sets with the best separation, so no
+// assignment has more even counts.
 #include "millrace/placement/placer.h"
 
 #include <algorithm>
@@ -39,12 +40,14 @@ struct Taker {
 
 using TakerSet = std::vector<size_t>;
 
-/// The takers by domain. Node 0 is the source; the domains of the first axis, those of the second and the sink follow.
+/// The takers by domain. Node 0 is the source; the domains of the first axis, those of the second
+/// and the sink follow.
 struct DomainGrid {
     struct Axis {
         size_t begin = 0, end = 0;  // nodes
-        int64_t within = 0;         // replicas of a partition that a domain takes without a loss of separation
-        int64_t above = 0;          // and how many more it may take
+        int64_t within =
+            0;  // replicas of a partition that a domain takes without a loss of separation
+        int64_t above = 0;  // and how many more it may take
     };
     struct Cell {
         std::array<size_t, 2> domain;
@@ -57,7 +60,8 @@ struct DomainGrid {
     size_t sink() const { return axes[1].end; }
     /// Between a domain and the source or the sink.
     size_t add_end(SmallFlow& flow, size_t domain, int64_t room, Wide cost) const {
-        return domain < axes[0].end ? flow.edge(0, domain, room, cost) : flow.edge(domain, sink(), room, cost);
+        return domain < axes[0].end ? flow.edge(0, domain, room, cost)
+                                    : flow.edge(domain, sink(), room, cost);
     }
 };
 
@@ -65,8 +69,9 @@ struct DomainGrid {
 int64_t full_rounds(const DomainGrid& grid, int64_t factor) {
     int64_t rounds = 0;
     for (int64_t left = factor; rounds < factor; ++rounds) {
-        left -= std::count_if(grid.cells.begin(), grid.cells.end(),
-                              [rounds](const DomainGrid::Cell& cell) { return std::ssize(cell.takers) > rounds; });
+        left -= std::count_if(
+            grid.cells.begin(), grid.cells.end(),
+            [rounds](const DomainGrid::Cell& cell) { return std::ssize(cell.takers) > rounds; });
         if (left < 0) break;
     }
     return rounds;
@@ -82,17 +87,21 @@ DomainGrid make_grid(std::vector<Taker>& takers, bool two_axes, int64_t factor) 
             std::array<std::string_view, 2> name;
             for (const auto& [key, value] : taker.site->labels) {
                 // A site may list its labels in another order.
-                if (two_axes ? key == takers.front().site->labels[axis].first : axis == 0) name = {name[1], value};
+                if (two_axes ? key == takers.front().site->labels[axis].first : axis == 0)
+                    name = {name[1], value};
             }
             taker.domain[axis] = nodes.try_emplace(name, next_node + nodes.size()).first->second;
         }
         const int64_t count = std::ssize(nodes);
-        grid.axes[axis] = {next_node, next_node + nodes.size(), (factor + count - 1) / count, factor};
+        grid.axes[axis] = {next_node, next_node + nodes.size(), (factor + count - 1) / count,
+                           factor};
         next_node += nodes.size();
     }
     std::map<std::array<size_t, 2>, TakerSet> cells;
-    for (size_t t = 0; t < takers.size(); ++t) cells[takers[t].domain].push_back(t);
-    for (auto& [domain, members] : cells) grid.cells.push_back({domain, std::move(members)});
+    for (size_t t = 0; t < takers.size(); ++t)
+        cells[takers[t].domain].push_back(t);
+    for (auto& [domain, members] : cells)
+        grid.cells.push_back({domain, std::move(members)});
     if (!two_axes) {
         // As in Kafka, four replicas on three racks are 2, 1, 1 and never 2, 2, 0.
         grid.axes[0].within = full_rounds(grid, factor);
@@ -124,12 +133,14 @@ void share_leaders(std::vector<Taker>& takers, int64_t partitions, Most most) {
     }
 }
 
-/// Step 1: the takers' `replicas`. Their `leaders` are a wish, which decides between equally even counts.
+/// Step 1: the takers' `replicas`. Their `leaders` are a wish, which decides between equally even
+/// counts.
 class ReplicaCounts {
   public:
     enum class Fenced : uint8_t { ForSeparation, OnlyToFillUp };
 
-    ReplicaCounts(std::vector<Taker>& takers, const DomainGrid& grid, int64_t partitions, Fenced fenced)
+    ReplicaCounts(std::vector<Taker>& takers, const DomainGrid& grid, int64_t partitions,
+                  Fenced fenced)
         : takers_(takers),
           grid_(grid),
           partitions_(partitions),
@@ -139,9 +150,11 @@ class ReplicaCounts {
           steps_(grid.cells.size()) {
         for (const Taker& taker : takers) {
             fewest_leaders_ = std::min(fewest_leaders_, taker.site->leaders);
-            if (taker.leaders > 0) leader_level_ = std::max(leader_level_, taker.topic_leaders + taker.leaders);
+            if (taker.leaders > 0)
+                leader_level_ = std::max(leader_level_, taker.topic_leaders + taker.leaders);
         }
-        for (size_t t = 0; t < takers.size(); ++t) set_replicas(t, 0);
+        for (size_t t = 0; t < takers.size(); ++t)
+            set_replicas(t, 0);
         add_ends(grid.axes[0], kLoss * 3);
         for (size_t c = 0; c < steps_.size(); ++c)
             steps_[c].add = flow_.edge(grid.cells[c].domain[0], grid.cells[c].domain[1], 0, 0);
@@ -169,7 +182,8 @@ class ReplicaCounts {
 
   private:
     // The fields of a cost, the greatest first. Each has spare bits for the sum along a path.
-    static constexpr Wide kLoss = Wide{1} << 110;  // of separation; a loss on the first axis costs more
+    static constexpr Wide kLoss = Wide{1}
+                                  << 110;  // of separation; a loss on the first axis costs more
     static constexpr int kFencedShift = 102;
     static constexpr int kTopicReplicasShift = 78;
     static constexpr int kTopicLeadersShift = 56;
@@ -198,17 +212,20 @@ class ReplicaCounts {
     /// Of one more replica after `given` new ones. It rises with `given`.
     Wide cost(const Taker& taker, int64_t given) const {
         const auto field = [given](int64_t before) { return std::min(before, kCountMax) + given; };
-        return (taker.site->fenced ? fenced_cost_ : 0) + (Wide{field(taker.topic_replicas)} << kTopicReplicasShift) +
+        return (taker.site->fenced ? fenced_cost_ : 0) +
+               (Wide{field(taker.topic_replicas)} << kTopicReplicasShift) +
                (Wide{std::min(field(taker.topic_leaders), leader_level_)} << kTopicLeadersShift) +
                (Wide{field(taker.site->replicas)} << kAllReplicasShift) +
                (Wide{given < taker.leaders ? 0 : 1} << kWishShift) +
-               (Wide{std::min(taker.site->leaders - fewest_leaders_ + given, kLeadMax)} << kAllLeadersShift) +
+               (Wide{std::min(taker.site->leaders - fewest_leaders_ + given, kLeadMax)}
+                << kAllLeadersShift) +
                taker.chance;
     }
 
     void set_replicas(size_t t, int64_t replicas) {
         takers_[t].replicas = replicas;
-        prices_[t] = {cost(takers_[t], replicas), replicas > 0 ? cost(takers_[t], replicas - 1) : 0};
+        prices_[t] = {cost(takers_[t], replicas),
+                      replicas > 0 ? cost(takers_[t], replicas - 1) : 0};
     }
 
     void offer(size_t cell) {
@@ -217,38 +234,52 @@ class ReplicaCounts {
         for (const size_t t : grid_.cells[cell].takers) {
             const int64_t replicas = takers_[t].replicas;
             const Price& price = prices_[t];
-            if (replicas < partitions_ && (cheapest == kNobody || price.next < prices_[cheapest].next)) cheapest = t;
-            if (replicas > 0 && (dearest == kNobody || price.last > prices_[dearest].last)) dearest = t;
+            if (replicas < partitions_ &&
+                (cheapest == kNobody || price.next < prices_[cheapest].next))
+                cheapest = t;
+            if (replicas > 0 && (dearest == kNobody || price.last > prices_[dearest].last))
+                dearest = t;
         }
         Step& step = steps_[cell];
         step.cheapest = cheapest;
         step.dearest = dearest;
-        flow_.refill(step.add, cheapest == kNobody ? 0 : 1, cheapest == kNobody ? 0 : prices_[cheapest].next);
-        flow_.refill(step.remove, dearest == kNobody ? 0 : 1, dearest == kNobody ? 0 : -prices_[dearest].last);
+        flow_.refill(step.add, cheapest == kNobody ? 0 : 1,
+                     cheapest == kNobody ? 0 : prices_[cheapest].next);
+        flow_.refill(step.remove, dearest == kNobody ? 0 : 1,
+                     dearest == kNobody ? 0 : -prices_[dearest].last);
     }
 
     std::vector<Taker>& takers_;
     const DomainGrid& grid_;
     const int64_t partitions_;
     const Wide fenced_cost_;
-    int64_t leader_level_ = 0;  // a broker that leads so many of the topic's partitions needs no further one
+    int64_t leader_level_ =
+        0;  // a broker that leads so many of the topic's partitions needs no further one
     int64_t fewest_leaders_ = INT64_MAX;
     SmallFlow flow_;
     std::vector<Price> prices_;  // by taker
     std::vector<Step> steps_;    // by cell
 };
 
-/// Step 2: splits the takers' `replicas` into sets, and gives each taker its `leaders` where it can.
+/// Step 2: splits the takers' `replicas` into sets, and gives each taker its `leaders` where it
+/// can.
 ///
-/// With k partitions left, a set takes a k-th of what is left on each broker and in each domain, rounded up or down.
-/// Such a set exists for any broker that has a replica left, and the rest can be split again.
+/// With k partitions left, a set takes a k-th of what is left on each broker and in each domain,
+/// rounded up or down. Such a set exists for any broker that has a replica left, and the rest can
+/// be split again.
 class SetSplitter {
   public:
     SetSplitter(const std::vector<Taker>& takers, const DomainGrid& grid, int64_t factor, Rng& rng)
-        : takers_(takers), grid_(grid), factor_(factor), rng_(rng), flow_(grid.sink() + 1), ends_(grid.sink()) {
+        : takers_(takers),
+          grid_(grid),
+          factor_(factor),
+          rng_(rng),
+          flow_(grid.sink() + 1),
+          ends_(grid.sink()) {
         for (const Taker& taker : takers) {
             left_.push_back({taker.replicas, taker.leaders});
-            for (const size_t domain : taker.domain) ends_[domain].left += taker.replicas;
+            for (const size_t domain : taker.domain)
+                ends_[domain].left += taker.replicas;
         }
         add_ends(grid.axes[0]);
         for (const DomainGrid::Cell& cell : grid.cells) {
@@ -256,7 +287,8 @@ class SetSplitter {
             std::copy_if(cell.takers.begin(), cell.takers.end(), std::back_inserter(used.takers),
                          [&takers](size_t t) { return takers[t].replicas > 0; });
             used.slots = std::min(used.takers.size(), static_cast<size_t>(factor));
-            for (size_t i = 0; i < used.slots; ++i) slots_.push_back({flow_.edge(cell.domain[0], cell.domain[1], 0, 0)});
+            for (size_t i = 0; i < used.slots; ++i)
+                slots_.push_back({flow_.edge(cell.domain[0], cell.domain[1], 0, 0)});
             if (used.slots > 0) cells_.push_back(std::move(used));
         }
         add_ends(grid.axes[1]);
@@ -268,8 +300,10 @@ class SetSplitter {
         for (int64_t left = partitions; left > 0; --left) {
             size_t leader = next_leader();
             TakerSet set = next_set(left, leader);
-            for (size_t i = set.size(); i > 1; --i) std::swap(set[i - 1], set[rng_.below(i)]);
-            std::stable_partition(set.begin(), set.end(), [this](size_t t) { return !takers_[t].site->fenced; });
+            for (size_t i = set.size(); i > 1; --i)
+                std::swap(set[i - 1], set[rng_.below(i)]);
+            std::stable_partition(set.begin(), set.end(),
+                                  [this](size_t t) { return !takers_[t].site->fenced; });
             if (leader == kNobody) leader = set.front();
             const auto place = std::find(set.begin(), set.end(), leader);
             MILLRACE_ASSERT(place != set.end(), "a broker with a replica left is in some set");
@@ -277,7 +311,8 @@ class SetSplitter {
             --left_[leader].leaders;
             for (const size_t t : set) {
                 --left_[t].replicas;
-                for (const size_t domain : takers_[t].domain) --ends_[domain].left;
+                for (const size_t domain : takers_[t].domain)
+                    --ends_[domain].left;
             }
             sets.push_back(std::move(set));
         }
@@ -320,8 +355,8 @@ class SetSplitter {
         for (size_t t = 0; t < left_.size(); ++t) {
             const Left& left = left_[t];
             if (left.leaders <= 0 || left.replicas == 0) continue;
-            if (best == kNobody ||
-                std::pair(left.leaders, -left.replicas) > std::pair(left_[best].leaders, -left_[best].replicas)) {
+            if (best == kNobody || std::pair(left.leaders, -left.replicas) >
+                                       std::pair(left_[best].leaders, -left_[best].replicas)) {
                 best = t;
             }
         }
@@ -350,7 +385,8 @@ class SetSplitter {
                 if (left_[t].replicas > 0) offers_.emplace_back(cost(t, partitions, leader), t);
             }
             const size_t filled = std::min(cell.slots, offers_.size());
-            std::partial_sort(offers_.begin(), offers_.begin() + static_cast<ptrdiff_t>(filled), offers_.end());
+            std::partial_sort(offers_.begin(), offers_.begin() + static_cast<ptrdiff_t>(filled),
+                              offers_.end());
             for (size_t i = 0; i < cell.slots; ++i, ++slot) {
                 slot->taker = i < filled ? offers_[i].second : kNobody;
                 flow_.refill(slot->edge, i < filled ? 1 : 0, i < filled ? offers_[i].first : 0);
@@ -379,13 +415,16 @@ class SetSplitter {
     std::vector<std::pair<Wide, size_t>> offers_;
 };
 
-/// Passes one leadership along a chain of partitions to a broker with a lower rank. False if there is no such chain.
+/// Passes one leadership along a chain of partitions to a broker with a lower rank. False if there
+/// is no such chain.
 bool pass_one_leadership(std::vector<Taker>& takers, std::vector<TakerSet>& sets) {
     std::vector<std::vector<size_t>> led(takers.size());
-    for (size_t p = 0; p < sets.size(); ++p) led[sets[p].front()].push_back(p);
+    for (size_t p = 0; p < sets.size(); ++p)
+        led[sets[p].front()].push_back(p);
     std::vector<std::pair<std::pair<int64_t, int64_t>, size_t>> givers;
     for (size_t t = 0; t < takers.size(); ++t) {
-        if (takers[t].leaders > 0) givers.emplace_back(takers[t].leader_rank(takers[t].leaders - 1), t);
+        if (takers[t].leaders > 0)
+            givers.emplace_back(takers[t].leader_rank(takers[t].leaders - 1), t);
     }
     std::sort(givers.rbegin(), givers.rend());
     // What a higher giver has reached in vain is of no use to a lower one.
@@ -425,19 +464,23 @@ bool pass_one_leadership(std::vector<Taker>& takers, std::vector<TakerSet>& sets
 void even_out_leaders(std::vector<Taker>& takers, std::vector<TakerSet>& sets) {
     constexpr int kChainsMax = 1'000;
     std::vector<int64_t> led(takers.size());
-    for (const TakerSet& set : sets) ++led[set.front()];
+    for (const TakerSet& set : sets)
+        ++led[set.front()];
     bool as_shared = true;
-    for (size_t t = 0; t < takers.size(); ++t) as_shared &= std::exchange(takers[t].leaders, led[t]) == led[t];
+    for (size_t t = 0; t < takers.size(); ++t)
+        as_shared &= std::exchange(takers[t].leaders, led[t]) == led[t];
     if (as_shared) return;
     for (int chains = 0; chains < kChainsMax; ++chains) {
         if (!pass_one_leadership(takers, sets)) return;
     }
 }
 
-std::vector<Taker> takers_of(std::vector<Site>& sites, bool with_fenced, const ReplicaLists& earlier, Rng& rng) {
+std::vector<Taker> takers_of(std::vector<Site>& sites, bool with_fenced,
+                             const ReplicaLists& earlier, Rng& rng) {
     std::map<int32_t, std::pair<int64_t, int64_t>> held;  // replicas and leaders, by id
     for (const std::vector<int32_t>& ids : earlier) {
-        for (const int32_t id : ids) ++held[id].first;
+        for (const int32_t id : ids)
+            ++held[id].first;
         if (!ids.empty()) ++held[ids.front()].second;
     }
     std::vector<Taker> takers;
@@ -475,21 +518,28 @@ uint64_t placement_seed(std::string_view topic, int32_t first) {
     return hash ^ (static_cast<uint64_t>(first) << 32);
 }
 
-ReplicaLists place_new(std::vector<Site>& sites, int32_t partitions, int32_t replication_factor, Rng& rng,
-                     const ReplicaLists& earlier) {
-    const int64_t unfenced = std::count_if(sites.begin(), sites.end(), [](const Site& site) { return !site.fenced; });
-    MILLRACE_ASSERT(replication_factor >= 1 && replication_factor <= std::ssize(sites), "as many sites as replicas");
+ReplicaLists place_new(std::vector<Site>& sites, int32_t partitions, int32_t replication_factor,
+                       Rng& rng, const ReplicaLists& earlier) {
+    const int64_t unfenced =
+        std::count_if(sites.begin(), sites.end(), [](const Site& site) { return !site.fenced; });
+    MILLRACE_ASSERT(replication_factor >= 1 && replication_factor <= std::ssize(sites),
+                    "as many sites as replicas");
     MILLRACE_ASSERT(unfenced > 0, "a site can lead");
     const bool two_axes = have_two_axes(sites);
-    std::vector<Taker> takers = takers_of(sites, !two_axes || unfenced < replication_factor, earlier, rng);
+    std::vector<Taker> takers =
+        takers_of(sites, !two_axes || unfenced < replication_factor, earlier, rng);
     const DomainGrid grid = make_grid(takers, two_axes, replication_factor);
 
     share_leaders(takers, partitions, [partitions](const Taker&) { return partitions; });
-    ReplicaCounts(takers, grid, partitions, ReplicaCounts::Fenced::ForSeparation).count(replication_factor);
-    if (std::none_of(takers.begin(), takers.end(), [](const Taker& t) { return t.replicas > 0 && !t.site->fenced; }))
-        ReplicaCounts(takers, grid, partitions, ReplicaCounts::Fenced::OnlyToFillUp).count(replication_factor);
+    ReplicaCounts(takers, grid, partitions, ReplicaCounts::Fenced::ForSeparation)
+        .count(replication_factor);
+    if (std::none_of(takers.begin(), takers.end(),
+                     [](const Taker& t) { return t.replicas > 0 && !t.site->fenced; }))
+        ReplicaCounts(takers, grid, partitions, ReplicaCounts::Fenced::OnlyToFillUp)
+            .count(replication_factor);
     share_leaders(takers, partitions, [](const Taker& taker) { return taker.replicas; });
-    std::vector<TakerSet> sets = SetSplitter(takers, grid, replication_factor, rng).split(partitions);
+    std::vector<TakerSet> sets =
+        SetSplitter(takers, grid, replication_factor, rng).split(partitions);
     even_out_leaders(takers, sets);
 
     ReplicaLists placed(sets.size());

@@ -41,8 +41,10 @@ bool takes_turns(const std::vector<std::string>& racks, const std::vector<int32_
     std::map<std::string, int> sizes;
     std::map<std::string, int> used;
     int most = 0;
-    for (const std::string& rack : racks) ++sizes[rack];
-    for (const int32_t id : set) most = std::max(most, ++used[racks[static_cast<size_t>(id)]]);
+    for (const std::string& rack : racks)
+        ++sizes[rack];
+    for (const int32_t id : set)
+        most = std::max(most, ++used[racks[static_cast<size_t>(id)]]);
     return std::all_of(sizes.begin(), sizes.end(), [&](const auto& rack) {
         return used[rack.first] == rack.second || used[rack.first] + 1 >= most;
     });
@@ -91,7 +93,8 @@ Case random_case(Rng& rng, int brokers_max) {
     };
     c.best_sets = separated_sets(c, unfenced);
     int64_t least = c.factor;
-    for (const auto& set : c.best_sets) least = std::min(least, fenced_in(set));
+    for (const auto& set : c.best_sets)
+        least = std::min(least, fenced_in(set));
     if (least == c.factor) return random_case(rng, brokers_max);  // ASetAlwaysHasALeader
     std::erase_if(c.best_sets, [&](const auto& set) { return fenced_in(set) > least; });
     std::sort(c.best_sets.begin(), c.best_sets.end());
@@ -102,7 +105,8 @@ struct Load {
     Counts replicas, leaders;
 
     void add(const std::vector<int32_t>& set, int32_t leader) {
-        for (const int32_t id : set) ++replicas[static_cast<size_t>(id)];
+        for (const int32_t id : set)
+            ++replicas[static_cast<size_t>(id)];
         ++leaders[static_cast<size_t>(leader)];
     }
     friend bool operator<(const Load& a, const Load& b) {
@@ -112,7 +116,8 @@ struct Load {
 
 Load load_of(size_t brokers, const ReplicaLists& partitions) {
     Load load{Counts(brokers), Counts(brokers)};
-    for (const auto& set : partitions) load.add(set, set.front());
+    for (const auto& set : partitions)
+        load.add(set, set.front());
     return load;
 }
 
@@ -171,7 +176,8 @@ ReplicaLists place(const Case& c, int32_t partitions, Rng& rng, ReplicaLists ear
 template <class Measure>
 auto least_of(const std::set<Load>& loads, Measure measure) {
     auto least = measure(*loads.begin());
-    for (const Load& load : loads) least = std::min(least, measure(load));
+    for (const Load& load : loads)
+        least = std::min(least, measure(load));
     return least;
 }
 
@@ -181,7 +187,8 @@ TEST(PlacerEvenness, ASmallTopicIsAsEvenAsAnyAssignment) {
         SCOPED_TRACE(seed);
         Rng rng(seed);
         const Case c = random_case(rng, 6);
-        const auto partitions = static_cast<int32_t>(rng.between(1, c.best_sets.size() > 9 ? 3 : 5));
+        const auto partitions =
+            static_cast<int32_t>(rng.between(1, c.best_sets.size() > 9 ? 3 : 5));
         const Load placed = load_of(c.sites.size(), place(c, partitions, rng));
         const auto measure = [&c](const Load& load) {
             return std::tuple(squares(load.replicas, c), squares(load.leaders, c),
@@ -192,7 +199,8 @@ TEST(PlacerEvenness, ASmallTopicIsAsEvenAsAnyAssignment) {
         const auto [replicas, leaders, all_replicas, all_leaders] = least_of(loads, measure);
         // The last goal is not exact. A miss is one leadership on a slightly busier broker.
         const int64_t excess = std::get<3>(measure(placed)) - all_leaders;
-        EXPECT_EQ(measure(placed), std::tuple(replicas, leaders, all_replicas, all_leaders + excess));
+        EXPECT_EQ(measure(placed),
+                  std::tuple(replicas, leaders, all_replicas, all_leaders + excess));
         EXPECT_LE(excess, 4);
         misses += excess > 0 ? 1 : 0;
     }
@@ -208,7 +216,8 @@ TEST(PlacerEvenness, AddedPartitionsEvenOutTheirTopic) {
         std::vector<int32_t> ids(c.sites.size());
         std::iota(ids.begin(), ids.end(), 0);
         ReplicaLists earlier(rng.below(6));
-        for (auto& set : earlier) set = test::sample(rng, ids, static_cast<size_t>(c.factor));
+        for (auto& set : earlier)
+            set = test::sample(rng, ids, static_cast<size_t>(c.factor));
         const auto partitions = static_cast<int32_t>(rng.between(1, 3));
         const Load placed = load_of(ids.size(), place(c, partitions, rng, earlier));
         const auto measure = [&c](const Load& load) {
@@ -229,13 +238,16 @@ TEST(PlacerEvenness, ALargeTopicMeetsTheBounds) {
         // No partition has another set that would make the replicas more even.
         for (const auto& set : std::set(placed.begin(), placed.end())) {
             Counts rest = load.replicas;
-            for (const int32_t id : set) --rest[static_cast<size_t>(id)];
+            for (const int32_t id : set)
+                --rest[static_cast<size_t>(id)];
             const auto beside = [&rest](const std::vector<int32_t>& ids) {
                 int64_t sum = 0;
-                for (const int32_t id : ids) sum += rest[static_cast<size_t>(id)];
+                for (const int32_t id : ids)
+                    sum += rest[static_cast<size_t>(id)];
                 return sum;
             };
-            for (const auto& other : c.best_sets) ASSERT_GE(beside(other), beside(set));
+            for (const auto& other : c.best_sets)
+                ASSERT_GE(beside(other), beside(set));
         }
         // A broker is two leaders behind another only if it leads all its replicas.
         const int64_t most = *std::max_element(load.leaders.begin(), load.leaders.end());
@@ -248,8 +260,17 @@ TEST(PlacerEvenness, ALargeTopicMeetsTheBounds) {
 
 std::vector<std::vector<Site>> regular_clusters() {
     std::vector<std::vector<Site>> clusters;
-    for (const auto& [shape, brokers] : std::vector<std::pair<int, int32_t>>{
-             {7, 3}, {7, 7}, {9, 4}, {9, 10}, {3, 6}, {3, 30}, {10, 5}, {1, 9}, {1, 18}, {0, 15}, {6, 12}}) {
+    for (const auto& [shape, brokers] : std::vector<std::pair<int, int32_t>>{{7, 3},
+                                                                             {7, 7},
+                                                                             {9, 4},
+                                                                             {9, 10},
+                                                                             {3, 6},
+                                                                             {3, 30},
+                                                                             {10, 5},
+                                                                             {1, 9},
+                                                                             {1, 18},
+                                                                             {0, 15},
+                                                                             {6, 12}}) {
         Rng rng(1);
         std::vector<Site>& sites = clusters.emplace_back();
         for (int32_t id = 0; id < brokers; ++id)
@@ -288,7 +309,8 @@ TEST(PlacerEvenness, ATopicThatGrowsInStepsStaysEven) {
         int64_t widest = 0;
         for (int step = 0; step < 100; ++step) {
             SCOPED_TRACE(testing::Message() << sites.size() << " brokers, step " << step);
-            const auto added = place_new(sites, static_cast<int32_t>(rng.between(1, 4)), 3, rng, topic);
+            const auto added =
+                place_new(sites, static_cast<int32_t>(rng.between(1, 4)), 3, rng, topic);
             topic.insert(topic.end(), added.begin(), added.end());
             const Load load = load_of(sites.size(), topic);
             // Earlier partitions stay, so two axes can force a second replica.
@@ -306,10 +328,12 @@ TEST(PlacerEvenness, ABrokersLeadershipsFailOverToManyOthers) {
         sites.push_back({id, labels_of_rack("zone" + std::to_string(id % 3)), false, 0, 0});
     Rng rng(1);
     std::map<int32_t, std::map<int32_t, int>> successors;
-    for (const auto& set : place_new(sites, 1200, 3, rng)) ++successors[set[0]][set[1]];
+    for (const auto& set : place_new(sites, 1200, 3, rng))
+        ++successors[set[0]][set[1]];
     for (const auto& [leader, counts] : successors) {
         EXPECT_EQ(counts.size(), 8U) << leader;
-        for (const auto& [successor, count] : counts) EXPECT_LE(count, 30) << leader << " to " << successor;
+        for (const auto& [successor, count] : counts)
+            EXPECT_LE(count, 30) << leader << " to " << successor;
     }
 }
 
@@ -318,7 +342,8 @@ TEST(PlacerEvenness, ASetAlwaysHasALeader) {
                                {1, labels_of_rack("FD0UD1"), true, 0, 0},
                                {2, labels_of_rack("FD1UD0"), true, 0, 0}};
     Rng rng(1);
-    for (const auto& set : place_new(sites, 4, 2, rng)) EXPECT_EQ(set, (std::vector<int32_t>{0, 2}));
+    for (const auto& set : place_new(sites, 4, 2, rng))
+        EXPECT_EQ(set, (std::vector<int32_t>{0, 2}));
 }
 
 }  // namespace evenness
