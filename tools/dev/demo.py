@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
-# tools/dev/demo.py: the demonstration: nine brokers, a plan, a move under load, a lost domain, the balancer.
+# tools/dev/demo.py: the demonstration: nine brokers, a plan, a move under load, a lost domain, the balancer, a failed disk.
 """`dev demo`: nine brokers in 3 x 3 domains on loopback. Two topics are placed badly on purpose and
 filled; then, under a load that never stops: the plan, its execution under a throttle, the loss of a
 fault domain, its replicas drained to the others, the domain's return, and the drain undone. Then the
-balancer is switched on, and fills a new broker and replaces a lost one without any command. Ends by
-checking that no partition is misplaced, no acknowledged record is lost and no throttle is left."""
+balancer is switched on, and without any command it fills a new broker, repairs that broker's failed
+disk and replaces a lost broker. Ends by checking that no partition is misplaced, no acknowledged
+record is lost and no throttle is left."""
 import argparse
 import json
 import pathlib
@@ -64,6 +65,8 @@ class Demo:
         self.server = ",".join(f"localhost:{self.port + i}" for i in (0, 1, 3, 4))
         self.cluster = None
         self.new_broker = None
+        self.new_config = self.folder / f"{NEW_ID}.properties"
+        self.new_disks = [self.folder / f"{NEW_ID}-disk{number}" for number in (1, 2)]
         self.written = {topic: set() for topic in BAD}
         self.loads = []
         self.calm = threading.Event()
@@ -107,18 +110,23 @@ class Demo:
             start_new_session=True, stderr=open(self.folder / "nodes.log", "w"))
         self.ask("health", "--wait", "60s", "--brokers", len(IDS))
 
-    def start_new_broker(self):
-        """A broker like the last one, with its own id, port, rack and an empty log directory."""
+    def configure_new_broker(self):
+        """A broker like the last one, with its own id, port, rack and two log directories."""
         model = self.data / str(IDS[-1])
         settings = dict(line.split("=", 1) for line in (model / "server.properties").read_text().splitlines())
         listener = f"PLAINTEXT://127.0.0.1:{self.port + len(IDS)}"
-        settings.update({"node.id": NEW_ID, "broker.rack": NEW_RACK, "log.dirs": self.folder / str(NEW_ID),
+        settings.update({"node.id": NEW_ID, "broker.rack": NEW_RACK, "log.dirs": ",".join(map(str, self.new_disks)),
+                         "metadata.log.dir": self.folder / f"{NEW_ID}-metadata",  # a node stops without it
                          "listeners": listener, "advertised.listeners": listener, "admin.listeners": "none"})
-        config = self.folder / f"{NEW_ID}.properties"
-        config.write_text("".join(f"{key}={value}\n" for key, value in settings.items()))
+        self.new_config.write_text("".join(f"{key}={value}\n" for key, value in settings.items()))
+
+    def start_new_broker(self):
+        """Formats those of its log directories that are empty."""
+        model, config = self.data / str(IDS[-1]), self.new_config
         cluster_id = (model / "data/meta.properties").read_text().split("cluster.id=")[1].split()[0]
-        self.quiet("storage", "format", "-t", cluster_id, "-c", config, "--no-initial-controllers")
-        with open(self.folder / f"{NEW_ID}.log", "w") as log:
+        self.quiet("storage", "format", "-t", cluster_id, "-c", config, "--no-initial-controllers",
+                   "--ignore-formatted")
+        with open(self.folder / f"{NEW_ID}.log", "a") as log:
             self.new_broker = subprocess.Popen([self.millrace, "start", str(config)], stdout=log, stderr=log,
                                                start_new_session=True)
 
@@ -127,13 +135,13 @@ class Demo:
             self.quiet("shim", "kafka-topics.sh", "--bootstrap-server", self.server, "--create",
                        "--topic", topic, "--replica-assignment", ",".join(rows), "--config",
                        "min.insync.replicas=2")
-            for part in range(10):
-                self.write(topic, f"fill-{part}", self.records // 10)
+            for partition in range(len(rows)):
+                self.write(topic, partition, f"fill-{partition}", self.records // len(rows))
 
-    def write(self, topic, name, count):
+    def write(self, topic, partition, name, count):
         lines = [f"{topic} {name} {i:06} " + "x" * 100 for i in range(count)]
-        done = self.quiet("produce", topic, "-b", self.server, "--acks", "all", "--timeout", "60s",
-                          stdin="\n".join(lines) + "\n", code=None)
+        done = self.quiet("produce", topic, "-p", partition, "-b", self.server, "--acks", "all",
+                          "--timeout", "60s", stdin="\n".join(lines) + "\n", code=None)
         if done.returncode == 0:
             self.written[topic].update(line.rstrip("x ") for line in lines)
 
@@ -141,7 +149,7 @@ class Demo:
         def run(topic):
             batch = 0
             while not self.calm.is_set():
-                self.write(topic, f"load-{batch}", 200)
+                self.write(topic, batch % len(BAD[topic]), f"load-{batch}", 200)
                 batch += 1
                 self.calm.wait(0.05)
         self.loads = [threading.Thread(target=run, args=(topic,), daemon=True) for topic in BAD]
@@ -160,6 +168,10 @@ class Demo:
     def replicas_on(self, broker):
         brokers = json.loads(self.ask("broker", "list", "-o", "json"))["items"]
         return sum(row["replicas"] for row in brokers if row["id"] == broker)
+
+    def has_repaired_disk(self):
+        plans = json.loads(self.ask("reassign-partitions", "list", "-o", "json"))["items"]
+        return any(f"a log directory of broker {NEW_ID}" in plan["reason"] for plan in plans)
 
     def is_at_rest(self):
         plans = json.loads(self.ask("reassign-partitions", "list", "-o", "json"))["items"]
@@ -222,12 +234,37 @@ class Demo:
         self.title("The balancer is switched on; no later command moves a replica")
         self.show("config", "set", "broker", "all", *BALANCER)
         self.title(f"Broker {NEW_ID} joins in {NEW_RACK}, and the balancer gives it replicas")
+        self.configure_new_broker()
         self.start_new_broker()
         self.wait_for_balancer(lambda: self.replicas_on(NEW_ID) > 0, f"broker {NEW_ID} to get replicas")
+        self.fail_disk()
         self.title(f"Broker {DEAD_ID} is lost, and the balancer recreates its replicas")
         self.quiet("dev", "kill", DEAD_ID, "--data", self.data)
         self.wait_for_balancer(lambda: self.replicas_on(DEAD_ID) == 0, f"broker {DEAD_ID} to be replaced")
         self.show("balancer", "status")
+
+    def fail_disk(self):
+        """A file takes the log directory's place. The broker's next access fails, whichever user runs it."""
+
+        def held(disk):
+            return sorted(path.name for topic in BAD for path in disk.glob(f"{topic}-*") if "." not in path.name)
+
+        self.wait(lambda: any(map(held, self.new_disks)) and self.is_at_rest(), f"replicas on broker {NEW_ID}")
+        disk = max(self.new_disks, key=lambda each: len(held(each)))
+        self.title(f"A disk of broker {NEW_ID} fails, and the balancer recreates its replicas")
+        print(f"\n{disk} held {', '.join(held(disk))}", flush=True)
+        disk.rename(self.folder / "failed-disk")
+        disk.touch()
+        self.wait(lambda: "offline" in self.ask("broker", "describe", NEW_ID), "the log directory to be offline")
+        self.show("broker", "describe", str(NEW_ID))
+        self.wait_for_balancer(self.has_repaired_disk, "the replicas of the failed disk to be recreated")
+        self.title("The disk is replaced")
+        self.new_broker.terminate()
+        self.new_broker.wait(STEP_SECONDS)
+        disk.unlink()
+        self.start_new_broker()
+        self.ask("health", "--wait", "60s", "--brokers", len(IDS) + 1)
+        self.show("broker", "describe", str(NEW_ID))
 
     def finish(self):
         self.title("Final state")
