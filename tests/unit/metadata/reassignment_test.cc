@@ -4,6 +4,7 @@
 
 #include "controller_fixture.h"
 #include "metadata/wire_nodes.h"
+#include "millrace/wire/expected_assignment.h"
 
 namespace millrace::metadata {
 namespace {
@@ -37,6 +38,8 @@ class Reassignment : public ::testing::Test {
         auto& partition = asked.partitions.emplace_back();
         partition.partition_index = index;
         partition.replicas = std::move(replicas);
+        asked.unknown_tags = std::exchange(topic_tags, {});
+        partition.unknown_tags = std::exchange(partition_tags, {});
         const auto response = f.run<wire::AlterPartitionReassignmentsResponse>(request);
         const auto& answer = response.responses.at(0).partitions.at(0);
         return fmt::format("{} {} | {}",
@@ -73,6 +76,7 @@ class Reassignment : public ::testing::Test {
     }
 
     ControllerFixture f;
+    wire::UnknownTags topic_tags, partition_tags;  // of the next move()
 };
 
 TEST_F(Reassignment, CompletesWhenWhatIsAddedIsInSync) {
@@ -158,6 +162,66 @@ TEST_F(Reassignment, WhatAnOverrideGivesUpStaysWhileTheIsrNeedsIt) {
     f.run<wire::BrokerHeartbeatResponse>(f.heartbeat(1, true));
     EXPECT_EQ(move({{5, 2, 3}}), "NONE - | 5,2,3,1,4,6 isr 4 leader 4 +5 -1,4,6");
     EXPECT_EQ(in_sync({4, 5}), "NONE | 5,2,3,1,4,6 isr 4,5 leader 4 +5 -1,4,6");
+}
+
+TEST_F(Reassignment, AppliesOnlyToTheExpectedTopicAndReplicas) {
+    const Uuid id = f.controller.image().topics.find("t")->id;
+    const auto move_if = [&](const Uuid& topic, const wire::ExpectedReplicas& expected, Replicas replicas) {
+        topic_tags.add(wire::encode_expected_topic(topic));
+        partition_tags.add(wire::encode_expected_replicas(expected));
+        const std::string result = move(std::move(replicas));
+        return result.substr(0, result.find(' ')) + result.substr(result.find(" |"));
+    };
+    EXPECT_EQ(move_if({7, 7}, {{1, 2, 3}}, {{4}}), "UNKNOWN_TOPIC_ID | 1,2,3 isr 1,2,3 leader 1");
+    EXPECT_EQ(move_if(id, {{2, 1, 3}}, {{4}}), "INVALID_UPDATE_VERSION | 1,2,3 isr 1,2,3 leader 1");
+    partition_tags.add({wire::kExpectedReplicasTag, Buffer::copy_of("\x02")});
+    EXPECT_TRUE(move({{4}}).starts_with("INVALID_UPDATE_VERSION"));
+    const std::string moving = " | 1,2,4,3 isr 1,2,3 leader 1 +4 -3";
+    EXPECT_EQ(move_if(id, {{1, 2, 3}}, {{1, 2, 4}}), "NONE" + moving);
+    EXPECT_EQ(move_if(id, {{1, 2, 4, 3}, {4}, {}}, std::nullopt), "INVALID_UPDATE_VERSION" + moving);
+    EXPECT_EQ(move_if(id, {{1, 2, 4, 3}, {4}, {3}}, std::nullopt), "NONE | 1,2,3 isr 1,2,3 leader 1");
+
+    wire::ElectLeadersRequest elect;
+    auto& wanted = elect.topic_partitions->emplace_back();
+    wanted.topic = "t";
+    wanted.partitions = {0};
+    wanted.unknown_tags.add(wire::encode_expected_topic({7, 7}));
+    EXPECT_EQ(f.run<wire::ElectLeadersResponse>(elect).replica_election_results.at(0).partition_result.at(0).error_code,
+              wire_error(ErrorCode::UnknownTopicId));
+    for (const Uuid& expected : {Uuid{7, 7}, id}) {
+        wire::IncrementalAlterConfigsRequest alter;
+        auto& resource = alter.resources.emplace_back();
+        resource.resource_type = static_cast<int8_t>(ConfigResource::Topic);
+        resource.resource_name = "t";
+        resource.configs.emplace_back().name = "leader.replication.throttled.replicas";
+        resource.configs.back().value = "0:1";
+        resource.unknown_tags.add(wire::encode_expected_topic(expected));
+        f.run<wire::IncrementalAlterConfigsResponse>(alter);
+        EXPECT_EQ(f.controller.image().configs.topic("t").count(resource.configs.back().name), expected == id);
+    }
+}
+
+TEST_F(Reassignment, ReplacingOneReplicaCompletesWithAnyIsrAndNeverShrinksIt) {
+    int32_t fresh = 4;
+    for (const bool leaving_in_sync : {true, false}) {
+        for (const bool staying_in_sync : {true, false}) {
+            const std::vector<int32_t> from = to_numbers(f.partition("t").replicas);
+            std::vector<int32_t> isr{1};
+            if (staying_in_sync) isr.push_back(from[1]);
+            if (leaving_in_sync) isr.push_back(from[2]);
+            in_sync(isr);
+            if (!leaving_in_sync) f.run<wire::BrokerHeartbeatResponse>(f.heartbeat(from[2], true));
+            const std::vector<int32_t> to{1, from[1], fresh};
+            move(to);
+            EXPECT_EQ(to_numbers(f.partition("t").isr), isr);
+            isr.push_back(fresh);
+            in_sync(isr);
+            EXPECT_EQ(to_numbers(f.partition("t").replicas), to);
+            EXPECT_EQ(f.partition("t").isr.size(), staying_in_sync ? 3U : 2U);
+            f.run<wire::BrokerHeartbeatResponse>(f.heartbeat(from[2]));
+            fresh = from[2];
+        }
+    }
 }
 
 TEST_F(Reassignment, ATopicDeletedInMidMoveIsNotListed) {
