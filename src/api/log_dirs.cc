@@ -122,10 +122,14 @@ void handle(RequestContext&& context, wire::AlterReplicaLogDirsRequest request,
         for (const auto& topic : dir.topics) {
             const metadata::TopicImage* known = context.shard().image().topics.find(std::string_view(topic.name));
             const bool other = known != nullptr && wire::expects_other_topic(topic.unknown_tags, known->id);
+            // Only a plan names the topic's id. Other clients get Kafka's error for an offline replica.
+            bool of_plan = false;
+            for (uint32_t i = 0; i < topic.unknown_tags.count(); ++i)
+                of_plan = of_plan || topic.unknown_tags[i].tag == wire::kExpectedTopicTag;
             for (const int32_t index : topic.partitions) {
                 TopicPartition partition{topic.name, PartitionIndex(index)};
                 if (!other && future_name_fits(topic.name, index)) {
-                    moves.push_back({std::move(partition), dir.path});
+                    moves.push_back({std::move(partition), dir.path, of_plan});
                 } else {
                     refused.emplace_back(std::move(partition),
                                          other ? ErrorCode::UnknownTopicId : ErrorCode::InvalidTopicException);

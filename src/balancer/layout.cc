@@ -417,16 +417,17 @@ bool Layout::move_back(Part& part) {
 bool Layout::move_between_dirs(Part& part, size_t node, int32_t percent) {
     Dir* from = dir_of(part, node);
     Dir* to = emptiest_dir(nodes[node], percent);
-    if (part.moved || moves_.size() >= kMovesMax || from == nullptr || to == nullptr ||
-        to == from || part.source->reassigning || !fits(node, part.size, percent))
+    const bool known = from != nullptr || has_id(part.source->offline, nodes[node].id);
+    if (part.moved || moves_.size() >= kMovesMax || !known || to == nullptr || to == from ||
+        part.source->reassigning || !fits(node, part.size, percent))
         return false;
     plans::PlannedMove& planned = add_move(part, set(part));
     for (const size_t n : set(part)) {
         planned.log_dirs.push_back(n == node ? to->source->path : "any");
-        planned.from_dirs.push_back(n == node ? from->source->path : "any");
+        planned.from_dirs.push_back(n == node && from != nullptr ? from->source->path : "any");
     }
     copy_to(to, part.size);
-    from->leaving += part.size;
+    if (from != nullptr) from->leaving += part.size;
     return true;
 }
 

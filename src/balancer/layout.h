@@ -162,7 +162,8 @@ class Layout {
 
     /// Plans the move if it is safe and its copies fit.
     bool move(Part& part, const Set& to, int32_t percent);
-    /// Plans a move to another directory of the same broker, if the replica fits there.
+    /// Plans a move to another directory of the same broker, if the replica fits there. A replica
+    /// in a failed directory is copied from its leader.
     bool move_between_dirs(Part& part, size_t node, int32_t percent);
     /// Whether the target of the partition's reassignment is less safe than its former replicas.
     bool has_unsafe_target(const Part& part) const { return !may_take_place(part, set(part)); }

@@ -301,10 +301,17 @@ class Replacement {
             layout_.move(part, {layout_.set(part).begin(), layout_.set(part).end()}, percent);
         } else if (proposed != nullptr) {
             layout_.move(part, *proposed, percent);
-        } else if (failed.size() == 1 && !layout_.nodes[failed.front()].lost) {
-            layout_.move_between_dirs(part, failed.front(), layout_.fill_percent());
+        } else if (failed.size() == 1 && layout_.dir_of(part, failed.front()) != nullptr) {
+            keep_on_broker(part, layout_.fill_percent());  // from a full directory, without network
         }
         if (!part.moved) replace_one_by_one(layout_, part, percent);
+        // Apache Kafka and earlier releases refuse this for a failed directory.
+        if (!part.moved && part.setback == nullptr) keep_on_broker(part, percent);
+    }
+
+    void keep_on_broker(Part& part, int32_t percent) {
+        for (const size_t n : part.stranded)
+            layout_.move_between_dirs(part, n, percent);
     }
 
     void place_all(const Proposal& proposal, int32_t percent) {
@@ -322,6 +329,7 @@ class Replacement {
             Part& part = layout_.parts[at];
             if (is_open(part) && has_enough_brokers(layout_, part))
                 search.move_off(part, failed_of(part));
+            if (is_open(part)) keep_on_broker(part, percent);
         }
         layout_.lacked_space = lacked_space;
     }

@@ -110,7 +110,7 @@ void move_to_directories(Shard& here, std::vector<DirectoryMove> moves,
                 // The wish for a topic that is yet to come is remembered by all.
                 const bool ours = topic == nullptr || shard.shards().owner(topic->id, name.partition) ==
                                                           shard.shards().here();
-                answers.push_back(ours ? std::optional(shard.alter_log_dir(name, move.path))
+                answers.push_back(ours ? std::optional(shard.alter_log_dir(name, move.path, move.may_rebuild))
                                        : std::nullopt);
             }
             return answers;

@@ -267,7 +267,9 @@ Partition* PartitionLogs::create(const metadata::TopicImage& topic, PartitionInd
     LogDir* dir = preferred_dir(name, state);
     if (dir == nullptr) {
         // With a directory offline a partition that is not new may live there.
-        if (dirs.any_offline() && !fresh) return nullptr;
+        const NodeId self = shard_.config().node_id;
+        const bool added = std::ranges::count(state.adding, self) > 0 && !state.in_isr(self);
+        if (dirs.any_offline() && !fresh && !added) return nullptr;
         dir = dirs.choose(shard_.dynamic_settings().cordoned_log_dirs);
     }
     if (dir == nullptr || !dir->online) return nullptr;
@@ -331,6 +333,25 @@ bool PartitionLogs::wait_for_folder(const Uuid& topic_id, PartitionIndex index, 
 
 void PartitionLogs::prefer(const TopicPartition& name, const std::string& path) {
     if (preferred_dirs_.size() < kPreferredDirsMax) preferred_dirs_[name] = path;
+}
+
+bool PartitionLogs::rebuild(const metadata::TopicImage& topic, PartitionIndex index, const std::string& path) {
+    const NodeId self = shard_.config().node_id;
+    const metadata::PartitionImage* state = topic.partition(index);
+    if (state == nullptr || !state->has_replica(self) || !shard_.log_dirs().any_offline()) return false;
+    // The leader has every committed record. The old log is not deleted.
+    if (!state->has_leader() || state->leader == self || state->in_isr(self)) return false;
+    const TopicPartition name{topic.name, index};
+    for (const auto& dir : shard_.log_dirs().dirs()) {
+        if (dir->online && dir->store->find(name) != nullptr) return false;
+    }
+    log_info(kLog, "{}: its log directory is offline; copying it from the leader into {}", name.to_string(), path);
+    drop(topic.id, index);
+    prefer(name, path);
+    apply(topic, index);
+    shard_.coordinators().on_image();
+    shard_.directory_reports().send_later();
+    return true;
 }
 
 /// Where an operator wants it, else where the controller has it; null: anywhere.

@@ -48,6 +48,9 @@ class PartitionLogs {
     void stop();
     /// The directory in which a partition is to be made when it comes here.
     void prefer(const TopicPartition& name, const std::string& path);
+    /// Replaces a replica in an offline directory by an empty one in this directory, which then follows the
+    /// leader. False if the replica is elsewhere, or if no other replica leads.
+    bool rebuild(const metadata::TopicImage& topic, PartitionIndex index, const std::string& path);
 
   private:
     void adopt_logs(LogDir& dir);

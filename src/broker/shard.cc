@@ -387,7 +387,7 @@ void Shard::take_role(Partition& partition, const metadata::PartitionImage& stat
     }
 }
 
-ErrorCode Shard::alter_log_dir(const TopicPartition& name, const std::string& path) {
+ErrorCode Shard::alter_log_dir(const TopicPartition& name, const std::string& path, bool may_rebuild) {
     LogDir* to = parts_.log_dirs.find_path(path);
     if (to == nullptr) return ErrorCode::LogDirNotFound;
     if (!to->online) return ErrorCode::KafkaStorageError;
@@ -396,6 +396,7 @@ ErrorCode Shard::alter_log_dir(const TopicPartition& name, const std::string& pa
     }
     if (!to->space.takes(storage::SpaceUse::Records)) return ErrorCode::KafkaStorageError;
     const metadata::TopicImage* topic = image_->topics.find(name.topic);
+    if (may_rebuild && topic != nullptr && logs_->rebuild(*topic, name.partition, path)) return ErrorCode::None;
     Partition* here = topic == nullptr ? nullptr : partition(topic->id, name.partition);
     if (here == nullptr) {
         // Which shard a topic will have that is not there yet nobody knows.

@@ -3,7 +3,6 @@
 """Every fault stays in place until the test ends."""
 
 import os
-import shutil
 
 from cluster import SECONDS
 from harness import check, check_equal, command, long_only, main, skip, wait_for
@@ -47,6 +46,14 @@ def rate_of(cluster, number):
     return {item["key"]: item["value"] for item in cluster.items("config", "get", "broker", number)}.get(RATE)
 
 
+def fail_directory(path):
+    """The next new segment there cannot be created. Returns where the files are now."""
+    gone = path.with_name(f"{path.name}.gone")
+    path.rename(gone)
+    path.write_text("")
+    return gone
+
+
 def test_failed_directory(world):
     cluster = start(world, 4, log_dirs=2)
     create(cluster, "t", [[2, 3, 1]] * 4, 32, internal_segment_bytes=40_000)
@@ -54,16 +61,37 @@ def test_failed_directory(world):
     good, bad = cluster.log_dirs(1)
     kept = {int(path.name.removeprefix("t-")) for path in good.glob("t-*")}
     check_equal(len(kept), 2, "the replicas in the good directory")
-    gone = bad.with_name("gone")
-    bad.rename(gone)
-    bad.write_text("")
-    shutil.rmtree(gone, ignore_errors=True)
-    write(cluster, "t", 4, 96)  # a new segment cannot be created
+    fail_directory(bad)
+    write(cluster, "t", 4, 96)
     wanted = {index: [1, 2, 3] if index in kept else [2, 3, 4] for index in range(4)}
     wait_for(lambda: cluster.assignment("t") == wanted, f"the assignment {wanted}", SECONDS)
     cluster.wait_until_in_sync("t")
     check("a log directory of broker 1 has failed" in own_plans(cluster)[0]["reason"], "the plan's reason")
     load.check_records()
+
+
+def test_failed_directory_without_a_spare_broker(world):
+    """The replicas are rebuilt in the broker's other directories. The failed one comes back with its old logs."""
+    cluster = start(world, 3, log_dirs=3)
+    create(cluster, "t", [[2, 3, 1]] * 3, 32, internal_segment_bytes=40_000, min_insync_replicas=3)
+    cluster.create("later", replicas=[[2]])
+    bad = max(cluster.log_dirs(1)[1:], key=lambda path: len(list(path.glob("t-*"))))
+    check(list(bad.glob("t-*")), "no replica in the directory")
+    gone = fail_directory(bad)
+    write(cluster, "t", 3, 96)  # it needs all three replicas
+    cluster.wait_until_in_sync("t")
+    cluster.move("later", [2, 1])
+
+    records = [cluster.read("t", index) for index in range(3)]
+    cluster.nodes[1].stop()
+    bad.unlink()
+    gone.rename(bad)
+    cluster.start(1)
+    cluster.wait_until_in_sync("t")
+    check(all(path.name.endswith("-stray") for path in bad.glob("t-*")), "an old log is in use")
+    for index in range(3):
+        cluster.move("t", [1], index)
+    check_equal([cluster.read("t", index) for index in range(3)], records, "the records of broker 1")
 
 
 def test_beside_a_slow_plan_of_a_user(world):

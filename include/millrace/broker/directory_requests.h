@@ -44,6 +44,7 @@ std::pair<size_t, size_t> logs_read_at_start(const Shard& control);
 struct DirectoryMove {
     TopicPartition partition;
     std::string path;
+    bool may_rebuild = false;
 };
 /// See Shard::alter_log_dir; one answer per move, in their order.
 void move_to_directories(Shard& here, std::vector<DirectoryMove> moves,

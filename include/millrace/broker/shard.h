@@ -121,7 +121,8 @@ class Shard {
     size_t partition_count() const { return partition_count_; }
     /// AlterReplicaLogDirs: moves the partition to that directory, or remembers where it is to be
     /// made when it comes here.
-    ErrorCode alter_log_dir(const TopicPartition& name, const std::string& path);
+    /// With `may_rebuild`, a replica in an offline directory is copied from its leader; Kafka refuses that.
+    ErrorCode alter_log_dir(const TopicPartition& name, const std::string& path, bool may_rebuild = false);
     /// Its log is being copied to another directory, and not to be compacted meanwhile.
     bool moving_directory(const Partition& partition) const;
     /// A directory failed: its partitions answer KAFKA_STORAGE_ERROR from now on.

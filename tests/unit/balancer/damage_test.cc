@@ -71,6 +71,14 @@ TEST_F(Damage, TheRepairDelayAloneRepairsDisksToo) {
     EXPECT_EQ(partition({"t", 0}).isr.size(), 3U);
 }
 
+TEST_F(Damage, WithoutAnotherBrokerTheReplicaIsRebuiltInAnotherDirectory) {
+    fail_replica(add_topic("t", 1, {{1, 2, 3}}).partitions[0], 3);
+    broker(4).cordoned = broker(5).cordoned = broker(6).cordoned = true;
+    EXPECT_EQ(settle().verdict, Verdict::Balanced);
+    EXPECT_EQ(carried_out.at(0).moves.at(0).wanted_dirs(),
+              (std::map<int32_t, std::string>{{3, "/a"}}));
+}
+
 TEST_F(Damage, ADamagedReplicaThatIsInSyncStays) {
     add_topic("t", 1, {{1, 2, 3}}).partitions[0].offline = {3};
     EXPECT_EQ(next_plan().verdict, Verdict::Balanced);

@@ -214,7 +214,9 @@ class ModelCluster {
                 broker(id).dirs[static_cast<size_t>(dirs.back())].used_bytes += p.size_bytes;
             if (!lists(p.isr, id) && (!kept || lists(p.adding, id))) p.isr.push_back(id);
         }
-        std::erase_if(p.offline, [&](int32_t id) { return !lists(move.to, id); });
+        for (const int32_t id : std::exchange(p.offline, {})) {
+            if (lists(move.to, id)) (wanted_dir(move, id) ? p.isr : p.offline).push_back(id);
+        }
         p.adding = p.removing = {};
         p.reassigning = false;
         std::erase_if(p.isr, [&](int32_t id) { return !lists(move.to, id); });
