@@ -9,6 +9,7 @@ import os
 import time
 
 import bench_cluster
+import bench_repair
 import harness
 from bench_report import Figure
 
@@ -16,6 +17,7 @@ import wire
 
 ROWS = {
     "grow-shrink": "from 3 brokers to 6 and back to 4, with 768 MiB in 48 partitions and 200 records/s",
+    "damaged-repair": bench_repair.TEXT,
     "decision": "one decision for 100 brokers and 100,000 partitions",
     "leader-pause": "SIGSTOP of a leader, until the next acknowledgement",
 }
@@ -215,6 +217,7 @@ class Rows:
     def measures(self):
         return {
             "grow-shrink": self.grow_shrink,
+            "damaged-repair": lambda: bench_repair.measure(self.bench),
             "decision": self.decision,
             "leader-pause": lambda: self.bench.sections["cluster"].leader_pause(),
         }
