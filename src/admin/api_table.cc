@@ -189,7 +189,7 @@ constexpr ApiParameter kPlan[] = {
     {"awayFrom", kList, "Brokers to move all replicas off"},
     {"dead", kList, "Brokers that are permanently down"},
     {"replicationFactor", kText, "New replication factor of the selected partitions"},
-    {"balance", kFlag, "Also spread replicas evenly across brokers"},
+    {"balance", kFlag, "Also even out replicas, topics and bytes across brokers"},
     {"leaders", kText, "Partitions for which to choose a preferred leader: changed, all, or keep for none"},
     {"diskHighWater", kText, "Maximum disk usage of a log directory, such as 0.90"},
     {"maxMovesPerBroker", kText, "Maximum number of new replicas per broker in one wave"},
@@ -212,6 +212,7 @@ constexpr ApiParameter kRollback[] = {
     {"throttle", kText, "Replication throttle in bytes per second per broker"},
     {"maxMovesPerBroker", kText, "Maximum number of new replicas per broker in one wave"},
     {"force", kFlag, "Proceed even if partitions have changed since the plan was made"},
+    {"additional", kFlag, "Run even if other reassignments are in progress"},
     {"dryRun", kFlag, "Show what would change, without changing it"},
 };
 constexpr ApiParameter kRate[] = {
@@ -220,6 +221,7 @@ constexpr ApiParameter kRate[] = {
 constexpr ApiParameter kDrain[] = {
     {"dead", kFlag, "The broker is permanently down"},
     {"soft", kList, "Rack axis on which separating replicas is preferred but not required"},
+    {"diskHighWater", kText, "Maximum disk usage of a log directory, such as 0.90"},
     {"healOthers", kFlag, "Also reassign other partitions that are not rack-safe"},
     {"throttle", kText, "Replication throttle in bytes per second per broker"},
     {"maxMovesPerBroker", kText, "Maximum number of new replicas per broker in one wave"},
@@ -227,7 +229,7 @@ constexpr ApiParameter kDrain[] = {
     {"dryRun", kFlag, "Show the plan without running it"},
 };
 constexpr ApiParameter kBalancerResume[] = {
-    {"forget", kFlag, "Also allow the moves of balancer plans that a user cancelled or rolled back"},
+    {"forget", kFlag, "Also end the holds: the balancer may then reverse or repeat what users did"},
 };
 constexpr ApiParameter kMaintenanceBegin[] = {
     {"target", kOperand, "Broker ids, or domains such as UD1"},

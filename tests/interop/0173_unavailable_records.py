@@ -40,7 +40,8 @@ def give_up(topic):
 def test_health_is_degraded_until_the_offsets_are_given_up(world):
     cluster = with_a_lost_offset(world)
     verdict = "DEGRADED    2 partitions with unavailable records"
-    wait_for_value(lambda: cluster.run("health", code=None)[1], f"{verdict}\nsee: millrace log status\n", "health")
+    advice = f"see: millrace log status -b {cluster.servers}"
+    wait_for_value(lambda: cluster.run("health", code=None)[1], f"{verdict}\n{advice}\n", "health")
     check_equal(cluster.items("health", code=UNHEALTHY)[0]["incompletePartitions"], 2, "the count")
     check_in(verdict, cluster.run("cluster"))
     cluster.run("health", "--local")

@@ -32,6 +32,7 @@ add_library(millrace_cli STATIC
     client/denials.cc
     client/client_properties.cc
     client/assumed_principal.cc
+    advice.cc cluster/broker_status.cc plans/plan_advice.cc plans/plan_checks.cc plans/separation_change.cc
     cli.cc command.cc completion.cc completion_names.cc failures.cc help.cc help_examples.cc interrupt.cc man_pages.cc
     parser_words.cc usual_fix.cc usual_words.cc version.cc
     client/alter_configs.cc client/client.cc client/connection_diagnosis.cc client/cordoned_dirs.cc client/fetcher.cc

@@ -11,6 +11,7 @@
 #include <limits>
 #include <nlohmann/json.hpp>
 
+#include "cli/advice.h"
 #include "cli/client/client_properties.h"
 #include "cli/cluster/maintenance_commands.h"
 #include "cli/cluster/store_commands.h"
@@ -211,7 +212,7 @@ int print_failure(const Failure& failure, bool json) {
     } else {
         // Names that were typed, and what a broker says, may be any bytes.
         std::cerr << "error: " << message_text(failure.error) << '\n';
-        if (!failure.fix.empty()) std::cerr << "  fix: " << message_text(failure.fix) << '\n';
+        if (!failure.fix.empty()) std::cerr << "  fix: " << message_text(advised(failure.fix)) << '\n';
         if (!profile_in_use().name.empty()) std::cerr << " note: this command used " << profile_in_use().text() << '\n';
     }
     return failure.exit_code;
@@ -354,9 +355,11 @@ int run(int argc, const char* const* argv, const std::function<void(Command, Con
     add_commands(Command(root), context);
     if (extend) extend(Command(root), context);
     add_examples(root);
+    std::optional<AdviceScope> advice;
     // Runs after all options are read and before the command.
-    root.parse_complete_callback([&root, &context] {
+    root.parse_complete_callback([&root, &context, &advice] {
         if (needs_cluster(root)) apply_profile(context);
+        advice.emplace(Command(root));
     });
     const std::vector<std::string> words = in_our_words(root, typed);
     if (has_kafkas_flags(words))

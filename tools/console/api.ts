@@ -19,13 +19,15 @@ export interface Broker {
     rack: string | null;
     state: "up" | "down" | "cordoned";
     answers: boolean;
+    maintenance?: boolean | null;  // null: this user may not read it
+    drain?: "draining" | "drained" | null;
     leaders: number;
     replicas: number;
     replicasOutOfSync: number;
     diskBytes?: number;
     diskUsedBytes?: number;
 }
-export interface Rack { broker: number; host: string; rack: string | null; labels: Record<string, string>; state: Broker["state"]; answers: boolean }
+export interface Rack extends Pick<Broker, "host" | "rack" | "state" | "answers" | "maintenance" | "drain"> { broker: number; labels: Record<string, string> }
 export interface PartitionName { topic: string; partition: number }
 export interface Domain {
     axis: string;
@@ -226,7 +228,7 @@ export interface Heat {
     partitions: number;
     hottest: number | null;
     columns: { topic: string; partition: number; partitions: number; value: number | null }[];
-    brokers: { id: number; rack: string | null; heat: number[] }[];
+    brokers: (Pick<Broker, "id" | "rack" | "maintenance" | "drain"> & { heat: number[] })[];
 }
 export interface QuorumReplica {
     id: number;

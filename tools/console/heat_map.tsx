@@ -6,6 +6,7 @@ import { Load } from "./load";
 import { TopicField } from "./pages";
 import { Select } from "./parts";
 import { choose, go, here } from "./place";
+import { broker_status } from "./racks";
 
 const ROW = 26;  // pixels of a broker
 const COLOURS = [
@@ -80,7 +81,7 @@ class Canvas extends Component<{ heat: Heat }, { at: number }> {
             <div class="heat">
                 <p role="status">{told}</p>
                 <div class="heat-rows">
-                    <ol>{heat.brokers.map((broker) => <li><b>{broker.id}</b> <small>{broker.rack}</small></li>)}</ol>
+                    <ol>{heat.brokers.map((broker) => <li><b>{broker.id}</b> <small class={broker_status(broker) && "warn"}>{broker_status(broker) || broker.rack}</small></li>)}</ol>
                     <div class="heat-map">
                         <canvas ref={(element?: Element) => { this.canvas = (element as HTMLCanvasElement) ?? null; }} tabIndex={0} role="application"
                                 aria-label="replicas by broker and partition; the arrow keys select a partition, and Enter opens the topic"

@@ -8,6 +8,12 @@ export interface RackMap<T> {
     elsewhere: T[];  // brokers without a place on the map
 }
 
+/// What an operator has done to a broker, such as "maintenance, draining"; empty for nothing.
+export function broker_status(broker: Partial<Pick<Broker, "state" | "maintenance" | "drain">>): string {
+    const cordon = broker.drain ?? (broker.state === "cordoned" ? "cordoned" : "");
+    return [broker.maintenance ? "maintenance" : "", cordon].filter(Boolean).join(", ");
+}
+
 /// Fault domains down, update domains across.
 export function rack_map<T extends Broker>(brokers: T[], domains: Domain[]): RackMap<T> {
     const axes = [...new Set(domains.map((domain) => domain.axis))];
@@ -31,8 +37,8 @@ export function sketch(racks: Rack[]): Cluster {
             domains.set(name, domain);
         }
     }
-    const brokers = racks.map(({ broker, host, rack, state, answers }): Broker =>
-        ({ id: broker, host, port: 0, rack, state, answers, leaders: 0, replicas: 0, replicasOutOfSync: 0 }));
+    const brokers = racks.map(({ broker, host, rack, state, answers, maintenance, drain }): Broker =>
+        ({ id: broker, host, port: 0, rack, state, answers, maintenance, drain, leaders: 0, replicas: 0, replicasOutOfSync: 0 }));
     const in_order = [...domains.values()].sort((a, b) => (a.name.length - b.name.length) || (a.name < b.name ? -1 : 1));
     return { id: "", healthy: true, quorumLeader: null, controllersAway: null, topics: 0, partitions: 0, offlinePartitions: 0, underReplicatedPartitions: 0,
              underMinIsrPartitions: 0, notRackSafePartitions: 0, brokers, domains: in_order };

@@ -3,7 +3,9 @@ import { h } from "preact";
 import { Broker, Domain } from "./api";
 import { plural } from "./format";
 
-export const stranded = (brokers: Broker[]): Broker[] => brokers.filter((one) => !one.answers && one.replicas > 0);
+/// A broker in maintenance is expected to return.
+const is_missing = (broker: Broker): boolean => !broker.answers && !broker.maintenance;
+export const stranded = (brokers: Broker[]): Broker[] => brokers.filter((one) => is_missing(one) && one.replicas > 0);
 
 /// `leaderless`: no controller leads, so nothing can be moved.
 export function Repair(props: { brokers: Broker[]; domains?: Domain[]; leaderless?: boolean }): JSX.Element | null {
@@ -11,7 +13,7 @@ export function Repair(props: { brokers: Broker[]; domains?: Domain[]; leaderles
     if (gone.length === 0) return null;
     const ids = gone.map((one) => one.id);
     // A broker without replicas needs no repair, but must not be given any.
-    const down = props.brokers.filter((one) => !one.answers).map((one) => one.id);
+    const down = props.brokers.filter(is_missing).map((one) => one.id);
     const whole = props.domains?.find((one) => one.brokers.length === down.length && one.brokers.every((id) => down.includes(id)));
     return (
         <section class="card" data-testid="repair">

@@ -7,7 +7,7 @@ import { Load } from "./load";
 import { TopicField } from "./pages";
 import { Bar, Select, Text } from "./parts";
 import { choose, here } from "./place";
-import { crowded, rack_map, sketch } from "./racks";
+import { broker_status, crowded, rack_map, sketch } from "./racks";
 import { Repair } from "./repair";
 import { is_being_added, partition_state } from "./replicas";
 
@@ -135,6 +135,7 @@ function BrokerCard(props: CardProps): JSX.Element {
             {!up ? <span class="state">✖ down</span>
                 : topic ? <span class="state">{role_of(broker.id, topic, partition)}</span>
                 : <span class="value">{shown}</span>}
+            {broker_status(broker) && <small class="warn" data-testid="broker-status">{broker_status(broker)}</small>}
             {up && !topic && <small class="wide">{plural(broker.replicas, "replica")}, leads {count(broker.leaders)}</small>}
             {up && !topic && <Bar part={value / most} label={`${colour.name} ${shown}`} tone={colour.value === "disk" && value >= 85 ? "warn" : ""} />}
         </button>
@@ -298,10 +299,12 @@ function BrokerFacts(props: { broker?: Shown }): JSX.Element | null {
                 <dt>address</dt><dd>{broker.host}:{broker.port}</dd>
                 <dt>rack</dt><dd>{broker.rack ?? "none"}</dd>
                 <dt>state</dt><dd>{broker.answers ? broker.state : "not responding"}</dd>
+                {broker_status(broker) && [<dt>status</dt>, <dd>{broker_status(broker)}</dd>]}
                 <dt>replicas</dt><dd>{count(broker.replicas)}, leads {count(broker.leaders)}</dd>
                 <dt>disk</dt><dd>{bytes(broker.diskUsedBytes)} of {bytes(broker.diskBytes)}</dd>
             </dl>
-            <a class="button" href={`/reassign?goal=${broker.answers ? "away" : "dead"}&broker=${broker.id}`}>Reassign replicas</a>{" "}
+            {broker.maintenance ? <a class="button" href="/maintenance">Maintenance</a>
+                : <a class="button" href={`/reassign?goal=${broker.answers ? "away" : "dead"}&broker=${broker.id}`}>Reassign replicas</a>}{" "}
             <a class="button" href={`/configs?broker=${broker.id}`}>Configs</a>
         </section>
     );

@@ -378,7 +378,7 @@ TEST(CliDoctor, AdvisesADrainOnlyWhereItCanWork) {
 TEST(CliDoctor, LooksAtEachDirectoryAndMovesReplicasOnlyToFreeSpace) {
     ClusterState state = examined(cluster({"", ""}, {{1}}));
     state.snapshot.brokers[0].log_dirs.push_back({"/e", 100, 90});
-    EXPECT_TRUE(finding_of(state, "disk").remedy.ends_with("millrace rebalance-rackaware --away-from 1"));
+    EXPECT_TRUE(finding_of(state, "disk").remedy.ends_with("millrace broker drain 1"));
     state.snapshot.brokers[1].log_dirs[0].used_bytes = 90;
     EXPECT_EQ(finding_of(state, "disk").grade, Grade::Warning);
     EXPECT_EQ(finding_of(state, "disk").remedy.find("millrace"), std::string::npos);

@@ -39,4 +39,6 @@ const std::vector<Denial>& recent_denials() { return denial_list(); }
 
 void forget_denials() { denial_list().clear(); }
 
+void restore_denials(std::vector<Denial> denials) { denial_list() = std::move(denials); }
+
 }  // namespace millrace::cli

@@ -38,6 +38,8 @@ void note_denial(std::string_view request, int16_t error_code, const DenialScope
 /// The denials that this thread received, oldest first.
 const std::vector<Denial>& recent_denials();
 void forget_denials();
+/// After requests that were expected to be denied: goes back to an earlier recent_denials().
+void restore_denials(std::vector<Denial> denials);
 
 namespace denial_search {
 

@@ -1,8 +1,9 @@
 // tools/cli/client/visibility.h: whether the lists that a broker gives to this user are complete.
 //
 // Brokers leave resources without the DESCRIBE permission out of their lists and do not say so.
-// These functions ask for a name that no ACL is likely to mention. They do not detect DENY rules
-// for single resources.
+// These functions ask for a name that no ACL is likely to mention. For topics, a user who may list
+// ACLs also asks for each name that has one. That finds DENY rules, and the topics that
+// allow.everyone.if.no.acl.found leaves out.
 #pragma once
 
 #include "cli/client/client.h"

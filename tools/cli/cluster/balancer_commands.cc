@@ -7,6 +7,7 @@
 #include <memory>
 #include <thread>
 
+#include "cli/advice.h"
 #include "cli/client/alter_configs.h"
 #include "cli/client/config_request.h"
 #include "cli/cluster/balancer_client.h"
@@ -127,9 +128,12 @@ std::string balancer_status_text(const Json& status) {
         text +=
             balancer_line("planned", bytes_text(bytes) + " in 24 hours, to even out the cluster");
     }
-    for (const Json& hold : status.at("holds"))
-        text += balancer_line("hold", balancer_word(hold, "text"));
-    if (!status.at("holds").empty())
+    const Json placed = status.value("placed", Json::array());
+    for (const Json& list : {status.at("holds"), placed}) {
+        for (const Json& hold : list)
+            text += balancer_line("hold", balancer_word(hold, "text"));
+    }
+    if (!status.at("holds").empty() || !placed.empty())
         text += "To end the holds: millrace balancer resume --forget\n";
     if (status.at("paused") == true) text += "To resume the balancer: millrace balancer resume\n";
     if (!status.at("advice").is_null()) text += balancer_advice_text(status.at("advice"));
@@ -140,7 +144,7 @@ void print_balancer_status(const Context& context, const Json& status) {
     if (context.json()) return print_items("BalancerStatus", Json::array({status}));
     try {
         std::cout << (context.output == "name" ? name_line(balancer_word(status, "state"))
-                                               : balancer_status_text(status));
+                                               : advised(balancer_status_text(status)));
     } catch (const Json::exception&) {
         throw Failure{kFailed, "the broker's balancer status is incomplete",
                       "Use the millrace command of the brokers' release."};
@@ -188,7 +192,7 @@ void add_balancer_commands(Command root, Context& context) {
     Command resume = balancer->add_subcommand("resume", "Let the balancer start plans again");
     auto forget = std::make_shared<bool>(false);
     resume->add_flag("--forget", *forget,
-                     "Also end the holds: the balancer may repeat what users cancelled or undid");
+                     "Also end the holds: the balancer may then reverse or repeat what users did");
     add_connection_options(*resume, context);
     resume->callback([&context, forget] { set_balancer_paused(context, false, *forget); });
 }

@@ -3,6 +3,7 @@
 
 #include <iostream>
 
+#include "cli/cluster/broker_status.h"
 #include "cli/cluster/cluster_state.h"
 #include "cli/text/output.h"
 
@@ -15,7 +16,8 @@ std::string disk_text(const ClusterBroker& broker) {
 
 void list_brokers(Context& context) {
     Client client(context);
-    const ClusterState state = read_cluster(client);
+    ClusterState state = read_cluster(client);
+    read_broker_status(client, state);
     report_leaderless(context, state.quorum);
     Json items = Json::array();
     Table table({">BROKER", "ADDRESS", "RACK", "STATE", ">LEADERS", ">REPLICAS", ">DISK"});
@@ -30,12 +32,15 @@ void list_brokers(Context& context) {
         print_items("BrokerList", std::move(items));
     else if (context.output == "table")
         std::cout << table.to_string();
-    if (context.output == "table") note_hidden_topics(state);
+    if (context.output != "table") return;
+    note_hidden_topics(state);
+    note_unknown_maintenance(state);
 }
 
 void describe_broker(const Context& context, int32_t id) {
     Client client(context);
-    const ClusterState state = read_cluster(client);
+    ClusterState state = read_cluster(client);
+    read_broker_status(client, state);
     const ClusterBroker& broker = state.broker(id);
     if (context.json()) {
         print_items("Broker", Json::array({broker_json(broker)}));
@@ -43,12 +48,13 @@ void describe_broker(const Context& context, int32_t id) {
     }
     std::cout << facts(fmt::format("broker {}   {}:{}   rack {}   {}{}", broker.id, broker.host,
                                    broker.port, broker.rack.empty() ? "(none)" : broker.rack,
-                                   broker.state(),
+                                   broker.shown_state(),
                                    broker.fenced || broker.answers ? "" : ", not responding"));
     std::cout << fmt::format("leader of {}, hosts {}, disk usage {}\n",
                              counted(broker.leaders, "partition"),
                              counted(broker.replicas, "replica"), disk_text(broker));
     note_hidden_topics(state);
+    note_unknown_maintenance(state);
     if (broker.dirs_denied) std::cout << "log directories unknown: the user lacks DESCRIBE on the cluster\n";
     if (broker.dirs.empty()) return;
     Table table({"LOG DIRECTORY", ">BYTES", "STATE"});

@@ -6,7 +6,9 @@
 #include <limits>
 #include <thread>
 
+#include "cli/advice.h"
 #include "cli/client/visibility.h"
+#include "cli/cluster/broker_status.h"
 #include "cli/cluster/cluster_heat.h"
 #include "cli/cluster/cluster_verdict.h"
 #include "cli/cluster/full_disks.h"
@@ -131,7 +133,8 @@ void print_tables(const ClusterState& state, const std::vector<Domain>& domains)
 
 void show_cluster(Context& context, size_t names_max) {
     Client client(context);
-    const ClusterState state = read_cluster(client);
+    ClusterState state = read_cluster(client);
+    read_broker_status(client, state);
     const Shortage shortage = shortage_of(state);
     const Spread spread = spread_of(state);
     const std::vector<Domain> domains = domains_of(state);
@@ -176,7 +179,7 @@ void show_cluster(Context& context, size_t names_max) {
         verdict = is_healthy(state, shortage) ? "DEGRADED    " : verdict + " · ";
         verdict += incomplete_partitions_text(incomplete);
     }
-    std::cout << '\n' << paragraph(verdict, 12) << '\n';
+    std::cout << '\n' << paragraph(verdict, 12) << broker_status_line(state) << '\n';
     print_tables(state, domains);
     std::cout << fmt::format("{} · {} · {}\n", counted(shortage.topics, "topic"),
                              counted(shortage.partitions, "partition"),
@@ -185,8 +188,10 @@ void show_cluster(Context& context, size_t names_max) {
         const std::string text = what_if_text(domains, axis);
         if (!text.empty()) std::cout << paragraph("what if    " + text, 11);
     }
-    if (!healthy || spread.violations > 0)
-        std::cout << "see: millrace doctor\n";
+    if (state.topics_hidden && !domains.empty())
+        std::cout << paragraph("what if    a loss may also affect topics on which the user lacks DESCRIBE", 11);
+    note_unknown_maintenance(state);
+    if (!healthy || spread.violations > 0) std::cout << advised("see: millrace doctor\n");
 }
 
 std::vector<int32_t> ids_of(
@@ -207,6 +212,14 @@ size_t fenced_brokers(Client& client) {
     const auto brokers = client.ask<wire::DescribeClusterResponse>(request).brokers;
     return static_cast<size_t>(
         std::count_if(brokers.begin(), brokers.end(), [](const auto& one) { return one.is_fenced; }));
+}
+
+Json brokers_where(const ClusterState& state, const std::function<bool(const ClusterBroker&)>& wanted) {
+    Json ids = Json::array();
+    for (const ClusterBroker& broker : state.brokers) {
+        if (wanted(broker)) ids.push_back(broker.id);
+    }
+    return ids;
 }
 
 struct HealthOptions {
@@ -271,10 +284,25 @@ bool print_health(Context& context, const HealthOptions& options, bool last,
     if (!options.local)
         unknowns = {!sees_all_topics(client), !quorum.known, !disks.unknown.empty(), !reassignments.known, false};
     if (const std::string unknown = unknowns.text(); !unknown.empty()) state += " · " + unknown;
+    const auto maintenance = options.local ? std::nullopt : read_maintenance(client);
+    // Otherwise no broker has a status to show, and `health` stays cheap.
+    const bool any_status =
+        (maintenance && !maintenance->empty()) || disks.any_cordoned || (down > 0 && !quorum.leaderless());
+    ClusterState marked;
+    if (any_status) {
+        marked = read_replicas(client, Sizes::Left);
+        read_broker_status(client, marked);
+    }
     if (context.json()) {
+        const Json cordoned = brokers_where(marked, &ClusterBroker::cordoned);
+        const Json draining = brokers_where(marked, [](const ClusterBroker& b) { return b.drain == Drain::Running; });
+        const bool dirs_known = !options.local && (disks.unknown.empty() || disks.any_cordoned);
         print_items("Health", Json::array({{{"healthy", healthy},
                                             {"brokers", metadata.brokers.size()},
                                             {"brokersDown", down},
+                                            {"brokersInMaintenance", maintenance ? Json(*maintenance) : Json(nullptr)},
+                                            {"brokersCordoned", dirs_known ? cordoned : Json(nullptr)},
+                                            {"brokersDraining", dirs_known ? draining : Json(nullptr)},
                                             {"quorumLeader",
                                              quorum.known ? Json(quorum.leader) : Json(nullptr)},
                                             {"controllersAway", unknowns.quorum ? Json(nullptr) : Json(quorum.away())},
@@ -286,11 +314,11 @@ bool print_health(Context& context, const HealthOptions& options, bool last,
                                              unknowns.log_dirs && full.empty() ? Json(nullptr) : Json(full.size())},
                                             {"unknown", unknowns.keys()}}}));
     } else {
-        std::cout << (healthy ? unknowns.healthy_text() : "DEGRADED    " + state) << '\n';
-        if (incomplete > 0) std::cout << "see: millrace log status\n";
+        std::cout << (healthy ? unknowns.healthy_text() : "DEGRADED    " + state) << '\n'
+                  << broker_status_line(marked);
+        if (incomplete > 0) std::cout << advised("see: millrace log status\n");
         for (const FullDisk& disk : full)
-            std::cout << paragraph("disk full: " + disk.text(), 2)
-                      << paragraph("fix: " + disk.cure(), 5);
+            std::cout << paragraph("disk full: " + disk.text(), 2) << "fix: " << advised(disk.cure()) << '\n';
     }
     return healthy;
 }

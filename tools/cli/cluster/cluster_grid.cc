@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <cctype>
 
 #include "cli/cluster/cluster_state.h"
 #include "cli/text/output.h"
@@ -124,15 +125,14 @@ class Grid {
     void add_broker(const ClusterBroker& broker, std::vector<std::string>& lines) const {
         const bool known = broker.disk_total > 0;
         const bool full = known && broker.disk_percent() >= kWarnPercent;
-        const bool warning = full || !broker.answers || broker.cordoned();
+        const bool warning = full || !broker.answers || broker.cordoned() || broker.in_maintenance();
         std::string first = fmt::format(
             "{} {}", broker.fenced ? signs_.down : warning ? signs_.warning : signs_.up, broker.id);
-        if (broker.fenced)
-            first += "  DOWN";
-        else if (!broker.answers)
-            first += "  SILENT";
-        else if (broker.cordoned())
-            first += "  CORDONED";
+        std::string shown = broker.shown_state();
+        for (char& c : shown)
+            c = static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
+        if (shown != "UP")
+            first += "  " + shown;
         else if (broker.id == state_.quorum.leader)
             first += fmt::format("  {} leader", signs_.star);
         lines.push_back(first);

@@ -9,6 +9,7 @@
 #include <string_view>
 #include <utility>
 
+#include "cli/cluster/broker_status.h"
 #include "cli/groups/group_commands.h"
 #include "cli/groups/group_lag.h"
 #include "cli/text/list_page.h"
@@ -179,6 +180,7 @@ void print_json(const ClusterState& state, const HeatMap& map, const HeatOptions
         brokers.push_back({{"id", broker.id},
                            {"rack", broker.rack.empty() ? Json(nullptr) : Json(broker.rack)},
                            {"heat", map.heat[row]}});
+        brokers.back().update(broker_status_json(broker));
     }
     const Json json = {{"apiVersion", "v1"},       {"kind", "HeatMap"},      {"by", options.by},
                        {"partitions", map.partitions}, {"hottest", known(map.hottest)}, {"columns", std::move(columns)},
@@ -196,12 +198,15 @@ void show_heat(const Context& context, HeatOptions options) {
     options.wanted.columns = static_cast<size_t>(options.columns > 0 ? options.columns : room);
     Client client(context);
     ClusterState state = read_replicas(client, options.wanted.by == HeatBy::Size ? Sizes::Asked : Sizes::Left);
+    read_broker_status(client, state);
     if (options.wanted.by == HeatBy::Traffic) measure_leader_growth(client, state, kTrafficSeconds);
     const Lags lags = options.wanted.by == HeatBy::Lag ? worst_lags(client, options.complete) : Lags();
     if (options.wanted.by == HeatBy::Size && state.dirs_denied()) options.complete = false;
     const HeatMap map = heat_of(state.snapshot, lags, options.wanted);
     context.json() ? print_json(state, map, options) : print_picture(state, map, options);
-    if (!context.json()) note_hidden_topics(state);
+    if (context.json()) return;
+    std::cout << broker_status_line(state);
+    note_hidden_topics(state);
 }
 
 }  // namespace

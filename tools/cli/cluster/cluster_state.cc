@@ -8,6 +8,7 @@
 
 #include "cli/client/reassign_client.h"
 #include "cli/client/visibility.h"
+#include "cli/cluster/broker_status.h"
 #include "cli/plans/plan_store.h"
 #include "cli/text/progress.h"
 #include "millrace/wire/gen/describe_cluster_request.h"
@@ -97,7 +98,9 @@ void read_brokers(Client& client, ClusterState& state, PartitionBytes* sizes) {
             client.forget_connections();
         }
         client.renew();
-        if (broker.cordoned()) planned.state = placement::BrokerState::Cordoned;
+        const auto is_closed = [](const BrokerDir& dir) { return dir.cordoned || dir.offline; };
+        if (!broker.dirs.empty() && std::ranges::all_of(broker.dirs, is_closed))
+            planned.state = placement::BrokerState::Cordoned;
     }
     state.snapshot.axes = placement::axes_of_labels(state.snapshot.brokers);
 }
@@ -182,6 +185,19 @@ bool ClusterBroker::cordoned() const {
            std::all_of(dirs.begin(), dirs.end(), [](const BrokerDir& d) { return d.cordoned; });
 }
 
+std::string ClusterBroker::cordon_word() const {
+    if (drain != Drain::None) return drain == Drain::Running ? "draining" : "drained";
+    return cordoned() ? "cordoned" : "";
+}
+
+std::string ClusterBroker::shown_state() const {
+    std::string text = fenced ? "down" : answers ? "" : "silent";
+    for (const std::string& word : {std::string(in_maintenance() ? "maintenance" : ""), cordon_word()}) {
+        if (!word.empty()) text += (text.empty() ? "" : ", ") + word;
+    }
+    return text.empty() ? "up" : text;
+}
+
 const ClusterBroker& ClusterState::broker(int32_t id) const {
     std::string known;
     for (const ClusterBroker& broker : brokers) {
@@ -202,6 +218,11 @@ void note_hidden_topics(const ClusterState& state) {
         std::cerr << "note: the counts omit topics on which the user lacks DESCRIBE\n";
 }
 
+void note_uncertain_placement(const ClusterState& state) {
+    if (state.topics_hidden || state.dirs_denied())
+        std::cerr << "note: the real placement may differ, because ACLs may hide topics or cordons from the user\n";
+}
+
 Json broker_json(const ClusterBroker& broker) {
     Json entry = {{"id", broker.id},
                   {"host", broker.host},
@@ -212,6 +233,7 @@ Json broker_json(const ClusterBroker& broker) {
                   {"leaders", broker.leaders},
                   {"replicas", broker.replicas},
                   {"replicasOutOfSync", broker.out_of_sync}};
+    entry.update(broker_status_json(broker));
     if (broker.disk_total > 0) {
         entry["diskBytes"] = broker.disk_total;
         entry["diskUsedBytes"] = broker.disk_used;

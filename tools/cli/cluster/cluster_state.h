@@ -26,6 +26,8 @@ struct BrokerDir {
     int64_t bytes = 0;  // of partitions
 };
 
+enum class Drain : uint8_t { None, Running, Done };
+
 /// One broker; the same one is in the snapshot under its id.
 struct ClusterBroker {
     int32_t id = 0;
@@ -41,12 +43,19 @@ struct ClusterBroker {
     int64_t out_of_sync = 0;  // of its replicas, those outside the ISR that no reassignment is adding
     int64_t disk_total = 0;  // 0: not known
     int64_t disk_used = 0;
+    // Set by read_broker_status() of broker_status.h.
+    std::optional<bool> maintenance;  // nothing: not known
+    Drain drain = Drain::None;
 
     bool cordoned() const;  // every directory is
     int disk_percent() const { return static_cast<int>(disk_used * 100 / disk_total); }
     const char* state() const { return fenced ? "down" : cordoned() ? "cordoned" : "up"; }
     /// For people: "up" is the controller's word, which is old where none leads.
-    const char* shown_state() const { return fenced || answers ? state() : "silent"; }
+    /// It also names maintenance and a drain: "down, maintenance".
+    std::string shown_state() const;
+    bool in_maintenance() const { return maintenance.value_or(false); }
+    /// "draining", "drained", "cordoned" or empty.
+    std::string cordon_word() const;
 };
 
 struct ClusterState {
@@ -71,6 +80,9 @@ struct ClusterState {
 
 /// Says on standard error when leaders and replicas were counted only for some topics.
 void note_hidden_topics(const ClusterState& state);
+
+/// Says on standard error when a preview of new replicas lacks what the controller knows.
+void note_uncertain_placement(const ClusterState& state);
 
 /// One broker as -o json shows it.
 Json broker_json(const ClusterBroker& broker);

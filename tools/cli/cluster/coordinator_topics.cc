@@ -18,7 +18,8 @@ std::optional<CoordinatorTopicTrouble> trouble_of(const CoordinatorTopic& topic,
         return CoordinatorTopicTrouble{
             fmt::format("{}s are unavailable: {} cannot be created because no broker accepts new replicas", topic.users,
                         topic.name),
-            "Free up space on the full disks, or uncordon a broker: millrace broker undrain ID"};
+            "Free up space on the full disks, or uncordon a broker. The disk and cordons checks name them: millrace "
+            "doctor"};
     }
     return std::nullopt;
 }

@@ -4,10 +4,10 @@
 #include <algorithm>
 #include <iostream>
 
+#include "cli/advice.h"
+#include "cli/cluster/broker_status.h"
 #include "cli/cluster/doctor_checks.h"
 #include "cli/cluster/doctor_rules.h"
-#include "cli/plans/cordon.h"
-#include "cli/plans/plan_store.h"
 #include "cli/report.h"
 #include "cli/text/output.h"
 
@@ -22,19 +22,8 @@ CordonCauses read_cordon_causes(Client& client, const ClusterState& state) {
             cordoned.push_back(broker.id);
     }
     CordonCauses causes{full_disks(client, cordoned), {}};
-    if (cordoned.empty()) return causes;
-    for (const auto& [partition, ongoing] : state.reassignments.ongoing)
-        causes.draining.insert(ongoing.removing.begin(), ongoing.removing.end());
-    try {
-        PlanStore store(client);
-        store.refresh();
-        for (const int32_t id : cordoned) {
-            const StoredPlan* plan = plan_of_cordon(store.plans(), id);
-            if (plan != nullptr && !is_over(plan->phase) && is_driven(*plan)) causes.draining.insert(id);
-        }
-    } catch (const Failure& failure) {
-        if (failure.exit_code == kInterrupted) throw;
-        client.forget_connections();  // without the plans, a drain shows while a wave of it runs
+    for (const ClusterBroker& broker : state.brokers) {
+        if (broker.drain == Drain::Running) causes.draining.insert(broker.id);
     }
     return causes;
 }
@@ -57,7 +46,8 @@ Findings run_check(const DoctorCheck& check, Client& client, const ClusterState&
 }
 
 std::vector<DoctorRow> examine_cluster(Client& client) {
-    const ClusterState state = read_cluster(client, Sizes::Left);
+    ClusterState state = read_cluster(client, Sizes::Left);
+    read_broker_status(client, state);
     std::vector<DoctorRow> rows = diagnose(state, read_cordon_causes(client, state));
     for (const DoctorCheck& check : kDoctorChecks) {
         for (Finding& finding : run_check(check, client, state))
@@ -103,7 +93,7 @@ void run_doctor(Context& context) {
                          {"do", finding.remedy}});
         // JSON keeps the name "moves", which scripts may match.
         const std::string label = check == "moves" ? "reassignments" : check;
-        table.add({sign_of(finding.grade), label, finding.found, finding.remedy});
+        table.add({sign_of(finding.grade), label, finding.found, advised(finding.remedy)});
     }
     if (context.json()) {
         print_items("Diagnosis", std::move(items));

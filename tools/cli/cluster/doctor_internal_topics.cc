@@ -44,6 +44,8 @@ void check_internal_replicas(const ClusterState& state, Findings& findings) {
         kInternalReplicas, std::ranges::count_if(state.brokers, [](const ClusterBroker& b) {
             return !b.fenced && !b.cordoned();
         }));
+    const bool has_racks =
+        std::ranges::any_of(state.brokers, [](const ClusterBroker& b) { return !b.rack.empty(); });
     for (const placement::Topic& topic : state.snapshot.topics) {
         const internal_topics::Topic* internal = internal_topics::find(topic.name);
         if (internal == nullptr) continue;
@@ -55,8 +57,8 @@ void check_internal_replicas(const ClusterState& state, Findings& findings) {
             {Grade::Warning,
              fmt::format("{} holds {}, but its replication factor is only {}", topic.name,
                          internal->holds, fewest),
-             fmt::format("millrace rebalance-rackaware --topics {} --replication-factor {}",
-                         topic.name, wanted)});
+             fmt::format("millrace rebalance-rackaware --topics {} --replication-factor {}{}",
+                         topic.name, wanted, has_racks ? "" : " --soft rack")});
     }
 }
 

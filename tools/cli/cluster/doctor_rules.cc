@@ -1,6 +1,7 @@
 // tools/cli/cluster/doctor_rules.cc: findings on the quorum, brokers, replicas, racks and disks,
 // and their remedies.
 #include "cli/cluster/doctor_rules.h"
+#include "cli/cluster/maintenance_check.h"
 
 #include <fmt/core.h>
 
@@ -63,6 +64,19 @@ class DoctorRules {
         return std::move(rows_);
     }
 
+    std::string remedy_for_fenced(const ClusterBroker& broker) const {
+        const std::string where = broker.host.empty() ? "" : " on " + broker.host;
+        if (broker.in_maintenance())
+            return fmt::format(
+                "When the work is done, start the broker{}, then run: millrace "
+                "maintenance end {}",
+                where, broker.id);
+        if (broker.drain == Drain::Running)
+            return "Wait until its replicas have moved: millrace reassign-partitions status";
+        return remedy_for_down(broker.id, where,
+                               fmt::format("millrace broker drain {} --dead", broker.id));
+    }
+
   private:
     void add(Grade grade, const char* check, std::string found, std::string remedy = "") {
         rows_.push_back({check, {grade, std::move(found), std::move(remedy)}});
@@ -71,6 +85,11 @@ class DoctorRules {
     bool all_up() const {
         return unlisted_.empty() && std::all_of(state_.brokers.begin(), state_.brokers.end(),
                                                 [](const ClusterBroker& b) { return b.answers; });
+    }
+
+    /// The end of a finding that speaks of all partitions.
+    const char* scope() const {
+        return state_.topics_hidden ? " (of the topics that the user may describe)" : "";
     }
 
     bool has_racks() const {
@@ -150,25 +169,29 @@ class DoctorRules {
             const std::string who = fmt::format(
                 "broker {}{}", broker.id, broker.rack.empty() ? "" : " (" + broker.rack + ")");
             const std::string where = broker.host.empty() ? "" : " on " + broker.host;
-            if (broker.fenced && broker.replicas == 0 && !state_.topics_hidden) {
+            if (broker.fenced && broker.replicas == 0 && !state_.topics_hidden &&
+                !broker.in_maintenance()) {
                 add(Grade::Problem, "brokers up", who + " is down and has no replicas",
                     fmt::format("Start the broker{}. If it is permanently lost, run: millrace "
                                 "broker decommission {}",
                                 where, broker.id));
             } else if (broker.fenced) {
-                add(Grade::Problem, "brokers up", who + " is down",
-                    remedy_for_down(broker.id, where,
-                                    fmt::format("millrace broker drain {} --dead", broker.id)));
+                add(Grade::Problem, "brokers up",
+                    who + (broker.in_maintenance() ? " is down for maintenance" : " is down"),
+                    remedy_for_fenced(broker));
             } else if (!broker.answers) {
                 add(Grade::Problem, "brokers up", who + " is registered but does not respond",
                     fmt::format("Check the broker process and the network path to {}:{}.",
                                 broker.host, broker.port));
             }
         }
+        // One that is left out would block the plan, because its rack is unknown.
+        const std::string replace =
+            "millrace rebalance-rackaware --dead " + broker_id_list(unlisted_);
         for (const int32_t id : unlisted_) {
             add(Grade::Problem, "brokers up",
                 fmt::format("broker {} has replicas but is down or unregistered", id),
-                remedy_for_down(id, "", fmt::format("millrace rebalance-rackaware --dead {}", id)));
+                remedy_for_down(id, "", replace));
         }
         if (all_up()) add(Grade::Fine, "brokers up", fmt::format("all {}", state_.brokers.size()));
     }
@@ -223,12 +246,15 @@ class DoctorRules {
                         counted(shortage.under_replicated, "partition"), shortage.offline,
                         min_isr_unknown
                             ? "min.insync.replicas unknown"
-                            : fmt::format("{} below min.insync.replicas", shortage.under_min_isr)),
+                            : fmt::format("{} below min.insync.replicas", shortage.under_min_isr)) +
+                scope(),
             fine ? "" : cause_of_shortage(shortage));
     }
 
     /// The planner does not start beside other reassignments.
     std::string once_possible() const {
+        if (std::ranges::any_of(state_.brokers, &ClusterBroker::in_maintenance))
+            return "When the maintenance has ended, run: ";
         if (!all_up()) return "When all brokers are up, run: ";
         return state_.reassignments.ongoing.empty()
                    ? ""
@@ -253,7 +279,8 @@ class DoctorRules {
         }
         if (spread.violations == 0)
             return add(Grade::Fine, "rack spread",
-                       "every partition is spread over as many domains as possible");
+                       std::string("every partition is spread over as many domains as possible") +
+                           scope());
         std::string topics;  // a list that may be cut short would leave some out
         if (spread.topics.size() < kMaxSpreadTopics) {
             for (const std::string& topic : spread.topics)
@@ -261,7 +288,8 @@ class DoctorRules {
         }
         add(Grade::Warning, "rack spread",
             fmt::format("{} not spread over enough domains",
-                        counted(spread.violations, "partition")),
+                        counted(spread.violations, "partition")) +
+                scope(),
             once_possible() + "millrace rebalance-rackaware" + topics);
     }
 
@@ -316,10 +344,14 @@ class DoctorRules {
         };
         if (offline) {
             const std::string topics = unreplicated_topics();
-            advise(once_possible() + "millrace rebalance-rackaware" +
+            const auto open = static_cast<size_t>(std::ranges::count_if(
+                state_.brokers, [](const ClusterBroker& b) { return !b.cordoned(); }));
+            advise((open < 2 ? "When two brokers accept new replicas, run: " : once_possible()) +
+                   "millrace rebalance-rackaware" +
                    (topics.empty() ? ""
                                    : fmt::format("{} --replication-factor {}", topics,
-                                                 std::min(domains, kAdvisedFactorMax))));
+                                                 std::min({domains, std::max<size_t>(open, 2),
+                                                           kAdvisedFactorMax}))));
         } else if (under_min_isr) {
             advise(
                 "Add replicas or domains so that min.insync.replicas replicas remain when a domain "
@@ -356,25 +388,33 @@ class DoctorRules {
             if (count < 2) continue;  // nothing survives the loss of the only one
             const std::string text = what_if_text(domains, axis);
             Unknowns unknowns;
+            unknowns.topics = state_.topics_hidden;
             unknowns.quorum = !state_.quorum.known;
             unknowns.min_isr = min_isr_unknown;
             if (!harmless) {
                 if (after_recovery.empty()) after_recovery = domains_of(recovered());
-                add(Grade::Warning, "loss of a domain", text,
+                add(Grade::Warning, "loss of a domain", text + scope(),
                     remedy_for_losses(after_recovery, axis));
             } else if (unknowns.keys().empty()) {
                 add(Grade::Fine, "loss of a domain", text);
             } else {
                 add(Grade::Unknown, "loss of a domain", text + "; " + unknowns.text(),
-                    min_isr_unknown ? "Grant the user DESCRIBE_CONFIGS on the topics."
-                                    : "See the quorum check.");
+                    min_isr_unknown   ? "Grant the user DESCRIBE_CONFIGS on the topics."
+                    : unknowns.quorum ? "See the quorum check."
+                                      : "See the topics check.");
             }
         }
     }
 
     void leaders() {
         int64_t elsewhere = 0;
-        bool electable = false;  // only a replica in sync can take over
+        int64_t kept_away = 0;
+        bool electable = false;      // only a replica in sync can take over
+        std::set<int32_t> yielding;  // brokers that are meant to lead less
+        for (const ClusterBroker& broker : state_.brokers) {
+            if (broker.in_maintenance() || causes_.draining.contains(broker.id))
+                yielding.insert(broker.id);
+        }
         for (const placement::Topic& topic : state_.snapshot.topics) {
             for (const placement::Partition& partition : topic.partitions) {
                 const int32_t leader = partition.leader.value_or(-1);
@@ -382,13 +422,21 @@ class DoctorRules {
                 if (leader < 0 || leader == preferred) continue;
                 // A reassignment lists its target first.
                 if (state_.reassignments.find(topic.name, partition.partition) != nullptr) continue;
+                if (yielding.contains(preferred)) {
+                    ++kept_away;
+                    continue;
+                }
                 ++elsewhere;
                 electable =
                     electable || has_id(partition.isr.value_or(partition.replicas), preferred);
             }
         }
         if (elsewhere == 0)
-            return add(Grade::Fine, "leaders", "every partition is led by its preferred replica");
+            return add(Grade::Fine, "leaders",
+                       fmt::format(
+                           "every partition is led by its preferred replica{}{}",
+                           kept_away == 0 ? "" : ", unless that is in maintenance or being drained",
+                           scope()));
         add(Grade::Warning, "leaders",
             fmt::format("{} not led by the preferred replica", counted(elsewhere, "partition")),
             electable ? "millrace leader elect"
@@ -402,18 +450,19 @@ class DoctorRules {
     }
 
     std::string remedy_for_disk(int32_t id) const {
+        if (causes_.draining.contains(id))
+            return "Wait for the drain of the broker: millrace reassign-partitions status";
         std::string local =
             "Free up space on the disk, lower the retention of large topics, or enlarge the disk.";
         const bool space_elsewhere = std::any_of(
             state_.brokers.begin(), state_.brokers.end(), [&](const ClusterBroker& other) {
-                return other.answers && !other.cordoned() &&
+                return other.answers && !other.cordoned() && !other.in_maintenance() &&
                        fullest_percent(state_.labels_of(other.id)) < kDiskPercent;
             });
         const auto options = space_elsewhere ? options_to_empty(id, false) : std::nullopt;
         if (!options) return local;
-        return fmt::format(
-            "{} Or reassign the broker's replicas: millrace rebalance-rackaware --away-from {}{}",
-            local, id, *options);
+        return fmt::format("{} Or move all replicas off the broker: millrace broker drain {}{}",
+                           local, id, *options);
     }
 
     void disks() {
@@ -475,6 +524,8 @@ class DoctorRules {
                 add(Grade::Fine, "cordons",
                     fmt::format("broker {} is being drained and has {} left", id,
                                 counted(broker.replicas, "replica")));
+            } else if (broker.replicas == 0 && state_.topics_hidden) {
+                add(Grade::Unknown, "cordons", found + scope(), "See the topics check.");
             } else if (broker.replicas == 0) {
                 add(Grade::Warning, "cordons", found,
                     fmt::format("Stop the broker, then run: millrace broker decommission {0}; or "
@@ -506,6 +557,11 @@ class DoctorRules {
 
 std::vector<DoctorRow> diagnose(const ClusterState& state, const CordonCauses& causes) {
     return DoctorRules(state, causes).examine();
+}
+
+std::string remedy_for_down_broker(const ClusterState& state, int32_t id) {
+    const CordonCauses none;
+    return DoctorRules(state, none).remedy_for_fenced(state.broker(id));
 }
 
 }  // namespace millrace::cli

@@ -24,5 +24,7 @@ struct CordonCauses {
 
 /// A remedy names a command only where that command can succeed on this cluster.
 std::vector<DoctorRow> diagnose(const ClusterState& state, const CordonCauses& causes);
+/// What to do about a broker that is down and has replicas.
+std::string remedy_for_down_broker(const ClusterState& state, int32_t id);
 
 }  // namespace millrace::cli

@@ -59,13 +59,15 @@ std::vector<std::pair<int64_t, std::string>> largest_topics(
 }
 
 /// False when the broker does not show enough to tell.
-bool add_full_disks(Client& client, int32_t broker, std::vector<FullDisk>& out) {
+bool add_full_disks(Client& client, int32_t broker, FullDisks& disks) {
+    std::vector<FullDisk>& out = disks.found;
     wire::DescribeLogDirsRequest request;  // without partitions: there may be very many
     auto response = client.ask_node<wire::DescribeLogDirsResponse>(broker, request);
     if (response.error_code != 0 || response.results.empty()) return false;
     const bool suspect = std::any_of(response.results.begin(), response.results.end(),
                                      [](const auto& result) { return result.is_cordoned; });
     if (!suspect) return true;
+    disks.any_cordoned = true;
     const auto named = named_dirs(client, broker);
     if (!named) return false;
     request.topics.reset();
@@ -117,7 +119,7 @@ FullDisks full_disks(Client& client, const std::vector<int32_t>& brokers) {
     for (const int32_t broker : brokers) {
         try {
             client.renew(kSilentMs);
-            if (!add_full_disks(client, broker, disks.found)) disks.unknown.push_back(broker);
+            if (!add_full_disks(client, broker, disks)) disks.unknown.push_back(broker);
         } catch (const Failure& failure) {
             if (failure.exit_code != kNoConnection && failure.exit_code != kNotFound) throw;
             disks.silent.push_back(broker);

@@ -27,6 +27,7 @@ struct FullDisks {
     /// Brokers that do not show this user their directories, or whether a cordoned one is in cordoned.log.dirs.
     std::vector<int32_t> unknown;
     std::vector<int32_t> silent{};  // brokers that did not answer
+    bool any_cordoned = false;      // a directory is cordoned or full
 };
 
 /// Asks each of these brokers; one that does not answer is left out. A full directory is cordoned

@@ -3,7 +3,9 @@
 
 #include <iostream>
 
+#include "cli/advice.h"
 #include "cli/client/client.h"
+#include "cli/cluster/broker_status.h"
 #include "cli/text/output.h"
 #include "millrace/wire/gen/elect_leaders_request.h"
 #include "millrace/wire/gen/elect_leaders_response.h"
@@ -70,7 +72,12 @@ void elect(Context& context, const ElectOptions& options) {
         std::cout << fmt::format("elected a new leader for {}, {} failed\n",
                                  counted(elected, "partition"), failed);
     }
-    if (failed > 0) context.exit_code = kFailed;
+    if (failed == 0) return;
+    context.exit_code = kFailed;
+    const auto maintenance = options.unclean || context.json() ? std::nullopt : read_maintenance(client);
+    if (!maintenance || maintenance->empty()) return;
+    std::cerr << advised("note: a broker in maintenance is not elected. Its leaders return when the maintenance "
+                         "ends. See: millrace maintenance status\n");
 }
 
 }  // namespace

@@ -7,6 +7,8 @@
 #include <map>
 #include <utility>
 
+#include "cli/advice.h"
+#include "cli/client/login.h"
 #include "cli/did_you_mean.h"
 #include "cli/text/number_text.h"
 
@@ -118,15 +120,16 @@ class MaintenanceRules {
         if (!plans.of_user.empty()) {
             return unsafe(
                 fmt::format("the reassignment plan {} is running", plans.of_user),
-                fmt::format("Wait for it with --wait, or run `millrace reassign-partitions "
-                            "pause {}`.",
-                            plans.of_user));
+                fmt::format(
+                    "Wait for it by adding --wait 30m, or run `millrace reassign-partitions "
+                    "pause {}`.",
+                    plans.of_user));
         }
         const auto moving = static_cast<int64_t>(state_.reassignments.ongoing.size());
         if (moving == 0 || plans.of_balancer) return std::nullopt;  // maintenance holds that one
         return unsafe(fmt::format("{} {} being reassigned", counted(moving, "partition"),
                                   moving == 1 ? "is" : "are"),
-                      "Wait for the reassignment with --wait.");
+                      "Wait for the reassignment by adding --wait 30m.");
     }
 
     std::optional<Failure> partitions() const {
@@ -157,7 +160,7 @@ class MaintenanceRules {
         }
         return unsafe(text, waiting_helps
                                 ? "Start the brokers that are down, and wait for their replicas "
-                                  "with --wait."
+                                  "by adding --wait 30m."
                                 : "Name fewer brokers, or give these partitions more replicas on "
                                   "other brokers.");
     }
@@ -169,9 +172,10 @@ class MaintenanceRules {
                 fix + kOrForce};
     }
     static Failure denied(const std::string& why, const char* grant) {
+        const std::string user = client_principal().name;
         return {kDenied, "cannot check that maintenance is safe: " + why,
-                fmt::format("Grant the permission with `millrace acl add USER {}`.{}", grant,
-                            kOrForce)};
+                fmt::format("Grant the permission with `millrace acl add {} {}`.{}",
+                            user.empty() ? "USER" : shell_word(user), grant, kOrForce)};
     }
 
     /// Nothing if `wanted_` takes no replica from this ISR.

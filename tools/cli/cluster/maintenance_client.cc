@@ -106,6 +106,19 @@ MaintenanceLists MaintenanceClient::read() {
         "Millrace");
 }
 
+BrokerIds MaintenanceClient::read_listed() {
+    const auto response = client_.ask<wire::DescribeConfigsResponse>(
+        configs_request(kBrokerResource, {""}, {kMaintenanceKey}));
+    for (const auto& result : response.results) {
+        check_error(result.error_code, result.error_message, "the cluster's configs");
+        for (const auto& entry : result.configs) {
+            if (entry.name != kMaintenanceKey) continue;
+            return entry.value ? parse_broker_ids(*entry.value) : read().listed;
+        }
+    }
+    return {};
+}
+
 std::optional<Failure> MaintenanceClient::alter(const std::vector<ConfigChange>& changes,
                                                 bool validate_only) {
     wire::IncrementalAlterConfigsRequest request;

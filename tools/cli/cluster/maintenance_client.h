@@ -19,6 +19,9 @@ class MaintenanceClient {
     /// A Failure if no broker supports maintenance.
     MaintenanceLists read();
 
+    /// The brokers in maintenance, usually with one request. None on a cluster without support.
+    BrokerIds read_listed();
+
     // These require an earlier read().
 
     /// A Failure unless the user may add these brokers and the active controller supports it.

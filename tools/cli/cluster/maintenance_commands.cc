@@ -3,6 +3,8 @@
 // The commands check, change one config and wait. The controller moves the leaders, so a command
 // can be interrupted or repeated at any point.
 #include "cli/cluster/maintenance_commands.h"
+#include "cli/advice.h"
+#include "cli/cluster/broker_status.h"
 
 #include <fmt/core.h>
 
@@ -48,8 +50,9 @@ class MaintenanceCommand {
         ids_ = brokers_named(read_racks(client_), options.targets);
         repeat(maintenance_deadline(options.wait_ms), [&] { return try_begin(options); });
         if (options.dry_run) {
-            return print(
-                fmt::format("{} can enter maintenance; nothing was changed", brokers_phrase(ids_)));
+            return print(fmt::format("{} can enter maintenance; {}nothing was changed",
+                                     brokers_phrase(ids_),
+                                     options.force ? "safety was not checked, and " : ""));
         }
         repeat(maintenance_deadline(kMaintenanceLeadersMs), [this] { return leaders_left(); });
         int64_t kept = 0;
@@ -75,8 +78,9 @@ class MaintenanceCommand {
             repeat(deadline, [this] { return not_returned(); });
         }
         if (!controller_returns_leaders_) {
-            std::cerr << "note: the active controller does not support maintenance; to return "
-                         "the leaders now, run: millrace leader elect\n";
+            std::cerr << advised(
+                "note: the active controller does not support maintenance; to return "
+                "the leaders now, run: millrace leader elect\n");
         }
         print(fmt::format("{} {} not in maintenance", brokers_phrase(ids_), verb()));
     }
@@ -245,7 +249,9 @@ class MaintenanceCommand {
     }
     const char* verb() const { return ids_.size() == 1 ? "is" : "are"; }
 
-    void print(const std::string& verdict) const {
+    void print(const std::string& verdict) {
+        PlanStore store(client_);
+        read_drains(client_, store, state_);
         Json items = Json::array();
         Table table({">BROKER", "RACK", "STATE", "PHASE", ">LEADERS", ">OUT OF SYNC"});
         for (const MaintenanceProgress& one : progress()) {
@@ -260,7 +266,8 @@ class MaintenanceCommand {
                  {"leaders", broker.leaders},
                  {"leadersToMove", one.leaders_to_move},
                  {"leadersToReturn", one.leaders_to_return},
-                 {"replicasOutOfSync", broker.out_of_sync}});
+                 {"replicasOutOfSync", broker.out_of_sync},
+                 {"drain", broker_status_json(broker)["drain"]}});
             table.add({std::to_string(broker.id), has_rack ? broker.rack : "-",
                        broker.shown_state(), maintenance_phase_name(one.phase),
                        grouped(broker.leaders), grouped(broker.out_of_sync)});
@@ -299,8 +306,8 @@ void add_maintenance_commands(Command root, Context& context) {
     begin->add_option("target", begun->targets, kMaintenanceTargetHelp)->required();
     add_duration_option(*begin, "--wait", begun->wait_ms,
                         "Wait up to TIME until it is safe (default: refuse at once)");
-    const Option unchecked = begin->add_flag("--force", begun->force, "Skip the safety checks");
-    begin->add_flag("--dry-run", begun->dry_run, "Only check that it is safe")->excludes(unchecked);
+    begin->add_flag("--force", begun->force, "Skip the safety checks");
+    begin->add_flag("--dry-run", begun->dry_run, "Only check that it is safe");
     add_connection_options(*begin, context, kMaintenanceTimeoutHelp);
     begin->callback([&context, begun] { MaintenanceCommand(context).begin(*begun); });
 

@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
@@ -14,6 +15,7 @@
 #include <iostream>
 #include <sstream>
 
+#include "cli/cluster/broker_status.h"
 #include "cli/cluster/cluster_state.h"
 #include "cli/cluster/rack_file.h"
 #include "cli/text/output.h"
@@ -24,7 +26,11 @@ namespace {
 
 void list_racks(const Context& context) {
     Client client(context);
-    const ClusterState state = read_racks(client);
+    ClusterState state = read_racks(client);
+    // Only a drain needs the partitions, which take long to read.
+    if (std::ranges::any_of(state.brokers, [](const ClusterBroker& b) { return b.fenced || b.cordoned(); }))
+        state = read_replicas(client, Sizes::Left);
+    read_broker_status(client, state);
     Json items = Json::array();
     Table table({">BROKER", "HOST", "RACK", "LABELS", "STATE"});
     for (const ClusterBroker& broker : state.brokers) {
@@ -40,14 +46,14 @@ void list_racks(const Context& context) {
                          {"labels", labels},
                          {"state", broker.state()},
                          {"answers", broker.answers}});
+        items.back().update(broker_status_json(broker));
         table.add({std::to_string(broker.id), broker.host,
                    broker.rack.empty() ? "-" : broker.rack, text.empty() ? "-" : text,
-                   broker.state()});
+                   broker.shown_state()});
     }
-    if (context.json())
-        print_items("RackList", std::move(items));
-    else
-        std::cout << table.to_string();
+    if (context.json()) return print_items("RackList", std::move(items));
+    std::cout << table.to_string();
+    note_unknown_maintenance(state);
 }
 
 std::string read_text(const std::string& path) {

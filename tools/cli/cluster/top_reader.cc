@@ -1,6 +1,7 @@
 // tools/cli/cluster/top_reader.cc: the requests that `top` makes, and the sums over their answers.
 #include <algorithm>
 
+#include "cli/cluster/broker_status.h"
 #include "cli/cluster/cluster_verdict.h"
 #include "cli/cluster/top_view.h"
 #include "cli/groups/group_commands.h"
@@ -96,6 +97,7 @@ void TopReader::read_state() {
 
 void TopReader::read_cluster_state() {
     state_ = read_cluster(client_, Sizes::Left);
+    read_broker_status(client_, store_, state_);
     view_.unknowns = state_.unknowns();
     view_.cluster_id = state_.cluster_id;
     view_.shortage = shortage_of(state_);

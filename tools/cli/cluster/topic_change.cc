@@ -70,6 +70,7 @@ void add_partitions(const Context& context, const std::string& name, int count, 
             const auto placed = preview.place(name, first, count - first, static_cast<int32_t>(copies));
             item["placement"] = preview.json(placed, first);
             rows = preview.text(placed, first);
+            if (!context.json()) note_uncertain_placement(state);
         }
     }
     if (context.json()) {

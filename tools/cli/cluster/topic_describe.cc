@@ -6,9 +6,11 @@
 #include <optional>
 #include <set>
 
+#include "cli/advice.h"
 #include "cli/client/client.h"
 #include "cli/client/config_request.h"
 #include "cli/client/offsets.h"
+#include "cli/cluster/cluster_state.h"
 #include "cli/cluster/reassignments.h"
 #include "cli/cluster/topic_racks.h"
 #include "cli/text/output.h"
@@ -127,21 +129,35 @@ void print_topic(const Topic& topic, const std::optional<std::vector<OwnConfig>>
     std::cout << '\n' << table.to_string();
 }
 
+/// Read once, and only if a topic is not rack-safe without them: it takes a request to each broker.
+using CordonedBrokers = std::optional<std::set<int32_t>>;
+
 /// Nothing from a cluster that does not tell its racks.
-TopicRacks racks_of(Client& client, const Topic& topic, const Reassignments& reassignments) {
+TopicRacks racks_of(Client& client, const Topic& topic, const Reassignments& reassignments,
+                    CordonedBrokers& cordoned) {
     std::map<int32_t, std::vector<int32_t>> replicas;
     for (const auto& p : topic.partitions) {
         replicas[p.partition_index] =
             reassignments.without_adding(topic.name.value_or(""), p.partition_index, p.replica_nodes);
     }
     try {
-        return racks_of_topic(cluster_nodes(client, true), replicas);
+        const std::vector<ClusterNode> nodes = cluster_nodes(client, true);
+        if (!cordoned) {
+            TopicRacks racks = racks_of_topic(nodes, replicas);
+            if (racks.unsafe == 0) return racks;
+            cordoned.emplace();
+            const ClusterState state = read_racks(client);
+            for (const placement::Broker& broker : state.snapshot.brokers) {
+                if (broker.state == placement::BrokerState::Cordoned) cordoned->insert(broker.id);
+            }
+        }
+        return racks_of_topic(nodes, replicas, *cordoned);
     } catch (const Failure&) {
         return {};
     }
 }
 
-Json describe(Client& client, const Context& context, const std::string& name) {
+Json describe(Client& client, const Context& context, const std::string& name, CordonedBrokers& cordoned) {
     const auto read = [&] { return MetadataTopics{client.topic(name)}; };
     MetadataTopics topics = read();
     const Reassignments reassignments = reassignments_of(client, topics, read);
@@ -161,7 +177,7 @@ Json describe(Client& client, const Context& context, const std::string& name) {
     for (const OwnConfig& config : configs.value_or(std::vector<OwnConfig>())) {
         if (config.set_here) item["configs"][config.key] = config.value;
     }
-    TopicRacks racks = racks_of(client, topic, reassignments);
+    TopicRacks racks = racks_of(client, topic, reassignments, cordoned);
     std::vector<std::string> headings{">PART", ">LEADER", "REPLICAS", "ISR",
                                       ">SIZE", ">START",  ">END"};
     headings.insert(headings.end(), racks.axes.begin(), racks.axes.end());
@@ -205,9 +221,9 @@ Json describe(Client& client, const Context& context, const std::string& name) {
     }
     if (!context.json()) print_topic(topic, configs, table, sizes, largest_factor);
     if (!context.json() && racks.unsafe > 0 && reassignments.ongoing.empty())
-        std::cout << fmt::format(
+        std::cout << advised(fmt::format(
             "\n{} can be made rack-safe: millrace rebalance-rackaware --topics {}\n",
-            counted(racks.unsafe, "partition"), name);
+            counted(racks.unsafe, "partition"), name));
     return item;
 }
 
@@ -221,6 +237,7 @@ void add_topic_describe(Command topic, Context& context) {
     add_connection_options(*command, context);
     command->callback([&context, names] {
         Client client(context);
+        CordonedBrokers cordoned;
         Json items = Json::array();
         if (names->empty()) {
             for (const auto& found : client.metadata(std::nullopt).topics) {
@@ -231,7 +248,7 @@ void add_topic_describe(Command topic, Context& context) {
         for (const std::string& name : *names) {
             client.renew();
             if (!items.empty() && !context.json()) std::cout << '\n';
-            items.push_back(describe(client, context, name));
+            items.push_back(describe(client, context, name, cordoned));
         }
         if (context.json()) print_items("Topic", std::move(items));
     });

@@ -206,6 +206,7 @@ void create_topics(const Context& context, const CreateOptions& options) {
         if (preview) std::cout << (preview->known() ? preview->text(placed, 0) : kByChance);
     }
     if (context.json()) print_items("TopicList", std::move(items));
+    if (!context.json() && preview && preview->known()) note_uncertain_placement(*state);
     failures.finish(some_done);
 }
 

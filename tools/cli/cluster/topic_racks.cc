@@ -48,9 +48,13 @@ std::map<int32_t, std::string> values_of(const placement::Snapshot& snapshot,
 }  // namespace
 
 TopicRacks racks_of_topic(const std::vector<ClusterNode>& nodes,
-                          const std::map<int32_t, std::vector<int32_t>>& replicas) {
+                          const std::map<int32_t, std::vector<int32_t>>& replicas,
+                          const std::set<int32_t>& cordoned) {
     TopicRacks racks;
-    const placement::Snapshot snapshot = snapshot_of(nodes, replicas);
+    placement::Snapshot snapshot = snapshot_of(nodes, replicas);
+    for (placement::Broker& broker : snapshot.brokers) {
+        if (cordoned.contains(broker.id)) broker.state = placement::BrokerState::Cordoned;
+    }
     placement::Request request;
     request.leaders = placement::Leaders::Keep;
     const placement::Outcome outcome = placement::make_plan(snapshot, request);

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -19,8 +20,9 @@ struct TopicRacks {
     int64_t unsafe = 0;
 };
 
-/// `replicas` by partition.
+/// `replicas` by partition. A cordoned broker is no better place for a replica.
 TopicRacks racks_of_topic(const std::vector<ClusterNode>& nodes,
-                          const std::map<int32_t, std::vector<int32_t>>& replicas);
+                          const std::map<int32_t, std::vector<int32_t>>& replicas,
+                          const std::set<int32_t>& cordoned = {});
 
 }  // namespace millrace::cli

@@ -11,11 +11,18 @@
 #include <iostream>
 #include <set>
 
+#include "cli/advice.h"
+#include "cli/client/visibility.h"
+#include "cli/cluster/broker_status.h"
 #include "cli/cluster/cluster_state.h"
+#include "cli/cluster/doctor_rules.h"
 #include "cli/plans/cordon.h"
+#include "cli/plans/plan_advice.h"
+#include "cli/plans/plan_checks.h"
 #include "cli/plans/plan_output.h"
 #include "cli/plans/plan_topic.h"
 #include "cli/plans/rebalance.h"
+#include "cli/plans/separation_change.h"
 #include "cli/text/output.h"
 #include "millrace/wire/gen/unregister_broker_request.h"
 #include "millrace/wire/gen/unregister_broker_response.h"
@@ -40,23 +47,6 @@ struct DrainOptions {
     PlanOptions plan;
 };
 
-ClusterBroker broker_to_drain(Client& client, const DrainOptions& options) {
-    const ClusterState state = read_cluster(client);
-    ClusterBroker broker = state.broker(options.id);
-    note_hidden_topics(state);
-    if (broker.fenced && !options.dead)
-        throw Failure{kConflict,
-                      fmt::format("broker {} is down and still has {}", broker.id,
-                                  counted(broker.replicas, "replica")),
-                      fmt::format("Start the broker. If it is permanently lost, run: millrace broker drain {} --dead",
-                                  broker.id)};
-    if (!broker.fenced && options.dead)
-        throw Failure{kConflict, fmt::format("broker {} is running, but --dead is for a permanently lost broker",
-                                             broker.id),
-                      fmt::format("Omit --dead: millrace broker drain {}", broker.id)};
-    return broker;
-}
-
 int64_t replicas_on(Client& client, int32_t id) {
     int64_t left = 0;
     const auto metadata = client.metadata(std::nullopt);
@@ -66,6 +56,31 @@ int64_t replicas_on(Client& client, int32_t id) {
         }
     }
     return left;
+}
+
+/// --dead also takes a broker that was unregistered and still has replicas.
+ClusterBroker broker_to_drain(Client& client, const DrainOptions& options) {
+    ClusterState state = read_cluster(client);
+    if (options.dead && std::ranges::count(state.brokers, options.id, &ClusterBroker::id) == 0) {
+        ClusterBroker gone;
+        gone.id = options.id;
+        gone.fenced = true;
+        gone.replicas = replicas_on(client, gone.id);
+        if (gone.replicas > 0) return gone;
+    }
+    ClusterBroker broker = state.broker(options.id);
+    if (broker.fenced && !options.dead) {
+        read_broker_status(client, state);
+        throw Failure{kConflict,
+                      fmt::format("broker {} is down and still has {}", broker.id,
+                                  counted(broker.replicas, "replica")),
+                      remedy_for_down_broker(state, broker.id)};
+    }
+    if (!broker.fenced && options.dead)
+        throw Failure{kConflict, fmt::format("broker {} is running, but --dead is for a permanently lost broker",
+                                             broker.id),
+                      fmt::format("Omit --dead: millrace broker drain {}", broker.id)};
+    return broker;
 }
 
 /// The broker's replicas that the plan skips, or cannot copy because they have no leader.
@@ -96,25 +111,34 @@ int64_t replicas_left(Client& client, int32_t id, int64_t expected, int looks) {
     return left;
 }
 
-void print_drain(const Context& context, const DrainOptions& options, const LivePlan& live,
+void print_drain(const Context& context, Client& client, const DrainOptions& options, const LivePlan& live,
                  const std::optional<StoredPlan>& plan, int64_t left) {
+    client.renew();
+    const bool sees_all = sees_all_topics(client);
     if (context.json()) {
         Json item = {{"broker", options.id},
                      {"dryRun", options.dry_run},
                      {"replicas", left},
                      {"id", plan ? Json(plan->id) : Json()},
                      {"state", plan ? Json(phase_name(plan->phase)) : Json()},
+                     {"unknown", Unknowns{!sees_all}.keys()},
                      {"plan", Json::parse(plan_json(live.plan))}};
         print_items("Drain", Json::array({std::move(item)}));
     } else if (options.dry_run) {
         std::cout << fmt::format("would move {} away from broker {}\n",
                                  counted(left - std::ssize(replicas_staying(live, options.id)), "replica"), options.id);
+    } else if (left == 0 && !sees_all) {
+        std::cout << fmt::format("broker {} may not be empty: it has no replicas of the topics that the user may "
+                                 "describe, but others may be hidden\n", options.id);
+    } else if (left == 0 && std::ranges::count(cluster_nodes(client, true), options.id, &ClusterNode::id) == 0) {
+        std::cout << fmt::format("broker {} is empty and not registered\n", options.id);
     } else if (left == 0) {
-        std::cout << fmt::format("broker {} is empty; remove it: millrace broker decommission {}\n",
-                                 options.id, options.id);
+        std::cout << advised(fmt::format("broker {0} is empty; to remove it, {1}run: millrace broker decommission {0}\n",
+                                         options.id, options.dead ? "" : "stop it, then "));
     } else {
-        std::cout << fmt::format("broker {} is not empty, {} left; see: millrace reassign-partitions status {}\n",
-                                 options.id, counted(left, "replica"), plan->id);
+        std::cout << advised(
+            fmt::format("broker {} is not empty, {} left; see: millrace reassign-partitions status {}\n", options.id,
+                        counted(left, "replica"), plan->id));
     }
 }
 
@@ -132,13 +156,25 @@ int exit_code_of_drain(const DrainOptions& options, const StoredPlan& plan, int6
     return kFailed;
 }
 
+/// The planner counts every partition on the drained broker as a violation. The drain reports
+/// what `rebalance-rackaware --check` finds before and after it.
+LivePlan plan_drain(Client& client, const DrainOptions& options) {
+    LivePlan live = plan_live(client, options.plan, {});
+    const SeparationChange separation = separation_change(live.snapshot, moves_of(live.plan),
+                                                          {options.id, -1, words_of("--soft", options.plan.soft)});
+    placement::Summary& summary = live.plan.summary;
+    summary.violations_before = separation.before.value_or(summary.violations_before);
+    summary.violations_after = separation.after.value_or(summary.violations_after);
+    return live;
+}
+
 /// A drain does what it says; what else is wrong is only told.
-std::string others_text(const LivePlan& live) {
+std::string others_text(const LivePlan& live, const DrainOptions& options) {
     const int64_t left = live.plan.summary.violations_after;
     if (left == 0) return "";
-    return fmt::format("{} still not rack-safe after this drain; add --heal-others, or run millrace "
-                       "rebalance-rackaware later\n",
-                       left == 1 ? "1 partition is" : grouped(left) + " partitions are");
+    return advised(fmt::format("{} still not rack-safe after this drain; {}run later: millrace rebalance-rackaware\n",
+                               left == 1 ? "1 partition is" : grouped(left) + " partitions are",
+                               options.heal_others ? "" : "add --heal-others, or "));
 }
 
 void drain(Context& context, DrainOptions options) {
@@ -150,11 +186,12 @@ void drain(Context& context, DrainOptions options) {
     const ClusterBroker broker = broker_to_drain(client, options);
     (options.dead ? options.plan.dead : options.plan.away_from).assign(1, std::to_string(broker.id));
     options.plan.only_leaving = !options.heal_others;
-    LivePlan live = plan_live(client, options.plan, {});
+    LivePlan live = plan_drain(client, options);
     check_plan_topic(client, live.snapshot, broker.id, options.dry_run);
-    if (!context.json()) std::cout << live_plan_text(live, throttle) << others_text(live);
+    if (!context.json()) std::cout << live_plan_text(live, throttle) << others_text(live, options) << std::flush;
+    check_start(client, live.snapshot, moves_of(live.plan), {throttle, options.additional, !broker.fenced});
     if (options.dry_run) {
-        print_drain(context, options, live, std::nullopt, broker.replicas);
+        print_drain(context, client, options, live, std::nullopt, broker.replicas);
         const std::vector<TopicPartition> staying = replicas_staying(live, broker.id);
         if (staying.empty()) return;
         throw Failure{kFailed, fmt::format("broker {} would not be empty: {} cannot move now", broker.id,
@@ -171,7 +208,7 @@ void drain(Context& context, DrainOptions options) {
     how.additional = options.additional;
     how.following = options.following;
     how.replan = [&] {
-        live = plan_live(client, options.plan, {});
+        live = plan_drain(client, options);
         return moves_of(live.plan);
     };
     if (!broker.fenced) how.cordon = broker.id;
@@ -180,7 +217,7 @@ void drain(Context& context, DrainOptions options) {
     client.renew();
     const int looks = plan.phase == PlanPhase::Done ? kLooksWhenDone : runs_in_cluster(plan) ? 0 : kLooks;
     const int64_t left = replicas_left(client, broker.id, std::ssize(replicas_staying(live, broker.id)), looks);
-    print_drain(context, options, live, plan, left);
+    print_drain(context, client, options, live, plan, left);
     context.exit_code = exit_code_of_drain(options, plan, left);
 }
 
@@ -211,9 +248,18 @@ void undrain(const Context& context, int32_t id) {
                                            {"cordonedLogDirs", own.empty() ? Json() : Json(own)}}}));
         return;
     }
-    std::cout << fmt::format(
-        "broker {} accepts new replicas again{}\nto move replicas to it: millrace rebalance-rackaware --balance\n",
-        id, own.empty() ? "" : fmt::format(", cordoned.log.dirs={} as before", own));
+    client.renew();
+    if (read_racks(client).broker(id).cordoned()) {
+        std::cout << advised(fmt::format(
+            "broker {} still accepts no new replicas: it is full or has a cordon of its own; see: millrace doctor\n", id));
+        return;
+    }
+    const bool in_maintenance = read_maintenance(client).value_or(std::set<int32_t>()).contains(id);
+    const bool has_racks = !broker.rack.empty();
+    std::cout << advised(fmt::format(
+        "broker {} accepts new replicas again{}\nto move replicas to it{}: millrace rebalance-rackaware --balance{}\n",
+        id, own.empty() ? "" : fmt::format(", cordoned.log.dirs={} as before", own),
+        in_maintenance ? " after its maintenance" : "", has_racks ? "" : " --soft rack"));
 }
 
 /// The cordon of a drain would meet the next broker of that id. Nobody but the cluster can take it
@@ -231,19 +277,23 @@ void leave_cordon(Client& client, int32_t id) {
 
 void decommission(const Context& context, int32_t id) {
     Client client(context);
-    const ClusterState state = read_cluster(client);
+    ClusterState state = read_cluster(client);
     const ClusterBroker& broker = state.broker(id);
     if (broker.replicas > 0) {
+        read_broker_status(client, state);
         throw Failure{kConflict,
                       fmt::format("broker {} still has {}", id, counted(broker.replicas, "replica")),
-                      fmt::format("Drain it first: millrace broker drain {}{}", id,
-                                  broker.fenced ? " --dead" : "")};
+                      broker.fenced ? remedy_for_down_broker(state, id)
+                      : broker.drain == Drain::Running
+                          ? "Wait for its drain: millrace reassign-partitions status"
+                          : fmt::format("Drain it first: millrace broker drain {}", id)};
     }
     if (!broker.fenced) {
         throw Failure{kConflict, fmt::format("broker {} is still running", id),
                       "Stop the broker first. A running broker registers again."};
     }
-    note_hidden_topics(state);
+    if (state.topics_hidden)
+        std::cerr << fmt::format("warning: broker {} may have replicas of topics on which the user lacks DESCRIBE\n", id);
     confirm(context, fmt::format("remove broker {} from the cluster?", id));
     client.renew();
     wire::UnregisterBrokerRequest request;
@@ -267,6 +317,8 @@ void add_broker_drain(Command broker, Context& context) {
     command->add_option("--soft", options->plan.soft,
                         "Placement axis (such as rack, fd or ud) on which separation is preferred but not required")
         ->allow_extra_args(false);
+    command->add_option("--disk-high-water", options->plan.high_water,
+                        "Maximum used fraction of a log directory's disk (default: 0.90)");
     command->add_flag("--heal-others", options->heal_others,
                       "Also reassign other partitions that are not rack-safe");
     command->add_option("--throttle", options->throttle,

@@ -117,8 +117,8 @@ void check_space(const std::vector<PlannedMove>& moves, const placement::Snapsho
                       fmt::format("the plan moves {} to broker {}, which has {} of free space",
                                   bytes_text(incoming[broker.id]), broker.id,
                                   room == 0 ? "0 B" : bytes_text(room)),
-                      "Free space on that broker, or plan with millrace rebalance-rackaware. Add --force to try "
-                      "anyway."};
+                      "Free space on that broker, or add --force to try anyway. To plan within the free space: "
+                      "millrace rebalance-rackaware"};
     }
 }
 
@@ -211,7 +211,8 @@ PlanOrigin read_plan_origin(const std::string& text) {
 }
 
 std::vector<PlannedMove> moves_to_do(const std::vector<FileMove>& rows,
-                                     const placement::Snapshot& snapshot, const MoveRules& rules) {
+                                     const placement::Snapshot& snapshot, const MoveRules& rules,
+                                     const std::map<TopicPartition, OngoingReassignment>& ongoing) {
     const Cluster cluster(snapshot);
     std::vector<PlannedMove> moves;
     std::vector<TopicPartition> drifted, fewer;
@@ -220,8 +221,11 @@ std::vector<PlannedMove> moves_to_do(const std::vector<FileMove>& rows,
         const placement::Partition& now = cluster.at(row.partition);
         if (now.replicas == row.to) continue;
         if (row.from && *row.from != now.replicas) drifted.push_back(row.partition);
+        std::vector<int32_t> copies = now.replicas;
+        if (const auto moving = ongoing.find(row.partition); moving != ongoing.end())
+            std::erase_if(copies, [&](int32_t id) { return std::ranges::count(moving->second.adding, id) > 0; });
         // The plan topic gets fewer replicas when too few brokers remain.
-        if (row.to.size() < now.replicas.size() && row.partition.topic != placement::kPlansTopic)
+        if (row.to.size() < copies.size() && row.partition.topic != placement::kPlansTopic)
             fewer.push_back(row.partition);
         check_targets(row, now.replicas, cluster);
         waves = waves && row.wave;

@@ -46,9 +46,10 @@ struct MoveRules {
     std::optional<int64_t> max_bytes_in_flight{};
 };
 /// The moves that are left to do, against the cluster as it is. A Failure for topics and brokers
-/// that do not exist, for drift, and for fewer copies than now.
+/// that do not exist, for drift, and for fewer copies than now. Replicas that `ongoing` adds do not count.
 std::vector<PlannedMove> moves_to_do(const std::vector<FileMove>& rows,
-                                     const placement::Snapshot& cluster, const MoveRules& rules);
+                                     const placement::Snapshot& cluster, const MoveRules& rules,
+                                     const std::map<TopicPartition, OngoingReassignment>& ongoing = {});
 /// The moves of a plan just made.
 std::vector<PlannedMove> moves_of(const placement::Plan& plan);
 

@@ -7,13 +7,19 @@
 #include <iostream>
 #include <limits>
 
+#include "cli/advice.h"
+#include "cli/cluster/cluster_state.h"
 #include "cli/interrupt.h"
 #include "cli/plans/cordon.h"
+#include "cli/plans/plan_advice.h"
 #include "cli/plans/plan_calls.h"
+#include "cli/plans/plan_checks.h"
 #include "cli/plans/plan_list.h"
 #include "cli/plans/plan_output.h"
 #include "cli/plans/plan_throttle.h"
+#include "cli/plans/plan_topic.h"
 #include "cli/plans/rebalance.h"
+#include "cli/plans/separation_change.h"
 #include "cli/scripts/shim_reassign_text.h"
 #include "cli/text/output.h"
 #include "cli/text/progress.h"
@@ -61,22 +67,43 @@ void plan(Context& context, const Options& options) {
     if (options.plan.check && !live.plan.changes.empty()) context.exit_code = kPending;
     write_text_file(options.file, plan_json(live.plan));
     if (context.json()) {
-        std::cout << plan_json(live.plan);
+        std::cout << with_hidden_topics(client, plan_json(live.plan));
         return;
     }
     std::cout << live_plan_text(live, throttle);
-    if (!live.plan.changes.empty())
-        std::cout << fmt::format("\nrun it    millrace reassign-partitions apply {}\n",
-                                 options.file);
+    if (live.plan.changes.empty()) return;
+    print_plan_warnings(client, live, options.plan);
+    std::cout << advised(fmt::format("\nrun it    millrace reassign-partitions apply {}{}{}\n",
+                                     shell_word(options.file), options_to_start(live.plan),
+                                     throttle == 0 ? "" : " --throttle " + shell_word(options.throttle)));
 }
 
-/// What a dry run of `apply` and `rollback` would do, as a plan that nobody works on yet.
-void show_moves(const Context& context, const std::vector<PlannedMove>& moves) {
-    if (context.json())
-        std::cout << moves_json(moves) << '\n';
-    else
-        std::cout << (moves.empty() ? "nothing to move: all partitions already match the plan\n"
-                          : moves_text(moves));
+/// All that `apply` and `rollback` do before they ask: the checks, and what the moves mean for the
+/// separation. A dry run prints the moves, and fails where the real run would.
+/// `uncordoned` is a broker whose cordon the command takes back.
+void review_moves(const Context& context, Client& client, const Options& options,
+                  const std::vector<PlannedMove>& moves, const StartRequest& start, int32_t uncordoned = -1) {
+    placement::Snapshot cluster = live_snapshot(client);
+    leave_out_adding(cluster, list_reassignments(client));
+    const SeparationChange separation = separation_change(cluster, moves, {-1, uncordoned});
+    const std::string remarks = separation.text() + (separation.has_racks ? hidden_topics_note(client) : "");
+    if (options.dry_run && !context.json()) {
+        std::cout << (moves.empty() ? "nothing to move: all partitions already match the plan\n" : moves_text(moves))
+                  << remarks << std::flush;
+    }
+    if (!moves.empty()) {
+        check_start(client, cluster, moves, start);
+        check_plan_topic(client, cluster, -1, options.dry_run);
+    }
+    const std::optional<Failure> blocked = blocked_moves(cluster, moves, uncordoned);
+    if (options.dry_run && context.json()) {
+        Json json = Json::parse(moves_json(moves));
+        json.update(separation.json());
+        std::cout << with_hidden_topics(client, json.dump()) << '\n';
+    }
+    if (options.dry_run && blocked) throw Failure(*blocked);
+    if (options.dry_run || context.json() || moves.empty()) return;
+    std::cerr << remarks << (blocked ? "warning: " + blocked->error + "\n" : "");
 }
 
 void apply(Context& context, const Options& options) {
@@ -93,10 +120,8 @@ void apply(Context& context, const Options& options) {
         copies += static_cast<int64_t>(move.adding().size());
         bytes += move.bytes * static_cast<int64_t>(move.adding().size());
     }
-    if (options.dry_run) {
-        show_moves(context, moves);
-        return;
-    }
+    review_moves(context, client, options, moves, {throttle, options.additional});
+    if (options.dry_run) return;
     if (!moves.empty())
         confirm(context,
                 fmt::format("reassign {} ({} new replicas, {} to copy, {})?",
@@ -115,7 +140,7 @@ std::string status_of(const Context& context, Client& client, const StoredPlan& 
     PlanProgress progress = progress_of(plan, view, copied_bytes(client, plan, view));
     stalls.mark(progress, now_ms());
     return context.json() ? progress_json(plan, progress, now_ms()) + "\n"
-                          : progress_text(plan, progress, now_ms());
+                          : advised(progress_text(plan, progress, now_ms()));
 }
 
 /// Redraws on a terminal, prints what changed elsewhere, until the plan is over.
@@ -153,7 +178,7 @@ void status(Context& context, const Options& options) {
         return;
     }
     const StoredPlan plan = store.find(options.id);
-    if (options.id.empty()) std::cerr << others_text(store.plans(), plan);
+    if (options.id.empty()) std::cerr << advised(others_text(store.plans(), plan));
     if (!options.watch) {
         StallWatch once;
         std::cout << status_of(context, client, plan, once);
@@ -182,6 +207,7 @@ void verify(Context& context, const Options& options) {
     if (options.wave >= 0)
         std::erase_if(moves, [&](const PlannedMove& move) { return move.wave != options.wave; });
     context.exit_code = verify_moves(context, client, moves);
+    if (!context.json()) std::cerr << hidden_topics_note(client);
 }
 
 StoredPlan unfinished(PlanStore& store, const std::string& id) {
@@ -192,7 +218,7 @@ StoredPlan unfinished(PlanStore& store, const std::string& id) {
 
 /// What a command did to a plan: a sentence, or its new state.
 void say(const Context& context, const StoredPlan& plan, const std::string& text) {
-    std::cout << (context.json() ? plan_state_json(plan) : text) << '\n';
+    std::cout << (context.json() ? plan_state_json(plan) : advised(text)) << '\n';
 }
 
 void pause(Context& context, const Options& options) {
@@ -222,14 +248,6 @@ void pause(Context& context, const Options& options) {
             plan.id + " is paused; no command was running it, so its reassignments in progress were cancelled");
         check_stopped(plan, stopped);
     }
-}
-
-void refuse_drift(const Options& options, const std::vector<TopicPartition>& drifted) {
-    if (drifted.empty() || options.rules.force) return;
-    throw Failure{
-        kConflict,
-        fmt::format("replica assignments have changed since the plan was created: {}", some_names(drifted)),
-        "Create a new plan, or add --force to continue anyway."};
 }
 
 void resume(Context& context, const Options& options) {
@@ -337,7 +355,14 @@ void throttle(Context& context, const Options& options) {
         for (const PlannedMove& move : plan.moves) {
             if (state_of(move, view) != MoveState::Done) left.push_back(move);
         }
-        check_throttle(left, rate, measure_write_rates(client, left));
+        const auto rates = measure_write_rates(client, left);
+        try {
+            check_throttle(left, rate, rates);
+        } catch (Failure& failure) {  // its fix names an option that this command lacks
+            failure.fix = fmt::format("Use a higher throttle: millrace reassign-partitions throttle {} {}",
+                                      rate_floor(left, rates).enough, plan.id);
+            throw;
+        }
     }
     client.renew();
     plan = store.update(plan.id, [rate](StoredPlan& now) {
@@ -359,6 +384,49 @@ void give_back_cordon(Client& client, PlanStore& store, const StoredPlan& plan) 
     forget_cordon(store, plan.cordon.broker);
 }
 
+/// The broker that accepts new replicas again after give_back_cordon(); -1 for none.
+int32_t broker_uncordoned_by(Client& client, const Cordon& cordon) {
+    if (cordon.broker < 0 || cordoned_dirs(client, cordon.broker) != kEveryDir) return -1;
+    const std::vector<std::string> own = split(cordon.before.value_or(""), ',');
+    if (own.empty()) return cordon.broker;
+    const std::vector<BrokerDir> dirs = read_racks(client).broker(cordon.broker).dirs;
+    return cordon.before == kEveryDir || own.size() >= dirs.size() ? -1 : cordon.broker;
+}
+
+/// The rows that undo a plan. Partitions in `kept` stay as they are.
+std::vector<FileMove> undo_rows(const StoredPlan& plan, const PlanView& view, const std::set<TopicPartition>& kept,
+                                bool force) {
+    std::vector<FileMove> rows;
+    for (const PlannedMove& move : plan.moves) {
+        const std::string name = move.partition.to_string();
+        if (move.replaces) {  // its `from` also has the replicas that the other one was adding
+            std::cerr << fmt::format("skipped {}: it replaced another reassignment\n", name);
+            continue;
+        }
+        if (kept.contains(move.partition)) continue;
+        switch (state_of(move, view)) {
+            case MoveState::Moving:
+                throw Failure{
+                    kConflict, fmt::format("partition {} of plan {} is still being reassigned", name, plan.id),
+                    is_over(plan.phase)
+                        ? "Wait for the reassignment. See its state: millrace topic describe " + move.partition.topic
+                        : "Cancel the plan first: millrace reassign-partitions cancel " + plan.id};
+            case MoveState::Gone:
+                std::cerr << fmt::format("skipped {}: {}\n", name,
+                                         plans::is_recreated(move, view) ? "its topic was deleted and created again"
+                                                                         : "it no longer exists");
+                break;
+            case MoveState::Pending:
+            case MoveState::Done:
+            case MoveState::Drifted:
+                rows.push_back({move.partition, move.from, move.from_dirs, std::nullopt, std::nullopt});
+                // A change from now on is noticed too.
+                if (!force) rows.back().from = view.replicas.at(move.partition);
+        }
+    }
+    return rows;
+}
+
 void rollback(Context& context, const Options& options) {
     Client client(context);
     PlanStore store(client);
@@ -366,45 +434,40 @@ void rollback(Context& context, const Options& options) {
     if (!is_over(plan.phase) && is_driven(plan))
         throw Failure{kConflict, fmt::format("plan {} is still running", plan.id),
                       "Cancel the plan first: millrace reassign-partitions cancel " + plan.id};
-    std::vector<FileMove> rows;
     const PlanView view = look_at(client, plan.moves);
-    refuse_drift(options, drifted_moves(plan.moves, 0, view));
-    for (const PlannedMove& move : plan.moves) {
-        switch (state_of(move, view)) {
-            case MoveState::Moving:
-                throw Failure{
-                    kConflict,
-                    fmt::format("partition {} of plan {} is still being reassigned",
-                                move.partition.to_string(), plan.id),
-                    "Cancel the plan first: millrace reassign-partitions cancel " + plan.id};
-            case MoveState::Gone:
-                std::cerr << fmt::format("skipped {}: it no longer exists\n", move.partition.to_string());
-                break;
-            case MoveState::Pending:
-            case MoveState::Done:
-            case MoveState::Drifted:
-                rows.push_back({move.partition, move.from, move.from_dirs, std::nullopt, std::nullopt});
-        }
-    }
+    std::vector<TopicPartition> drifted;
+    std::vector<PlannedMove> undone = plan.moves;
+    std::erase_if(undone, [](const PlannedMove& move) { return move.replaces; });
+    if (!options.rules.force) drifted = drifted_moves(undone, 0, view);
+    const std::vector<FileMove> rows = undo_rows(plan, view, {drifted.begin(), drifted.end()}, options.rules.force);
     MoveRules rules = options.rules;
     rules.allow_fewer_copies = true;  // as it was before
     Execution how;
     how.replan = [&] { return live_moves(client, rows, rules); };
     auto moves = how.replan();
-    if (options.dry_run) {
-        show_moves(context, moves);
-        return;
-    }
-    if (!moves.empty())
-        confirm(context, fmt::format("restore the original assignment of {} of plan {}?",
-                                     counted(static_cast<int64_t>(moves.size()), "partition"),
-                                     plan.id));
-    give_back_cordon(client, store, plan);
-    how.following = options.following;
     how.throttle =
         options.throttle.empty() ? plan.throttle : rate_option("--throttle", options.throttle);
+    how.additional = options.additional;
+    how.following = options.following;
     how.undo_of = plan.id;
+    const auto refuse_drift = [&] {
+        if (drifted.empty()) return;
+        throw Failure{kConflict,
+                      fmt::format("replica assignments have changed since the plan was created, so the rollback "
+                                  "skips: {}", some_names(drifted)),
+                      fmt::format("To restore them too: millrace reassign-partitions rollback {} --force", plan.id)};
+    };
+    if (moves.empty()) refuse_drift();
+    review_moves(context, client, options, moves, {how.throttle, how.additional, plan.cordon.broker >= 0},
+                 broker_uncordoned_by(client, plan.cordon));
+    if (options.dry_run) return refuse_drift();
+    if (!moves.empty())
+        confirm(context, fmt::format("restore the original assignment of {} of plan {}{}?",
+                                     counted(static_cast<int64_t>(moves.size()), "partition"), plan.id,
+                                     drifted.empty() ? "" : ", but not of " + some_names(drifted)));
+    give_back_cordon(client, store, plan);
     context.exit_code = execute_moves(context, client, std::move(moves), how);
+    refuse_drift();
 }
 
 void add_force(Command command, Options& options) {
@@ -422,6 +485,7 @@ void add_starting_options(Command command, Context& context, Options& options, c
     command.add_option("--throttle", options.throttle,
                        "Replication throttle per broker, such as 50MB/s (default: " + default_throttle + ")");
     command.add_flag("-y,--yes", context.yes, "Do not ask for confirmation");
+    command.add_flag("--additional", options.additional, "Start even if other reassignments are in progress");
     add_announce(command);
     add_detach(command, options.following.detach);
     command
@@ -458,7 +522,6 @@ void add_reassign(Command root, Context& context) {
     add_force(*applied, *options);
     applied->add_flag("--allow-fewer-copies", options->rules.allow_fewer_copies,
                       "Allow the plan to lower a replication factor");
-    applied->add_flag("--additional", options->additional, "Start even if other reassignments are in progress");
     add("list", "List the plans stored in the cluster, newest first", list);
     Command shown = add("status", "Show the progress of a plan", status);
     add_id(*shown, *options, kNewest);

@@ -32,12 +32,17 @@ std::vector<PlannedMove> live_moves(Client& client, const std::vector<FileMove>&
 struct LivePlan {
     placement::Snapshot snapshot;
     placement::Plan plan;
+    std::string notes;  // for people: brokers that are down, cordoned or in maintenance; hidden topics
 };
 /// The cluster as it is, planned. `dead_hosts` are looked up among the brokers.
 LivePlan plan_live(Client& client, const PlanOptions& options,
                    const std::vector<std::string>& dead_hosts, int32_t rate_window = 0);
 /// The plan for people, with the time it takes at that rate; for programs the plan itself.
 std::string live_plan_text(const LivePlan& live, int64_t bytes_per_second);
+/// What the commands that only plan print behind it: why it could not start now, or would not last.
+void print_plan_warnings(Client& client, const LivePlan& live, const PlanOptions& options);
+/// " --allow-fewer-copies" if the plan needs that option to start; else empty.
+std::string options_to_start(const placement::Plan& plan);
 
 struct Execution {
     int64_t throttle = 0;  // bytes per second and broker; 0 for none
@@ -52,6 +57,7 @@ struct Execution {
 };
 /// Keeps the moves in the cluster as a plan and carries it out; returns it as it ended. Prints the
 /// sentence that wrappers of Kafka's tool look for, always in the plural.
+/// REQUIRES: check_start() of plan_checks.h has passed.
 StoredPlan run_moves(const Context& context, Client& client, std::vector<PlannedMove> moves,
                      const Execution& how);
 /// The same where there is something to move, and how it ended. Returns the exit code.

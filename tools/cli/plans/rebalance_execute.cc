@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <iostream>
 
+#include "cli/advice.h"
 #include "cli/plans/cordon.h"
 #include "cli/plans/plan_calls.h"
 #include "cli/plans/plan_throttle.h"
@@ -127,18 +128,13 @@ void check_throttle(const std::vector<PlannedMove>& moves, int64_t throttle,
 StoredPlan run_moves(const Context& context, Client& client, std::vector<PlannedMove> moves,
                      const Execution& how) {
     PlanStore store(client);
-    const auto make_way = [&] {
-        if (stop_balancer_plan(client, store, moves, how.cordon) && how.replan) moves = how.replan();
-        client.renew();
-        check_nothing_runs(client, store, how.additional);
-    };
-    make_way();
+    if (stop_balancer_plan(client, store, moves, how.cordon) && how.replan) moves = how.replan();
+    client.renew();
+    // Another command may have begun while this one measured and asked.
+    check_nothing_runs(client, store, how.additional);
     // Else the rate that a killed command left would be taken for the operator's own.
     settle_left_plans(client, true);
-    if (how.throttle > 0) check_throttle(moves, how.throttle, measure_write_rates(client, moves));
     if (!how.undo_file.empty()) write_undo_file(how.undo_file, how.undo);
-    // Another command may have begun while this one asked and measured.
-    make_way();
     StoredPlan plan;
     plan.id = new_plan_id(store);
     plan.by = acting_user(client);
@@ -162,7 +158,7 @@ StoredPlan run_moves(const Context& context, Client& client, std::vector<Planned
     Following following = how.following;
     // Whoever has read the id may kill the command.
     following.started = [id = plan.id] {
-        std::cerr << facts(fmt::format("plan {0}   millrace reassign-partitions status {0} --watch", id),
+        std::cerr << facts(advised(fmt::format("plan {0}   millrace reassign-partitions status {0} --watch", id)),
                            error_columns());
     };
     return run_stored_plan(client, store, std::move(plan), following);

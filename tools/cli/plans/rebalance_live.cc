@@ -7,8 +7,12 @@
 #include <filesystem>
 #include <iostream>
 
+#include "cli/advice.h"
+#include "cli/cluster/broker_status.h"
 #include "cli/cluster/cluster_state.h"
 #include "cli/plans/dead_hosts.h"
+#include "cli/plans/plan_advice.h"
+#include "cli/plans/plan_checks.h"
 #include "cli/plans/plan_output.h"
 #include "cli/plans/plan_topic.h"
 #include "cli/plans/rebalance.h"
@@ -95,20 +99,24 @@ void plan(Context& context, const LiveOptions& options, Client& client) {
     make_files(options, live);
     if (options.plan.check && !live.plan.changes.empty()) context.exit_code = kPending;
     if (context.json()) {
-        std::cout << plan_json(live.plan);
+        std::cout << with_hidden_topics(client, plan_json(live.plan));
         return;
     }
     std::cout << live_plan_text(live, throttle);
     if (live.plan.changes.empty()) return;
     if (!options.throttle.empty()) std::cout << rate_line(client, moves_of(live.plan), throttle);
+    print_plan_warnings(client, live, options.plan);
     const std::string where =
-        options.directory == "." ? "" : " --rebalancePlanDir " + options.directory;
-    std::cout << fmt::format(
+        options.directory == "." ? "" : " --rebalancePlanDir " + shell_word(options.directory);
+    // Without it, --execute has its own throttle and `apply` has none.
+    const std::string more =
+        options_to_start(live.plan) + (options.throttle.empty() ? "" : " --throttle " + shell_word(options.throttle));
+    std::cout << advised(fmt::format(
         "\nplan      {}          also readable by kafka-reassign-partitions.sh\n"
         "undo      {}     written when the plan is executed\n"
-        "run it    millrace rebalance-rackaware{} --execute        or: millrace reassign-partitions apply {}\n",
-        path_in(options, kPlanFileName), path_in(options, kUndoFileName), where,
-        path_in(options, kPlanFileName));
+        "run it    millrace rebalance-rackaware{} --execute{}        or: millrace reassign-partitions apply {}{}\n",
+        path_in(options, kPlanFileName), path_in(options, kUndoFileName), where, more,
+        shell_word(path_in(options, kPlanFileName)), more));
 }
 
 std::string planned_text(const LiveOptions& options) {
@@ -181,6 +189,7 @@ void execute(Context& context, const LiveOptions& options, Client& client) {
                                  read_plan_origin(text).text());
         return;
     }
+    if (!moves.empty()) check_start(client, live_snapshot(client), moves, {how.throttle, how.additional});
     how.undo = undo_json(rows, moves);
     context.exit_code = execute_moves(context, client, std::move(moves), how);
 }
@@ -281,20 +290,6 @@ bool has_racks(const placement::Snapshot& snapshot) {
                        [](const auto& broker) { return !broker.labels.empty(); });
 }
 
-/// What helps against a refusal, where it is known.
-std::string fix_of(const placement::Refusal& refusal, const placement::Snapshot& snapshot) {
-    if (refusal.rule != "unlabelled-broker") return "";
-    const bool racks = has_racks(snapshot);
-    for (const placement::Broker& broker : snapshot.brokers) {
-        if (racks && broker.state == placement::BrokerState::Down && broker.labels.empty())
-            return fmt::format("Start broker {}, which is down and has no rack. "
-                               "If it is permanently lost, add --dead {}",
-                               broker.id, broker.id);
-    }
-    return racks ? "Set broker.rack on the broker, or make the axis optional with --soft AXIS."
-                 : "Set broker.rack on the brokers (none has it), or plan without racks by adding --soft rack";
-}
-
 /// A user's plan stops the balancer's, which reverts its reassignments in progress.
 void revert_balancer_moves(Client& client, placement::Snapshot& snapshot,
                            const std::map<TopicPartition, OngoingReassignment>& ongoing) {
@@ -369,8 +364,9 @@ void add_dir_moves(Client& client, const std::vector<FileMove>& rows, const plac
 std::vector<PlannedMove> live_moves(Client& client, const std::vector<FileMove>& rows, const MoveRules& rules) {
     client.renew();
     placement::Snapshot snapshot = live_snapshot(client);
-    revert_balancer_moves(client, snapshot, list_reassignments(client));
-    std::vector<PlannedMove> moves = moves_to_do(rows, snapshot, rules);
+    const auto ongoing = list_reassignments(client);
+    revert_balancer_moves(client, snapshot, ongoing);
+    std::vector<PlannedMove> moves = moves_to_do(rows, snapshot, rules, ongoing);
     add_dir_moves(client, rows, snapshot, moves);
     return moves;
 }
@@ -393,26 +389,34 @@ LivePlan plan_live(Client& client, const PlanOptions& options,
     if (empties && !has_racks(live.snapshot)) request.soft_axes = live.snapshot.axes;
     placement::Outcome outcome = plan_with_plan_topic(live.snapshot, request);
     if (outcome.refusal) {
-        throw failure_of(*outcome.refusal, fix_of(*outcome.refusal, live.snapshot));
+        throw failure_of(*outcome.refusal, fix_of_refusal(*outcome.refusal, live.snapshot, request));
     }
     live.plan = std::move(outcome.plan);
+    live.notes = broker_notes(live.snapshot, live.plan, request, read_maintenance(client).value_or(std::set<int32_t>()));
+    live.notes += hidden_topics_note(client);
     return live;
 }
 
 std::string live_plan_text(const LivePlan& live, int64_t bytes_per_second) {
-    std::string text;
-    for (const placement::Broker& broker : live.snapshot.brokers) {
-        if (broker.state == placement::BrokerState::Down)
-            text += fmt::format(
-                "broker {} is down: it gets no new replicas and keeps its current ones (move them with --dead {})\n",
-                broker.id, broker.id);
-    }
+    std::string text = advised(live.notes);
     text += plan_text(live.plan, live.plan.changes.empty() ? 0 : bytes_per_second, &live.snapshot);
     const Eta eta = eta_of(moves_of(live.plan), bytes_per_second);
     if (eta.broker >= 0 && eta.seconds > 0)
         text += fmt::format("about {} at {} per broker (broker {} receives the most)\n",
                             duration_text(eta.seconds), rate_text(bytes_per_second), eta.broker);
     return text;
+}
+
+void print_plan_warnings(Client& client, const LivePlan& live, const PlanOptions& options) {
+    std::cout << advised(refill_note(live.snapshot, request_of(options))) << std::flush;
+    if (!options.check) warn_of_refused_start(client, live.snapshot, moves_of(live.plan));
+}
+
+std::string options_to_start(const placement::Plan& plan) {
+    const bool fewer = std::ranges::any_of(plan.changes, [](const placement::Change& change) {
+        return change.to.size() < change.from.size() && change.name.topic != kPlansTopic;
+    });
+    return fewer ? " --allow-fewer-copies" : "";
 }
 
 void add_rebalance_live(Command group, Context& context) {

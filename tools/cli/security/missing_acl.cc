@@ -1,6 +1,7 @@
 // tools/cli/security/missing_acl.cc: the operation that each request needs, and the command that
 // grants it.
 #include "cli/security/missing_acl.h"
+#include "cli/advice.h"
 
 #include <fmt/core.h>
 
@@ -126,18 +127,6 @@ std::optional<Operation> operation_needed(const AclNeed (&needs)[Count], std::st
     return std::nullopt;
 }
 
-/// Group IDs and certificate subjects can contain any character, and the user pastes the command
-/// into a shell.
-std::string acl_shell_word(const std::string& text) {
-    constexpr std::string_view kSafe =
-        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.,:=/@+-";
-    if (text.find_first_not_of(kSafe) == std::string::npos) return text;
-    std::string word = "'";
-    for (const char c : text)
-        word += c == '\'' ? std::string("'\\''") : std::string(1, c);
-    return word + "'";
-}
-
 struct DeniedResources {
     std::string in_sentence;  // "topics a, b"
     std::string arguments;    // "topic:a topic:b"
@@ -155,8 +144,8 @@ DeniedResources denied_resources(const DeniedType& kind, const Denial& newest,
         if (denial.request != newest.request || denial.error_code != newest.error_code) continue;
         if (denial.resource.empty()) continue;
         names += (count == 0 ? "" : ", ") + shown_id(denial.resource);
-        arguments += (count == 0 ? "" : " ") +
-                     acl_shell_word(fmt::format("{}:{}", kind.word, denial.resource));
+        arguments +=
+            (count == 0 ? "" : " ") + shell_word(fmt::format("{}:{}", kind.word, denial.resource));
         needs_literal = needs_literal || denial.resource.ends_with('*');
         ++count;
     }
@@ -181,7 +170,7 @@ std::string grant_advice(const ClientPrincipal& principal, Operation operation,
     }
     return text + fmt::format("Grant it{}: millrace acl add {} {} {}",
                               resources.are_known ? "" : " (replace NAME)",
-                              is_known ? acl_shell_word(principal.name) : "USER",
+                              is_known ? shell_word(principal.name) : "USER",
                               operation_text(operation), resources.arguments);
 }
 
