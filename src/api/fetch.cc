@@ -358,6 +358,7 @@ void look(const OperationPtr& operation) {
     if (operation->terms.progress) note_owners(operation->context, operation->parts);
     if (operation->terms.replica.value >= 0) {
         note_call(*operation);
+        operation->terms.will_wait = operation->may_wait || !operation->terms.progress;
         operation->terms.throttled_max = shard.replication_quotas().leader.allowance(shard.env().clock.now());
     }
     broker::ask_partitions<broker::ReadRecords>(shard, operation);

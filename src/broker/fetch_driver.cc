@@ -38,6 +38,8 @@ constexpr Duration kWritePatience = milliseconds(200);
 /// A partition that starts after its remote segments waits for the fetch of the others. If that is
 /// long, the leader deletes the segment at the new start meanwhile, and the partition starts again.
 constexpr int32_t kWaitMsBesideStart = 10;
+/// Of the partitions of a link that catch up, so many may be writing while it goes on at once. Each holds memory.
+constexpr size_t kCopyingMax = 16;
 /// So long the partitions of a side request stay out of the session if it is not answered.
 constexpr Duration kSideTimeout = seconds(1);
 /// A leader's metadata is often a little older. The log mentions it from pauses of this length on.
@@ -243,6 +245,11 @@ wire::FetchRequest FetchDriver::request_for(const FetchPlan& plan) const {
     return request;
 }
 
+bool FetchDriver::is_in_sync(const FetchKey& key) const {
+    const metadata::PartitionImage* state = shard_.image().topics.partition(key.topic_id, key.partition);
+    return state != nullptr && state->in_isr(shard_.config().node_id);
+}
+
 /// A throttle is for replicas that lag; only they are held, and only they are counted.
 bool FetchDriver::is_throttled(const FetchKey& key, const Followed& followed) const {
     const Partition* here = partition(key);
@@ -272,7 +279,8 @@ void FetchDriver::pump(Link& link) {
     // Without an endpoint there is nobody to ask; the image that brings one comes back here.
     if (!target.has_value()) return;
     hold_throttled(link, now);
-    const std::optional<FetchPlan> plan = link.machine.next(now);
+    const bool copies = !link.copying.empty() && now < link.copying_until;
+    const std::optional<FetchPlan> plan = link.machine.next(now, copies);
     wake_link_at(link, plan.has_value() ? Instant::never() : link.machine.wake_at(now));
     if (!plan.has_value()) return;
     link.fetch = next_fetch_++;
@@ -294,10 +302,7 @@ void FetchDriver::pump(Link& link) {
 
 /// Producers wait for an in-sync replica, so it does not wait for the end of a long poll that lacks it.
 void FetchDriver::pump_side(Link& link) {
-    const auto in_sync = [this](const FetchKey& key) {
-        const metadata::PartitionImage* state = shard_.image().topics.partition(key.topic_id, key.partition);
-        return state != nullptr && state->in_isr(shard_.config().node_id);
-    };
+    const auto in_sync = [this](const FetchKey& key) { return is_in_sync(key); };
     const replication::Fetcher::Side side = link.machine.next_side(shard_.env().clock.now(), in_sync);
     wake_link_at(link, side.wake_at);
     if (!side.plan.has_value()) return;
@@ -401,7 +406,11 @@ void FetchDriver::take(Link& link, const FetchKey& key, const replication::Fetch
             }
             const FollowResult result = here->on_fetched(asked, std::move(fetched));
             note_position(link, key, Offset(answer.high_watermark));
-            if (here->is_writing()) wait_for_write(link, key, Offset(answer.high_watermark));
+            if (here->is_writing()) {
+                wait_for_write(link, key, Offset(answer.high_watermark));
+                const bool lags = here->log().log_end_offset().value < answer.high_watermark && !is_in_sync(key);
+                if (lags && result == FollowResult::Done) go_on_without(link, key);
+            }
             if (result == FollowResult::Pause) link.machine.pause(now, key);
             if (result == FollowResult::Full) link.machine.hold(key, now + kFullPause);
             if (result == FollowResult::Failed) link.machine.suspend(key);
@@ -438,6 +447,7 @@ void FetchDriver::wait_for_write(Link& link, const FetchKey& key, Offset leader_
     auto go_on = [this, alive = alive_.watch(), &link, key, leader_mark, before] {
         if (!alive || stopped_) return;
         const bool stayed_out = link.writing.erase(key) == 0;
+        link.copying.erase(key);
         const Partition* here = partition(key);
         const auto known = followed_.find(key);
         if (here != nullptr && known != followed_.end() && known->second.leader == link.leader) {
@@ -453,6 +463,15 @@ void FetchDriver::wait_for_write(Link& link, const FetchKey& key, Offset leader_
         pump(link);
     };
     partition(key)->when_written([&timers = shard_.env().timers, go_on] { timers.post(go_on); });
+}
+
+/// Producers of the other partitions wait for the next fetch, and none waits for this one.
+void FetchDriver::go_on_without(Link& link, const FetchKey& key) {
+    if (link.copying.size() == kCopyingMax) return;
+    link.writing.erase(key);
+    link.machine.suspend(key);
+    link.copying.insert(key);
+    link.copying_until = link.writing_until;
 }
 
 bool FetchDriver::waits_for_writes(Link& link, Instant now) {

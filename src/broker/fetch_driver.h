@@ -52,6 +52,9 @@ class FetchDriver {
         /// Partitions whose batches of the last answer are not in their files yet, and how long the others wait.
         std::set<replication::FetchKey> writing;
         Instant writing_until;
+        /// Those of them that are catching up. Nobody waits for them, but polls are short until `copying_until`.
+        std::set<replication::FetchKey> copying;
+        Instant copying_until;
         bool reachable = true;   // the last one was answered; the log says only changes
         SilenceTimer silence;    // from the first unanswered fetch to the next answer
     };
@@ -78,6 +81,7 @@ class FetchDriver {
     void arm_silence_check(Instant when);
     void check_silence();
     void hold_throttled(Link& link, Instant now);
+    bool is_in_sync(const replication::FetchKey& key) const;
     bool is_throttled(const replication::FetchKey& key, const Followed& followed) const;
     std::optional<env::PeerAddress> address_of(NodeId leader, env::PeerPurpose purpose) const;
     std::string client_id() const;
@@ -89,6 +93,7 @@ class FetchDriver {
     void on_refused(Link& link, Partition& here, const wire::FetchResponsePartitionData& answer, Refusals& refusals);
     void note_position(Link& link, const replication::FetchKey& key, Offset leader_mark);
     void wait_for_write(Link& link, const replication::FetchKey& key, Offset leader_mark);
+    void go_on_without(Link& link, const replication::FetchKey& key);
     bool waits_for_writes(Link& link, Instant now);
     void wake_link_at(Link& link, Instant when);
     void copy_again(Link& link, const replication::FetchKey& key, Offset leader_start);

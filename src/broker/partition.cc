@@ -75,7 +75,7 @@ void Partition::switch_log(storage::Log& log, Uuid directory_id) {
     alive_.renew();
     watch_log();
     if (stored_start_) store_log_start();
-    retention_waits_ = false;
+    retention_waits_ = loads_for_follower_ = false;
     write_posted_ = write_paused_ = false;
     if (std::exchange(flushing_, false)) {
         start_flush();

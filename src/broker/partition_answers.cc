@@ -209,7 +209,12 @@ void read_part(Shard& owner, const ReadRequest& request, ReadRecords::Part& part
     }
     fetch.may_wait = part.loads == kLoadsMax;
     part.read = partition.read(fetch);
-    if (part.read.misses_bytes()) return load_and_read(owner, request, part);
+    if (part.read.misses_bytes()) {
+        if (!terms.will_wait || !partition.load_for_follower(terms.replica, part.read.extras->missing)) {
+            return load_and_read(owner, request, part);
+        }
+        part.read = read_elsewhere(partition);
+    }
     part.mark = partition.watch_mark(terms.replica.value >= 0);
     room.take(part);
 }

@@ -6,6 +6,7 @@
 #include "millrace/base/log.h"
 #include "millrace/broker/partition.h"
 #include "millrace/env/clock.h"
+#include "millrace/env/disk.h"
 #include "millrace/replication/replica_selector.h"
 #include "millrace/storage/log_damage.h"
 
@@ -24,6 +25,8 @@ constexpr NodeId kConsumer{-1};
 /// A new leader hears of what was committed before it with its followers' first Fetch, milliseconds
 /// later on an idle machine. Where none comes, readers of other partitions are not held up for longer.
 constexpr Duration kInheritedWatermarkMax = seconds(2);
+/// Where loaded bytes do not stay in memory, the reader waits for them after so many loads.
+constexpr uint8_t kFruitlessLoadsMax = 6;
 }  // namespace
 
 [[gnu::cold, gnu::noinline]] ReadExtras& PartitionRead::add_extras() {
@@ -72,6 +75,7 @@ PartitionRead Partition::read(const PartitionFetch& fetch) {
     if (fetch.replica.value >= 0) {
         const size_t bytes = result.records.size();
         traffic_.replicated_bytes_out += bytes;
+        if (fruitless_loads_ > 0 && bytes > 0 && leader_ && !leader_->in_isr(fetch.replica)) fruitless_loads_ = 0;
         if (std::find(adding_.begin(), adding_.end(), fetch.replica) != adding_.end()) {
             traffic_.reassigned_bytes_out += bytes;
         }
@@ -81,6 +85,23 @@ PartitionRead Partition::read(const PartitionFetch& fetch) {
     traffic_.failed_fetch_requests += result.error == ErrorCode::None ? 0 : 1;
     traffic_.bytes_out += result.records.size();
     return result;
+}
+
+bool Partition::load_for_follower(NodeId follower, const storage::MissingBytes& missing) {
+    if (!leader_ || leader_->in_isr(follower) || fruitless_loads_ == kFruitlessLoadsMax) return false;
+    if (std::exchange(loads_for_follower_, true)) return true;
+    ++fruitless_loads_;
+    missing.file->load_async(missing.offset, missing.size, [this, alive = alive_.watch()](const Status& loaded) {
+        if (!alive) return;
+        // In an event of its own, when the fetch is parked.
+        host_.timers.post([this, alive, loaded] {
+            if (!alive) return;
+            loads_for_follower_ = false;
+            if (!loaded.ok()) return fail(loaded);
+            follower_watches_.notify(kWakeEveryFetch);
+        });
+    });
+    return true;
 }
 
 PartitionRead Partition::read_records(const PartitionFetch& fetch) {

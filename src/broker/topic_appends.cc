@@ -177,8 +177,8 @@ void TopicAppends::append_here(uint64_t id, const LeaderRoute& route) {
                                 done({outcome.error, Offset(outcome.base_offset)});
                             });
     }
-    auto work = [asked = std::move(part), epoch = append.as_leader_in.value_or(kNoLeaderEpoch), timeout](
-                    Shard& there, Reply<Appended> reply) mutable {
+    auto work = [asked = std::move(part), epoch = append.as_leader_in.value_or(kNoLeaderEpoch),
+                 timeout](Shard& there, Reply<Appended> reply) mutable {
         OwnerAppend::start(there, std::move(asked), epoch, timeout, std::move(reply));
     };
     shards.ask<Appended>(owner, std::move(work), std::move(done));

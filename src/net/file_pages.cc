@@ -30,6 +30,8 @@ constexpr uint64_t kLoadStepBytes = 256U << 10;
 /// What was written or found so lately is still there; of what was written, this much.
 constexpr int64_t kLatelyMs = 1000;
 constexpr uint64_t kTailBytes = 8U << 20;
+/// Of those, only what was written in the last two spans of this length. The tail of a quiet log may be days old.
+constexpr int64_t kFreshSpanMs = 5000;
 /// A reader who was seen so lately reads on.
 constexpr uint64_t kReaderSeconds = 10;
 constexpr uint64_t kReaderPlaceBytes = 1U << 20;
@@ -156,6 +158,12 @@ int wait_for_pages(int fd, ByteRange range) {
 }
 
 ByteRange FilePages::on_written(ByteRange written, uint64_t stretch_bytes, int64_t now_ms) {
+    if (now_ms - span_began_ms_ >= kFreshSpanMs || written.from < span_from_) [[unlikely]] {
+        const bool follows = now_ms - span_began_ms_ < 2 * kFreshSpanMs && written.from >= span_from_;
+        fresh_from_.store(follows ? span_from_ : written.from, std::memory_order_relaxed);
+        span_from_ = written.from;
+        span_began_ms_ = now_ms;
+    }
     written_end_.store(written.end, std::memory_order_relaxed);
     written_ms_.store(now_ms, std::memory_order_relaxed);
     if (written.from < stretch_from_) stretch_from_ = written.from;  // the first, or after a cut
@@ -171,6 +179,7 @@ bool FilePages::on_wanted(ByteRange wanted) {
     readers_[place / 8 % readers_.size()].store(static_cast<uint64_t>(now / 1000) << 32 | place,
                                                 std::memory_order_relaxed);
     if (now - written_ms_.load(std::memory_order_relaxed) < kLatelyMs &&
+        wanted.from >= fresh_from_.load(std::memory_order_relaxed) &&
         wanted.from + kTailBytes >= written_end_.load(std::memory_order_relaxed)) {
         return true;
     }

@@ -72,6 +72,9 @@ class FilePages {
 
     uint64_t stretch_from_ = kNowhere;
     std::atomic<int> write_outs_{0};
+    uint64_t span_from_ = kNowhere;  // the first write of the present span of time
+    int64_t span_began_ms_ = 0;
+    std::atomic<uint64_t> fresh_from_{0};  // the first write of the span before
     std::atomic<uint64_t> written_end_{0};
     std::atomic<int64_t> written_ms_{0};
     std::atomic<uint64_t> found_from_{0};

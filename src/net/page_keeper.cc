@@ -15,6 +15,7 @@ constexpr uint64_t kStretchBytesMax = 8U << 20;
 constexpr uint64_t kStretchesMin = 256;  // that fit the bound
 constexpr uint64_t kNearPart = 8;        // of the bound: how far before a stretch its readers may be
 constexpr int kWaitingMax = 1024;        // stretches that the thread has not seen yet
+constexpr int kWaitingFilesMax = 16;     // each holds a descriptor
 constexpr size_t kLeavingMax = 1024;     // stretches whose pages stayed; older ones are left to the kernel
 constexpr int kLeavingTriesMax = 64;     // of one of them: pages that a socket holds stay, too
 constexpr int64_t kAskKernelEveryMs = 1000;          // its threshold follows the available memory
@@ -84,6 +85,11 @@ uint64_t PageKeeper::bytes_allowed() {
 void PageKeeper::on_loaded(Stretch stretch) {
     if (bytes_max_ == 0 || is_far_behind()) return;
     run([this, loaded = std::move(stretch)]() mutable { keep(std::move(loaded)); });
+}
+
+void PageKeeper::release(std::shared_ptr<void> file) {
+    if (waiting_.load(std::memory_order_relaxed) >= kWaitingFilesMax) return;
+    run([held = std::move(file)]() mutable { held.reset(); });
 }
 
 bool PageKeeper::is_far_behind() const { return waiting_.load(std::memory_order_relaxed) >= kWaitingMax; }

@@ -38,6 +38,8 @@ class PageKeeper {
     void on_written(Stretch stretch);
     /// Bytes came from the device.
     void on_loaded(Stretch stretch);
+    /// Destroys it on the thread, or here if that is busy.
+    void release(std::shared_ptr<void> file);
     /// Waits for what is being done; the rest stays the kernel's.
     void stop() { thread_.stop(); }
 

@@ -13,6 +13,7 @@
 #include <array>
 #include <cerrno>
 #include <cstring>
+#include <ctime>
 #include <map>
 #include <mutex>
 #include <optional>
@@ -28,6 +29,8 @@ namespace {
 
 constexpr mode_t kFileMode = 0644;
 constexpr mode_t kDirectoryMode = 0755;
+/// A file that was changed within this time probably has a writer.
+constexpr time_t kWriterSeconds = 60;
 constexpr size_t kPartsMax = 64;  // iovecs of one pwritev
 /// Times that one write takes from the reserve: neighbours may be quicker.
 constexpr int kReserveTriesMax = 8;
@@ -140,6 +143,8 @@ class PosixFile final : public env::File {
 
     Result<size_t> read_uncached(uint64_t offset, MutableByteView out) override {
         constexpr size_t kAlignment = 4096;
+        // An append waits for a direct read of its file, even an asynchronous one, and so does its shard.
+        if (has_writer()) return read_beside_writer(offset, out);
         // A file system without direct I/O, such as tmpfs, has no separate cache either.
         if (::fcntl(fd_.get(), F_SETFL, O_DIRECT) != 0) return read_at(offset, out);
         const size_t skipped = offset % kAlignment;
@@ -279,6 +284,26 @@ class PosixFile final : public env::File {
     void set_self(std::weak_ptr<PosixFile> self) { weak_self_ = std::move(self); }
 
   private:
+    bool has_writer() const {
+        struct stat info {};
+        return ::fstat(fd_.get(), &info) == 0 && ::time(nullptr) - info.st_mtime < kWriterSeconds;
+    }
+
+    /// Through the page cache. A range that was not in it comes from the device, and does not stay.
+    Result<size_t> read_beside_writer(uint64_t offset, MutableByteView out) {
+        if (::fcntl(fd_.get(), F_SETFL, 0) != 0) return failure("read", path_, errno);
+        const auto page = static_cast<uint64_t>(::sysconf(_SC_PAGESIZE));
+        const ByteRange pages{offset / page * page, (offset + out.size + page - 1) / page * page};
+        const bool was_absent = have_left_memory(fd_.get(), pages);
+        static_cast<void>(::posix_fadvise(fd_.get(), 0, 0, POSIX_FADV_RANDOM));  // no read-ahead
+        Result<size_t> read = read_at(offset, out);
+        if (was_absent) {
+            static_cast<void>(::posix_fadvise(fd_.get(), static_cast<off_t>(pages.from),
+                                              static_cast<off_t>(pages.size()), POSIX_FADV_DONTNEED));
+        }
+        return read;
+    }
+
     Status load(ByteRange missed) {
         begin_loading(fd_.get(), missed);
         const ByteRange next = pages_->on_missed(missed);
@@ -357,7 +382,10 @@ class PosixFileSystem final : public env::FileSystem {
     }
 
     Status rename(const std::string& from, const std::string& to) override {
+        // Whoever drops the last reference to a replaced file frees its blocks, and may wait for the device.
+        auto replaced = std::make_shared<Descriptor>(keeper_ ? ::open(to.c_str(), O_PATH | O_CLOEXEC) : -1);
         if (reserves_->with_room(from, [&] { return ::rename(from.c_str(), to.c_str()); }) == 0) {
+            if (replaced->get() >= 0) keeper_->release(std::move(replaced));
             return {};
         }
         return failure("rename", from + " to " + to, errno);

@@ -84,7 +84,7 @@ bool Fetcher::may_ask(const Entry& entry, Instant now) const {
     return !entry.suspended && !entry.aside && now >= entry.paused_until;
 }
 
-std::optional<FetchPlan> Fetcher::next(Instant now) {
+std::optional<FetchPlan> Fetcher::next(Instant now, bool briefly) {
     if (in_flight_ || now < pause_.end) return std::nullopt;
     // Without anybody to ask for nothing is sent, and the session stays as the leader knows it.
     size_t count = asked_count_;
@@ -97,6 +97,7 @@ std::optional<FetchPlan> Fetcher::next(Instant now) {
     FetchPlan plan;
     plan.session_id = session_id_;
     plan.session_epoch = session_epoch_;
+    if (briefly) plan.pause_ends = now + kSideWait;
     for (auto at = touched_.begin(); at != touched_.end();) {
         Entry& entry = partitions_.at(*at);
         entry.moved = false;

@@ -216,6 +216,9 @@ class Partition {
     PartitionRead read(const PartitionFetch& fetch);
     /// For a reader that sends only a part, and reports that with count_bytes_out().
     PartitionRead read_uncounted(const PartitionFetch& fetch) { return read_records(fetch); }
+    /// Loads what a read for a follower outside the ISR missed, and wakes the followers' fetches then. So the other
+    /// partitions of that fetch do not wait for the device. False: the reader has to wait itself.
+    bool load_for_follower(NodeId follower, const storage::MissingBytes& missing);
     /// Of records that a consumer got from the store.
     void count_bytes_out(size_t bytes) { traffic_.bytes_out += bytes; }
     /// The device refused bytes that a read asked for.
@@ -400,6 +403,8 @@ class Partition {
     bool write_posted_ = false;        // on_write_due comes at the end of this event
     bool write_paused_ = false;        // it comes by a timer: the device had no space
     bool giving_turns_ = false;
+    bool loads_for_follower_ = false;
+    uint8_t fruitless_loads_ = 0;      // of those, since a follower last got records
     Offset flush_target_ = kNoOffset;  // of the running flush
     LeaderEpoch flush_epoch_;          // and when it began
     Offset unsynced_from_ = kNoOffset;  // while a follower's next fetch waits for a flush

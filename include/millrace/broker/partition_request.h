@@ -162,6 +162,7 @@ struct ReadRecords {
     BrokerEpoch replica_epoch{-1};         // of a follower
     bool replica_eligible = false;         // the metadata would have this follower in an ISR
     bool progress = true;                  // false: a parked fetch looks again, its position is known
+    bool will_wait = false;                // it parks without records, and so need not wait for the device here
     bool read_committed = false;
     bool leader_only = false;              // consumers below v11 and followers
     std::string rack;                      // of a consumer that may read from followers

@@ -88,7 +88,8 @@ class Fetcher {
     void suspend(const FetchKey& key);
 
     /// The request to send now; nothing while one is in flight, all pause, or none is followed.
-    std::optional<FetchPlan> next(Instant now);
+    /// `briefly`: a suspended partition is about to come back.
+    std::optional<FetchPlan> next(Instant now, bool briefly = false);
     /// When next() may have something after it had nothing.
     Instant wake_at(Instant now) const;
     /// An answer came. False: the session is broken and nothing in the answer counts.

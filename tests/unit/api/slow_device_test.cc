@@ -1,6 +1,8 @@
 // tests/unit/api/slow_device_test.cc: Produce and Fetch on a node whose writes would wait for the device.
 #include <gtest/gtest.h>
 
+#include "millrace/wire/gen/fetch_request.h"
+#include "millrace/wire/gen/fetch_response.h"
 #include "millrace/wire/gen/produce_request.h"
 #include "millrace/wire/gen/produce_response.h"
 #include "unit/api/handler_world.h"
@@ -158,6 +160,42 @@ TEST_F(SlowDevice, DeletingRecordsMakesThatWriteSoThatTheSegmentCanGo) {
     EXPECT_EQ(slow().log().log_start_offset(), Offset(1));
     EXPECT_EQ(slow().log().log_end_offset(), Offset(1));
     EXPECT_EQ(answer_now().value_or(Answer{}).base_offset, 0);
+}
+
+TEST_F(SlowDevice, ANewReplicaHoldsUpNoOtherPartitionOfItsFetch) {
+    send("old");
+    EXPECT_EQ(answer().base_offset, 0);
+    wire::FetchRequest fetch;
+    fetch.replica_state.replica_id = 7;
+    fetch.max_wait_ms = 60'000;
+    fetch.min_bytes = 1;
+    fetch.topics.emplace_back().topic_id = world_.topic_id("t");
+    for (const int32_t index : {0, 1}) {
+        metadata::PartitionImage image = *node_.node->shard().image().topics.find("t")->partition(PartitionIndex(index));
+        image.replicas.emplace_back(7);
+        if (index == 1) image.isr = image.replicas;
+        ++image.partition_epoch;
+        ASSERT_TRUE(node_.partition("t", index)->apply(image).ok());
+        auto& asked = fetch.topics[0].partitions.emplace_back();
+        asked.partition = index;
+        asked.partition_max_bytes = 1 << 20;
+    }
+    const auto has_records = [&] {
+        std::vector<bool> found;
+        const auto answer = world_.answer<wire::FetchResponse>(wire::FetchRequest::kMaxVersion, milliseconds(5));
+        if (!answer) return found;
+        for (const auto& data : answer->responses.at(0).partitions) found.push_back(!data.records->empty());
+        return found;
+    };
+    node_.disk.evict("/data/t-0/00000000000000000000.log", 2);
+    world_.send(fetch);
+    EXPECT_EQ(node_.produce(*node_.partition("t", 1), "k", "new"), ErrorCode::None);
+    EXPECT_EQ(has_records(), (std::vector{false, true}));
+    fetch.topics[0].partitions[1].fetch_offset = 1;
+    world_.send(fetch);
+    EXPECT_TRUE(has_records().empty());
+    for (int load = 0; load < 2; ++load) end_what_is_under_way();
+    EXPECT_EQ(has_records(), (std::vector{true, false})) << "the end of the load ends the wait";
 }
 
 TEST_F(SlowDevice, WhatClosedConnectionsLeaveBehindIsBounded) {

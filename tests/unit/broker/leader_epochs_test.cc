@@ -26,14 +26,16 @@ class LeaderEpochs : public ::testing::Test, public NodeWorld {
         }
     };
 
-    void create(const std::string& topic = "t", const std::vector<std::pair<std::string, std::string>>& configs = {}) {
+    void create(const std::string& topic = "t",
+                const std::vector<std::pair<std::string, std::string>>& configs = {}) {
         start();
         create_topic(topic, 1, configs);
         led_ = partition(topic, 0);
         state_ = *node->shard().image().topics.partition(led_->topic_id(), PartitionIndex(0));
         change(0, kSelf, {kSelf, kFirst, kSecond});
     }
-    void change(int32_t epochs, NodeId leader, const std::vector<NodeId>& isr, const std::vector<NodeId>& others = {}) {
+    void change(int32_t epochs, NodeId leader, const std::vector<NodeId>& isr,
+                const std::vector<NodeId>& others = {}) {
         state_.leader = leader;
         state_.leader_epoch.value += epochs;
         ++state_.partition_epoch;
@@ -177,7 +179,8 @@ TEST_F(LeaderEpochs, BatchesWaitInOrderForAnExpectedElection) {
     options.producer_epoch = ProducerEpoch(0);
     options.base_sequence = 0;
     options.is_transactional = true;
-    EXPECT_EQ(send(-1, options)->error(), ErrorCode::NotLeaderOrFollower) << "its transaction was not verified";
+    EXPECT_EQ(send(-1, options)->error(), ErrorCode::NotLeaderOrFollower)
+        << "its transaction was not verified";
     std::optional<ErrorCode> conditional;
     append_if_at(node->shard(), part(), {-1, seconds(5)}, Offset(0),
                  [&](const ProduceOutcome& outcome) { conditional = outcome.error; });
@@ -220,7 +223,8 @@ TEST_F(LeaderEpochs, ACoordinatorStaysWhileItsBrokerLeads) {
         request.topics.front().partitions.emplace_back().committed_offset = 5;
         node->shard().coordinators().run_group(
             PartitionIndex(0),
-            [asked = coordinator::GroupRequest(request)](auto& machine, const auto& tick, auto id, auto& out) {
+            [asked = coordinator::GroupRequest(request)](auto& machine, const auto& tick, auto id,
+                                                         auto& out) {
                 machine.run(tick, id, {9, "c", "/127.0.0.1"}, asked, out);
             },
             Reply<coordinator::GroupResponse>([&](const coordinator::GroupResponse& response) {

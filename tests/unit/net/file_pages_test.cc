@@ -137,6 +137,19 @@ TEST(FilePages, WhatWasWrittenOrFoundAMomentAgoIsKnown) {
     EXPECT_FALSE(pages.on_wanted({10 * kMiB, 11 * kMiB}));
 }
 
+TEST(FilePages, TheOldTailOfAQuietFileIsNotKnown) {
+    FilePages pages;
+    const int64_t now = coarse_ms() + 1'000'000;  // no pause of this thread makes the last write old
+    for (uint64_t second = 0; second <= 60; ++second) {
+        pages.on_written({second * 100, second * 100 + 100}, kMiB * 8, now + static_cast<int64_t>(second) * 1000);
+    }
+    EXPECT_TRUE(pages.on_wanted({5500, 6100}));
+    EXPECT_FALSE(pages.on_wanted({4000, 6100}));
+    pages.on_written({6100, 6200}, kMiB * 8, now + 600'000);
+    EXPECT_TRUE(pages.on_wanted({6100, 6200}));
+    EXPECT_FALSE(pages.on_wanted({6000, 6200}));
+}
+
 TEST(FilePages, KnowsWhereItWasRead) {
     FilePages pages;
     EXPECT_FALSE(pages.has_reader({0, 100 * kMiB}));

@@ -1,6 +1,7 @@
 // tests/unit/net/posix_disk_test.cc: files and directories in a temporary directory.
 #include "millrace/net/posix_disk.h"
 
+#include <fcntl.h>
 #include <gtest/gtest.h>
 #include <stdlib.h>
 #include <sys/wait.h>
@@ -54,6 +55,44 @@ class PosixDisk : public ::testing::Test {
     std::unique_ptr<env::FileSystem> files = make_posix_file_system(nullptr);
     std::string root;
 };
+
+TEST_F(PosixDisk, OnlyAFileWithoutAWriterIsReadDirectly) {
+    const auto writer = open("a");
+    ASSERT_TRUE(writer->write_at(0, ByteView(std::string(100'000, 'x'))).ok());
+    const auto reader = open("a", env::OpenMode::ReadOnly);
+    const auto reads_directly = [&] {
+        std::vector<uint8_t> out(10'000);
+        EXPECT_TRUE(reader->read_uncached(0, {out.data(), out.size()}).ok());
+        return (::fcntl(reader->descriptor(), F_GETFL) & O_DIRECT) != 0;
+    };
+    const Result<std::shared_ptr<env::File>> probe = files->open(root + "/a", env::OpenMode::ReadOnly);
+    const bool has_direct_io = ::fcntl((*probe)->descriptor(), F_SETFL, O_DIRECT) == 0;
+    ASSERT_TRUE(files->set_modified(root + "/a", WallMs{1000}).ok());
+    EXPECT_EQ(reads_directly(), has_direct_io);
+    ASSERT_TRUE(writer->write_at(100'000, ByteView("y")).ok());
+    EXPECT_FALSE(reads_directly());
+}
+
+TEST_F(PosixDisk, UncachedReadsReturnWrittenAndSyncedBytes) {
+    std::string bytes;
+    for (int i = 0; bytes.size() < 100'000; ++i) bytes += std::to_string(i);
+    const auto writer = open("a");
+    ASSERT_TRUE(writer->write_at(0, ByteView(bytes)).ok());
+    const auto check = [&](const char* when) {
+        const auto reader = open("a", env::OpenMode::ReadOnly);
+        for (const size_t offset : {0U, 4095U, 50'001U, 99'000U}) {
+            std::string out(9000, '\0');
+            const auto n = reader->read_uncached(offset, {reinterpret_cast<uint8_t*>(out.data()), out.size()});
+            ASSERT_TRUE(n.ok()) << n.status().to_string();
+            EXPECT_EQ(out.substr(0, *n), bytes.substr(offset, out.size())) << when << " at " << offset;
+        }
+    };
+    check("from the page cache");
+    ASSERT_TRUE(writer->sync().ok());
+    check("beside a writer");
+    ASSERT_TRUE(files->set_modified(root + "/a", WallMs{1000}).ok());
+    check("of an old file");
+}
 
 TEST_F(PosixDisk, AReserveIsGivenOutInPiecesAndOutlivesTheProcess) {
     constexpr uint64_t kMiB = 1U << 20;
