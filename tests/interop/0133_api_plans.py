@@ -202,6 +202,9 @@ def check_console(cluster: Cluster, plan: str) -> None:
         page.get_by_role("button", name="Begin maintenance").click()
         page.get_by_role("button", name="Yes, begin maintenance").click()
         console.shows(r"2\s+FD1UD1\s+up\s+in maintenance", "[data-testid=maintenance]")
+        console.open("/topology")
+        console.shows("maintenance", "[data-broker='2']")
+        console.open("/maintenance")
         page.get_by_role("button", name="End", exact=True).click()
         console.shows("No broker is in maintenance")
 
