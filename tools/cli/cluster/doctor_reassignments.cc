@@ -137,8 +137,8 @@ void check_reassignments(Client& client, const ClusterState& state, Findings& fi
         if (plan.skipped.count > 0) {
             findings.push_back(
                 {Grade::Warning, fmt::format("plan {} skipped {}", plan.id, plan.skipped.text()),
-                 fmt::format("{} See the plan: millrace reassign-partitions status {}",
-                             cure_of(plan.skipped, plan.id), plan.id)});
+                 cure_and_then(cure_of(plan.skipped, plan.id),
+                               "see the plan: millrace reassign-partitions status " + plan.id)});
         }
         if (!is_driven(plan)) continue;
         // Its driver has watched its moves for longer than this command can.

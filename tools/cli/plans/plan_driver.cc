@@ -180,9 +180,9 @@ void check_complete(const StoredPlan& plan) {
                     plan.skipped.text(), throttles_text(plan)),
         is_over(plan.phase)
             ? cure
-            : fmt::format("{0} Then run: millrace reassign-partitions resume {1}; or: millrace "
-                          "reassign-partitions cancel {1}",
-                          cure, plan.id)};
+            : cure_and_then(cure, fmt::format("run: millrace reassign-partitions resume {0}; or: "
+                                              "millrace reassign-partitions cancel {0}",
+                                              plan.id))};
 }
 
 void announce(const StoredPlan& plan) {
