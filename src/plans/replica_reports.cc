@@ -25,9 +25,9 @@ constexpr JsonLimits kReplicaReportLimits{wire::kServiceResponseBytesMax, kJsonD
 
 /// Null if there is no such member.
 const ReportJson& report_member(const ReportJson& object, const char* name) {
-    static const ReportJson kNull;
+    static const ReportJson absent;
     const auto found = object.find(name);
-    return found == object.end() ? kNull : *found;
+    return found == object.end() ? absent : *found;
 }
 
 /// The first range of a list, as "offsets 20 to 39".
