@@ -5,13 +5,13 @@
 import json
 import re
 
+import object_stores
+import tiered
 from cluster import SECONDS, wait_for_value
 from harness import check, check_in, long_only, main, wait_for
 from store_proxy import StoreProxy
 
-import object_stores
 import plans
-import tiered
 from plans import PLAN, SLOW, TOPIC
 
 
