@@ -119,6 +119,10 @@ bool are_in_memory(int fd, ByteRange range) {
     return true;
 }
 
+bool have_arrived(int fd, ByteRange range) {
+    return range.size() == 0 || count_resident(fd, range).value_or(UINT64_MAX) >= pages_of(range);
+}
+
 std::optional<bool> are_on_device(int fd, ByteRange range) {
     const std::optional<CachestatPages> counted = count_pages(fd, range);
     if (!counted || counted->cached == 0) return std::nullopt;

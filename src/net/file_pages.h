@@ -27,6 +27,8 @@ struct ByteRange {
 int64_t coarse_ms();
 /// Whether readers would find them without waiting. True where the file system cannot tell.
 bool are_in_memory(int fd, ByteRange range);
+/// The same where a load may be under way, whose pages are_in_memory() counts already. Slower.
+bool have_arrived(int fd, ByteRange range);
 /// Whether nothing of them is left to be written. Nothing where cachestat is missing or sees no page, as in
 /// an overlay.
 std::optional<bool> are_on_device(int fd, ByteRange range);
@@ -62,6 +64,9 @@ class FilePages {
     ByteRange on_found(ByteRange found);
     /// They have to be loaded for him, and what is returned after them.
     ByteRange on_missed(ByteRange missed);
+    /// The device is asked for pages. Nobody learns when a read-ahead ends.
+    void on_loading() { loading_until_ms_.store(coarse_ms() + kLoadMsMax, std::memory_order_relaxed); }
+    bool may_be_loading() const { return coarse_ms() < loading_until_ms_.load(std::memory_order_relaxed); }
     /// What would be read ahead is in memory anyway.
     void stop_reading_ahead() { ahead_end_.store(0, std::memory_order_relaxed); }
     /// Whether somebody read there within the last seconds.
@@ -69,6 +74,7 @@ class FilePages {
 
   private:
     static constexpr uint64_t kNowhere = UINT64_MAX;
+    static constexpr int64_t kLoadMsMax = 2000;
 
     uint64_t stretch_from_ = kNowhere;
     std::atomic<int> write_outs_{0};
@@ -80,6 +86,7 @@ class FilePages {
     std::atomic<uint64_t> found_from_{0};
     std::atomic<uint64_t> found_end_{0};
     std::atomic<int64_t> found_ms_{0};
+    std::atomic<int64_t> loading_until_ms_{0};
     std::atomic<uint64_t> ahead_end_{0};            // 0: nobody reads what has to be loaded
     std::array<std::atomic<uint64_t>, 4> readers_{};  // the second, and the MiB where it was
 };

@@ -119,6 +119,15 @@ class PosixFile final : public env::File {
               std::shared_ptr<PageKeeper> keeper, std::shared_ptr<Device> device)
         : fd_(fd), path_(std::move(path)), syncs_(syncs), reserves_(std::move(reserves)),
           keeper_(std::move(keeper)), device_(std::move(device)) {}
+    /// The last close of a deleted file frees its blocks, and may wait for the device.
+    ~PosixFile() override {
+        struct stat info {};
+        if (keeper_ && ::fstat(fd_.get(), &info) == 0 && info.st_nlink == 0) {
+            keeper_->release(std::make_shared<Descriptor>(fd_.release()));
+        }
+    }
+    PosixFile(const PosixFile&) = delete;
+    PosixFile& operator=(const PosixFile&) = delete;
 
     Result<uint64_t> size() override {
         struct stat info {};
@@ -268,7 +277,9 @@ class PosixFile final : public env::File {
     bool in_memory(uint64_t offset, size_t bytes) override {
         const ByteRange wanted{offset, offset + bytes};
         if (syncs_ == nullptr || pages_->on_wanted(wanted)) return true;
-        if (!are_in_memory(fd_.get(), wanted)) return false;
+        if (!are_in_memory(fd_.get(), wanted) || (pages_->may_be_loading() && !have_arrived(fd_.get(), wanted))) {
+            return false;
+        }
         const ByteRange next = pages_->on_found(wanted);
         if (next.size() > 0) read_ahead(next);
         return true;
@@ -305,6 +316,7 @@ class PosixFile final : public env::File {
     }
 
     Status load(ByteRange missed) {
+        pages_->on_loading();
         begin_loading(fd_.get(), missed);
         const ByteRange next = pages_->on_missed(missed);
         begin_loading(fd_.get(), next);
@@ -319,6 +331,7 @@ class PosixFile final : public env::File {
             if (are_in_memory(file->fd_.get(), next)) {
                 file->pages_->stop_reading_ahead();
             } else {
+                file->pages_->on_loading();
                 begin_loading(file->fd_.get(), next);
                 file->keeper_->on_loaded({file->path_, file->pages_, next});
             }

@@ -56,7 +56,7 @@ class Gate:
             while data := source.recv(1 << 20):
                 if of_responses:
                     with self._changed:
-                        self._changed.wait_for(lambda: self._held is None or self._held not in requests)
+                        self._changed.wait_for(lambda seen=requests: self._held is None or self._held not in seen)
                 elif len(requests) < 1000:
                     requests += data
                 target.sendall(data)

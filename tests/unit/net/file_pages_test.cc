@@ -55,6 +55,8 @@ TEST_F(PagesOfAFile, AreThereAfterTheyWereLoaded) {
     EXPECT_TRUE(are_in_memory(fd, middle));
     EXPECT_TRUE(are_in_memory(fd, {middle.from, middle.from + 1}));
     EXPECT_FALSE(are_in_memory(fd, {0, middle.end}));
+    EXPECT_TRUE(have_arrived(fd, middle));
+    EXPECT_FALSE(have_arrived(fd, {0, middle.end}));
     EXPECT_EQ(wait_for_pages(fd, {3 * kMiB, 9 * kMiB}), 0) << "the file ends before";
 }
 
