@@ -263,8 +263,7 @@ class Decider {
         // Exchanges would use up the next day's budget before the counts are even.
         if (layout_.lacked_budget) return false;
 
-        const std::string bytes = deviation_text(bytes_, "bytes are");
-        even_bytes(layout_);
+        const std::string bytes = even_bytes(layout_).value_or(deviation_text(bytes_, "bytes are"));
         if (plans_moves(Goal::Bytes, bytes)) return true;
         note_limits(Goal::Bytes, bytes);
         return false;
@@ -366,7 +365,7 @@ class Decider {
                      count_text(lagging, "partition") + " with a replica out of sync cannot move");
         } else if (decision_.findings.replica_spread > 1) {
             const bool kept = std::any_of(layout_.parts.begin(), layout_.parts.end(),
-                                          [](const Part& part) { return !part.free(); });
+                                          [](const Part& part) { return !part.evens(); });
             conclude(Verdict::Balanced, Goal::None,
                      fmt::format("{}; the domains{} allow no more even counts", counts_text(),
                                  kept ? " and the excluded, held or offline partitions" : ""));

@@ -27,16 +27,16 @@ int64_t separate(Layout& layout);
 /// Empties directories above the high-water mark down to Layout::fill_percent().
 void relieve_disks(Layout& layout);
 
-/// The last questions for which a long search found no move. They are not asked again.
+/// The last question for which a long search found no move. It is not asked again.
 struct Fruitless {
-    uint64_t user = 0;
-    uint64_t overall = 0;
+    uint64_t key = 0;
 };
 void even_replicas(Layout& layout, Fruitless& fruitless);
 int64_t replica_spread(const Layout& layout, int64_t Node::*count);
 
 Load bytes_load(const Layout& layout);
-void even_bytes(Layout& layout);
+/// Returns what is uneven, unless that is the bytes.
+std::optional<std::string> even_bytes(Layout& layout);
 /// Brokers whose traffic is not measured yet are left out, and set `incomplete`.
 Load leader_load(const Layout& layout, bool& incomplete);
 void even_leaders(Layout& layout);

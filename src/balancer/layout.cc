@@ -60,6 +60,9 @@ int64_t Dir::space(int32_t percent) const {
 
 Layout::Layout(const Input& input) : settings(input.settings) {
     load_brokers(input.cluster);
+    for (const size_t n : targets)
+        nodes[n].emptied = input.memory.is_emptied(nodes[n].id);
+    open_emptied(false);
     load_domains();
     size_t total = 0;
     for (const Topic& topic : input.cluster.topics)
@@ -101,6 +104,15 @@ void Layout::load_brokers(const Cluster& cluster) {
         node.target = broker->up && open && !broker->cordoned && !broker->maintenance;
         if (node.target) targets.push_back(nodes.size() - 1);
     }
+}
+
+bool Layout::open_emptied(bool open) {
+    targets.clear();
+    for (size_t n = 0; n < nodes.size(); ++n) {
+        if (nodes[n].emptied) nodes[n].target = open;
+        if (nodes[n].target) targets.push_back(n);
+    }
+    return std::ranges::any_of(nodes, &Node::emptied);
 }
 
 void Layout::load_domains() {
@@ -146,6 +158,7 @@ void Layout::load_topic(const Topic& topic, const Input& input) {
         part.size = std::clamp<int64_t>(partition.size_bytes, 0, kPartitionBytesMax);
         part.internal = internal;
         part.excluded = excluded;
+        part.placed = input.memory.is_placed(topic.name, partition.index);
         if (const auto& setbacks = input.setbacks.partitions; !setbacks.empty()) {
             const auto found = setbacks.find({topic.name, partition.index});
             if (found != setbacks.end()) part.setback = &found->second;
@@ -305,16 +318,6 @@ bool Layout::is_safe(const Part& part, SetView to) const {
            keeps([&](size_t n) { return nodes[n].up; }) && keeps([&](size_t n) {
                return nodes[n].up && (!has(now, n) || in_isr(*part.source, nodes[n].id));
            });
-}
-
-bool Layout::may_shift(size_t from, size_t to) {
-    const auto [entry, is_new] = shiftable_.try_emplace(std::pair(from, cell(to)), false);
-    if (!is_new) return entry->second;
-    const std::vector<size_t>& list = nodes[from].parts;
-    entry->second = std::any_of(list.begin(), list.end(), [&](size_t at) {
-        return parts[at].free() && keeps_domains(set(parts[at]), from, to);
-    });
-    return entry->second;
 }
 
 Dir* Layout::emptiest_dir(Node& node, int32_t percent) {

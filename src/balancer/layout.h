@@ -43,9 +43,10 @@ struct Node {
     int32_t id = 0;
     const Broker* broker = nullptr;  // null: not registered
     bool up = false;
-    bool target = false;  // may get replicas and leaders
-    bool lost = false;    // its replicas are to be replaced
-    bool used = false;    // it has a replica, perhaps one that a reassignment removes
+    bool target = false;   // may get replicas and leaders
+    bool emptied = false;  // by a user's plan; otherwise it would be a target
+    bool lost = false;     // its replicas are to be replaced
+    bool used = false;     // it has a replica, perhaps one that a reassignment removes
     /// It has not reported its disks, or it is catching up. Only a repair gives it a new replica.
     bool unready = false;
     int64_t lagging = 0;  // replicas that are out of sync, although their disks work
@@ -69,6 +70,7 @@ struct Part {
     bool healthy =
         false;            // it has a leader, a full ISR on brokers that are up, and no reassignment
     bool pinned = false;  // by the memory
+    bool placed = false;  // by a user's plan
     bool excluded = false;
     bool moved = false;
     const Setback* setback = nullptr;
@@ -83,6 +85,8 @@ struct Part {
 
     /// Whether it may move to even out the cluster.
     bool free() const { return healthy && !pinned && !excluded && !moved; }
+    /// The same for leaders, replicas and bytes, which are less urgent than a full disk.
+    bool evens() const { return free() && !placed; }
     /// Whether it may move for separation or for a full disk. Replicas may be out of sync.
     bool movable() const {
         return source->leader >= 0 && !source->reassigning && !pinned && !moved;
@@ -144,6 +148,8 @@ class Layout {
     Dir* dir_of(const Part& part, size_t node);
     /// Disk use to which evening out may fill a directory. It is below the high-water mark.
     int32_t fill_percent() const;
+    /// Makes the emptied brokers targets, or no longer. False if there are none.
+    bool open_emptied(bool open);
     /// Keeps the space free that retention has freed for a short time. Otherwise a directory would
     /// be filled at its low point and relieved at its high point, again and again.
     void reserve_for_swings();
@@ -155,8 +161,6 @@ class Layout {
     bool is_safe(const Part& part, SetView to) const;
     /// is_safe() for a healthy partition and one replaced replica, but much faster.
     bool may_replace(const Part& part, size_t out, size_t in) const;
-    /// False if the domains let no single replica move from one broker to the other.
-    bool may_shift(size_t from, size_t to);
     /// Whether a copy fits the budget and a directory of that broker.
     bool fits(size_t node, int64_t size, int32_t percent);
 
@@ -202,7 +206,6 @@ class Layout {
     std::vector<size_t> domains_;
     std::vector<size_t> cell_of_;
     size_t cell_count_ = 0;
-    std::map<std::pair<size_t, size_t>, bool> shiftable_;  // by broker and cell
     std::vector<size_t> sets_;
     mutable plans::ClusterView view_;  // for may_take_place()
     std::vector<plans::PlannedMove> moves_;

@@ -77,12 +77,6 @@ int64_t Load::imbalance_percent() const {
     return std::llround(std::abs(of[furthest()] - average) * 100 / average);
 }
 
-void level_counts(Layout& layout, Load& load, const Shifter& shifter) {
-    PairSearch search(layout, load, shifter);
-    const auto limit_of = [&](size_t from, size_t to) { return load.of[from] - load.of[to] - 1; };
-    while (search.shift(false, limit_of)) {}
-}
-
 void level_measured(Layout& layout, Load& load, const Shifter& shifter) {
     const auto limit_of = [&](size_t from, size_t to, double band, double noise_weight) {
         const double from_noise = noise_weight * load.noise[from];

@@ -32,9 +32,7 @@ struct Shift {
 /// Plans moves for the shift and returns the amount shifted, or 0.
 using Shifter = std::function<double(const Shift&)>;
 
-/// For counts: shifts one unit at a time until no two brokers differ by two.
-void level_counts(Layout& layout, Load& load, const Shifter& shifter);
-/// For measured loads. The first shift needs a broker outside the band and a clear gain, both
+/// The first shift needs a broker outside the band and a clear gain, both
 /// beyond the noise. Further shifts go on to half the band, so noise does not start the next plan.
 void level_measured(Layout& layout, Load& load, const Shifter& shifter);
 

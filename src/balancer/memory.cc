@@ -1,13 +1,14 @@
 // src/balancer/memory.cc: learns from the stored plans, and forgets.
 #include "millrace/balancer/memory.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <iterator>
 
 #include "balancer/hash.h"
 #include "balancer/memory_limits.h"
+#include "millrace/placement/snapshot.h"
 #include "millrace/plans/plan_grant.h"
 
 namespace millrace::balancer {
@@ -60,6 +61,15 @@ uint64_t members_key(const std::vector<Broker>& brokers) {
     return hash.value();
 }
 
+/// For a hold that keeps a result. It never equals members_key(), so an earlier release stops no
+/// goal for it.
+uint64_t open_members_key(const std::vector<Broker>& brokers) {
+    std::vector<Broker> open;
+    std::ranges::copy_if(brokers, std::back_inserter(open),
+                         [](const Broker& b) { return !b.cordoned; });
+    return ~members_key(open);
+}
+
 int64_t capped_sum(int64_t a, int64_t b) {
     return std::min(a + std::clamp<int64_t>(b, 0, kStoredNumberMax), kStoredNumberMax);
 }
@@ -82,10 +92,12 @@ bool is_paused_own(const Hold& hold) {
 
 class Memory::Learner {
   public:
-    Learner(Memory& memory, const Plans& plans, const std::vector<Broker>& brokers, WallMs now)
+    Learner(Memory& memory, const Plans& plans, const std::vector<Broker>& brokers, WallMs now,
+            const std::function<bool(int32_t)>& is_empty)
         : memory_(memory),
           plans_(plans),
           brokers_(brokers),
+          is_empty_(is_empty),
           now_(std::clamp<int64_t>(now.value, 0, kStoredNumberMax)) {
         for (const Broker& broker : brokers) {
             up_[broker.id] = broker.up;
@@ -161,9 +173,58 @@ class Memory::Learner {
         }
         if (state == PlanState::UserPaused) add_hold(plan, Hold::Cause::Paused, at);
         const auto undone = plans_.find(plan.undo_of);
-        if (is_new && undone != plans_.end() &&
-            undone->second.origin == plans::PlanOrigin::Balancer)
-            add_hold(undone->second, Hold::Cause::Undone, at);
+        const bool objects =
+            undone != plans_.end() && undone->second.origin == plans::PlanOrigin::Balancer;
+        if (is_new && objects) add_hold(undone->second, Hold::Cause::Undone, at);
+        if (state != PlanState::Done) return;
+        const std::set<int32_t> filled = end_emptied(plan);
+        if (!objects && plan.cordon.broker < 0 && !plan.reason.starts_with(kDrainReason))
+            keep_result(plan, filled, at);
+    }
+
+    /// Returns the brokers that got a replica of a user topic. They no longer count as emptied.
+    std::set<int32_t> end_emptied(const plans::StoredPlan& plan) {
+        std::set<int32_t> filled;
+        for (const plans::PlannedMove& move : plan.moves) {
+            if (placement::is_internal_topic(move.partition.topic)) continue;
+            const std::vector<int32_t> adding = move.adding();
+            filled.insert(adding.begin(), adding.end());
+        }
+        for (Hold& hold : memory_.holds_)
+            std::erase_if(hold.emptied, [&](int32_t id) { return filled.contains(id); });
+        return filled;
+    }
+
+    void keep_result(const plans::StoredPlan& plan, const std::set<int32_t>& filled, int64_t at) {
+        Hold hold;
+        hold.plan = stored_id(plan.id);
+        hold.cause = Hold::Cause::Placed;
+        hold.since_ms = at;
+        hold.members = open_members_key(brokers_);
+        std::set<int32_t> left;
+        for (const plans::PlannedMove& move : plan.moves) {
+            if (is_drain(plan, move)) continue;
+            if (hold.partitions.size() < kHeldPartitionsMax)
+                hold.partitions.insert(partition_key(move));
+            if (placement::is_internal_topic(move.partition.topic)) continue;
+            const std::vector<int32_t> removing = move.removing();
+            left.insert(removing.begin(), removing.end());
+        }
+        for (const int32_t id : left) {
+            if (hold.emptied.size() < kSparedMax && !filled.contains(id) && is_empty_ &&
+                is_empty_(id))
+                hold.emptied.insert(id);
+        }
+        memory_.holds_.push_back(std::move(hold));
+    }
+
+    void expire_result(Hold& hold) {
+        drop_if(hold.emptied,
+                [this](int32_t id) { return !up_.contains(id) || cordoned_.contains(id); });
+        const bool over =
+            now_ - hold.since_ms >= kPartitionHoldMs || hold.members != open_members_key(brokers_);
+        if (over) drop_if(hold.partitions, [](uint64_t) { return true; });
+        hold.cause = hold.emptied.empty() ? Hold::Cause::Placed : Hold::Cause::Emptied;
     }
 
     /// A drain may put replicas back where they were. That is no objection to the earlier move.
@@ -224,11 +285,13 @@ class Memory::Learner {
             clamp_time(*ms);
         for (Hold& hold : memory_.holds_) {
             clamp_time(hold.since_ms);
+            if (hold.keeps_result()) expire_result(hold);
             const bool old = now_ - hold.since_ms >= kPartitionHoldMs;
             drop_if(hold.spared,
                     [&](int32_t id) { return is_up(id) || (old && !up_.contains(id)); });
         }
         drop_if(memory_.holds_, [this](const Hold& hold) {
+            if (hold.keeps_result()) return hold.partitions.empty() && hold.emptied.empty();
             if (is_paused_own(hold)) return !plans_.contains(hold.plan);
             return hold.spared.empty() && now_ - hold.since_ms >= kPartitionHoldMs;
         });
@@ -244,13 +307,19 @@ class Memory::Learner {
     /// Only what take() added can exceed a limit, so `changed_` is already set.
     void trim() {
         std::vector<Hold>& holds = memory_.holds_;
-        if (holds.size() > kHoldsMax)
-            holds.erase(holds.begin(), holds.end() - static_cast<std::ptrdiff_t>(kHoldsMax));
+        // What a user placed gives way to the other holds.
+        while (holds.size() > kHoldsMax) {
+            const auto placed = std::ranges::find(holds, Hold::Cause::Placed, &Hold::cause);
+            holds.erase(placed == holds.end() ? holds.begin() : placed);
+        }
         size_t left = kHeldPartitionsMax;
-        for (auto hold = holds.rbegin(); hold != holds.rend(); ++hold) {
-            while (hold->partitions.size() > left)
-                hold->partitions.erase(hold->partitions.begin());
-            left -= hold->partitions.size();
+        for (const bool results : {false, true}) {
+            for (auto hold = holds.rbegin(); hold != holds.rend(); ++hold) {
+                if (hold->keeps_result() != results) continue;
+                while (hold->partitions.size() > left)
+                    hold->partitions.erase(hold->partitions.begin());
+                left -= hold->partitions.size();
+            }
         }
         while (memory_.copied_.size() > kHoursMax)
             memory_.copied_.erase(memory_.copied_.begin());
@@ -267,6 +336,7 @@ class Memory::Learner {
     Memory& memory_;
     const Plans& plans_;
     const std::vector<Broker>& brokers_;
+    const std::function<bool(int32_t)>& is_empty_;
     const int64_t now_;
     std::map<int32_t, bool> up_;
     std::set<int32_t> cordoned_;
@@ -274,14 +344,25 @@ class Memory::Learner {
 };
 
 std::string Hold::text() const {
+    if (cause == Cause::Emptied) {
+        return fmt::format(
+            "a user's plan {} emptied {} {}; only a repair that has no other place puts replicas "
+            "there",
+            plan, emptied.size() == 1 ? "broker" : "brokers", fmt::join(emptied, ", "));
+    }
+    if (cause == Cause::Placed) {
+        return fmt::format("a user's plan {} placed {} {}, which evening out leaves in place", plan,
+                           partitions.size(), partitions.size() == 1 ? "partition" : "partitions");
+    }
     const char* verb = "paused";
     if (cause == Cause::Cancelled) verb = "cancelled";
     if (cause == Cause::Undone) verb = "undone";
     return fmt::format("plan {} was {} by a user", plan, verb);
 }
 
-bool Memory::learn(const Plans& plans, const std::vector<Broker>& brokers, WallMs now) {
-    return Learner(*this, plans, brokers, now).run();
+bool Memory::learn(const Plans& plans, const std::vector<Broker>& brokers, WallMs now,
+                   const std::function<bool(int32_t)>& is_empty) {
+    return Learner(*this, plans, brokers, now, is_empty).run();
 }
 
 bool Memory::forget_holds() {
@@ -296,6 +377,7 @@ const Hold* Memory::holding(Goal goal, const std::vector<Broker>& brokers, WallM
     if (holds_.empty() || goal == Goal::Repair) return nullptr;
     const uint64_t members = members_key(brokers);
     for (auto hold = holds_.rbegin(); hold != holds_.rend(); ++hold) {
+        if (hold->keeps_result()) continue;
         if (!evens_out(goal) && hold->goal != goal && hold->goal != Goal::None) continue;
         if (is_paused_own(*hold)) return &*hold;
         if (hold->members == members && now.value - hold->since_ms < kGoalHoldMs) return &*hold;
@@ -324,10 +406,23 @@ bool Memory::pins(std::string_view topic, const Partition& partition) const {
     if (holds_.empty() && moved_.empty()) return false;
     const uint64_t key = partition_key(topic, partition.index);
     for (const Hold& hold : holds_) {
-        if (hold.partitions.contains(key)) return true;
+        if (!hold.keeps_result() && hold.partitions.contains(key)) return true;
     }
     const auto moved = moved_.find(key);
     return moved != moved_.end() && moved->second.from == replicas_key(partition.replicas);
+}
+
+bool Memory::is_placed(std::string_view topic, int32_t partition) const {
+    if (holds_.empty()) return false;
+    const uint64_t key = partition_key(topic, partition);
+    return std::ranges::any_of(holds_, [key](const Hold& hold) {
+        return hold.keeps_result() && hold.partitions.contains(key);
+    });
+}
+
+bool Memory::is_emptied(int32_t broker) const {
+    return std::ranges::any_of(
+        holds_, [broker](const Hold& hold) { return hold.emptied.contains(broker); });
 }
 
 int64_t Memory::bytes_today(WallMs now) const {

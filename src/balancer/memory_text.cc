@@ -13,6 +13,9 @@ namespace millrace::balancer {
 namespace {
 
 constexpr std::string_view kMemoryHeading = "balancer-memory";
+/// In the place of the goal, followed by ":BROKER" for each emptied broker. An earlier release
+/// reads such a hold as that of a cancelled plan without a goal.
+constexpr std::string_view kResultWord = "placed";
 
 /// Removes and returns the text up to the next separator.
 std::string_view take_until(std::string_view& text, char separator) {
@@ -43,7 +46,10 @@ class Memory::Reader {
 
     template <class T>
     T number(T most = std::numeric_limits<T>::max()) {
-        const std::string_view digits = word();
+        return number_of(word(), most);
+    }
+    template <class T>
+    T number_of(std::string_view digits, T most = std::numeric_limits<T>::max()) {
         uint64_t value = 0;
         const char* end = digits.data() + digits.size();
         const auto result = std::from_chars(digits.data(), end, value, 16);
@@ -77,6 +83,16 @@ class Memory::Reader {
         }
     }
 
+    void read_goal(Hold& hold) {
+        std::string_view goal = word();
+        hold.goal = goal_of(goal);
+        if (take_until(goal, ':') != kResultWord) return;
+        while (ok_ && !goal.empty())
+            hold.emptied.insert(number_of<int32_t>(take_until(goal, ':')));
+        expect(hold.emptied.size() <= kSparedMax);
+        hold.cause = hold.emptied.empty() ? Hold::Cause::Placed : Hold::Cause::Emptied;
+    }
+
     void read_hold() {
         Hold& hold = memory_.holds_.emplace_back();
         hold.plan = word();
@@ -84,10 +100,10 @@ class Memory::Reader {
                hold.plan.size() <= kPlanIdMax &&
                std::all_of(hold.plan.begin(), hold.plan.end(), is_word_char));
         hold.cause = static_cast<Hold::Cause>(number(static_cast<uint8_t>(Hold::Cause::Undone)));
-        hold.goal = goal_of(word());
+        read_goal(hold);
         hold.since_ms = amount();
         hold.members = number<uint64_t>();
-        for (size_t n = number(kSparedMax); n > 0; --n)
+        for (size_t n = number(hold.keeps_result() ? 0 : kSparedMax); n > 0; --n)
             hold.spared.insert(number<int32_t>());
         while (ok_ && !line_.empty()) {
             hold.partitions.insert(number<uint64_t>());
@@ -118,9 +134,13 @@ std::string Memory::encode() const {
     for (const auto& [key, moved] : moved_)
         fmt::format_to(out, "m {:x} {:x} {:x}\n", key, moved.from, moved.at_ms);
     for (const Hold& hold : holds_) {
+        std::string goal(hold.keeps_result() ? kResultWord : goal_name(hold.goal));
+        for (const int32_t id : hold.emptied)
+            goal += fmt::format(":{:x}", id);
+        const Hold::Cause cause = hold.keeps_result() ? Hold::Cause::Cancelled : hold.cause;
         fmt::format_to(out, "hold {} {:x} {} {:x} {:x} {:x}", hold.plan,
-                       static_cast<unsigned>(hold.cause), goal_name(hold.goal), hold.since_ms,
-                       hold.members, hold.spared.size());
+                       static_cast<unsigned>(cause), goal, hold.since_ms, hold.members,
+                       hold.spared.size());
         for (const int32_t id : hold.spared)
             fmt::format_to(out, " {:x}", id);
         for (const uint64_t key : hold.partitions)

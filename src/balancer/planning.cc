@@ -68,8 +68,8 @@ void add_sets(const Layout& layout, const std::vector<size_t>& chosen, bool bala
 
 }  // namespace
 
-// User topics are evened alone, as in replicas.cc. If a repair evened only the total, the next plan
-// would move the same partitions again.
+// User topics are evened first, as in the model of load. If a repair evened only the total, the
+// next plan would move the same partitions again.
 Proposal propose(const Layout& layout, const std::vector<size_t>& chosen, Ask ask) {
     Proposal proposal;
     for (const bool internal : {false, true}) {

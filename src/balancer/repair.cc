@@ -162,6 +162,7 @@ class Replacement {
             }
             if (!layout_.lacked_space) break;
         }
+        place_on_emptied(mark);
         for (const size_t at : hit_) {
             Part& part = layout_.parts[at];
             if (is_open(part) && !(is_better_undone(part) && layout_.move_back(part)))
@@ -171,6 +172,15 @@ class Replacement {
     }
 
   private:
+    /// The last resort: the brokers that a user has emptied.
+    void place_on_emptied(int32_t percent) {
+        if (!layout_.open_emptied(true)) return;
+        const bool lacked_space = layout_.lacked_space;
+        place_all({}, percent);
+        layout_.lacked_space = lacked_space;
+        layout_.open_emptied(false);
+    }
+
     Set failed_of(const Part& part) const {
         Set failed;
         for (const size_t n : layout_.set(part)) {

@@ -586,18 +586,7 @@ class Balancer {
 
 void balance(Draft& draft) {
     Balancer(draft).run();
-    draft.changed.clear();
-    for (size_t at = 0; at < draft.model.parts.size(); ++at) {
-        const Part& part = draft.model.parts[at];
-        if (!draft.model.free(part)) continue;
-        if (part.want != part.copies || draft.adds(part) > 0) {
-            draft.changed.push_back(at);
-            continue;
-        }
-        // Copies that left and came back may stand in another order.
-        const auto now = draft.model.now(part);
-        std::copy(now.begin(), now.end(), draft.model.then(part).begin());
-    }
+    draft.find_changed();
 }
 
 }  // namespace millrace::placement

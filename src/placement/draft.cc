@@ -113,6 +113,21 @@ void Draft::restore(const Saved& saved) {
     disks = saved.disks;
 }
 
+void Draft::find_changed() {
+    changed.clear();
+    for (size_t at = 0; at < model.parts.size(); ++at) {
+        const Part& part = model.parts[at];
+        if (!model.free(part)) continue;
+        if (part.want != part.copies || adds(part) > 0) {
+            changed.push_back(at);
+            continue;
+        }
+        // Copies that left and came back may stand in another order.
+        const auto now = model.now(part);
+        std::copy(now.begin(), now.end(), model.then(part).begin());
+    }
+}
+
 bool Draft::may_swap(const Part& part, const Rule& rule, Index out, Index in, int most_adds,
                      bool mind_soft) {
     vacate(part, rule, out, most_adds);

@@ -62,6 +62,8 @@ class Draft {
     };
     Saved save() const { return {model.planned, dir, load, disks}; }
     void restore(const Saved& saved);
+    /// Sets `changed` by the planned sets, and gives the other free parts their present order.
+    void find_changed();
     /// Whether part's set with `out` replaced by `in` keeps the least loss, soft loss and disks,
     /// and has at most `most_adds` new copies.
     bool may_swap(const Part& part, const Rule& rule, Index out, Index in, int most_adds,

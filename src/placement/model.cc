@@ -309,6 +309,7 @@ class TopicLoader {
         part.first = static_cast<uint32_t>(model_.current.size());
         part.copies = static_cast<int16_t>(p.replicas.size());
         part.chosen = chosen;
+        if (const int32_t leader = p.leader.value_or(p.replicas.front()); leader >= 0) part.leader = index_.of(leader);
         part.size = p.size_bytes;
         part.rate = p.bytes_in_rate;
         bool has_dead = false;
@@ -408,8 +409,7 @@ MaybeRefusal check_emptied(const Model& model) {
                 model.brokers[at]->state != BrokerState::Down)
                 continue;
             refusal.message = fmt::format(
-                "broker {} is down, so its replicas are not reassigned; if it is permanently lost, use --dead {}",
-                model.ids[at], model.ids[at]);
+                "broker {} is down, so its replicas are not reassigned", model.ids[at]);
             block(refusal, model.name_of(part));
             break;
         }

@@ -37,6 +37,7 @@ struct Part {
     int16_t want = 0;  // above kMaxReplicationFactor: too many to be planned
     bool chosen = false;
     Hold hold = Hold::No;
+    Index leader = -1;  // the elected one, or the preferred one if that is unknown; -1 for none
     int64_t size = 0;
     int64_t weight = 0;  // of a new copy: bytes, then copies; see Model::unit
     int64_t rate = 0;

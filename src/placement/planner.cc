@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "placement/balance.h"
+#include "placement/by_load.h"
 #include "placement/draft.h"
 #include "placement/even.h"
 #include "placement/heal.h"
@@ -24,6 +25,7 @@ std::optional<Refusal> solve(Draft& draft, const Request& request, bool skips) {
     if (request.balance) balance(draft);
     choose_leaders(draft);
     settle_small(draft);
+    if (request.by_load && even_by_load(draft)) choose_leaders(draft);
     return {};
 }
 

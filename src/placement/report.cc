@@ -14,11 +14,13 @@
 namespace millrace::placement {
 namespace {
 
-/// Copies and preferred leaders per broker, once before and once after.
+/// What each broker has, once before and once after.
 struct Counts {
-    explicit Counts(size_t brokers) : replicas(brokers, 0), leaders(brokers, 0) {}
+    explicit Counts(size_t brokers) : replicas(brokers), leaders(brokers), elected(brokers), bytes(brokers) {}
     std::vector<int64_t> replicas;
-    std::vector<int64_t> leaders;
+    std::vector<int64_t> leaders;  // preferred
+    std::vector<int64_t> elected;
+    std::vector<int64_t> bytes;
     int64_t worst_topic = 0;
 };
 
@@ -109,14 +111,24 @@ class Reporter {
                draft_.separation.violates(draft_.separation.rule(part, part.want), set);
     }
 
+    /// The leader once the partition has this set, or -1. A plan elects only a new preferred leader.
+    Index elected(const Part& part, std::span<const Index> set) const {
+        if (part.leader < 0) return -1;
+        const bool stays = set.front() == model_.now(part).front() && std::ranges::count(set, part.leader) > 0;
+        return stays ? part.leader : set.front();
+    }
+
     template <class SetOf>
     void count(Counts& counts, const SetOf& set_of) {
         std::vector<int64_t> topic(model_.ids.size(), 0);
         for (size_t at = 0; at < model_.parts.size(); ++at) {
             const Part& part = model_.parts[at];
             const auto set = set_of(part);
-            for (const Index b : set)
+            for (const Index b : set) {
                 ++counts.replicas[static_cast<size_t>(b)];
+                counts.bytes[static_cast<size_t>(b)] += part.size;
+            }
+            if (const Index leader = elected(part, set); leader >= 0) ++counts.elected[static_cast<size_t>(leader)];
             ++counts.leaders[static_cast<size_t>(set.front())];
             ++topic[static_cast<size_t>(set.front())];
             if (at + 1 < model_.parts.size() && model_.parts[at + 1].topic == part.topic) continue;
@@ -312,9 +324,10 @@ class Reporter {
                                      model_.label_text(index),
                                      model_.usable(index),
                                      {before_.replicas[b], after_.replicas[b]},
-                                     {before_.leaders[b], after_.leaders[b]},
+                                     {before_.elected[b], after_.elected[b]},
                                      bytes_in_[b],
-                                     bytes_out_[b]});
+                                     bytes_out_[b],
+                                     {before_.bytes[b], after_.bytes[b]}});
         }
         for (const Change& change : plan_.changes) {
             sum.replica_moves += static_cast<int64_t>(change.adding.size());
@@ -324,6 +337,7 @@ class Reporter {
         sum.replica_spread = {model_.spread(before_.replicas), model_.spread(after_.replicas)};
         sum.leader_spread = {model_.spread(before_.leaders), model_.spread(after_.leaders)};
         sum.topic_leader_spread = {before_.worst_topic, after_.worst_topic};
+        sum.bytes_spread = {model_.spread(before_.bytes), model_.spread(after_.bytes)};
         sum.gap_bytes = std::max<int64_t>(0, sum.bytes_moved - draft_.bound_bytes);
         if (model_.request->balance)
             sum.gap_replica_spread =

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "millrace/metadata/maintenance.h"
+#include "millrace/placement/snapshot.h"
 
 namespace millrace::services {
 namespace {
@@ -184,6 +185,16 @@ std::vector<balancer::Broker> balancer_brokers(const metadata::Image& image) {
         broker.cordoned = takes_no_replicas(image, *registered);
     }
     return brokers;
+}
+
+bool has_user_replica(const metadata::Image& image, NodeId broker) {
+    for (const auto& [id, topic] : image.topics.by_id) {
+        if (placement::is_internal_topic(topic->name)) continue;
+        for (const auto& [index, partition] : topic->partitions) {
+            if (std::ranges::count(partition->replicas, broker) > 0) return true;
+        }
+    }
+    return false;
 }
 
 bool same_brokers(const std::vector<balancer::Broker>& a, const std::vector<balancer::Broker>& b) {

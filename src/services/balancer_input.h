@@ -26,6 +26,8 @@ balancer::Settings balancer_settings(const metadata::ConfigMap& configs);
 /// In order of their ids, without the fields that come from load reports.
 std::vector<balancer::Broker> balancer_brokers(const metadata::Image& image);
 bool same_brokers(const std::vector<balancer::Broker>& a, const std::vector<balancer::Broker>& b);
+/// Whether the broker has a replica of a topic that is not internal.
+bool has_user_replica(const metadata::Image& image, NodeId broker);
 
 /// Traffic is the difference between `earlier` and `reports`.
 balancer::Cluster balancer_cluster(const metadata::Image& image, const LoadReports& earlier,

@@ -544,7 +544,10 @@ class ClusterBalancer final : public BalancerService {
             if (!decoded) log_warn(kBalancerLog, "ignoring the stored memory: it cannot be read");
             term_.memory = std::move(decoded).value_or(balancer::Memory());
         }
-        if (term_.memory.learn(runner_.plans(), brokers_, shard_.env().clock.wall())) {
+        const auto is_empty = [this](int32_t id) {
+            return !has_user_replica(shard_.image(), NodeId(id));
+        };
+        if (term_.memory.learn(runner_.plans(), brokers_, shard_.env().clock.wall(), is_empty)) {
             term_.memory_unstored = true;
         }
         if (!term_.memory_unstored || storing_) return;

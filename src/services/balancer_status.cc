@@ -25,6 +25,8 @@ const char* hold_cause_name(balancer::Hold::Cause cause) {
         case balancer::Hold::Cause::Paused: return "paused";
         case balancer::Hold::Cause::Cancelled: return "cancelled";
         case balancer::Hold::Cause::Undone: return "undone";
+        case balancer::Hold::Cause::Placed: return "placed";
+        case balancer::Hold::Cause::Emptied: return "emptied";
     }
     return "";
 }
@@ -87,10 +89,13 @@ StatusJson findings_json(const BalancerStatus& status) {
             {"leaderImbalancePercent", found.leader_imbalance_percent}};
 }
 
-StatusJson holds_json(const BalancerStatus& status) {
+/// Any plan of a user places partitions. That is no objection to the balancer, and has a list of
+/// its own.
+StatusJson holds_json(const BalancerStatus& status, bool placed) {
     StatusJson holds = StatusJson::array();
     if (status.holds == nullptr) return holds;
     for (const balancer::Hold& hold : *status.holds) {
+        if ((hold.cause == balancer::Hold::Cause::Placed) != placed) continue;
         holds.push_back({{"plan", hold.plan},
                          {"cause", hold_cause_name(hold.cause)},
                          {"goal", goal_json(hold.goal)},
@@ -164,7 +169,8 @@ std::string balancer_status_json(const BalancerStatus& status) {
         {"plan", running_plan_json(status)},
         {"advice", advice_json(status)},
         {"findings", findings_json(status)},
-        {"holds", holds_json(status)}};
+        {"holds", holds_json(status, false)},
+        {"placed", holds_json(status, true)}};
     return json.dump(-1, ' ', false, StatusJson::error_handler_t::replace);
 }
 

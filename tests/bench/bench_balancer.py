@@ -9,6 +9,7 @@ import os
 import time
 
 import bench_cluster
+import bench_fill
 import bench_repair
 import harness
 from bench_report import Figure
@@ -17,6 +18,7 @@ import wire
 
 ROWS = {
     "grow-shrink": "from 3 brokers to 6 and back to 4, with 768 MiB in 48 partitions and 200 records/s",
+    "fill": bench_fill.TEXT,
     "damaged-repair": bench_repair.TEXT,
     "decision": "one decision for 100 brokers and 100,000 partitions",
     "leader-pause": "SIGSTOP of a leader, until the next acknowledgement",
@@ -217,6 +219,7 @@ class Rows:
     def measures(self):
         return {
             "grow-shrink": self.grow_shrink,
+            "fill": self.fill,
             "damaged-repair": lambda: bench_repair.measure(self.bench),
             "decision": self.decision,
             "leader-pause": lambda: self.bench.sections["cluster"].leader_pause(),
@@ -238,6 +241,15 @@ class Rows:
             Figure("p99_moving", "p99 during moves", "ms", 1e3),
             Figure("p99_calm", "p99 without", "ms", 1e3),
         )
+
+    def fill(self):
+        def measure(_):
+            self.bench.drop_all()
+            return bench_fill.measure(GrowShrink(self.bench))
+
+        results = self.bench.alternate({"millrace": None}, measure, 1)
+        self.bench.drop_all()
+        return results, bench_fill.FIGURES
 
     def decision(self):
         self.bench.drop_all()

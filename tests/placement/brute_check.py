@@ -317,6 +317,7 @@ class Case:
                 winners.append({**fixed, **dict(zip(keys, (r[3] for r in combo)))})
         if best is None:
             return "disk"
+        self.winners = winners
         return best, self.best_leaders(winners)
 
     def seats(self, plan):
@@ -461,6 +462,21 @@ def run(binary, snapshot, args, path):
                           capture_output=True, text=True, timeout=60)
 
 
+def squares(case, plan):
+    """The sums of squares of the brokers' replica counts: in total, and for each topic."""
+    total = collections.Counter(b for chosen in plan.values() for b in chosen if b in case.up)
+    topics = collections.Counter((key[0], b) for key, chosen in plan.items() for b in chosen if b in case.up)
+    return tuple(sum(n * n for n in counts.values()) for counts in (total, topics))
+
+
+def check_is_more_even(case, summary, goal, best, final):
+    """The sizes are too small to count. So --balance copies more than the least only for more even counts."""
+    assert goal[0] == best[0], f"replica spread {goal[0]} could be {best[0]}"
+    assert squares(case, final) < max(squares(case, plan) for plan in case.winners), f"goal {goal} could be {best}"
+    assert summary["bytes_moved"] - summary["gap_bytes"] >= best[1], "the bound is below that of the counts"
+    assert summary["optimal"] == (summary["gap_bytes"] == 0), "optimal and gap_bytes disagree"
+
+
 def check(binary, seed, path, tally):
     case = Case(seed)
     done = run(binary, case.snapshot, case.args, path)
@@ -484,12 +500,17 @@ def check(binary, seed, path, tally):
         tally["large"] += 1
         return
     tally["compared"] += 1
+    if case.balance and goal != best[0]:
+        check_is_more_even(case, plan["summary"], goal, best[0], final)
+        return
     assert goal == best[0], f"goal {goal} could be {best[0]}"
     assert plan["summary"]["optimal"] and plan["summary"]["gap_bytes"] == 0, "optimal not known"
+    # Among the cheapest plans, even topics come before even leaders.
+    free = not case.balance or len({squares(case, one) for one in case.winners}) == 1
     if best[1] is not None and case.leaders != "keep":
         mine = case.best(final)[1]
         assert mine is None or leaders == mine, f"leaders {leaders} could be {mine} with these sets"
-        assert leaders == best[1], f"leaders {leaders} could be {best[1]} with other sets"
+        assert not free or leaders == best[1], f"leaders {leaders} could be {best[1]} with other sets"
 
 
 def main():

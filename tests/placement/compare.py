@@ -4,8 +4,8 @@
 replicas (60 equal partitions, replication factor 3); one is a full grid that was balanced before it grew.
 Compares Kafka's --generate, the window algorithm of rebalance_rackaware.py, and Millrace's plan with and
 without --balance. Fails if Millrace leaves a violation, or moves more than another method that leaves none.
-Also fails if the plan for a grown grid (36 to 240 partitions of mixed sizes) is uneven, or its gap exceeds
-a tenth of the bytes moved. --update rewrites the table in src/placement/COMPARISON.md."""
+Also fails if the plan for a grown grid (36 to 240 partitions of mixed sizes) is uneven in replicas or bytes, or
+if the gap of the plan for counts alone exceeds a tenth of the bytes moved. --update rewrites the table in src/placement/COMPARISON.md."""
 import argparse
 import collections
 import itertools
@@ -19,6 +19,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 PAGE = ROOT / "src/placement/COMPARISON.md"
 COPIES, PARTITIONS = 3, 60
 GAP = 0.1  # of the bytes that move
+SMALL_BYTES = 5000
 
 SHAPES = [("3 x 3 grid, full", [(i % 3, i // 3) for i in range(9)])]
 SHAPES += [(f"{n} VMs, FD i%3 UD i%5", [(i % 3, i % 5) for i in range(n)])
@@ -52,11 +53,21 @@ def check_growth(seeds):
             cluster = {"version": 1, "topics": [{"name": "t", "partitions": rows}],
                        "brokers": [{"id": b, "rack": "FD%dUD%d" % d}
                                    for b, d in enumerate(dict(SHAPES)[GROWN])]}
-            summary = plan_of(cluster, "--balance")["summary"]
+            plan = plan_of(cluster, "--balance")
+            summary = plan["summary"]
             least = 0 if 3 * partitions % 12 == 0 else 1
             if summary["replica_spread_after"] != least:
                 wrong.append(f"{partitions} partitions, seed {seed}: replicas differ by "
                              f"{summary['replica_spread_after']}")
+            even = sum(row["bytes_after"] for row in plan["brokers"]) / len(plan["brokers"])
+            furthest = max(abs(row["bytes_after"] - even) for row in plan["brokers"])
+            if furthest > max(even / 10, *(row["size_bytes"] for row in rows)):
+                wrong.append(f"{partitions} partitions, seed {seed}: a broker is {furthest:,.0f} bytes from even")
+            # The bound is tight only for the counts, so the sizes become too small to be evened.
+            largest = max(row["size_bytes"] for row in rows)
+            for row in rows:
+                row["size_bytes"] = 1 + row["size_bytes"] * SMALL_BYTES // largest
+            summary = plan_of(cluster, "--balance")["summary"]
             if summary["gap_bytes"] > GAP * summary["bytes_moved"]:
                 wrong.append(f"{partitions} partitions, seed {seed}: {summary['bytes_moved']:,} bytes "
                              f"move, up to {summary['gap_bytes']:,} too many")

@@ -1,35 +1,22 @@
 // tools/console/plan_sums.ts: what a plan means for each broker, and for the clock.
 import { Broker, Plan } from "./api";
 
-export interface BrokerChange {
+/// A row of the plan's `brokers`.
+interface PlannedBroker {
     id: number;
-    rack: string;
-    before: number;  // replicas
-    after: number;
-    bytesIn: number;
+    replicas_before: number;
+    replicas_after: number;
+    leaders_before: number;
+    leaders_after: number;
+    bytes_before: number;
+    bytes_after: number;
+    bytes_in: number;
 }
+export interface BrokerChange extends PlannedBroker { rack: string }
 
-export function broker_changes(plan: Plan, brokers: Broker[]): BrokerChange[] {
-    const all = new Map<number, BrokerChange>();
-    const of = (id: number): BrokerChange => {
-        let found = all.get(id);
-        if (!found) {
-            const broker = brokers.find((one) => one.id === id);
-            const before = broker?.replicas ?? 0;
-            found = { id, rack: broker?.rack ?? "", before, after: before, bytesIn: 0 };
-            all.set(id, found);
-        }
-        return found;
-    };
-    for (const broker of brokers) of(broker.id);
-    for (const move of plan.moves) {
-        for (const id of move.adding) {
-            of(id).after += 1;
-            of(id).bytesIn += move.bytes / move.adding.length;
-        }
-        for (const id of move.removing) of(id).after -= 1;
-    }
-    return [...all.values()].sort((a, b) => a.id - b.id);
+export function broker_changes(plan: Plan & { brokers?: PlannedBroker[] }, brokers: Broker[]): BrokerChange[] {
+    const racks = new Map(brokers.map((broker) => [broker.id, broker.rack]));
+    return (plan.brokers ?? []).map((one) => ({ ...one, rack: racks.get(one.id) ?? "" }));
 }
 
 /// Bytes a second of "50MB/s", "50 MiB", "50000000"; null when that is no rate.

@@ -189,8 +189,8 @@ class PlanPage extends Component<PlanProps, { throttle: string }> {
     private brokers(changes: BrokerChange[]): JSX.Element {
         const { plan, busy, start } = this.props;
         const speed = parse_rate(this.state.throttle);
-        const most = Math.max(1, ...changes.map((one) => one.bytesIn));
-        const slowest = changes.find((one) => one.bytesIn === most);
+        const most = Math.max(1, ...changes.map((one) => one.bytes_in));
+        const slowest = changes.find((one) => one.bytes_in === most);
         const time = speed && most > 1 ? `about ${duration(Math.max(1000, (1000 * most) / speed))}; broker ${slowest?.id} receives the most data` : "";
         return (
             <div>
@@ -204,9 +204,11 @@ class PlanPage extends Component<PlanProps, { throttle: string }> {
                 </div>}
                 <Table<BrokerChange> label="brokers" rows={changes} columns={[
                     { name: "broker", show: (one) => <span><b>{one.id}</b> <span class="quiet">{one.rack}</span></span> },
-                    { name: "replicas", number: true, show: (one) => (one.before === one.after ? count(one.before) : <span>{count(one.before)} → <b>{count(one.after)}</b></span>) },
-                    { name: "receives", number: true, show: (one) => (one.bytesIn > 0 ? bytes(one.bytesIn) : "–") },
-                    { name: "relative amount", wide: true, show: (one) => <Bar part={one.bytesIn / most} label={bytes(one.bytesIn)} /> },
+                    { name: "replicas", number: true, show: (one) => from_to(count(one.replicas_before), count(one.replicas_after)) },
+                    { name: "leaders", number: true, show: (one) => from_to(count(one.leaders_before), count(one.leaders_after)) },
+                    { name: "size", number: true, show: (one) => from_to(bytes(one.bytes_before), bytes(one.bytes_after)) },
+                    { name: "receives", number: true, show: (one) => (one.bytes_in > 0 ? bytes(one.bytes_in) : "–") },
+                    { name: "relative amount", wide: true, show: (one) => <Bar part={one.bytes_in / most} label={bytes(one.bytes_in)} /> },
                 ]} />
             </div>
         );
@@ -214,6 +216,10 @@ class PlanPage extends Component<PlanProps, { throttle: string }> {
 }
 
 /// Green only where no copy is missing either.
+function from_to(before: string, after: string): JSX.Element | string {
+    return before === after ? before : <span>{before} → <b>{after}</b></span>;
+}
+
 function NoMoves(props: { plan: Plan; brokers: Broker[] }): JSX.Element {
     const { plan, brokers } = props;
     if (stranded(brokers).length + plan.skipped.length === 0) {

@@ -4,6 +4,7 @@
 // true. Stored text is not trusted. Forged text can only delay plans or lift a hold.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <set>
 
@@ -13,9 +14,14 @@
 
 namespace millrace::balancer {
 
-/// What a user did to a plan, and what the balancer therefore leaves alone.
+/// The reason of a drain's plan begins with this. Its cordon keeps the broker empty, so it needs no
+/// hold.
+inline constexpr std::string_view kDrainReason = "drain of broker ";
+
+/// What a user did to or with a plan, and what the balancer therefore leaves alone.
 struct Hold {
-    enum class Cause : uint8_t { Paused, Cancelled, Undone };
+    /// Placed and Emptied are of a user's complete plan. They stop no goal.
+    enum class Cause : uint8_t { Paused, Cancelled, Undone, Placed, Emptied };
 
     std::string plan;
     Cause cause = Cause::Paused;
@@ -24,6 +30,12 @@ struct Hold {
     uint64_t members = 0;           // a hash of the ids of the registered brokers at that time
     std::set<int32_t> spared;       // lost brokers that are not replaced
     std::set<uint64_t> partitions;  // hashes; only a repair moves these
+    std::set<int32_t>
+        emptied;  // brokers that get replicas only from a repair without another place
+
+    /// Whether it only keeps evening out from the user's result. Its partitions may move for other
+    /// goals.
+    bool keeps_result() const { return cause >= Cause::Placed; }
 
     /// "plan r-1 was undone by a user"
     std::string text() const;
@@ -48,8 +60,11 @@ class Memory {
 
     /// Takes in all stored plans. Call it when a plan appears or changes its phase, and before each
     /// decision. It reads the moves only of plans that changed. True if encode() has changed.
+    /// `is_empty` says whether a broker has no replica of a user topic. It is asked when a user's
+    /// plan is done.
     bool learn(const std::map<std::string, plans::StoredPlan>& plans,
-               const std::vector<Broker>& brokers, WallMs now);
+               const std::vector<Broker>& brokers, WallMs now,
+               const std::function<bool(int32_t)>& is_empty = {});
     /// For `millrace balancer resume --forget`. True if encode() has changed.
     bool forget_holds();
 
@@ -62,6 +77,11 @@ class Memory {
     const Hold* sparing(std::string_view topic, int32_t partition, WallMs now) const;
     /// Whether a hold names the partition, or somebody has put its replicas back by other means.
     bool pins(std::string_view topic, const Partition& partition) const;
+    /// Whether a user's plan has placed the partition. That ends after kPartitionHoldMs, or when
+    /// the brokers change.
+    bool is_placed(std::string_view topic, int32_t partition) const;
+    /// Whether a user's plan has emptied the broker. That ends when another one gives it a replica.
+    bool is_emptied(int32_t broker) const;
     /// The bytes of the plans that evened out the cluster in the last 24 hours, by whole hours.
     int64_t bytes_today(WallMs now) const;
 

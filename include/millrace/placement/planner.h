@@ -3,8 +3,9 @@
 // What it guarantees, in this order (src/placement/README.md has the model and the proofs): no
 // partition below the separation that its brokers allow; least bytes moved; least replica moves;
 // with `balance` the least replica spread before bytes; soft axes; then replica spread, leader
-// spread and traffic spread among plans of equal cost. Pure and deterministic: equal input, equal
-// plan. A wish that cannot be met is refused with the rule and the partitions in the way.
+// spread and traffic spread among plans of equal cost. With `by_load`, the measures of load.h come
+// after the replica spread. Pure and deterministic: equal input, equal plan.
+// A wish that cannot be met is refused with the rule and the partitions in the way.
 #pragma once
 
 #include <cstdint>
@@ -33,6 +34,8 @@ struct Request {
     bool move_what_can = false;
     std::optional<int32_t> replication_factor;
     bool balance = false;
+    /// Also evens each topic, the bytes and the traffic. Without `balance` it copies nothing more for that.
+    bool by_load = false;
     Leaders leaders = Leaders::Changed;
     /// What a directory may hold at most, in parts per million of its capacity.
     int64_t disk_high_water_ppm = 900'000;
@@ -78,9 +81,10 @@ struct Summary {
     Spread replica_spread;
     Spread leader_spread;
     Spread topic_leader_spread;
-    /// Proven: no plan under the same wishes is better. Else one of the gaps is above 0.
+    Spread bytes_spread;
+    /// Proven: no plan has a smaller replica spread, or is as even and copies less. Else one of the gaps is above 0.
     bool optimal = true;
-    int64_t gap_bytes = 0;  // bytes moved minus a proven lower bound, for plans with such a spread
+    int64_t gap_bytes = 0;  // bytes moved minus a proven lower bound, for plans that are as even
     int64_t gap_replica_spread = 0;  // with `balance`: the spread minus a proven lower bound
 };
 
@@ -90,9 +94,10 @@ struct BrokerLine {
     std::string labels;
     bool usable = true;
     Spread replicas;
-    Spread leaders;
+    Spread leaders;  // the elected ones, where they are known
     int64_t bytes_in = 0;
     int64_t bytes_out = 0;
+    Spread bytes{};  // of its replicas
 };
 
 struct Plan {

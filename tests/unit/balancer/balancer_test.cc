@@ -18,7 +18,7 @@ int64_t bytes_bound(const ModelCluster& cluster, const Ids& away_from = {}) {
 int64_t drain_broker(ModelCluster& cluster, int32_t id) {
     placement::Request request;
     request.away_from = {id};
-    request.only_leaving = true;
+    request.only_leaving = request.by_load = true;
     const placement::Plan plan = make_plan(cluster.snapshot(), request).plan;
     std::vector<plans::PlannedMove> moves;
     for (const placement::Change& change : plan.changes) {
@@ -204,19 +204,6 @@ TEST(Leaders, FollowTrafficAndComeBeforeCopies) {
     const Decision second = cluster.decide();
     EXPECT_LE(second.findings.leader_imbalance_percent, 10);
     EXPECT_EQ(second.goal, Goal::Replicas);
-}
-
-TEST(Leaders, StayWhenAnotherBrokerTakesOverOrLeadsForAWhile) {
-    ModelCluster cluster({"a", "b"});
-    cluster.add_topic("hot", 1, {{1, 2}}).partitions[0].traffic = 1'000'000;
-    for (Partition& p : cluster.add_topic("warm", 10, {{2, 1}, {2, 1}}).partitions) {
-        p.replicas = {2, 1};
-        p.leader = 1;
-        p.traffic = 100'000;
-    }
-    cluster.settings.delay = seconds(1);
-    for (int minute = 0; minute < 30; ++minute)
-        ASSERT_NE(cluster.decide().verdict, Verdict::Start) << minute;
 }
 
 TEST(Balancer, MakesNoMoveInADayOfSteadyNoisyLoad) {

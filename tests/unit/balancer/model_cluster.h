@@ -255,7 +255,8 @@ class ModelCluster {
         input.stability.observe(input.now, input.cluster.brokers);
         // As on another broker: only what was stored is left.
         Memory memory = input.memory;
-        if (memory.learn(stored, input.cluster.brokers, input.wall))
+        const auto is_empty = [this](int32_t id) { return replicas_on(id) == 0; };
+        if (memory.learn(stored, input.cluster.brokers, input.wall, is_empty))
             input.memory = Memory::decode(memory.encode()).value();
         EXPECT_TRUE(memory == input.memory);
     }

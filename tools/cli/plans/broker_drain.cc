@@ -186,6 +186,7 @@ void drain(Context& context, DrainOptions options) {
     const ClusterBroker broker = broker_to_drain(client, options);
     (options.dead ? options.plan.dead : options.plan.away_from).assign(1, std::to_string(broker.id));
     options.plan.only_leaving = !options.heal_others;
+    options.plan.by_load = true;
     LivePlan live = plan_drain(client, options);
     check_plan_topic(client, live.snapshot, broker.id, options.dry_run);
     if (!context.json()) std::cout << live_plan_text(live, throttle) << others_text(live, options) << std::flush;

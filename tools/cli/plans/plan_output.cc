@@ -106,6 +106,11 @@ std::string from_to(const Spread& spread) {
     return fmt::format("{} → {}", grouped(spread.before), grouped(spread.after));
 }
 
+std::string bytes_from_to(const Spread& spread) {
+    const auto text = [](int64_t bytes) { return bytes == 0 ? "0" : bytes_text(bytes); };
+    return fmt::format("{} → {}", text(spread.before), text(spread.after));
+}
+
 /// "61 → 62%" by broker, once the copies that leave are deleted; nothing for disks of unknown size.
 std::map<int32_t, std::string> disk_texts(const Plan& plan, const placement::Snapshot& cluster) {
     std::map<int32_t, int64_t> grows;
@@ -136,8 +141,7 @@ std::map<int32_t, std::string> disk_texts(const Plan& plan, const placement::Sna
 }
 
 std::string broker_table(const Plan& plan, int64_t rate, const placement::Snapshot* cluster) {
-    std::vector<std::string> headings = {"BROKER",    "RACK",      ">REPLICAS",
-                                         ">LEADERS", ">COPY IN", ">COPY OUT"};
+    std::vector<std::string> headings = {"BROKER", "RACK", ">REPLICAS", ">LEADERS", ">BYTES", ">COPY IN", ">COPY OUT"};
     std::map<int32_t, std::string> disks;
     if (cluster != nullptr) disks = disk_texts(plan, *cluster);
     if (!disks.empty()) headings.emplace_back(">DISK");
@@ -155,7 +159,7 @@ std::string broker_table(const Plan& plan, int64_t rate, const placement::Snapsh
     for (const placement::BrokerLine& line : plan.brokers) {
         std::vector<std::string> cells = {
             fmt::format("{}{}", line.id, line.usable ? "" : " (not a target)"), line.labels,
-            from_to(line.replicas), from_to(line.leaders),
+            from_to(line.replicas), from_to(line.leaders), bytes_from_to(line.bytes),
             line.bytes_in == 0 ? "0" : bytes_text(line.bytes_in),
             line.bytes_out == 0 ? "0" : bytes_text(line.bytes_out)};
         if (!disks.empty()) cells.push_back(disks.contains(line.id) ? disks[line.id] : "?");
@@ -236,17 +240,25 @@ std::string plan_json(const Plan& plan) {
         out.quoted(one.reason);
         out.plain("}");
     });
+    out.plain("],\n\"brokers\":[");
+    out.rows(plan.brokers, [&](const placement::BrokerLine& line) {
+        out.add(R"({{"id":{},"target":{},"replicas_before":{},"replicas_after":{},"leaders_before":{},)"
+                R"("leaders_after":{},"bytes_before":{},"bytes_after":{},"bytes_in":{},"bytes_out":{}}})",
+                line.id, line.usable, line.replicas.before, line.replicas.after, line.leaders.before,
+                line.leaders.after, line.bytes.before, line.bytes.after, line.bytes_in, line.bytes_out);
+    });
     const placement::Summary& sum = plan.summary;
     out.add(
         "],\n\"summary\":{{\"violations_before\":{},\"violations_after\":{},\"replica_moves\":{},"
         "\"bytes_moved\":{},\"leader_changes\":{},\"replica_spread_before\":{},"
         "\"replica_spread_after\":{},\"leader_spread_before\":{},\"leader_spread_after\":{},"
         "\"topic_leader_spread_before\":{},\"topic_leader_spread_after\":{},\"optimal\":{},"
-        "\"gap_bytes\":{},\"gap_replica_spread\":{}}},\n",
+        "\"gap_bytes\":{},\"gap_replica_spread\":{},\"bytes_spread_before\":{},\"bytes_spread_after\":{}}},\n",
         sum.violations_before, sum.violations_after, sum.replica_moves, sum.bytes_moved,
         sum.leader_changes, sum.replica_spread.before, sum.replica_spread.after,
         sum.leader_spread.before, sum.leader_spread.after, sum.topic_leader_spread.before,
-        sum.topic_leader_spread.after, sum.optimal, sum.gap_bytes, sum.gap_replica_spread);
+        sum.topic_leader_spread.after, sum.optimal, sum.gap_bytes, sum.gap_replica_spread,
+        sum.bytes_spread.before, sum.bytes_spread.after);
     if (plan.metadata_offset)
         out.add("\"metadata_offset\":{},", *plan.metadata_offset);
     else
@@ -302,6 +314,7 @@ std::string plan_text(const Plan& plan, int64_t bytes_per_second,
                         sum.violations_before, sum.violations_after, from_to(sum.replica_spread));
     text += fmt::format("leaders per broker differ by   {}, in the worst topic   {}\n",
                         from_to(sum.leader_spread), from_to(sum.topic_leader_spread));
+    text += fmt::format("bytes per broker differ by   {}\n", bytes_from_to(sum.bytes_spread));
     text += paragraph(fmt::format(
         "{}, {} to copy in {}{}; {} unchanged; {}",
         sum.replica_moves == 1 ? "1 new replica" : grouped(sum.replica_moves) + " new replicas",

@@ -119,6 +119,7 @@ placement::Request request_of(const PlanOptions& options) {
     request.only_leaving = options.only_leaving;
     request.replication_factor = options.replication_factor;
     request.balance = options.balance;
+    request.by_load = options.balance || options.by_load;
     request.leaders = options.leaders == "all"    ? placement::Leaders::All
                       : options.leaders == "keep" ? placement::Leaders::Keep
                                                   : placement::Leaders::Changed;
@@ -185,7 +186,7 @@ void add_plan_options(Command command, PlanOptions& options) {
         .add_option("--replication-factor", options.replication_factor,
                     "Change the replication factor of the selected topics to N")
         ->check([](const std::string& text) { return std::string(text.empty() ? "is empty" : ""); });
-    command.add_flag("--balance", options.balance, "Also move replicas to spread them evenly across brokers");
+    command.add_flag("--balance", options.balance, "Also even out replicas, topics and bytes across brokers");
     command
         .add_option("--leaders", options.leaders,
                     "Choose preferred leaders for the changed partitions or for all, or keep them (default: changed)")

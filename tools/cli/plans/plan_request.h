@@ -15,6 +15,7 @@ struct PlanOptions {
     std::optional<int32_t> replication_factor;
     bool exclude_internal = false;
     bool only_leaving = false;  // no option of its own: `broker drain` sets it
+    bool by_load = false;       // the same
     bool balance = false;
     bool check = false;
     std::string leaders = "changed";

@@ -12,6 +12,7 @@
 #include "cli/scripts/shim_reassign_text.h"
 #include "cli/text/output.h"
 #include "cli/text/progress.h"
+#include "millrace/balancer/memory.h"
 
 namespace millrace::cli {
 namespace {
@@ -144,8 +145,10 @@ StoredPlan run_moves(const Context& context, Client& client, std::vector<Planned
     plan.undo_of = how.undo_of;
     plan.moves = std::move(moves);
     client.renew();
-    if (how.cordon >= 0)
+    if (how.cordon >= 0) {
         plan.cordon = cordon_to_note(cordoned_dirs(client, how.cordon), store.plans(), how.cordon);
+        plan.reason = fmt::format("{}{}", balancer::kDrainReason, how.cordon);
+    }
     store.add(plan);
     if (how.cordon >= 0) set_cordon(client, how.cordon);
     std::set<TopicPartition> names;
@@ -223,7 +226,7 @@ int verify_moves(const Context& context, Client& client, const std::vector<Plann
     bool all = true;
     for (const PlannedMove& move : moves) {
         const auto replicas = view.replicas.find(move.partition);
-        if (replicas == view.replicas.end()) {
+        if (replicas == view.replicas.end() || plans::is_recreated(move, view)) {
             gone.push_back(move.partition);
             continue;
         }

@@ -368,6 +368,7 @@ std::vector<PlannedMove> live_moves(Client& client, const std::vector<FileMove>&
     revert_balancer_moves(client, snapshot, ongoing);
     std::vector<PlannedMove> moves = moves_to_do(rows, snapshot, rules, ongoing);
     add_dir_moves(client, rows, snapshot, moves);
+    plans::bind_topics(moves, look_at(client, moves));
     return moves;
 }
 
