@@ -53,8 +53,9 @@ std::vector<int32_t> awaited_brokers(const PlannedMove& move, const ClusterView&
     if (const auto found = view.ongoing.find(move.partition); found != view.ongoing.end())
         original = without(found->second.replicas, found->second.adding);
     // A replica that stays is awaited only if the number of replicas falls.
-    const std::vector<int32_t> awaited =
+    std::vector<int32_t> awaited =
         move.to.size() < original.size() ? move.to : without(move.to, original);
+    if (move.keeps_brokers() && awaited.empty()) awaited = rebuilt_brokers(move);
     const auto isr = view.isr.find(move.partition);
     return isr == view.isr.end() ? awaited : without(awaited, isr->second);
 }

@@ -258,9 +258,9 @@ ThrottleLists throttle_lists(const StoredPlan& plan) {
     ThrottleLists lists;
     for (const PlannedMove& move : plan.moves) {
         // Of a replaced reassignment, `from` does not tell which replicas are still copying.
-        const auto adding = move.replaces ? move.to : move.adding();
+        const auto adding = move.replaces ? move.to : fetching_brokers(move);
         for (const auto& [broker, path] : move.wanted_dirs()) {
-            if (!has(adding, broker)) lists.dir_brokers.insert(broker);
+            if (has(move.from, broker)) lists.dir_brokers.insert(broker);
         }
         if (adding.empty()) continue;
         const auto entry = [&](int32_t id) {
@@ -283,7 +283,7 @@ RateFloor rate_floor(const std::vector<PlannedMove>& moves,
     for (const PlannedMove& move : moves) {
         const auto rate = write_rates.find(move.partition);
         if (rate == write_rates.end() || move.from.empty()) continue;
-        const auto adding = move.adding();
+        const auto adding = fetching_brokers(move);
         for (const int32_t id : adding) {
             in[{move.wave, id}] += rate->second;
             out[{move.wave, move.from.front()}] += rate->second;

@@ -26,6 +26,26 @@ inline bool same_brokers(const std::vector<int32_t>& a, const std::vector<int32_
     return std::is_permutation(a.begin(), a.end(), b.begin(), b.end());
 }
 
+/// Brokers that keep their replica, but have it in no known directory. If that one has failed, they
+/// copy it from the leader into the directory that the move names.
+inline std::vector<int32_t> rebuilt_brokers(const PlannedMove& move) {
+    std::vector<int32_t> brokers;
+    if (move.from_dirs.size() != move.from.size()) return brokers;
+    for (size_t slot = 0; slot < move.from.size(); ++slot) {
+        if (move.from_dirs[slot] == "any" && move.wanted_dirs().contains(move.from[slot]))
+            brokers.push_back(move.from[slot]);
+    }
+    return brokers;
+}
+
+/// Brokers that may have to copy the whole partition from its leader.
+inline std::vector<int32_t> fetching_brokers(const PlannedMove& move) {
+    std::vector<int32_t> brokers = move.adding();
+    for (const int32_t id : rebuilt_brokers(move))
+        brokers.push_back(id);
+    return brokers;
+}
+
 /// -1: none.
 inline int32_t leader_in(const ClusterView& view, const TopicPartition& partition) {
     const auto found = view.leaders.find(partition);

@@ -58,7 +58,8 @@ bool notes_rate(const StoredPlan* plan, const std::tuple<int8_t, std::string, st
 
 }  // namespace
 
-Throttles::Throttles(const StoredPlan& plan) : origin_(plan.origin), is_repair_(is_repair(plan)) {
+Throttles::Throttles(const StoredPlan& plan)
+    : origin_(plan.origin), is_repair_(is_repair(plan)), first_rate_(plan.throttle) {
     ThrottleLists lists = throttle_lists(plan);
     for (auto& [topic, entries] : lists.leaders)
         needed_[{kTopicType, topic, kLeaderListKey}] = std::move(entries);
@@ -87,6 +88,7 @@ void Throttles::begin(Instant now, int64_t rate, const StoredPlan& stored) {
     left_out_.clear();
     unregistered_.clear();
     rates_.clear();
+    listed_.clear();
     unfinished_ = false;
     watches_ = rate > 0 && is_node_driver(stored.driver);
     stage_ = rate == 0 && notes_.empty() ? Stage::StoreNotes : Stage::Change;
@@ -141,7 +143,14 @@ bool Throttles::outdated(const PlanBook& book, const StoredPlan& stored,
         return true;
     if (!watches_) return false;
     const StoredPlan* beside = neighbour(book);
-    return beside_ != (beside == nullptr ? "" : beside->id) ||
+    const auto lacks_entries = [&](const auto& one) {
+        const std::string* set = value_in(view, one.first);
+        if (!is_reachable(one.first, view) || (set != nullptr && *set == "*")) return false;
+        return !std::ranges::includes(placement::list_entries(set == nullptr ? "" : *set),
+                                      one.second);
+    };
+    return std::ranges::any_of(listed_, lacks_entries) ||
+           beside_ != (beside == nullptr ? "" : beside->id) ||
            std::ranges::any_of(rates_, [&](const auto& one) {
                const std::string* set = value_in(view, one.first);
                return is_reachable(one.first, view) && (set == nullptr || *set != one.second);
@@ -152,6 +161,8 @@ void Throttles::widen(ViewScope& scope) const {
     if (watches_) {
         for (const auto& [name, id] : brokers_)
             scope.brokers.insert(id);
+        for (const auto& [key, entries] : listed_)
+            scope.topics.insert(std::get<1>(key));
     }
     if (stage_ != Stage::Change && stage_ != Stage::AwaitView) return;
     for (const auto& [key, entries] : wanted_ == 0 ? notes_ : needed_) {
@@ -221,6 +232,7 @@ void Throttles::plan_setting(const PlanBook& book, const ClusterView& view,
     };
     const StoredPlan* beside = neighbour(book);
     beside_ = beside == nullptr ? "" : beside->id;
+    const int64_t enough = first_rate_ > 0 ? std::min(first_rate_, *wanted_) : *wanted_;
     std::set<std::pair<std::string, int64_t>> too_slow;  // the key of a list, and a broker
     for (const auto& [key, entries] : needed_) {
         const auto& [type, name, config] = key;
@@ -230,16 +242,19 @@ void Throttles::plan_setting(const PlanBook& book, const ClusterView& view,
             left_out_.insert(brokers_.at(name));
         } else if (plan_rate(key, set, beside)) {
             continue;
-        } else if (is_repair_ && config != kDirRateKey && number_in(*set, *wanted_) < *wanted_) {
+        } else if (is_repair_ && config != kDirRateKey && number_in(*set, enough) < enough) {
             too_slow.emplace(config == kLeaderRateKey ? kLeaderListKey : kFollowerListKey,
                              brokers_.at(name));
-            say(fmt::format("broker {} has {}={}; the repair does not use it", name, config, *set));
+            say(fmt::format("broker {} has {}={}; the repair lists no replica there", name, config,
+                            *set));
         } else {
             say(fmt::format("broker {} keeps its existing {}={}", name, config, *set));
         }
     }
     std::set<std::pair<std::string, int64_t>> repaired;
-    for (size_t i = 0; beside != nullptr && !is_repair_ && i < beside->moves.size(); ++i)
+    const bool yields =
+        beside != nullptr && !is_repair_ && (beside->throttle == 0 || *wanted_ < beside->throttle);
+    for (size_t i = 0; yields && i < beside->moves.size(); ++i)
         repaired.emplace(beside->moves[i].partition.topic, beside->moves[i].partition.partition);
     for (const auto& [key, entries] : needed_) {
         const auto& [type, name, config] = key;
@@ -257,6 +272,8 @@ void Throttles::plan_setting(const PlanBook& book, const ClusterView& view,
                 wanted.insert(entry);
         }
         plan_list(key, wanted, value_in(view, key));
+        // The other plan may remove entries that both need.
+        if (beside != nullptr) listed_[key] = std::move(wanted);
     }
 }
 

@@ -6,8 +6,9 @@
 //
 // A broker has one rate for all throttled replicas, and a repair may run beside a user's plan:
 //   - The user's rate replaces the repair's.
-//   - A repair lists no replica on a broker that has somebody else's lower rate.
-//   - The user's plan lists no replica of a partition that is being repaired.
+//   - A repair lists no replica on a broker that has somebody else's rate, if that is lower than
+//     the rate with which the repair began.
+//   - With such a rate, the user's plan lists no replica of a partition that is being repaired.
 #pragma once
 
 #include <tuple>
@@ -32,8 +33,8 @@ class Throttles {
     /// The rate of the last round that began, and of the last that is in place.
     std::optional<int64_t> wanted() const { return wanted_; }
     std::optional<int64_t> in_place() const { return in_place_; }
-    /// Whether somebody has changed the notes or a rate, a broker that was left out is back, or a
-    /// plan beside this one has begun or ended.
+    /// Whether somebody has changed the notes, a rate or a list, a broker that was left out is
+    /// back, or a plan beside this one has begun or ended.
     bool outdated(const PlanBook& book, const StoredPlan& stored, const ClusterView& view) const;
     /// Adds the configs that a round reads.
     void widen(ViewScope& scope) const;
@@ -71,6 +72,7 @@ class Throttles {
 
     PlanOrigin origin_;
     bool is_repair_;
+    int64_t first_rate_;
     /// Every config that the plan may set. For a topic: the entries of its list.
     std::map<Key, Entries> needed_;
     std::map<std::string, int32_t> brokers_;  // by resource name
@@ -79,6 +81,7 @@ class Throttles {
     std::set<Key> acknowledged_;
     std::set<Key> never_set_;           // noted by this object and not sent
     std::map<Key, std::string> rates_;  // that the last round left in place
+    std::map<Key, Entries> listed_;     // by the last round
     std::string beside_;                // the id of neighbour() in the last round
     bool watches_ = false;              // a node's view has the rates at no cost
     bool unfinished_ = false;           // a list needs another round

@@ -179,6 +179,14 @@ std::optional<Obstacle> Waves::advance_wishes(Open& one, Pass& pass, bool arrive
         const ReplicaDirs* dirs = dirs_.find(broker, partition);
         const bool copying = dirs != nullptr && dirs->future == wish.path;
         const bool placed = dirs != nullptr && dirs->current == wish.path && !dirs->future;
+        if (placed && has(rebuilt_brokers(*one.move), broker) &&
+            has(awaited_brokers(*one.move, pass.around.view), broker)) {
+            // The new log is empty at first. The move lasts until the replica is in sync.
+            add_watched(*one.move, pass.around.view, pass.watched);
+            blocking = directory_obstacle(broker, wish.path, pass.around);
+            ++at;
+            continue;
+        }
         if (placed || (wish.accepted && dirs_.is_hidden(broker))) {
             at = one.wishes.erase(at);
             continue;

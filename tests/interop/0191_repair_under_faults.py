@@ -94,6 +94,23 @@ def test_failed_directory_without_a_spare_broker(world):
     check_equal([cluster.read("t", index) for index in range(3)], records, "the records of broker 1")
 
 
+@long_only
+def test_a_rebuild_is_throttled(world):
+    slow = {"balancer.throttle.min.rate": 1024, "balancer.throttle.max.rate": 1024}
+    cluster = start(world, 3, log_dirs=2, **slow)
+    create(cluster, "t", [[2, 3, 1]] * 2, 1024, internal_segment_bytes=100_000)
+    good, bad = cluster.log_dirs(1)
+    check(list(bad.glob("t-*")), "no replica in the directory")
+    fail_directory(bad)
+    write(cluster, "t", 2, 128)
+    wait_for(lambda: len(list(good.glob("t-*"))) == 2, "the new replica", SECONDS)
+    wait_for(lambda: "throttle" in str(own_plans(cluster)[-1]["stalled"]), "the plan to wait", SECONDS)
+    check(not cluster.is_in_sync("t"), "the replica has caught up")
+    cluster.configure(**dict.fromkeys(slow, 100_000_000))
+    plans.wait_for_state(cluster, own_plans(cluster)[-1]["id"], "done")
+    cluster.wait_until_in_sync("t")
+
+
 def test_beside_a_slow_plan_of_a_user(world):
     """The plan's rate is on the sources of the repair, and its lists name a partition that needs repair."""
     cluster = start(world, 6)

@@ -95,6 +95,33 @@ TEST_F(Beside, AUsersPlanDoesNotThrottleAPartitionThatIsBeingRepaired) {
     EXPECT_TRUE(is_clean());
 }
 
+TEST_F(Beside, AMoveThatBothPlansHaveStaysThrottledAndIsNotCancelledByTheRepair) {
+    const PlannedMove users = move(0, {1, 2}, {1, 4});
+    run("r-1", PlanOrigin::User, 2 * kRepairRate, {users});
+    ASSERT_TRUE(moving());
+    PlannedMove taken = users;
+    taken.from = at({"t", 0}).replicas;
+    taken.replaces = true;
+    Executor& repair = run("r-2", PlanOrigin::Balancer, kRepairRate, {taken});
+    const auto is_unlisted = [&] {
+        const std::string& list = cluster.topic_configs[{"t", kFollowerListKey}];
+        return !placement::list_entries(list).contains("0:4");
+    };
+    EXPECT_FALSE(until(is_unlisted, 10));
+    repair.set_rate(10 * kRepairRate);
+    EXPECT_FALSE(until(is_unlisted, 10));
+    repair.stop(PlanPhase::Cancelled, "the lost brokers are up again", false);
+    ASSERT_TRUE(until([&] { return repair.ending().has_value(); }));
+    EXPECT_EQ(at({"t", 0}).adding, Ids{4});
+}
+
+TEST(Throttles, ARebuiltReplicaIsThrottledLikeANewOne) {
+    StoredPlan plan;
+    plan.moves = {{{"t", 0}, {1, 2}, {1, 2}, {"any", "/b"}, 1, 0, {"any", "any"}},
+                  {{"t", 1}, {1, 2}, {1, 2}, {"any", "/b"}, 1, 0, {"any", "/a"}}};
+    EXPECT_EQ(throttle_lists(plan).followers.at("t"), std::set<std::string>{"0:2"});
+}
+
 TEST(PlanGrants, AnEarlierReleaseReadsTheUsersGrantOfTwo) {
     const PlanGrant users{"r-1", "a", "User:${x}", PlanOrigin::User, 3, true, false};
     const PlanGrant repair{"r-2", "b", "", PlanOrigin::Balancer, 1, true, false};
