@@ -19,6 +19,13 @@ bool is_in_full_dir(Layout& layout, const Part& part, size_t n) {
     return dir != nullptr && is_full_dir(*dir);
 }
 
+/// The report is missing, or retention has freed a little of a full directory for a moment.
+bool may_be_full(Layout& layout, const Part& part, size_t n) {
+    if (!layout.nodes[n].broker->reported) return true;
+    const Dir* dir = layout.dir_of(part, n);
+    return dir != nullptr && dir->space(layout.settings.high_water_percent) < 0;
+}
+
 void add_fault(FaultGroup& group, size_t node, bool failed, Duration age) {
     group.shortest = group.replicas++ == 0 ? age : std::min(group.shortest, age);
     group.longest = std::max(group.longest, age);
@@ -50,11 +57,11 @@ DiskFaults::Found DiskFaults::update(Instant now, Layout& layout) {
             // A damaged replica calls its directory lost while it is mended. It may be in sync.
             const bool failed = has_id(partition.offline, id) && !has_id(partition.isr, id);
             const bool full = is_in_full_dir(layout, part, n);
-            if (!failed && !full && node.broker->reported) continue;
+            if (!failed && !full && (since_.empty() || !may_be_full(layout, part, n))) continue;
             const std::pair key(Hash().text(part.topic->name).number(partition.index).value(), id);
             const auto known = since_.find(key);
             if (!failed && !full) {
-                if (known != since_.end()) next.insert(*known);  // one report is missing
+                if (known != since_.end()) next.insert(*known);
                 continue;
             }
             const Duration age = now - (next[key] = known == since_.end() ? now : known->second);

@@ -16,7 +16,7 @@ void Stability::observe(Instant now, const std::vector<Broker>& brokers) {
     std::map<int32_t, Seen> next;
     for (const Broker& broker : brokers) {
         Seen& seen = next[broker.id];
-        seen = {broker.up, broker.maintenance, broker.cordoned, broker.epoch, now};
+        seen = {broker.up, broker.maintenance, broker.cordoned_on_purpose(), broker.epoch, now};
         const auto found = brokers_.find(broker.id);
         if (found == brokers_.end()) {
             note(broker.id, "joined");

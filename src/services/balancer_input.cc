@@ -183,6 +183,8 @@ std::vector<balancer::Broker> balancer_brokers(const metadata::Image& image) {
         broker.epoch = registered->epoch.value;
         broker.maintenance = std::binary_search(maintenance.begin(), maintenance.end(), id);
         broker.cordoned = takes_no_replicas(image, *registered);
+        const metadata::ConfigMap& own = image.configs.broker(std::to_string(id.value));
+        broker.cordoned_itself = broker.cordoned && balancer_text(own, "cordoned.log.dirs").empty();
     }
     return brokers;
 }
@@ -200,7 +202,7 @@ bool has_user_replica(const metadata::Image& image, NodeId broker) {
 bool same_brokers(const std::vector<balancer::Broker>& a, const std::vector<balancer::Broker>& b) {
     const auto state = [](const balancer::Broker& broker) {
         return std::tie(broker.id, broker.rack, broker.up, broker.epoch, broker.maintenance,
-                        broker.cordoned);
+                        broker.cordoned, broker.cordoned_itself);
     };
     return std::equal(a.begin(), a.end(), b.begin(), b.end(),
                       [&](const auto& x, const auto& y) { return state(x) == state(y); });

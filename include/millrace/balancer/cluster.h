@@ -63,6 +63,10 @@ struct Broker {
     // From the load report. Only Balancer::decide reads these.
     bool reported = true;  // false: no recent report, so sizes are missing
     std::vector<Directory> dirs;
+
+    /// It is cordoned although no operator has set cordoned.log.dirs. That comes and goes.
+    bool cordoned_itself = false;
+    bool cordoned_on_purpose() const { return cordoned && !cordoned_itself; }
 };
 
 struct Partition {

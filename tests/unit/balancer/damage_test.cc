@@ -95,6 +95,20 @@ TEST_F(Damage, OnlyEnoughLeavesAFullDirectory) {
     carry_out(repair);
 }
 
+TEST_F(Damage, ADirectoryThatIsFullMostOfTheTimeIsRepairedToo) {
+    add_topic("t", 10, {{1, 2, 3}});
+    decide(seconds(600));
+    broker(1).cordoned_itself = true;
+    Decision decision;
+    for (int round = 0; round < 5; ++round) {
+        fill_disk(1, 10 * kMiB);
+        Directory& dir = broker(1).dirs[0];
+        broker(1).cordoned = dir.full = dir.cordoned = round % 2 == 0;
+        decision = decide(seconds(100));
+    }
+    EXPECT_EQ(decision.verdict, Verdict::Start) << decision.reason;
+}
+
 TEST_F(Damage, AFullDirectoryIsEmptiedIntoAnotherOneOfItsBrokerFirst) {
     add_topic("t", 5, {{1, 2, 3}});
     fill_disk(1, 5 * kMiB);
