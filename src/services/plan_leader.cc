@@ -131,7 +131,10 @@ Instant PlanLeader::command_drives_until(const std::string& id) const {
 
 void PlanLeader::advance() {
     if (!ready()) return;
-    if (!std::exchange(was_ready_, true)) events_.changed();
+    if (!std::exchange(was_ready_, true)) {
+        end_ungranted_repairs();
+        events_.changed();
+    }
     for (const PlanOrigin origin : {PlanOrigin::Balancer, PlanOrigin::User}) {
         if (runs_.contains(origin)) tend_run(origin);
         if (!runs_.contains(origin) && !busy_) tend_grant(origin);
@@ -201,6 +204,26 @@ void PlanLeader::tend_grant(PlanOrigin origin) {
     const Instant until = command_drives_until(plan->id);
     if (plan->revision != grant.revision && instant() < until) return wake_at(until);
     adopt(grant);
+}
+
+/// An earlier release removes the grant of a repair together with the user's grant that holds it.
+void PlanLeader::end_ungranted_repairs() {
+    if (stored_grants(context_.shard.image()).contains(PlanOrigin::Balancer)) return;
+    plans::Records records;
+    for (const auto& [id, plan] : log_.book().plans()) {
+        if (!plan.is_whole() || !plans::is_repair(plan) || !is_under_way(&plan) ||
+            !plans::is_node_driver(plan.driver))
+            continue;
+        StoredPlan ended = plan;
+        ended.phase = plans::PlanPhase::Cancelled;
+        ended.driver.clear();
+        ended.note = "its authorization was removed; the next plan continues its reassignments";
+        records.push_back(plans::next_state(ended, next_options().writer));
+    }
+    if (records.empty()) return;
+    log_.append(std::move(records), [](const Status& status) {
+        if (!status.ok()) log_warn(kPlansLog, "cannot end an earlier repair: {}", status.message());
+    });
 }
 
 void PlanLeader::adopt(const PlanGrant& grant) {

@@ -90,6 +90,7 @@ class PlanLeader {
 
     void tend_run(plans::PlanOrigin origin);
     void tend_grant(plans::PlanOrigin origin);
+    void end_ungranted_repairs();
     void adopt(const plans::PlanGrant& grant);
     void remove_grant(plans::PlanOrigin origin);
     void write_grants(const plans::PlanGrants& grants, Instant& next);

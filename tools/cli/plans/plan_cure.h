@@ -14,7 +14,5 @@ std::string cure_of(const plans::Reasons& reasons, const std::string& plan);
 std::string cure_and_then(const std::string& cure, const std::string& next);
 /// Leaves out the moves that only wait for their plan's own throttle.
 plans::Reasons without_pace(const plans::Reasons& stalled);
-/// The cure, and the command to run after it.
-std::string followed_by(const std::string& cure, const std::string& command);
 
 }  // namespace millrace::cli
