@@ -7,7 +7,9 @@
 #include <iostream>
 #include <utility>
 
+#include "cli/advice.h"
 #include "cli/interrupt.h"
+#include "cli/plans/plan_checks.h"
 #include "cli/plans/plan_cure.h"
 #include "cli/plans/plan_loop.h"
 #include "cli/report.h"
@@ -66,9 +68,9 @@ class Driver {
         switch (ending) {
             case plans::Ending::Finished:
                 if (plan.phase != PlanPhase::Paused || plan.incomplete) return;
-                std::cerr << fmt::format(
+                std::cerr << advised(fmt::format(
                     "{}; to continue: millrace reassign-partitions resume {}\n", plan.note,
-                    plan.id);
+                    plan.id));
                 return;
             case plans::Ending::Stopped:
                 check_stopped(plan, executor_.stopped());
@@ -77,10 +79,10 @@ class Driver {
                                   throttles_text(plan),
                               "Resume the plan: millrace reassign-partitions resume " + plan.id};
             case plans::Ending::Left:
-                std::cerr << fmt::format(
+                std::cerr << advised(fmt::format(
                     "stopped waiting; reassignments in progress continue. To finish the plan: "
                     "millrace reassign-partitions resume {}\n",
-                    plan.id);
+                    plan.id));
                 return;
             case plans::Ending::Failed: throw failure_of(executor_);
             case plans::Ending::TakenAway:
@@ -104,10 +106,10 @@ class Driver {
             once.patient = false;
             run_to_end(client_, store_, executor_, once);
         } catch (const Failure&) {
-            std::cerr << fmt::format(
+            std::cerr << advised(fmt::format(
                 "the cluster does not respond; it will remove the throttles of {0} automatically. "
                 "To continue: millrace reassign-partitions resume {0}\n",
-                executor_.plan().id);
+                executor_.plan().id));
         }
     }
 
@@ -124,31 +126,10 @@ class Driver {
 
 void check_nothing_runs(Client& client, PlanStore& store, bool additional) {
     store.refresh();
-    std::vector<TopicPartition> repaired;
-    for (const auto& [id, plan] : store.plans()) {
-        if (is_over(plan.phase) || !is_driven(plan)) continue;
-        if (plans::is_repair(plan)) {  // a user's plan runs beside it
-            for (const PlannedMove& move : plan.moves)
-                repaired.push_back(move.partition);
-            continue;
-        }
-        throw Failure{
-            kConflict, fmt::format("plan {} is already being run by {}", id, plan.driver),
-            fmt::format(
-                "Wait for it to finish, or cancel it: millrace reassign-partitions cancel {}", id)};
-    }
-    auto ongoing = list_reassignments(client);
-    for (const TopicPartition& partition : repaired)
-        ongoing.erase(partition);
-    if (ongoing.empty() || additional) return;
-    throw Failure{
-        kConflict,
-        fmt::format("{} already being reassigned, including {}",
-                    ongoing.size() == 1 ? "1 partition is"
-                                        : fmt::format("{} partitions are", ongoing.size()),
-                    ongoing.begin()->first.to_string()),
-        "Wait, or add --additional to start anyway. List them: millrace reassign-partitions "
-        "status"};
+    // A user's plan runs beside a repair.
+    auto conflict =
+        start_conflict(store.plans(), list_reassignments(client), additional, plans::is_repair);
+    if (conflict) throw *std::move(conflict);
 }
 
 StoredPlan drive(Client& client, PlanStore& store, StoredPlan plan, int wait_ms) {

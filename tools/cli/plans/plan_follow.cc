@@ -9,6 +9,7 @@
 #include <iostream>
 #include <utility>
 
+#include "cli/advice.h"
 #include "cli/interrupt.h"
 #include "cli/plans/plan_calls.h"
 #include "cli/plans/plan_driver.h"
@@ -205,8 +206,8 @@ class PlanFollower {
         if (plan_.phase == PlanPhase::Done || plan_.phase == PlanPhase::Failed || plan_.incomplete)
             return;
         if (plan_.note.starts_with("paused by ")) {
-            std::cerr << fmt::format("{}; to continue: millrace reassign-partitions resume {}\n",
-                                     plan_.note, id_);
+            std::cerr << advised(fmt::format(
+                "{}; to continue: millrace reassign-partitions resume {}\n", plan_.note, id_));
             return;
         }
         const bool stopped = plan_.phase == PlanPhase::Cancelled ||
@@ -224,7 +225,7 @@ class PlanFollower {
     void stop_waiting() {
         plan_ = stored();
         printer_.say("stopped waiting; the cluster continues the plan. Follow it: " +
-                     watch_command(id_));
+                     advised(watch_command(id_)));
     }
 
     [[noreturn]] void react_to_signal() {
