@@ -206,8 +206,8 @@ const ConfigKey kNodeKeys[] = {
     {"create.topic.policy.class.name", kClass, kNull, any(), kLow, kReadOnly, kRefused,
      "Java class that validates new topics. Millrace cannot load Java classes."},
     {"dead.broker.repair.delay.ms", kLong, "-1", at_least(-1), kMedium, kClusterWide, kWorks,
-     "Millrace only. Time for which a broker must be down before its replicas are reassigned to "
-     "other brokers, to restore the replication factor. The reassignment is a rack-aware, "
+     "Millrace only. Time for which a broker must be down, or a log directory failed or full, before its "
+     "replicas are reassigned, to restore the replication factor. The reassignment is a rack-aware, "
      "throttled plan, and also runs with balancer.mode=off. With -1, the modes repair and "
      "continuous use balancer.delay.ms, and the other modes do not repair.",
      "", true},
