@@ -66,7 +66,7 @@ uint64_t members_key(const std::vector<Broker>& brokers) {
 uint64_t open_members_key(const std::vector<Broker>& brokers) {
     std::vector<Broker> open;
     std::ranges::copy_if(brokers, std::back_inserter(open),
-                         [](const Broker& b) { return !b.cordoned; });
+                         [](const Broker& b) { return !b.cordoned_on_purpose(); });
     return ~members_key(open);
 }
 

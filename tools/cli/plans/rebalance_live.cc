@@ -351,7 +351,8 @@ void add_dir_moves(Client& client, const std::vector<FileMove>& rows, const plac
             const auto found = dirs.find({id, move.partition});
             const bool known = found != dirs.end() && found->second.current;
             move.from_dirs.push_back(known ? *found->second.current : "any");
-            if (!known || *found->second.current == wanted.at(id)) continue;
+            // A replica in an offline directory is in none that is listed.
+            if (found == dirs.end() || found->second.current == wanted.at(id)) continue;
             differs = true;
             move.bytes = found->second.current_bytes;
         }
