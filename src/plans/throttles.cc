@@ -23,6 +23,9 @@ constexpr int8_t kBrokerType = OwnThrottle::kBroker;
 /// Of the rates that are read from one note.
 constexpr size_t kNotedRatesMax = 64;
 constexpr size_t kResourcesPerCall = 1'000;
+/// A config value has at most 32,767 bytes. The lists of two plans must fit into it.
+constexpr size_t kListBytesMax = 16'000;
+constexpr size_t kValueBytesMax = 32'767;
 constexpr Duration kSeenPoll = milliseconds(40);
 
 std::string joined(const std::set<std::string>& entries) {
@@ -65,6 +68,9 @@ Throttles::Throttles(const StoredPlan& plan)
         needed_[{kTopicType, topic, kLeaderListKey}] = std::move(entries);
     for (auto& [topic, entries] : lists.followers)
         needed_[{kTopicType, topic, kFollowerListKey}] = std::move(entries);
+    for (auto& [key, entries] : needed_) {
+        if (joined(entries).size() > kListBytesMax) entries.insert("*");
+    }
     const auto need = [this](int32_t id, const char* key) {
         brokers_[std::to_string(id)] = id;
         needed_[{kBrokerType, std::to_string(id), key}];
@@ -196,33 +202,50 @@ bool Throttles::plan_rate(const Key& key, const std::string* set, const StoredPl
     return true;
 }
 
-void Throttles::plan_list(const Key& key, const Entries& wanted, const std::string* set) {
+bool Throttles::plan_list(const Key& key, const Entries& wanted, const std::string* set,
+                          bool may_list_all) {
     const auto noted = notes_.find(key);
     if (noted == notes_.end()) never_set_.insert(key);
-    if (set != nullptr && *set == "*") return;
+    if (set != nullptr && *set == "*") return true;
     if (const auto sent = changes_.find(key);
         sent != changes_.end() && sent->second.operation != kAppend)
-        return;
+        return true;
     const Entries present = set == nullptr ? Entries{} : placement::list_entries(*set);
+    const bool all_own =
+        present.empty() || (noted != notes_.end() && std::ranges::includes(noted->second, present));
+    if (needed_.at(key).contains("*") && may_list_all && all_own && !acknowledged_.contains(key)) {
+        changes_[key] = {kSet, "*"};
+        notes_[key].insert("*");
+        return true;
+    }
+    // Only somebody else's entries may come on top of this plan's share.
+    size_t bytes = set == nullptr ? 0 : set->size();
+    const size_t bytes_max = all_own ? kListBytesMax + 1 : kValueBytesMax;
+    bool fits = true;
     Entries added;
     Entries dropped;
     for (const std::string& entry : needed_.at(key)) {
         const bool own = noted != notes_.end() && noted->second.contains(entry);
         if (!wanted.contains(entry)) {
             if (own && present.contains(entry)) dropped.insert(entry);
-        } else if (!present.contains(entry) || (own && !confirmed_)) {
+        } else if (present.contains(entry)) {
+            if (own && !confirmed_) added.insert(entry);
+        } else if (bytes += entry.size() + 1; bytes <= bytes_max) {
             added.insert(entry);
+        } else {
+            fits = false;
         }
     }
     if (!dropped.empty() && !acknowledged_.contains(key)) {
         changes_[key] = {dropped == present ? kDelete : kSubtract, joined(dropped)};
         unfinished_ = unfinished_ || !added.empty();
-        return;
+        return fits;
     }
     unfinished_ = unfinished_ || !dropped.empty();
-    if (added.empty()) return;
+    if (added.empty()) return fits;
     changes_[key] = {kAppend, joined(added)};
     notes_[key].merge(added);
+    return fits;
 }
 
 void Throttles::plan_setting(const PlanBook& book, const ClusterView& view,
@@ -266,14 +289,17 @@ void Throttles::plan_setting(const PlanBook& book, const ClusterView& view,
         }
         Entries wanted;
         for (const std::string& entry : entries) {  // "partition:broker"
+            if (entry == "*") continue;
             const int64_t broker = number_in(entry.substr(entry.find(':') + 1), -1);
             if (!repaired.contains({name, number_in(entry, -1)}) &&
                 !too_slow.contains({config, broker}))
                 wanted.insert(entry);
         }
-        plan_list(key, wanted, value_in(view, key));
-        // The other plan may remove entries that both need.
-        if (beside != nullptr) listed_[key] = std::move(wanted);
+        if (!plan_list(key, wanted, value_in(view, key), too_slow.empty())) {
+            say(fmt::format("{} of topic {} is full; some moves are not throttled", config, name));
+        } else if (beside != nullptr) {
+            listed_[key] = std::move(wanted);  // the other plan may remove entries that both need
+        }
     }
 }
 
@@ -291,7 +317,10 @@ bool Throttles::plan_removal(Instant now, const PlanBook& book, const ClusterVie
         const OwnThrottle note{type, name, config, joined(entries)};
         const auto removal = set == nullptr ? std::nullopt : placement::removal_of(note, *set);
         if (removal)
-            changes_[key] = removal->entries ? Change{kSubtract, note.value} : Change{kDelete, ""};
+            changes_[key] = !removal->entries ? Change{kDelete, ""}
+                            : note.value.size() > kListBytesMax
+                                ? Change{kSubtract, *removal->entries}
+                                : Change{kSubtract, note.value};
         else if ((set == nullptr || type == kTopicType) && !acknowledged_.contains(key) &&
                  !never_set_.contains(key))
             all_shown = false;

@@ -62,7 +62,9 @@ class Throttles {
                       std::vector<std::string>& lines);
     /// False if the rate is somebody else's.
     bool plan_rate(const Key& key, const std::string* set, const StoredPlan* beside);
-    void plan_list(const Key& key, const Entries& wanted, const std::string* set);
+    /// False if not all entries fit into the config's value.
+    bool plan_list(const Key& key, const Entries& wanted, const std::string* set,
+                   bool may_list_all);
     /// False while a noted config may be set although the view does not show it yet.
     bool plan_removal(Instant now, const PlanBook& book, const ClusterView& view);
     void add_calls(Calls& calls);
@@ -73,7 +75,8 @@ class Throttles {
     PlanOrigin origin_;
     bool is_repair_;
     int64_t first_rate_;
-    /// Every config that the plan may set. For a topic: the entries of its list.
+    /// Every config that the plan may set. For a topic: the entries of its list, and "*" if they
+    /// are too many.
     std::map<Key, Entries> needed_;
     std::map<std::string, int32_t> brokers_;  // by resource name
     std::map<Key, Entries> notes_;

@@ -10,6 +10,7 @@
 #include "millrace/control/controller_link.h"
 #include "millrace/env/clock.h"
 #include "millrace/services/plan_view.h"
+#include "millrace/wire/writer.h"
 
 namespace millrace::services {
 namespace {
@@ -47,8 +48,21 @@ void refuse_exchange(Exchange& exchange) {
     }
 }
 
+/// A stored plan may have texts that are too long for the protocol.
+template <class Exchange>
+bool can_be_sent(const Exchange& exchange) {
+    wire::Writer writer;
+    exchange.request.encode(writer, Exchange::Request::kMaxVersion);
+    return writer.ok();
+}
+
 void refuse_ungranted(PlanRun::Work& work) {
     for (plans::Call& call : work.output.calls) {
+        if (!std::visit([](const auto& exchange) { return can_be_sent(exchange); }, call)) {
+            std::visit([](auto& exchange) { refuse_exchange(exchange); }, call);
+            work.output.lines.emplace_back("refused a request with a text that is too long");
+            continue;
+        }
         if (work.granted_calls.allows(call)) continue;
         std::visit([](auto& exchange) { refuse_exchange(exchange); }, call);
         work.output.lines.emplace_back("refused a request that the plan's grant does not cover");

@@ -169,6 +169,18 @@ def test_a_slow_repair_goes_on_beside_a_new_plan_and_a_second_loss(world):
 
 
 @long_only
+def test_more_moves_than_a_list_of_throttled_replicas_holds(world):
+    cluster = start(world, 4)
+    cluster.create("t", 3000, 3)
+    cluster.nodes[4].kill()
+    wait_for(
+        lambda: any(4 not in on for on in cluster.assignment("t").values()) and own_plans(cluster), "a plan", SECONDS
+    )
+    wait_for(lambda: all(4 not in on for on in cluster.assignment("t").values()), "the repair", 10 * SECONDS)
+    plans.wait_until_clean(cluster)
+
+
+@long_only
 def test_full_directory(world):
     cluster = start(world, 4, started=False, **{"log.dir.min.free.bytes": 4 << 20, "replica.lag.time.max.ms": 3000})
     disk = world.folder / "small"

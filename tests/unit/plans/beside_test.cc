@@ -115,6 +115,22 @@ TEST_F(Beside, AMoveThatBothPlansHaveStaysThrottledAndIsNotCancelledByTheRepair)
     EXPECT_EQ(at({"t", 0}).adding, Ids{4});
 }
 
+TEST_F(Beside, AListThatNoConfigCanHoldBecomesAStarUnlessItHasOtherEntries) {
+    std::vector<PlannedMove> moves;
+    for (int32_t index = 0; index < 4'000; ++index)
+        moves.push_back(move(index, {1, 2}, {1, 3}, index));
+    cluster.topic_configs[{"t", kFollowerListKey}] = "7:9";
+    Executor& repair = run("r-1", PlanOrigin::Balancer, kRepairRate, std::move(moves));
+    ASSERT_TRUE(moving());
+    EXPECT_TRUE(lists(kLeaderListKey, "*"));
+    const std::string followers = cluster.topic_configs[{"t", kFollowerListKey}];
+    EXPECT_LE(followers.size(), 32'767U);
+    EXPECT_TRUE(placement::list_entries(followers).contains("0:3"));
+    repair.stop(PlanPhase::Cancelled, "", false);
+    ASSERT_TRUE(ends());
+    EXPECT_EQ(cluster.topic_configs, (ConfigValues{{{"t", kFollowerListKey}, "7:9"}}));
+}
+
 TEST(Throttles, ARebuiltReplicaIsThrottledLikeANewOne) {
     StoredPlan plan;
     plan.moves = {{{"t", 0}, {1, 2}, {1, 2}, {"any", "/b"}, 1, 0, {"any", "any"}},
