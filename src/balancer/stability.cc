@@ -24,6 +24,7 @@ void Stability::observe(Instant now, const std::vector<Broker>& brokers) {
         }
         const Seen& before = found->second;
         if (before.up == seen.up) seen.since = before.since;
+        if (seen.up) seen.was_down = before.up ? before.was_down : now - before.since;
         if (before.up != seen.up) {
             note(broker.id, seen.up ? "came up" : "went down");
         } else if (before.epoch != seen.epoch) {
@@ -49,6 +50,15 @@ Duration Stability::down_for(int32_t broker, Instant now) const {
     const auto found = brokers_.find(broker);
     if (found == brokers_.end()) return stable_for(now);
     return found->second.up ? Duration{} : now - found->second.since;
+}
+
+std::optional<Duration> Stability::since_return(Duration absence, Instant now) const {
+    std::optional<Duration> least;
+    for (const auto& [id, seen] : brokers_) {
+        if (seen.was_down && *seen.was_down >= absence)
+            least = std::min(now - seen.since, least.value_or(now - seen.since));
+    }
+    return least;
 }
 
 }  // namespace millrace::balancer

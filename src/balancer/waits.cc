@@ -166,8 +166,11 @@ MaybeWait wait_before_repair(const Input& input, Duration shortest, Duration lon
     if (time_since(input, input.memory.times().failure_ms) <= shortest - lost_after) {
         if (auto wait = wait_after_failure(input, kPauseMin, kRepairPauseMax)) return wait;
     }
-    if (longest >= lost_after * kRepairDelaysMax) return std::nullopt;
-    return wait_for_stability(input, std::min(input.settings.delay, lost_after));
+    const Duration needed = std::min(input.settings.delay, lost_after);
+    if (longest < lost_after * kRepairDelaysMax) return wait_for_stability(input, needed);
+    // The brokers of a domain do not all return at the same instant.
+    return wait_until(input.stability.since_return(lost_after, input.now).value_or(needed), needed,
+                      "a broker has returned from an outage, and others may follow");
 }
 
 MaybeWait wait_after_setback(const Input& input, const Part& part, Goal goal) {

@@ -20,6 +20,8 @@ class Stability {
     const std::string& last_change() const { return last_change_; }
     /// Zero for a broker that is up. stable_for() for one that is not registered.
     Duration down_for(int32_t broker, Instant now) const;
+    /// The time since a broker came up that had been down for at least `absence`.
+    std::optional<Duration> since_return(Duration absence, Instant now) const;
 
   private:
     struct Seen {
@@ -27,7 +29,8 @@ class Stability {
         bool maintenance = false;
         bool cordoned = false;
         int64_t epoch = 0;
-        Instant since;  // of `up`
+        Instant since;                       // of `up`
+        std::optional<Duration> was_down{};  // before it came up
     };
 
     std::map<int32_t, Seen> brokers_;

@@ -259,6 +259,19 @@ TEST_F(Damage, TheSafeguardsHoldForDisksToo) {
     EXPECT_TRUE(waits_for(next_plan(), "balancer.max.offline.percent"));
 }
 
+TEST_F(Damage, ADomainIsNotEvacuatedWhenItsFirstBrokerReturns) {
+    int32_t id = 0;
+    for (const char* rack : {"a", "a", "b", "b", "c", "c"})
+        broker(++id).rack = rack;
+    add_topic("t", 2, {{1, 3, 5}, {2, 4, 6}});
+    set_up(5, false);
+    set_up(6, false);
+    EXPECT_TRUE(waits_for(next_plan(), "a whole domain is down"));
+    set_up(6, true);
+    EXPECT_TRUE(waits_for(decide(seconds(299)), "others may follow"));
+    EXPECT_EQ(decide(seconds(1)).verdict, Verdict::Start);
+}
+
 TEST_F(Damage, RandomFaultsEndWithEveryPartitionThatHasALeaderInSync) {
     for (uint64_t seed = 1; seed <= 200; ++seed) {
         SCOPED_TRACE(seed);
