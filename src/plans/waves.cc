@@ -145,9 +145,8 @@ Waves::Outcome Waves::watch_copy(Open& one, Pass& pass) {
         one.copy = {};  // the silence so far was the throttle's
         return Outcome::Working;
     }
-    // Nobody watches a plan of the balancer, and its next plan has to wait for this one.
-    if (stall->lasting && plan_.origin == PlanOrigin::Balancer)
-        return skip(one, stall->reason, pass);
+    // Drains and the balancer's goals have to wait for this plan.
+    if (stall->lasting) return skip(one, stall->reason, pass);
     pass.stalled.add(one.move->partition, stall->reason);
     if (stall->paced) return Outcome::Working;
     pass.set_aside.emplace_back(one.move->partition, stall->reason);

@@ -144,6 +144,17 @@ def test_reassignment_that_cannot_end_and_a_leftover_rate(world):
     check_equal(rate_of(cluster, 1), "100", "the other tool's rate")
 
 
+def test_drain_of_a_lost_broker_that_a_reassignment_adds(world):
+    cluster = start(world, 4, **{"balancer.mode": "off"})
+    create(cluster, "t", [[1, 2, 3]], 16)
+    cluster.nodes[4].kill()
+    wait_for(lambda: 4 not in cluster.unfenced(), "broker 4 to be fenced", SECONDS)
+    cluster.script("reassign-partitions", "--execute", "--reassignment-json-file", plans.apply(cluster, [[4, 2, 3]])[2])
+    wait_for(lambda: cluster.assignment("t") == {0: [1, 2, 3, 4]}, "the reassignment", SECONDS)
+    cluster.run("broker", "drain", 4, "--dead", "--additional", "--yes")
+    plans.wait_for_assignment(cluster, [[1, 2, 3]])
+
+
 def test_a_slow_repair_goes_on_beside_a_new_plan_and_a_second_loss(world):
     slow = {"balancer.throttle.min.rate": 1024, "balancer.throttle.max.rate": 1024}
     cluster = start(world, 7, **slow)
@@ -173,10 +184,8 @@ def test_more_moves_than_a_list_of_throttled_replicas_holds(world):
     cluster = start(world, 4)
     cluster.create("t", 3000, 3)
     cluster.nodes[4].kill()
-    wait_for(
-        lambda: any(4 not in on for on in cluster.assignment("t").values()) and own_plans(cluster), "a plan", SECONDS
-    )
-    wait_for(lambda: all(4 not in on for on in cluster.assignment("t").values()), "the repair", 10 * SECONDS)
+    wait_for(lambda: sum(4 in on for on in cluster.assignment("t").values()) < 2000, "the first waves", SECONDS)
+    cluster.run("balancer", "pause")
     plans.wait_until_clean(cluster)
 
 

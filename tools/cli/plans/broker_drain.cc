@@ -168,6 +168,24 @@ LivePlan plan_drain(Client& client, const DrainOptions& options) {
     return live;
 }
 
+/// The planner sees the replicas from before a reassignment. One that adds a replica to the drained
+/// broker is therefore taken back here.
+std::vector<PlannedMove> moves_of_drain(Client& client, const LivePlan& live, int32_t id) {
+    std::vector<PlannedMove> moves = moves_of(live.plan);
+    client.renew();
+    for (const auto& [partition, ongoing] : list_reassignments(client)) {
+        if (std::ranges::count(ongoing.adding, id) == 0 ||
+            std::ranges::count(moves, partition, &PlannedMove::partition) > 0)
+            continue;
+        PlannedMove& back = moves.emplace_back();
+        back.partition = partition;
+        back.from = back.to = ongoing.replicas;
+        for (const int32_t added : ongoing.adding)
+            std::erase(back.to, added);
+    }
+    return moves;
+}
+
 /// A drain does what it says; what else is wrong is only told.
 std::string others_text(const LivePlan& live, const DrainOptions& options) {
     const int64_t left = live.plan.summary.violations_after;
@@ -190,7 +208,7 @@ void drain(Context& context, DrainOptions options) {
     LivePlan live = plan_drain(client, options);
     check_plan_topic(client, live.snapshot, broker.id, options.dry_run);
     if (!context.json()) std::cout << live_plan_text(live, throttle) << others_text(live, options) << std::flush;
-    check_start(client, live.snapshot, moves_of(live.plan), {throttle, options.additional, !broker.fenced});
+    check_start(client, live.snapshot, moves_of_drain(client, live, broker.id), {throttle, options.additional, !broker.fenced});
     if (options.dry_run) {
         print_drain(context, client, options, live, std::nullopt, broker.replicas);
         const std::vector<TopicPartition> staying = replicas_staying(live, broker.id);
@@ -210,10 +228,10 @@ void drain(Context& context, DrainOptions options) {
     how.following = options.following;
     how.replan = [&] {
         live = plan_drain(client, options);
-        return moves_of(live.plan);
+        return moves_of_drain(client, live, broker.id);
     };
     if (!broker.fenced) how.cordon = broker.id;
-    const StoredPlan plan = run_moves(context, client, moves_of(live.plan), how);
+    const StoredPlan plan = run_moves(context, client, moves_of_drain(client, live, broker.id), how);
     check_complete(plan);
     client.renew();
     const int looks = plan.phase == PlanPhase::Done ? kLooksWhenDone : runs_in_cluster(plan) ? 0 : kLooks;
