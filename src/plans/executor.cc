@@ -507,7 +507,13 @@ void Executor::Machine::revert(Turn& turn) {
     }
     stopped = done->result();
     if (!refusal) refusal = done->refusal();
+    const bool any_continues = !stopped.bound.empty();
+    for (const PlannedMove& move : plan.moves) {
+        if (plan.origin == PlanOrigin::Balancer && takes_over(move))
+            std::erase(stopped.bound, move.partition);
+    }
     const bool bound = !stopped.bound.empty();
+    if (any_continues && !bound) plan.note += "; the reassignments that it took over continue";
     if (bound) {
         stopped.refused +=
             fmt::format("; {}: not cancelled, too few of the original replicas are in sync",
@@ -516,7 +522,7 @@ void Executor::Machine::revert(Turn& turn) {
     plan.note += stopped.refused;
     plan.incomplete = false;
     wind_up(Ending::Stopped, bound ? PlanPhase::Paused : last_phase_,
-            bound ? std::nullopt : std::optional<int64_t>(0), turn);
+            any_continues ? std::nullopt : std::optional<int64_t>(0), turn);
 }
 
 void Executor::Machine::wind_up(Ending how, std::optional<PlanPhase> phase,

@@ -200,6 +200,9 @@ MoveState state_of(const PlannedMove& move, const PlanView& view) {
         if (move.keeps_brokers() && dirs.current && dirs.current != path)
             state = MoveState::Pending;
     }
+    if (const auto isr = view.isr.find(move.partition);
+        isr != view.isr.end() && !without(rebuilt_brokers(move), isr->second).empty())
+        state = MoveState::Pending;
     return state;
 }
 

@@ -46,6 +46,12 @@ inline std::vector<int32_t> fetching_brokers(const PlannedMove& move) {
     return brokers;
 }
 
+/// The move only takes over a reassignment in progress, and keeps its target.
+inline bool takes_over(const PlannedMove& move) {
+    return move.replaces && move.from.size() >= move.to.size() &&
+           std::equal(move.to.begin(), move.to.end(), move.from.begin());
+}
+
 /// -1: none.
 inline int32_t leader_in(const ClusterView& view, const TopicPartition& partition) {
     const auto found = view.leaders.find(partition);

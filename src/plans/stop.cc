@@ -16,10 +16,7 @@ namespace {
 bool must_finish_repair(const PlannedMove& move, const ClusterView& view) {
     const auto ongoing = view.ongoing.find(move.partition);
     if (!move.replaces || ongoing == view.ongoing.end()) return false;
-    // The repair has only taken it over. It is for whoever began it to cancel it.
-    if (move.from.size() >= move.to.size() &&
-        std::equal(move.to.begin(), move.to.end(), move.from.begin()))
-        return true;
+    if (takes_over(move)) return true;  // it is for whoever began it to cancel it
     const auto& [replicas, adding, removing] = ongoing->second;
     const auto isr = view.isr.find(move.partition);
     return without(replicas, adding).size() != move.to.size() || isr == view.isr.end() ||

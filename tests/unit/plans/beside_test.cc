@@ -113,6 +113,7 @@ TEST_F(Beside, AMoveThatBothPlansHaveStaysThrottledAndIsNotCancelledByTheRepair)
     repair.stop(PlanPhase::Cancelled, "the lost brokers are up again", false);
     ASSERT_TRUE(until([&] { return repair.ending().has_value(); }));
     EXPECT_EQ(at({"t", 0}).adding, Ids{4});
+    EXPECT_EQ(cluster.stored("r-2").phase, PlanPhase::Cancelled);
 }
 
 TEST_F(Beside, AListThatNoConfigCanHoldBecomesAStarUnlessItHasOtherEntries) {
