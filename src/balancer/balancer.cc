@@ -272,6 +272,10 @@ class Decider {
     bool relieve() {
         if (decision_.findings.full_dirs == 0) return false;
         if (waits_before(Goal::Disk)) return true;
+        if (const MaybeWait wait = advises() ? std::nullopt : wait_for_deletion(input_)) {
+            stuck(Goal::Disk, wait->reason, wait->left);
+            return false;
+        }
         std::string why = fmt::format("{} on broker {} is more than {}% full", first_full_.second,
                                       first_full_.first, settings_.high_water_percent);
         if (decision_.findings.full_dirs > 1)

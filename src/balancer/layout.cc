@@ -312,10 +312,13 @@ bool Layout::is_safe(const Part& part, SetView to) const {
         return false;
     // Without the balancer's modes, a lost replica is replaced even if its domain is gone.
     const bool keep_domains = settings.mode >= Mode::Repair || !settings.repair_delay;
-    return keeps([&](size_t n) {
-               return nodes[n].broker != nullptr && (keep_domains || !nodes[n].lost);
-           }) &&
-           keeps([&](size_t n) { return nodes[n].up; }) && keeps([&](size_t n) {
+    // So is one that is out of sync on a broker without a usable directory.
+    const auto is_given_up = [&](size_t n) {
+        return !keep_domains && (nodes[n].lost || (has(part.stranded, n) && !nodes[n].target &&
+                                                   !in_isr(*part.source, nodes[n].id)));
+    };
+    return keeps([&](size_t n) { return nodes[n].broker != nullptr && !is_given_up(n); }) &&
+           keeps([&](size_t n) { return nodes[n].up && !is_given_up(n); }) && keeps([&](size_t n) {
                return nodes[n].up && (!has(now, n) || in_isr(*part.source, nodes[n].id));
            });
 }

@@ -203,9 +203,13 @@ MaybeWait wait_before(const Input& input, Goal goal) {
     }
     if (auto wait = wait_after_failure(input, std::max(delay, kPauseMin), kPauseMax)) return wait;
     if (!evens_out(goal)) return std::nullopt;
-    if (auto wait = wait_for_quiet_hours(input)) return wait;
-    if (goal != Goal::Disk || times.disk_ms == 0) return std::nullopt;
-    return wait_until(time_since(input, times.disk_ms), std::max(delay, kDeletionTime),
+    return wait_for_quiet_hours(input);
+}
+
+MaybeWait wait_for_deletion(const Input& input) {
+    const int64_t last_plan = input.memory.times().disk_ms;
+    if (last_plan == 0) return std::nullopt;
+    return wait_until(time_since(input, last_plan), std::max(input.settings.delay, kDeletionTime),
                       "the files of the last disk plan may not be deleted yet");
 }
 

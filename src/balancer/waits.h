@@ -38,5 +38,7 @@ MaybeWait wait_for_objection(const Input& input, const Part& part);
 MaybeWait wait_until(Duration elapsed, Duration needed, const std::string& event);
 /// The cluster changed a short time ago, a user objected, or it is the wrong time of day.
 MaybeWait wait_before(const Input& input, Goal goal);
+/// The directories that the last disk plan emptied may still look full.
+MaybeWait wait_for_deletion(const Input& input);
 
 }  // namespace millrace::balancer

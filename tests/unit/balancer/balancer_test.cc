@@ -190,6 +190,19 @@ TEST(Disks, TheNextPlanWaitsUntilFilesAreDeleted) {
     EXPECT_EQ(cluster.decide(seconds(1)).verdict, Verdict::Start);
 }
 
+TEST(Disks, OtherGoalsDoNotWaitForThatDeletion) {
+    ModelCluster cluster({"", "", ""});
+    cluster.settings.delay = seconds(1);
+    cluster.add_topic("t", 90, {{1}});
+    cluster.broker(1).dirs[0].capacity_bytes = 100 * kMiB;
+    const Decision disk = cluster.decide();
+    ASSERT_EQ(disk.goal, Goal::Disk);
+    cluster.start(disk).phase = plans::PlanPhase::Done;
+    const Decision next = cluster.decide(seconds(2));
+    EXPECT_EQ(next.verdict, Verdict::Start) << next.reason;
+    EXPECT_EQ(next.goal, Goal::Replicas);
+}
+
 TEST(Leaders, FollowTrafficAndComeBeforeCopies) {
     ModelCluster cluster({"a", "b", "c", "d"});
     for (Partition& p : cluster.add_topic("t", 18, {{1, 2, 3}}).partitions)

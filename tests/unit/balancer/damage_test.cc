@@ -79,6 +79,20 @@ TEST_F(Damage, WithoutAnotherBrokerTheReplicaIsRebuiltInAnotherDirectory) {
               (std::map<int32_t, std::string>{{3, "/a"}}));
 }
 
+TEST_F(Damage, TheRepairDelayAlonePutsTheFactorBeforeTheDomainOfAFullBroker) {
+    for (balancer::Broker& one : input.cluster.brokers)
+        one.rack = one.id == 3 ? "c" : one.id % 2 == 0 ? "a" : "b";
+    settings.repair_delay = seconds(10);
+    add_topic("t", 1, {{1, 2, 3}}).partitions[0].isr = {1, 2};
+    fill_disk(3, 1);
+    decide(seconds(600));
+    EXPECT_EQ(decide(seconds(10)).verdict, Verdict::Waiting) << "the mode repair keeps the domains";
+    settings.mode = Mode::Off;
+    const Decision repair = decide(seconds(1));
+    ASSERT_EQ(repair.moves.size(), 1U);
+    EXPECT_EQ(repair.moves[0].removing(), Ids{3});
+}
+
 TEST_F(Damage, ADamagedReplicaThatIsInSyncStays) {
     add_topic("t", 1, {{1, 2, 3}}).partitions[0].offline = {3};
     EXPECT_EQ(next_plan().verdict, Verdict::Balanced);
