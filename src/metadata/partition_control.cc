@@ -7,6 +7,7 @@
 #include "metadata/commands.h"
 #include "metadata/make_records.h"
 #include "metadata/wire_nodes.h"
+#include "millrace/base/internal_topics.h"
 #include "millrace/wire/expected_assignment.h"
 
 namespace millrace::metadata {
@@ -15,6 +16,13 @@ namespace {
 
 using AlterRequest = wire::AlterPartitionRequest;
 using AlterResponse = wire::AlterPartitionResponse;
+
+bool prefers_cordoned(const Image& image, const PartitionImage& partition) {
+    const NodeId preferred = partition.replicas.front();
+    const BrokerImage* broker = image.cluster.broker(preferred);
+    return broker != nullptr && broker->cordoned_directories &&
+           std::ranges::count(*broker->cordoned_directories, partition.directory_of(preferred)) > 0;
+}
 
 std::vector<NodeId> without(const std::vector<NodeId>& nodes, NodeId a, NodeId b) {
     std::vector<NodeId> left;
@@ -199,6 +207,9 @@ std::vector<Record> balance_leaders(const CommandContext& context) {
         if (records.size() >= kElectionsPerSweepMax) break;
         const TopicImage* topic = context.image().topics.find(key.topic);
         const PartitionImage* partition = topic->partition(key.index);
+        // A full leader gives way at its first write, and each change of leader restarts the
+        // balancer's wait for that disk. Full directories are cordoned.
+        if (topic->name == internal_topics::kPlans && prefers_cordoned(context.image(), *partition)) continue;
         PartitionTargets targets;
         targets.election = ElectionMode::Preferred;
         const auto change =

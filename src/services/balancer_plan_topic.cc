@@ -60,6 +60,16 @@ void grow_plan_topic(const balancer::Input& input, balancer::Decision& decision)
         {{topic->name, partition.index}, from, std::move(to), {}, partition.size_bytes, 0}};
 }
 
+std::set<NodeId> full_plan_replicas(const LoadReports& reports) {
+    std::set<NodeId> brokers;
+    for (const auto& [id, report] : reports) {
+        const ReplicaLoad* replica = report->find(placement::kPlansTopic, 0);
+        if (replica == nullptr || replica->dir < 0) continue;
+        if (report->dirs[static_cast<size_t>(replica->dir)].full) brokers.insert(NodeId(id));
+    }
+    return brokers;
+}
+
 bool reassign_plan_topic(control::ControllerLink& controller,
                          const std::vector<plans::PlannedMove>& moves) {
     using Response = wire::AlterPartitionReassignmentsResponse;

@@ -170,6 +170,7 @@ class ClusterBalancer final : public BalancerService {
         LoadReports earlier;       // of all partitions
         LoadReports earlier_wave;  // of the wave in progress
         bool was_calm = false;     // nothing has been reassigned since the previous reports
+        std::set<NodeId> full_plan_replicas;
 
         balancer::Memory memory;
         bool memory_loaded = false;
@@ -228,8 +229,9 @@ class ClusterBalancer final : public BalancerService {
         if (partition == nullptr) return false;
         const int32_t wanted =
             shard_.settings_for(placement::kPlansTopic)->topic.min_insync_replicas;
-        return partition->isr.size() <
-               std::min(static_cast<size_t>(wanted), partition->replicas.size());
+        const auto has_space = [this](NodeId id) { return !term_.full_plan_replicas.contains(id); };
+        return std::ranges::count_if(partition->isr, has_space) <
+               std::min<int64_t>(wanted, std::ssize(partition->replicas));
     }
 
     /// Every broker tracks the stability, also while the balancer is off. A broker that becomes
@@ -348,6 +350,7 @@ class ClusterBalancer final : public BalancerService {
         job->image = shard_.image_pointer();
         job->earlier = term_.earlier;
         keep_as_earlier(term_.earlier, reports);
+        term_.full_plan_replicas = full_plan_replicas(reports);
         job->reports = std::move(reports);
         learn();
         job->input = {{},
@@ -472,8 +475,9 @@ class ClusterBalancer final : public BalancerService {
         }
         not_started(decision.goal,
                     {sent || was_moving ? Errc::Busy : Errc::IoError,
-                     fmt::format("{} has fewer in-sync replicas than min.insync.replicas",
-                                 placement::kPlansTopic)});
+                     fmt::format("{} has fewer in-sync replicas{} than min.insync.replicas",
+                                 placement::kPlansTopic,
+                                 term_.full_plan_replicas.empty() ? "" : " with disk space")});
     }
 
     void not_started(balancer::Goal goal, const Status& why) {

@@ -243,9 +243,17 @@ class BalancerServiceTest : public ::testing::Test {
     }
     std::string status() { return call("balancer.status", plans::empty_body()).body; }
 
-    ClusterWorld world{
-        4,
-        {{"balancer.mode", "repair"}, {"balancer.delay.ms", "5000"}, {"min.insync.replicas", "2"}}};
+    void fill_disk_of_broker_3() {
+        support::SimDisk& disk = world.member(3).disk;
+        disk.set_capacity_bytes(disk.used_bytes());
+    }
+
+    /// At the defaults, preferred leaders are elected as often as the delay passes.
+    ClusterWorld world{4,
+                       {{"balancer.mode", "repair"},
+                        {"balancer.delay.ms", "5000"},
+                        {"leader.imbalance.check.interval.seconds", "4"},
+                        {"min.insync.replicas", "2"}}};
 };
 
 TEST_F(BalancerServiceTest, GivesThePlanTopicOfASmallerClusterThreeReplicas) {
@@ -275,6 +283,19 @@ TEST_F(BalancerServiceTest, RepairsThePlanTopicFirstEvenIfAUserWaitsForIt) {
     EXPECT_TRUE(is_on_broker_3("t")) << "the rest waits for the user";
     EXPECT_TRUE(world.run_until([&] { return !is_on_broker_3("t"); })) << status();
     EXPECT_EQ(partition("t").isr.size(), 2U);
+}
+
+TEST_F(BalancerServiceTest, RepairsAlthoughThePlanTopicNeedsAFullReplicaInItsIsr) {
+    create_topics({3, 2});
+    fill_disk_of_broker_3();
+    EXPECT_TRUE(world.run_until([&] { return !is_on_broker_3("t"); })) << status();
+    EXPECT_FALSE(is_on_broker_3(placement::kPlansTopic));
+}
+
+TEST_F(BalancerServiceTest, RepairsAlthoughThePreferredLeaderOfThePlanTopicIsFull) {
+    create_topics({3, 2, 4});
+    fill_disk_of_broker_3();
+    EXPECT_TRUE(world.run_until([&] { return !is_on_broker_3("t"); })) << status();
 }
 
 TEST_F(BalancerServiceTest, EachCallNeedsItsAcl) {
