@@ -31,6 +31,16 @@ millrace_unity(millrace_damage_sim)
 target_compile_options(millrace_damage_sim PRIVATE -Og)
 target_link_libraries(millrace_damage_sim PUBLIC millrace_tiered_sim millrace_api millrace_node millrace_test_support)
 
+# And those of --balancer, --steady and --repair.
+find_package(nlohmann_json REQUIRED)
+add_library(millrace_balancer_sim STATIC balancer_episodes.cc balancer_run.cc balancer_steady.cc balancer_watch.cc ballast.cc
+            disk_faults.cc domains.cc progress_watch.cc repair_hindrances.cc repair_run.cc steady_load.cc step_watch.cc
+            zoo_plans.cc)
+millrace_unity(millrace_balancer_sim)
+target_compile_options(millrace_balancer_sim PRIVATE -O1)
+target_link_libraries(millrace_balancer_sim PUBLIC millrace_api millrace_node millrace_plans millrace_test_support
+                      nlohmann_json::nlohmann_json)
+
 add_executable(millrace_sim main.cc run.cc world.cc process.cc connection.cc connection_move.cc network.cc peer_links.cc client.cc model.cc
                producer.cc consumer.cc crowd.cc nemesis.cc rot.cc admin.cc verifier.cc txn_model.cc
                group_model.cc group_member.cc classic_member.cc consumer_member.cc group_worker.cc
@@ -42,19 +52,16 @@ add_executable(millrace_sim main.cc run.cc world.cc process.cc connection.cc con
                "${CMAKE_SOURCE_DIR}/src/net/peer_link.cc" "${CMAKE_SOURCE_DIR}/src/net/peer_links.cc"
                upgrade.cc compacted_log.cc cluster_watch.cc cluster_watch_compacted.cc
                cluster_nemesis.cc cluster_faults.cc cluster_run.cc zoo.cc
-               zoo_doors.cc zoo_plans.cc coverage.cc plan_client.cc plan_watch.cc domains.cc
-               dedup_load.cc balancer_watch.cc balancer_episodes.cc balancer_run.cc balancer_steady.cc
-               steady_load.cc)
+               zoo_doors.cc coverage.cc plan_client.cc plan_watch.cc dedup_load.cc volumes.cc)
 set_source_files_properties(main.cc PROPERTIES COMPILE_DEFINITIONS
                             MILLRACE_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
 millrace_unity(millrace_sim main.cc)
 target_compile_options(millrace_sim PRIVATE -O1)
 # net's connections and links run unchanged, on the event loop of stand_in/.
 target_include_directories(millrace_sim PRIVATE stand_in "${CMAKE_SOURCE_DIR}/tests" "${CMAKE_SOURCE_DIR}/src")
-find_package(nlohmann_json REQUIRED)
 target_link_libraries(millrace_sim PRIVATE millrace_table_sim millrace_tiered_sim millrace_share_sim millrace_damage_sim
-                      millrace_api millrace_node millrace_services millrace_plans millrace_broker
-                      millrace_record millrace_wire millrace_test_support nlohmann_json::nlohmann_json)
+                      millrace_balancer_sim millrace_api millrace_node millrace_services millrace_plans millrace_broker
+                      millrace_record millrace_wire millrace_test_support)
 
 # Labelled so that `ctest -L sim` runs them and the quick run leaves them out.
 add_test(NAME sim_seeds COMMAND millrace_sim --seeds-file "${CMAKE_CURRENT_SOURCE_DIR}/seeds.txt")
@@ -72,6 +79,9 @@ add_test(NAME sim_plans_long COMMAND millrace_sim --nodes 4 --shards any --seeds
 add_test(NAME sim_balancer COMMAND millrace_sim --balancer --seeds 1 48 --quiet)
 add_test(NAME sim_balancer_determinism
          COMMAND millrace_sim --balancer --shards any --seeds 49 4 --quiet --check-determinism)
+add_test(NAME sim_repair COMMAND millrace_sim --repair --seeds 1 48 --quiet)
+add_test(NAME sim_repair_determinism
+         COMMAND millrace_sim --repair --shards any --seeds 49 3 --quiet --check-determinism)
 # unit_table runs the seeds before these, and all planted faults of tables.
 add_test(NAME sim_tables COMMAND millrace_sim --tables --seeds 21 20 --quiet --check-determinism)
 add_test(NAME sim_tiered COMMAND millrace_sim --tiered --shards any --seeds 1 48 --quiet)
@@ -92,12 +102,13 @@ add_test(NAME sim_zoo COMMAND millrace_sim --zoo acks-one votes-for-all isr-earl
                               window-not-rebuilt ids-collide log-ends-equal repair-skips never-scrubbed
                               plan-unsubmitted done-early throttle-left domains-unseen isr-shrunk
                               mode-ignored delay-ignored undo-forgotten never-even busy-fenced
-                              hang-unnoticed offsets-unseen
+                              hang-unnoticed offsets-unseen waits-for-moves waits-for-replicas
                               deleted-early empty-leader-deletes swept-late put-lost local-for-all aborts-unlisted snapshot-unread
                               remove-forgotten listing-short
                               release-archives renewal-unlocks accept-unstored revocation-assumed)
 set_tests_properties(sim_seeds sim_cluster sim_secure sim_cluster_of_five sim_zoo sim_share sim_share_determinism
                      sim_dedup sim_tables sim_tiered sim_tiered_determinism sim_plans sim_balancer sim_balancer_determinism
+                     sim_repair sim_repair_determinism
                      sim_damage sim_damage_determinism sim_cluster_determinism sim_smoke sim_determinism sim_crash_steps PROPERTIES
                      LABELS "sim" TIMEOUT 600)
 set_tests_properties(sim_smoke_long sim_plans_long sim_crash_steps_long PROPERTIES LABELS "sim;long" TIMEOUT 1800)

@@ -74,7 +74,9 @@ int BalancerRun::plan_leader() {
 }
 
 void BalancerRun::create_skewed_topic() {
-    const Brokers active = shuffled(judge_.active());
+    Brokers active = shuffled(judge_.active());
+    // The controller refuses a broker whose directories are all full.
+    std::erase_if(active, [this](int32_t id) { return judge_.is_damaged(id); });
     if (active.size() < kReplicas) return;
     Brokers replicas = domains_.neighbours(rng_.below(Domains::kAxes), active.front(), active);
     for (const int32_t other : active) {
@@ -190,6 +192,8 @@ bool BalancerRun::outage() {
     const auto has_replicas = [this](int32_t node) { return judge_.has_replicas(node); };
     if (away.size() < 2 || !std::ranges::all_of(away, has_replicas)) return false;
     if (judge_.runs_plan()) return false;  // it may empty one of them
+    // A partition whose whole ISR is killed waits for all its replicas, and these never return.
+    if (kind_ == Kind::Episodes && std::ranges::any_of(lost_, has_replicas)) return false;
     for (const int32_t node : away)
         take_down(node, false);
     wait_until("the brokers are fenced",
@@ -229,15 +233,21 @@ bool BalancerRun::pause_balancer() {
     return true;
 }
 
-plans::StoredPlan BalancerRun::run_user_plan(std::vector<plans::PlannedMove> moves,
-                                             const std::string& undo_of) {
-    plans_.create_topic(kReplicas);
-    plans::StoredPlan plan = plans_.draft(std::move(moves), rng_.chance(1, 2) ? 0 : 50'000);
-    plan.undo_of = undo_of;
+plans::StoredPlan BalancerRun::draft_user_plan(std::vector<plans::PlannedMove> moves,
+                                               int64_t throttle) {
+    plans::StoredPlan plan = plans_.draft(std::move(moves), throttle);
     world_.say("operator: runs " + plan.id);
     plan_watch_.on_drafted(plan, *watch_.newest_image());
     plan_watch_.on_submitted(plan.id);
     judge_.on_user_moves(plan.moves);
+    return plan;
+}
+
+plans::StoredPlan BalancerRun::run_user_plan(std::vector<plans::PlannedMove> moves,
+                                             const std::string& undo_of) {
+    plans_.create_topic(kReplicas);
+    plans::StoredPlan plan = draft_user_plan(std::move(moves), rng_.chance(1, 2) ? 0 : 50'000);
+    plan.undo_of = undo_of;
     const auto stored = [&] { return plans_.refresh() ? plans_.book().find(plan.id) : nullptr; };
     wait_until("storing a plan", [&] { return stored() != nullptr || plans_.store(plan); });
     plan = *plans_.book().find(plan.id);
@@ -260,12 +270,16 @@ plans::StoredPlan BalancerRun::run_user_plan(std::vector<plans::PlannedMove> mov
 }
 
 void BalancerRun::cancel_own_plan() {
-    const std::string id = grant_in(*watch_.newest_image())->plan;
+    const std::string id = judge_.own_plan();
     world_.say("operator: cancels " + id);
     judge_.on_overruled();
     // Its state follows its grant.
     poll(seconds(2), [&] { return plans_.refresh() && plans_.book().find(id) != nullptr; });
     if (!poll(seconds(1), [&] { return plans_.take_over(id, false); })) return;
+    cancel_as_command(id);
+}
+
+void BalancerRun::cancel_as_command(const std::string& id) {
     plans_.begin_command(*plans_.book().find(id))
         .stop(plans::PlanPhase::Cancelled, "cancelled by the operator", false);
     wait_until("a cancel", [this] {
@@ -306,11 +320,9 @@ bool BalancerRun::preempt() {
 
 bool BalancerRun::undo() {
     if (!provoke_plan()) return false;
-    const std::string id = grant_in(*watch_.newest_image())->plan;
-    wait_until("the end of the balancer's plan", [&] {
-        const std::optional<plans::PlanGrant> grant = grant_in(*watch_.newest_image());
-        return (!grant || grant->plan != id) && plans_.refresh();
-    });
+    const std::string id = judge_.own_plan();
+    wait_until("the end of the balancer's plan",
+               [&] { return judge_.own_plan() != id && plans_.refresh(); });
     if (plans_.book().find(id) == nullptr) return false;
     const plans::StoredPlan own = *plans_.book().find(id);
     if (own.phase != plans::PlanPhase::Done || own.reason.starts_with("repair")) return false;

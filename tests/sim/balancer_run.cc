@@ -15,6 +15,7 @@ namespace {
 using OrderedMode = BalancerOrders::Mode;
 
 constexpr uint64_t kBalancerSalt = 0x62616c616e6365ULL;
+constexpr uint64_t kRepairSalt = 0x726570616972ULL;
 constexpr Duration kPollEvery = milliseconds(50);
 constexpr Duration kStatusEvery = milliseconds(400);
 constexpr Duration kOperationMax = seconds(60);
@@ -22,14 +23,16 @@ constexpr Duration kSettleMax = seconds(120);
 constexpr Duration kDefaultDelay = seconds(300);  // of balancer.delay.ms
 
 /// Consecutive seeds have all modes.
-BalancerOrders draw_orders(uint64_t seed, Rng& rng) {
+BalancerOrders draw_orders(uint64_t seed, Rng& rng, BalancerRun::Kind kind) {
+    if (kind == BalancerRun::Kind::Steady) return {OrderedMode::Continuous, kDefaultDelay, {}};
     constexpr std::array kModes = {
         OrderedMode::Off,    OrderedMode::Continuous, OrderedMode::Repair, OrderedMode::Continuous,
         OrderedMode::Advise, OrderedMode::Continuous, OrderedMode::Repair, OrderedMode::Continuous};
     BalancerOrders orders;
     orders.mode = kModes.at(seed % kModes.size());
     orders.delay = milliseconds(rng.between(2500, 4000));
-    if (rng.chance(orders.mode == OrderedMode::Off ? 2 : 1, 3)) {
+    if (rng.chance(orders.mode == OrderedMode::Off ? 2 : 1, 3) ||
+        (kind == BalancerRun::Kind::Repair && !orders.separates())) {
         orders.repair_delay = milliseconds(rng.between(2500, 5000));
     }
     return orders;
@@ -37,16 +40,16 @@ BalancerOrders draw_orders(uint64_t seed, Rng& rng) {
 
 }  // namespace
 
-BalancerRun::BalancerRun(uint64_t seed, int shards, const PlantedFault* fault,
-                         std::optional<Duration> steady)
-    : world_(seed ^ kBalancerSalt),
+BalancerRun::BalancerRun(uint64_t seed, int shards, const PlantedFault* fault, Kind kind,
+                         Duration steady)
+    : world_(seed ^ (kind == Kind::Repair ? kRepairSalt : kBalancerSalt)),
       rng_(world_.rng().fork()),
+      kind_(kind),
       steady_(steady),
       next_episode_(fault != nullptr ? fault->episode : nullptr),
       brokers_(static_cast<int>(rng_.between(4, 6))),
       domains_(rng_, brokers_),
-      orders_(steady ? BalancerOrders{OrderedMode::Continuous, kDefaultDelay, {}}
-                     : draw_orders(seed, rng_)),
+      orders_(draw_orders(seed, rng_, kind)),
       meddler_(fault != nullptr && fault->make != nullptr ? fault->make() : nullptr),
       cluster_(world_, draw_cluster(seed, shards, fault), seed),
       model_(world_),
@@ -62,10 +65,7 @@ BalancerRun::BalancerRun(uint64_t seed, int shards, const PlantedFault* fault,
     for (Process* process : cluster_.all_servers())
         process->meddler = meddler_.get();
     watch_.min_isr = kMinIsr;
-    watch_.on_image = [this](const metadata::ImagePtr& image) {
-        plan_watch_.on_image(*image);
-        judge_.on_image(image);
-    };
+    watch_.on_image = [this](const metadata::ImagePtr& image) { on_image(image); };
     model_.many_nodes = model_.stale_answers = true;
     model_.committed_end = std::bind_front(&ClusterWatch::committed_end, &watch_);
     admin_.keep_all = true;
@@ -95,6 +95,11 @@ ClusterOptions BalancerRun::draw_cluster(uint64_t seed, int shards, const Plante
             options.config[key] = value;
     }
     return options;
+}
+
+void BalancerRun::on_image(const metadata::ImagePtr& image) {
+    plan_watch_.on_image(*image);
+    judge_.on_image(image);
 }
 
 void BalancerRun::after_event() {
@@ -140,16 +145,26 @@ void BalancerRun::wait_until_serving(const Brokers& nodes) {
 }
 
 void BalancerRun::set_config(const std::string& key, const std::optional<std::string>& value) {
-    world_.say("operator: " + key + "=" + value.value_or("(deleted)"));
+    alter_config(metadata::ConfigResource::Broker, "", key, value);
+}
+
+void BalancerRun::alter_config(metadata::ConfigResource type, const std::string& name,
+                               const std::string& key, const std::optional<std::string>& value) {
+    world_.say(fmt::format("operator: {}{}{}={}", name, name.empty() ? "" : " ", key,
+                           value.value_or("(deleted)")));
     wire::IncrementalAlterConfigsRequest request;
     auto& resource = request.resources.emplace_back();
-    resource.resource_type = static_cast<int8_t>(metadata::ConfigResource::Broker);
+    resource.resource_type = static_cast<int8_t>(type);
+    resource.resource_name = name;
     auto& config = resource.configs.emplace_back();
     config.name = key;
     config.config_operation = value ? 0 : 1;  // SET, DELETE
     config.value = value;
+    const bool of_broker = type == metadata::ConfigResource::Broker && !name.empty();
     wait_until("setting " + key, [&] {
+        operator_.talk_to(of_broker ? &cluster_.node(std::stoi(name)) : nullptr);
         const auto response = operator_.call_now<wire::IncrementalAlterConfigsResponse>(request, 1);
+        operator_.talk_to(nullptr);
         return response && response->responses.at(0).error_code == 0;
     });
 }
@@ -220,7 +235,7 @@ void BalancerRun::begin() {
     if (orders_.repair_delay) {
         set_config("dead.broker.repair.delay.ms", std::to_string(orders_.repair_delay->millis()));
     }
-    if (!steady_ && rng_.chance(1, 2)) {
+    if (kind_ == Kind::Episodes && rng_.chance(1, 2)) {
         set_config("balancer.throttle.max.rate", std::to_string(rng_.between(8'000, 100'000)));
     }
     set_config("balancer.mode", orders_.mode_name());
@@ -244,8 +259,24 @@ void BalancerRun::end() {
     judge_.hold("the balancer is paused");
     world_.run_for(seconds(1));
     wait_until("the end of the last plan", [this] { return judge_.activity().empty(); });
+    verify();
+}
+
+void BalancerRun::verify() {
+    if (watch_.newest_image()->topics.find(placement::kPlansTopic) != nullptr) {
+        wait_until("reading the plans", [this] { return plans_.refresh(); });
+        judge_.check_steps(plans_.book());
+    }
     model_.stale_answers = false;
     Verifier(world_, cluster_, model_, "after the balancer's work").verify();
+}
+
+void BalancerRun::operate() {
+    if (kind_ == Kind::Steady) return stay_steady();
+    start_clients();
+    for (int64_t left = rng_.between(1, 3); left > 0; --left)
+        run_episode();
+    end();
 }
 
 RunReport BalancerRun::run(bool trace, const std::string& title) {
@@ -256,14 +287,7 @@ RunReport BalancerRun::run(bool trace, const std::string& title) {
                                cluster_.controllers(), brokers_, fmt::join(domains_.racks(), ","));
     world_.say(world_.title);
     begin();
-    if (steady_) {
-        stay_steady();
-    } else {
-        start_clients();
-        for (int64_t left = rng_.between(1, 3); left > 0; --left)
-            run_episode();
-        end();
-    }
+    operate();
     const bool moved = coverage_.of(Covered::Repair) + coverage_.of(Covered::Separation) +
                            coverage_.of(Covered::Evening) + coverage_.of(Covered::Leadership) >
                        0;
@@ -284,7 +308,8 @@ RunReport BalancerRun::run(bool trace, const std::string& title) {
 
 RunReport run_balancer_seed(uint64_t seed, bool trace, const std::string& commit, int shards,
                             const PlantedFault* fault, std::optional<Duration> steady) {
-    return BalancerRun(seed, shards, fault, steady)
+    const auto kind = steady ? BalancerRun::Kind::Steady : BalancerRun::Kind::Episodes;
+    return BalancerRun(seed, shards, fault, kind, steady.value_or(Duration{}))
         .run(trace,
              fmt::format("{} seed={} commit={}", steady ? "steady" : "balancer", seed, commit));
 }

@@ -24,25 +24,34 @@ namespace millrace::sim {
 
 class BalancerRun {
   public:
-    BalancerRun(uint64_t seed, int shards, const PlantedFault* fault,
-                std::optional<Duration> steady);
+    enum class Kind : uint8_t { Episodes, Steady, Repair };
+
+    BalancerRun(uint64_t seed, int shards, const PlantedFault* fault, Kind kind,
+                Duration steady = {});
+    virtual ~BalancerRun() = default;
     RunReport run(bool trace, const std::string& title);
 
-  private:
+  protected:
     using Brokers = Domains::Brokers;
     static constexpr int kReplicas = 3;
     static constexpr int kMinIsr = 2;
 
     ClusterOptions draw_cluster(uint64_t seed, int shards, const PlantedFault* fault);
+    virtual void on_image(const metadata::ImagePtr& image);
     void begin();
+    /// All that follows the start of the cluster.
+    virtual void operate();
     void start_clients();
     void stay_steady();
     void end();
+    void verify();
     void after_event();
     void start(int node);
     void wait_until_serving(const Brokers& nodes);
     /// Nothing: the config is deleted.
     void set_config(const std::string& key, const std::optional<std::string>& value);
+    void alter_config(metadata::ConfigResource type, const std::string& name,
+                      const std::string& key, const std::optional<std::string>& value);
     /// Of `millrace balancer status`; empty while nobody tells.
     struct Said {
         std::string state;
@@ -79,10 +88,13 @@ class BalancerRun {
     bool may_lose(int broker) const;
     void lose(int broker);
     void stay_idle(const std::string& why, int broker);
+    plans::StoredPlan draft_user_plan(std::vector<plans::PlannedMove> moves, int64_t throttle);
     /// Returns the plan as it ended.
     plans::StoredPlan run_user_plan(std::vector<plans::PlannedMove> moves,
                                     const std::string& undo_of);
     void cancel_own_plan();
+    /// REQUIRES: the operator has taken the plan over.
+    void cancel_as_command(const std::string& id);
     Brokers shuffled(Brokers brokers);
     int draw_broker() { return shuffled(judge_.active()).front(); }
     /// The leader of the plan topic, or any broker.
@@ -91,7 +103,8 @@ class BalancerRun {
 
     World world_;
     Rng rng_;
-    std::optional<Duration> steady_;
+    Kind kind_;
+    Duration steady_;
     const char* next_episode_;  // null: drawn
     int brokers_;
     Domains domains_;

@@ -34,7 +34,7 @@ void BalancerRun::stay_steady() {
     judge_.hold("the cluster has settled and its load is steady");
     const uint64_t bytes = load.acked_bytes();
     const uint64_t failures = load.failures();
-    world_.run_for(*steady_);
+    world_.run_for(steady_);
     world_.check(load.failures() == failures && load.acked_bytes() > bytes, "steady",
                  fmt::format("{} batches failed without a fault", load.failures() - failures));
     world_.say(

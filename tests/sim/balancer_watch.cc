@@ -75,7 +75,7 @@ const char* BalancerOrders::mode_name() const {
 
 BalancerWatch::BalancerWatch(World& world, const Domains& domains, const BalancerOrders& orders,
                              Coverage& coverage)
-    : world_(world), domains_(domains), orders_(orders), coverage_(coverage) {}
+    : world_(world), domains_(domains), orders_(orders), coverage_(coverage), steps_(world) {}
 
 void BalancerWatch::fail(const char* invariant, const std::string& text) const {
     world_.fail(kExitSafety, invariant, text);
@@ -97,8 +97,16 @@ void BalancerWatch::on_image(const metadata::ImagePtr& image) {
     const metadata::ImagePtr before = std::exchange(image_, image);
     check_brokers(*before);
     check_grant();
+    if (!takes_plans(*before)) plans_refused_ = world_.now();
+    for (const auto& [id, topic] : image->topics.by_id) {
+        if (before->topics.find(id) != nullptr) continue;
+        steps_.on_new_topic(topic->name);
+        std::erase_if(histories_,
+                      [&name = topic->name](const auto& one) { return one.first.topic == name; });
+    }
     each_named_partition(*image, [&](const plans::TopicPartition& name, const Partition& after) {
-        const Partition* old = before->topics.partition(name.topic, PartitionIndex(name.partition));
+        const Partition* old = before->topics.partition(image->topics.find(name.topic)->id,
+                                                        PartitionIndex(name.partition));
         if (old == nullptr || old == &after) return;
         check_partition(name, *old, after);
         if (settled_) check_late_move(*before, name, *old, after);
@@ -131,8 +139,12 @@ void BalancerWatch::check_brokers(const metadata::Image& before) {
 }
 
 void BalancerWatch::check_grant() {
-    const std::optional<plans::PlanGrant> grant = grant_in(*image_);
-    const bool own = grant && grant->origin == plans::PlanOrigin::Balancer;
+    const std::vector<plans::PlanGrant> grants = grants_in(*image_);
+    const auto grant =
+        std::ranges::find(grants, plans::PlanOrigin::Balancer, &plans::PlanGrant::origin);
+    const bool own = grant != grants.end();
+    user_has_grant_ =
+        std::ranges::count(grants, plans::PlanOrigin::User, &plans::PlanGrant::origin) > 0;
     if (runs_plan() && !own) own_plan_ended_ = world_.now();
     if (late_plan_is_idle_ && hold_.empty() && (!own || grant->plan != own_plan_)) {
         fail("B4", own_plan_ + " ran after the cluster had settled, and changed no leader");
@@ -141,6 +153,7 @@ void BalancerWatch::check_grant() {
     if (!own || !own_plans_.insert(own_plan_).second) return;
     const Instant now = world_.now();
     world_.say("watch: the balancer starts " + own_plan_);
+    own_plan_began_ = now;
     late_plan_is_idle_ = settled_;
     if (!orders_.repairs()) fail("B3", own_plan_ + " starts in the mode " + orders_.mode_name());
     if (!hold_.empty() && now > held_since_ + kDecisionAge) {
@@ -150,6 +163,10 @@ void BalancerWatch::check_grant() {
         // So that other brokers that keep restarting cannot put off its repair for ever.
         if (now + kClockSlack >= since + orders_.lost_after() * 3 && has_replicas(id)) return;
     }
+    // Likewise for a damaged disk. check_evacuation() still protects the brokers that restart.
+    if (damaged_since_ != Instant::never() &&
+        now + kClockSlack >= damaged_since_ + orders_.lost_after() * 3)
+        return;
     const Duration needed = std::min(orders_.delay, orders_.lost_after()) - kClockSlack;
     const Partition* plans = image_->topics.partition(placement::kPlansTopic, PartitionIndex(0));
     for (const auto& [change, same_process] : broker_changes_) {
@@ -164,7 +181,11 @@ void BalancerWatch::check_grant() {
 void BalancerWatch::check_partition(const plans::TopicPartition& name, const Partition& before,
                                     const Partition& after) {
     History& history = histories_[name];
-    const Brokers from = without_adding(before.replicas, before);
+    if (world_.trace && (before.isr != after.isr || before.leader != after.leader)) {
+        world_.say(fmt::format("image: {} has leader {} and ISR {}", name.to_string(),
+                               after.leader.value, fmt::join(broker_ids(after.isr), ",")));
+    }
+    const Brokers from = origin_of(name, before);
     const Brokers to = target_replicas(after);
     if (to == target_replicas(before)) return check_isr(name.to_string(), history, before, after);
     const std::string what = fmt::format("{} moves from {} to {}", name.to_string(),
@@ -173,22 +194,25 @@ void BalancerWatch::check_partition(const plans::TopicPartition& name, const Par
     const bool same_brokers = as_set(from) == as_set(to);
     if (same_brokers && before.is_reassigning()) {
         history.cancelled = true;
+        last_repair_ = world_.now();
         return check_isr(name.to_string(), history, before, after);
     }
     if (std::exchange(history.cancelled, false) && same_brokers && to == history.before_move)
         return;
     history.before_move = from;
     history.isr_before_move.clear();
+    const bool by_tool = history.asked_by_tool == to;
+    if (by_tool) history.asked_by_tool.clear();
+    if (!by_tool) steps_.on_move(name, before, from, to);
     const auto is_this = [&](const auto& move) { return move.partition == name && move.to == to; };
-    if (std::ranges::any_of(user_moves_, is_this)) {
-        overruled_ |= history.left.contains(as_set(to));
+    if (by_tool || std::ranges::any_of(user_moves_, is_this)) {
+        history.moved_back |= history.left.contains(as_set(to));
+        overruled_ |= history.moved_back;
         return;
     }
-    // The plan topic takes no plan for its own repair while it is below min.insync.replicas.
-    const bool repairs_itself = name.topic == placement::kPlansTopic && orders_.repairs() &&
-                                before.isr.size() < kPlanTopicMinIsr &&
-                                living(from).size() < living(to).size();
-    check_move(what, history, from, to, !repairs_itself);
+    const Move move{name, what, from, target_replicas(before), to};
+    check_move(move, history);
+    if (!after.adding.empty()) last_target_ = {after.adding.front().value, world_.now()};
     history.isr_before_move = without_adding(before.isr, before);
     // Such a repair may give up the lost broker's domain, and cannot foresee its return.
     if (!orders_.separates()) {
@@ -197,6 +221,28 @@ void BalancerWatch::check_partition(const plans::TopicPartition& name, const Par
     }
     history.left.insert(as_set(from));
     check_isr(name.to_string(), history, before, after);
+}
+
+bool BalancerWatch::takes_plans(const metadata::Image& image) const {
+    const plans::TopicPartition name{placement::kPlansTopic, 0};
+    const Partition* partition = image.topics.partition(name.topic, PartitionIndex(0));
+    if (partition == nullptr) return true;
+    Brokers isr = broker_ids(partition->isr);
+    std::erase_if(isr, [&](int32_t id) { return on_bad_disk && on_bad_disk(name, id); });
+    return isr.size() >= kPlanTopicMinIsr;
+}
+
+/// While the plan topic takes no writes, the balancer repairs that topic without a plan. With
+/// dead.broker.repair.delay.ms, the controller then replaces lost brokers.
+bool BalancerWatch::needs_plan(const Move& move) const {
+    if (!plans_refused_ || world_.now() > *plans_refused_ + kStopTime) return true;
+    if (move.name.topic == placement::kPlansTopic) return !orders_.repairs() || !replaces(move);
+    return !orders_.repair_delay ||
+           (living(move.from) == move.from && living(move.replaced) == move.replaced);
+}
+
+bool BalancerWatch::replaces(const Move& move) const {
+    return staying(move, move.from) != move.from || staying(move, move.replaced) != move.replaced;
 }
 
 void BalancerWatch::check_isr_in_move(const std::string& name, const Partition& before,
@@ -228,28 +274,53 @@ void BalancerWatch::check_isr(const std::string& name, const History& history,
                            fmt::join(old, ","), fmt::join(isr, ",")));
 }
 
-void BalancerWatch::check_move(const std::string& what, const History& history, const Brokers& from,
-                               const Brokers& to, bool needs_plan) {
+BalancerWatch::Brokers BalancerWatch::staying(const Move& move, const Brokers& replicas) const {
+    Brokers ids = replicas;
+    std::erase_if(ids, [&](int32_t id) {
+        return !lists(move.to, id) && (down_since_.contains(id) || is_just_back(id) ||
+                                       (on_bad_disk && on_bad_disk(move.name, id)));
+    });
+    return ids;
+}
+
+/// A plan that began while a broker was down leaves its replicas alone until it counts as lost.
+void BalancerWatch::check_evacuation(const Move& move) const {
+    for (const int32_t id : move.from) {
+        if (lists(move.to, id) || !down_since_.contains(id) || full_until_.contains(id)) continue;
+        const Instant since = down_since_.at(id);
+        if (own_plan_began_ <= since + kDecisionAge) continue;
+        if (world_.now() + kClockSlack >= since + orders_.lost_after()) continue;
+        fail("B4", fmt::format("{}, although broker {} has been down for only {} ms", move.text, id,
+                               (world_.now() - since).millis()));
+    }
+}
+
+void BalancerWatch::check_move(const Move& move, const History& history) {
+    const auto& [name, what, from, running, to] = move;
     const Instant now = world_.now();
-    if (needs_plan && !runs_plan() && (!own_plan_ended_ || now > *own_plan_ended_ + kStopTime)) {
+    if (needs_plan(move) && !runs_plan() &&
+        (!own_plan_ended_ || now > *own_plan_ended_ + kStopTime)) {
         fail("B3", what + " without a plan of the balancer");
     }
     if (!hold_.empty() && now > held_since_ + kStopTime) fail("B4", what + " while " + hold_);
-    if (to.size() < from.size()) fail("B2", what + ", which are fewer replicas");
-    Brokers staying = from;  // without the lost brokers that it replaces
-    std::erase_if(staying, [&](int32_t id) {
-        return !lists(to, id) && (down_since_.contains(id) || is_just_back(id));
-    });
-    if (!domains_.keeps(orders_.separates() ? from : living(staying), to)) {
+    check_evacuation(move);
+    if (to.size() < std::min(from.size(), running.size()))
+        fail("B2", what + ", which are fewer replicas");
+    const auto keeps_domains = [&](const Brokers& old) {
+        return domains_.keeps(orders_.separates() ? old : living(staying(move, old)), move.to);
+    };
+    if (!keeps_domains(from) && !keeps_domains(running))
         fail("B1", what + ", which are in fewer domains");
-    }
-    const bool repairs = living(from).size() < from.size();
+    const bool repairs = replaces(move) || living(from).size() < from.size();
+    if (repairs) last_repair_ = now;
+    if (repairs && user_has_grant_) coverage_.add(Covered::RepairBesideUser);
+    if (repairs && from != running) coverage_.add(Covered::MoveReplaced);
     const bool separates = domains_.improves(from, to);
     coverage_.add(repairs                      ? Covered::Repair
                   : separates                  ? Covered::Separation
                   : as_set(from) == as_set(to) ? Covered::Leadership
                                                : Covered::Evening);
-    if (staying.size() < from.size()) return;
+    if (replaces(move)) return;
     if (history.undone) fail("B5", what + " although a user undid its last move");
     if (orders_.mode == BalancerMode::Continuous || (orders_.separates() && separates)) return;
     fail("B3", what + " in the mode " + orders_.mode_name());
@@ -284,6 +355,23 @@ BalancerWatch::Brokers BalancerWatch::living(const Brokers& brokers) const {
 bool BalancerWatch::is_just_back(int32_t broker) const {
     const auto back = back_since_.find(broker);
     return back != back_since_.end() && world_.now() < back->second + kJustBack;
+}
+
+bool BalancerWatch::is_excused(int32_t broker) const {
+    const auto until = excused_.find(broker);
+    return until != excused_.end() && world_.now() - until->second < kJustBack;
+}
+
+/// A reassignment that replaces another one lists that one's new replicas as its own old ones.
+BalancerWatch::Brokers BalancerWatch::origin_of(const plans::TopicPartition& name,
+                                                const Partition& partition) const {
+    const auto history = histories_.find(name);
+    const bool known = partition.is_reassigning() && history != histories_.end() &&
+                       !history->second.before_move.empty() &&
+                       std::ranges::all_of(history->second.before_move, [&](int32_t id) {
+                           return partition.has_replica(NodeId(id));
+                       });
+    return known ? history->second.before_move : without_adding(partition.replicas, partition);
 }
 
 bool BalancerWatch::has_replicas(int32_t broker) const {

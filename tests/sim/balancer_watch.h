@@ -4,6 +4,7 @@
 // the balancer. A change of replicas that no user asked for counts as the balancer's.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
@@ -14,6 +15,7 @@
 #include "millrace/plans/plan_state.h"
 #include "sim/coverage.h"
 #include "sim/domains.h"
+#include "sim/step_watch.h"
 #include "sim/world.h"
 
 namespace millrace::sim {
@@ -47,6 +49,10 @@ class BalancerWatch {
     void on_settled() { settled_ = true; }
     /// The moves of the user's plan, until the next call.
     void on_user_moves(std::vector<plans::PlannedMove> moves) { user_moves_ = std::move(moves); }
+    /// Before another tool asks for that reassignment.
+    void on_tool_move(const plans::TopicPartition& name, const Brokers& to) {
+        histories_[name].asked_by_tool = to;
+    }
     void on_undone(const plans::StoredPlan& plan);
     /// The balancer may now leave its goals unmet, except for repairs.
     void on_overruled() { overruled_ = true; }
@@ -54,11 +60,35 @@ class BalancerWatch {
     void excuse(int broker, Instant until) { excused_[broker] = until; }
     /// Until then the broker may leave ISRs, but not be fenced.
     void on_full_disk(int broker, Instant until) { full_until_[broker] = until; }
+    /// A disk of the broker has a fault from now on.
+    void on_damaged(int broker) {
+        full_until_[broker] = Instant::never();
+        damaged_since_ = std::min(damaged_since_, world_.now());
+    }
+    /// Whether that replica is in a directory with such a fault.
+    std::function<bool(const plans::TopicPartition&, int32_t)> on_bad_disk;
+    void check_steps(const plans::PlanBook& book) const { steps_.check(book); }
 
+    bool is_damaged(int32_t broker) const {
+        return full_until_.contains(broker) && full_until_.at(broker) > world_.now();
+    }
+    /// The broker is disturbed, or was a moment ago.
+    bool is_excused(int32_t broker) const;
+    /// The partition's replicas without its running reassignment.
+    Brokers origin_of(const plans::TopicPartition& name,
+                      const metadata::PartitionImage& partition) const;
+    /// A user or a tool has sent it to replicas from which the balancer had moved it.
+    bool was_moved_back(const plans::TopicPartition& name) const {
+        return histories_.contains(name) && histories_.at(name).moved_back;
+    }
+    Instant last_repair() const { return last_repair_; }
+    /// The broker to which the balancer last began to copy, and when.
+    std::pair<int32_t, Instant> last_target() const { return last_target_; }
     /// The brokers that are unfenced and not stopping.
     Brokers active() const;
     bool has_replicas(int32_t broker) const;
     bool runs_plan() const { return !own_plan_.empty(); }
+    const std::string& own_plan() const { return own_plan_; }
     /// A reassignment, a grant, a throttle or a lagging replica; empty if there is none.
     std::string activity() const;
     /// What a balancer in that mode still has to do; empty if nothing.
@@ -73,7 +103,16 @@ class BalancerWatch {
         Brokers isr_before_move;  // empty unless that move is the balancer's
         bool cancelled = false;   // that move; its order may be restored
         bool undone = false;
+        bool moved_back = false;
+        Brokers asked_by_tool;
         std::set<std::set<int32_t>> left;  // the replicas from which the balancer moved it
+    };
+    struct Move {
+        plans::TopicPartition name;
+        std::string text;
+        Brokers from;
+        Brokers replaced;  // the target of a running reassignment, or else `from`
+        Brokers to;
     };
     struct BrokerChange {
         Instant at;
@@ -87,8 +126,14 @@ class BalancerWatch {
                    const Partition& after) const;
     void check_isr_in_move(const std::string& name, const Partition& before,
                            const Partition& after) const;
-    void check_move(const std::string& what, const History& history, const Brokers& from,
-                    const Brokers& to, bool needs_plan);
+    void check_move(const Move& move, const History& history);
+    bool takes_plans(const metadata::Image& image) const;
+    bool needs_plan(const Move& move) const;
+    /// It gives up a lost or damaged replica.
+    bool replaces(const Move& move) const;
+    void check_evacuation(const Move& move) const;
+    /// The replicas that count for the domains: without the broken ones that the move replaces.
+    Brokers staying(const Move& move, const Brokers& replicas) const;
     void check_late_move(const metadata::Image& before, const plans::TopicPartition& name,
                          const Partition& old, const Partition& after);
     bool is_just_back(int32_t broker) const;
@@ -102,6 +147,7 @@ class BalancerWatch {
     const Domains& domains_;
     BalancerOrders orders_;
     Coverage& coverage_;
+    StepWatch steps_;
     metadata::ImagePtr image_ = metadata::empty_image();
     std::map<plans::TopicPartition, History> histories_;
     std::vector<plans::PlannedMove> user_moves_;
@@ -111,9 +157,15 @@ class BalancerWatch {
     std::set<int32_t> joined_;
     std::map<int32_t, Instant> excused_;
     std::map<int32_t, Instant> full_until_;
-    std::string own_plan_;  // that has the grant
+    Instant damaged_since_ = Instant::never();
+    Instant last_repair_{};
+    std::pair<int32_t, Instant> last_target_;
+    std::string own_plan_;  // that has a grant
+    Instant own_plan_began_{};
+    bool user_has_grant_ = false;
     std::set<std::string> own_plans_;
     std::optional<Instant> own_plan_ended_;
+    std::optional<Instant> plans_refused_;  // when the plan topic last took no writes
     std::string hold_;
     Instant held_since_{};
     bool overruled_ = false;

@@ -64,6 +64,7 @@ struct Options {
     bool tiered = false;  // a cluster with tiered topics
     bool share = false;  // a cluster with share and streams groups
     bool damage = false;  // a cluster with lost and corrupt copies
+    bool repair = false;  // a cluster whose faults last
     bool here = false;  // no process of its own, for debuggers
 };
 
@@ -155,6 +156,7 @@ int run_one(uint64_t seed, Groups groups, const Options& options, const std::str
             options.tiered ? run_tiered_seed(seed, options.trace, commit, options.shards, fault)
             : options.share ? run_share_seed(seed, options.trace, commit, options.shards, fault)
             : options.damage ? run_damage_seed(seed, options.trace, commit, options.shards, fault)
+            : options.repair ? run_repair_seed(seed, options.trace, commit, options.shards, fault)
             : options.balancer || steady
                 ? run_balancer_seed(seed, options.trace, commit, options.shards, fault, steady)
             : options.nodes > 0
@@ -195,6 +197,7 @@ struct Seed {
     bool tiered = false;
     bool share = false;
     bool damage = false;
+    bool repair = false;
 };
 
 int run_seeds(const std::vector<Seed>& seeds, Options options, const std::string& commit) {
@@ -204,12 +207,14 @@ int run_seeds(const std::vector<Seed>& seeds, Options options, const std::string
     const bool only_balancer = options.balancer;
     const bool only_tiered = options.tiered;
     const bool only_share = options.share;
+    const bool only_repair = options.repair;
     for (const Seed& seed : seeds) {
         options.balancer = seed.balancer;
         options.tables = seed.tables;
         options.tiered = seed.tiered;
         options.share = seed.share;
         options.damage = seed.damage;
+        options.repair = seed.repair;
         options.nodes = seed.nodes;
         options.shards = seed.shards;
         options.secure = seed.secure;
@@ -222,7 +227,8 @@ int run_seeds(const std::vector<Seed>& seeds, Options options, const std::string
     }
     if (!total.text().empty()) std::printf("exercised: %s\n", total.text().c_str());
     const std::string missing =
-        only_tiered     ? total.missing(seeds.size(), Covered::SegmentUploaded, Covered::Delivered)
+        only_tiered     ? total.missing(seeds.size(), Covered::SegmentUploaded, Covered::BrokerStaysLost)
+        : only_repair   ? total.missing(seeds.size(), Covered::BrokerStaysLost, Covered::Delivered)
         : only_share    ? total.missing(seeds.size(), Covered::Delivered, Covered::Count)
         : only_balancer ? total.missing(seeds.size(), Covered::PlanDone, Covered::SegmentUploaded)
                         : "";
@@ -291,6 +297,7 @@ int run_zoo(Options options, const std::string& commit) {
                 if (fault.tiered) return run_tiered_seed(seed, false, commit, shards, &fault).hash;
                 if (fault.share) return run_share_seed(seed, false, commit, shards, &fault).hash;
                 if (fault.damage) return run_damage_seed(seed, false, commit, shards, &fault).hash;
+                if (fault.repair) return run_repair_seed(seed, false, commit, shards, &fault).hash;
                 if (fault.balancer) return run_balancer_seed(seed, false, commit, shards, &fault).hash;
                 return options.nodes > 0
                            ? run_cluster_seed(seed, options.nodes, false, commit, groups, shards, &fault).hash
@@ -378,6 +385,7 @@ std::vector<Seed> seeds_of_file(const std::string& path) {
             if (word == "tiered") seed.tiered = true;
             if (word == "share") seed.share = true;
             if (word == "damage") seed.damage = true;
+            if (word == "repair") seed.repair = true;
             if (word.starts_with("nodes=")) seed.nodes = std::atoi(word.c_str() + 6);
             if (word.starts_with("shards=")) seed.shards = shards_of(word.substr(7));
         }
@@ -401,6 +409,7 @@ int usage() {
                  "       millrace_sim --tiered with --seed, --seeds or --hours: tiered storage\n"
                  "       millrace_sim --share with --seed, --seeds or --hours: share and streams groups\n"
                  "       millrace_sim --damage with --seed, --seeds or --hours: lost and corrupt copies\n"
+                 "       millrace_sim --repair with --seed, --seeds or --hours: repair while the faults last\n"
                  "       millrace_sim --steady HOURS with --seed or --seeds: the balancer under unchanged load\n"
                  "       millrace_sim --shards N | any | several with any of these: threads of each node\n"
                  "       millrace_sim --seeds-file FILE\n"
@@ -429,6 +438,8 @@ bool parse(int argc, char** argv, Options& options) {
             options.share = true;
         } else if (word == "--damage") {
             options.damage = true;
+        } else if (word == "--repair") {
+            options.repair = true;
         } else if (word == "--balancer") {
             options.balancer = true;
         } else if (word == "--steady" && i + 1 < argc) {
@@ -481,6 +492,8 @@ bool parse(int argc, char** argv, Options& options) {
                 options.share = true;
             } else if (find_fault(options.plant)->damage) {
                 options.damage = true;
+            } else if (find_fault(options.plant)->repair) {
+                options.repair = true;
             }
         } else if (word == "--hours" && i + 1 < argc) {
             options.hours = std::strtod(argv[++i], nullptr);
@@ -519,6 +532,7 @@ int main_of(int argc, char** argv) {
             seeds.back().tiered = options.tiered;
             seeds.back().share = options.share;
             seeds.back().damage = options.damage;
+            seeds.back().repair = options.repair;
         }
     }
     return run_seeds(seeds, options, commit);

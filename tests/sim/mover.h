@@ -30,7 +30,7 @@ class Mover {
     void wait_until_clear();
     /// Counts the fault if the cluster runs a plan. May be called in an event.
     void on_fault(Covered fault) {
-        if (grant_in(*watch_.newest_image())) coverage_.add(fault);
+        if (!grants_in(*watch_.newest_image()).empty()) coverage_.add(fault);
     }
     const Coverage& coverage() const { return coverage_; }
 

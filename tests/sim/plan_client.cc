@@ -163,6 +163,11 @@ plans::StoredPlan PlanClient::draft(std::vector<plans::PlannedMove> moves, int64
     plan.created_ms = plan.beat_ms = world_.wall().value;
     plan.throttle = throttle;
     plan.moves = std::move(moves);
+    for (plans::PlannedMove& move : plan.moves) {
+        const metadata::TopicImage* topic =
+            watch_.newest_image()->topics.find(move.partition.topic);
+        if (topic != nullptr && move.topic_id == Uuid{}) move.topic_id = topic->id;
+    }
     return plan;
 }
 

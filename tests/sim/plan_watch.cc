@@ -26,10 +26,14 @@ bool has_arrived(const plans::PlannedMove& move, const metadata::Image& image) {
 
 }  // namespace
 
-std::optional<plans::PlanGrant> grant_in(const metadata::Image& image) {
+std::vector<plans::PlanGrant> grants_in(const metadata::Image& image) {
+    std::vector<plans::PlanGrant> grants;
     const metadata::ConfigMap& configs = image.configs.broker("");
     const auto found = configs.find(kGrantConfig);
-    return found == configs.end() ? std::nullopt : plans::read_grant(found->second);
+    if (found == configs.end()) return grants;
+    for (const auto& [origin, grant] : plans::read_grants(found->second))
+        grants.push_back(grant);
+    return grants;
 }
 
 std::string plan_configs_in(const metadata::Image& image) {
@@ -54,9 +58,9 @@ void PlanWatch::on_image(const metadata::Image& image) {
     for (auto& [id, moves] : not_arrived_) {
         std::erase_if(moves, [&](const auto& move) { return has_arrived(move, image); });
     }
-    const std::optional<plans::PlanGrant> grant = grant_in(image);
-    if (grant && grant->origin == plans::PlanOrigin::User && !submitted_.contains(grant->plan)) {
-        world_.fail(kExitSafety, "P1", grant->plan + " has a grant and was never submitted");
+    for (const plans::PlanGrant& grant : grants_in(image)) {
+        if (grant.origin != plans::PlanOrigin::User || submitted_.contains(grant.plan)) continue;
+        world_.fail(kExitSafety, "P1", grant.plan + " has a grant and was never submitted");
     }
     for (const plans::PlannedMove& move : forbidden_) {
         const metadata::PartitionImage* partition = moved_by(move, image);

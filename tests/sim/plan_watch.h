@@ -2,7 +2,6 @@
 #pragma once
 
 #include <map>
-#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -35,8 +34,8 @@ class PlanWatch {
     std::vector<plans::PlannedMove> forbidden_;
 };
 
-std::optional<plans::PlanGrant> grant_in(const metadata::Image& image);
-/// The throttles and the grant that are set; empty if there are none.
+std::vector<plans::PlanGrant> grants_in(const metadata::Image& image);
+/// The throttles and the grants that are set; empty if there are none.
 std::string plan_configs_in(const metadata::Image& image);
 
 }  // namespace millrace::sim

@@ -197,7 +197,7 @@ std::vector<env::Env> Process::make_shards() {
             peers_.back()->meddler = meddler;
         }
         if (certificates != nullptr) make_sockets(i);
-        shards.push_back(ports_->env(disk_, peers_.empty() ? nullptr : peers_.back().get(),
+        shards.push_back(ports_->env(volumes_, peers_.empty() ? nullptr : peers_.back().get(),
                                      node_seed + (uint64_t{i} << 32U)));
     }
     return shards;

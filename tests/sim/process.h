@@ -20,6 +20,7 @@
 #include "millrace/security/sasl.h"
 #include "sim/network.h"
 #include "sim/servers.h"
+#include "sim/volumes.h"
 #include "sim/world.h"
 
 namespace millrace::format {
@@ -221,6 +222,7 @@ class Process : public Servers {
     bool paused() const { return world_.now() < paused_until_; }
 
     support::SimDisk& disk() { return disk_; }
+    Volumes& volumes() { return volumes_; }
     const Site& site() const { return site_; }
     const config::BrokerConfig& config() const { return config_; }
     /// How far its machine's wall clock is off from now on, restarts or not.
@@ -270,6 +272,7 @@ class Process : public Servers {
     uint64_t seed_;
     Site site_;
     support::SimDisk& disk_;
+    Volumes volumes_{disk_};
     config::BrokerConfig config_;
     State state_ = State::Down;
     Owner incarnation_ = 0;

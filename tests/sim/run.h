@@ -48,6 +48,10 @@ RunReport run_balancer_seed(uint64_t seed, bool trace, const std::string& commit
                             const PlantedFault* fault = nullptr,
                             std::optional<Duration> steady = std::nullopt);
 
+/// Such a cluster with faults that last.
+RunReport run_repair_seed(uint64_t seed, bool trace, const std::string& commit, int shards = 1,
+                          const PlantedFault* fault = nullptr);
+
 /// A cluster with tiered topics and a failing object store; the seed draws its size.
 RunReport run_tiered_seed(uint64_t seed, bool trace, const std::string& commit, int shards = 1,
                           const PlantedFault* fault = nullptr);

@@ -13,6 +13,7 @@
 #include "millrace/wire/gen/metadata_response.h"
 #include "sim/access_load.h"
 #include "sim/admin.h"
+#include "sim/ballast.h"
 #include "sim/dedup_load.h"
 #include "sim/group_load.h"
 
@@ -67,6 +68,7 @@ void Verifier::verify_metadata() {
     std::map<std::string, const wire::MetadataResponse::MetadataResponseTopic*> found;
     for (const auto& topic : answer->topics) {
         const std::string name = topic.name.value_or("");
+        if (Ballast::owns(name)) continue;
         if (!GroupLoad::owns(name) && !AccessLoad::owns(name) && name != kDedupTopic) found[name] = &topic;
     }
     for (TopicModel* topic : model_.live_topics()) {

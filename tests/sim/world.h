@@ -170,7 +170,7 @@ class ProcessPorts final : public env::Clock,
   public:
     ProcessPorts(World& world, Owner owner, uint32_t shards)
         : world_(world), owner_(owner), shard_count_(shards), posted_(shards) {}
-    env::Env env(support::SimDisk& disk, env::Peers* peers, uint64_t seed) {
+    env::Env env(env::FileSystem& disk, env::Peers* peers, uint64_t seed) {
         return {*this, *this, disk, *this, *this, peers != nullptr ? *peers : *this, seed};
     }
 

@@ -173,6 +173,52 @@ class SubmitsAnother final : public Meddler {
         Who::Clients, [this](int, auto& request) { swap(request); });
 };
 
+/// The brokers' reassignments are not carried out while a condition of the whole cluster holds.
+class WaitsForAll final : public Meddler {
+  public:
+    using Condition = bool (*)(const metadata::Image&, const metadata::PartitionImage&);
+    explicit WaitsForAll(Condition of_any_partition) : condition_(of_any_partition) {}
+
+    bool on_request(int from, Process& to, std::string& frame, std::string& answer) override {
+        receiver_ = &to;
+        return holder_->on_request(from, to, frame, answer);
+    }
+    void on_answer(int, Process&, std::string_view, std::string&) override {}
+
+  private:
+    void hold(Reassignments& request) const {
+        if (!receiver_->started()) return;
+        const metadata::Image& image = receiver_->image();
+        for (const auto& [id, topic] : image.topics.by_id) {
+            for (const auto& [index, partition] : topic->partitions) {
+                if (condition_(image, *partition)) return request.topics.clear();
+            }
+        }
+    }
+
+    Condition condition_;
+    Process* receiver_ = nullptr;
+    std::unique_ptr<Meddler> holder_ =
+        lie_in<Reassignments>(Who::Nodes, [this](int, Reassignments& request) { hold(request); });
+};
+
+std::unique_ptr<Meddler> waits_for_moves() {
+    return std::make_unique<WaitsForAll>(
+        [](const metadata::Image&, const metadata::PartitionImage& partition) {
+            return partition.is_reassigning();
+        });
+}
+
+std::unique_ptr<Meddler> waits_for_replicas() {
+    return std::make_unique<WaitsForAll>(
+        [](const metadata::Image& image, const metadata::PartitionImage& partition) {
+            return !partition.is_reassigning() &&
+                   std::ranges::any_of(partition.replicas, [&](NodeId id) {
+                       return !partition.in_isr(id) && image.cluster.broker(id)->active();
+                   });
+        });
+}
+
 }  // namespace
 
 std::vector<PlantedFault> plan_faults() {
@@ -185,6 +231,11 @@ std::vector<PlantedFault> plan_faults() {
         fault.balancer = true;
         fault.invariant = invariant;
         fault.episode = episode;
+        return fault;
+    };
+    const auto repair = [](const char* invariant, PlantedFault fault) {
+        fault.repair = true;
+        fault.invariant = invariant;
         return fault;
     };
     const auto setting = [](const char* name, const char* text, const char* key,
@@ -229,6 +280,14 @@ std::vector<PlantedFault> plan_faults() {
         balancer("B6", "loss",
                  {"never-repairs", "a lost broker is waited for without end",
                   [] { return misread("dead.broker.repair.delay.ms", "86400000"); }}),
+        repair("R1", {"waits-for-moves", "nothing moves while any reassignment is running",
+                      waits_for_moves}),
+        repair("R1", {"waits-for-replicas", "nothing moves until all replicas have caught up",
+                      waits_for_replicas}),
+        repair("R3", setting("disks-unseen", "no directory counts as too full",
+                             "balancer.disk.high.water.percent", "100")),
+        repair("R4", setting("bytes-unseen", "any difference in bytes is tolerated",
+                             "balancer.imbalance.percent", "1000")),
         balancer(
             "F1", "busy",
             setting("busy-fenced", "a busy broker is fenced", "leader.silence.timeout.ms", "20")),

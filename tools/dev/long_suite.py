@@ -27,7 +27,7 @@ SEED_KINDS = (
     (("--secure",), 0.05),
 )
 SEEDS_A_PROCESS = 25
-# From 500 seeds on, a run of --balancer, --tiered or --share fails unless it has exercised every mode and episode.
+# From 500 seeds on, a run of --balancer, --repair, --tiered or --share fails unless it has exercised every episode.
 BALANCER_SEEDS_A_PROCESS = 500
 STEADY_HOURS = 24
 # Under AddressSanitizer: every unit test, the fuzz harnesses, the simulator, and real nodes that get bad input.
@@ -101,12 +101,17 @@ def damage_runs(first: int, count: int) -> list[tuple[str, ...]]:
     return [("--damage", *run[1:]) for run in tiered_runs(first, count)]
 
 
+def repair_runs(first: int, count: int) -> list[tuple[str, ...]]:
+    """The same seeds with --repair."""
+    return [("--repair", *run[1:]) for run in balancer_runs(first, count)]
+
+
 def seeds_pass(simulator: pathlib.Path, first: int, count: int) -> bool:
     print(f"seeds {first} to {first + count - 1}", flush=True)
     steady = ("--steady", str(STEADY_HOURS), "--seed", str(first))
     tables = ("--tables", "--seeds", str(first), str(count), "--quiet")
     runs: list[tuple[str, ...]] = [steady, tables]
-    for make_runs in (balancer_runs, tiered_runs, share_runs, damage_runs, seed_runs):
+    for make_runs in (balancer_runs, repair_runs, tiered_runs, share_runs, damage_runs, seed_runs):
         runs += make_runs(first, count)
     with concurrent.futures.ThreadPoolExecutor(resources.machine().jobs(resources.TEST_BYTES)) as pool:
         return all(list(pool.map(lambda run: succeeds(str(simulator), *run), runs)))

@@ -87,7 +87,13 @@ class Summary(unittest.TestCase):
 
 class LongSuite(unittest.TestCase):
     def test_every_seed_runs_once(self):
-        modes = (long_suite.seed_runs, long_suite.balancer_runs, long_suite.tiered_runs, long_suite.share_runs)
+        modes = (
+            long_suite.seed_runs,
+            long_suite.balancer_runs,
+            long_suite.tiered_runs,
+            long_suite.share_runs,
+            long_suite.repair_runs,
+        )
         for count in (1, 7, 2000):
             for make_runs in modes:
                 runs = [(int(run[-3]), int(run[-2])) for run in make_runs(500, count)]
