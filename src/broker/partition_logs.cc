@@ -248,6 +248,15 @@ void PartitionLogs::work() {
     if (!waiting_.empty()) work_later();
 }
 
+/// The controller does not know that this replica is in a failed directory, because none was ever
+/// assigned to it. It would keep the replica in the ISR, perhaps as a leader without a log.
+static void report_unplaced(Shard& shard, const Uuid& topic_id, PartitionIndex index,
+                            const metadata::PartitionImage& state) {
+    if (state.replicas.size() == 1 || state.directory_of(shard.config().node_id) != metadata::kDirectoryUnassigned) return;
+    shard.directory_reports().add(topic_id, index, metadata::kDirectoryLost);
+    shard.directory_reports().send_later();
+}
+
 Partition* PartitionLogs::create(const metadata::TopicImage& topic, PartitionIndex index,
                                  const metadata::PartitionImage& state, bool fresh) {
     LogDirs& dirs = shard_.log_dirs();
@@ -269,7 +278,10 @@ Partition* PartitionLogs::create(const metadata::TopicImage& topic, PartitionInd
         // With a directory offline a partition that is not new may live there.
         const NodeId self = shard_.config().node_id;
         const bool added = std::ranges::count(state.adding, self) > 0 && !state.in_isr(self);
-        if (dirs.any_offline() && !fresh && !added) return nullptr;
+        if (dirs.any_offline() && !fresh && !added) {
+            report_unplaced(shard_, topic.id, index, state);
+            return nullptr;
+        }
         dir = dirs.choose(shard_.dynamic_settings().cordoned_log_dirs);
     }
     if (dir == nullptr || !dir->online) return nullptr;
@@ -299,6 +311,7 @@ Partition* PartitionLogs::create(const metadata::TopicImage& topic, PartitionInd
     if (!log.ok()) {
         log_error(kLog, "{}: cannot be created: {}", name.to_string(), log.status().to_string());
         dirs.fail(dir->path, log.status());
+        report_unplaced(shard_, topic.id, index, state);
         return nullptr;
     }
     // Its folder has vanished since the last run.
