@@ -6,14 +6,46 @@
 #include <algorithm>
 #include <utility>
 
+#include "millrace/broker/cluster_client.h"
+#include "millrace/broker/shard.h"
 #include "millrace/control/controller_link.h"
 #include "millrace/placement/throttle_note.h"
 #include "millrace/plans/plan_topic.h"
+#include "millrace/wire/expected_assignment.h"
 #include "millrace/wire/gen/alter_partition_reassignments_request.h"
 #include "millrace/wire/gen/alter_partition_reassignments_response.h"
+#include "millrace/wire/gen/alter_replica_log_dirs_request.h"
+#include "millrace/wire/gen/alter_replica_log_dirs_response.h"
 
 namespace millrace::services {
 namespace {
+
+constexpr size_t kMovesWithoutPlanMax = 100;
+constexpr Duration kDirectoryCallTimeout = seconds(5);
+
+std::vector<int32_t> plain_ids(const std::vector<NodeId>& nodes) {
+    std::vector<int32_t> ids;
+    ids.reserve(nodes.size());
+    for (const NodeId node : nodes)
+        ids.push_back(node.value);
+    return ids;
+}
+
+void ask_for_directory(broker::ClusterClient& cluster, const plans::PlannedMove& move,
+                       NodeId broker, const std::string& path) {
+    using Request = wire::AlterReplicaLogDirsRequest;
+    using Response = wire::AlterReplicaLogDirsResponse;
+    Request request;
+    auto& dir = request.dirs.emplace_back();
+    dir.path = path;
+    auto& topic = dir.topics.emplace_back();
+    topic.name = move.partition.topic;
+    topic.partitions = {move.partition.partition};
+    topic.unknown_tags.add(wire::encode_expected_topic(move.topic_id));
+    cluster.call<Response>(broker, std::move(request),
+                           {{Request::kMinVersion, Request::kMaxVersion}, kDirectoryCallTimeout},
+                           [](const Result<Response>&) {});
+}
 
 bool can_take_plan_topic(const balancer::Broker& broker, int32_t high_water_percent) {
     const auto has_space = [&](const balancer::Directory& dir) {
@@ -70,22 +102,35 @@ std::set<NodeId> full_plan_replicas(const LoadReports& reports) {
     return brokers;
 }
 
-bool reassign_plan_topic(control::ControllerLink& controller,
-                         const std::vector<plans::PlannedMove>& moves) {
+std::vector<plans::PlannedMove> moves_without_plan(const std::vector<plans::PlannedMove>& repair) {
+    const auto own = std::ranges::find_if(
+        repair, [](const auto& one) { return one.partition.topic == placement::kPlansTopic; });
+    if (own != repair.end()) return {*own};
+    std::vector<plans::PlannedMove> moves;
+    for (const plans::PlannedMove& move : repair) {
+        if (move.wave == 0 && moves.size() < kMovesWithoutPlanMax) moves.push_back(move);
+    }
+    return moves;
+}
+
+void start_without_plan(const ServiceContext& context, const plans::PlannedMove& move) {
+    const metadata::PartitionImage& state = *context.shard.image().topics.partition(
+        move.topic_id, PartitionIndex(move.partition.partition));
+    for (const auto& [broker, path] : move.wanted_dirs())
+        ask_for_directory(context.cluster, move, NodeId(broker), path);
+    if (move.to == move.from) return;
     using Response = wire::AlterPartitionReassignmentsResponse;
-    const auto move = std::ranges::find_if(
-        moves, [](const auto& one) { return one.partition.topic == placement::kPlansTopic; });
-    if (move == moves.end()) return false;
     wire::AlterPartitionReassignmentsRequest request;
     auto& topic = request.topics.emplace_back();
-    topic.name = move->partition.topic;
+    topic.name = move.partition.topic;
+    topic.unknown_tags.add(wire::encode_expected_topic(move.topic_id));
     auto& partition = topic.partitions.emplace_back();
-    partition.partition_index = move->partition.partition;
-    partition.replicas = move->to;
-    // The next decision sees the result in the image, and repeats a request that failed.
-    control::call_controller(controller, std::move(request), {},
+    partition.partition_index = move.partition.partition;
+    partition.replicas = move.to;
+    partition.unknown_tags.add(wire::encode_expected_replicas(
+        {move.from, plain_ids(state.adding), plain_ids(state.removing)}));
+    control::call_controller(context.shard.controller(), std::move(request), {},
                              Reply<Response>([](const Response&) {}));
-    return true;
 }
 
 }  // namespace millrace::services

@@ -7,11 +7,8 @@
 #include <vector>
 
 #include "millrace/balancer/balancer.h"
+#include "millrace/services/service.h"
 #include "services/balancer_report.h"
-
-namespace millrace::control {
-class ControllerLink;
-}
 
 namespace millrace::services {
 
@@ -23,8 +20,12 @@ void grow_plan_topic(const balancer::Input& input, balancer::Decision& decision)
 /// ISR while min.insync.replicas needs it, and then no write to the topic succeeds.
 std::set<NodeId> full_plan_replicas(const LoadReports& reports);
 
-/// Sends the move of the plan topic to the controller, without a plan. False if there is none.
-bool reassign_plan_topic(control::ControllerLink& controller,
-                         const std::vector<plans::PlannedMove>& moves);
+/// What a repair starts while the plan topic takes no writes: that topic's own move, so that a
+/// throttled plan can do the rest. If the topic cannot be repaired, the first wave. Pure.
+std::vector<plans::PlannedMove> moves_without_plan(const std::vector<plans::PlannedMove>& repair);
+
+/// Sends the move's requests once. The next decision sees the result, and repeats what failed.
+/// REQUIRES: the move starts from the shard's image.
+void start_without_plan(const ServiceContext& context, const plans::PlannedMove& move);
 
 }  // namespace millrace::services

@@ -106,7 +106,7 @@ void add_names(const plans::Reasons& reasons, std::set<plans::TopicPartition>& n
 class ClusterBalancer final : public BalancerService {
   public:
     ClusterBalancer(const ServiceContext& context, PlanRunner& runner)
-        : shard_(context.shard), runner_(runner), survey_(context) {}
+        : context_(context), shard_(context.shard), runner_(runner), survey_(context) {}
     ~ClusterBalancer() override { shard_.env().timers.cancel(timer_); }
 
     void start() override {
@@ -465,13 +465,17 @@ class ClusterBalancer final : public BalancerService {
         runner_.start(std::move(plan), Reply<Result<std::string>>(std::move(on_started)));
     }
 
-    /// The topic takes no plan until it has enough replicas, so its own repair needs no plan.
+    /// The topic takes no plan until it has enough replicas, so a repair starts without one.
     void restore_plan_topic(const balancer::Decision& decision) {
         const bool was_moving = plan_partition()->is_reassigning();
-        const bool sent = decision.goal == balancer::Goal::Repair &&
-                          reassign_plan_topic(shard_.controller(), decision.moves);
+        std::vector<plans::PlannedMove> moves;
+        if (decision.goal == balancer::Goal::Repair) moves = moves_without_plan(decision.moves);
+        for (const plans::PlannedMove& move : moves)
+            start_without_plan(context_, move);
+        const bool sent = !moves.empty();
         if (sent && term_.put_off_since == Instant::never()) {
-            log_info(kBalancerLog, "replacing the lost replicas of {}", placement::kPlansTopic);
+            log_info(kBalancerLog, "replacing the lost replicas of {}{}",
+                     moves.front().partition.topic, moves.size() > 1 ? " and others" : "");
         }
         not_started(decision.goal,
                     {sent || was_moving ? Errc::Busy : Errc::IoError,
@@ -672,6 +676,7 @@ class ClusterBalancer final : public BalancerService {
             std::max(Duration{}, *decision->retry_after - (now() - term_.decided_at));
     }
 
+    ServiceContext context_;
     broker::Shard& shard_;
     PlanRunner& runner_;
     LoadSurvey survey_;

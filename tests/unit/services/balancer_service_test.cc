@@ -298,6 +298,14 @@ TEST_F(BalancerServiceTest, RepairsAlthoughThePreferredLeaderOfThePlanTopicIsFul
     EXPECT_TRUE(world.run_until([&] { return !is_on_broker_3("t"); })) << status();
 }
 
+TEST_F(BalancerServiceTest, RepairsWithoutAPlanIfThePlanTopicHasNoTarget) {
+    world.create_topic(placement::kPlansTopic, {{2, 3, 1, 4}}, {{"min.insync.replicas", "4"}});
+    world.create_topic("t", {{2, 3}});
+    world.member(3).hung = true;
+    EXPECT_TRUE(world.run_until([&] { return !is_on_broker_3("t"); })) << status();
+    EXPECT_TRUE(is_on_broker_3(placement::kPlansTopic));
+}
+
 TEST_F(BalancerServiceTest, EachCallNeedsItsAcl) {
     create_topics({2, 3, 4});
     const std::tuple<const char*, std::string, Operation> calls[] = {
