@@ -198,7 +198,10 @@ bool BalancerRun::outage() {
         take_down(node, false);
     wait_until("the brokers are fenced",
                [&] { return judge_.active().size() + away.size() <= active.size(); });
-    judge_.hold(fmt::format("brokers {} are away", fmt::join(away, ",")));
+    world_.run_for(seconds(1));
+    // A plan that was decided before the fencing may have emptied one of them.
+    if (!judge_.runs_plan() && std::ranges::all_of(away, has_replicas))
+        judge_.hold(fmt::format("brokers {} are away", fmt::join(away, ",")));
     world_.run_for(orders_.lost_after() * rng_.between(1, 3) + seconds(3));
     judge_.release();
     bring_back(away);

@@ -232,13 +232,10 @@ bool BalancerWatch::takes_plans(const metadata::Image& image) const {
     return isr.size() >= kPlanTopicMinIsr;
 }
 
-/// While the plan topic takes no writes, the balancer repairs that topic without a plan. With
-/// dead.broker.repair.delay.ms, the controller then replaces lost brokers.
+/// While the plan topic takes no writes, a repair starts without a plan.
 bool BalancerWatch::needs_plan(const Move& move) const {
     if (!plans_refused_ || world_.now() > *plans_refused_ + kStopTime) return true;
-    if (move.name.topic == placement::kPlansTopic) return !orders_.repairs() || !replaces(move);
-    return !orders_.repair_delay ||
-           (living(move.from) == move.from && living(move.replaced) == move.replaced);
+    return !orders_.repairs() || !replaces(move);
 }
 
 bool BalancerWatch::replaces(const Move& move) const {

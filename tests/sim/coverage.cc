@@ -33,7 +33,7 @@ constexpr CoveredRow kCoveredRows[] = {
     {"repair-moves", kManySeeds},
     {"separation-moves", kManySeeds},
     {"evening-moves", kManySeeds},
-    {"leader-moves", kManySeeds},
+    {"leader-moves", kNeverRequired},  // only --steady has enough traffic, and it demands them
     {"join", kManySeeds},
     {"loss", kManySeeds},
     {"roll", kManySeeds},

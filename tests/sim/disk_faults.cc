@@ -19,10 +19,12 @@ void DiskFaults::fail_second_directory(int broker) {
     Process& process = cluster_.node(broker);
     const std::string directory = process.log_dirs().at(1);
     world_.say(fmt::format("nemesis: {} of node {} fails", directory, broker));
-    faults_[broker][directory] = State::Failed;
+    State& fault = faults_[broker][directory] = State::Tight;
     process.disk().set_hook(
-        [directory](support::DiskOp, const std::string& path) -> std::optional<Status> {
+        [directory, &fault](support::DiskOp op, const std::string& path) -> std::optional<Status> {
             if (!path.starts_with(directory)) return std::nullopt;
+            // A real file system answers these from memory, and the watch uses them too.
+            if (op != support::DiskOp::Stat && op != support::DiskOp::List) fault = State::Failed;
             return Status(Errc::IoError, "a dead device: " + path);
         });
 }

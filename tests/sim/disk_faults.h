@@ -15,7 +15,7 @@ namespace millrace::sim {
 
 class DiskFaults {
   public:
-    /// Tight: it has a small capacity, and still takes records.
+    /// Tight: it has a small capacity and still takes records, or it has failed and is not in use.
     enum class State : uint8_t { Sound, Tight, Full, Failed };
 
     DiskFaults(World& world, Cluster& cluster) : world_(world), cluster_(cluster) {}

@@ -7,6 +7,9 @@
 
 #include <fmt/format.h>
 
+#include "millrace/broker/log_dirs.h"
+#include "millrace/broker/shard.h"
+
 namespace millrace::sim {
 
 namespace {
@@ -62,9 +65,16 @@ void RepairRun::load_ballast() {
     wait_until("loading the ballast", [this] { return !ballast_.is_loading(); });
 }
 
+bool RepairRun::is_wanted(const Event& event) const {
+    return next_episode_ != nullptr && std::string_view(next_episode_) == event.name;
+}
+
 void RepairRun::run_one_of(std::span<const Event> events) {
     for (int i = 0; i < kEventDrawsMax; ++i) {
-        const Event& event = events[rng_.below(events.size())];
+        const auto wanted =
+            std::ranges::find_if(events, [this](const Event& one) { return is_wanted(one); });
+        const Event& event = wanted != events.end() ? *wanted : events[rng_.below(events.size())];
+        if (wanted != events.end()) next_episode_ = nullptr;
         world_.say(std::string("event: ") + event.name);
         if (!(this->*event.run)()) continue;
         world_.title += std::string(" ") + event.name;
@@ -106,8 +116,10 @@ void RepairRun::run_round() {
     for (int64_t left = rng_.between(0, 2); left > 0; --left)
         run_one_of(kHindrances);
     if (rng_.chance(1, 5)) run_one_of(kWaits);
-    if (rng_.chance(1, 10)) run_one_of(kLoad);
     await_progress();
+    if (loaded_ || !(rng_.chance(1, 10) || is_wanted(kLoad[0]))) return;
+    run_one_of(kLoad);
+    if (loaded_) await_progress();
 }
 
 void RepairRun::await_progress() {
@@ -204,12 +216,18 @@ bool RepairRun::load_one_broker() {
     const int16_t factor = rng_.chance(1, 4) ? 2 : 1;
     if (!ballast_.create(kLargeTopic, brokers * 2 / factor, factor)) return false;
     loaded_ = true;
-    world_.run_for(kCheckEvery);
+    // Otherwise the goal `replicas` would even out the bytes along with the counts.
+    Instant busy = world_.now();
+    poll(seconds(20), [&] {
+        if (judge_.runs_plan()) busy = world_.now();
+        return world_.now() > busy + seconds(2);
+    });
     const metadata::ImagePtr image = watch_.newest_image();
     std::vector<int32_t> held;
     for (const auto& [index, partition] : image->topics.find(kLargeTopic)->partitions) {
         if (partition->has_replica(NodeId(sound.front()))) held.push_back(index.value);
     }
+    if (held.empty()) return false;
     const int64_t bytes = kLargeExcessBytes * brokers / (brokers - factor);
     for (const int32_t index : held) {
         ballast_.load({kLargeTopic, index},
@@ -226,8 +244,12 @@ void RepairRun::mend() {
     for (const int32_t broker : down)
         cut_off(broker, false);
     for (int broker = 1; broker <= brokers_; ++broker) {
+        if (!disks_.touches(broker) || std::ranges::count(down, broker) > 0) continue;
         const std::string& second = cluster_.node(broker).log_dirs().at(1);
-        if (disks_.state(broker, second) != DiskFaults::State::Failed) continue;
+        if (disks_.state(broker, second) != DiskFaults::State::Failed &&
+            !cluster_.node(broker).node().shard().log_dirs().any_offline()) {
+            continue;
+        }
         take_down(broker, false);
         down.push_back(broker);
     }

@@ -40,6 +40,8 @@ class RepairRun final : public BalancerRun {
     void on_image(const metadata::ImagePtr& image) override;
     void load_ballast();
     void run_round();
+    /// A planted fault names it.
+    bool is_wanted(const Event& event) const;
     void run_one_of(std::span<const Event> events);
     void await_progress();
     void finish();

@@ -233,7 +233,8 @@ std::vector<PlantedFault> plan_faults() {
         fault.episode = episode;
         return fault;
     };
-    const auto repair = [](const char* invariant, PlantedFault fault) {
+    const auto repair = [](const char* invariant, const char* event, PlantedFault fault) {
+        fault.episode = event;
         fault.repair = true;
         fault.invariant = invariant;
         return fault;
@@ -280,14 +281,18 @@ std::vector<PlantedFault> plan_faults() {
         balancer("B6", "loss",
                  {"never-repairs", "a lost broker is waited for without end",
                   [] { return misread("dead.broker.repair.delay.ms", "86400000"); }}),
-        repair("R1", {"waits-for-moves", "nothing moves while any reassignment is running",
-                      waits_for_moves}),
-        repair("R1", {"waits-for-replicas", "nothing moves until all replicas have caught up",
-                      waits_for_replicas}),
-        repair("R3", setting("disks-unseen", "no directory counts as too full",
-                             "balancer.disk.high.water.percent", "100")),
-        repair("R4", setting("bytes-unseen", "any difference in bytes is tolerated",
-                             "balancer.imbalance.percent", "1000")),
+        repair("R1", nullptr,
+               {"waits-for-moves", "nothing moves while any reassignment is running",
+                waits_for_moves}),
+        repair("R1", nullptr,
+               {"waits-for-replicas", "nothing moves until all replicas have caught up",
+                waits_for_replicas}),
+        repair("R3", "crowded",
+               setting("disks-unseen", "no directory counts as too full",
+                       "balancer.disk.high.water.percent", "100")),
+        repair("R4", "load",
+               setting("bytes-unseen", "any difference in bytes is tolerated",
+                       "balancer.imbalance.percent", "1000")),
         balancer(
             "F1", "busy",
             setting("busy-fenced", "a busy broker is fenced", "leader.silence.timeout.ms", "20")),
