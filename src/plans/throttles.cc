@@ -59,6 +59,20 @@ bool notes_rate(const StoredPlan* plan, const std::tuple<int8_t, std::string, st
            });
 }
 
+/// A plan of the balancer that could not cancel all its moves keeps its lists until they end.
+std::set<std::string> entries_of_stopped_plans(
+    const PlanBook& book, const std::tuple<int8_t, std::string, std::string>& key) {
+    std::set<std::string> entries;
+    for (const auto& [id, plan] : book.plans()) {
+        if (plan.origin != PlanOrigin::Balancer || plan.phase != PlanPhase::Paused) continue;
+        for (const OwnThrottle& note : plan.throttles) {
+            if (std::tie(note.type, note.name, note.key) == key)
+                entries.merge(placement::list_entries(note.value));
+        }
+    }
+    return entries;
+}
+
 }  // namespace
 
 Throttles::Throttles(const StoredPlan& plan)
@@ -203,7 +217,7 @@ bool Throttles::plan_rate(const Key& key, const std::string* set, const StoredPl
 }
 
 bool Throttles::plan_list(const Key& key, const Entries& wanted, const std::string* set,
-                          bool may_list_all) {
+                          bool may_list_all, const Entries& left_behind) {
     const auto noted = notes_.find(key);
     if (noted == notes_.end()) never_set_.insert(key);
     if (set != nullptr && *set == "*") return true;
@@ -227,7 +241,8 @@ bool Throttles::plan_list(const Key& key, const Entries& wanted, const std::stri
     for (const std::string& entry : needed_.at(key)) {
         const bool own = noted != notes_.end() && noted->second.contains(entry);
         if (!wanted.contains(entry)) {
-            if (own && present.contains(entry)) dropped.insert(entry);
+            if ((own || left_behind.contains(entry)) && present.contains(entry))
+                dropped.insert(entry);
         } else if (present.contains(entry)) {
             if (own && !confirmed_) added.insert(entry);
         } else if (bytes += entry.size() + 1; bytes <= bytes_max) {
@@ -295,7 +310,8 @@ void Throttles::plan_setting(const PlanBook& book, const ClusterView& view,
                 !too_slow.contains({config, broker}))
                 wanted.insert(entry);
         }
-        if (!plan_list(key, wanted, value_in(view, key), too_slow.empty())) {
+        const Entries left_behind = is_repair_ ? entries_of_stopped_plans(book, key) : Entries{};
+        if (!plan_list(key, wanted, value_in(view, key), too_slow.empty(), left_behind)) {
             say(fmt::format("{} of topic {} is full; some moves are not throttled", config, name));
         } else if (beside != nullptr) {
             listed_[key] = std::move(wanted);  // the other plan may remove entries that both need

@@ -63,8 +63,8 @@ class Throttles {
     /// False if the rate is somebody else's.
     bool plan_rate(const Key& key, const std::string* set, const StoredPlan* beside);
     /// False if not all entries fit into the config's value.
-    bool plan_list(const Key& key, const Entries& wanted, const std::string* set,
-                   bool may_list_all);
+    bool plan_list(const Key& key, const Entries& wanted, const std::string* set, bool may_list_all,
+                   const Entries& left_behind);
     /// False while a noted config may be set although the view does not show it yet.
     bool plan_removal(Instant now, const PlanBook& book, const ClusterView& view);
     void add_calls(Calls& calls);

@@ -66,6 +66,20 @@ TEST_F(Beside, ARepairUsesAnotherRateOnlyWhileItIsHighEnough) {
               (ConfigValues{{{"1", kLeaderRateKey}, "9000000"}, {{"3", kFollowerRateKey}, "5"}}));
 }
 
+TEST_F(Beside, ARepairDropsTheEntriesThatAStoppedPlanOfTheBalancerHasKept) {
+    const PlannedMove later = move(0, {1, 2}, {1, 3}, 1);
+    run("r-1", PlanOrigin::Balancer, kRepairRate, {move(1, {1}, {4}), later});
+    ASSERT_TRUE(moving());
+    drivers.clear();
+    StoredPlan stopped = cluster.stored("r-1");
+    stopped.phase = PlanPhase::Paused;
+    cluster.append({next_state(stopped, "stopper")});
+    cluster.broker_configs[{"1", kLeaderRateKey}] = "10";
+    run("r-2", PlanOrigin::Balancer, kRepairRate,
+        {{later.partition, later.from, later.to, {}, kHuge}});
+    EXPECT_TRUE(lists(kLeaderListKey, "0:2,1:1"));
+}
+
 TEST_F(Beside, AUsersRateReplacesThatOfTheRepairAndOutlastsIt) {
     Executor& repair = run("r-1", PlanOrigin::Balancer, kRepairRate, {move(0, {1, 2}, {1, 3})});
     ASSERT_TRUE(moving());
