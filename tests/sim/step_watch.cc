@@ -28,6 +28,9 @@ void StepWatch::check(const plans::PlanBook& book) const {
             for (const plans::PlannedMove& move : plan.moves) {
                 if (move.partition != step.name || move.to != step.to) continue;
                 const bool same_topic = plan.created_ms >= step.topic_created.value;
+                // Another tool may have chosen the step's own brokers. The plan then sets the
+                // order.
+                explained |= same_topic && std::ranges::is_permutation(step.found[1], move.to);
                 explained |= same_topic && std::ranges::any_of(step.found, [&](const auto& found) {
                                  return std::ranges::is_permutation(found, move.from);
                              });

@@ -29,7 +29,7 @@ class StepWatch {
         plans::TopicPartition name;
         WallMs at;
         WallMs topic_created;
-        std::vector<std::vector<int32_t>> found;  // what a plan may have expected; the origin first
+        std::vector<std::vector<int32_t>> found;  // origin, target and all replicas
         std::vector<int32_t> to;
     };
 
