@@ -185,6 +185,13 @@ void BalancerWatch::check_partition(const plans::TopicPartition& name, const Par
         world_.say(fmt::format("image: {} has leader {} and ISR {}", name.to_string(),
                                after.leader.value, fmt::join(broker_ids(after.isr), ",")));
     }
+    const auto& dirs = after.directories;
+    for (size_t i = 0; before.replicas == after.replicas && i < dirs.size(); ++i) {
+        // A replica that is rebuilt on its own broker changes only its directory.
+        const NodeId id = after.replicas[i];
+        if (dirs[i] != before.directories.at(i) && is_damaged(id.value) && !before.in_isr(id))
+            last_repair_ = world_.now();
+    }
     const Brokers from = origin_of(name, before);
     const Brokers to = target_replicas(after);
     if (to == target_replicas(before)) return check_isr(name.to_string(), history, before, after);

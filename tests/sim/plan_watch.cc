@@ -42,7 +42,8 @@ std::string plan_configs_in(const metadata::Image& image) {
         for (const auto& [key, value] : *configs) {
             const bool throttle = key.find("replication.throttled") != std::string::npos ||
                                   key == "replica.alter.log.dirs.io.max.bytes.per.second";
-            if (!throttle && key != kGrantConfig) continue;
+            // Two plans that each subtract their entries may leave an empty list, the default.
+            if ((!throttle && key != kGrantConfig) || value.empty()) continue;
             text += fmt::format("{}{} {}={}", text.empty() ? "" : "; ", target.name, key, value);
         }
     }

@@ -218,6 +218,13 @@ class BalancerServiceTest : public ::testing::Test {
   protected:
     using Operation = security::Operation;
 
+    explicit BalancerServiceTest(const char* election_seconds = "300")
+        : world{4,
+                {{"balancer.mode", "repair"},
+                 {"balancer.delay.ms", "5000"},
+                 {"leader.imbalance.check.interval.seconds", election_seconds},
+                 {"min.insync.replicas", "2"}}} {}
+
     void create_topics(const std::vector<int32_t>& of_plans) {
         world.create_topic(placement::kPlansTopic, {of_plans}, {{"cleanup.policy", "compact"}});
         world.create_topic("t", {{2, 3}});
@@ -248,12 +255,13 @@ class BalancerServiceTest : public ::testing::Test {
         disk.set_capacity_bytes(disk.used_bytes());
     }
 
-    /// At the defaults, preferred leaders are elected as often as the delay passes.
-    ClusterWorld world{4,
-                       {{"balancer.mode", "repair"},
-                        {"balancer.delay.ms", "5000"},
-                        {"leader.imbalance.check.interval.seconds", "4"},
-                        {"min.insync.replicas", "2"}}};
+    ClusterWorld world;
+};
+
+/// At the defaults, preferred leaders are elected as often as the delay passes.
+class BalancerWithElections : public BalancerServiceTest {
+  protected:
+    BalancerWithElections() : BalancerServiceTest("4") {}
 };
 
 TEST_F(BalancerServiceTest, GivesThePlanTopicOfASmallerClusterThreeReplicas) {
@@ -292,7 +300,7 @@ TEST_F(BalancerServiceTest, RepairsAlthoughThePlanTopicNeedsAFullReplicaInItsIsr
     EXPECT_FALSE(is_on_broker_3(placement::kPlansTopic));
 }
 
-TEST_F(BalancerServiceTest, RepairsAlthoughThePreferredLeaderOfThePlanTopicIsFull) {
+TEST_F(BalancerWithElections, RepairsAlthoughThePreferredLeaderOfThePlanTopicIsFull) {
     create_topics({3, 2, 4});
     fill_disk_of_broker_3();
     EXPECT_TRUE(world.run_until([&] { return !is_on_broker_3("t"); })) << status();
