@@ -173,6 +173,8 @@ void BalancerWatch::check_grant() {
         // A broker that was cut off may get its own fencing and unfencing in one image.
         if (same_process != kNoNode && plans != nullptr && same_process == plans->leader) continue;
         if (now - change <= kDecisionAge || now - change >= needed) continue;
+        // An election of the controller has delayed the grant of an earlier plan. Ids sort by time.
+        if (own_plan_ < plans::plan_id(world_.wall().value - (now - change).millis(), 0)) continue;
         fail("B4", fmt::format("{} starts {} ms after a broker joined, left or restarted",
                                own_plan_, (now - change).millis()));
     }
