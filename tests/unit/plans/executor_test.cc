@@ -409,7 +409,7 @@ TEST(Executor, SaysWhyAMoveMakesNoProgress) {
               "not keep up with the producers");
 }
 
-TEST(Executor, OnlyTheBalancerSkipsAMoveThatGetsNoDataForMinutes) {
+TEST(Executor, SkipsAMoveThatGetsNoDataForTenMinutes) {
     for (const PlanOrigin origin : {PlanOrigin::Balancer, PlanOrigin::User}) {
         World world;
         world.plan.origin = origin;
@@ -418,8 +418,9 @@ TEST(Executor, OnlyTheBalancerSkipsAMoveThatGetsNoDataForMinutes) {
         world.cluster.brokers[3].hung = true;
         world.start();
         EXPECT_FALSE(world.ends(590));
-        ASSERT_EQ(world.ends(20), origin == PlanOrigin::Balancer);
-        if (origin == PlanOrigin::User) continue;
+        ASSERT_TRUE(world.ends(20));
+        EXPECT_EQ(world.cluster.stored().phase,
+                  origin == PlanOrigin::User ? PlanPhase::Paused : PlanPhase::Failed);
         EXPECT_EQ(world.cluster.stored().skipped.text(), "t-0: broker 3 does not respond");
         EXPECT_EQ(world.at(tp(1)).replicas, (Ids{1, 4}));
         EXPECT_TRUE(world.is_clean());

@@ -96,7 +96,7 @@ TEST(StalledMoves, GoOnWhenTheCauseIsGone) {
     world.add(kStuck, {1, 2}, {1, 3});
     world.cluster.partitions[kStuck].logs[1].damaged = true;
     world.start();
-    EXPECT_FALSE(world.ends(700));
+    EXPECT_FALSE(world.ends(590));
     world.cluster.partitions[kStuck].logs[1].damaged = false;
     ASSERT_TRUE(world.ends(5));
     EXPECT_EQ(world.cluster.stored().phase, PlanPhase::Done);

@@ -278,13 +278,7 @@ TEST_F(BalancerServiceTest, RepairsThePlanTopicFirstEvenIfAUserWaitsForIt) {
     create_topics({2, 3});
     world.member(3).hung = true;
     for (int i = 0; i < 30; ++i) {
-        // As a command does: the plan topic's repair gives it a new leader epoch.
-        ErrorCode error = call(plans::kPrepareCall, plans::empty_body()).error;
-        if (plans::should_submit_again(error)) {
-            world.run(milliseconds(100));
-            error = call(plans::kPrepareCall, plans::empty_body()).error;
-        }
-        ASSERT_EQ(error, ErrorCode::None);
+        ASSERT_EQ(call(plans::kPrepareCall, plans::empty_body()).error, ErrorCode::None);
         world.run(seconds(1));
     }
     EXPECT_FALSE(is_on_broker_3(placement::kPlansTopic)) << status();
