@@ -163,6 +163,7 @@ plans::PlanGrants PlanLeader::present_grants() const {
 
 void PlanLeader::runs_changed() {
     std::vector<std::string> running;
+    running.reserve(runs_.size());
     for (const auto& [origin, run] : runs_)
         running.push_back(run->grant().plan);
     throttles_.set_running(std::move(running));

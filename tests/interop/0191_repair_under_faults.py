@@ -3,6 +3,7 @@
 """Every fault stays in place until the test ends."""
 
 import os
+import struct
 
 from cluster import SECONDS
 from harness import check, check_equal, command, long_only, main, skip, wait_for
@@ -36,6 +37,15 @@ def wait_until_repaired(cluster, topic, without):
         return all(len(replicas) == len(isr) == 3 and without not in replicas for _, replicas, isr in partitions)
 
     wait_for(repaired, f"{topic} to have three in-sync replicas without broker {without}", SECONDS)
+
+
+def reassign(cluster, replicas):
+    """AlterPartitionReassignments v0 for t-0. Kafka's script would refuse a broker that is down."""
+    ids = struct.pack(f">b{len(replicas)}i", len(replicas) + 1, *replicas)
+    body = struct.pack(">ibb1sbi", 30_000, 2, 2, b"t", 2, 0) + ids + bytes(3)
+    with wire.Connection(cluster.nodes[1].port) as connection:
+        connection.ask(45, 0, body, header=2)
+    wait_for(lambda: cluster.assignment("t") == {0: [1, 2, 3, 4]}, "the reassignment", SECONDS)
 
 
 def own_plans(cluster):
@@ -136,8 +146,7 @@ def test_reassignment_that_cannot_end_and_a_leftover_rate(world):
     create(cluster, "t", [[1, 2, 3]], 1024)
     cluster.run("config", "set", "broker", 1, f"{RATE}=100")
     cluster.nodes[4].kill()
-    file = plans.apply(cluster, [[1, 2, 4]])[2]
-    cluster.script("reassign-partitions", "--execute", "--reassignment-json-file", file)
+    reassign(cluster, [1, 2, 4])
     cluster.nodes[2].kill()
     cluster.configure(**REPAIR)
     wait_until_repaired(cluster, "t", 4)
@@ -149,8 +158,7 @@ def test_drain_of_a_lost_broker_that_a_reassignment_adds(world):
     create(cluster, "t", [[1, 2, 3]], 16)
     cluster.nodes[4].kill()
     wait_for(lambda: 4 not in cluster.unfenced(), "broker 4 to be fenced", SECONDS)
-    cluster.script("reassign-partitions", "--execute", "--reassignment-json-file", plans.apply(cluster, [[4, 2, 3]])[2])
-    wait_for(lambda: cluster.assignment("t") == {0: [1, 2, 3, 4]}, "the reassignment", SECONDS)
+    reassign(cluster, [4, 2, 3])
     cluster.run("broker", "drain", 4, "--dead", "--additional", "--yes")
     plans.wait_for_assignment(cluster, [[1, 2, 3]])
 

@@ -140,7 +140,8 @@ void Ballast::probe(int32_t partition) {
                                [=, this] { judge(partition, broker, sent, *error); });
               }
               if (error != ErrorCode::None) state.burst = 0;
-              if (state.burst > 0 && --state.burst > 0) probe(partition);
+              if (state.burst > 0) --state.burst;
+              if (state.burst > 0) probe(partition);
           });
 }
 

@@ -8,8 +8,8 @@
 namespace millrace::plans::fake {
 namespace {
 
-const TopicPartition kStuck{"t", 0};
-const TopicPartition kNext{"u", 0};
+TopicPartition stuck_part() { return {"t", 0}; }
+TopicPartition next_part() { return {"u", 0}; }
 
 struct StallCase {
     const char* reason;
@@ -20,12 +20,12 @@ struct StallCase {
 std::vector<StallCase> stall_cases() {
     return {
         {"broker 1 has a damaged log, and no running replica has offsets 20 to 39",
-         [](Cluster& cluster) { cluster.partitions[kStuck].logs[1].damaged = true; }},
+         [](Cluster& cluster) { cluster.partitions[stuck_part()].logs[1].damaged = true; }},
         {"broker 3 waits for the object store (the store does not answer)",
-         [](Cluster& cluster) { cluster.partitions[kStuck].store_hangs = true; }},
+         [](Cluster& cluster) { cluster.partitions[stuck_part()].store_hangs = true; }},
         {"broker 3 does not respond", [](Cluster& cluster) { cluster.brokers[3].hung = true; }},
         {"broker 3 does not fetch from broker 1",
-         [](Cluster& cluster) { cluster.partitions[kStuck].unfetched = true; }},
+         [](Cluster& cluster) { cluster.partitions[stuck_part()].unfetched = true; }},
         {"no data arrives; the move waits for the throttle leader.replication.throttled.rate=2 on "
          "broker 1",
          [](Cluster& cluster) {
@@ -39,8 +39,8 @@ std::vector<StallCase> stall_cases() {
         {"the partition has no leader and broker 1 has an offline log directory, /a",
          [](Cluster& cluster) {
              cluster.brokers[1].offline = {"/a"};
-             cluster.partitions[kStuck].isr.clear();
-             cluster.partitions[kStuck].leader = -1;
+             cluster.partitions[stuck_part()].isr.clear();
+             cluster.partitions[stuck_part()].leader = -1;
          }},
     };
 }
@@ -49,18 +49,18 @@ TEST(StalledMoves, LeaveTheirWaveAndNameTheCause) {
     for (const auto& [reason, cause] : stall_cases()) {
         SCOPED_TRACE(reason);
         World world;
-        world.add(kStuck, {1, 2}, {1, 3}, 0);
-        world.add(kNext, {2, 5}, {2, 4}, 1);
+        world.add(stuck_part(), {1, 2}, {1, 3}, 0);
+        world.add(next_part(), {2, 5}, {2, 4}, 1);
         cause(world.cluster);
         Driver& driver = world.start();
-        EXPECT_TRUE(world.until([&] { return world.at(kNext).replicas == Ids{2, 4}; }, 15));
+        EXPECT_TRUE(world.until([&] { return world.at(next_part()).replicas == Ids{2, 4}; }, 15));
         world.pass(5);
         EXPECT_TRUE(driver.said(std::string("t-0: ") + reason)) << world.cluster.trace;
     }
 }
 
 Reasons survey(Cluster& cluster) {
-    StallSurvey survey(cluster.view({{kStuck}, {}, {}}).ongoing);
+    StallSurvey survey(cluster.view({{stuck_part()}, {}, {}}).ongoing);
     const Instant limit = cluster.now + StallSurvey::kWatchTime + seconds(2);
     while (!survey.ended() && cluster.now < limit) {
         Output out = survey.step(cluster.now, cluster.view(survey.scope()));
@@ -77,15 +77,15 @@ Reasons survey(Cluster& cluster) {
 TEST(StalledMoves, ASurveyNamesTheSameCausesForReassignmentsOfOtherTools) {
     for (const auto& [reason, cause] : stall_cases()) {
         Cluster cluster(5);
-        cluster.create(kStuck, {1, 2}, 1'000'000);
-        cluster.reassign(kStuck, Ids{1, 3});
+        cluster.create(stuck_part(), {1, 2}, 1'000'000);
+        cluster.reassign(stuck_part(), Ids{1, 3});
         cause(cluster);
         cluster.tick();
         EXPECT_EQ(survey(cluster).text(), std::string("t-0: ") + reason);
     }
     Cluster cluster(5);
-    cluster.create(kStuck, {1, 2}, int64_t{1} << 40);
-    cluster.reassign(kStuck, Ids{1, 3});
+    cluster.create(stuck_part(), {1, 2}, int64_t{1} << 40);
+    cluster.reassign(stuck_part(), Ids{1, 3});
     const Instant begin = cluster.now;
     EXPECT_EQ(survey(cluster).count, 0);
     EXPECT_LT(cluster.now - begin, seconds(2));
@@ -93,19 +93,19 @@ TEST(StalledMoves, ASurveyNamesTheSameCausesForReassignmentsOfOtherTools) {
 
 TEST(StalledMoves, GoOnWhenTheCauseIsGone) {
     World world;
-    world.add(kStuck, {1, 2}, {1, 3});
-    world.cluster.partitions[kStuck].logs[1].damaged = true;
+    world.add(stuck_part(), {1, 2}, {1, 3});
+    world.cluster.partitions[stuck_part()].logs[1].damaged = true;
     world.start();
     EXPECT_FALSE(world.ends(590));
-    world.cluster.partitions[kStuck].logs[1].damaged = false;
+    world.cluster.partitions[stuck_part()].logs[1].damaged = false;
     ASSERT_TRUE(world.ends(5));
     EXPECT_EQ(world.cluster.stored().phase, PlanPhase::Done);
 }
 
 TEST(StalledMoves, TheWritesToANewReplicaThatIsInSyncAreNoProgressOfAnother) {
     World world;
-    world.add(kStuck, {1, 2}, {3, 4});
-    world.cluster.partitions[kStuck].write_rate = 1'000;
+    world.add(stuck_part(), {1, 2}, {3, 4});
+    world.cluster.partitions[stuck_part()].write_rate = 1'000;
     world.cluster.brokers[4].hung = true;
     world.start();
     world.pass(15);
@@ -114,33 +114,33 @@ TEST(StalledMoves, TheWritesToANewReplicaThatIsInSyncAreNoProgressOfAnother) {
 
 TEST(StalledMoves, AMoveThatWaitsForThePlansOwnThrottleKeepsItsWave) {
     World world;
-    world.add(kStuck, {1, 2}, {1, 3}, 0);
-    world.add(kNext, {1, 2}, {1, 3}, 1);
+    world.add(stuck_part(), {1, 2}, {1, 3}, 0);
+    world.add(next_part(), {1, 2}, {1, 3}, 1);
     world.plan.throttle = 1;
     world.start();
     world.pass(100);
-    EXPECT_FALSE(world.at(kNext).reassigning());
-    EXPECT_TRUE(is_pace_of_plan(world.cluster.stored().stalled.named.at(kStuck)));
+    EXPECT_FALSE(world.at(next_part()).reassigning());
+    EXPECT_TRUE(is_pace_of_plan(world.cluster.stored().stalled.named.at(stuck_part())));
 }
 
 TEST(StalledMoves, TheExcessOverTheLimitIsSkippedSoThatLaterWavesRun) {
     World world;
     for (int32_t i = 0; i < static_cast<int32_t>(Reasons::kNamedMax) + 3; ++i)
         world.add({"t", i}, {1, 2}, {1, 3}, 0);
-    world.add(kNext, {1, 2}, {1, 4}, 1);
+    world.add(next_part(), {1, 2}, {1, 4}, 1);
     world.cluster.brokers[3].hung = true;
     world.start();
     world.pass(60);
-    EXPECT_EQ(world.at(kNext).replicas, (Ids{1, 2}));
+    EXPECT_EQ(world.at(next_part()).replicas, (Ids{1, 2}));
     world.pass(20);
-    EXPECT_EQ(world.at(kNext).replicas, (Ids{1, 4}));
+    EXPECT_EQ(world.at(next_part()).replicas, (Ids{1, 4}));
     EXPECT_EQ(world.cluster.stored().skipped.count, 3);
     EXPECT_EQ(world.cluster.stored().stalled.count, Reasons::kNamedMax);
 }
 
 TEST(StalledMoves, DoNotHoldUpAPauseForEver) {
     World world;
-    world.add(kStuck, {1, 2}, {1, 3});
+    world.add(stuck_part(), {1, 2}, {1, 3});
     world.cluster.brokers[3].hung = true;
     world.start();
     ASSERT_TRUE(world.moving());
@@ -154,9 +154,9 @@ TEST(StalledMoves, DoNotHoldUpAPauseForEver) {
 TEST(StalledMoves, AFullSourceAndAReplicaThatStaysBehindAreNoObstacles) {
     World world;
     world.plan.origin = PlanOrigin::Balancer;
-    world.add(kStuck, {1, 2, 3}, {4, 2, 3});
+    world.add(stuck_part(), {1, 2, 3}, {4, 2, 3});
     world.cluster.brokers[1].full = world.cluster.brokers[2].full = {"/a", "/b"};
-    world.cluster.partitions[kStuck].isr = {1, 3};
+    world.cluster.partitions[stuck_part()].isr = {1, 3};
     world.start();
     ASSERT_TRUE(world.ends(3));
     EXPECT_EQ(world.cluster.stored().phase, PlanPhase::Done);
