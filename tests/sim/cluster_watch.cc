@@ -275,7 +275,9 @@ void ClusterWatch::check_committed(int number, broker::Partition& partition, See
     }
     support::SimDisk& disk = cluster_.node(number).disk();
     const int64_t start = partition.log().local_start_offset().value;
-    if (seen.next < start && !find_segment(number, partition, seen, start)) return;
+    // A rebuilt replica is a new log. The files of the old one stay on the failed disk.
+    const bool elsewhere = !seen.segment.empty() && !seen.segment.starts_with(partition.log().directory() + "/");
+    if ((seen.next < start || elsewhere) && !find_segment(number, partition, seen, start)) return;
     auto& committed = committed_[{partition.topic_id(), partition.name().partition.value}];
     const bool excused = excused_topics.contains(partition.name().topic);
     const int32_t reign = partition.leader_epoch().value;
