@@ -453,15 +453,17 @@ class ClusterBalancer final : public BalancerService {
                            bytes = decision.bytes,
                            reason = decision.reason](const Result<std::string>& id) {
             if (!alive) return;
-            if (!id.ok()) return not_started(goal, id.status());
+            if (!id.ok()) return wake_in(not_started(goal, id.status()));
             log_info(kBalancerLog, "started plan {}: {}", *id, reason);
             started_[goal].count += 1;
             started_[goal].bytes += bytes;
             term_.obstacle.reset();
             term_.put_off_since = Instant::never();
             term_.was_calm = false;
-            end_round(kBalancerSettle);
+            wake_in(kBalancerSettle);
         };
+        // A write to a damaged plan topic takes seconds to fail. Its repair does not wait for that.
+        end_round(period());
         runner_.start(std::move(plan), Reply<Result<std::string>>(std::move(on_started)));
     }
 
@@ -477,20 +479,23 @@ class ClusterBalancer final : public BalancerService {
             log_info(kBalancerLog, "replacing the lost replicas of {}{}",
                      moves.front().partition.topic, moves.size() > 1 ? " and others" : "");
         }
-        not_started(decision.goal,
-                    {sent || was_moving ? Errc::Busy : Errc::IoError,
-                     fmt::format("{} has fewer in-sync replicas{} than min.insync.replicas",
-                                 placement::kPlansTopic,
-                                 term_.full_plan_replicas.empty() ? "" : " with disk space")});
+        const Duration next =
+            not_started(decision.goal,
+                        {sent || was_moving ? Errc::Busy : Errc::IoError,
+                         fmt::format("{} has fewer in-sync replicas{} than min.insync.replicas",
+                                     placement::kPlansTopic,
+                                     term_.full_plan_replicas.empty() ? "" : " with disk space")});
+        end_round(next);
     }
 
-    void not_started(balancer::Goal goal, const Status& why) {
+    /// Returns the time until the next attempt.
+    Duration not_started(balancer::Goal goal, const Status& why) {
         term_.put_off_since = std::min(term_.put_off_since, now());
         if (why.errc() == Errc::Busy && now() < term_.put_off_since + kStartPatience) {
-            return end_round(kDecisionPeriodMin);
+            return kDecisionPeriodMin;
         }
         if (is_responsible()) block(goal, why.message());
-        end_round(period());
+        return period();
     }
 
     void block(balancer::Goal goal, const std::string& why) {
