@@ -68,12 +68,15 @@ const Broker* in_maintenance(const std::vector<Broker>& brokers) {
     return found == brokers.end() ? nullptr : &*found;
 }
 
-bool all_sources_are_up(const plans::StoredPlan& plan, const std::vector<Broker>& brokers) {
+/// Of the brokers that the plan's moves leave, or of all that they start from.
+bool all_are_up(const plans::StoredPlan& plan, const std::vector<Broker>& brokers, bool only_left) {
     std::map<int32_t, bool> up;
     for (const Broker& broker : brokers)
         up[broker.id] = broker.up;
     return std::all_of(plan.moves.begin(), plan.moves.end(), [&](const plans::PlannedMove& move) {
-        return std::all_of(move.from.begin(), move.from.end(), [&](int32_t id) { return up[id]; });
+        return std::all_of(move.from.begin(), move.from.end(), [&](int32_t id) {
+            return up[id] || (only_left && has_id(move.to, id));
+        });
     });
 }
 
@@ -223,9 +226,12 @@ std::optional<std::string> reason_to_stop(const plans::StoredPlan& plan,
     const Goal goal = goal_of(plan.reason);
     if (goal == Goal::Repair) {
         if (!settings.repairs()) return "automatic repair was turned off";
-        if (stability.stable_for(now) >= std::min(settings.delay, settings.lost_after()) &&
-            plan.reason.find(kDirectoryWords) == std::string::npos &&
-            all_sources_are_up(plan, brokers))
+        // A rolling restart that goes on is never stable.
+        const bool settled =
+            stability.stable_for(now) >= std::min(settings.delay, settings.lost_after()) ||
+            !all_are_up(plan, brokers, false);
+        if (plan.reason.find(kDirectoryWords) == std::string::npos && settled &&
+            all_are_up(plan, brokers, true))
             return "the lost brokers are up again";
         return std::nullopt;
     }

@@ -244,6 +244,10 @@ Waves::Outcome Waves::start(Open& one, Pass& pass) {
     if (one.outdated_since && !one.acknowledged && pass.now - *one.outdated_since >= kStartGrace)
         return skip(one, kReassignedReason, pass);
     const bool placed = same_brokers(view.replicas.at(move.partition), move.to);
+    // An earlier driver has made the move, and somebody has chosen another order since.
+    if (placed && plan_.origin == PlanOrigin::Balancer && !one.started && !move.keeps_brokers() &&
+        !view.ongoing.contains(move.partition))
+        return Outcome::Closed;
     if (one.acknowledged || (one.seen_moving && !placed)) {
         if (!one.idle_since) one.idle_since = pass.now;
         if (pass.now - *one.idle_since < (one.seen_moving ? kEndGrace : kStartGrace))
