@@ -206,9 +206,13 @@ void BalancerWatch::check_partition(const plans::TopicPartition& name, const Par
         last_repair_ = world_.now();
         return check_isr(name.to_string(), history, before, after);
     }
-    if (std::exchange(history.cancelled, false) && same_brokers && to == history.before_move)
-        return;
-    history.before_move = from;
+    const bool cancelled = std::exchange(history.cancelled, false);
+    if (cancelled && same_brokers && to == history.before_move) return;
+    // A plan that starts a cancelled move again still knows the first order of the replicas.
+    const bool again = cancelled && as_set(from) == as_set(history.before_move) &&
+                       history.began_in == own_plan_ && !own_plan_.empty();
+    if (!again) history.before_move = from;
+    history.began_in = own_plan_;
     history.isr_before_move.clear();
     const bool by_tool = history.asked_by_tool == to;
     if (by_tool) history.asked_by_tool.clear();

@@ -100,6 +100,7 @@ class BalancerWatch {
     using Partition = metadata::PartitionImage;
     struct History {
         Brokers before_move;      // its replicas before the newest move
+        std::string began_in;     // the balancer's plan at the start of the last move
         Brokers isr_before_move;  // empty unless that move is the balancer's
         bool cancelled = false;   // that move; its order may be restored
         bool undone = false;
