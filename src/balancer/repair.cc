@@ -2,6 +2,7 @@
 //
 // The planner proposes the sets. Where its set is not safe or has no space, single replicas are
 // replaced instead, and else several at once.
+#include <iterator>
 #include <map>
 #include <set>
 #include <tuple>
@@ -396,6 +397,25 @@ int64_t separate(Layout& layout) {
         Part& part = layout.parts[at];
         if (!part.movable()) continue;
         if (!layout.move(part, to, percent)) separate_by_one(layout, part, percent);
+    }
+    if (!layout.lacked_space) return proposal.violations;
+    // The planner does not see the disks. It is asked again, without the brokers that lack space.
+    std::vector<size_t> left;
+    for (const auto& [at, to] : proposal.sets) {
+        if (layout.parts[at].movable()) left.push_back(at);
+    }
+    Set full;
+    std::copy_if(layout.targets.begin(), layout.targets.end(), std::back_inserter(full),
+                 [&](size_t n) { return !layout.fits(n, 0, percent); });
+    for (const size_t n : full)
+        layout.nodes[n].target = false;
+    const Proposal second = propose(layout, left, Ask::Heal);
+    for (const size_t n : full)
+        layout.nodes[n].target = true;
+    for (const auto& [at, to] : second.sets) {
+        Part& part = layout.parts[at];
+        if (to.size() == part.copies && layout.compare(layout.set(part), to) == Separation::Higher)
+            layout.move(part, to, percent);
     }
     return proposal.violations;
 }
