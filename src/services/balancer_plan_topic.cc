@@ -11,6 +11,7 @@
 #include "millrace/control/controller_link.h"
 #include "millrace/placement/throttle_note.h"
 #include "millrace/plans/plan_topic.h"
+#include "millrace/services/plan_view.h"
 #include "millrace/wire/expected_assignment.h"
 #include "millrace/wire/gen/alter_partition_reassignments_request.h"
 #include "millrace/wire/gen/alter_partition_reassignments_response.h"
@@ -22,14 +23,6 @@ namespace {
 
 constexpr size_t kMovesWithoutPlanMax = 100;
 constexpr Duration kDirectoryCallTimeout = seconds(5);
-
-std::vector<int32_t> plain_ids(const std::vector<NodeId>& nodes) {
-    std::vector<int32_t> ids;
-    ids.reserve(nodes.size());
-    for (const NodeId node : nodes)
-        ids.push_back(node.value);
-    return ids;
-}
 
 void ask_for_directory(broker::ClusterClient& cluster, const plans::PlannedMove& move,
                        NodeId broker, const std::string& path) {

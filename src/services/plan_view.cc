@@ -10,14 +10,6 @@
 namespace millrace::services {
 namespace {
 
-std::vector<int32_t> plain_ids(const std::vector<NodeId>& nodes) {
-    std::vector<int32_t> ids;
-    ids.reserve(nodes.size());
-    for (const NodeId node : nodes)
-        ids.push_back(node.value);
-    return ids;
-}
-
 void view_partition(const plans::TopicPartition& name, const metadata::PartitionImage& partition,
                     plans::ClusterView& view) {
     view.replicas[name] = plain_ids(partition.replicas);
@@ -54,6 +46,14 @@ void view_broker(int32_t id, const metadata::ConfigsImage& configs, plans::Clust
 }
 
 }  // namespace
+
+std::vector<int32_t> plain_ids(const std::vector<NodeId>& nodes) {
+    std::vector<int32_t> ids;
+    ids.reserve(nodes.size());
+    for (const NodeId node : nodes)
+        ids.push_back(node.value);
+    return ids;
+}
 
 bool takes_new_replicas(const metadata::BrokerImage& broker) {
     if (!broker.active()) return false;

@@ -9,6 +9,8 @@
 
 namespace millrace::services {
 
+std::vector<int32_t> plain_ids(const std::vector<NodeId>& nodes);
+
 /// `default_min_isr` applies to topics without a min.insync.replicas of their own.
 plans::ClusterView plan_view(const metadata::Image& image, const plans::ViewScope& scope,
                              int32_t default_min_isr);
