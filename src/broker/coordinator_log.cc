@@ -1,6 +1,7 @@
 // src/broker/coordinator_log.cc: how a coordinator's batches get into its partition's log and back.
 #include "broker/coordinator_log.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "millrace/broker/coordinator_host.h"
@@ -86,15 +87,31 @@ Status decode_batch(const record::BatchView& view, DecodedBatch& out) {
         }
         return {};
     }
-    MILLRACE_TRY_ASSIGN(out.records, record::BatchRecords::open(view));
-    record::RecordView record;
-    while (out.records->next(record)) {
+    out.records.start_whole(view);
+    loaded.last_offset = loaded.base_offset - 1;
+    return decode_more(view, out);
+}
+
+Status decode_more(const record::BatchView& view, DecodedBatch& out) {
+    coordinator::LoadedBatch& loaded = out.loaded;
+    loaded.base_offset = loaded.last_offset + 1;
+    loaded.records.clear();
+    out.kept.clear();
+    size_t bytes = 0;
+    for (record::RecordView record; out.records.next(record);) {
+        out.records.keep(record, out.kept);
         loaded.records.push_back({record::record_offset(view, record), record.key, record.value});
+        loaded.last_offset = std::min(loaded.last_offset + 1, view.last_offset());
+        bytes += sizeof(coordinator::LoadedRecord) + record.size_bytes;
+        out.has_more = bytes > record::RecordReader::kWholeBatchBytesMax;
+        if (out.has_more) return {};
     }
-    if (out.records->end_reason() == record::RecordsEnd::Malformed) {
-        return Status(Errc::Corrupt, at + " holds a malformed record");
-    }
-    return {};
+    loaded.last_offset = view.last_offset();
+    out.has_more = false;
+    const Status end = out.records.status();
+    if (end.ok()) return {};
+    return Status(end.errc(), "batch at offset " + std::to_string(view.base_offset().value) +
+                                  " cannot be read: " + end.message());
 }
 
 }  // namespace millrace::broker

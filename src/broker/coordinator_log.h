@@ -6,7 +6,7 @@
 #include "millrace/broker/partition.h"
 #include "millrace/coordinator/coordinator_output.h"
 #include "millrace/record/batch_builder.h"
-#include "millrace/record/batch_iterator.h"
+#include "millrace/record/record_reader.h"
 
 namespace millrace::broker {
 
@@ -33,11 +33,16 @@ struct LogSlice {
 /// Whole batches from `from`, at least one, about `bytes_max` bytes, up to the log's end.
 Result<LogSlice> read_slice(storage::Log& log, Offset from, size_t bytes_max);
 
-/// One decoded batch; `records` keeps what the views of `loaded` point into.
+/// One decoded batch, or a part of one that decompresses to much. `kept` holds what the views of
+/// `loaded` point into.
 struct DecodedBatch {
     coordinator::LoadedBatch loaded;
-    std::optional<record::BatchRecords> records;
+    bool has_more = false;  // for decode_more
+    record::RecordReader records;
+    std::vector<Buffer> kept;
 };
 Status decode_batch(const record::BatchView& view, DecodedBatch& out);
+/// Replaces the part in `out` by the next one.
+Status decode_more(const record::BatchView& view, DecodedBatch& out);
 
 }  // namespace millrace::broker

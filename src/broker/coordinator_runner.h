@@ -273,11 +273,16 @@ class CoordinatorRunner {
         record::BatchIterator walk(slice.bytes);
         Output out;  // loading asks for nothing
         while (walk.next()) {
+            const record::BatchView view = walk.batch();
             DecodedBatch batch;
-            MILLRACE_TRY(decode_batch(walk.batch(), batch));
-            if (batch.loaded.last_offset < led.load_at) continue;
-            MILLRACE_TRY(led.machine->on_load_batch(tick(), batch.loaded,
-                                                    partition.high_watermark(), out));
+            MILLRACE_TRY(decode_batch(view, batch));
+            if (view.last_offset() < led.load_at) continue;
+            while (true) {
+                MILLRACE_TRY(led.machine->on_load_batch(tick(), batch.loaded,
+                                                        partition.high_watermark(), out));
+                if (!batch.has_more) break;
+                MILLRACE_TRY(decode_more(view, batch));
+            }
         }
         // Compaction may leave nothing behind in front of the log's end.
         led.load_at = slice.next > led.load_at ? slice.next : log.log_end_offset();

@@ -127,7 +127,7 @@ Status ShareReader::take(const PartitionRead& result) {
         MILLRACE_TRY_ASSIGN(Buffer joined, result.records.flatten());
         records_ = {std::move(joined), {}};
     }
-    std::vector<share::AbortedFrom> aborted;
+    std::vector<record::AbortedFrom> aborted;
     for (size_t i = 0; result.aborted && i < result.aborted->size(); ++i) {
         const storage::AbortedTransaction& transaction = (*result.aborted)[i];
         aborted.push_back({transaction.producer_id, transaction.first_offset.value});

@@ -13,7 +13,7 @@
 #include "millrace/base/log.h"
 #include "millrace/broker/shard.h"
 #include "millrace/env/clock.h"
-#include "millrace/record/batch_iterator.h"
+#include "millrace/record/record_reader.h"
 
 namespace millrace::broker {
 
@@ -35,9 +35,10 @@ bool take_batch(const record::BatchView& batch, FollowUpdate& update, size_t& by
     if (!batch.valid_crc()) {
         update.damaged = batch.base_offset();
     } else if (!batch.is_control()) {
-        auto records = record::BatchRecords::open(batch, ClusterClient::kFollowedBatchBytesMax);
+        record::RecordReader records;
+        const bool fits = records.start_whole(batch, ClusterClient::kFollowedBatchBytesMax);
         record::RecordView one;
-        while (records.ok() && records->next(one)) {
+        while (fits && records.next(one)) {
             const Offset offset = record::record_offset(batch, one);
             if (offset < update.next || offset > batch.last_offset()) continue;
             if (bytes >= ClusterClient::kFollowUpdateBytes) return false;
@@ -46,7 +47,7 @@ bool take_batch(const record::BatchView& batch, FollowUpdate& update, size_t& by
                                       record::record_timestamp(batch, one)});
             update.next = offset + 1;
         }
-        if (!records.ok() || records->end_reason() == record::RecordsEnd::Malformed) {
+        if (!fits || !records.status().ok()) {
             update.records.resize(before);
             update.damaged = batch.base_offset();
             bytes = ClusterClient::kFollowUpdateBytes;  // decompressing it may have taken long

@@ -11,7 +11,7 @@
 #include "millrace/metadata/config_def.h"
 #include "millrace/metadata/record.h"
 #include "millrace/quorum/quorum_driver.h"
-#include "millrace/record/batch_iterator.h"
+#include "millrace/record/record_reader.h"
 #include "millrace/storage/log_directory.h"
 #include "millrace/storage/metadata_snapshot.h"
 
@@ -48,9 +48,10 @@ class TieredTopicScan {
             if (!batch.ok() || !*batch) return;
             const record::BatchView view(**batch);
             if (view.is_control() || view.last_offset() < from) continue;
-            Result<record::BatchRecords> records = record::BatchRecords::open(view);
+            record::RecordReader records;
+            records.start(view);
             record::RecordView found;
-            while (records.ok() && records->next(found)) {
+            while (records.next(found)) {
                 if (!found.value) continue;
                 const auto decoded = metadata::decode_record(*found.value, view.base_offset());
                 if (decoded.ok()) replay(decoded->body);

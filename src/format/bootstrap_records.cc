@@ -7,7 +7,7 @@
 #include "millrace/env/disk.h"
 #include "millrace/metadata/features.h"
 #include "millrace/quorum/quorum_driver.h"
-#include "millrace/record/batch_iterator.h"
+#include "millrace/record/record_reader.h"
 #include "millrace/storage/metadata_snapshot.h"
 
 namespace millrace::format {
@@ -28,7 +28,8 @@ Result<std::vector<metadata::Record>> read_records(env::FileSystem& files,
         if (!batch) return records;
         const record::BatchView view(*batch);
         if (view.is_control()) continue;
-        MILLRACE_TRY_ASSIGN(record::BatchRecords walk, record::BatchRecords::open(view));
+        record::RecordReader walk;
+        walk.start(view);
         record::RecordView found;
         while (walk.next(found)) {
             if (!found.value) continue;
@@ -39,6 +40,7 @@ Result<std::vector<metadata::Record>> read_records(env::FileSystem& files,
             }
             records.push_back(*std::move(decoded));
         }
+        MILLRACE_TRY(walk.status());
     }
 }
 

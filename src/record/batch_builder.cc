@@ -92,14 +92,16 @@ void BatchBuilder::flush_staged() {
 }
 
 // Writes everything in front of the key; `tail_bytes` is the size of the rest.
-uint8_t* BatchBuilder::begin_record(int32_t offset_delta, WallMs timestamp, size_t tail_bytes) {
+// No memory is made for its last `later_bytes`.
+uint8_t* BatchBuilder::begin_record(int32_t offset_delta, WallMs timestamp, size_t tail_bytes,
+                                    size_t later_bytes) {
     MILLRACE_ASSERT(offset_delta > last_offset_delta_, "offsets in a batch increase");
     if (!base_timestamp_.has_value()) base_timestamp_ = timestamp;
     const int64_t timestamp_delta = wrapping_difference(timestamp, *base_timestamp_);
     const size_t body = 1 + varlong_size(timestamp_delta) + varint_size(offset_delta) + tail_bytes;
     MILLRACE_ASSERT(body <= INT32_MAX, "a record is smaller than 2 GiB");
     const int32_t body32 = static_cast<int32_t>(body);
-    uint8_t* to = grow(varint_size(body32) + body);
+    uint8_t* to = grow(varint_size(body32) + body - later_bytes);
     to = write_varint(to, body32);
     *to++ = 0;  // record attributes: none are defined
     to = write_varlong(to, timestamp_delta);
@@ -131,6 +133,14 @@ void BatchBuilder::append_copy(int32_t offset_delta, WallMs timestamp, const Rec
     if (record.header_bytes.size > 0) {
         std::memcpy(to, record.header_bytes.data, record.header_bytes.size);
     }
+}
+
+void BatchBuilder::begin_copy(int32_t offset_delta, WallMs timestamp, size_t tail_bytes) {
+    begin_record(offset_delta, timestamp, tail_bytes, tail_bytes);
+}
+
+void BatchBuilder::append_piece(ByteView piece) {
+    if (piece.size > 0) std::memcpy(grow(piece.size), piece.data, piece.size);
 }
 
 WallMs BatchBuilder::max_timestamp() const {

@@ -6,6 +6,7 @@
 
 #include "millrace/record/batch_builder.h"
 #include "millrace/record/batch_iterator.h"
+#include "millrace/record/record_reader.h"
 #include "record/record_skim.h"
 
 namespace millrace::record {
@@ -58,7 +59,7 @@ ErrorCode check_early_codec(int id) {
 struct ValidateScratch::State {
     Decompressor decompressor;
     BatchBuilder builder;
-    std::vector<uint8_t> record;
+    RecordReader reader;
 };
 
 ValidateScratch::ValidateScratch() : state_(std::make_unique<State>()) {}
@@ -363,28 +364,12 @@ ErrorCode Validation::check_records() {
 // Appends the source's records, renumbered from 0. The walk has found them well formed.
 ErrorCode Validation::rebuild_records() {
     const BatchView source = batch();
-    scratch_.decompressor.start(source_, source.payload(), rules_.inflated_bytes_max);
-    InflatedStream stream(scratch_.decompressor);
-    std::vector<uint8_t>& bytes = scratch_.record;
+    scratch_.reader.start(source);
     RecordView record;
     for (int32_t i = 0; i < source.record_count(); ++i) {
-        const uint8_t* after = decode_record(stream.at(), stream.end(), record);
-        if (after != nullptr) {
-            stream.move_to(after);
-        } else {
-            uint64_t room = kVarintBytesMax;
-            int32_t body = 0;
-            if (!stream_varint(stream, room, body)) return ErrorCode::InvalidRecord;
-            if (static_cast<uint64_t>(body) > kRebuiltRecordBytesMax) {
-                return ErrorCode::MessageTooLarge;
-            }
-            bytes.resize(kVarintBytesMax);
-            const uint8_t* size_end = write_varint(bytes.data(), body);
-            bytes.resize(static_cast<size_t>(size_end - bytes.data()));
-            if (!stream.read(static_cast<uint64_t>(body), bytes)) return ErrorCode::InvalidRecord;
-            if (decode_record(bytes.data(), bytes.data() + bytes.size(), record) == nullptr) {
-                return ErrorCode::InvalidRecord;
-            }
+        if (!scratch_.reader.next(record)) {
+            const bool too_large = scratch_.reader.end() == RecordReader::End::TooLarge;
+            return too_large ? ErrorCode::MessageTooLarge : ErrorCode::InvalidRecord;
         }
         scratch_.builder.append_copy(i, WallMs{timestamp_of(record.timestamp_delta)}, record);
         if (scratch_.builder.flushed_bytes() > size_limit()) return ErrorCode::MessageTooLarge;

@@ -18,15 +18,14 @@ bool stream_varlong(InflatedStream& stream, uint64_t& left, size_t bytes_max, ui
     return false;
 }
 
-bool stream_skip(InflatedStream& stream, uint64_t& left, int32_t size) {
+bool stream_bytes(InflatedStream& stream, uint64_t& left, int32_t& size,
+                  const PieceSink* sink = nullptr) {
+    if (!stream_varint(stream, left, size)) return false;
     if (size <= 0) return true;
-    if (static_cast<uint64_t>(size) > left) return false;
-    left -= static_cast<uint64_t>(size);
-    return stream.skip(static_cast<uint64_t>(size));
-}
-
-bool stream_bytes(InflatedStream& stream, uint64_t& left, int32_t& size) {
-    return stream_varint(stream, left, size) && stream_skip(stream, left, size);
+    const auto bytes = static_cast<uint64_t>(size);
+    if (bytes > left) return false;
+    left -= bytes;
+    return sink != nullptr ? stream.pass(bytes, *sink) : stream.skip(bytes);
 }
 }  // namespace
 
@@ -71,10 +70,14 @@ bool InflatedStream::skip(uint64_t count) {
 }
 
 bool InflatedStream::read(uint64_t count, std::vector<uint8_t>& to) {
+    return pass(count, [&to](ByteView piece) { to.insert(to.end(), piece.begin(), piece.end()); });
+}
+
+bool InflatedStream::pass(uint64_t count, const PieceSink& sink) {
     while (count > 0) {
         if (at_ == end_ && !refill()) return false;
         const uint64_t step = std::min(count, static_cast<uint64_t>(end_ - at_));
-        to.insert(to.end(), at_, at_ + step);
+        sink({at_, step});
         at_ += step;
         count -= step;
     }
@@ -88,8 +91,8 @@ bool stream_varint(InflatedStream& stream, uint64_t& left, int32_t& out) {
     return true;
 }
 
-bool skim_record_streamed(InflatedStream& stream, SkimmedRecord& out) {
-    uint64_t left = kVarintBytesMax;
+bool stream_record_head(InflatedStream& stream, uint64_t& left, SkimmedRecord& out) {
+    left = kVarintBytesMax;
     int32_t body = 0;
     if (!stream_varint(stream, left, body) || body < 1) return false;
     left = static_cast<uint64_t>(body) - 1;
@@ -98,8 +101,13 @@ bool skim_record_streamed(InflatedStream& stream, SkimmedRecord& out) {
     if (!stream.get().has_value()) return false;  // record attributes: none are defined
     if (!stream_varlong(stream, left, kVarlongBytesMax, timestamp)) return false;
     out.timestamp_delta = zigzag_decode64(timestamp);
-    if (!stream_varint(stream, left, out.offset_delta)) return false;
-    if (!stream_bytes(stream, left, out.key_size)) return false;
+    return stream_varint(stream, left, out.offset_delta);
+}
+
+bool skim_record_streamed(InflatedStream& stream, SkimmedRecord& out, const PieceSink* on_key) {
+    uint64_t left = 0;
+    if (!stream_record_head(stream, left, out)) return false;
+    if (!stream_bytes(stream, left, out.key_size, on_key)) return false;
     if (!stream_bytes(stream, left, out.value_size)) return false;
     int32_t headers = 0;
     if (!stream_varint(stream, left, headers) || headers < 0) return false;

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <type_traits>
 
@@ -63,6 +64,8 @@ inline const uint8_t* skim_record(const uint8_t* at, const uint8_t* end, Skimmed
     return at == stop ? stop : nullptr;
 }
 
+using PieceSink = std::function<void(ByteView)>;
+
 /// The chunks of a decompressor as one stream of bytes.
 class InflatedStream {
   public:
@@ -75,6 +78,8 @@ class InflatedStream {
     bool skip(uint64_t count);
     /// Copies `count` bytes; for rebuilding, where records are needed whole.
     bool read(uint64_t count, std::vector<uint8_t>& to);
+    /// Gives `count` bytes to `sink`, without holding them.
+    bool pass(uint64_t count, const PieceSink& sink);
     bool at_end() { return at_ == end_ && !refill(); }
     /// Complete while the codec is content.
     SkimEnd failure() const { return failure_; }
@@ -89,8 +94,11 @@ class InflatedStream {
 
 /// Reads a varint from the stream byte by byte.
 bool stream_varint(InflatedStream& stream, uint64_t& left, int32_t& out);
+/// Reads what a record has in front of its key. `left` becomes the size of the rest.
+bool stream_record_head(InflatedStream& stream, uint64_t& left, SkimmedRecord& out);
 /// Passes over one record that crosses chunks; false when it is malformed or the stream ends.
-bool skim_record_streamed(InflatedStream& stream, SkimmedRecord& out);
+bool skim_record_streamed(InflatedStream& stream, SkimmedRecord& out,
+                          const PieceSink* on_key = nullptr);
 
 /// False when `visit` can say so, and did: no record is wanted any more.
 template <class Visit>

@@ -2,9 +2,7 @@
 #include "millrace/share/log_batches.h"
 
 #include <algorithm>
-#include <functional>
 #include <optional>
-#include <set>
 #include <utility>
 
 #include "millrace/record/batch.h"
@@ -40,28 +38,8 @@ class PieceReader {
     size_t from_ = 0;
 };
 
-/// Decides as a consumer with read_committed does. Takes batches in log order.
-class AbortFilter {
-  public:
-    explicit AbortFilter(std::vector<AbortedFrom> aborted) : later_(std::move(aborted)) {
-        std::ranges::sort(later_, std::greater<>(), &AbortedFrom::first);
-    }
-
-    bool is_aborted(const record::BatchView& batch) {
-        while (!later_.empty() && later_.back().first <= batch.last_offset().value) {
-            open_.insert(later_.back().producer);
-            later_.pop_back();
-        }
-        if (batch.is_control()) open_.erase(batch.producer_id());
-        return batch.is_transactional() && open_.contains(batch.producer_id());
-    }
-
-  private:
-    std::vector<AbortedFrom> later_;
-    std::set<ProducerId> open_;
-};
-
-std::optional<LogBatch> describe_batch(const record::BatchView& batch, AbortFilter& filter) {
+std::optional<LogBatch> describe_batch(const record::BatchView& batch,
+                                       record::AbortFilter& filter) {
     const int64_t first = batch.base_offset().value;
     const int32_t delta = batch.last_offset_delta();
     if (first < 0 || delta < 0 || first >= INT64_MAX - delta) return std::nullopt;
@@ -72,9 +50,9 @@ std::optional<LogBatch> describe_batch(const record::BatchView& batch, AbortFilt
 }  // namespace
 
 Result<std::vector<LogBatch>> list_batches(const ChainPiece& records,
-                                           std::vector<AbortedFrom> aborted) {
+                                           std::vector<record::AbortedFrom> aborted) {
     PieceReader reader(records);
-    AbortFilter filter(std::move(aborted));
+    record::AbortFilter filter(std::move(aborted));
     std::vector<LogBatch> batches;
     size_t position = 0;
     while (batches.size() < kListedBatchesMax && records.size() - position > record::kMagicAt) {

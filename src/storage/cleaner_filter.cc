@@ -102,9 +102,9 @@ Status CleanerFilter::keep_records(const record::BatchView& batch, const Verdict
     bool tombstones = false;
     int32_t last_delta = -1;
     kept_.clear();
-    MILLRACE_TRY_ASSIGN(record::BatchRecords records, record::BatchRecords::open(batch));
+    records_.start(batch);
     record::RecordView record;
-    while (records.next(record)) {
+    while (records_.next_key(record)) {
         if (record.offset_delta <= last_delta || record.offset_delta > batch.last_offset_delta()) {
             return {Errc::Corrupt, "record offsets do not increase within their batch"};
         }
@@ -117,9 +117,7 @@ Status CleanerFilter::keep_records(const record::BatchView& batch, const Verdict
         ++outcome.records_kept;
         if (!record.value) tombstones = true;
     }
-    if (records.end_reason() != record::RecordsEnd::Complete) {
-        return {Errc::Corrupt, "records cannot be decoded"};
-    }
+    MILLRACE_TRY(records_.status());
     if (outcome.records_kept == 0) {
         if (verdict.fate == Fate::KeepEmpty) make_empty(batch, outcome);
         return {};
@@ -144,11 +142,11 @@ Status CleanerFilter::rebuild(const record::BatchView& batch, std::optional<Wall
     record::BatchOptions options = options_like(batch);
     options.delete_horizon = horizon;
     builder_.start(options);
-    MILLRACE_TRY_ASSIGN(record::BatchRecords records, record::BatchRecords::open(batch));
+    records_.start(batch);
     record::RecordView record;
-    for (size_t i = 0; records.next(record); ++i) {
-        if (!kept_[i]) continue;
-        builder_.append_copy(record.offset_delta, record::record_timestamp(batch, record), record);
+    for (const bool kept : kept_) {
+        if (kept ? records_.copy_next(batch, builder_) : records_.next_key(record)) continue;
+        return {Errc::Corrupt, "records cannot be decoded"};
     }
     if (builder_.uncompressed_bytes() > static_cast<size_t>(std::numeric_limits<int32_t>::max())) {
         return {Errc::LimitExceeded, "a cleaned batch exceeds 2 GiB"};

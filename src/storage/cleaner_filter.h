@@ -10,6 +10,7 @@
 
 #include "millrace/record/batch_builder.h"
 #include "millrace/record/legacy_message.h"
+#include "millrace/record/record_reader.h"
 #include "storage/cleaner_txns.h"
 #include "storage/offset_map.h"
 
@@ -76,6 +77,7 @@ class CleanerFilter {
     FilterRules rules_;
     const OffsetMap& map_;
     CleanedTransactions& txns_;
+    record::RecordReader records_;
     record::BatchBuilder builder_;
     std::vector<bool> kept_;  // of the current batch, per record
 };

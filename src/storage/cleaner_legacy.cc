@@ -23,7 +23,8 @@ Result<CleanerFilter::Outcome> CleanerFilter::apply_legacy(ByteView message, boo
         bool stays = record.offset > map_.latest_offset();
         if (!stays && !record.key) ++outcome.keyless_records;
         if (!stays && record.key) {
-            stays = record.offset >= map_.get(*record.key) && (record.value || keep_tombstones);
+            const Offset latest = map_.get(records_.short_key(*record.key));
+            stays = record.offset >= latest && (record.value || keep_tombstones);
         }
         if (stays) kept.push_back(record);
     }

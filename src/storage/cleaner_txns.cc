@@ -3,15 +3,16 @@
 
 #include <algorithm>
 
-#include "millrace/record/batch_iterator.h"
+#include "millrace/record/record_reader.h"
 
 namespace millrace::storage {
 
 Result<std::optional<record::ControlType>> control_type_of(const record::BatchView& batch) {
     if (batch.record_count() == 0) return std::optional<record::ControlType>{};
-    MILLRACE_TRY_ASSIGN(record::BatchRecords records, record::BatchRecords::open(batch));
+    record::RecordReader records;
+    records.start(batch);
     record::RecordView record;
-    if (!records.next(record) || !record.key) {
+    if (!records.next_key(record) || !record.key) {
         return Status(Errc::Corrupt, "a control batch without a control record");
     }
     const auto type = record::parse_control_key(*record.key);

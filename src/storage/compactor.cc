@@ -188,9 +188,9 @@ Status LogCompaction::Inner::map_next() {
 }
 
 Status LogCompaction::Inner::map_records(const record::BatchView& batch, bool& full) {
-    MILLRACE_TRY_ASSIGN(record::BatchRecords records, record::BatchRecords::open(batch));
+    records.start(batch);
     record::RecordView record;
-    while (records.next(record)) {
+    while (records.next_key(record)) {
         const Offset offset = record::record_offset(batch, record);
         if (!record.key || offset < plan.first_dirty) continue;
         if (map->full()) {
@@ -199,9 +199,10 @@ Status LogCompaction::Inner::map_records(const record::BatchView& batch, bool& f
         }
         map->put(*record.key, offset);
     }
-    if (records.end_reason() != record::RecordsEnd::Complete) {
-        return {Errc::Corrupt, fmt::format("{}: records at offset {} cannot be decoded",
-                                           live_home.directory, batch.base_offset().value)};
+    if (const Status end = records.status(); !end.ok()) {
+        return {end.errc(), fmt::format("{}: records at offset {} cannot be decoded: {}",
+                                        live_home.directory, batch.base_offset().value,
+                                        end.message())};
     }
     return {};
 }
@@ -212,7 +213,7 @@ Status LogCompaction::Inner::map_legacy(ByteView message, bool& full) {
         if (!record.key || record.offset < plan.first_dirty) continue;
         full = map->full();
         if (full) return {};
-        map->put(*record.key, record.offset);
+        map->put(records.short_key(*record.key), record.offset);
     }
     return {};
 }

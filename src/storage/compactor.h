@@ -114,6 +114,7 @@ struct LogCompaction::Inner {
     size_t group = 0;
     size_t source = 0;        // being read
     std::unique_ptr<BatchSource> reader;
+    record::RecordReader records;  // of the batch whose keys are mapped
     WallMs old_horizon;
     std::optional<bool> old_tombstones_stay;  // in that one, once it was asked
     std::unique_ptr<Segment> cleaned;

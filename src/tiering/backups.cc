@@ -14,6 +14,7 @@
 #include "millrace/metadata/topic_name.h"
 #include "millrace/record/batch_iterator.h"
 #include "millrace/record/control_record.h"
+#include "millrace/record/record_reader.h"
 #include "millrace/tiering/keys.h"
 #include "millrace/wire/gen/snapshot_footer_record.h"
 #include "millrace/wire/gen/snapshot_header_record.h"
@@ -249,7 +250,8 @@ Result<metadata::ImagePtr> decode_metadata_backup(std::string_view bytes) {
         if (!reader) {
             reader.emplace(metadata::Provenance{kNoOffset, kNoLeaderEpoch, batch.max_timestamp()});
         }
-        MILLRACE_TRY_ASSIGN(record::BatchRecords records, record::BatchRecords::open(batch));
+        record::RecordReader records;
+        records.start(batch);
         for (record::RecordView found; records.next(found);) {
             ended = batch.is_control() && found.key &&
                     record::parse_control_key(*found.key) == record::ControlType::SnapshotFooter;
@@ -258,7 +260,7 @@ Result<metadata::ImagePtr> decode_metadata_backup(std::string_view bytes) {
                                 metadata::decode_record(*found.value, batch.base_offset()));
             MILLRACE_TRY(reader->on_record(decoded));
         }
-        if (records.end_reason() != record::RecordsEnd::Complete) {
+        if (!records.status().ok()) {
             return bad_backup("a batch is damaged");
         }
     }

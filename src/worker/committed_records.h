@@ -1,18 +1,15 @@
 // src/worker/committed_records.h: the committed records in one partition's part of a Fetch.
 #pragma once
 
-#include <compare>
 #include <cstddef>
 #include <cstdint>
-#include <deque>
-#include <memory>
 #include <optional>
-#include <set>
 #include <vector>
 
 #include "millrace/base/bytes.h"
 #include "millrace/base/error_code.h"
 #include "millrace/columns/rows.h"
+#include "millrace/record/abort_filter.h"
 #include "millrace/record/batch_iterator.h"
 #include "millrace/record/record_reader.h"
 #include "millrace/table/table.h"
@@ -20,15 +17,10 @@
 namespace millrace::worker {
 
 struct Fetched {
-    struct Aborted {
-        int64_t first_offset = 0;
-        int64_t producer_id = 0;
-        friend auto operator<=>(const Aborted&, const Aborted&) = default;
-    };
     int32_t partition = 0;
     ErrorCode error = ErrorCode::None;
     Buffer batches;  // the last one may be cut off
-    std::vector<Aborted> aborted;
+    std::vector<record::AbortedFrom> aborted;
 };
 
 /// Records that are at hand together.
@@ -43,9 +35,6 @@ struct RecordChunk {
 
 class CommittedRecords {
   public:
-    /// A batch that decompresses to more is read as a stream, and its records are copied.
-    static constexpr size_t kWholeBatchBytesMax = size_t{16} << 20;
-
     /// Gives the records from `from` to before `to`.
     CommittedRecords(Fetched fetched, table::Position from, int64_t to);
     CommittedRecords(const CommittedRecords&) = delete;
@@ -61,28 +50,19 @@ class CommittedRecords {
     table::Position position() const { return position_; }
 
   private:
-    struct OpenBatch {
-        record::BatchView batch;
-        std::optional<record::BatchRecords> records;  // nothing: `stream_` reads them
-        Buffer converted;  // the batch's bytes, if it is stored in an old format
-    };
     Status open_next(RecordChunk& chunk);
     Status read_open(RecordChunk& chunk);
-    void keep_copy(record::RecordView& view);
-    Status end_status(const OpenBatch& open) const;
-    bool is_aborted(const record::BatchView& batch);
     void pass(const record::BatchView& batch);
 
     Fetched fetched_;
     table::Position position_;
     int64_t to_;
     record::BatchIterator batches_;
-    std::deque<OpenBatch> held_;  // those that the last chunk points into
-    bool is_open_ = false;        // the last of them has more records
-    std::unique_ptr<record::RecordReader> stream_;
-    std::vector<Buffer> copies_;  // of the streamed records in the last chunk
-    size_t aborted_seen_ = 0;
-    std::set<int64_t> aborting_;  // producers whose open transaction was aborted
+    record::AbortFilter aborts_;
+    record::RecordReader reader_;
+    std::optional<record::BatchView> open_;  // it has more records
+    Buffer converted_;                       // its bytes, if it is stored in an old format
+    std::vector<Buffer> kept_;               // what the last chunk points into
     bool done_ = false;
 };
 

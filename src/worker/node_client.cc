@@ -150,7 +150,7 @@ std::vector<Fetched> NodeClient::fetch(Uuid topic_id, const std::vector<table::R
             if (partition.records) fetched.batches = *partition.records->flatten();
             if (!partition.aborted_transactions) continue;
             for (const auto& aborted : *partition.aborted_transactions) {
-                fetched.aborted.push_back({aborted.first_offset, aborted.producer_id});
+                fetched.aborted.push_back({ProducerId(aborted.producer_id), aborted.first_offset});
             }
         }
     }

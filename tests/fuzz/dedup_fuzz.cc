@@ -36,7 +36,7 @@ Buffer batch_around(ByteView payload, CompressionType codec, int32_t count) {
 
 /// Whether the batch is well formed.
 bool compare_readers(const BatchView& batch, RecordReader& reader) {
-    Result<BatchRecords> whole = BatchRecords::open(batch);
+    Result<BatchRecords> whole = BatchRecords::open(batch, kInflatedBytesMax);
     require(whole.ok());
     reader.start(batch);
     RecordView streamed;

@@ -29,7 +29,7 @@ uint64_t hash_of(const record::BatchView& batch, const record::RecordView& recor
 
 template <class Visit>
 void each_record(const record::BatchView& batch, Visit visit) {
-    auto records = record::BatchRecords::open(batch);
+    auto records = record::BatchRecords::open(batch, record::kInflatedBytesMax);
     record::RecordView record;
     while (records.ok() && records->next(record)) {
         visit(record::record_offset(batch, record).value, record);

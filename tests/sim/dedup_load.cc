@@ -59,7 +59,8 @@ class IdsOfEachNode final : public Meddler {
         options.base_sequence = batch.base_sequence();
         record::BatchBuilder builder;
         builder.start(options);
-        Result<record::BatchRecords> records = record::BatchRecords::open(batch);
+        Result<record::BatchRecords> records =
+            record::BatchRecords::open(batch, record::kInflatedBytesMax);
         for (record::RecordView record; records->next(record);) {
             append_with_id(builder, {batch.max_timestamp(), record.key, record.value},
                            fmt::format("{}@{}", record.value->text(), node));
@@ -241,7 +242,8 @@ std::map<int64_t, int64_t> DedupLoad::read(int32_t partition) {
         const Buffer bytes = *part->records->flatten();
         for (record::BatchIterator walk(bytes); walk.next();) {
             const record::BatchView batch = walk.batch();
-            Result<record::BatchRecords> records = record::BatchRecords::open(batch);
+            Result<record::BatchRecords> records =
+                record::BatchRecords::open(batch, record::kInflatedBytesMax);
             world_.check(batch.valid_crc() && records.ok(), "D3", "a batch is unreadable");
             for (record::RecordView record; records->next(record);) {
                 const std::string_view text = record.value->text();

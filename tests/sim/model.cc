@@ -202,7 +202,7 @@ void PartitionModel::check_batch(const record::BatchView& batch) {
     const int64_t base = batch.base_offset().value;
     const std::string where = "batch at " + std::to_string(base);
     if (!batch.valid_crc()) fail("I9", where + " has a wrong checksum");
-    auto records = record::BatchRecords::open(batch);
+    auto records = record::BatchRecords::open(batch, record::kInflatedBytesMax);
     if (!records.ok()) fail("I9", where + ": " + records.status().to_string());
     record::RecordView record;
     Attempt* attempt = nullptr;

@@ -114,7 +114,7 @@ bool PlanClient::fetch() {
     const int64_t before = position_;
     for (record::BatchIterator batches(bytes); batches.next();) {
         const record::BatchView batch = batches.batch();
-        auto records = record::BatchRecords::open(batch);
+        auto records = record::BatchRecords::open(batch, record::kInflatedBytesMax);
         for (record::RecordView one; records.ok() && records->next(one);) {
             if (!one.key || record::record_offset(batch, one).value < position_) continue;
             book_.take(one.key->text(),

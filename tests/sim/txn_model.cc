@@ -47,7 +47,7 @@ std::vector<CommittedReader::Record> CommittedReader::feed(
             continue;
         }
         if (aborted_.contains(producer)) continue;
-        auto records = record::BatchRecords::open(batch);
+        auto records = record::BatchRecords::open(batch, record::kInflatedBytesMax);
         world.check(records.ok(), "I9", where + ": not readable");
         record::RecordView record;
         while (records->next(record)) {

@@ -101,7 +101,7 @@ void each_plan_record(const wire::ProduceRequest& request, Visit visit) {
     const Buffer bytes = *topic.partition_data.front().records->flatten();
     for (record::BatchIterator batches(bytes); batches.next();) {
         const record::BatchView batch = batches.batch();
-        auto records = record::BatchRecords::open(batch);
+        auto records = record::BatchRecords::open(batch, record::kInflatedBytesMax);
         for (record::RecordView one; records.ok() && records->next(one);) {
             if (one.value) visit(one.key->text(), one.value->text());
         }

@@ -73,7 +73,8 @@ add_library(millrace_cli STATIC
     security/password_input.cc security/quota_client.cc security/quota_commands.cc security/quota_rules.cc
     security/scram_users.cc security/token_client.cc security/token_commands.cc security/user_commands.cc
     security/user_describe.cc
-    text/jackson.cc text/jackson_number.cc text/json_text.cc text/line_input.cc text/list_page.cc text/live_screen.cc
+    text/jackson.cc text/jackson_number.cc text/json_stream.cc text/json_text.cc text/line_input.cc text/list_page.cc
+    text/live_screen.cc
     text/output.cc text/plain_number.cc text/progress.cc text/shown_text.cc text/standard_output.cc text/table.cc
     text/terminal.cc text/text_file.cc text/time_text.cc)
 millrace_unity(millrace_cli LARGE)

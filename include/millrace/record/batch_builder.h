@@ -57,6 +57,10 @@ class BatchBuilder {
     void append_at(int32_t offset_delta, const NewRecord& record);
     /// Appends a record decoded from another batch, headers byte for byte.
     void append_copy(int32_t offset_delta, WallMs timestamp, const RecordView& record);
+    /// Begins a record whose encoded key, value and headers follow through append_piece().
+    /// REQUIRES: the pieces have `tail_bytes` in all.
+    void begin_copy(int32_t offset_delta, WallMs timestamp, size_t tail_bytes);
+    void append_piece(ByteView piece);
 
     int32_t record_count() const { return record_count_; }
     /// Bytes the batch has now: exact without compression, else what the codec has put out.
@@ -76,7 +80,8 @@ class BatchBuilder {
 
   private:
     uint8_t* grow(size_t bytes);
-    uint8_t* begin_record(int32_t offset_delta, WallMs timestamp, size_t tail_bytes);
+    uint8_t* begin_record(int32_t offset_delta, WallMs timestamp, size_t tail_bytes,
+                          size_t later_bytes = 0);
     void flush_staged();
 
     BatchOptions options_;

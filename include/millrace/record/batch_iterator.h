@@ -127,13 +127,14 @@ class RecordIterator {
 };
 
 /// The records of one batch whatever its codec: owns the decompressed payload when there is one.
-/// For readers that need keys and values (coordinators, cleaner, tools), not for the produce path.
+/// Other libraries read through RecordReader, which uses this for small batches.
 class BatchRecords {
   public:
     /// Corrupt: unknown codec or payload that does not decompress. LimitExceeded: it decompresses
     /// to more than `inflated_bytes_max`. REQUIRES: the batch's bytes outlive this object.
-    static Result<BatchRecords> open(const BatchView& batch,
-                                     uint64_t inflated_bytes_max = kInflatedBytesMax);
+    static Result<BatchRecords> open(const BatchView& batch, uint64_t inflated_bytes_max);
+    const Buffer& inflated() const { return inflated_; }
+    const RecordIterator& records() const { return records_; }
     bool next(RecordView& out) { return records_.next(out); }
     RecordsEnd end_reason() const { return records_.end_reason(); }
 

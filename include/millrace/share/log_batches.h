@@ -8,6 +8,7 @@
 #include "millrace/base/bytes.h"
 #include "millrace/base/ids.h"
 #include "millrace/base/result.h"
+#include "millrace/record/abort_filter.h"
 
 namespace millrace::share {
 
@@ -19,17 +20,12 @@ struct LogBatch {
     bool deliverable = true;  // false: it has no records, or its transaction was aborted
 };
 
-struct AbortedFrom {
-    ProducerId producer;
-    int64_t first = 0;
-};
-
 inline constexpr size_t kListedBatchesMax = 2048;
 
 /// The first whole batches of `records`. Only the headers of large batches are read.
 /// Errc::Corrupt: the first batch has an impossible header. Other errors are the file's.
 Result<std::vector<LogBatch>> list_batches(const ChainPiece& records,
-                                           std::vector<AbortedFrom> aborted);
+                                           std::vector<record::AbortedFrom> aborted);
 
 /// Appends a part of `records` without copying it.
 void append_part(BufferChain& to, const ChainPiece& records, size_t position, size_t bytes);

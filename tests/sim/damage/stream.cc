@@ -111,7 +111,7 @@ int64_t Stream::check_batches(const char* invariant, const std::string& who, Byt
     for (record::BatchIterator walk(batches); walk.next();) {
         if (!walk.valid_crc()) fail("has a wrong checksum");
         const record::BatchView batch = walk.batch();
-        auto records = record::BatchRecords::open(batch);
+        auto records = record::BatchRecords::open(batch, record::kInflatedBytesMax);
         for (record::RecordView one; records->next(one);) {
             const int64_t offset = record::record_offset(batch, one).value;
             if (one.value->text() != value_at(offset)) fail("has a wrong record");

@@ -98,7 +98,8 @@ void Logs::follow(Process& process, broker::Partition& leader, Learn learn) {
     const int32_t index = leader.name().partition.value;
     read_committed(process.disk(), leader, next_[{leader.topic_id(), index}],
                    [&](const record::BatchView& batch) {
-                       Result<record::BatchRecords> records = record::BatchRecords::open(batch);
+                       Result<record::BatchRecords> records =
+                           record::BatchRecords::open(batch, record::kInflatedBytesMax);
                        for (record::RecordView view; records->next(view);) {
                            (this->*learn)(index, batch, view);
                        }

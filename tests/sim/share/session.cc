@@ -24,7 +24,8 @@ std::map<int64_t, std::string> values_in(World& world, const std::optional<Buffe
         world.check(walk.valid_crc(), "S5", "a delivered batch has a wrong checksum");
         const record::BatchView batch = walk.batch();
         if (batch.is_control()) continue;
-        Result<record::BatchRecords> records = record::BatchRecords::open(batch);
+        Result<record::BatchRecords> records =
+            record::BatchRecords::open(batch, record::kInflatedBytesMax);
         for (record::RecordView view; records->next(view);) {
             values[record::record_offset(batch, view).value] = view.value->text();
         }

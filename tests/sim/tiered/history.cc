@@ -80,7 +80,8 @@ Batch& History::add(Story& story, const record::BatchView& view, Batch* before) 
     batch.before = before;
     batch.depth = before == nullptr ? 0 : before->depth + 1;
     if (view.is_control()) batch.commit = record::read_end_txn_batch(view).value().commit;
-    Result<record::BatchRecords> records = record::BatchRecords::open(view);
+    Result<record::BatchRecords> records =
+        record::BatchRecords::open(view, record::kInflatedBytesMax);
     for (record::RecordView record; records->next(record);) {
         batch.times.push_back(record::record_timestamp(view, record).value);
     }

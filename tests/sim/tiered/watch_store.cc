@@ -35,7 +35,8 @@ void Watch::follow_metadata(int node, broker::Partition& partition) {
     int64_t& next = metadata_next_[index];
     if (next >= partition.high_watermark().value) return;
     read_committed(node, partition, next, [this, index](const record::BatchView& batch) {
-        Result<record::BatchRecords> records = record::BatchRecords::open(batch);
+        Result<record::BatchRecords> records =
+            record::BatchRecords::open(batch, record::kInflatedBytesMax);
         for (record::RecordView record; records->next(record);) {
             const std::string_view value = record.value.value_or(ByteView()).text();
             const Result<tiering::SegmentRecord> decoded = tiering::decode_record(value);

@@ -51,6 +51,35 @@ TEST(CoordinatorLog, ACompressedBatchComesBack) {
     EXPECT_EQ(decoded.loaded.records[0].value->text(), "value");
 }
 
+TEST(CoordinatorLog, ABatchThatDecompressesToMuchComesInParts) {
+    record::BatchOptions options;
+    options.base_offset = Offset(10);
+    options.compression = record::CompressionType::Zstd;
+    record::BatchBuilder builder;
+    builder.start(options);
+    const std::string value(size_t{1} << 20, 'v');
+    for (int i = 0; i < 40; ++i) {
+        builder.append({.key = ByteView(std::to_string(i)), .value = ByteView(value)});
+    }
+    const Buffer bytes = builder.finish();
+    const record::BatchView view(bytes.view());
+    DecodedBatch decoded;
+    ASSERT_TRUE(decode_batch(view, decoded).ok());
+    Offset next(10);
+    while (true) {
+        EXPECT_EQ(decoded.loaded.base_offset, next);
+        EXPECT_LE(decoded.loaded.records.size(), 16U);
+        for (const coordinator::LoadedRecord& one : decoded.loaded.records) {
+            EXPECT_EQ(one.key->text(), std::to_string(next.value - 10));
+            next = next + 1;
+        }
+        EXPECT_EQ(decoded.loaded.last_offset + 1, next);
+        if (!decoded.has_more) break;
+        ASSERT_TRUE(decode_more(view, decoded).ok());
+    }
+    EXPECT_EQ(next, Offset(50));
+}
+
 TEST(CoordinatorLog, TransactionalRecordsNameTheirProducer) {
     coordinator::CoordinatorBatch batch = two_records();
     batch.producer = {ProducerId(77), ProducerEpoch(3)};

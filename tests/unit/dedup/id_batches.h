@@ -42,7 +42,8 @@ inline ValuesByOffset values_in(ByteView batches) {
     for (record::BatchIterator walk(batches); walk.next();) {
         const record::BatchView batch = walk.batch();
         EXPECT_TRUE(batch.valid_crc());
-        Result<record::BatchRecords> records = record::BatchRecords::open(batch);
+        Result<record::BatchRecords> records =
+            record::BatchRecords::open(batch, record::kInflatedBytesMax);
         for (record::RecordView record; records->next(record);) {
             values[record::record_offset(batch, record).value] = record.value->text();
         }

@@ -101,11 +101,11 @@ TEST(RecordIterator, RefusesMalformedRecords) {
 TEST(BatchRecords, RefusesUnknownCodecAndBrokenPayload) {
     for (const int16_t id : std::initializer_list<int16_t>{5, 6, 7}) {
         const Buffer batch = with_field(sample_batch(1), kAttributesAt, id);
-        EXPECT_EQ(BatchRecords::open(BatchView(batch)).status().errc(), Errc::Corrupt);
+        EXPECT_EQ(BatchRecords::open(BatchView(batch), kInflatedBytesMax).status().errc(), Errc::Corrupt);
     }
     for (const int16_t id : std::initializer_list<int16_t>{1, 2, 3, 4}) {  // not of the codec
         const Buffer batch = with_field(sample_batch(2), kAttributesAt, id);
-        EXPECT_EQ(BatchRecords::open(BatchView(batch)).status().errc(), Errc::Corrupt) << id;
+        EXPECT_EQ(BatchRecords::open(BatchView(batch), kInflatedBytesMax).status().errc(), Errc::Corrupt) << id;
     }
 }
 
@@ -122,7 +122,7 @@ TEST(BatchRecords, StopsABomb) {
         EXPECT_EQ(BatchRecords::open(BatchView(batch), 100'000).status().errc(),
                   Errc::LimitExceeded)
             << compression_name(codec);
-        EXPECT_TRUE(BatchRecords::open(BatchView(batch)).ok());
+        EXPECT_TRUE(BatchRecords::open(BatchView(batch), kInflatedBytesMax).ok());
     }
 }
 

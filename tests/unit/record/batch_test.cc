@@ -82,7 +82,7 @@ TEST(BatchView, ReadsKafkasFilesAsItsDumpToolDoes) {
             while (batches.next()) {
                 const BatchView batch = batches.batch();
                 lines.push_back(dump_line(batch, batches.start()));
-                Result<BatchRecords> records = BatchRecords::open(batch);
+                Result<BatchRecords> records = BatchRecords::open(batch, kInflatedBytesMax);
                 ASSERT_TRUE(records.ok()) << records.status().to_string();
                 RecordView record;
                 while (records->next(record)) lines.push_back(dump_line(batch, record));

@@ -45,7 +45,7 @@ TEST(LegacyMessage, AllFormatsOfOneLogAreReadAsBatches) {
         EXPECT_EQ(batch.base_offset().value, offset);
         EXPECT_EQ(batch.last_offset(), walk.header().last_offset());
         EXPECT_EQ(batch.max_timestamp(), walk.header().max_timestamp());
-        Result<BatchRecords> records = BatchRecords::open(batch);
+        Result<BatchRecords> records = BatchRecords::open(batch, kInflatedBytesMax);
         ASSERT_TRUE(records.ok()) << records.status().to_string();
         RecordView record;
         while (records->next(record)) {

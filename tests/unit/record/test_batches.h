@@ -95,7 +95,7 @@ struct PlainRecord {
 
 inline std::vector<PlainRecord> records_of(const BatchView& batch) {
     std::vector<PlainRecord> all;
-    Result<BatchRecords> records = BatchRecords::open(batch);
+    Result<BatchRecords> records = BatchRecords::open(batch, kInflatedBytesMax);
     EXPECT_TRUE(records.ok()) << records.status().to_string();
     if (!records.ok()) return all;
     RecordView record;

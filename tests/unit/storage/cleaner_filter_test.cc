@@ -47,7 +47,7 @@ Buffer marker_at(int64_t base, int64_t producer, bool commit) {
 
 std::vector<int32_t> deltas_of(ByteView bytes) {
     std::vector<int32_t> deltas;
-    Result<record::BatchRecords> records = record::BatchRecords::open(record::BatchView(bytes));
+    Result<record::BatchRecords> records = record::BatchRecords::open(record::BatchView(bytes), record::kInflatedBytesMax);
     EXPECT_TRUE(records.ok());
     record::RecordView record;
     while (records->next(record)) deltas.push_back(record.offset_delta);
@@ -146,7 +146,7 @@ TEST(CleanerFilter, TombstonesGetAHorizonAndGoWhenItIsOver) {
     EXPECT_TRUE(marked.has_delete_horizon());
     EXPECT_EQ(marked.base_timestamp(), WallMs{60'000});  // now + delete.retention.ms
     EXPECT_EQ(marked.max_timestamp(), WallMs{1007});
-    Result<record::BatchRecords> records = record::BatchRecords::open(marked);
+    Result<record::BatchRecords> records = record::BatchRecords::open(marked, record::kInflatedBytesMax);
     record::RecordView record;
     ASSERT_TRUE(records->next(record));
     EXPECT_EQ(record::record_timestamp(marked, record), WallMs{1000});

@@ -22,7 +22,7 @@ std::vector<Kept> records_of(const std::string& bytes) {
     record::BatchIterator walk{ByteView(bytes)};
     while (walk.next()) {
         if (walk.batch().is_control()) continue;
-        Result<record::BatchRecords> records = record::BatchRecords::open(walk.batch());
+        Result<record::BatchRecords> records = record::BatchRecords::open(walk.batch(), record::kInflatedBytesMax);
         EXPECT_TRUE(records.ok());
         record::RecordView record;
         while (records->next(record)) {

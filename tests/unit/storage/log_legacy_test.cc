@@ -150,7 +150,7 @@ class FilterLegacy : public ::testing::Test {
         const record::BatchView batch(*outcome.kept);
         EXPECT_EQ(batch.magic(), record::kMagicV2);
         EXPECT_TRUE(batch.valid_crc());
-        auto records = record::BatchRecords::open(batch);
+        auto records = record::BatchRecords::open(batch, record::kInflatedBytesMax);
         record::RecordView record;
         while (records->next(record)) {
             offsets.push_back(record::record_offset(batch, record).value);

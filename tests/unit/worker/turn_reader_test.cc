@@ -20,7 +20,7 @@ namespace {
 
 struct ModelLog {
     struct Aborted {
-        Fetched::Aborted start;
+        record::AbortedFrom start;
         int64_t marker = 0;
     };
     std::vector<Buffer> batches;
@@ -88,7 +88,7 @@ ModelLog random_log(Rng& rng) {
         record::stamp_base_offset({marker.mutable_data(), marker.size()}, Offset(log.end));
         log.batches.push_back(marker);
         if (commit) log.committed.merge(open[producer].second);
-        if (!commit) log.aborted.push_back({{open[producer].first, producer}, log.end});
+        if (!commit) log.aborted.push_back({{ProducerId(producer), open[producer].first}, log.end});
         log.end += 1;
         open.erase(producer);
     };
@@ -181,7 +181,7 @@ Buffer batch_of_large_values(int count, size_t bytes) {
 TEST(TurnReader, StreamsABatchThatIsTooLargeToHoldWhole) {
     constexpr size_t kValueBytes = 300'000;
     constexpr int kCount = 100;
-    static_assert(kCount * kValueBytes > CommittedRecords::kWholeBatchBytesMax);
+    static_assert(kCount * kValueBytes > record::RecordReader::kWholeBatchBytesMax);
     ModelNode node;
     node.logs[0].batches.push_back(batch_of_large_values(kCount, kValueBytes));
     TurnReader reader(node, "t", {}, {{0, 0, 0, kCount}});

@@ -6,7 +6,8 @@
 
 #include <algorithm>
 
-#include "millrace/record/control_record.h"
+#include "millrace/record/abort_filter.h"
+#include "millrace/record/record_reader.h"
 #include "millrace/wire/gen/fetch_request.h"
 
 namespace millrace::cli {
@@ -16,24 +17,8 @@ constexpr int32_t kFetchBytesMax = 16 * 1024 * 1024;
 constexpr int32_t kBackoffMs = 100;
 constexpr int16_t kVersionOfTopicIds = 13;
 
-/// Transactions that were aborted: their records lie between the first offset of the list and
-/// the marker. The list is used up in order, so that a producer's later transactions are not
-/// taken for the aborted one.
-struct AbortedTransactions {
-    std::vector<wire::FetchResponse::AbortedTransaction> waiting;  // first offset rising
-    std::set<int64_t> producers;
-    size_t used = 0;
-    void open_until(int64_t last_offset);
-};
-
-void AbortedTransactions::open_until(int64_t last_offset) {
-    while (used < waiting.size() && waiting[used].first_offset <= last_offset)
-        producers.insert(waiting[used++].producer_id);
-}
-
 bool take_batch(const TopicPartition& partition, const record::BatchView& batch, int64_t& next,
-                AbortedTransactions& aborted, const Fetcher::Sink& sink) {
-    const int64_t producer = batch.producer_id().value;
+                bool is_aborted, record::RecordReader& records, const Fetcher::Sink& sink) {
     if (batch.last_offset().value < next) return true;
     if (!batch.valid_crc()) {
         throw Failure{kFailed,
@@ -41,14 +26,11 @@ bool take_batch(const TopicPartition& partition, const record::BatchView& batch,
                                   partition.to_string(), batch.base_offset().value),
                       "Check the partition's files on its leader: millrace log verify DIRECTORY"};
     }
-    if (batch.is_control()) {
-        aborted.producers.erase(producer);
-    } else if (!batch.is_transactional() || !aborted.producers.contains(producer)) {
-        auto records = record::BatchRecords::open(batch);
-        if (!records.ok()) throw Failure{kFailed, records.status().message(), ""};
+    if (!batch.is_control() && !is_aborted) {
+        records.start(batch);
         const bool append_time = batch.timestamp_type() == record::TimestampType::LogAppendTime;
         record::RecordView record;
-        while (records->next(record)) {
+        while (records.next(record)) {
             const int64_t offset = record::record_offset(batch, record).value;
             if (offset < next) continue;
             next = offset + 1;
@@ -56,6 +38,12 @@ bool take_batch(const TopicPartition& partition, const record::BatchView& batch,
                        append_time, record})) {
                 return false;
             }
+        }
+        if (const Status end = records.status(); !end.ok()) {
+            throw Failure{kFailed,
+                          fmt::format("{}: the batch at offset {} cannot be read: {}",
+                                      partition.to_string(), batch.base_offset().value, end.message()),
+                          fmt::format("Continue after it, at offset {}.", batch.next_offset().value)};
         }
     }
     next = batch.next_offset().value;
@@ -77,16 +65,17 @@ bool read_records(const TopicPartition& partition, const wire::FetchResponse::Pa
     if (!data.records || data.records->empty()) return true;
     const auto bytes = data.records->flatten();
     if (!bytes.ok()) throw Failure{kFailed, bytes.status().message(), ""};
-    AbortedTransactions aborted;
+    std::vector<record::AbortedFrom> aborted;
     if (committed && data.aborted_transactions) {
-        aborted.waiting = *data.aborted_transactions;
-        std::sort(aborted.waiting.begin(), aborted.waiting.end(),
-                  [](const auto& a, const auto& b) { return a.first_offset < b.first_offset; });
+        for (const auto& one : *data.aborted_transactions)
+            aborted.push_back({ProducerId(one.producer_id), one.first_offset});
     }
+    record::AbortFilter filter(std::move(aborted));
+    record::RecordReader records(record::kInflatedBytesMax);
     record::BatchIterator batches(bytes->view());
     while (batches.next()) {
-        aborted.open_until(batches.batch().last_offset().value);
-        if (!take_batch(partition, batches.batch(), next, aborted, sink))
+        const bool is_aborted = filter.is_aborted(batches.header());
+        if (!take_batch(partition, batches.batch(), next, is_aborted, records, sink))
             return false;
     }
     return true;

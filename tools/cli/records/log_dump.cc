@@ -22,6 +22,7 @@
 #include "millrace/base/endian.h"
 #include "millrace/record/batch_iterator.h"
 #include "millrace/record/legacy_message.h"
+#include "millrace/record/record_reader.h"
 
 namespace millrace::cli {
 namespace {
@@ -158,15 +159,16 @@ void dump_legacy(const Options& options, const record::BatchIterator& message, i
 
 void dump_records(const Options& options, const record::BatchView& batch, int64_t& last_offset,
                   std::vector<std::pair<int64_t, int64_t>>& gaps) {
-    auto records = record::BatchRecords::open(batch);
-    if (!records.ok()) throw unreadable(batch, records.status());
+    record::RecordReader records(record::kInflatedBytesMax);
+    records.start(batch);
     record::RecordView record;
-    while (records->next(record)) {
+    while (records.next(record)) {
         const int64_t offset = record::record_offset(batch, record).value;
         if (offset != last_offset + 1) gaps.emplace_back(last_offset, offset);
         last_offset = offset;
         std::cout << record_line(options, batch, record) << '\n';
     }
+    if (batch.is_compressed() && !records.status().ok()) throw unreadable(batch, records.status());
 }
 
 void dump_log(const Options& options, const std::string& path) {
@@ -255,9 +257,10 @@ int64_t largest_timestamp(const Buffer& log, size_t position) {
     record::BatchIterator batches(log.view().from(position));
     int64_t largest = -1;
     if (!batches.next()) return largest;
-    auto records = record::BatchRecords::open(batches.batch());
+    record::RecordReader records;
+    records.start(batches.batch());
     record::RecordView record;
-    while (records.ok() && records->next(record)) {
+    while (records.next_key(record)) {
         largest = std::max(largest, record::record_timestamp(batches.batch(), record).value);
     }
     return largest;
@@ -422,17 +425,14 @@ void add_log_dump(Command log, Context& context) {
         options->print_data = options->print_data || options->decoder != RecordDecoder::Bytes;
         options->deep = options->deep || options->print_data;
         if (!context.json()) return dump(*options);
-        Json items = Json::array();
-        for (const std::string& path : options->files) {
-            Json file = dump_json(path, options->deep, options->print_data, options->decoder);
-            if (!file.is_null()) {
-                items.push_back(std::move(file));
-                continue;
-            }
+        for (const std::string& path : options->files)
             check_exists(path);
+        JsonStream out({{"apiVersion", "v1"}, {"kind", "LogDump"}}, "items");
+        for (const std::string& path : options->files) {
+            if (dump_json(path, options->deep, options->print_data, options->decoder, out)) continue;
             std::cerr << "Ignoring unknown file " << path << '\n';
         }
-        print_items("LogDump", std::move(items));
+        out.close();
     });
 }
 

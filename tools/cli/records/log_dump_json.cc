@@ -4,7 +4,7 @@
 #include "cli/records/control_text.h"
 #include "cli/records/log_file.h"
 #include "millrace/base/endian.h"
-#include "millrace/record/batch_iterator.h"
+#include "millrace/record/record_reader.h"
 
 namespace millrace::cli {
 namespace {
@@ -58,7 +58,7 @@ Json record_json(const record::BatchView& batch, const record::RecordView& recor
     return json;
 }
 
-Json batch_json(record::BatchIterator& batches, const DumpOptions& options) {
+void print_batch(record::BatchIterator& batches, const DumpOptions& options, JsonStream& out) {
     const record::BatchView batch = batches.batch();
     const record::BatchView header = batches.header();  // another one of an old message
     const auto codec = header.compression();
@@ -79,25 +79,23 @@ Json batch_json(record::BatchIterator& batches, const DumpOptions& options) {
               {"compression", codec ? record::compression_name(*codec) : "?"},
               {"crc", header.crc()},
               {"isValid", batches.valid_crc()}};
-    if (!options.deep) return json;
-    Json list = Json::array();
-    auto records = record::BatchRecords::open(batch);
+    if (!options.deep) return out.add(json);
+    out.open(json, "records");
+    record::RecordReader records(record::kInflatedBytesMax);
+    records.start(batch);
     record::RecordView record;
-    while (records.ok() && records->next(record))
-        list.push_back(record_json(batch, record, options));
-    json["records"] = std::move(list);
-    return json;
+    while (records.next(record))
+        out.add(record_json(batch, record, options));
+    out.close();
 }
 
-Json log_entries(const Buffer& bytes, const DumpOptions& options) {
-    Json entries = Json::array();
+void print_log(const Buffer& bytes, const DumpOptions& options, JsonStream& out) {
     record::BatchIterator batches(bytes.view());
     while (batches.next()) {
-        entries.push_back(batch_json(batches, options));
+        print_batch(batches, options, out);
     }
     const size_t left = bytes.size() - batches.valid_bytes();
-    if (left > 0) entries.push_back({{"invalidBytes", left}});
-    return entries;
+    if (left > 0) out.add({{"invalidBytes", left}});
 }
 
 Json txn_entries(const Buffer& bytes) {
@@ -133,15 +131,21 @@ Json producer_entries(const Buffer& bytes) {
 
 }  // namespace
 
-Json dump_json(const std::string& path, bool deep, bool data, RecordDecoder decoder) {
+bool dump_json(const std::string& path, bool deep, bool data, RecordDecoder decoder,
+               JsonStream& out) {
     const DumpOptions options{deep, data, decoder};
     const auto file = [&](const char* kind, Json entries) {
-        return Json{{"file", path}, {"kind", kind}, {"entries", std::move(entries)}};
+        out.add({{"file", path}, {"kind", kind}, {"entries", std::move(entries)}});
+        return true;
     };
     const int64_t base = offset_in_name(path).value_or(0);
-    if (path.ends_with(".log")) return file("log", log_entries(read_log_file(path), options));
-    if (path.ends_with(".checkpoint")) {
-        return file("metadataSnapshot", log_entries(read_log_file(path), options));
+    if (path.ends_with(".log") || path.ends_with(".checkpoint")) {
+        const Buffer bytes = read_log_file(path);
+        const char* kind = path.ends_with(".log") ? "log" : "metadataSnapshot";
+        out.open({{"file", path}, {"kind", kind}}, "entries");
+        print_log(bytes, options, out);
+        out.close();
+        return true;
     }
     if (path.ends_with(".txnindex")) return file("txnIndex", txn_entries(read_log_file(path)));
     if (path.ends_with(".snapshot"))
@@ -153,7 +157,7 @@ Json dump_json(const std::string& path, bool deep, bool data, RecordDecoder deco
         }
         return file("timeIndex", std::move(entries));
     }
-    if (!path.ends_with(".index")) return nullptr;
+    if (!path.ends_with(".index")) return false;
     for (const IndexEntry& e : index_entries(read_log_file(path), base)) {
         entries.push_back({{"offset", e.offset}, {"position", e.position}});
     }

@@ -4,12 +4,13 @@
 #include <string>
 
 #include "cli/records/record_json.h"
-#include "cli/text/output.h"
+#include "cli/text/json_stream.h"
 
 namespace millrace::cli {
 
 /// {"file", "kind", "entries"}; batches carry their records when `deep`, keys and values when
-/// `data` too, as `decoder` reads them. Null for a file that is none of a log's.
-Json dump_json(const std::string& path, bool deep, bool data, RecordDecoder decoder);
+/// `data` too, as `decoder` reads them. False for a file that is none of a log's.
+bool dump_json(const std::string& path, bool deep, bool data, RecordDecoder decoder,
+               JsonStream& out);
 
 }  // namespace millrace::cli

@@ -16,6 +16,7 @@
 #include "cli/text/output.h"
 #include "cli/text/progress.h"
 #include "millrace/record/batch_iterator.h"
+#include "millrace/record/record_reader.h"
 
 namespace millrace::cli {
 namespace {
@@ -113,14 +114,13 @@ std::vector<Batch> verify_batches(const std::string& path, const Buffer& bytes, 
             problem(where + ": its leader epoch is older than that of the batch before");
         }
         next = batch.next_offset().value;
-        auto records = record::BatchRecords::open(batch);
+        record::RecordReader records;
+        records.start(batch);
         record::RecordView record;
         int64_t count = 0;
-        if (records.ok()) {
-            while (records->next(record))
-                ++count;
-        }
-        if (!records.ok() || records->end_reason() != record::RecordsEnd::Complete) {
+        while (records.next_key(record))
+            ++count;
+        if (!records.status().ok()) {
             problem(where + ": its records cannot be read");
         }
         report.records += count;

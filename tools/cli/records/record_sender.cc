@@ -13,7 +13,7 @@
 #include "millrace/base/murmur2.h"
 #include "millrace/base/assert.h"
 #include "millrace/base/varint.h"
-#include "millrace/record/batch_iterator.h"
+#include "millrace/record/record_reader.h"
 #include "millrace/wire/gen/create_topics_request.h"
 #include "millrace/wire/gen/create_topics_response.h"
 #include "millrace/wire/gen/produce_request.h"
@@ -57,18 +57,19 @@ struct CountedBatch {
 /// The same records in two batches. REQUIRES: more than one.
 std::array<CountedBatch, 2> halves_of(const Buffer& bytes, const record::BatchOptions& options) {
     const record::BatchView batch(bytes.view());
-    auto records = record::BatchRecords::open(batch);
-    MILLRACE_ASSERT(records.ok(), "a batch that was built here can be read");
+    record::RecordReader records(record::kInflatedBytesMax);
+    records.start(batch);
     const int32_t middle = batch.record_count() / 2;
     std::array<record::BatchBuilder, 2> halves;
     for (record::BatchBuilder& half : halves)
         half.start(options);
     record::RecordView record;
-    while (records->next(record)) {
+    while (records.next(record)) {
         const bool later = record.offset_delta >= middle;
         halves[later ? 1 : 0].append_copy(record.offset_delta - (later ? middle : 0),
                                           record::record_timestamp(batch, record), record);
     }
+    MILLRACE_ASSERT(records.status().ok(), "a batch that was built here can be read");
     return {CountedBatch{halves[0].finish(), middle},
             CountedBatch{halves[1].finish(), batch.record_count() - middle}};
 }
