@@ -9,5 +9,4 @@ millrace_floor(api
            reassignment.cc repeats.cc scram.cc security_off.cc service_call.cc text_for_logs.cc token_keys.cc topics.cc
            txn_admin.cc
            access_share_streams.cc share_groups.cc share_lag.cc share_steps.cc streams_groups.cc share_state.cc
-    DEPS base record wire security metadata quorum config coordinator telemetry broker
-    LIBRARIES lib::re2)
+    DEPS base record wire security metadata quorum config coordinator telemetry broker)

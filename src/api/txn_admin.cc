@@ -4,10 +4,9 @@
 // Behavior: coordinator/KAFKA.md 6.12; committed state of the coordinators on this node.
 // Version notes: ListTransactions v1 duration filter, v2 pattern of ids (RE2, KIP-1152).
 // Rights: access_transactions.cc.
-#include <re2/re2.h>
-
 #include <functional>
 #include <memory>
+#include <optional>
 #include <set>
 #include <utility>
 #include <vector>
@@ -15,7 +14,7 @@
 #include "api/access.h"
 #include "api/lookup.h"
 #include "millrace/api/request_context.h"
-#include "millrace/base/pattern_limits.h"
+#include "millrace/base/re2_pattern.h"
 #include "millrace/base/reply.h"
 #include "millrace/broker/coordinator_requests.h"
 #include "millrace/env/clock.h"
@@ -32,9 +31,6 @@ using coordinator::TxnState;
 using DescribeResponse = wire::DescribeTransactionsResponse;
 using ListRequest = wire::ListTransactionsRequest;
 using ListResponse = wire::ListTransactionsResponse;
-
-/// Memory that one pattern of a client may compile to.
-constexpr int64_t kPatternBytesMax = 1 << 20;
 
 DescribeResponse::TransactionState state_of(const broker::TransactionView& view) {
     DescribeResponse::TransactionState out;
@@ -73,7 +69,7 @@ struct Filters {
     bool any_state = true;
     std::set<int64_t> producer_ids;
     int64_t duration_ms = -1;
-    std::unique_ptr<RE2> pattern;
+    std::optional<Re2Pattern> pattern;
     std::function<bool(std::string_view)> sees;  // empty: every id
     int64_t now_ms = 0;
 
@@ -82,7 +78,7 @@ struct Filters {
         if (!producer_ids.empty() && !producer_ids.contains(txn.producer_id.value)) return false;
         if (duration_ms >= 0 && now_ms - txn.start.value <= duration_ms) return false;
         if (sees && !sees(id)) return false;
-        return !pattern || RE2::FullMatch(id, *pattern);
+        return !pattern || pattern->matches(id);
     }
 };
 
@@ -128,12 +124,10 @@ void handle(RequestContext&& context, ListRequest request, Reply<ListResponse> r
     filters->duration_ms = request.duration_filter;
     filters->now_ms = context.shard().env().clock.wall().value;
     if (request.transactional_id_pattern && !request.transactional_id_pattern->empty()) {
-        RE2::Options options(RE2::Quiet);
-        options.set_max_mem(kPatternBytesMax);
-        if (!pattern_too_costly(*request.transactional_id_pattern)) {
-            filters->pattern = std::make_unique<RE2>(*request.transactional_id_pattern, options);
-        }
-        if (!filters->pattern || !filters->pattern->ok()) {
+        const Result<Re2Pattern> pattern = Re2Pattern::compile(*request.transactional_id_pattern);
+        if (pattern.ok()) {
+            filters->pattern = *pattern;
+        } else {
             response.error_code = code(ErrorCode::InvalidRegularExpression);
             return answer->finish();
         }

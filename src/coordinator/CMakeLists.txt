@@ -9,5 +9,4 @@ millrace_floor(coordinator
            share_heartbeat.cc share_offsets.cc streams_assignor.cc streams_checks.cc streams_describe.cc
            streams_group.cc streams_heartbeat.cc streams_internal_topics.cc streams_lifecycle.cc streams_reconcile.cc
            streams_topology.cc streams_warmup.cc
-    DEPS base wire share metadata
-    LIBRARIES lib::re2)
+    DEPS base wire share metadata)

@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "security/java_regex.h"
+#include "millrace/security/java_regex.h"
 #include "security/letter_case.h"
 
 namespace millrace::security {

@@ -1,5 +1,5 @@
 // src/security/java_regex.cc: matching and replacing with PCRE2.
-#include "security/java_regex.h"
+#include "millrace/security/java_regex.h"
 
 #define PCRE2_CODE_UNIT_WIDTH 8
 #include <pcre2.h>
@@ -27,6 +27,17 @@ PCRE2_SPTR code_units(std::string_view text) {
     return reinterpret_cast<PCRE2_SPTR>(text.empty() ? "" : text.data());
 }
 
+/// Has the text's length, with a control character for each byte that is not UTF-8.
+std::string searchable(std::string_view text) {
+    std::string copy(text);
+    for (size_t at = 0; at < text.size();) {
+        const Utf8Piece piece = utf8_piece(text.substr(at));
+        if (!piece.character) copy.replace(at, piece.bytes, piece.bytes, '\x1a');
+        at += piece.bytes;
+    }
+    return copy;
+}
+
 /// The search for one pattern in one text.
 class RegexSearch {
   public:
@@ -41,6 +52,8 @@ class RegexSearch {
             return Status(Errc::LimitExceeded, "out of memory");
         pcre2_set_match_limit(limits_.get(), kRegexStepsMax);
         pcre2_set_heap_limit(limits_.get(), kRegexHeapKibMax);
+        pcre2_set_callout(limits_.get(), on_callout, this);
+        if (from > 0) options |= PCRE2_NO_UTF_CHECK;  // the first search has checked the text
         const int result = pcre2_match(code_, code_units(text_), text_.size(), from, options,
                                        found_.get(), limits_.get());
         if (result >= 0 || result == PCRE2_ERROR_NOMATCH) return result >= 0;
@@ -48,13 +61,28 @@ class RegexSearch {
     }
     size_t begin() const { return pcre2_get_ovector_pointer(found_.get())[0]; }
     size_t end() const { return pcre2_get_ovector_pointer(found_.get())[1]; }
+    /// find() for the match after the last one.
+    Result<bool> find_next() {
+        if (begin() != end()) return find(end(), 0);
+        if (end() == text_.size()) return false;
+        return find(end() + utf8_piece(text_.substr(end())).bytes, 0);
+    }
+    size_t group_count() const { return pcre2_get_ovector_count(found_.get()); }
     std::string_view group(size_t number) const {
         const PCRE2_SIZE* pair = pcre2_get_ovector_pointer(found_.get()) + 2 * number;
-        return pair[0] == PCRE2_UNSET ? std::string_view()
+        return pair[0] == PCRE2_UNSET ? text_.substr(0, 0)
                                       : text_.substr(pair[0], pair[1] - pair[0]);
     }
 
   private:
+    /// An even callout notes the position, and the next odd one matches only there.
+    static int on_callout(pcre2_callout_block* callout, void* search) {
+        size_t& noted = static_cast<RegexSearch*>(search)->noted_.at(callout->callout_number / 2);
+        if (callout->callout_number % 2 == 0) noted = callout->current_position;
+        return noted == callout->current_position ? 0 : 1;
+    }
+
+    std::array<size_t, kLookBehindsMax> noted_{};
     const pcre2_code* code_;
     std::string_view text_;
     PcreOwner<pcre2_match_data> found_;
@@ -113,7 +141,7 @@ Result<JavaRegex> JavaRegex::compile(std::string_view pattern) {
     const auto rewritten = pcre_syntax_of(pattern);
     if (!rewritten)
         return Status(Errc::InvalidInput,
-                      "a character class is not closed or is nested too deeply");
+                      "a character class is not closed, or the pattern is nested too deeply");
     // As in Java, '.' matches no line terminator of any kind.
     const std::string text = "(*ANY)" + *rewritten;
     int error = 0;
@@ -130,22 +158,48 @@ Result<bool> JavaRegex::matches(std::string_view text) const {
     return RegexSearch(code_.get(), text).find(0, PCRE2_ANCHORED | PCRE2_ENDANCHORED);
 }
 
+Result<std::vector<std::string_view>> JavaRegex::groups(std::string_view text) const {
+    const std::string copy = searchable(text);
+    RegexSearch search(code_.get(), copy);
+    MILLRACE_TRY_ASSIGN(const bool found, search.find(0, PCRE2_ANCHORED | PCRE2_ENDANCHORED));
+    std::vector<std::string_view> all;
+    for (size_t i = 0; found && i < search.group_count(); ++i) {
+        const std::string_view group = search.group(i);
+        all.push_back(text.substr(static_cast<size_t>(group.data() - copy.data()), group.size()));
+    }
+    return all;
+}
+
+Result<std::vector<std::string_view>> JavaRegex::split(std::string_view text) const {
+    const std::string copy = searchable(text);
+    RegexSearch search(code_.get(), copy);
+    std::vector<std::string_view> parts;
+    size_t from = 0;
+    for (Result<bool> found = search.find(0, 0);; found = search.find_next()) {
+        MILLRACE_TRY(found.status());
+        if (!*found) break;
+        if (search.end() == 0) continue;  // an empty match at the start separates nothing
+        parts.push_back(text.substr(from, search.begin() - from));
+        from = search.end();
+    }
+    parts.push_back(text.substr(from));
+    while (from > 0 && !parts.empty() && parts.back().empty())
+        parts.pop_back();
+    return parts;
+}
+
 Result<std::string> JavaRegex::replace(std::string_view text, std::string_view replacement,
                                        Matches which) const {
     RegexSearch search(code_.get(), text);
     std::string out;
     size_t copied = 0;
-    for (size_t from = 0;;) {
-        MILLRACE_TRY_ASSIGN(const bool found, search.find(from, 0));
-        if (!found) break;
+    for (Result<bool> found = search.find(0, 0);; found = search.find_next()) {
+        MILLRACE_TRY(found.status());
+        if (!*found) break;
         out += text.substr(copied, search.begin() - copied);
         append_replacement(out, code_.get(), replacement, &search);
-        from = copied = search.end();
+        copied = search.end();
         if (which == Matches::First) break;
-        if (search.begin() != search.end()) continue;
-        if (from == text.size()) break;
-        from +=
-            utf8_piece(text.substr(from)).bytes;  // an empty match: go on after the next character
     }
     out += text.substr(copied);
     return out;

@@ -1,7 +1,10 @@
 // src/security/java_regex_syntax.cc: one pass over a Java pattern.
 #include "security/java_regex_syntax.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
+#include <charconv>
 #include <utility>
 #include <vector>
 
@@ -9,6 +12,10 @@ namespace millrace::security {
 namespace {
 
 constexpr int kClassDepthMax = 16;
+constexpr int kLookBehindDepthMax = 4;
+/// PCRE2 refuses a look-behind of varying length beyond these.
+constexpr size_t kLookBehindLengthMax = 255;
+constexpr size_t kLookBehindTextMax = size_t{32} << 10;
 
 /// Java's POSIX classes, which cover ASCII only, and PCRE2's names for them.
 constexpr std::pair<std::string_view, std::string_view> kPosixClasses[] = {
@@ -24,27 +31,93 @@ class PatternRewriter {
     explicit PatternRewriter(std::string_view pattern) : rest_(pattern) {}
 
     std::optional<std::string> rewrite() {
-        std::string out;
-        while (!rest_.empty()) {
+        const auto all = sequence(0);
+        if (!all) return std::nullopt;
+        return std::string(unicode_classes_ ? "(*UCP)" : "") +
+               (look_behinds_ > 0 ? "(*NO_AUTO_POSSESS)" : "") + all->text;
+    }
+
+  private:
+    struct Sequence {
+        std::string text;
+        size_t longest = 0;  // it matches no more characters; may be too high
+        bool varies = false;
+    };
+
+    /// Up to the end, or inside a look-behind (`depth` > 0) up to its ')'.
+    std::optional<Sequence> sequence(int depth) {
+        if (depth > kLookBehindDepthMax) return std::nullopt;
+        Sequence out;
+        for (int open = 0; !rest_.empty() && (depth == 0 || open > 0 || rest_.front() != ')');) {
+            std::optional<std::string> part;
             if (take("[")) {
-                const auto one = character_class(1);
-                if (!one) return std::nullopt;
-                out += *one;
+                part = character_class(1);
+                out.longest += 1;
+            } else if (rest_.starts_with("(?<=") || rest_.starts_with("(?<!")) {
+                part = look_behind(depth + 1);
             } else if (take("(?")) {
-                std::string flags = take_bytes(rest_.find_first_not_of("imsxuU-"));
-                // Java's U makes \w and its like Unicode classes. PCRE2 can do that only for the
-                // whole pattern, and its case folding is always that of Java's u.
-                if (flags.find('U') < flags.find('-')) out.insert(0, "(*UCP)");
-                std::erase_if(flags, [](char flag) { return flag == 'u' || flag == 'U'; });
-                out.append("(?").append(flags);
+                part = "(?" + flags();
+                ++open;
             } else {
-                out += element(/*in_class=*/false);
+                open += (rest_.front() == '(') - (rest_.front() == ')');
+                measure_element(out);
+                const size_t before = rest_.size();
+                part = element(/*in_class=*/false);
+                out.longest += before - rest_.size();
             }
+            if (!part) return std::nullopt;
+            out.text += *part;
         }
         return out;
     }
 
-  private:
+    /// Counts the next element if it is a quantifier or a '|'.
+    void measure_element(Sequence& out) const {
+        constexpr size_t kTooLong = kLookBehindLengthMax + 1;
+        const char next = rest_.front();
+        out.varies = out.varies || next == '|' || next == '?' || next == '{';
+        if (next == '*' || next == '+') out.longest = kTooLong;
+        if (next != '{' || out.text.ends_with("\\x")) return;
+        const std::string_view counts = rest_.substr(0, rest_.find('}'));
+        const std::string_view most = counts.substr(counts.find_last_of("{,") + 1);
+        size_t times = kTooLong;
+        std::from_chars(most.data(), most.data() + most.size(), times);
+        times = std::clamp<size_t>(times, 1, kTooLong);
+        const size_t unit = out.text.ends_with(')')     ? out.longest
+                            : out.text.ends_with("\\R") ? 2
+                                                        : 1;
+        out.longest = std::min(out.longest + unit * (times - 1), kTooLong);
+    }
+
+    std::optional<std::string> look_behind(int depth) {
+        const std::string opening = take_bytes(4);
+        const auto body = sequence(depth);
+        if (!body) return std::nullopt;
+        if (!take(")")) return opening + body->text;
+        if (!body->varies || body->longest > kLookBehindLengthMax ||
+            look_behinds_ == kLookBehindsMax ||
+            body->longest * body->text.size() > kLookBehindTextMax) {
+            return opening + body->text + ")";
+        }
+        const size_t mark = 2 * look_behinds_++;
+        std::string out = fmt::format("(?{}(?C{})(?|", opening.back(), mark);
+        for (size_t distance = 0; distance <= body->longest; ++distance) {
+            out +=
+                fmt::format("(?<=(?=(?:{})(?C{}))(?s:.{{{}}}))|", body->text, mark + 1, distance);
+        }
+        out.back() = ')';
+        return out + ")";
+    }
+
+    std::string flags() {
+        std::string letters = take_bytes(rest_.find_first_not_of("imsxuU-"));
+        // Java's U makes \w and its like Unicode classes. PCRE2 can do that only for the whole
+        // pattern, and its case folding is always that of Java's u.
+        unicode_classes_ = unicode_classes_ || letters.find('U') < letters.find('-');
+        std::erase_if(letters, [](char flag) { return flag == 'u' || flag == 'U'; });
+        return letters;
+    }
+
     bool take(std::string_view text) {
         if (!rest_.starts_with(text)) return false;
         rest_.remove_prefix(text.size());
@@ -151,6 +224,8 @@ class PatternRewriter {
     }
 
     std::string_view rest_;
+    bool unicode_classes_ = false;
+    size_t look_behinds_ = 0;  // of varying length
 };
 
 }  // namespace

@@ -5,7 +5,7 @@
 #include <optional>
 #include <utility>
 
-#include "security/java_regex.h"
+#include "millrace/security/java_regex.h"
 #include "security/letter_case.h"
 
 namespace millrace::security {

@@ -1,4 +1,3 @@
 millrace_floor(telemetry
     SOURCES client_report.cc client_telemetry.cc metric_name.cc otlp.cc subscriptions.cc
-    DEPS base record metadata
-    LIBRARIES lib::re2)
+    DEPS base record security metadata)

@@ -1,8 +1,6 @@
 // src/telemetry/subscriptions.cc: what the cluster wants to know of which client.
 #include "telemetry/subscriptions.h"
 
-#include <re2/re2.h>
-
 #include <algorithm>
 #include <iterator>
 #include <map>
@@ -12,13 +10,14 @@
 #include <variant>
 
 #include "millrace/base/log.h"
+#include "millrace/base/utf8.h"
 #include "millrace/metadata/config_def.h"
+#include "millrace/security/java_regex.h"
 
 namespace millrace::telemetry {
 namespace {
 
 constexpr LogChannel kLog{"telemetry"};
-constexpr int64_t kRegexMemoryMax = 1 << 20;
 constexpr const char* kEverything = "*";
 
 std::string_view trim(std::string_view text) {
@@ -51,7 +50,7 @@ struct Subscriptions::Subscription {
     metadata::ConfigMapPtr configs;  // that it was made of
     std::vector<std::string> prefixes;
     int32_t push_interval_ms = kPushIntervalMsDefault;
-    std::map<std::string, std::unique_ptr<const RE2>, std::less<>> match;  // by attribute
+    std::map<std::string, Result<security::JavaRegex>, std::less<>> match;  // by attribute
 
     Subscription(std::string named, metadata::ConfigMapPtr stored)
         : name(std::move(named)), configs(std::move(stored)) {
@@ -73,22 +72,21 @@ struct Subscriptions::Subscription {
         while (selector.ends_with('=')) selector.remove_suffix(1);
         const size_t equals = selector.find('=');
         if (equals == std::string_view::npos) return;
-        RE2::Options options;
-        options.set_log_errors(false);
-        options.set_max_mem(kRegexMemoryMax);
         const std::string_view pattern = trim(selector.substr(equals + 1));
-        auto regex = std::make_unique<const RE2>(re2::StringPiece(pattern.data(), pattern.size()), options);
-        if (!regex->ok()) {
+        auto regex = security::JavaRegex::compile(pattern);
+        if (!regex.ok()) {
             log_warn(kLog,
                      "client metrics subscription '{}' matches no client: invalid pattern '{}': {}", name, pattern,
-                     regex->error());
+                     regex.status().message());
         }
         match.insert_or_assign(std::string(trim(selector.substr(0, equals))), std::move(regex));
     }
 
     bool matches(const TelemetryClient& client) const {
         return std::all_of(match.begin(), match.end(), [&](const auto& one) {
-            return one.second->ok() && RE2::FullMatch(attribute_of(client, one.first), *one.second);
+            if (!one.second.ok()) return false;
+            const Result<bool> found = one.second->matches(utf8_repaired(attribute_of(client, one.first)));
+            return found.ok() && *found;
         });
     }
 };

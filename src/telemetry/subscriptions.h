@@ -1,8 +1,7 @@
 // src/telemetry/subscriptions.h: what the cluster wants to know of which client (resources of type CLIENT_METRICS).
 //
-// Values were checked when they were set (metadata/config_check.cc). The expressions of `match` are Java's there and
-// RE2's here, whose time is linear in the text: one that RE2 cannot read, with a look-ahead say, matches nobody, and a
-// line in the log says so.
+// Values were checked when they were set (metadata/config_check.cc). The expressions of `match` are Java's. A client
+// whose match exceeds the limit of steps is not subscribed.
 #pragma once
 
 #include <cstdint>

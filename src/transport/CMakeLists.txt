@@ -6,4 +6,4 @@ millrace_floor(transport
            key_store.cc local_file.cc object_client.cc peer_trust.cc pkcs12.cc plugin_cipher.cc tls_context.cc
            tls_problem.cc token_signature.cc worker_program.cc
     DEPS base env worker_link security objects
-    LIBRARIES OpenSSL::SSL OpenSSL::Crypto lib::re2 ${CMAKE_DL_LIBS})
+    LIBRARIES OpenSSL::SSL OpenSSL::Crypto ${CMAKE_DL_LIBS})

@@ -2,7 +2,6 @@
 #include "millrace/transport/config_providers.h"
 
 #include <fmt/core.h>
-#include <re2/re2.h>
 
 #include <algorithm>
 #include <cstdint>
@@ -16,6 +15,7 @@
 #include "millrace/base/java_properties.h"
 #include "millrace/base/plain_text.h"
 #include "millrace/base/result.h"
+#include "millrace/security/java_regex.h"
 
 namespace millrace::transport {
 namespace {
@@ -48,15 +48,17 @@ struct ConfigProvider {
     enum class Kind : uint8_t { File, Directory, Environment };
     Kind kind = Kind::File;
     std::vector<std::filesystem::path> allowed_paths;  // links resolved; empty: all paths
-    std::unique_ptr<re2::RE2> allowed_names;           // null: all variables
+    std::optional<security::JavaRegex> allowed_names;  // nothing: all variables
 
     Status set_parameter(std::string_view name, const std::string& value) {
         if (kind == Kind::Environment) {
             if (name != "param.allowlist.pattern") {
                 return provider_fault("this provider accepts only param.allowlist.pattern");
             }
-            allowed_names = std::make_unique<re2::RE2>(value, re2::RE2::Quiet);
-            return allowed_names->ok() ? Status() : provider_fault(allowed_names->error());
+            const auto pattern = security::JavaRegex::compile(value);
+            if (!pattern.ok()) return provider_fault(pattern.status().message());
+            allowed_names = *pattern;
+            return {};
         }
         if (name != "param.allowed.paths") {
             return provider_fault("this provider accepts only param.allowed.paths");
@@ -170,7 +172,9 @@ class PlaceholderResolver {
         const std::string key = reference.substr(colon == std::string::npos ? 0 : colon + 1);
         if (provider.kind == ConfigProvider::Kind::Environment) {
             if (!path.empty()) return provider_fault("EnvVarConfigProvider does not accept a path");
-            if (provider.allowed_names && !re2::RE2::FullMatch(key, *provider.allowed_names)) {
+            const Result<bool> allowed =
+                provider.allowed_names ? provider.allowed_names->matches(key) : true;
+            if (!allowed.ok() || !*allowed) {
                 return provider_fault("the variable " + key + " does not match allowlist.pattern");
             }
             const char* text = std::getenv(key.c_str());

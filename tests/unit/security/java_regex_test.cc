@@ -1,5 +1,5 @@
 // tests/unit/security/java_regex_test.cc: patterns that Java reads differently from other engines.
-#include "security/java_regex.h"
+#include "millrace/security/java_regex.h"
 
 #include <gtest/gtest.h>
 
@@ -32,6 +32,11 @@ TEST(JavaRegex, MatchesAsJavaDoes) {
         {R"(.+)", "äb", "a\rb"},
         {R"((?<x>.)\k<x>\1)", "aaa", "aab"},
         {R"(.*(?<!x)y)", "ay", "xy"},
+        {R"(.*(?<!-(dlq|retry)))", "a-eu", "a-retry"},
+        {R"(.*(?<=v\d{1,3})x?)", "av12x", "av1234x"},
+        {R"((?i).*(?<=(a|bb)c?)-\1)", "BBc-bb", "bbc-a"},
+        {R"(.*(?<=(?<!xy?)a{1,2})b)", "xaab", "xyab"},
+        {R"(.*(?<=(ab){1,2}|\Q)|\E)c)", ")|c", "bc"},
         {R"((?U)\w+)", "äb", "a b"},
         {R"((?iu)ä)", "Ä", "a"},
         {R"(a|ab)", "ab", "abc"},
@@ -52,6 +57,21 @@ TEST(JavaRegex, ReplacesAsJavaDoes) {
     EXPECT_EQ(replaced("x*", "äb", "-"), "-ä-b-");
     EXPECT_EQ(replaced("(.*)", "ab", "<$1>"), "<ab><>");
     EXPECT_EQ(replaced("(a)|(b)", "ab", "[$2$10\\$]"), "[a0$][b0$]");
+}
+
+TEST(JavaRegex, SplitsAsJavaDoes) {
+    using Parts = std::vector<std::string_view>;
+    const auto parts = [](const char* pattern, const char* text) {
+        return *JavaRegex::compile(pattern)->split(text);
+    };
+    EXPECT_EQ(parts(",", ",a,,b,,"), (Parts{"", "a", "", "b"}));
+    EXPECT_EQ(parts(",", ""), Parts{""});
+    EXPECT_EQ(parts(",", ",,"), Parts{});
+    EXPECT_EQ(parts("|", "äb"), (Parts{"ä", "b"}));
+    EXPECT_EQ(parts(R"((?<!\\),)", R"(a\,b,c)"), (Parts{R"(a\,b)", "c"}));
+    EXPECT_EQ(parts(",", "\xff,\xc3"), (Parts{"\xff", "\xc3"}));
+    EXPECT_EQ(*JavaRegex::compile("(x)?(.)-")->groups("\xff-"), (Parts{"\xff-", "", "\xff"}));
+    EXPECT_EQ(*JavaRegex::compile("(.)")->groups("ab"), Parts{});
 }
 
 TEST(JavaRegex, RefusesWhatItCannotRead) {

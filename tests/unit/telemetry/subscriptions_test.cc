@@ -50,11 +50,12 @@ TEST(Subscriptions, MatchTheWholeOfEveryAttribute) {
     for (const char* good : {"", "client_id=ord.*", " client_id = orders ", "client_software_name=librdkafka",
                              "client_software_version=2\\..*", "client_source_address=10\\.0\\.0\\..*",
                              "client_source_port=51432", "client_instance_id=.{22}", "client_id=x,client_id=orders",
+                             "client_id=(?!x).*", "client_id=[a-z&&[^x]]+",
                              "client_id=orders=", "client_id=orders,client_source_port=[0-9]+"}) {
         EXPECT_TRUE(matches(good)) << good;
     }
     for (const char* bad : {"client_id=ord", "client_id=rders", "client_id=orders,client_source_port=1",
-                            "client_id=(?=orders).*"}) {
+                            "client_id=(?!orders).*"}) {
         EXPECT_FALSE(matches(bad)) << bad;
     }
 }

@@ -4,7 +4,6 @@
 #include <algorithm>
 #include <iostream>
 #include <random>
-#include <regex>
 
 #include "cli/groups/group_consumer.h"
 #include "cli/interrupt.h"
@@ -12,6 +11,7 @@
 #include "cli/scripts/shim_formatter.h"
 #include "cli/scripts/shim_java.h"
 #include "cli/scripts/shim_options.h"
+#include "cli/scripts/shim_topic_filter.h"
 #include "cli/text/number_text.h"
 #include "cli/text/standard_output.h"
 #include "millrace/base/ascii.h"
@@ -286,7 +286,7 @@ void read_partition(Client& client, const ShimOptions& options, const Plan& plan
 std::map<std::string, int32_t> topics_now(Client& client, const ShimOptions& options) {
     std::map<std::string, int32_t> counts;
     wire::MetadataResponse metadata;
-    std::optional<std::regex> pattern;
+    std::optional<ShimPattern> pattern;
     if (const auto topic = options.value("topic")) {
         metadata = client.metadata(std::vector<std::string>{*topic}, true);
     } else {
@@ -295,7 +295,7 @@ std::map<std::string, int32_t> topics_now(Client& client, const ShimOptions& opt
     }
     for (const auto& topic : metadata.topics) {
         const std::string name = topic.name.value_or("");
-        if (pattern && (topic.is_internal || !std::regex_match(name, *pattern))) continue;
+        if (pattern && (topic.is_internal || !pattern->matches(name))) continue;
         // A topic that is still missing may come; the member waits for it without partitions.
         if (topic.error_code != 0) {
             java_log("WARN",

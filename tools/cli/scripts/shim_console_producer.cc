@@ -3,7 +3,6 @@
 #include <unistd.h>
 
 #include <iostream>
-#include <regex>
 
 #include "cli/records/record_sender.h"
 #include "cli/scripts/shim.h"
@@ -120,6 +119,7 @@ class LineReader {
         ignore_error_ = flag("ignore.error");
         if (properties.contains("null.marker")) null_marker_ = properties.at("null.marker");
         check_apart();
+        if (parse_headers_) separator_pattern_.emplace(separator_);
     }
 
     OutgoingRecord read(std::string_view line) {
@@ -167,11 +167,8 @@ class LineReader {
     }
 
     void add_headers(const std::string& text, OutgoingRecord& record) const {
-        // The separator is a regular expression, as in Java's String.split.
-        const std::regex separator(separator_);
-        for (std::sregex_token_iterator it(text.begin(), text.end(), separator, -1), end;
-             it != end; ++it) {
-            const std::string pair = *it;
+        for (const std::string_view piece : separator_pattern_->split(text)) {
+            const std::string pair(piece);
             const size_t at = pair.find(header_key_separator_);
             if (at == std::string::npos) {
                 if (!ignore_error_) {
@@ -201,6 +198,7 @@ class LineReader {
     std::string key_separator_ = "\t";
     std::string delimiter_ = "\t";
     std::string separator_ = ",";
+    std::optional<ShimPattern> separator_pattern_;
     std::string header_key_separator_ = ":";
     bool parse_key_ = false;
     bool parse_headers_ = false;

@@ -3,12 +3,12 @@
 
 #include <algorithm>
 #include <iostream>
-#include <regex>
 
 #include "cli/scripts/shim.h"
 #include "cli/scripts/shim_groups.h"
 #include "cli/scripts/shim_java.h"
 #include "cli/text/output.h"
+#include "millrace/base/re2_pattern.h"
 
 namespace millrace::cli {
 namespace {
@@ -241,12 +241,12 @@ void remove(GroupClient& groups, const ShimOptions& options) {
 }
 
 void validate_regex(const std::string& text) {
-    try {
-        const std::regex compiled(text);
+    const Result<Re2Pattern> compiled = Re2Pattern::compile(text);
+    if (compiled.ok()) {
         std::cout << fmt::format("The regular expression `{}` is valid.\n", text);
-    } catch (const std::regex_error& error) {
+    } else {
         std::cout << fmt::format("The regular expression `{}` is invalid: {}.\n", text,
-                                 error.what());
+                                 compiled.status().message());
     }
 }
 

@@ -3,7 +3,6 @@
 
 #include <algorithm>
 #include <iostream>
-#include <regex>
 
 #include "cli/client/offsets.h"
 #include "cli/scripts/shim.h"
@@ -77,12 +76,13 @@ int32_t partition_of(const std::string& text) {
 }
 
 Rule rule_of(const std::string& spec) {
-    static const std::regex kPattern("([^:,]*)(?::(?:([0-9]*)|(?:([0-9]*)-([0-9]*))))?");
-    std::smatch parts;
-    if (!std::regex_match(spec, parts, kPattern)) {
+    const auto found = security::JavaRegex::compile("([^:,]*)(?::(?:([0-9]*)|(?:([0-9]*)-([0-9]*))))?")
+                           ->groups(spec);
+    if (!found.ok() || found->empty()) {
         terse("org.apache.kafka.tools.TerseException: Invalid rule specification: " + spec);
     }
-    Rule rule{TopicFilter(parts[1].length() == 0 ? ".*" : parts[1].str()), 0, INT64_MAX, {}};
+    const std::vector<std::string> parts(found->begin(), found->end());
+    Rule rule{TopicFilter(parts[1].length() == 0 ? ".*" : parts[1]), 0, INT64_MAX, {}};
     if (parts[2].length() > 0) {
         rule.low = partition_of(parts[2]);
         rule.high = rule.low + 1;

@@ -3,6 +3,7 @@
 #include "cli/scripts/shim_topic_filter.h"
 
 #include "cli/cli.h"
+#include "cli/scripts/shim_java.h"
 #include "cli/text/output.h"
 
 namespace millrace::cli {
@@ -10,7 +11,7 @@ namespace {
 
 std::string cleaned(const std::string& raw) {
     std::string text;
-    for (const char c : raw) {
+    for (const char c : java_trim(raw)) {
         if (c == ' ') continue;
         text += c == ',' ? '|' : c;
     }
@@ -19,17 +20,30 @@ std::string cleaned(const std::string& raw) {
     return text.substr(from, text.find_last_not_of("\"'") - from + 1);
 }
 
-std::regex compiled(const std::string& text) {
-    try {
-        return std::regex(text);
-    } catch (const std::regex_error&) {
-        throw Failure{kUsage, text + " is an invalid regex.", ""};
-    }
+template <class T>
+T completed(Result<T> result, const std::string& pattern) {
+    if (result.ok()) return *std::move(result);
+    throw Failure{kFailed, pattern + " cannot be matched: " + result.status().message(),
+                  "Use a pattern with fewer nested repetitions."};
 }
 
 }  // namespace
 
-TopicFilter::TopicFilter(const std::string& raw) : pattern_(compiled(cleaned(raw))) {}
+ShimPattern::ShimPattern(std::string text) : text_(std::move(text)) {
+    auto regex = security::JavaRegex::compile(text_);
+    if (!regex.ok()) throw Failure{kUsage, text_ + " is an invalid regex.", ""};
+    regex_ = *std::move(regex);
+}
+
+bool ShimPattern::matches(std::string_view text) const {
+    return completed(regex_.matches(text), text_);
+}
+
+std::vector<std::string_view> ShimPattern::split(std::string_view text) const {
+    return completed(regex_.split(text), text_);
+}
+
+TopicFilter::TopicFilter(const std::string& raw) : pattern_(cleaned(raw)) {}
 
 bool are_servers(const std::string& text) {
     const auto servers = split(text, ',');
