@@ -1,15 +1,16 @@
 if(MILLRACE_FUZZ)
     set(MILLRACE_UNITY OFF)  # the linker then leaves out what speaks the forms of tools/cli
 endif()
+find_package(Boost 1.74 REQUIRED)
 millrace_floor(app
     SELDOM config_file.cc config_properties.cc config_reference.cc config_sources.cc config_yaml.cc
            config_zookeeper.cc data_directories.cc dev_layout.cc dev_security.cc environment.cc first_start.cc
            format.cc host_name.cc image_bitnami.cc image_script.cc node_size.cc pid_file.cc process_limits.cc
            ready_probe.cc roll_call.cc service_manager.cc startup_probes.cc store_succession.cc
-           cloud_domains.cc instance_metadata.cc plain_http.cc dev_features.cc tier_store.cc
-           tier_restore.cc
+           cloud_domains.cc instance_metadata.cc plain_http.cc plain_http_connection.cc dev_features.cc
+           tier_store.cc tier_restore.cc
     DEPS base security transport metadata config format broker node env net
-    LIBRARIES lib::yaml-cpp)
+    LIBRARIES lib::yaml-cpp Boost::headers)
 # format.cc speaks the forms of tools/cli; whoever runs it links millrace_cli. A dependency of the
 # floor would have the fuzzers, which read configs only, build every command.
 target_include_directories(millrace_app PUBLIC "${CMAKE_SOURCE_DIR}/tools")

@@ -6,42 +6,19 @@
 #include <netinet/in.h>
 
 #include <algorithm>
-#include <cctype>
+#include <boost/beast/http/parser.hpp>
+#include <boost/beast/http/string_body.hpp>
 #include <charconv>
+#include <stdexcept>
 #include <utility>
 
 namespace millrace::app {
 namespace {
 
-constexpr std::string_view kHttpLineEnd = "\r\n";
+namespace http = boost::beast::http;
 
-using HttpBody = std::optional<std::string>;  // nothing: incomplete
-
-std::optional<size_t> http_number(std::string_view text, int base = 10) {
-    size_t number = 0;
-    const char* const end = text.data() + text.size();
-    const auto parsed = std::from_chars(text.data(), end, number, base);
-    if (parsed.ec != std::errc() || parsed.ptr != end) return std::nullopt;
-    return number;
-}
-
-/// Nothing if the line is incomplete.
-std::optional<std::string_view> take_http_line(std::string_view& bytes) {
-    const size_t end = bytes.find(kHttpLineEnd);
-    if (end == std::string_view::npos) return std::nullopt;
-    const std::string_view line = bytes.substr(0, end);
-    bytes.remove_prefix(end + kHttpLineEnd.size());
-    return line;
-}
-
-/// In lower case and without surrounding white space.
-std::string http_word(std::string_view text) {
-    text.remove_prefix(std::min(text.find_first_not_of(" \t"), text.size()));
-    std::string word(text.substr(0, text.find_last_not_of(" \t") + 1));
-    for (char& c : word)
-        c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-    return word;
-}
+/// The shortest end of a chunked body. Beast asserts that it has this much of a last chunk.
+constexpr size_t kLastChunkBytes = 5;
 
 Status malformed_http() { return {Errc::Corrupt, "the response is not valid HTTP"}; }
 Status oversized_http() {
@@ -49,55 +26,21 @@ Status oversized_http() {
             fmt::format("the response is larger than {} KiB", kPlainHttpBytesMax >> 10)};
 }
 
-Result<HttpBody> chunked_http_body(std::string_view bytes) {
-    std::string body;
-    while (const auto line = take_http_line(bytes)) {
-        const auto size = http_number(line->substr(0, line->find(';')), 16);
-        if (!size) return malformed_http();
-        if (*size == 0) return HttpBody(std::move(body));
-        if (*size > kPlainHttpBytesMax) return oversized_http();
-        if (bytes.size() < *size + kHttpLineEnd.size()) break;
-        if (bytes.substr(*size, kHttpLineEnd.size()) != kHttpLineEnd) return malformed_http();
-        body += bytes.substr(0, *size);
-        bytes.remove_prefix(*size + kHttpLineEnd.size());
-    }
-    return HttpBody();
-}
-
-/// `bytes` starts at the header fields.
-Result<HttpBody> http_body(std::string_view bytes, bool closed) {
-    std::optional<size_t> length;
-    bool chunked = false;
-    for (;;) {
-        const auto line = take_http_line(bytes);
-        if (!line) return HttpBody();
-        if (line->empty()) break;
-        const size_t colon = line->find(':');
-        if (colon == std::string_view::npos) return malformed_http();
-        const std::string name = http_word(line->substr(0, colon));
-        const std::string value = http_word(line->substr(colon + 1));
-        if (name == "transfer-encoding") {
-            if (value != "chunked") return malformed_http();
-            chunked = true;
-        } else if (name == "content-length") {
-            const auto given = http_number(value);
-            if (!given || length.value_or(*given) != *given) return malformed_http();
-            length = given;
+/// Not ok: the bytes are no response. Else `parser` says whether they are a whole one.
+Status put_http(http::response_parser<http::string_body>& parser, std::string_view bytes) {
+    boost::beast::error_code error;
+    try {
+        while (!error && !parser.is_done() &&
+               bytes.size() >= (parser.chunked() ? kLastChunkBytes : 1)) {
+            bytes.remove_prefix(parser.put(boost::asio::buffer(bytes.data(), bytes.size()), error));
         }
+    } catch (const std::length_error&) {  // a field above 64 KiB
+        return malformed_http();
     }
-    if (chunked) return chunked_http_body(bytes);
-    if (!length) return closed ? HttpBody(bytes) : HttpBody();
-    if (*length > kPlainHttpBytesMax) return oversized_http();
-    return bytes.size() < *length ? HttpBody() : HttpBody(bytes.substr(0, *length));
-}
-
-/// Of "HTTP/1.1 200 OK".
-std::optional<int> http_status(std::string_view line) {
-    if (!line.starts_with("HTTP/1.1 ") && !line.starts_with("HTTP/1.0 ")) return std::nullopt;
-    line.remove_prefix(line.find(' ') + 1);
-    const auto status = http_number(line.substr(0, line.find(' ')));
-    if (!status || *status < 100 || *status > 599) return std::nullopt;
-    return static_cast<int>(*status);
+    if (error == http::error::body_limit) return oversized_http();
+    if (error && error != http::error::need_more) return malformed_http();
+    const bool is_coded = parser.get().count(http::field::transfer_encoding) > 0;
+    return parser.is_header_done() && is_coded && !parser.chunked() ? malformed_http() : Status();
 }
 
 }  // namespace
@@ -115,9 +58,9 @@ std::optional<PlainHttpServer> parse_plain_http_url(std::string_view url) {
     PlainHttpServer server;
     const size_t colon = url.rfind(':');
     if (colon != std::string_view::npos && !url.ends_with(']')) {
-        const auto port = http_number(url.substr(colon + 1));
-        if (!port || *port == 0 || *port > UINT16_MAX) return std::nullopt;
-        server.port = static_cast<uint16_t>(*port);
+        const auto port = std::from_chars(url.begin() + colon + 1, url.end(), server.port);
+        if (port.ec != std::errc() || port.ptr != url.end() || server.port == 0)
+            return std::nullopt;
         url = url.substr(0, colon);
     }
     const bool v6 = url.starts_with('[') && url.ends_with(']');
@@ -130,19 +73,22 @@ std::optional<PlainHttpServer> parse_plain_http_url(std::string_view url) {
 }
 
 std::string plain_http_text(const PlainHttpServer& server, const PlainHttpRequest& request) {
-    return fmt::format("{} {} HTTP/1.1\r\nHost: {}\r\n{}\r\n{}Connection: close\r\n\r\n",
-                       request.method, request.target, server.authority(), request.header,
+    return fmt::format("{} {} HTTP/1.1\r\nHost: {}\r\n{}{}Connection: close\r\n\r\n",
+                       request.method, request.target, server.authority(),
+                       request.header.empty() ? "" : request.header + "\r\n",
                        request.method == "GET" ? "" : "Content-Length: 0\r\n");
 }
 
 Result<std::optional<PlainHttpResponse>> parse_plain_http(std::string_view bytes, bool closed) {
     using Parsed = std::optional<PlainHttpResponse>;
     if (bytes.size() > kPlainHttpBytesMax) return oversized_http();
-    if (const auto line = take_http_line(bytes)) {
-        const auto status = http_status(*line);
-        if (!status) return malformed_http();
-        MILLRACE_TRY_ASSIGN(HttpBody body, http_body(bytes, closed));
-        if (body) return Parsed(PlainHttpResponse{*status, *std::move(body)});
+    http::response_parser<http::string_body> parser;
+    parser.header_limit(2 * kPlainHttpBytesMax);  // never reached
+    parser.body_limit(kPlainHttpBytesMax);
+    MILLRACE_TRY(put_http(parser, bytes));
+    if (parser.is_done() || (closed && parser.is_header_done() && parser.need_eof())) {
+        return Parsed(PlainHttpResponse{static_cast<int>(parser.get().result_int()),
+                                        std::move(parser.get().body())});
     }
     if (closed)
         return Status(Errc::Disconnected, "the connection closed before the response ended");

@@ -1,7 +1,7 @@
 // src/app/plain_http.h: the text of one HTTP/1.1 exchange with a server on the local link.
 //
-// No socket. This exists beside transport/documents because that needs libcurl 7.85, which several
-// supported distributions lack.
+// No socket; plain_http_connection.h has that. The start and the health check of a node use this,
+// and not transport/http_client.h, because they must work without libcurl.
 #pragma once
 
 #include <cstddef>
@@ -31,7 +31,7 @@ std::optional<PlainHttpServer> parse_plain_http_url(std::string_view url);
 struct PlainHttpRequest {
     std::string method;
     std::string target;
-    std::string header;  // "Name: value"
+    std::string header;  // "Name: value", or empty
 };
 std::string plain_http_text(const PlainHttpServer& server, const PlainHttpRequest& request);
 

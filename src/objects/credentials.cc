@@ -106,7 +106,7 @@ class CredentialLookup {
         server_ = address->origin();
         HttpRequest request;
         request.url = std::move(text);
-        request.direct = local || address->loopback();
+        request.direct = local;
         return request;
     }
 

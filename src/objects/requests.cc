@@ -177,7 +177,6 @@ HttpRequest http_request(const StoreUrl& url, const env::ObjectRequest& request,
                          ContentChecksums checksums, const Credentials& credentials, WallMs now) {
     const WebAddress address = bucket_address(url);
     HttpRequest http;
-    http.direct = address.loopback();
     http.headers["host"] = address.authority;
     std::string path = address.path;
     Query query;

@@ -8,6 +8,7 @@
 #include <charconv>
 
 #include "millrace/base/utf8.h"
+#include "millrace/objects/http.h"
 
 namespace millrace::objects {
 namespace {
@@ -235,6 +236,16 @@ std::optional<WebAddress> parse_web_address(std::string_view text) {
     address.host = host;
     address.path = path;
     return address;
+}
+
+bool is_loopback_url(std::string_view url) {
+    const size_t scheme_end = url.find("://");
+    if (scheme_end == std::string_view::npos) return false;
+    std::string_view authority = url.substr(scheme_end + 3);
+    authority = authority.substr(0, authority.find_first_of("/?#"));
+    authority.remove_prefix(authority.rfind('@') + 1);
+    const auto address = parse_web_address("http://" + std::string(authority));
+    return address && address->loopback();
 }
 
 }  // namespace millrace::objects

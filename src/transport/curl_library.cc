@@ -18,7 +18,6 @@ Curl load_curl() {
                      find_function(handle, "curl_easy_reset", library.reset) &&
                      find_function(handle, "curl_easy_setopt", library.set) &&
                      find_function(handle, "curl_easy_perform", library.perform) &&
-                     find_function(handle, "curl_easy_getinfo", library.info) &&
                      find_function(handle, "curl_easy_strerror", library.error_text) &&
                      find_function(handle, "curl_slist_append", library.append) &&
                      find_function(handle, "curl_slist_free_all", library.free_list) &&

@@ -14,7 +14,6 @@ struct Curl {
     decltype(&curl_easy_reset) reset = nullptr;
     decltype(&curl_easy_setopt) set = nullptr;
     decltype(&curl_easy_perform) perform = nullptr;
-    decltype(&curl_easy_getinfo) info = nullptr;
     decltype(&curl_easy_strerror) error_text = nullptr;
     decltype(&curl_slist_append) append = nullptr;
     decltype(&curl_slist_free_all) free_list = nullptr;

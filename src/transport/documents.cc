@@ -1,35 +1,25 @@
-// src/transport/documents.cc: one GET or POST by libcurl, which is loaded when it is first needed.
+// src/transport/documents.cc: requests to token issuers and schema registries.
 #include "millrace/transport/documents.h"
 
 #include <openssl/pem.h>
 
-#include <memory>
+#include <algorithm>
+#include <array>
+#include <chrono>
+#include <utility>
 
 #include "millrace/security/base64.h"
 #include "millrace/security/issuer_keys.h"
-#include "transport/curl_library.h"
+#include "transport/http_client.h"
 #include "transport/key_store.h"
 
 namespace millrace::transport {
 namespace {
 
-constexpr long kOk = 200;
-constexpr long kCreated = 201;
-
-struct Answer {
-    size_t bytes_max = 0;
-    long code = 0;
-    std::string body{};
-};
-
-/// libcurl's callback; a number other than `size * count` ends the transfer.
-size_t take(char* data, size_t size, size_t count, void* into) {
-    Answer& answer = *static_cast<Answer*>(into);
-    const size_t bytes = size * count;
-    if (answer.body.size() + bytes > answer.bytes_max) return 0;
-    answer.body.append(data, bytes);
-    return bytes;
-}
+constexpr int kOk = 200;
+constexpr int kCreated = 201;
+/// What a proxy answers for a plain request that it cannot or may not pass on.
+constexpr std::array kProxyRefusals{403, 407, 502, 503, 504};
 
 /// Empty where no trust store is named.
 Result<std::string> authorities_in_pem(const security::IssuerTrust& trust) {
@@ -52,86 +42,82 @@ Result<std::string> authorities_in_pem(const security::IssuerTrust& trust) {
     return std::string(data, static_cast<size_t>(size));
 }
 
-/// A GET, or a POST where there is a form, unless `method` names another.
-Result<Answer> ask(const std::string& url, const security::IssuerTrust& trust, const security::TokenRequest* form,
-                   DocumentTimes times, const char* method = nullptr,
-                   size_t bytes_max = security::kDocumentBytesMax) {
-    const Curl& library = curl();
-    if (!library.loaded) {
-        return Status(Errc::Unsupported, std::string(kCurlLibrary) + " is missing; install libcurl4");
+/// Servers inside a company's network are often beyond the reach of its proxy, and not in no_proxy.
+objects::HttpResponse exchange_document(objects::HttpRequest request, HttpOptions options) {
+    const std::atomic<bool> cancelled = false;
+    const auto began = std::chrono::steady_clock::now();
+    objects::HttpResponse first = HttpClient(options, cancelled).exchange(request);
+    const bool refused = !options.tls_only && std::ranges::count(kProxyRefusals, first.status) > 0;
+    const bool arrived = first.status == 0 ? first.delivered : !refused;
+    if (arrived || !has_proxy_variable() || objects::is_loopback_url(request.url)) return first;
+    const std::chrono::nanoseconds took = std::chrono::steady_clock::now() - began;
+    options.total_time = options.total_time - Duration{took.count()};
+    if (options.total_time.millis() <= 0) return first;
+    request.direct = true;
+    objects::HttpResponse second = HttpClient(std::move(options), cancelled).exchange(request);
+    return second.status != 0 || second.transfer == objects::Transfer::Impossible ? std::move(second) : std::move(first);
+}
+
+Result<objects::HttpResponse> ask(objects::HttpRequest request, const security::IssuerTrust& trust,
+                                  DocumentTimes times) {
+    // The caller has checked whether this address may be used without TLS.
+    HttpOptions options{.tls_only = !request.url.starts_with("http://"),
+                        .stall_time = times.all * 2,
+                        .connect_time = times.connect,
+                        .total_time = times.all};
+    if (options.tls_only) {
+        MILLRACE_TRY_ASSIGN(options.ca_pem, authorities_in_pem(trust));
     }
-    const std::unique_ptr<CURL, void (*)(CURL*)> request(library.init(), library.cleanup);
-    if (!request) return Status(Errc::IoError, "cannot initialize libcurl");
-    std::string authorities;
-    if (!url.starts_with("http://")) {
-        MILLRACE_TRY_ASSIGN(authorities, authorities_in_pem(trust));
+    objects::HttpResponse response = exchange_document(std::move(request), std::move(options));
+    if (response.transfer == objects::Transfer::Complete) return response;
+    if (response.transfer == objects::Transfer::TooLarge) {
+        return Status(Errc::LimitExceeded, "the document is too large");
     }
-    curl_blob blob{authorities.data(), authorities.size(), CURL_BLOB_COPY};
-    Answer answer{bytes_max};
-    const auto set = [&](CURLoption option, auto value) {
-        return library.set(request.get(), option, value) == CURLE_OK;
-    };
-    curl_slist* lines = nullptr;
-    if (form != nullptr) {
-        for (const std::string& line : form->headers) lines = library.append(lines, line.c_str());
-    }
-    const std::unique_ptr<curl_slist, void (*)(curl_slist*)> headers(lines, library.free_list);
-    const bool is_get = method != nullptr && std::string_view(method) == "GET";
-    const bool has_form = form == nullptr || (is_get && set(CURLOPT_HTTPHEADER, headers.get())) ||
-                          (set(CURLOPT_POSTFIELDSIZE, static_cast<long>(form->body.size())) &&
-                           set(CURLOPT_POSTFIELDS, form->body.c_str()) && set(CURLOPT_HTTPHEADER, headers.get()));
-    // Who asks has checked whether this address may be in the clear.
-    const char* const protocol = url.starts_with("http://") ? "http" : "https";
-    const bool ready =
-        has_form && set(CURLOPT_URL, url.c_str()) && set(CURLOPT_PROTOCOLS_STR, protocol) &&
-        set(CURLOPT_CUSTOMREQUEST, method) &&
-        set(CURLOPT_FOLLOWLOCATION, 0L) && set(CURLOPT_NOPROXY, "*") && set(CURLOPT_NOSIGNAL, 1L) &&
-        set(CURLOPT_SSL_VERIFYPEER, 1L) && set(CURLOPT_SSL_VERIFYHOST, 2L) &&
-        set(CURLOPT_CONNECTTIMEOUT_MS, static_cast<long>(times.connect.millis())) &&
-        set(CURLOPT_TIMEOUT_MS, static_cast<long>(times.all.millis())) &&
-        set(CURLOPT_WRITEFUNCTION, &take) && set(CURLOPT_WRITEDATA, static_cast<void*>(&answer)) &&
-        (authorities.empty() || set(CURLOPT_CAINFO_BLOB, &blob));
-    if (!authorities.empty()) {
-        // The store alone counts: libcurl would add its built-in file and directory. A TLS backend that has
-        // none refuses these options.
-        (void)set(CURLOPT_CAINFO, static_cast<const char*>(nullptr));
-        (void)set(CURLOPT_CAPATH, static_cast<const char*>(nullptr));
-    }
-    if (!ready) return Status(Errc::Unsupported, "this libcurl is too old: version 7.85 or later is required");
-    const CURLcode done = library.perform(request.get());
-    if (done == CURLE_WRITE_ERROR) return Status(Errc::LimitExceeded, "the document is too large");
-    if (done != CURLE_OK) return Status(Errc::Disconnected, library.error_text(done));
-    (void)library.info(request.get(), CURLINFO_RESPONSE_CODE, &answer.code);
-    return answer;
+    std::string problem = std::move(response.problem);
+    if (!response.fix.empty()) problem += " (" + response.fix + ")";
+    return Status(Errc::Disconnected, std::move(problem));
+}
+
+objects::HttpRequest document_request(std::string method, std::string url, std::string body = {}) {
+    objects::HttpRequest request;
+    request.method = std::move(method);
+    request.url = std::move(url);
+    request.body = std::move(body);
+    request.response_bytes_max = security::kDocumentBytesMax;
+    return request;
 }
 
 }  // namespace
 
 Result<std::string> fetch_document(const std::string& url, const security::IssuerTrust& trust) {
-    MILLRACE_TRY_ASSIGN(Answer answer, ask(url, trust, nullptr, {}));
-    if (answer.code == kOk) return std::move(answer.body);
-    return Status(Errc::NotFound, "the server returned HTTP status " + std::to_string(answer.code));
+    MILLRACE_TRY_ASSIGN(objects::HttpResponse answer, ask(document_request("GET", url), trust, {}));
+    if (answer.status == kOk) return std::move(answer.body);
+    return Status(Errc::NotFound, "the server returned HTTP status " + std::to_string(answer.status));
 }
 
 Result<std::string> post_token_request(const std::string& url, const security::IssuerTrust& trust,
                                        const security::TokenRequest& request, DocumentTimes times) {
-    MILLRACE_TRY_ASSIGN(Answer answer, ask(url, trust, &request, times));
-    if (answer.code == kOk || answer.code == kCreated) return std::move(answer.body);
+    objects::HttpRequest http = document_request("POST", url, request.body);
+    for (const std::string& line : request.headers) {
+        const size_t colon = line.find(": ");
+        http.headers[line.substr(0, colon)] = line.substr(colon + 2);
+    }
+    MILLRACE_TRY_ASSIGN(objects::HttpResponse answer, ask(std::move(http), trust, times));
+    if (answer.status == kOk || answer.status == kCreated) return std::move(answer.body);
     const std::string why = security::problem_in_answer(answer.body);
     return Status(Errc::Permission, "the issuer returned "
-                                    "HTTP status " + std::to_string(answer.code) + (why.empty() ? "" : ", " + why));
+                                    "HTTP status " + std::to_string(answer.status) + (why.empty() ? "" : ", " + why));
 }
 
 Result<RestResponse> call_rest_api(const RestRequest& request, DocumentTimes times) {
-    security::TokenRequest form;
-    form.body = request.body;
+    objects::HttpRequest http = document_request(request.method, request.url, request.body);
+    http.response_bytes_max = kRestResponseBytesMax;
     if (!request.user_info.empty()) {
-        form.headers.push_back("Authorization: Basic " + security::encode_base64(ByteView(request.user_info)));
+        http.headers["Authorization"] = "Basic " + security::encode_base64(ByteView(request.user_info));
     }
-    if (!request.body.empty()) form.headers.push_back("Content-Type: " + request.content_type);
-    MILLRACE_TRY_ASSIGN(Answer answer,
-                        ask(request.url, {}, &form, times, request.method.c_str(), kRestResponseBytesMax));
-    return RestResponse{static_cast<int>(answer.code), std::move(answer.body)};
+    if (!request.body.empty()) http.headers["Content-Type"] = request.content_type;
+    MILLRACE_TRY_ASSIGN(objects::HttpResponse answer, ask(std::move(http), {}, times));
+    return RestResponse{answer.status, std::move(answer.body)};
 }
 
 }  // namespace millrace::transport

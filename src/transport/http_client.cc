@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <charconv>
 #include <chrono>
+#include <cstdlib>
 #include <cstring>
 #include <memory>
 #include <utility>
@@ -35,21 +36,21 @@ const Curl& loaded_curl() {
 /// The state of one exchange, for libcurl's callbacks.
 class HttpExchange {
   public:
-    HttpExchange(const objects::HttpRequest& request, Duration stall_time,
+    HttpExchange(const objects::HttpRequest& request, const HttpOptions& options,
                  const std::atomic<bool>& cancelled, const ObjectTransfer* transfer)
         : request_(request),
           body_size_(request.file.file ? request.file.size : request.body.size()),
-          stall_time_(stall_time),
+          options_(options),
           cancelled_(cancelled),
           transfer_(transfer) {}
 
-    objects::HttpResponse run(CURL* handle, const std::string& ca_file) {
+    objects::HttpResponse run(CURL* handle) {
         const Curl& library = loaded_curl();
         curl_slist* lines = library.append(nullptr, "Expect:");
         for (const auto& [name, value] : request_.headers)
             lines = library.append(lines, fmt::format("{}: {}", name, value).c_str());
         const std::unique_ptr<curl_slist, void (*)(curl_slist*)> headers(lines, library.free_list);
-        if (configure(handle, ca_file, lines)) {
+        if (configure(handle, lines)) {
             explain(library.perform(handle));
         } else {
             stop(Transfer::Impossible, "libcurl is too old", "Install libcurl 7.85 or later.");
@@ -61,22 +62,32 @@ class HttpExchange {
   private:
     using Clock = std::chrono::steady_clock;
 
-    bool configure(CURL* handle, const std::string& ca_file, curl_slist* headers) {
+    bool configure(CURL* handle, curl_slist* headers) {
         const auto set = [handle](CURLoption option, auto value) {
             return loaded_curl().set(handle, option, value) == CURLE_OK;
         };
         void* self = this;
         const std::string& method = request_.method;
-        if (!ca_file.empty()) {
-            if (!set(CURLOPT_CAINFO, ca_file.c_str())) return false;
-            (void)set(CURLOPT_CAPATH, static_cast<const char*>(nullptr));  // not every TLS has one
-        }
+        std::string pem = options_.ca_pem;
+        curl_blob blob{pem.data(), pem.size(), CURL_BLOB_COPY};
+        if (!pem.empty() && !set(CURLOPT_CAINFO_BLOB, &blob)) return false;
+        if (!options_.ca_file.empty() && !set(CURLOPT_CAINFO, options_.ca_file.c_str()))
+            return false;
+        // libcurl would add its built-in file and directory. A TLS backend without them refuses
+        // these.
+        constexpr const char* kNone = nullptr;
+        if (!pem.empty()) (void)set(CURLOPT_CAINFO, kNone);
+        if (!pem.empty() || !options_.ca_file.empty()) (void)set(CURLOPT_CAPATH, kNone);
+        const bool direct = request_.direct || objects::is_loopback_url(request_.url);
         const bool has_body = method == "PUT" || method == "POST";
         return set(CURLOPT_URL, request_.url.c_str()) && set(CURLOPT_PATH_AS_IS, 1L) &&
-               set(CURLOPT_PROTOCOLS_STR, "http,https") && set(CURLOPT_NOSIGNAL, 1L) &&
+               set(CURLOPT_PROTOCOLS_STR, options_.tls_only ? "https" : "http,https") &&
+               set(CURLOPT_NOSIGNAL, 1L) &&
+               set(CURLOPT_CONNECTTIMEOUT_MS, static_cast<long>(options_.connect_time.millis())) &&
+               set(CURLOPT_TIMEOUT_MS, static_cast<long>(options_.total_time.millis())) &&
                set(CURLOPT_HTTP_VERSION, long{CURL_HTTP_VERSION_1_1}) &&
                set(CURLOPT_HTTPHEADER, headers) && set(CURLOPT_SUPPRESS_CONNECT_HEADERS, 1L) &&
-               (!request_.direct || set(CURLOPT_NOPROXY, "*")) &&
+               (!direct || set(CURLOPT_NOPROXY, "*")) &&
                (!has_body ||
                 (set(CURLOPT_UPLOAD, 1L) &&
                  set(CURLOPT_INFILESIZE_LARGE, static_cast<curl_off_t>(body_size_)))) &&
@@ -105,10 +116,11 @@ class HttpExchange {
         if (code == CURLE_OK || cut_error_) return;
         if (code == CURLE_PEER_FAILED_VERIFICATION) {
             stop(Transfer::Impossible, "its certificate is not trusted, or is for another name",
-                 "Name the server's certificate authority in the URL, as ca=FILE.");
+                 options_.trust_fix);
         } else if (code == CURLE_SSL_CACERT_BADFILE) {
-            stop(Transfer::Impossible, "the certificate authorities cannot be read",
-                 "Check the URL's ca=FILE, or install ca-certificates.");
+            stop(
+                Transfer::Impossible, "the certificate authorities cannot be read",
+                options_.ca_file.empty() ? "Install ca-certificates." : "Check the URL's ca=FILE.");
         } else if (code == CURLE_SEND_FAIL_REWIND) {
             stop(Transfer::Broken, "the connection was lost");
         } else {
@@ -207,7 +219,7 @@ class HttpExchange {
         auto& self = *static_cast<HttpExchange*>(data);
         const auto now = Clock::now();
         if (std::exchange(self.moved_, down + up) != down + up) self.moved_at_ = now;
-        Duration limit = self.stall_time_;
+        Duration limit = self.options_.stall_time;
         if (self.sent_ == self.body_size_) {
             limit = limit + seconds(static_cast<int64_t>(
                                 std::min<uint64_t>(self.body_size_ >> 20, kCommitSecondsMax)));
@@ -222,7 +234,7 @@ class HttpExchange {
 
     const objects::HttpRequest& request_;
     const size_t body_size_;
-    const Duration stall_time_;
+    const HttpOptions& options_;
     const std::atomic<bool>& cancelled_;
     const ObjectTransfer* transfer_;
     objects::HttpResponse response_;
@@ -235,6 +247,14 @@ class HttpExchange {
 };
 
 }  // namespace
+
+bool has_proxy_variable() {
+    const auto names = {"https_proxy", "HTTPS_PROXY", "http_proxy", "all_proxy", "ALL_PROXY"};
+    return std::ranges::any_of(names, [](const char* name) {
+        const char* value = std::getenv(name);
+        return value != nullptr && *value != '\0';
+    });
+}
 
 HttpClient::~HttpClient() {
     for (void* handle : idle_)
@@ -272,7 +292,7 @@ objects::HttpResponse HttpClient::exchange(const objects::HttpRequest& request,
         return response;
     }
     objects::HttpResponse response =
-        HttpExchange(request, stall_time_, cancelled_, transfer).run(handle, ca_file_);
+        HttpExchange(request, options_, cancelled_, transfer).run(handle);
     keep_handle(handle);
     return response;
 }

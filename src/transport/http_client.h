@@ -1,4 +1,7 @@
 // src/transport/http_client.h: blocking HTTP exchanges over connections that are kept open.
+//
+// The only user of libcurl. It has the policy for proxies, certificate authorities and libcurl's
+// version.
 #pragma once
 
 #include <atomic>
@@ -12,13 +15,27 @@
 
 namespace millrace::transport {
 
-/// For any number of threads. It follows no redirect, and sends each request at most once.
+struct HttpOptions {
+    /// The only authorities to trust, as a file or as PEM. With neither, the system's are trusted.
+    std::string ca_file{};
+    std::string ca_pem{};
+    std::string trust_fix{};  // how an operator names an authority
+    bool tls_only = false;
+    Duration stall_time{};    // without progress
+    Duration connect_time{};  // this and the next: no limit if zero
+    Duration total_time{};
+};
+
+/// Whether the environment names a proxy for any address.
+bool has_proxy_variable();
+
+/// For any number of threads. It follows no redirect, and sends each request at most once. The
+/// proxy variables apply, except to loopback and to `direct` requests.
 class HttpClient {
   public:
-    /// `ca_file`: the only authorities to trust; empty for the system's. An exchange ends within
-    /// a second after `cancelled` is set.
-    HttpClient(std::string ca_file, Duration stall_time, const std::atomic<bool>& cancelled)
-        : ca_file_(std::move(ca_file)), stall_time_(stall_time), cancelled_(cancelled) {}
+    /// An exchange ends within a second after `cancelled` is set.
+    HttpClient(HttpOptions options, const std::atomic<bool>& cancelled)
+        : options_(std::move(options)), cancelled_(cancelled) {}
     ~HttpClient();
     HttpClient(const HttpClient&) = delete;
     HttpClient& operator=(const HttpClient&) = delete;
@@ -31,8 +48,7 @@ class HttpClient {
     void* take_handle();
     void keep_handle(void* handle);
 
-    std::string ca_file_;
-    Duration stall_time_;
+    HttpOptions options_;
     const std::atomic<bool>& cancelled_;
     std::mutex mutex_;
     std::vector<void*> idle_;  // libcurl's handles, each with its connections

@@ -53,7 +53,10 @@ class CloudStore final : public TransferStore, private objects::IdentityPort {
           }),
           url_(objects::with_region(settings.url, variables_)),
           options_(options),
-          http_(url_.ca_file, options.stall_time, cancelled_) {
+          http_({.ca_file = url_.ca_file,
+                 .trust_fix = "Name the server's certificate authority in the URL, as ca=FILE.",
+                 .stall_time = options.stall_time},
+                cancelled_) {
         if (settings.instance_as_last_resort &&
             objects::auth_of_variables(url_.kind, variables_) == objects::StoreAuth::Automatic) {
             url_.auth = objects::StoreAuth::Instance;

@@ -25,11 +25,13 @@ struct HttpRequest {
     HttpHeaders headers;
     std::string body;
     FileSlice file;       // the body, if file.file is set
-    bool direct = false;  // ignore the proxy variables
+    bool direct = false;  // ignore the proxy variables; requests to loopback always do
     /// Both apply to the body of a response with status 200 or 206.
     std::shared_ptr<env::ObjectSink> sink;
     uint64_t response_bytes_max = kSmallBodyBytesMax;
 };
+
+bool is_loopback_url(std::string_view url);
 
 enum class Transfer : uint8_t {
     Complete,

@@ -1,9 +1,8 @@
 // include/millrace/transport/documents.h: small documents of other servers, by https.
 // By http only where the config says so (security::check_issuer_url).
 //
-// For token issuers and schema registries. libcurl does it and is loaded with the first document: who
-// needs none needs no such package. No redirects, no proxies, no other protocol; the server's certificate
-// must be good for its name.
+// For token issuers and schema registries, through transport/http_client.h. The server's certificate
+// must be good for its name. A request that a proxy does not pass on is sent again without the proxy.
 #pragma once
 
 #include <string>

@@ -112,13 +112,14 @@ TEST(PlainHttp, RefusesMalformedAndOversizedResponses) {
     const std::string head = "HTTP/1.1 200 OK\r\n";
     const std::string chunked = head + "Transfer-Encoding: chunked\r\n\r\n";
     const std::pair<std::string, Errc> cases[] = {
-        {"SSH-2.0\r\n", Errc::Corrupt},
-        {"HTTP/1.1 2000 OK\r\n", Errc::Corrupt},
-        {head + "no colon\r\n", Errc::Corrupt},
-        {head + "Content-Length: -1\r\n", Errc::Corrupt},
-        {head + "Content-Length: 1\r\nContent-Length: 2\r\n", Errc::Corrupt},
-        {head + "Transfer-Encoding: gzip\r\n", Errc::Corrupt},
-        {chunked + "1\r\nabc", Errc::Corrupt},
+        {"SSH-2.0-x\r\n\r\n", Errc::Corrupt},
+        {"HTTP/1.1 2000 OK\r\n\r\n", Errc::Corrupt},
+        {head + "no colon\r\n\r\n", Errc::Corrupt},
+        {head + "Content-Length: -1\r\n\r\n", Errc::Corrupt},
+        {head + "Content-Length: 1\r\nContent-Length: 2\r\n\r\n", Errc::Corrupt},
+        {head + "Transfer-Encoding: gzip\r\n\r\n", Errc::Corrupt},
+        {head + "Long: " + std::string(70'000, 'x') + "\r\n\r\n", Errc::Corrupt},
+        {chunked + "1\r\nabc\r\n0\r\n\r\n", Errc::Corrupt},
         {chunked + "ffffffffffffffff\r\n", Errc::LimitExceeded},
         {head + "Content-Length: 999999\r\n\r\n", Errc::LimitExceeded},
         {std::string(kPlainHttpBytesMax + 1, 'x'), Errc::LimitExceeded},
