@@ -7,6 +7,7 @@
 
 #include "admin/api_routes.h"
 #include "admin/session_route.h"
+#include "millrace/base/text.h"
 
 namespace millrace::admin {
 namespace {
@@ -82,12 +83,6 @@ Json operation_of(const ApiRoute& route) {
     return operation;
 }
 
-std::string lower(std::string text) {
-    std::transform(text.begin(), text.end(), text.begin(),
-                   [](char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c + ('a' - 'A')) : c; });
-    return text;
-}
-
 Json session_operations() {
     const Json error = {{"$ref", "#/components/responses/Error"}};
     const Json described = {{"description", "principal, authentication (none, basic, cookie or certificate), readOnly"},
@@ -119,7 +114,7 @@ HttpResponse api_document(const std::string& path_prefix) {
     document["info"] = {{"title", "Millrace"}, {"version", "v1"}};
     document["servers"] = Json::array({{{"url", path_prefix + std::string(kApiRoot)}}});
     document["security"] = Json::array({Json::object(), {{"basic", Json::array()}}});
-    for (const ApiRoute& route : api_routes()) document["paths"][route.path][lower(route.method)] = operation_of(route);
+    for (const ApiRoute& route : api_routes()) document["paths"][route.path][lower_case(route.method)] = operation_of(route);
     document["paths"][std::string(kSessionPath)] = session_operations();
     document["components"] = {
         {"securitySchemes", {{"basic", {{"type", "http"}, {"scheme", "basic"}}}}},

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "admin/api_json.h"
+#include "millrace/base/text.h"
 #include "millrace/config/admin_listener.h"
 #include "millrace/metadata/config_def.h"
 #include "millrace/security/host.h"
@@ -11,22 +12,14 @@
 namespace millrace::admin {
 namespace {
 
-std::string lower(std::string_view text) {
-    std::string out(text);
-    for (char& c : out) {
-        if (c >= 'A' && c <= 'Z') c = static_cast<char>(c + ('a' - 'A'));
-    }
-    return out;
-}
-
 bool contains(const std::vector<std::string>& list, const std::string& word) {
     return std::find(list.begin(), list.end(), word) != list.end();
 }
 
 /// "name" of "name:9644", "::1" of "[::1]:9644".
 std::string host_of(std::string_view authority) {
-    if (authority.starts_with('[')) return lower(authority.substr(1, authority.find(']') - 1));
-    return lower(authority.substr(0, authority.find(':')));
+    if (authority.starts_with('[')) return lower_case(authority.substr(1, authority.find(']') - 1));
+    return lower_case(authority.substr(0, authority.find(':')));
 }
 
 /// Whoever can make a browser ask an address has no name there that could become another's.
@@ -38,11 +31,11 @@ bool is_own_name(const std::string& host, const GuardRules& rules) {
 bool is_same_origin(const HttpRequest& request, std::string_view origin) {
     const size_t scheme_end = origin.find("://");
     return scheme_end != std::string_view::npos &&
-           lower(origin.substr(scheme_end + 3)) == lower(header_of(request.headers, "host"));
+           lower_case(origin.substr(scheme_end + 3)) == lower_case(header_of(request.headers, "host"));
 }
 
 bool may_read(std::string_view origin, const GuardRules& rules) {
-    return contains(rules.read_origins, "*") || contains(rules.read_origins, lower(origin));
+    return contains(rules.read_origins, "*") || contains(rules.read_origins, lower_case(origin));
 }
 
 bool only_reads(const HttpRequest& request) {
@@ -69,16 +62,16 @@ bool is_from_browser(const HttpRequest& request) {
 
 GuardRules guard_rules(const config::BrokerConfig& config) {
     GuardRules rules;
-    for (const config::Listener& listener : config.advertised_listeners) rules.hosts.push_back(lower(listener.host));
+    for (const config::Listener& listener : config.advertised_listeners) rules.hosts.push_back(lower_case(listener.host));
     const auto own = config::parse_admin_listener(config.text("admin.listeners"));
-    if (own.ok() && *own) rules.hosts.push_back(lower((*own)->host));
+    if (own.ok() && *own) rules.hosts.push_back(lower_case((*own)->host));
     for (const std::string& name : metadata::split_config_list(config.text("admin.allowed.hosts"))) {
-        rules.hosts.push_back(lower(name));
+        rules.hosts.push_back(lower_case(name));
     }
     for (const std::string& origin : metadata::split_config_list(config.text("admin.cors.origins"))) {
-        rules.read_origins.push_back(lower(origin));
+        rules.read_origins.push_back(lower_case(origin));
     }
-    rules.allows_plaintext = lower(config.text("admin.allow.plaintext")) == "true";
+    rules.allows_plaintext = lower_case(config.text("admin.allow.plaintext")) == "true";
     return rules;
 }
 

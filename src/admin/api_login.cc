@@ -9,11 +9,11 @@
 #include <vector>
 
 #include "admin/certificate_user.h"
+#include "millrace/base/encoding.h"
 #include "millrace/config/listener_prefix.h"
 #include "millrace/config/logins.h"
 #include "millrace/config/tls.h"
 #include "millrace/security/assumed_principal.h"
-#include "millrace/security/base64.h"
 
 namespace millrace::admin {
 namespace {
@@ -161,7 +161,7 @@ ClientAccess password_access(const config::BrokerConfig& config, const metadata:
 /// The only case in which a command gets the node's key. It comes together with the principal to assume.
 ClientAccess certificate_access(const config::BrokerConfig& config, const metadata::BrokerConfigLayers& layers,
                                 const Listener& listener, const std::string& principal) {
-    std::string text = property(security::kAssumedPrincipalKey, security::encode_base64(ByteView(principal))) +
+    std::string text = property(security::kAssumedPrincipalKey, encode_base64(ByteView(principal))) +
                        protocol_properties(listener, layers);
     if (uses_mutual_tls(listener, layers)) {
         text += listener_properties(listener, layers,
@@ -179,7 +179,7 @@ std::optional<Credentials> parse_basic(std::string_view authorization) {
                           std::equal(kScheme.begin(), kScheme.end(), authorization.begin(),
                                      [](char wanted, char c) { return (c | 0x20) == wanted; });
     if (!is_basic) return std::nullopt;
-    const auto bytes = security::decode_base64(authorization.substr(kScheme.size()));
+    const auto bytes = decode_base64(authorization.substr(kScheme.size()));
     if (!bytes) return std::nullopt;
     const std::string text(bytes->begin(), bytes->end());
     const size_t colon = text.find(':');

@@ -4,45 +4,20 @@
 #include <algorithm>
 
 #include "millrace/base/assert.h"
+#include "millrace/base/encoding.h"
+#include "millrace/base/text.h"
 
 namespace millrace::admin {
 namespace {
 
-int hex_digit(char c) {
-    if (c >= '0' && c <= '9') return c - '0';
-    if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-    return c >= 'A' && c <= 'F' ? c - 'A' + 10 : -1;
-}
-
 /// Nothing for half an escape and for a zero, which no argument of a process can hold.
 std::optional<std::string> decoded(std::string_view text, bool plus_is_space) {
-    constexpr int kSixteen = 16;
-    std::string out;
-    for (size_t i = 0; i < text.size(); ++i) {
-        char c = text[i];
-        if (c == '%') {
-            const int high = i + 2 < text.size() ? hex_digit(text[i + 1]) : -1;
-            const int low = i + 2 < text.size() ? hex_digit(text[i + 2]) : -1;
-            if (high < 0 || low < 0) return std::nullopt;
-            c = static_cast<char>(high * kSixteen + low);
-            i += 2;
-        } else if (c == '+' && plus_is_space) {
-            c = ' ';
-        }
-        if (c == '\0') return std::nullopt;
-        out += c;
-    }
+    if (!is_percent_encoded(text)) return std::nullopt;
+    std::string spaced(text);
+    if (plus_is_space) std::ranges::replace(spaced, '+', ' ');
+    std::string out = percent_decoded(spaced);
+    if (out.find('\0') != std::string::npos) return std::nullopt;
     return out;
-}
-
-std::vector<std::string_view> split(std::string_view text, char separator) {
-    std::vector<std::string_view> parts;
-    while (!text.empty()) {
-        const size_t end = std::min(text.find(separator), text.size());
-        if (end > 0) parts.push_back(text.substr(0, end));
-        text.remove_prefix(std::min(end + 1, text.size()));
-    }
-    return parts;
 }
 
 /// The name between braces; empty for a fixed part.
@@ -51,7 +26,7 @@ std::string_view variable_of(std::string_view part) {
 }
 
 std::optional<ApiFields> match_path(std::string_view pattern, const std::vector<std::string_view>& parts) {
-    const auto wanted = split(pattern, '/');
+    const auto wanted = split_nonempty(pattern, '/');
     if (wanted.size() != parts.size()) return std::nullopt;
     ApiFields variables;
     for (size_t i = 0; i < parts.size(); ++i) {
@@ -66,9 +41,8 @@ std::optional<ApiFields> match_path(std::string_view pattern, const std::vector<
 std::string option_of(std::string_view name) {
     std::string option = "--";
     for (const char c : name) {
-        const bool upper = c >= 'A' && c <= 'Z';
-        if (upper) option += '-';
-        option += upper ? static_cast<char>(c + ('a' - 'A')) : c;
+        if (is_upper(c)) option += '-';
+        option += to_lower(c);
     }
     return option;
 }
@@ -93,8 +67,7 @@ const ApiParameter* find_parameter(const ApiRoute& route, const std::string& nam
 }
 
 std::string names_of(std::span<const ApiParameter> parameters) {
-    std::string names;
-    for (const ApiParameter& parameter : parameters) names += (names.empty() ? "" : ", ") + std::string(parameter.name);
+    const std::string names = joined(parameters, ", ", &ApiParameter::name);
     return names.empty() ? "this route has no parameters" : "valid parameters are " + names;
 }
 
@@ -106,7 +79,7 @@ std::optional<ApiTarget> parse_api_target(std::string_view target) {
     if (!path.starts_with(kApiRoot)) return std::nullopt;
     ApiTarget found{std::string(path.substr(kApiRoot.size())), {}};
     if (!found.path.empty() && found.path.front() != '/') return std::nullopt;
-    for (const std::string_view field : split(target.substr(std::min(mark + 1, target.size())), '&')) {
+    for (const std::string_view field : split_nonempty(target.substr(std::min(mark + 1, target.size())), '&')) {
         const size_t equals = std::min(field.find('='), field.size());
         const auto name = decoded(field.substr(0, equals), true);
         const auto value = decoded(field.substr(std::min(equals + 1, field.size())), true);
@@ -118,7 +91,7 @@ std::optional<ApiTarget> parse_api_target(std::string_view target) {
 
 ApiMatch find_api_route(std::string_view method, std::string_view path) {
     ApiMatch match;
-    const auto parts = split(path, '/');
+    const auto parts = split_nonempty(path, '/');
     std::string_view meant;  // the first that fits: /reassignments/plan is no plan's id
     for (const ApiRoute& route : api_routes()) {
         if (!meant.empty() && meant != route.path) continue;
@@ -135,7 +108,7 @@ ApiWords words_of(const ApiMatch& match, const ApiFields& fields, const std::vec
     MILLRACE_ASSERT(match.route != nullptr, "the request matched a route");
     const ApiRoute& route = *match.route;
     ApiWords found;
-    for (const std::string_view word : split(route.command, ' ')) found.words.emplace_back(word);
+    for (const std::string_view word : split_nonempty(route.command, ' ')) found.words.emplace_back(word);
     // In front of what strangers send, so that nothing of it can be taken for their values.
     found.words.insert(found.words.end(), more_options.begin(), more_options.end());
     found.fixed_words = found.words.size();
@@ -160,7 +133,7 @@ ApiWords words_of(const ApiMatch& match, const ApiFields& fields, const std::vec
         seen.push_back(name);
     }
     if (*route.operands != '\0') found.words.emplace_back("--");
-    for (const std::string_view operand : split(route.operands, ' ')) {
+    for (const std::string_view operand : split_nonempty(route.operands, ' ')) {
         std::string_view variable = variable_of(operand);
         const bool may_miss = variable.ends_with('?');
         if (may_miss) variable.remove_suffix(1);

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "admin/api_routes.h"
+#include "millrace/base/encoding.h"
 #include "millrace/base/sha2.h"
 
 namespace millrace::admin {
@@ -57,10 +58,9 @@ std::string ConsoleSessions::open(Credentials credentials, std::string stored_cr
     if (sessions_.size() >= kSessionsMax) sessions_.pop_front();
 
     const std::string number = std::to_string(++opened_);
-    std::string token;
-    for (const uint8_t byte : hmac_sha2(ShaKind::Sha256, ByteView(secret_), ByteView(number))) {
-        token += fmt::format("{:02x}", byte);
-    }
+    const std::vector<uint8_t> digest =
+        hmac_sha2(ShaKind::Sha256, ByteView(secret_), ByteView(number));
+    std::string token = hex_text({digest.data(), digest.size()});
     sessions_.push_back(
         {token, std::move(credentials), std::move(stored_credential), now + kSessionLifetime});
     return token;

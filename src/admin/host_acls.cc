@@ -7,7 +7,7 @@
 #include <set>
 #include <utility>
 
-#include "millrace/base/ascii.h"
+#include "millrace/base/text.h"
 
 namespace millrace::admin {
 namespace {

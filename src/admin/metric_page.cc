@@ -7,18 +7,18 @@
 #include <cstring>
 #include <iterator>
 
+#include "millrace/base/text.h"
+
 namespace millrace::admin {
 namespace {
 
 constexpr size_t kRoomAround = 1'024;  // for the head of the answer, and a last metric
 
-bool is_upper(char c) { return c >= 'A' && c <= 'Z'; }
-
 /// "kafka.server" is kafka_server, "current-leader" current_leader.
 std::string words(std::string_view text, bool lower) {
     std::string out;
     for (const char c : text) {
-        out += c == '.' || c == '-' ? '_' : is_upper(c) && lower ? static_cast<char>(c + ('a' - 'A')) : c;
+        out += c == '.' || c == '-' ? '_' : lower ? to_lower(c) : c;
     }
     return out;
 }

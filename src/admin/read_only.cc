@@ -5,7 +5,7 @@
 #include <string_view>
 
 #include "admin/api_json.h"
-#include "millrace/base/ascii.h"
+#include "millrace/base/text.h"
 
 namespace millrace::admin {
 namespace {

@@ -9,10 +9,10 @@
 #include "admin/command_answer.h"
 #include "admin/host_acls.h"
 #include "admin/read_only.h"
-#include "millrace/base/ascii.h"
 #include "millrace/base/escaped_text.h"
 #include "millrace/base/log.h"
 #include "millrace/base/sha2.h"
+#include "millrace/base/text.h"
 #include "millrace/registry/route.h"
 #include "millrace/services/service.h"
 

@@ -8,6 +8,7 @@
 #include "api/lookup.h"
 #include "api/text_for_logs.h"
 #include "millrace/base/log.h"
+#include "millrace/base/text.h"
 #include "millrace/wire/api_key.h"
 
 namespace millrace::api {
@@ -32,9 +33,8 @@ const char* security_rule(const security::Verdict& verdict) {
 std::string enum_name(std::string_view name) {
     std::string text;
     for (const char c : name) {
-        const bool is_capital = c >= 'A' && c <= 'Z';
-        if (is_capital && !text.empty()) text += '_';
-        text += is_capital ? c : static_cast<char>(c - 'a' + 'A');
+        if (is_upper(c) && !text.empty()) text += '_';
+        text += to_upper(c);
     }
     return text;
 }

@@ -4,8 +4,8 @@
 #include <utility>
 #include <vector>
 
-#include "millrace/base/ascii.h"
 #include "millrace/base/assert.h"
+#include "millrace/base/text.h"
 
 namespace millrace::api {
 namespace {

@@ -15,12 +15,12 @@
 #include "api/session_link.h"
 #include "api/token_keys.h"
 #include "millrace/api/dispatch.h"
+#include "millrace/base/encoding.h"
 #include "millrace/base/error_code.h"
 #include "millrace/base/sha2.h"
 #include "millrace/base/utf8.h"
 #include "millrace/broker/shard.h"
 #include "millrace/env/clock.h"
-#include "millrace/security/base64.h"
 #include "millrace/wire/gen/api_versions_response.h"
 #include "millrace/wire/gen/sasl_authenticate_request.h"
 #include "millrace/wire/gen/sasl_authenticate_response.h"
@@ -178,7 +178,7 @@ std::string SessionHost::next_nonce(uint64_t connection_id) {
         "nonce " + std::to_string(connection_id) + " " + std::to_string(++nonces_);
     const auto bits = hmac_sha2(ShaKind::Sha256, ByteView(options_.secret), ByteView(count));
     constexpr size_t kNonceBytes = 18;  // 24 characters, none of them a comma
-    return security::encode_base64({bits.data(), kNonceBytes});
+    return encode_base64({bits.data(), kNonceBytes});
 }
 
 void Session::begin_login() {

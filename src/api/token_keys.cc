@@ -3,8 +3,8 @@
 
 #include <memory>
 
+#include "millrace/base/encoding.h"
 #include "millrace/base/sha2.h"
-#include "millrace/security/base64.h"
 
 namespace millrace::api {
 namespace {
@@ -31,7 +31,7 @@ void TokenKeys::make(security::Mechanism mechanism, const std::string& id, MoveF
     salt.resize(kSaltBytes);
     auto keys = std::make_shared<security::ScramCredential>();
     background_.run(
-        [keys, mechanism, password = security::encode_base64(view(hmac)), salt = std::move(salt)] {
+        [keys, mechanism, password = encode_base64(view(hmac)), salt = std::move(salt)] {
             *keys = security::make_scram_credential(mechanism, password, salt,
                                                     security::kScramIterationsMin);
         },

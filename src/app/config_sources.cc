@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "app/image_script.h"
+#include "millrace/base/text.h"
 #include "millrace/config/listener_prefix.h"
 #include "millrace/config/logins.h"
 #include "millrace/config/tls.h"
@@ -42,10 +43,7 @@ bool uses_any_tls(const ImageScript& script) {
     return std::any_of(listeners.begin(), listeners.end(),
                        [](const auto& one) { return config::uses_tls(one.protocol); }) ||
            std::any_of(values.begin(), values.end(), [](const auto& one) {
-               std::string value = one.second;
-               for (char& c : value)
-                   c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-               return value.find("https://") != std::string::npos;
+               return lower_case(one.second).find("https://") != std::string::npos;
            });
 }
 
@@ -84,14 +82,11 @@ void drop_provided_variables(ConfigFile& file, Environment& environment) {
 
 void unify_letter_case(metadata::ConfigMap& values) {
     for (auto& [key, value] : values) {
-        const bool to_upper =
+        const bool is_name =
             key == "security.inter.broker.protocol" || key == "controller.listener.names" ||
             key.starts_with("sasl.mechanism") || key.ends_with("sasl.enabled.mechanisms");
-        if (!to_upper && !key.ends_with("ssl.client.auth")) continue;
-        for (char& c : value) {
-            const auto byte = static_cast<unsigned char>(c);
-            c = static_cast<char>(to_upper ? std::toupper(byte) : std::tolower(byte));
-        }
+        if (is_name) value = upper_case(value);
+        if (key.ends_with("ssl.client.auth")) value = lower_case(value);
     }
 }
 

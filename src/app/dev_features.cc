@@ -7,6 +7,7 @@
 #include <filesystem>
 
 #include "app/config_file.h"
+#include "millrace/base/encoding.h"
 #include "millrace/objects/store_url.h"
 #include "millrace/transport/worker_program.h"
 
@@ -22,11 +23,7 @@ constexpr const char* kDevTierFolder = ".tiered";
 std::string dev_store_url(const std::string& data, const char* name) {
     std::error_code ignored;
     const std::string folder = std::filesystem::canonical(data, ignored) / name;
-    std::string url = "file://";
-    for (const char c : folder) {
-        const bool plain = c > ' ' && c < 0x7f && c != '%' && c != '?' && c != '$';
-        url += plain ? std::string(1, c) : fmt::format("%{:02X}", static_cast<unsigned char>(c));
-    }
+    const std::string url = "file://" + percent_encoded(folder, R"(!"#&'()*+,-./:;<=>@[\]^_`{|}~)");
     return objects::parse_store_url(url).ok() ? url : "";
 }
 

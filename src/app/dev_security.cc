@@ -11,6 +11,7 @@
 #include <sstream>
 
 #include "cli/cli.h"
+#include "millrace/base/encoding.h"
 #include "millrace/base/sha2.h"
 #include "millrace/transport/certificate_maker.h"
 
@@ -43,9 +44,7 @@ T made(Result<T> result) {
 std::string password_of(const transport::Credential& authority, const std::string& user) {
     constexpr size_t kBytes = 12;
     const auto digest = hmac_sha2(ShaKind::Sha256, ByteView(authority.key), ByteView(user));
-    std::string text;
-    for (size_t i = 0; i < kBytes; ++i) text += fmt::format("{:02x}", digest[i]);
-    return text;
+    return hex_text({digest.data(), kBytes});
 }
 
 std::string client_path(const std::string& folder, const char* user) {

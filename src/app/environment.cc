@@ -13,6 +13,7 @@
 
 #include "app/image_script.h"
 #include "millrace/base/java_properties.h"
+#include "millrace/base/text.h"
 #include "millrace/config/security_keys.h"
 #include "millrace/security/bearer_source.h"
 
@@ -81,7 +82,7 @@ std::string replaced(std::string text, std::string_view from, std::string_view t
 std::string key_of(std::string_view rest, bool bitnami) {
     std::string key;
     for (const char c : rest)
-        key += c == '_' ? '.' : static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+        key += c == '_' ? '.' : to_lower(c);
     if (!bitnami) return replaced(replaced(std::move(key), "...", "-"), "..", "_");
     // Names of listeners, in keys that begin with one: their underscore has no other spelling.
     return replaced(replaced(std::move(key), "sasl.ssl", "sasl_ssl"), "sasl.plaintext",
@@ -127,9 +128,7 @@ std::string value_as_property(const std::string& name, const std::string& value,
         environment.faults.push_back(name + " has a malformed \\uxxxx escape; write a backslash as \\\\");
         return "";
     }
-    text->erase(0, text->find_first_not_of(" \t\r\n"));
-    text->erase(text->find_last_not_of(" \t\r\n") + 1);
-    return *text;
+    return std::string(trimmed(*text));
 }
 
 struct Prefix {

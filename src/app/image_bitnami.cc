@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "app/image_script.h"
-#include "millrace/base/ascii.h"
+#include "millrace/base/text.h"
 #include "millrace/config/listener_prefix.h"
 #include "millrace/config/logins.h"
 #include "millrace/security/jaas.h"

@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "millrace/base/ascii.h"
+#include "millrace/base/text.h"
 
 namespace millrace::app {
 namespace {

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cstdint>
 
+#include "millrace/base/encoding.h"
 #include "millrace/base/utf8.h"
 
 namespace millrace {
@@ -33,15 +34,8 @@ std::optional<uint32_t> hex4(std::string_view digits) {
     if (digits.size() < 4) return std::nullopt;
     uint32_t value = 0;
     for (char c : digits.substr(0, 4)) {
-        value <<= 4;
-        if (c >= '0' && c <= '9')
-            value |= static_cast<uint32_t>(c - '0');
-        else if (c >= 'a' && c <= 'f')
-            value |= static_cast<uint32_t>(c - 'a' + 10);
-        else if (c >= 'A' && c <= 'F')
-            value |= static_cast<uint32_t>(c - 'A' + 10);
-        else
-            return std::nullopt;
+        if (hex_value(c) < 0) return std::nullopt;
+        value = value << 4 | static_cast<uint32_t>(hex_value(c));
     }
     return value;
 }

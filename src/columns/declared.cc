@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "columns/type_names.h"
+#include "millrace/base/text.h"
 #include "millrace/base/utf8.h"
 #include "millrace/columns/schema.h"
 
@@ -89,9 +90,7 @@ class DeclaredParser {
     Result<Type> type(size_t level) {
         if (level > kLevelsMax)
             return refuse("more than " + std::to_string(kLevelsMax) + " levels");
-        std::string spelled = word();
-        for (char& c : spelled)
-            if (c >= 'A' && c <= 'Z') c = static_cast<char>(c | 0x20);
+        std::string spelled = lower_case(word());
         if (spelled != "struct" && spelled != "array" && spelled != "map")
             return primitive(std::move(spelled));
         MILLRACE_TRY(expect('<'));
@@ -131,9 +130,7 @@ class DeclaredParser {
         if (std::optional<Type> known = primitive_named(spelled)) return std::move(*known);
         const std::string_view written = text_.substr(start, at_ - start);
         at_ = start;
-        return refuse("unknown type '" +
-                      std::string(written.substr(0, written.find_last_not_of(" \t\r\n") + 1)) +
-                      "'");
+        return refuse("unknown type '" + std::string(trimmed_end(written)) + "'");
     }
 
     std::string_view text_;

@@ -8,6 +8,7 @@
 
 #include "columns/column_edits.h"
 #include "columns/scalars.h"
+#include "millrace/base/dates.h"
 #include "millrace/base/utf8.h"
 
 namespace millrace::columns {

@@ -1,14 +1,14 @@
-// src/columns/scalars.cc: exact decimal numbers, the Gregorian calendar, and Base64.
+// src/columns/scalars.cc: exact decimal numbers, and strict Base64.
 #include "columns/scalars.h"
 
 #include <algorithm>
 #include <charconv>
 
+#include "millrace/base/encoding.h"
+#include "millrace/base/text.h"
+
 namespace millrace::columns {
 namespace {
-
-constexpr std::string_view kBase64Letters =
-    "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
 const char* skip_digits(const char* at, const char* end) {
     const char* const start = at;
@@ -24,42 +24,6 @@ int64_t read_exponent(std::string_view text) {
     for (const char c : text)
         if (is_digit(c)) value = std::min(kFar, value * 10 + (c - '0'));
     return text.front() == '-' ? -value : value;
-}
-
-/// The digits text[at, at + count), or -1.
-int64_t fixed_digits(std::string_view text, size_t at, size_t count) {
-    if (text.size() < at + count) return -1;
-    int64_t value = 0;
-    for (const char c : text.substr(at, count)) {
-        if (!is_digit(c)) return -1;
-        value = value * 10 + (c - '0');
-    }
-    return value;
-}
-
-void append_digits(std::string& out, int64_t value, size_t count) {
-    out.append(count, '0');
-    for (size_t i = 1; i <= count; ++i, value /= 10)
-        out[out.size() - i] = static_cast<char>('0' + value % 10);
-}
-
-/// Days from 1970 to the first of the month. Month 13 is the next January.
-int64_t month_start(int64_t year, int64_t month) {
-    static constexpr int kBefore[] = {0, 31, 59, 90, 120, 151, 181, 212, 243, 273, 304, 334, 365};
-    const int64_t leap_years_up_to = month > 2 ? year : year - 1;
-    const int64_t leap_days =
-        leap_years_up_to / 4 - leap_years_up_to / 100 + leap_years_up_to / 400;
-    return kFirstDay + (year - 1) * 365 + leap_days + kBefore[month - 1];
-}
-
-/// "Z" or "+02:00" as minutes.
-std::optional<int64_t> zone_minutes(std::string_view text) {
-    if (text == "Z" || text == "z") return 0;
-    if (text.size() != 6 || (text[0] != '+' && text[0] != '-') || text[3] != ':') return {};
-    const int64_t hours = fixed_digits(text, 1, 2);
-    const int64_t minutes = fixed_digits(text, 4, 2);
-    if (hours < 0 || hours > 23 || minutes < 0 || minutes > 59) return {};
-    return (hours * 60 + minutes) * (text[0] == '-' ? -1 : 1);
 }
 
 }  // namespace
@@ -142,97 +106,10 @@ std::string decimal_text(Int128 unscaled, int scale) {
     return text;
 }
 
-std::optional<int64_t> parse_date(std::string_view text) {
-    if (text.size() != 10 || text[4] != '-' || text[7] != '-') return {};
-    const int64_t year = fixed_digits(text, 0, 4);
-    const int64_t month = fixed_digits(text, 5, 2);
-    const int64_t day = fixed_digits(text, 8, 2);
-    if (year < 1 || month < 1 || month > 12 || day < 1) return {};
-    const int64_t days = month_start(year, month) + day - 1;
-    if (days >= month_start(year, month + 1)) return {};
-    return days;
-}
-
-std::optional<int64_t> parse_timestamp(std::string_view text) {
-    if (text.size() < 20 || text[13] != ':' || text[16] != ':') return {};
-    if (text[10] != 'T' && text[10] != 't' && text[10] != ' ') return {};
-    const std::optional<int64_t> days = parse_date(text.substr(0, 10));
-    const int64_t hour = fixed_digits(text, 11, 2);
-    const int64_t minute = fixed_digits(text, 14, 2);
-    const int64_t second = fixed_digits(text, 17, 2);
-    if (!days || hour < 0 || hour > 23 || minute < 0 || minute > 59) return {};
-    if (second < 0 || second > 59) return {};
-    size_t at = 19;
-    int64_t micros = 0;
-    if (text[at] == '.') {
-        int64_t unit = 100'000;
-        for (++at; at < text.size() && is_digit(text[at]); ++at, unit /= 10)
-            micros += unit * (text[at] - '0');
-        if (at == 20) return {};
-    }
-    const std::optional<int64_t> zone = zone_minutes(text.substr(at));
-    if (!zone) return {};
-    return *days * kMicrosPerDay + ((hour * 60 + minute - *zone) * 60 + second) * 1'000'000 +
-           micros;
-}
-
-std::string date_text(int64_t days) {
-    int64_t year = (days - kFirstDay) / 366 + 1;
-    while (month_start(year + 1, 1) <= days)
-        ++year;
-    int64_t month = 1;
-    while (month_start(year, month + 1) <= days)
-        ++month;
-    std::string text;
-    append_digits(text, year, 4);
-    append_digits(text += '-', month, 2);
-    append_digits(text += '-', days - month_start(year, month) + 1, 2);
-    return text;
-}
-
-std::string timestamp_text(int64_t micros) {
-    const int64_t since_first = micros - kFirstMicros;
-    const int64_t second = since_first % kMicrosPerDay / 1'000'000;
-    const int64_t fraction = since_first % 1'000'000;
-    std::string text = date_text(since_first / kMicrosPerDay + kFirstDay);
-    append_digits(text += 'T', second / 3600, 2);
-    append_digits(text += ':', second / 60 % 60, 2);
-    append_digits(text += ':', second % 60, 2);
-    append_digits(text += '.', fraction / 1000, 3);
-    if (fraction % 1000 != 0) append_digits(text, fraction % 1000, 3);
-    text += 'Z';
-    return text;
-}
-
-void append_base64(std::string& out, std::string_view bytes) {
-    for (size_t at = 0; at < bytes.size(); at += 3) {
-        const size_t count = std::min<size_t>(3, bytes.size() - at);
-        uint32_t group = 0;
-        for (size_t i = 0; i < count; ++i)
-            group |= uint32_t{static_cast<uint8_t>(bytes[at + i])} << (16 - 8 * i);
-        for (size_t i = 0; i < 4; ++i)
-            out += i <= count ? kBase64Letters[group >> (18 - 6 * i) & 63] : '=';
-    }
-}
-
 std::optional<std::string> parse_base64(std::string_view text) {
-    if (text.size() % 4 != 0) return {};
-    for (int padding = 0; padding < 2 && text.ends_with('='); ++padding)
-        text.remove_suffix(1);
-    std::string bytes;
-    uint32_t group = 0;
-    int bits = 0;
-    for (const char c : text) {
-        const size_t letter = kBase64Letters.find(c);
-        if (letter == std::string_view::npos) return {};
-        group = group << 6 | static_cast<uint32_t>(letter);
-        bits += 6;
-        if (bits < 8) continue;
-        bits -= 8;
-        bytes += static_cast<char>(group >> bits);
-    }
-    if ((group & ((1U << bits) - 1)) != 0) return {};
-    return bytes;
+    const auto bytes = decode_base64(text);
+    if (!bytes || encode_base64({bytes->data(), bytes->size()}) != text) return {};
+    return std::string(bytes->begin(), bytes->end());
 }
 
 }  // namespace millrace::columns

@@ -1,4 +1,4 @@
-// src/columns/scalars.h: numbers, times and bytes to and from text, without rounding.
+// src/columns/scalars.h: numbers and bytes to and from text, without rounding.
 #pragma once
 
 #include <cstdint>
@@ -17,8 +17,6 @@ inline constexpr int64_t kLastDay = 2'932'896;
 inline constexpr int64_t kFirstMicros = kFirstDay * kMicrosPerDay;
 inline constexpr int64_t kLastMicros = (kLastDay + 1) * kMicrosPerDay - 1;
 
-inline bool is_digit(char c) { return c >= '0' && c <= '9'; }
-
 /// The end of the JSON number that begins at `at`, or nullptr.
 const char* skip_number(const char* at, const char* end);
 bool is_number(std::string_view text);
@@ -31,16 +29,7 @@ std::optional<Int128> scaled(std::string_view number, int precision, int scale);
 std::optional<int64_t> whole(std::string_view number);
 std::string decimal_text(Int128 unscaled, int scale);
 
-/// "2026-12-26" as days.
-std::optional<int64_t> parse_date(std::string_view text);
-/// RFC 3339 as microseconds. Further digits of the fraction are cut off.
-std::optional<int64_t> parse_timestamp(std::string_view text);
-/// REQUIRES: within the years 1 to 9999. A timestamp has three or six digits after the point.
-std::string date_text(int64_t days);
-std::string timestamp_text(int64_t micros);
-
-void append_base64(std::string& out, std::string_view bytes);
-/// The standard alphabet, with padding.
+/// Only what encode_base64() writes, so that no two texts give the same bytes.
 std::optional<std::string> parse_base64(std::string_view text);
 
 }  // namespace millrace::columns

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "columns/field_ids.h"
-#include "millrace/base/ascii.h"
+#include "millrace/base/text.h"
 #include "millrace/base/utf8.h"
 
 namespace millrace::columns {

@@ -3,6 +3,7 @@
 
 #include "columns/column_edits.h"
 #include "columns/scalars.h"
+#include "millrace/base/dates.h"
 #include "millrace/columns/value.h"
 
 namespace millrace::columns {

@@ -6,6 +6,8 @@
 #include <cmath>
 
 #include "columns/scalars.h"
+#include "millrace/base/dates.h"
+#include "millrace/base/encoding.h"
 #include "millrace/base/utf8.h"
 
 namespace millrace::columns {
@@ -69,8 +71,8 @@ void append_json_string(std::string& out, std::string_view text) {
         } else if (c == '\n' || c == '\t' || c == '\r') {
             out += c == '\n' ? "\\n" : c == '\t' ? "\\t" : "\\r";
         } else {
-            out += c < 16 ? "\\u000" : "\\u001";
-            out += "0123456789abcdef"[c & 15];
+            const auto byte = static_cast<uint8_t>(c);
+            out.append("\\u00").append(hex_text({&byte, 1}));
         }
     }
     out += '"';
@@ -86,7 +88,7 @@ void append_json(std::string& out, const Node& node) {
         case Tag::Decimal: out += node.text(); break;
         case Tag::Text: append_json_string(out, node.text()); break;
         case Tag::Bytes:
-            append_base64(out += '"', node.text());
+            (out += '"') += encode_base64(ByteView(node.text()));
             out += '"';
             break;
         case Tag::Timestamp:

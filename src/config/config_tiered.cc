@@ -5,6 +5,8 @@
 
 #include <charconv>
 
+#include "millrace/base/text.h"
+
 namespace millrace::config {
 namespace {
 
@@ -14,8 +16,7 @@ RemoteMetadataTopic read_metadata_topic(const ConfigReader& r, std::vector<std::
     const auto number = [&](const char* name, int64_t min, int64_t max) -> std::optional<int64_t> {
         const auto found = r.raw().find(prefix + name);
         if (found == r.raw().end()) return std::nullopt;
-        std::string_view text = found->second;
-        text = text.substr(0, text.find_last_not_of(" \t") + 1);
+        const std::string_view text = trimmed_end(found->second, " \t");
         int64_t value = 0;
         const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
         const bool whole = error == std::errc() && end == text.data() + text.size();

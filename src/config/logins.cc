@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "config/config_listeners.h"
-#include "millrace/base/ascii.h"
+#include "millrace/base/text.h"
 #include "millrace/config/listener_prefix.h"
 #include "millrace/security/bearer_source.h"
 #include "millrace/security/jaas.h"
@@ -43,17 +43,9 @@ constexpr std::string_view kOwnValidators[] = {
 
 Status fault(std::string text) { return {Errc::InvalidInput, std::move(text)}; }
 
-std::string lower(std::string_view text) {
-    std::string out(text);
-    for (char& c : out) {
-        if (c >= 'A' && c <= 'Z') c = static_cast<char>(c + ('a' - 'A'));
-    }
-    return out;
-}
-
 /// "listener.name.client.scram-sha-256.sasl.jaas.config"
 std::string mechanism_key(std::string_view listener, Mechanism mechanism, std::string_view key) {
-    return listener_prefix(listener) + lower(security::mechanism_name(mechanism)) + "." +
+    return listener_prefix(listener) + lower_case(security::mechanism_name(mechanism)) + "." +
            std::string(key);
 }
 
@@ -67,11 +59,7 @@ std::optional<std::string> first_value(const BrokerConfigLayers& layers,
 }
 
 std::string known_mechanisms() {
-    std::string names;
-    for (const Mechanism mechanism : security::kMechanisms) {
-        names += std::string(names.empty() ? "" : ", ") + security::mechanism_name(mechanism);
-    }
-    return names;
+    return joined(security::kMechanisms, ", ", security::mechanism_name);
 }
 
 /// The JAAS entry of a listener and mechanism; nothing when it has none.
@@ -95,7 +83,7 @@ Result<Duration> session_max(const BrokerConfigLayers& layers, std::string_view 
                              Mechanism mechanism) {
     const std::string own = mechanism_key(listener, mechanism, kSessionKey);
     const std::string mechanism_alone =
-        lower(security::mechanism_name(mechanism)) + "." + std::string(kSessionKey);
+        lower_case(security::mechanism_name(mechanism)) + "." + std::string(kSessionKey);
     const auto text = first_value(layers, {own, listener_prefix(listener) + std::string(kSessionKey),
                                            mechanism_alone, std::string(kSessionKey)});
     const auto* row = metadata::find_config_key(metadata::ConfigResource::Broker, kSessionKey);

@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "config/config_listeners.h"
-#include "millrace/base/ascii.h"
+#include "millrace/base/text.h"
 #include "millrace/config/admin_listener.h"
 #include "millrace/config/listener_prefix.h"
 #include "millrace/config/logins.h"

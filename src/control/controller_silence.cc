@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "millrace/base/log.h"
+#include "millrace/base/text.h"
 #include "millrace/control/controller_host.h"
 #include "millrace/env/clock.h"
 
@@ -30,10 +31,7 @@ std::map<NodeId, Instant> metadata_fetch_times(const quorum::QuorumStatus& quoru
 }
 
 void log_failover(const metadata::SilentBroker& broker, metadata::SilenceOutcome outcome) {
-    std::string reporters;
-    for (const NodeId id : broker.reporters) {
-        reporters += fmt::format("{}{}", reporters.empty() ? "" : ", ", id.value);
-    }
+    const std::string reporters = joined(broker.reporters, ", ", &NodeId::value);
     // The simulator parses the start of this line.
     log_warn(kSilenceLog,
              "broker {} (epoch {}) is silent: it responds neither to its followers ({}) nor to "

@@ -6,6 +6,8 @@
 #include <cstdint>
 #include <vector>
 
+#include "millrace/base/text.h"
+
 namespace millrace::metadata {
 
 namespace {
@@ -19,18 +21,8 @@ bool is_number(std::string_view text, int base, size_t digits, uint32_t max) {
            number <= max;
 }
 
-std::vector<std::string_view> split(std::string_view text, char at) {
-    std::vector<std::string_view> parts;
-    for (size_t from = 0; from <= text.size();) {
-        const size_t end = std::min(text.find(at, from), text.size());
-        parts.push_back(text.substr(from, end - from));
-        from = end + 1;
-    }
-    return parts;
-}
-
 bool is_ipv4(std::string_view address) {
-    const auto parts = split(address, '.');
+    const auto parts = split_all(address, '.');
     return parts.size() == 4 && std::all_of(parts.begin(), parts.end(), [](std::string_view part) {
                return is_number(part, 10, 3, 255);
            });
@@ -41,7 +33,7 @@ bool is_ipv6(std::string_view address) {
     const size_t gap = address.find("::");
     const auto groups_in = [](std::string_view text) -> std::optional<size_t> {
         if (text.empty()) return 0;
-        const auto parts = split(text, ':');
+        const auto parts = split_all(text, ':');
         const bool fine = std::all_of(parts.begin(), parts.end(), [](std::string_view part) {
             return is_number(part, 16, 4, 0xffff);
         });

@@ -7,8 +7,8 @@
 
 #include "metadata/config_text.h"
 #include "metadata/java_pattern.h"
-#include "millrace/base/ascii.h"
 #include "millrace/base/pattern_limits.h"
+#include "millrace/base/text.h"
 #include "millrace/metadata/config_schema.h"
 
 namespace millrace::metadata {

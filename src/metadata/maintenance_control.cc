@@ -8,6 +8,7 @@
 #include <set>
 
 #include "metadata/make_records.h"
+#include "millrace/base/text.h"
 #include "millrace/metadata/maintenance.h"
 
 namespace millrace::metadata {
@@ -48,9 +49,7 @@ std::set<NodeId> stored_brokers(const Image& image, std::string_view key) {
 /// Appends a record unless the key already has this value. An empty list deletes the key.
 void store_brokers(const Image& image, std::string_view key, const std::set<NodeId>& ids,
                    std::vector<Record>& records) {
-    std::string text;
-    for (const NodeId id : ids)
-        text += fmt::format("{}{}", text.empty() ? "" : ",", id.value);
+    const std::string text = joined(ids, ",", &NodeId::value);
     const ConfigMap& stored = image.configs.broker("");
     const auto found = stored.find(key);
     if (found == stored.end() ? ids.empty() : !ids.empty() && found->second == text) return;

@@ -4,7 +4,7 @@
 #include <algorithm>
 
 #include "metadata/make_records.h"
-#include "millrace/base/ascii.h"
+#include "millrace/base/text.h"
 #include "millrace/metadata/cluster_marker.h"
 
 namespace millrace::metadata {

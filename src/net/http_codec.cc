@@ -7,14 +7,13 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <array>
 #include <boost/beast/http/parser.hpp>
 #include <boost/beast/http/string_body.hpp>
-#include <ctime>
 #include <optional>
 #include <utility>
 
-#include "millrace/base/ascii.h"
+#include "millrace/base/dates.h"
+#include "millrace/base/text.h"
 #include "millrace/net/http_server.h"
 
 namespace millrace::net {
@@ -33,13 +32,6 @@ struct HttpFault {
     std::string text;
 };
 
-std::string lower_field_name(std::string name) {
-    for (char& c : name) {
-        if (c >= 'A' && c <= 'Z') c = static_cast<char>(c + ('a' - 'A'));
-    }
-    return name;
-}
-
 size_t count_fields(const admin::HttpHeaders& headers, std::string_view name) {
     return static_cast<size_t>(std::count_if(
         headers.begin(), headers.end(), [name](const auto& field) { return field.first == name; }));
@@ -48,7 +40,7 @@ size_t count_fields(const admin::HttpHeaders& headers, std::string_view name) {
 /// Only characters that a host and a port may have (RFC 3986, 3.2.2).
 bool is_http_authority(std::string_view text) {
     return std::all_of(text.begin(), text.end(), [](char c) {
-        return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
+        return is_alphanumeric(c) ||
                std::string_view("-._~%!$&'()*+,;=:[]").find(c) != std::string_view::npos;
     });
 }
@@ -64,19 +56,6 @@ void take_absolute_target(admin::HttpRequest& request) {
     std::erase_if(request.headers, [](const auto& field) { return field.first == "host"; });
     request.headers.emplace_back("host", rest.substr(0, path));
     request.target = (path < rest.size() && rest[path] == '/' ? "" : "/") + rest.substr(path);
-}
-
-std::string http_date(WallMs now) {
-    constexpr std::array kDays{"Sun", "Mon", "Tue", "Wed", "Thu", "Fri", "Sat"};
-    constexpr std::array kMonths{"Jan", "Feb", "Mar", "Apr", "May", "Jun",
-                                 "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"};
-    const std::time_t since_1970 = now.value / 1000;
-    std::tm parts{};
-    ::gmtime_r(&since_1970, &parts);
-    return fmt::format("{}, {:02} {} {} {:02}:{:02}:{:02} GMT",
-                       kDays.at(static_cast<size_t>(parts.tm_wday)), parts.tm_mday,
-                       kMonths.at(static_cast<size_t>(parts.tm_mon)), parts.tm_year + 1900,
-                       parts.tm_hour, parts.tm_min, parts.tm_sec);
 }
 
 }  // namespace
@@ -164,7 +143,7 @@ class HttpReader::Message {
                 return HttpFault{
                     431, fmt::format("the request has more than {} header fields", kHttpFieldsMax)};
             }
-            headers.emplace_back(lower_field_name(std::string(field.name_string())),
+            headers.emplace_back(lower_case(std::string(field.name_string())),
                                  std::string(field.value()));
         }
         read_bytes_ = 0;
@@ -240,7 +219,7 @@ std::string http_response_head(const admin::HttpResponse& response, const HttpFr
     const bool has_no_body =
         status == http::status::no_content || status == http::status::not_modified;
     std::string head = fmt::format("HTTP/1.1 {} {}\r\nDate: {}\r\n", response.status,
-                                   std::string(http::obsolete_reason(status)), http_date(now));
+                                   std::string(http::obsolete_reason(status)), http_time(now));
     if (!response.body.empty() || response.stream)
         head += "Content-Type: " + response.content_type + "\r\n";
     if (!response.stream && !has_no_body)

@@ -5,7 +5,9 @@
 
 #include <algorithm>
 
-#include "millrace/security/base64.h"
+#include "millrace/base/dates.h"
+#include "millrace/base/encoding.h"
+#include "millrace/base/text.h"
 #include "objects/documents.h"
 #include "objects/requests.h"
 #include "objects/text.h"
@@ -253,7 +255,7 @@ class CredentialLookup {
 
     Result<Credentials> azure_key() {
         MILLRACE_TRY_ASSIGN(const std::string text, required("AZURE_STORAGE_KEY"));
-        const auto key = security::decode_base64(text);
+        const auto key = decode_base64(text);
         if (!key || key->empty())
             return bad_variable("AZURE_STORAGE_KEY", "is not a key in base64");
         Credentials found;

@@ -4,7 +4,9 @@
 #include <nlohmann/json.hpp>
 #include <pugixml.hpp>
 
+#include "millrace/base/dates.h"
 #include "millrace/base/json_limits.h"
+#include "millrace/base/text.h"
 #include "objects/text.h"
 
 namespace millrace::objects {

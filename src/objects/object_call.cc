@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "millrace/base/crc32c.h"
+#include "millrace/base/encoding.h"
 #include "millrace/objects/pacing.h"
 #include "objects/crc64.h"
 #include "objects/requests.h"
@@ -28,7 +29,7 @@ std::optional<env::ObjectResponse> refusal_of(const env::ObjectRequest& request)
     std::string why;
     if (request.key.size() > kKeyBytesMax || !is_key(listing ? request.key + "x" : request.key)) {
         why = fmt::format("'{}' is not a valid object key",
-                          percent_encoded(request.key.substr(0, kKeyBytesMax), "/ "));
+                          percent_encoded(request.key.substr(0, kKeyBytesMax), "-._~/ "));
     } else if (request.length == uint64_t{0}) {
         why = "a range must have at least one byte";
     } else if (request.conditional() &&

@@ -6,8 +6,10 @@
 #include <algorithm>
 #include <vector>
 
+#include "millrace/base/dates.h"
+#include "millrace/base/encoding.h"
 #include "millrace/base/sha2.h"
-#include "millrace/security/base64.h"
+#include "millrace/base/text.h"
 
 namespace millrace::objects {
 namespace {
@@ -54,8 +56,7 @@ std::string shared_key_authorization(const HttpRequest& request, const std::stri
     text += fmt::format("/{}{}", account, path);
     for (const auto& [name, value] : query)
         text += fmt::format("\n{}:{}", name, value);
-    return fmt::format("SharedKey {}:{}", account,
-                       security::encode_base64(ByteView(hmac(key, text))));
+    return fmt::format("SharedKey {}:{}", account, encode_base64(ByteView(hmac(key, text))));
 }
 
 Query listing_query(const StoreUrl& url, const env::ObjectRequest& request) {
@@ -103,7 +104,7 @@ void add_write(HttpRequest& http, const env::ObjectRequest& request, StoreKind k
     if (kind == StoreKind::Azure) {
         http.headers["x-ms-blob-type"] = "BlockBlob";
         http.headers["x-ms-content-crc64"] =
-            security::encode_base64(ByteView(little_endian(checksums.crc64, 8)));
+            encode_base64(ByteView(little_endian(checksums.crc64, 8)));
     }
 }
 
@@ -112,7 +113,7 @@ void add_write(HttpRequest& http, const env::ObjectRequest& request, StoreKind k
 std::string crc32c_text(uint32_t crc) {
     std::string bytes = little_endian(crc, 4);
     std::reverse(bytes.begin(), bytes.end());
-    return security::encode_base64(ByteView(bytes));
+    return encode_base64(ByteView(bytes));
 }
 
 const char* amazon_domain(const std::string& region) {
@@ -185,7 +186,7 @@ HttpRequest http_request(const StoreUrl& url, const env::ObjectRequest& request,
         http.response_bytes_max = kListingBytesMax;
         if (path.empty()) path = "/";
     } else {
-        path += "/" + percent_encoded(url.prefix + request.key, "/");
+        path += "/" + percent_encoded(url.prefix + request.key, "-._~/");
     }
     if (size_only || (request.verb == ObjectVerb::Head && url.kind == StoreKind::Azure)) {
         http.method = "HEAD";

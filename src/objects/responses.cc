@@ -7,6 +7,8 @@
 #include <cstdlib>
 #include <initializer_list>
 
+#include "millrace/base/dates.h"
+#include "millrace/base/text.h"
 #include "objects/documents.h"
 #include "objects/requests.h"
 

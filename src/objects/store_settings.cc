@@ -5,7 +5,8 @@
 
 #include <set>
 
-#include "millrace/base/ascii.h"
+#include "millrace/base/encoding.h"
+#include "millrace/base/text.h"
 #include "objects/text.h"
 
 namespace millrace::objects {
@@ -122,7 +123,7 @@ class SettingsReader {
 
     Status read_directory() {
         MILLRACE_TRY_ASSIGN(const std::string root, required("storage.root"));
-        return take_url("file://" + percent_encoded(root, "/"),
+        return take_url("file://" + percent_encoded(root, "-._~/"),
                         fmt::format("'{}storage.root' is", prefix_));
     }
 

@@ -5,6 +5,8 @@
 
 #include <set>
 
+#include "millrace/base/encoding.h"
+#include "millrace/base/text.h"
 #include "objects/text.h"
 
 namespace millrace::objects {
@@ -21,13 +23,6 @@ Status secret_in_url() {
         "AZURE_STORAGE_KEY or AZURE_STORAGE_SAS_TOKEN in the environment");
 }
 
-std::string lower_case(std::string_view text) {
-    std::string lower(text);
-    for (char& c : lower)
-        c = c >= 'A' && c <= 'Z' ? static_cast<char>(c | 0x20) : c;
-    return lower;
-}
-
 bool names_secret(std::string_view name) {
     const std::string lower = lower_case(name);
     for (const char* part : {"sig", "key", "secret", "token", "password", "credential", "sas"}) {
@@ -36,9 +31,7 @@ bool names_secret(std::string_view name) {
     return lower == "sv" || lower == "sp" || lower == "se";  // the first fields of a SAS
 }
 
-std::string_view without_last_slashes(std::string_view text) {
-    return text.substr(0, text.find_last_not_of('/') + 1);
-}
+std::string_view without_last_slashes(std::string_view text) { return trimmed_end(text, "/"); }
 
 Status take_auth(StoreUrl& url, std::string_view value) {
     const bool s3 = url.kind == StoreKind::S3;

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "millrace/base/dates.h"
 #include "millrace/plans/cluster_view.h"
 #include "plans/plan_records.h"
 
@@ -44,23 +45,6 @@ size_t weight_of(const StoredPlan& plan) {
 bool may_be_forgotten(const StoredPlan& plan) {
     return (is_over(plan.phase) || !plan.is_whole()) && plan.cordon.broker < 0 &&
            plan.throttles.empty();
-}
-
-struct CivilDate {
-    int64_t year, month, day;
-};
-
-/// Howard Hinnant's civil_from_days, for days since 1970.
-CivilDate date_of(int64_t days) {
-    days += 719'468;
-    const int64_t era = days / 146'097;
-    const int64_t of_era = days % 146'097;
-    const int64_t year = (of_era - of_era / 1'460 + of_era / 36'524 - of_era / 146'096) / 365;
-    const int64_t of_year = of_era - (365 * year + year / 4 - year / 100);
-    const int64_t from_march = (5 * of_year + 2) / 153;
-    const int64_t month = from_march < 10 ? from_march + 3 : from_march - 9;
-    return {year + era * 400 + (month <= 2 ? 1 : 0), month,
-            of_year - (153 * from_march + 2) / 5 + 1};
 }
 
 }  // namespace
@@ -184,11 +168,9 @@ Record next_state(const StoredPlan& plan, const std::string& writer) {
 
 std::string plan_id(int64_t wall_ms, uint32_t random) {
     const int64_t ms = std::max<int64_t>(wall_ms, 0);
-    const int64_t second = ms / 1'000 % 86'400;
-    const CivilDate date = date_of(ms / 86'400'000);
-    return fmt::format("r-{:04}{:02}{:02}-{:02}{:02}{:02}-{:03}{:04x}", date.year, date.month,
-                       date.day, second / 3'600, second / 60 % 60, second % 60, ms % 1'000,
-                       random & 0xffffU);
+    const CivilTime t = civil_time(WallMs{ms});
+    return fmt::format("r-{:04}{:02}{:02}-{:02}{:02}{:02}-{:03}{:04x}", t.year, t.month, t.day,
+                       t.hour, t.minute, t.second, ms % 1'000, random & 0xffffU);
 }
 
 }  // namespace millrace::plans

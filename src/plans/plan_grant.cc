@@ -8,6 +8,7 @@
 #include <nlohmann/json.hpp>
 
 #include "millrace/base/assert.h"
+#include "millrace/base/encoding.h"
 #include "millrace/base/json_limits.h"
 #include "millrace/base/sha2.h"
 
@@ -142,7 +143,7 @@ std::string moves_digest(const std::vector<PlannedMove>& moves) {
         text += '\n';
     }
     const std::vector<uint8_t> digest = sha2(ShaKind::Sha256, ByteView(text));
-    return fmt::format("{:02x}", fmt::join(digest, ""));
+    return hex_text({digest.data(), digest.size()});
 }
 
 std::string grant_json(const PlanGrant& grant) { return versioned_body(grant_fields(grant)); }

@@ -7,6 +7,7 @@
 #include <charconv>
 
 #include "millrace/base/error_code.h"
+#include "millrace/base/text.h"
 #include "millrace/plans/plan_grant.h"
 #include "plans/calls.h"
 
@@ -27,10 +28,6 @@ constexpr size_t kResourcesPerCall = 1'000;
 constexpr size_t kListBytesMax = 16'000;
 constexpr size_t kValueBytesMax = 32'767;
 constexpr Duration kSeenPoll = milliseconds(40);
-
-std::string joined(const std::set<std::string>& entries) {
-    return fmt::format("{}", fmt::join(entries, ","));
-}
 
 const std::string* value_in(const ClusterView& view,
                             const std::tuple<int8_t, std::string, std::string>& key) {
@@ -83,7 +80,7 @@ Throttles::Throttles(const StoredPlan& plan)
     for (auto& [topic, entries] : lists.followers)
         needed_[{kTopicType, topic, kFollowerListKey}] = std::move(entries);
     for (auto& [key, entries] : needed_) {
-        if (joined(entries).size() > kListBytesMax) entries.insert("*");
+        if (joined(entries, ",").size() > kListBytesMax) entries.insert("*");
     }
     const auto need = [this](int32_t id, const char* key) {
         brokers_[std::to_string(id)] = id;
@@ -138,7 +135,8 @@ std::vector<OwnThrottle> Throttles::notes_to_store(const StoredPlan& stored) con
     std::vector<OwnThrottle> notes;
     notes.reserve(notes_.size());
     for (const auto& [key, entries] : notes_)
-        notes.push_back({std::get<0>(key), std::get<1>(key), std::get<2>(key), joined(entries)});
+        notes.push_back(
+            {std::get<0>(key), std::get<1>(key), std::get<2>(key), joined(entries, ",")});
     // `broker decommission` leaves such a note for the cluster.
     for (const OwnThrottle& note : stored.throttles) {
         if (note.key == kCordonKey) notes.push_back(note);
@@ -252,13 +250,13 @@ bool Throttles::plan_list(const Key& key, const Entries& wanted, const std::stri
         }
     }
     if (!dropped.empty() && !acknowledged_.contains(key)) {
-        changes_[key] = {dropped == present ? kDelete : kSubtract, joined(dropped)};
+        changes_[key] = {dropped == present ? kDelete : kSubtract, joined(dropped, ",")};
         unfinished_ = unfinished_ || !added.empty();
         return fits;
     }
     unfinished_ = unfinished_ || !dropped.empty();
     if (added.empty()) return fits;
-    changes_[key] = {kAppend, joined(added)};
+    changes_[key] = {kAppend, joined(added, ",")};
     notes_[key].merge(added);
     return fits;
 }
@@ -330,7 +328,7 @@ bool Throttles::plan_removal(Instant now, const PlanBook& book, const ClusterVie
         }
         const std::string* set = value_in(view, key);
         if (type == kBrokerType && set != nullptr && notes_rate(user, key, *set)) continue;
-        const OwnThrottle note{type, name, config, joined(entries)};
+        const OwnThrottle note{type, name, config, joined(entries, ",")};
         const auto removal = set == nullptr ? std::nullopt : placement::removal_of(note, *set);
         if (removal)
             changes_[key] = !removal->entries ? Change{kDelete, ""}

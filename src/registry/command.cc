@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <initializer_list>
 
-#include "millrace/base/ascii.h"
+#include "millrace/base/text.h"
 #include "registry/decision.h"
 #include "registry/json_text.h"
 
@@ -42,14 +42,11 @@ std::optional<Response> read_schema(const Json& body, Command& command) {
 
 std::optional<Response> read_setting(const Json& body, const char* name, int code,
                                      std::initializer_list<const char*> values, Command& command) {
-    std::string list;
     for (const char* value : values) {
         if (same_but_case(text_member(body, name), value)) command.setting = value;
-        list += list.empty() ? "" : ", ";
-        list += value;
     }
     if (!command.setting.empty()) return std::nullopt;
-    return error_response(code, fmt::format("'{}' must be one of {}.", name, list));
+    return error_response(code, fmt::format("'{}' must be one of {}.", name, joined(values, ", ")));
 }
 
 std::optional<Response> read_body(const std::string& text, Command& command) {

@@ -5,6 +5,7 @@
 
 #include <charconv>
 
+#include "millrace/base/encoding.h"
 #include "registry/json_text.h"
 
 namespace millrace::registry {
@@ -61,15 +62,7 @@ Result<Response> decode_response(std::string_view body) {
     return Response{status, std::string(body.substr(1 + kStatusDigits))};
 }
 
-std::string path_segment(std::string_view text) {
-    std::string segment;
-    for (const char c : text) {
-        const bool is_plain = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||
-                              (c >= '0' && c <= '9') || c == '-' || c == '_' || c == '.';
-        segment += is_plain ? std::string(1, c) : fmt::format("%{:02X}", static_cast<uint8_t>(c));
-    }
-    return segment;
-}
+std::string path_segment(std::string_view text) { return percent_encoded(text, "-_."); }
 
 std::string error_message(const Response& response) {
     const std::string message = text_member(parse_object(response.body), "message");

@@ -5,7 +5,7 @@
 #include <charconv>
 #include <set>
 
-#include "millrace/base/ascii.h"
+#include "millrace/base/text.h"
 #include "registry/decision.h"
 #include "registry/json_text.h"
 

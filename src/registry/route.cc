@@ -7,8 +7,9 @@
 #include <charconv>
 #include <vector>
 
-#include "millrace/base/ascii.h"
+#include "millrace/base/encoding.h"
 #include "millrace/base/escaped_text.h"
+#include "millrace/base/text.h"
 #include "registry/json_text.h"
 
 namespace millrace::registry {
@@ -45,34 +46,6 @@ constexpr RouteRow kRouteRows[] = {
     {"mode", "GET, PUT, DELETE", Resource::Mode},
     {"mode/$S", "GET, PUT, DELETE", Resource::Mode},
 };
-
-/// Without empty parts.
-std::vector<std::string_view> parts_of(std::string_view text, char separator) {
-    std::vector<std::string_view> parts;
-    while (!text.empty()) {
-        const size_t end = std::min(text.find(separator), text.size());
-        if (end > 0) parts.push_back(text.substr(0, end));
-        text.remove_prefix(std::min(end + 1, text.size()));
-    }
-    return parts;
-}
-
-/// A % without two hexadecimal digits stands for itself.
-std::string percent_decoded(std::string_view text) {
-    std::string plain;
-    for (size_t i = 0; i < text.size(); ++i) {
-        uint8_t byte = 0;
-        const char* const digits = text.data() + i + 1;
-        if (text[i] == '%' && i + 2 < text.size() &&
-            std::from_chars(digits, digits + 2, byte, 16).ptr == digits + 2) {
-            plain += static_cast<char>(byte);
-            i += 2;
-        } else {
-            plain += text[i];
-        }
-    }
-    return plain;
-}
 
 std::optional<int32_t> number_in_path(std::string_view text) {
     int32_t number = 0;
@@ -140,17 +113,17 @@ std::optional<Response> parse_route(const Request& request, Route& route) {
     if (target.size() > kPathBytesMax) return error_response(414, "The path is too long.");
     const size_t mark = std::min(target.find('?'), target.size());
     for (const std::string_view field :
-         parts_of(target.substr(std::min(mark + 1, target.size())), '&')) {
+         split_nonempty(target.substr(std::min(mark + 1, target.size())), '&')) {
         const size_t equals = std::min(field.find('='), field.size());
         route.query[percent_decoded(field.substr(0, equals))] =
             percent_decoded(field.substr(std::min(equals + 1, field.size())));
     }
-    const std::vector<std::string_view> segments = parts_of(target.substr(0, mark), '/');
+    const std::vector<std::string_view> segments = split_nonempty(target.substr(0, mark), '/');
     const auto fits = [](std::string_view wanted, std::string_view segment) {
         return wanted.starts_with('$') || wanted == segment;
     };
     for (const RouteRow& row : kRouteRows) {
-        const std::vector<std::string_view> pattern = parts_of(row.pattern, '/');
+        const std::vector<std::string_view> pattern = split_nonempty(row.pattern, '/');
         if (!std::ranges::equal(pattern, segments, fits)) continue;
         const std::optional<Method> method = method_named(request.method);
         if (!method || row.methods.find(request.method) == std::string_view::npos) {

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "millrace/base/encoding.h"
 #include "millrace/base/sha2.h"
 #include "registry/json_text.h"
 
@@ -58,15 +59,8 @@ Record setting_record(const char* type, const char* name, const std::string& sub
 }  // namespace
 
 std::string digest_of(std::string_view text) {
-    constexpr std::string_view kDigits = "0123456789abcdef";
     const std::vector<uint8_t> hash = sha2(ShaKind::Sha256, ByteView(text));
-    std::string guid;
-    for (size_t i = 0; i < kGuidBytes; ++i) {
-        if (i == 4 || i == 6 || i == 8 || i == 10) guid += '-';
-        guid += kDigits[hash[i] / 16];
-        guid += kDigits[hash[i] % 16];
-    }
-    return guid;
+    return guid_text({hash.data(), kGuidBytes});
 }
 
 /// Records may carry the result as a GUID, so it must never change.

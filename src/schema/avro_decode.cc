@@ -3,6 +3,7 @@
 
 #include <bit>
 
+#include "millrace/base/encoding.h"
 #include "millrace/base/varint.h"
 #include "schema/avro.h"
 #include "schema/payload_decoder.h"
@@ -172,12 +173,7 @@ class AvroDecoder final : public PayloadDecoder {
 
     bool put_bytes(const AvroType& type, std::string_view bytes) {
         if (type.logical == AvroLogical::Uuid) {
-            std::string text;
-            for (size_t i = 0; i < bytes.size(); ++i) {
-                if (i == 4 || i == 6 || i == 8 || i == 10) text += '-';
-                text += fmt::format("{:02x}", static_cast<uint8_t>(bytes[i]));
-            }
-            sink().text(text);
+            sink().text(guid_text(ByteView(bytes)));
             return true;
         }
         if (!has_decimal_column(type)) {

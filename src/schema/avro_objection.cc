@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "millrace/base/text.h"
 #include "schema/avro.h"
 
 namespace millrace::schema {
@@ -12,7 +13,6 @@ namespace {
 
 /// Letters outside ASCII pass, as in Avro's Java library.
 bool is_avro_name(std::string_view name) {
-    const auto is_digit = [](char c) { return c >= '0' && c <= '9'; };
     const auto is_allowed = [&](char c) {
         return is_digit(c) || c == '_' || (c & 0x80) != 0 ||
                ((c | 0x20) >= 'a' && (c | 0x20) <= 'z');

@@ -8,6 +8,7 @@
 #include <deque>
 #include <set>
 
+#include "millrace/base/encoding.h"
 #include "schema/json_schema.h"
 
 namespace millrace::schema {
@@ -46,16 +47,11 @@ std::vector<const Node*> type_names_of(const Node* type) {
 }
 
 /// A step of a JSON Pointer in a URI's fragment, without its escapes.
-std::string pointer_step(std::string_view text) {
+std::string pointer_step(std::string_view escaped) {
+    const std::string text = percent_decoded(escaped);
     std::string step;
     for (size_t i = 0; i < text.size(); ++i) {
-        const std::string_view next = text.substr(i + 1, 2);
-        uint8_t byte = 0;
-        if (text[i] == '%' && next.size() == 2 &&
-            std::from_chars(next.begin(), next.end(), byte, 16).ptr == next.end()) {
-            step += static_cast<char>(byte);
-            i += 2;
-        } else if (text[i] == '~' && (next.starts_with('0') || next.starts_with('1'))) {
+        if (text[i] == '~' && (text[i + 1] == '0' || text[i + 1] == '1')) {
             step += text[++i] == '0' ? '~' : '/';
         } else {
             step += text[i];

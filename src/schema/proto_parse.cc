@@ -11,8 +11,9 @@
 #include <map>
 #include <set>
 
+#include "millrace/base/encoding.h"
 #include "millrace/base/escaped_text.h"
-#include "millrace/security/base64.h"
+#include "millrace/base/text.h"
 #include "schema/proto.h"
 
 namespace millrace::schema {
@@ -101,7 +102,7 @@ Status check_proto_part(const pb::Message& part, size_t name_bytes) {
 Status read_proto_file(const std::string& text, pb::FileDescriptorProto& file) {
     if (text.find_first_not_of(" \t\r\n") == std::string::npos)
         return {Errc::InvalidInput, "the schema is empty"};
-    if (const auto bytes = security::decode_base64(text)) {
+    if (const auto bytes = decode_base64(text)) {
         if (file.ParseFromArray(bytes->data(), static_cast<int>(bytes->size()))) return {};
         return {Errc::InvalidInput, "the schema is neither a .proto file nor a file descriptor"};
     }
@@ -126,8 +127,7 @@ size_t drop_default_json_names(pb::RepeatedPtrField<pb::DescriptorProto>& messag
             std::string camel;
             char before = 0;
             for (const char c : field.name()) {
-                const bool raises = before == '_' && c >= 'a' && c <= 'z';
-                if (c != '_') camel += raises ? static_cast<char>(c - 'a' + 'A') : c;
+                if (c != '_') camel += before == '_' ? to_upper(c) : c;
                 before = c;
             }
             if (field.json_name() == camel) field.clear_json_name();
@@ -178,7 +178,7 @@ class ProtoSchema final : public Schema {
     std::string serialized() const override {
         pb::FileDescriptorProto file;
         file_->CopyTo(&file);
-        return security::encode_base64(ByteView(file.SerializeAsString()));
+        return encode_base64(ByteView(file.SerializeAsString()));
     }
     std::vector<std::string> cannot_read(const Schema& writer) const override {
         return proto_cannot_read(*file_, *static_cast<const ProtoSchema&>(writer).file_);

@@ -4,6 +4,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "millrace/base/text.h"
+
 namespace millrace::security {
 namespace {
 
@@ -20,13 +22,6 @@ bool grants(const Acl& acl, Operation wanted) {
     return wanted == Operation::Describe &&
            (acl.operation == Operation::Read || acl.operation == Operation::Write ||
             acl.operation == Operation::Delete || acl.operation == Operation::Alter);
-}
-
-std::string_view trimmed(std::string_view text) {
-    constexpr std::string_view kBlanks = " \t\r\n";
-    const size_t from = text.find_first_not_of(kBlanks);
-    if (from == std::string_view::npos) return {};
-    return text.substr(from, text.find_last_not_of(kBlanks) - from + 1);
 }
 
 }  // namespace

@@ -8,7 +8,7 @@
 #include <limits>
 #include <utility>
 
-#include "millrace/base/ascii.h"
+#include "millrace/base/text.h"
 
 namespace millrace::security {
 namespace {
@@ -24,8 +24,6 @@ constexpr std::string_view kUnsignedSubject = "unsecuredLoginStringClaim_";
 constexpr std::string_view kDefaultSubject = "sub";
 
 Status fault(std::string text) { return {Errc::InvalidInput, std::move(text)}; }
-
-bool is_letter(char c) { return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z'); }
 
 /// Which class of JwtRetriever; each is a way here.
 enum class Retriever : uint8_t { Default, File, ClientCredentials, JwtBearer };
@@ -123,7 +121,7 @@ Result<TokenAssertion> read_assertion(const Reader& reader) {
     if (!password.empty()) result.key_password = password;
     result.algorithm = reader.text("sasl.oauthbearer.assertion.algorithm", "RS256");
     std::transform(result.algorithm.begin(), result.algorithm.end(), result.algorithm.begin(),
-                   [](char c) { return is_letter(c) ? static_cast<char>(c & ~0x20) : c; });
+                   to_upper);
     if (result.algorithm != "RS256" && result.algorithm != "ES256") {
         return fault("'sasl.oauthbearer.assertion.algorithm' must be RS256 or ES256");
     }

@@ -6,8 +6,9 @@
 #include <nlohmann/json.hpp>
 #include <optional>
 
+#include "millrace/base/encoding.h"
 #include "millrace/base/json_limits.h"
-#include "millrace/security/base64.h"
+#include "millrace/base/text.h"
 #include "millrace/security/json_web_token.h"
 
 namespace millrace::security {
@@ -52,11 +53,8 @@ std::optional<Number> number_of(std::string_view text) {
 Json list_of(std::string_view text) {
     Json list = Json::array();
     if (text.size() <= 1) return list;
-    const char separator = text.front();
-    for (std::string_view rest = text.substr(1);; rest.remove_prefix(rest.find(separator) + 1)) {
-        list.push_back(rest.substr(0, rest.find(separator)));
-        if (rest.find(separator) == std::string_view::npos) return list;
-    }
+    for (const std::string_view item : split_all(text.substr(1), text.front())) list.push_back(item);
+    return list;
 }
 
 /// One of "unsecuredLoginStringClaim_NAME" and its like.
@@ -80,42 +78,12 @@ Status add_claim(std::string_view option, const std::string& value, Json& claims
 
 /// As java.net.URLEncoder: application/x-www-form-urlencoded.
 std::string encode_form(std::string_view text) {
-    constexpr std::string_view kDigits = "0123456789ABCDEF";
-    constexpr int kHalf = 4;
-    std::string out;
-    for (const char c : text) {
-        const bool plain = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-                           std::string_view(".-*_").find(c) != std::string_view::npos;
-        const auto byte = static_cast<uint8_t>(c);
-        if (plain) {
-            out += c;
-        } else if (c == ' ') {
-            out += '+';
-        } else {
-            out += '%';
-            out += kDigits[byte >> kHalf];
-            out += kDigits[byte % kDigits.size()];
-        }
-    }
+    std::string out = percent_encoded(text, ".-*_ ");
+    std::ranges::replace(out, ' ', '+');
     return out;
 }
 
-std::string trimmed(std::string_view text) {
-    constexpr std::string_view kBlanks = " \t\r\n";
-    const size_t first = text.find_first_not_of(kBlanks);
-    if (first == std::string_view::npos) return {};
-    return std::string(text.substr(first, text.find_last_not_of(kBlanks) - first + 1));
-}
-
 }  // namespace
-
-std::string encode_url_base64(ByteView bytes) {
-    std::string text = encode_base64(bytes);
-    text.erase(std::find(text.begin(), text.end(), '='), text.end());
-    std::replace(text.begin(), text.end(), '+', '-');
-    std::replace(text.begin(), text.end(), '/', '_');
-    return text;
-}
 
 Result<std::string> make_unsigned_token(const BearerSource& source, WallMs now) {
     constexpr const char* kLifetime = "unsecuredLoginLifetimeSeconds";
@@ -155,11 +123,11 @@ Result<std::string> make_assertion(const TokenAssertion& assertion, std::string_
 }
 
 TokenRequest make_token_request(const BearerSource& source, std::string_view assertion_text) {
-    const std::string assertion = trimmed(assertion_text);
+    const std::string assertion(trimmed(assertion_text));
     TokenRequest request{{"Accept: application/json", "Cache-Control: no-cache",
                           "Content-Type: application/x-www-form-urlencoded"},
                          {}};
-    const std::string scope = trimmed(source.scope);
+    const std::string scope(trimmed(source.scope));
     if (source.trades_assertion) {
         request.body = "grant_type=" + encode_form(kAssertionGrant) + "&assertion=" + encode_form(assertion);
     } else if (source.assertion) {
@@ -168,7 +136,9 @@ TokenRequest make_token_request(const BearerSource& source, std::string_view ass
         if (!source.client_id.empty()) request.body += "&client_id=" + encode_form(source.client_id);
     } else {
         // Issuers differ in what they expect here, so Kafka has a key for it, which counts for the scope, too.
-        const auto encode = [&](const std::string& text) { return source.is_encoded ? encode_form(text) : text; };
+        const auto encode = [&](std::string_view text) {
+            return source.is_encoded ? encode_form(text) : std::string(text);
+        };
         const std::string who = encode(trimmed(source.client_id)) + ":" + encode(trimmed(source.client_secret));
         request.headers.push_back("Authorization: Basic " + encode_base64(ByteView(who)));
         request.body = "grant_type=client_credentials";
@@ -185,7 +155,7 @@ Result<std::string> token_in_answer(std::string_view body) {
     }
     const Json answer = parse_json(body);
     for (const char* name : {"access_token", "id_token"}) {
-        if (std::string token = trimmed(text_in(answer, name)); !token.empty()) return token;
+        if (std::string token(trimmed(text_in(answer, name))); !token.empty()) return token;
     }
     return fault("the issuer's response has no access_token");
 }
@@ -224,7 +194,7 @@ void TokenLife::on_fetched(const Result<std::string>& token, WallMs now, double 
     constexpr uint32_t kDoublingsMax = 20;
     constexpr int64_t kPauseMin = 1;
     constexpr int64_t kRenewalMin = 100;  // whatever the schedule says, and however short a token lives
-    std::string text = token.ok() ? trimmed(*token) : std::string();
+    std::string text(token.ok() ? trimmed(*token) : "");
     const auto claims = token.ok() ? read_token(text, subject_claim_) : Result<BearerIdentity>(token.status());
     problem_ = claims.status();
     if (problem_.ok() && claims->expires <= now) problem_ = fault("the token has expired");

@@ -8,6 +8,7 @@
 #include <charconv>
 #include <optional>
 
+#include "millrace/base/dates.h"
 #include "millrace/base/escaped_text.h"
 
 namespace millrace::security {
@@ -18,27 +19,6 @@ constexpr int64_t kExpiryNoticePart = 4;
 /// Beyond the year 9999, with which X.509 ends.
 constexpr int64_t kCertificateSecondsMax = 300'000'000'000;
 constexpr std::string_view kProblemLine = "problem";
-
-/// Times before 1970 are shown as its first second.
-std::string utc_text(int64_t since_1970) {
-    constexpr int64_t kDay = 86'400;
-    const int64_t time = std::max<int64_t>(since_1970, 0);
-    int64_t day = time / kDay;
-    int year = 1970;
-    const auto leap_day = [&year] {
-        return (year % 4 == 0 && year % 100 != 0) || year % 400 == 0 ? 1 : 0;
-    };
-    for (; day >= 365 + leap_day(); ++year)
-        day -= 365 + leap_day();
-    int month = 1;
-    for (const int days : {31, 28 + leap_day(), 31, 30, 31, 30, 31, 31, 30, 31, 30}) {
-        if (day < days) break;
-        day -= days;
-        ++month;
-    }
-    return fmt::format("{}-{:02}-{:02}T{:02}:{:02}:{:02}Z", year, month, day + 1,
-                       time % kDay / 3600, time % 3600 / 60, time % 60);
-}
 
 std::string_view take_field(std::string_view& rest, char separator) {
     const std::string_view field = rest.substr(0, rest.find(separator));
@@ -66,8 +46,10 @@ std::string CertificateDates::describe_at(int64_t now) const {
     const char* verb = is_early          ? "is not valid before"
                        : now > not_after ? "expired at"
                                          : "expires at";
-    return fmt::format("the {} certificate {} {} {}", role, subject, verb,
-                       utc_text(is_early ? not_before : not_after));
+    return fmt::format(
+        "the {} certificate {} {} {}", role, subject, verb,
+        iso_time(WallMs{
+            std::clamp<int64_t>(is_early ? not_before : not_after, 0, INT64_MAX / 1000) * 1000}));
 }
 
 std::string encode_certificate_status(const std::vector<ListenerCertificates>& listeners) {

@@ -2,6 +2,7 @@
 #include "millrace/security/client_login.h"
 
 #include "millrace/base/error_code.h"
+#include "millrace/base/text.h"
 #include "millrace/wire/gen/sasl_authenticate_request.h"
 #include "millrace/wire/gen/sasl_authenticate_response.h"
 #include "millrace/wire/gen/sasl_handshake_request.h"
@@ -51,8 +52,7 @@ Result<std::optional<Buffer>> ClientLogin::on_answer(const Buffer& frame) {
         MILLRACE_TRY_ASSIGN(const auto answer, decode<wire::SaslHandshakeResponse>(
                                                    frame, kHandshakeVersion, correlation_id_));
         if (answer.error_code != 0) {
-            std::string known;
-            for (const std::string& name : answer.mechanisms) known += (known.empty() ? "" : ", ") + name;
+            const std::string known = joined(answer.mechanisms, ", ");
             return Status(Errc::Permission,
                           std::string("the server does not accept ") + mechanism_name(mechanism_) +
                               (known.empty() ? "" : ", only " + known));

@@ -3,7 +3,7 @@
 
 #include <algorithm>
 
-#include "millrace/base/ascii.h"
+#include "millrace/base/text.h"
 
 namespace millrace::security {
 

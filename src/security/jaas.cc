@@ -5,7 +5,7 @@
 #include <iterator>
 #include <optional>
 
-#include "millrace/base/ascii.h"
+#include "millrace/base/text.h"
 
 namespace millrace::security {
 namespace {
@@ -59,9 +59,8 @@ class Tokens {
     }
 
   private:
-    static bool is_digit(char c) { return c >= '0' && c <= '9'; }
     static bool starts_word(char c) {
-        return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '_' || c == '$' ||
+        return is_letter(c) || c == '_' || c == '$' ||
                static_cast<uint8_t>(c) >= 0x80;
     }
     static bool continues_word(char c) {
@@ -129,9 +128,7 @@ Result<LoginModule> module_of(const Token& token) {
     for (const ModuleClass& one : kModules) {
         if (token.kind == Token::Kind::Text && token.text == one.name) return one.module;
     }
-    std::string known;
-    for (const ModuleClass& one : kModules) known += (known.empty() ? "" : ", ") + std::string(one.name);
-    return fault("it must begin with one of the login modules " + known);
+    return fault("it must begin with one of the login modules " + joined(kModules, ", ", &ModuleClass::name));
 }
 
 Status check_flag(const Token& token) {

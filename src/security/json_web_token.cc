@@ -7,8 +7,8 @@
 #include <optional>
 #include <utility>
 
+#include "millrace/base/encoding.h"
 #include "millrace/base/json_limits.h"
-#include "millrace/security/base64.h"
 #include "security/public_key.h"
 
 namespace millrace::security {
@@ -28,17 +28,6 @@ constexpr double kSecondsMax = 1e12;  // far beyond every date, and within WallM
 
 Status fault(std::string text) { return {Errc::InvalidInput, std::move(text)}; }
 
-/// base64url without padding, as all of this is written (RFC 7515, 2).
-std::optional<std::vector<uint8_t>> decode_url(std::string_view text) {
-    std::string plain(text);
-    for (char& c : plain) {
-        if (c == '+' || c == '/' || c == '=') return std::nullopt;
-        if (c == '-') c = '+';
-        if (c == '_') c = '/';
-    }
-    return decode_base64(plain);
-}
-
 /// Null for a text beyond the limits.
 Json parse_json(std::string_view text) {
     if (!exceeded_json_limit(text).empty()) return {};
@@ -47,7 +36,7 @@ Json parse_json(std::string_view text) {
 
 /// The object in one part of a token; null when there is none.
 Json decode_part(std::string_view part) {
-    const auto bytes = decode_url(part);
+    const auto bytes = decode_url_base64(part);
     if (!bytes) return {};
     Json value = parse_json({reinterpret_cast<const char*>(bytes->data()), bytes->size()});
     return value.is_object() ? std::move(value) : Json();
@@ -138,7 +127,7 @@ std::optional<WallMs> time_of(const Json& claims, std::string_view name) {
 Status check_signature(const Json& header, const Parts& parts, const JsonWebKeys& keys) {
     const std::string algorithm = text_or_empty(header, "alg");
     if (header.contains("crit")) return fault("the token's 'crit' header is not supported");
-    const auto signature = decode_url(parts.signature);
+    const auto signature = decode_url_base64(parts.signature);
     if (!signature || signature->empty()) return fault("the token is not signed");
     const std::string id = text_or_empty(header, "kid");
     bool found = false;

@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "millrace/base/text.h"
 #include "millrace/security/java_regex.h"
 #include "security/letter_case.h"
 
@@ -47,8 +48,6 @@ class Cursor {
   private:
     std::string_view rest_;
 };
-
-bool is_digit(char c) { return c >= '0' && c <= '9'; }
 
 std::optional<JavaRegex> compile(std::string_view text) {
     auto regex = JavaRegex::compile(text);

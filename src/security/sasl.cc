@@ -3,8 +3,8 @@
 
 #include <utility>
 
+#include "millrace/base/encoding.h"
 #include "millrace/base/sha2.h"
-#include "millrace/security/base64.h"
 #include "millrace/security/kerberos.h"
 #include "security/connection_string.h"
 #include "security/scram_text.h"

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "millrace/base/text.h"
 #include "millrace/security/bearer_tokens.h"
 #include "millrace/security/sasl.h"
 #include "security/scram_text.h"
@@ -18,14 +19,12 @@ struct BearerFirst {
     std::string_view token;
 };
 
-bool is_letter(char c) { return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z'); }
-
 bool is_value_character(char c) {
     return (c >= 0x20 && c <= 0x7e) || c == '\t' || c == '\r' || c == '\n';
 }
 
 bool is_token_character(char c) {
-    return is_letter(c) || (c >= '0' && c <= '9') ||
+    return is_alphanumeric(c) ||
            std::string_view("-_~+/.=").find(c) != std::string_view::npos;
 }
 

@@ -4,9 +4,9 @@
 #include <algorithm>
 #include <charconv>
 
-#include "millrace/base/ascii.h"
+#include "millrace/base/encoding.h"
+#include "millrace/base/text.h"
 #include "millrace/base/utf8.h"
-#include "millrace/security/base64.h"
 
 namespace millrace::security {
 namespace {
@@ -33,9 +33,7 @@ class Attributes {
         const size_t equals = part.find('=');
         if (ended_ || equals == std::string_view::npos || equals == 0) return std::nullopt;
         const std::string_view name = part.substr(0, equals);
-        const bool letters = std::all_of(name.begin(), name.end(), [](char c) {
-            return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
-        });
+        const bool letters = std::all_of(name.begin(), name.end(), is_letter);
         if (!letters || name == "m") return std::nullopt;
         leave(part.size());
         return std::pair(name, part.substr(equals + 1));

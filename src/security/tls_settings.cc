@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "millrace/base/ascii.h"
+#include "millrace/base/text.h"
 
 namespace millrace::security {
 namespace {
@@ -12,19 +12,6 @@ namespace {
 constexpr std::string_view kPem = "PEM";
 
 Status fault(std::string text) { return {Errc::InvalidInput, std::move(text)}; }
-
-std::vector<std::string> split_list(std::string_view text) {
-    std::vector<std::string> items;
-    while (!text.empty()) {
-        const size_t comma = std::min(text.find(','), text.size());
-        std::string_view item = text.substr(0, comma);
-        while (item.starts_with(' ')) item.remove_prefix(1);
-        while (item.ends_with(' ')) item.remove_suffix(1);
-        if (!item.empty()) items.emplace_back(item);
-        text.remove_prefix(std::min(comma + 1, text.size()));
-    }
-    return items;
-}
 
 /// One of the two stores, as the keys name it ("key" or "trust").
 struct StoreTexts {

@@ -32,8 +32,6 @@ FileFacts file_facts(std::string_view stats);
 /// The time of its newest record. Without that statistic, when the file was written.
 WallMs newest_record(const AddFile& file);
 
-/// Decodes the percent signs of a path in the log.
-std::string plain_path(std::string_view path);
 /// Whether a path in the log lies below the table's folder, and is a valid key there.
 bool is_inside(std::string_view path);
 

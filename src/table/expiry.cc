@@ -6,6 +6,7 @@
 #include <map>
 #include <utility>
 
+#include "millrace/base/encoding.h"
 #include "table/data_files.h"
 
 namespace millrace::table {
@@ -13,7 +14,7 @@ namespace {
 
 /// Paths in the log may be absolute, so files are compared by this alone.
 std::string last_name(std::string_view path) {
-    const std::string plain = plain_path(path);
+    const std::string plain = percent_decoded(path);
     return plain.substr(plain.rfind('/') + 1);
 }
 

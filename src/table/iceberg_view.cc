@@ -7,6 +7,8 @@
 #include <set>
 #include <utility>
 
+#include "millrace/base/encoding.h"
+
 namespace millrace::table {
 namespace {
 
@@ -150,7 +152,7 @@ Result<bool> IcebergView::put_next(Io& io, const DeltaLog& log, const KeeperSett
                                        log.key(path)),
                            "wait until the file is rewritten, or run OPTIMIZE on the table");
         }
-        const std::string plain = plain_path(path);
+        const std::string plain = percent_decoded(path);
         entries.push_back({is_inside(path) ? absolute_location(settings, log.key(plain)) : plain,
                            file.size, facts});
         added.paths.push_back(path);

@@ -8,7 +8,8 @@
 #include <set>
 #include <utility>
 
-#include "millrace/base/ascii.h"
+#include "millrace/base/encoding.h"
+#include "millrace/base/text.h"
 #include "table/data_files.h"
 #include "table/expiry.h"
 #include "table/iceberg_view.h"
@@ -177,7 +178,8 @@ Status Keeper::Folder::merge_files(const Round& round, const std::vector<AddFile
     std::vector<MergeSource> inputs;
     inputs.reserve(sources.size());
     for (const AddFile& source : sources)
-        inputs.push_back({round.log.key(plain_path(source.path)), file_facts(source.stats).rows});
+        inputs.push_back(
+            {round.log.key(percent_decoded(source.path)), file_facts(source.stats).rows});
     const WallMs began = round.io.wall();
     const std::string name = new_file_name(round.io.rng());
     const Merged merged = round.files.merge(inputs, round.log.schema(), round.log.key(name));

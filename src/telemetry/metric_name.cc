@@ -1,17 +1,15 @@
 // src/telemetry/metric_name.cc: names of clients' metrics and attributes, as Prometheus takes them.
 #include "telemetry/metric_name.h"
 
+#include "millrace/base/text.h"
+
 namespace millrace::telemetry {
 namespace {
 
 constexpr std::string_view kPrefix = "clients_";
 constexpr std::string_view kCounterEnding = "_total";
 
-bool is_digit(char c) { return c >= '0' && c <= '9'; }
-char plain(char c) {
-    const bool is_word = is_digit(c) || (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z');
-    return is_word ? c : '_';
-}
+char plain(char c) { return is_alphanumeric(c) ? c : '_'; }
 
 }  // namespace
 

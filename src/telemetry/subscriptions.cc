@@ -10,6 +10,7 @@
 #include <variant>
 
 #include "millrace/base/log.h"
+#include "millrace/base/text.h"
 #include "millrace/base/utf8.h"
 #include "millrace/metadata/config_def.h"
 #include "millrace/security/java_regex.h"
@@ -19,12 +20,6 @@ namespace {
 
 constexpr LogChannel kLog{"telemetry"};
 constexpr const char* kEverything = "*";
-
-std::string_view trim(std::string_view text) {
-    const size_t begin = text.find_first_not_of(" \t\r\n");
-    if (begin == std::string_view::npos) return {};
-    return text.substr(begin, text.find_last_not_of(" \t\r\n") + 1 - begin);
-}
 
 std::string attribute_of(const TelemetryClient& client, std::string_view name) {
     if (name == "client_instance_id") return client.instance_id.to_string();
@@ -72,14 +67,14 @@ struct Subscriptions::Subscription {
         while (selector.ends_with('=')) selector.remove_suffix(1);
         const size_t equals = selector.find('=');
         if (equals == std::string_view::npos) return;
-        const std::string_view pattern = trim(selector.substr(equals + 1));
+        const std::string_view pattern = trimmed(selector.substr(equals + 1));
         auto regex = security::JavaRegex::compile(pattern);
         if (!regex.ok()) {
             log_warn(kLog,
                      "client metrics subscription '{}' matches no client: invalid pattern '{}': {}", name, pattern,
                      regex.status().message());
         }
-        match.insert_or_assign(std::string(trim(selector.substr(0, equals))), std::move(regex));
+        match.insert_or_assign(std::string(trimmed(selector.substr(0, equals))), std::move(regex));
     }
 
     bool matches(const TelemetryClient& client) const {

@@ -10,10 +10,10 @@
 #include <utility>
 
 #include "millrace/base/crc32c.h"
+#include "millrace/base/encoding.h"
 #include "millrace/base/json_limits.h"
 #include "millrace/metadata/topic_name.h"
 #include "millrace/record/compression.h"
-#include "millrace/security/base64.h"
 #include "millrace/wire/reader.h"
 
 namespace millrace::tiering {
@@ -70,7 +70,7 @@ class ManifestFields {
         return parsed.value_or(kZeroUuid);
     }
     std::string base64(std::string_view encoded, const char* name) {
-        const auto bytes = security::decode_base64(encoded);
+        const auto bytes = decode_base64(encoded);
         require(bytes.has_value(), name);
         return bytes ? std::string(bytes->begin(), bytes->end()) : std::string();
     }
@@ -307,10 +307,10 @@ std::string encode_manifest(const Manifest& manifest) {
     out += fmt::format(R"(}},"compression":{},)", manifest.compressed);
     if (const auto& encryption = manifest.encryption) {
         const nlohmann::json data_key =
-            encryption->key_id + ":" + security::encode_base64(ByteView(encryption->wrapped_key));
+            encryption->key_id + ":" + encode_base64(ByteView(encryption->wrapped_key));
         out += fmt::format(R"("encryption":{{"dataKey":{},"aad":"{}"}},)",
                            data_key.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace),
-                           security::encode_base64(ByteView(encryption->aad)));
+                           encode_base64(ByteView(encryption->aad)));
     }
     append_described_segment(manifest, out);
     return out + "}";

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "millrace/base/internal_topics.h"
+#include "millrace/base/text.h"
 #include "millrace/tiering/records.h"
 
 namespace millrace::tiering {
@@ -53,11 +54,7 @@ Result<std::string> choose_source_cluster(const Bucket& bucket, const RestoreOpt
     }
     if (wanted.empty() && known.empty()) return std::string();
     if (wanted.empty() && latest.size() == 1) return *latest.begin();
-    std::string list;
-    for (const std::string& id : known) {
-        list += list.empty() ? "" : ", ";
-        list += id;
-    }
+    const std::string list = joined(known, ", ");
     if (wanted.empty()) {
         return {Errc::InvalidInput, "the store has backups of several clusters: " + list};
     }

@@ -11,6 +11,7 @@
 #include <cstring>
 #include <utility>
 
+#include "millrace/base/text.h"
 #include "transport/openssl_owned.h"
 #include "transport/tls_problem.h"
 
@@ -105,8 +106,7 @@ Result<Credential> make_certificate(const Credential& authority, const std::stri
     MILLRACE_TRY_ASSIGN(const Draft made, draft(common_name, validity));
     X509* certificate = made.certificate.get();
     X509_set_issuer_name(certificate, X509_get_subject_name(issuer.get()));
-    std::string names;
-    for (const std::string& host : hosts) names += (names.empty() ? "" : ",") + host_entry(host);
+    const std::string names = joined(hosts, ",", host_entry);
     if (!extend(certificate, issuer.get(), NID_basic_constraints, "critical,CA:FALSE") ||
         !extend(certificate, issuer.get(), NID_ext_key_usage, "serverAuth,clientAuth") ||
         !extend(certificate, issuer.get(), NID_authority_key_identifier, "keyid") ||

@@ -15,6 +15,7 @@
 #include "millrace/base/java_properties.h"
 #include "millrace/base/plain_text.h"
 #include "millrace/base/result.h"
+#include "millrace/base/text.h"
 #include "millrace/security/java_regex.h"
 
 namespace millrace::transport {
@@ -26,23 +27,6 @@ constexpr std::string_view kProvidersKey = "config.providers";
 constexpr std::string_view kProviderPackage = "org.apache.kafka.common.config.provider.";
 
 Status provider_fault(std::string text) { return {Errc::InvalidInput, std::move(text)}; }
-
-std::string without_margins(std::string_view text) {
-    constexpr std::string_view kBlanks = " \t\r\n";
-    text.remove_prefix(std::min(text.find_first_not_of(kBlanks), text.size()));
-    return std::string(text.substr(0, text.find_last_not_of(kBlanks) + 1));
-}
-
-std::vector<std::string> comma_separated(std::string_view text) {
-    std::vector<std::string> items;
-    while (!text.empty()) {
-        const size_t comma = std::min(text.find(','), text.size());
-        std::string item = without_margins(text.substr(0, comma));
-        if (!item.empty()) items.push_back(std::move(item));
-        text.remove_prefix(std::min(comma + 1, text.size()));
-    }
-    return items;
-}
 
 struct ConfigProvider {
     enum class Kind : uint8_t { File, Directory, Environment };
@@ -63,7 +47,7 @@ struct ConfigProvider {
         if (name != "param.allowed.paths") {
             return provider_fault("this provider accepts only param.allowed.paths");
         }
-        for (const std::string& path : comma_separated(value)) {
+        for (const std::string& path : split_list(value)) {
             if (!path.starts_with('/')) return provider_fault(path + " is not an absolute path");
             std::error_code error;
             allowed_paths.push_back(std::filesystem::canonical(path, error));
@@ -92,7 +76,7 @@ class PlaceholderResolver {
         const auto given = values.find(class_key);
         const auto is = [&](std::string_view type) {
             return given != values.end() &&
-                   without_margins(given->second) == fmt::format("{}{}", kProviderPackage, type);
+                   trimmed(given->second) == fmt::format("{}{}", kProviderPackage, type);
         };
         ConfigProvider& provider = providers_[name];
         if (is("DirectoryConfigProvider")) {
@@ -135,7 +119,7 @@ class PlaceholderResolver {
             at = end + 1;
         }
         // Kafka trims every value, which removes the line feed at the end of a secret's file.
-        if (copied != 0) value = without_margins(out.append(value, copied));
+        if (copied != 0) value = trimmed(out.append(value, copied));
         return {};
     }
 
@@ -212,7 +196,7 @@ std::vector<ProviderFault> resolve_config_providers(ProvidedValues& values) {
     const auto names = values.find(kProvidersKey);
     if (names == values.end()) return faults;
     PlaceholderResolver resolver;
-    for (const std::string& name : comma_separated(names->second)) {
+    for (const std::string& name : split_list(names->second)) {
         resolver.add_provider(name, values, faults);
     }
     if (!faults.empty()) return faults;

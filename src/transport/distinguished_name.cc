@@ -6,6 +6,8 @@
 #include <string_view>
 #include <vector>
 
+#include "millrace/base/encoding.h"
+
 namespace millrace::transport {
 namespace {
 
@@ -54,12 +56,7 @@ std::string encoded(const ASN1_STRING* value) {
         size = i2d_ASN1_TYPE(any, &bytes);
     }
     ASN1_TYPE_free(any);
-    constexpr char kDigits[] = "0123456789abcdef";
-    std::string text = "#";
-    for (int i = 0; i < size; ++i) {
-        text += kDigits[bytes[i] >> 4];
-        text += kDigits[bytes[i] & 15];
-    }
+    std::string text = "#" + hex_text({bytes, size > 0 ? static_cast<size_t>(size) : 0});
     OPENSSL_free(bytes);
     return text;
 }

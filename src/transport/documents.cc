@@ -8,7 +8,7 @@
 #include <chrono>
 #include <utility>
 
-#include "millrace/security/base64.h"
+#include "millrace/base/encoding.h"
 #include "millrace/security/issuer_keys.h"
 #include "transport/http_client.h"
 #include "transport/key_store.h"
@@ -113,7 +113,7 @@ Result<RestResponse> call_rest_api(const RestRequest& request, DocumentTimes tim
     objects::HttpRequest http = document_request(request.method, request.url, request.body);
     http.response_bytes_max = kRestResponseBytesMax;
     if (!request.user_info.empty()) {
-        http.headers["Authorization"] = "Basic " + security::encode_base64(ByteView(request.user_info));
+        http.headers["Authorization"] = "Basic " + encode_base64(ByteView(request.user_info));
     }
     if (!request.body.empty()) http.headers["Content-Type"] = request.content_type;
     MILLRACE_TRY_ASSIGN(objects::HttpResponse answer, ask(std::move(http), {}, times));

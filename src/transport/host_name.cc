@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <memory>
 
-#include "millrace/base/ascii.h"
+#include "millrace/base/text.h"
 #include "transport/openssl_owned.h"
 
 namespace millrace::transport {

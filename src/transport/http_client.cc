@@ -13,6 +13,7 @@
 
 #include "millrace/base/assert.h"
 #include "millrace/base/crc32c.h"
+#include "millrace/base/text.h"
 #include "transport/curl_library.h"
 
 namespace millrace::transport {
@@ -168,7 +169,7 @@ class HttpExchange {
             self.stop(Transfer::TooLarge, "the response's headers are too large");
             return 0;
         }
-        line = line.substr(0, line.find_last_not_of(" \t\r\n") + 1);
+        line = trimmed_end(line);
         if (line.starts_with("HTTP/")) {
             const size_t blank = std::min(line.find(' '), line.size() - 1);
             self.response_.status = 0;
@@ -176,11 +177,8 @@ class HttpExchange {
                             self.response_.status);
             self.response_.headers.clear();
         } else if (const size_t colon = line.find(':'); colon != std::string_view::npos) {
-            std::string name(line.substr(0, colon));
-            for (char& c : name)
-                c = c >= 'A' && c <= 'Z' ? static_cast<char>(c | 0x20) : c;
-            const size_t value = std::min(line.find_first_not_of(" \t", colon + 1), line.size());
-            self.response_.headers[name] = line.substr(value);
+            self.response_.headers[lower_case(line.substr(0, colon))] =
+                trimmed(line.substr(colon + 1));
         }
         return size * count;
     }

@@ -7,6 +7,7 @@
 #include <memory>
 #include <vector>
 
+#include "millrace/base/encoding.h"
 #include "millrace/security/bearer_tokens.h"
 #include "transport/key_store.h"
 #include "transport/tls_problem.h"
@@ -53,7 +54,7 @@ Result<std::string> sign_token(std::string_view text, const std::string& algorit
     signature.resize(size);
     if (is_elliptic) signature = without_der(signature);
     if (signature.empty()) return Status(Errc::InvalidInput, "its key does not use the curve P-256");
-    return security::encode_url_base64({signature.data(), signature.size()});
+    return encode_url_base64({signature.data(), signature.size()});
 }
 
 }  // namespace millrace::transport

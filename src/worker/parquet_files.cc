@@ -20,7 +20,7 @@
 #include <utility>
 #include <vector>
 
-#include "millrace/base/ascii.h"
+#include "millrace/base/text.h"
 #include "millrace/columns/rows.h"
 #include "millrace/columns/statistics.h"
 #include "millrace/transport/object_client.h"

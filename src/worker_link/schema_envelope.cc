@@ -1,6 +1,7 @@
 // src/worker_link/schema_envelope.cc: reads the schema id before a payload, or in a header.
 #include "millrace/worker_link/schema_envelope.h"
 
+#include "millrace/base/encoding.h"
 #include "millrace/base/varint.h"
 
 namespace millrace::worker_link {
@@ -9,17 +10,6 @@ namespace {
 constexpr size_t kEnvelopeIdBytes = 4;
 constexpr size_t kEnvelopeGuidBytes = 16;
 constexpr int32_t kMessagePathMax = 32;  // Protobuf nests messages no deeper
-
-std::string envelope_guid_text(std::string_view bytes) {
-    constexpr std::string_view kDigits = "0123456789abcdef";
-    std::string text;
-    for (size_t i = 0; i < bytes.size(); ++i) {
-        if (i == 4 || i == 6 || i == 8 || i == 10) text += '-';
-        text += kDigits[static_cast<uint8_t>(bytes[i]) >> 4];
-        text += kDigits[static_cast<uint8_t>(bytes[i]) & 15];
-    }
-    return text;
-}
 
 /// Takes the first byte and the id or GUID off `bytes`.
 bool take_schema_name(std::string_view& bytes, bool may_be_guid, SchemaEnvelope& envelope) {
@@ -32,7 +22,7 @@ bool take_schema_name(std::string_view& bytes, bool may_be_guid, SchemaEnvelope&
         return envelope.id >= 0;
     }
     if (!may_be_guid || bytes.size() <= kEnvelopeGuidBytes || bytes[0] != 1) return false;
-    envelope.guid = envelope_guid_text(bytes.substr(1, kEnvelopeGuidBytes));
+    envelope.guid = guid_text(ByteView(bytes.substr(1, kEnvelopeGuidBytes)));
     bytes.remove_prefix(1 + kEnvelopeGuidBytes);
     return true;
 }

@@ -22,9 +22,9 @@
 #include "bench/frames.h"
 #include "bench/load_client.h"
 #include "bench/tls_client.h"
+#include "millrace/base/encoding.h"
 #include "millrace/base/endian.h"
 #include "millrace/base/sha2.h"
-#include "millrace/security/base64.h"
 #include "millrace/wire/gen/api_versions_request.h"
 #include "millrace/wire/gen/sasl_authenticate_request.h"
 #include "millrace/wire/gen/sasl_authenticate_response.h"
@@ -55,7 +55,7 @@ class Scram {
         const std::vector<uint8_t> stored = sha2(kHash, view(proof));
         const std::vector<uint8_t> signature = hmac_sha2(kHash, view(stored), ByteView(said));
         for (size_t i = 0; i < proof.size(); ++i) proof[i] ^= signature[i];
-        return end + ",p=" + security::encode_base64(view(proof));
+        return end + ",p=" + encode_base64(view(proof));
     }
 
   private:
@@ -63,7 +63,7 @@ class Scram {
         const size_t from = server_first.find(",s=");
         const size_t to = server_first.find(",i=");
         if (from == std::string::npos || to == std::string::npos) die("SCRAM: " + server_first);
-        const auto salt = security::decode_base64(server_first.substr(from + 3, to - from - 3));
+        const auto salt = decode_base64(server_first.substr(from + 3, to - from - 3));
         if (!salt) die("SCRAM: " + server_first);
         return pbkdf2_sha2(kHash, ByteView(password_), view(*salt), std::stoi(server_first.substr(to + 3)));
     }

@@ -4,6 +4,7 @@
 #include <cstdlib>
 #include <string_view>
 
+#include "millrace/base/encoding.h"
 #include "table/data_files.h"
 #include "table/iceberg_metadata.h"
 
@@ -11,7 +12,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     using namespace millrace;  // NOLINT(google-build-using-namespace)
     const std::string_view text(reinterpret_cast<const char*>(data), size);
     if (table::file_facts(text).rows.value_or(0) < 0) std::abort();
-    if (table::is_inside(text) && table::plain_path(text).starts_with("../")) std::abort();
+    if (table::is_inside(text) && percent_decoded(text).starts_with("../")) std::abort();
 
     auto metadata = table::parse_iceberg_metadata(text);
     if (!metadata) return 0;

@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "millrace/base/assert.h"
+#include "millrace/base/text.h"
 #include "millrace/objects/object_call.h"
 #include "objects/text.h"
 

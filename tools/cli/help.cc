@@ -8,6 +8,7 @@
 
 #include "cli/text/output.h"
 #include "cli/text/terminal.h"
+#include "millrace/base/text.h"
 
 namespace millrace::cli {
 namespace {
@@ -20,10 +21,9 @@ std::string full_name(const CLI::App& command) {
     return (parent != nullptr ? full_name(*parent) + " " : "") + command.get_name();
 }
 
-std::string upper(std::string text) {
-    std::transform(text.begin(), text.end(), text.begin(),
-                   [](unsigned char c) { return c == '-' ? '_' : std::toupper(c); });
-    return text;
+std::string placeholder_of(std::string text) {
+    std::ranges::replace(text, '-', '_');
+    return upper_case(text);
 }
 
 bool is_many(const CLI::Option& option) { return option.get_items_expected_max() > 1; }
@@ -85,11 +85,11 @@ std::string value_name(const CLI::Option& option) {
         return words;
     }
     std::string word = type.substr(0, type.find(':'));
-    if (option.get_positional()) return upper(option.get_name(true));
+    if (option.get_positional()) return placeholder_of(option.get_name(true));
     if (word == "INT" || word == "UINT") return "N";
     if (word != "TEXT" || option.get_lnames().empty()) return word;
     const std::string name = option.get_lnames().front();
-    return upper(name.substr(name.rfind('-') + 1));
+    return placeholder_of(name.substr(name.rfind('-') + 1));
 }
 
 std::string help_text(const CLI::App& command, int columns) {

@@ -9,6 +9,7 @@
 
 #include "cli/help.h"
 #include "cli/scripts/shim.h"
+#include "millrace/base/text.h"
 
 namespace millrace::cli {
 namespace {
@@ -35,10 +36,7 @@ std::string bold(const std::string& text) { return "\\fB" + roff(text) + "\\fR";
 std::string italic(const std::string& text) { return "\\fI" + roff(text) + "\\fR"; }
 
 std::string title(const std::string& name) {
-    std::string upper;
-    for (const char c : name)
-        upper += static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
-    return fmt::format(".TH {} 1 \"\" \"Millrace {}\" \"Millrace\"\n", roff(upper), kVersion);
+    return fmt::format(".TH {} 1 \"\" \"Millrace {}\" \"Millrace\"\n", roff(upper_case(name)), kVersion);
 }
 
 /// "-b, --bootstrap-server SERVER"

@@ -25,8 +25,6 @@ Result<std::string> make_unsigned_token(const BearerSource& source, WallMs now);
 Result<std::string> make_assertion(const TokenAssertion& assertion, std::string_view more, std::string_view id,
                                    WallMs now);
 
-/// Without padding, as all parts of a token are written (RFC 7515, 2).
-std::string encode_url_base64(ByteView bytes);
 
 /// The POST for a token; `assertion_text`: where the source has one.
 struct TokenRequest {

@@ -3,9 +3,9 @@
 
 #include <gtest/gtest.h>
 
+#include "millrace/base/encoding.h"
 #include "millrace/base/java_properties.h"
 #include "millrace/security/assumed_principal.h"
-#include "millrace/security/base64.h"
 #include "millrace/security/jaas.h"
 
 namespace millrace::admin {
@@ -133,7 +133,7 @@ TEST(ApiLoginTest, ACertificateGetsThePrincipalOfTheClientListener) {
     EXPECT_EQ(found->server, "127.0.0.1:9092");
     EXPECT_EQ(value_of(found->client_config, "ssl.keystore.location"), "/tmp/node.pem");
     EXPECT_EQ(value_of(found->client_config, security::kAssumedPrincipalKey),
-              security::encode_base64(ByteView("User:alice")));
+              encode_base64(ByteView("User:alice")));
     for (const char* subject : {"", "CN=alice,O=Other", "CN=,O=Shop", "CN=a\tb,O=Shop"}) {
         EXPECT_EQ(access_by_subject(mutual_tls_config(), subject).status().errc(), Errc::InvalidInput) << subject;
     }

@@ -4,8 +4,8 @@
 #include <optional>
 #include <string>
 
+#include "millrace/base/encoding.h"
 #include "millrace/base/error_code.h"
-#include "millrace/security/base64.h"
 #include "millrace/security/sasl.h"
 #include "millrace/wire/gen/create_delegation_token_request.h"
 #include "millrace/wire/gen/create_delegation_token_response.h"
@@ -54,7 +54,7 @@ class DelegationTokensTest : public ::testing::Test {
         return last;
     }
     security::SaslClient::Options by_token(const wire::CreateDelegationTokenResponse& token) {
-        return {Mechanism::ScramSha512, token.token_id, security::encode_base64(token.hmac.view()), "xyz", true};
+        return {Mechanism::ScramSha512, token.token_id, encode_base64(token.hmac.view()), "xyz", true};
     }
 
     HandlerWorld world{settings()};

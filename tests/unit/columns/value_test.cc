@@ -1,6 +1,8 @@
 // tests/unit/columns/value_test.cc: the JSON parser against nlohmann's, and exact numbers and
 // times.
 #include "millrace/columns/value.h"
+#include "millrace/base/dates.h"
+#include "millrace/base/encoding.h"
 
 #include <gtest/gtest.h>
 
@@ -107,7 +109,7 @@ TEST(Scalars, TimesAndBytesSurviveText) {
         for (char& byte : bytes)
             byte = static_cast<char>(rng.next());
         std::string text;
-        append_base64(text, bytes);
+        text = encode_base64(ByteView(bytes));
         ASSERT_EQ(parse_base64(text), bytes);
     }
 }

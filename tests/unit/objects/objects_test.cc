@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "millrace/base/crc32c.h"
+#include "millrace/base/dates.h"
 #include "millrace/objects/object_call.h"
 #include "millrace/objects/pacing.h"
 #include "millrace/objects/store_check.h"

@@ -1,5 +1,5 @@
 // tests/unit/schema/proto_test.cc: Protobuf schemas, their columns, payloads and changes.
-#include "millrace/security/base64.h"
+#include "millrace/base/encoding.h"
 #include "unit/schema/schema_kit.h"
 
 namespace millrace::schema {
@@ -170,9 +170,8 @@ TEST(Protobuf, OptionsAndNamesHaveLimits) {
         dotted += ".m";
     // FileDescriptorProto.options.uninterpreted_option.aggregate_value
     const std::string file = bytes_field(8, bytes_field(999, bytes_field(8, nested)));
-    EXPECT_TRUE(
-        says(refusal_of({SchemaType::Protobuf, security::encode_base64(ByteView(file)), {}}),
-             "nested deeper"));
+    EXPECT_TRUE(says(refusal_of({SchemaType::Protobuf, encode_base64(ByteView(file)), {}}),
+                     "nested deeper"));
     EXPECT_TRUE(says(refusal_of(proto("option " + dotted + " = 1;")), "more than 40 parts"));
     const std::string name(600, 'M');
     EXPECT_EQ(refusal_of(proto("message " + name + " { int32 a = 1; }")), "");

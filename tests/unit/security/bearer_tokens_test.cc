@@ -1,4 +1,5 @@
 // tests/unit/security/bearer_tokens_test.cc: where a client's tokens come from, what they say, and when they are renewed.
+#include "millrace/base/encoding.h"
 #include "millrace/security/bearer_tokens.h"
 
 #include <gtest/gtest.h>

@@ -1,4 +1,5 @@
 // tests/unit/security/json_web_token_test.cc: signatures of every family, and what a token must say.
+#include "millrace/base/encoding.h"
 #include "millrace/security/json_web_token.h"
 
 #include <gtest/gtest.h>
@@ -14,7 +15,6 @@
 #include <vector>
 
 #include "millrace/base/rng.h"
-#include "millrace/security/base64.h"
 
 namespace millrace::security {
 namespace {

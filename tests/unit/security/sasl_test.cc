@@ -1,4 +1,5 @@
 // tests/unit/security/sasl_test.cc: PLAIN and SCRAM, by RFC 7677's example and what clients send.
+#include "millrace/base/encoding.h"
 #include "millrace/security/sasl.h"
 
 #include <gtest/gtest.h>
@@ -6,7 +7,6 @@
 #include <map>
 
 #include "millrace/base/rng.h"
-#include "millrace/security/base64.h"
 
 namespace millrace::security {
 namespace {

@@ -1,5 +1,6 @@
 // tests/unit/table/keeper_test.cc: the keeper against a store in memory.
 #include "millrace/table/keeper.h"
+#include "millrace/base/encoding.h"
 
 #include <fmt/core.h>
 #include <gtest/gtest.h>
@@ -160,8 +161,8 @@ TEST(FileFacts, ReadsTheTimesOfAllWriters) {
 }
 
 TEST(FileFacts, KnowsWhichPathsAreKeysOfTheTable) {
-    EXPECT_EQ(plain_path("a%20b%2"), "a b%2");
-    EXPECT_EQ(plain_path("%zz%41"), "%zzA");
+    EXPECT_EQ(percent_decoded("a%20b%2"), "a b%2");
+    EXPECT_EQ(percent_decoded("%zz%41"), "%zzA");
     EXPECT_TRUE(is_inside("x/a%20b:c.parquet"));
     for (const char* path : {"", "/a", "../a", "%2e%2e/a", "a//b", "s3://b/a", "file:/a"})
         EXPECT_FALSE(is_inside(path)) << path;

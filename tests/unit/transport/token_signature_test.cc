@@ -1,4 +1,5 @@
 // tests/unit/transport/token_signature_test.cc: what a client signs is proved by the listener's own check.
+#include "millrace/base/encoding.h"
 #include "transport/token_signature.h"
 
 #include <gtest/gtest.h>
@@ -33,8 +34,8 @@ security::JsonWebKeys published(const EVP_PKEY* key) {
     std::vector<uint8_t> point(1 + 2 * kNumberBytes);
     size_t size = 0;
     EXPECT_EQ(EVP_PKEY_get_octet_string_param(key, OSSL_PKEY_PARAM_PUB_KEY, point.data(), point.size(), &size), 1);
-    const std::string x = security::encode_url_base64({point.data() + 1, kNumberBytes});
-    const std::string y = security::encode_url_base64({point.data() + 1 + kNumberBytes, kNumberBytes});
+    const std::string x = encode_url_base64({point.data() + 1, kNumberBytes});
+    const std::string y = encode_url_base64({point.data() + 1 + kNumberBytes, kNumberBytes});
     auto keys = security::JsonWebKeys::parse(R"({"keys":[{"kty":"EC","crv":"P-256","x":")" + x + R"(","y":")" + y + "\"}]}");
     EXPECT_TRUE(keys.ok()) << keys.status().message();
     return *std::move(keys);

@@ -4,7 +4,7 @@
 #include <fmt/core.h>
 
 #include "cli/cli.h"
-#include "millrace/security/base64.h"
+#include "millrace/base/encoding.h"
 
 namespace millrace::cli {
 namespace {
@@ -19,7 +19,7 @@ std::string& principal_to_assume() {
 void take_assumed_principal(const std::map<std::string, std::string>& properties) {
     const auto found = properties.find(security::kAssumedPrincipalKey);
     if (found == properties.end()) return;
-    const auto bytes = security::decode_base64(found->second);
+    const auto bytes = decode_base64(found->second);
     const std::string principal = bytes ? std::string(bytes->begin(), bytes->end()) : "";
     if (!security::is_assumable_principal(principal)) {
         throw Failure{kUsage, fmt::format("{} is not a principal in Base64", found->first),

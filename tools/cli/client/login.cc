@@ -13,6 +13,7 @@
 #include "cli/client/login_user.h"
 #include "millrace/base/endian.h"
 #include "millrace/base/error_code.h"
+#include "millrace/base/text.h"
 #include "millrace/security/client_login.h"
 #include "millrace/security/tls_settings.h"
 #include "millrace/transport/config_providers.h"
@@ -108,13 +109,6 @@ ClientPrincipal client_principal() {
     return {subject.empty() ? std::string() : "User:" + subject, true};
 }
 
-std::string upper_case_name(std::string value) {
-    for (char& c : value) {
-        if (c >= 'a' && c <= 'z') c = static_cast<char>(c - 'a' + 'A');
-    }
-    return value;
-}
-
 std::map<std::string, std::string> with_provided_values(const std::map<std::string, std::string>& properties) {
     std::map<std::string, std::string, std::less<>> values(properties.begin(), properties.end());
     const auto faults = transport::resolve_config_providers(values);
@@ -138,7 +132,7 @@ void take_login(const std::map<std::string, std::string>& properties) {
     tls().reset();
     key_store_is_set() = false;
     const auto found = properties.find(kProtocol);
-    const std::string protocol = found == properties.end() ? "PLAINTEXT" : upper_case_name(found->second);
+    const std::string protocol = found == properties.end() ? "PLAINTEXT" : upper_case(found->second);
     if (protocol == "PLAINTEXT") return;
     if (protocol != "SSL" && protocol != "SASL_PLAINTEXT" && protocol != "SASL_SSL") {
         throw Failure{kUsage, fmt::format("{}={} is not a valid security protocol", kProtocol, found->second),

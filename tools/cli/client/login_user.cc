@@ -14,7 +14,7 @@
 #include "cli/cli.h"
 #include "cli/client/client_properties.h"
 #include "cli/text/text_file.h"
-#include "millrace/base/ascii.h"
+#include "millrace/base/text.h"
 #include "millrace/security/jaas.h"
 #include "millrace/transport/bearer_keeper.h"
 #include "millrace/transport/kerberos.h"

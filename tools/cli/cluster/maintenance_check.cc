@@ -11,6 +11,7 @@
 #include "cli/client/login.h"
 #include "cli/did_you_mean.h"
 #include "cli/text/number_text.h"
+#include "millrace/base/text.h"
 
 namespace millrace::cli {
 namespace {
@@ -252,18 +253,10 @@ BrokerIds brokers_named(const ClusterState& state, const std::vector<std::string
     return ids;
 }
 
-std::string broker_id_list(const BrokerIds& ids) {
-    std::string text;
-    for (const int32_t id : ids)
-        text += fmt::format("{}{}", text.empty() ? "" : ",", id);
-    return text;
-}
+std::string broker_id_list(const BrokerIds& ids) { return joined(ids, ","); }
 
 std::string brokers_phrase(const BrokerIds& ids) {
-    std::string text;
-    for (const int32_t id : ids)
-        text += fmt::format("{}{}", text.empty() ? "" : ", ", id);
-    return (ids.size() == 1 ? "broker " : "brokers ") + text;
+    return (ids.size() == 1 ? "broker " : "brokers ") + joined(ids, ", ");
 }
 
 std::optional<Failure> maintenance_obstacle(const ClusterState& state, const BrokerIds& listed,

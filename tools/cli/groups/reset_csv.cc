@@ -12,17 +12,12 @@
 #include "cli/text/shown_text.h"
 #include "cli/text/text_file.h"
 #include "millrace/base/plain_text.h"
+#include "millrace/base/text.h"
 
 namespace millrace::cli {
 namespace {
 
 constexpr std::string_view kSeparators = ",;\t";  // the first one of a file that it uses
-
-std::string_view trimmed(std::string_view text) {
-    const size_t from = text.find_first_not_of(" \t");
-    if (from == std::string_view::npos) return {};
-    return text.substr(from, text.find_last_not_of(" \t") - from + 1);
-}
 
 /// The fields of a row: quotes may stand around one, doubled inside (RFC 4180).
 std::vector<std::string> fields_of(std::string_view line, char separator) {
@@ -33,19 +28,19 @@ std::vector<std::string> fields_of(std::string_view line, char separator) {
         const char c = line[i];
         if (quoted && c == '"' && line.substr(i + 1).starts_with('"')) {
             fields.back() += line[i++];
-        } else if (c == '"' && (quoted || trimmed(fields.back()).empty())) {
+        } else if (c == '"' && (quoted || trimmed(fields.back(), " \t").empty())) {
             if (!quoted) fields.back().clear();
             quoted = !quoted;
             was_quoted = true;
         } else if (c == separator && !quoted) {
-            if (!was_quoted) fields.back() = trimmed(fields.back());
+            if (!was_quoted) fields.back() = trimmed(fields.back(), " \t");
             fields.emplace_back();
             was_quoted = false;
         } else if (quoted || !was_quoted || c != ' ') {
             fields.back() += c;
         }
     }
-    if (!was_quoted) fields.back() = trimmed(fields.back());
+    if (!was_quoted) fields.back() = trimmed(fields.back(), " \t");
     return fields;
 }
 
@@ -58,16 +53,10 @@ char separator_of(std::string_view line) {
     return kSeparators.front();
 }
 
-std::string heading_word(std::string text) {
-    std::transform(text.begin(), text.end(), text.begin(),
-                   [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
-    return text;
-}
-
 /// "topic,partition,offset", as spreadsheets and tables have it above the rows.
 bool is_heading(const std::vector<std::string>& fields) {
-    return fields.size() >= 3 && heading_word(fields[fields.size() - 2]) == "partition" &&
-           heading_word(fields.back()).ends_with("offset");
+    return fields.size() >= 3 && lower_case(fields[fields.size() - 2]) == "partition" &&
+           lower_case(fields.back()).ends_with("offset");
 }
 
 /// The columns of group (if there is one), topic, partition and offset, where a heading names each
@@ -77,7 +66,7 @@ std::vector<size_t> named_columns(const std::vector<std::string>& heading) {
     for (const std::string name : {"group", "topic", "partition", "offset"}) {
         const size_t before = columns.size();
         for (size_t i = 0; i < heading.size(); ++i) {
-            const std::string word = heading_word(heading[i]);
+            const std::string word = lower_case(heading[i]);
             // "Group ID" too: rows of other groups must not be taken for this one's.
             const bool is_group = name == "group" && word.find(name) != std::string::npos;
             if (is_group || word == name || (name == "offset" && word == "new-offset"))

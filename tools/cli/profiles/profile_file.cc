@@ -21,6 +21,7 @@
 #include "cli/text/output.h"
 #include "cli/text/shown_text.h"
 #include "cli/text/text_file.h"
+#include "millrace/base/text.h"
 
 namespace millrace::cli {
 namespace {
@@ -255,9 +256,6 @@ const Profile& Profiles::named(const std::string& name) const {
 }
 
 std::string profile_name_problem(const std::string& name) {
-    const auto is_alphanumeric = [](char c) {
-        return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
-    };
     const auto is_allowed = [&](char c) {
         return is_alphanumeric(c) || c == '.' || c == '_' || c == '-';
     };

@@ -6,6 +6,8 @@
 #include <cctype>
 #include <string_view>
 
+#include "millrace/base/encoding.h"
+
 namespace millrace::cli {
 namespace {
 
@@ -14,12 +16,6 @@ constexpr std::string_view kEscapes = "\\t \\n \\r \\0 \\xHH \\\\";
 
 std::string text_of(const std::optional<ByteView>& bytes) {
     return bytes ? std::string(bytes->text()) : std::string();
-}
-
-int hex_digit(char c) {
-    const auto digit = static_cast<unsigned char>(c);
-    if (std::isdigit(digit) != 0) return c - '0';
-    return std::isxdigit(digit) != 0 ? std::tolower(digit) - 'a' + 10 : -1;
 }
 
 /// The character behind a backslash at `at`, which moves behind all that it took.
@@ -32,8 +28,8 @@ char escape(const std::string& text, size_t& at) {
         case '0': return '\0';
         default: break;
     }
-    const int high = letter == 'x' && at < text.size() ? hex_digit(text[at]) : -1;
-    const int low = high >= 0 && at + 1 < text.size() ? hex_digit(text[at + 1]) : -1;
+    const int high = letter == 'x' && at < text.size() ? hex_value(text[at]) : -1;
+    const int low = high >= 0 && at + 1 < text.size() ? hex_value(text[at + 1]) : -1;
     if (low >= 0) {
         at += 2;
         return static_cast<char>(high * 16 + low);

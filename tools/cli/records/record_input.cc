@@ -12,6 +12,7 @@
 #include "cli/text/output.h"
 #include "cli/text/shown_text.h"
 #include "cli/text/time_text.h"
+#include "millrace/base/encoding.h"
 
 namespace millrace::cli {
 namespace {
@@ -29,34 +30,12 @@ const char* fix_of_form(std::string_view line) {
     return line.starts_with('{') ? "Convert the input to one record per line: jq -c . FILE" : kForm;
 }
 
-/// The bytes of base64 text; nothing when it is none.
-std::optional<std::string> bytes_of_base64(std::string_view text) {
-    constexpr std::string_view kDigits =
-        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    while (text.ends_with('='))
-        text.remove_suffix(1);
-    if (text.size() % 4 == 1) return std::nullopt;  // cut off in the middle of a byte
-    std::string bytes;
-    uint32_t bits = 0;
-    int count = 0;
-    for (const char c : text) {
-        const size_t digit = kDigits.find(c);
-        if (digit == std::string_view::npos) return std::nullopt;
-        bits = (bits << 6 | static_cast<uint32_t>(digit)) & 0xFFFF;
-        count += 6;
-        if (count < 8) continue;
-        count -= 8;
-        bytes += static_cast<char>(bits >> count);
-    }
-    return bytes;
-}
-
 /// `name` as text, null, or any other JSON as it is written; or `name`Base64 as bytes.
 std::optional<std::string> bytes_at(JsonText json, const std::string& name) {
     if (const auto coded = json.member(name + "Base64")) {
-        auto bytes = coded->is_string() ? bytes_of_base64(coded->to_string()) : std::nullopt;
+        const auto bytes = coded->is_string() ? decode_base64(coded->to_string()) : std::nullopt;
         if (!bytes) refuse(name + "Base64 is not valid Base64");
-        return bytes;
+        return std::string(bytes->begin(), bytes->end());
     }
     const auto found = json.member(name);
     if (!found || found->is_null()) return std::nullopt;

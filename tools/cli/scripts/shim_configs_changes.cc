@@ -10,6 +10,7 @@
 #include "cli/scripts/shim_java.h"
 #include "cli/text/output.h"
 #include "millrace/base/java_properties.h"
+#include "millrace/base/text.h"
 
 namespace millrace::cli {
 namespace {
@@ -41,8 +42,7 @@ std::map<std::string, std::string> added_configs_in_file(const std::string& path
 }
 
 bool is_config_key_character(char c) {
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '$' ||
-           c == '.' || c == '_' || c == '-';
+    return is_alphanumeric(c) || c == '$' || c == '.' || c == '_' || c == '-';
 }
 
 /// Whether an argument sets a key whose name suggests a secret.

@@ -14,7 +14,7 @@
 #include "cli/scripts/shim_topic_filter.h"
 #include "cli/text/number_text.h"
 #include "cli/text/standard_output.h"
-#include "millrace/base/ascii.h"
+#include "millrace/base/text.h"
 
 namespace millrace::cli {
 namespace {

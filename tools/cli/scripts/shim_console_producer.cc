@@ -10,7 +10,7 @@
 #include "cli/scripts/shim_options.h"
 #include "cli/scripts/shim_topic_filter.h"
 #include "cli/text/line_input.h"
-#include "millrace/base/ascii.h"
+#include "millrace/base/text.h"
 
 namespace millrace::cli {
 namespace {

@@ -11,7 +11,7 @@
 #include "cli/scripts/shim_options.h"
 #include "cli/security/acl_client.h"
 #include "cli/security/principal.h"
-#include "millrace/base/ascii.h"
+#include "millrace/base/text.h"
 #include "millrace/wire/gen/describe_configs_response.h"
 
 namespace millrace::cli {

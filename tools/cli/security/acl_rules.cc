@@ -11,6 +11,7 @@
 
 #include "cli/did_you_mean.h"
 #include "cli/security/principal.h"
+#include "millrace/base/text.h"
 
 namespace millrace::cli {
 namespace {
@@ -61,7 +62,7 @@ std::string bare(std::string_view word) {
     std::string letters;
     for (const char c : word) {
         if (c != '-' && c != '_')
-            letters += static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+            letters += to_lower(c);
     }
     return letters;
 }
@@ -101,19 +102,10 @@ std::vector<Operation> operations_meant(const std::string& word, ResourceType ty
     return {};
 }
 
-std::string list_of(const std::vector<Operation>& operations) {
-    std::string list;
-    for (const Operation operation : operations)
-        list += (list.empty() ? "" : ", ") + operation_text(operation);
-    return list;
-}
-
 void check_words(const std::vector<std::string>& words) {
     for (const std::string& word : words) {
         if (is_set(word) || find_operation(word)) continue;
-        std::string all;
-        for (const std::string& known : operation_words())
-            all += (all.empty() ? "" : ", ") + known;
+        const std::string all = joined(operation_words(), ", ");
         throw Failure{kUsage, fmt::format("unknown ACL operation '{}'", word),
                       did_you_mean(bare(word), operation_words(), "Use one of: " + all + ".")};
     }
@@ -163,10 +155,8 @@ auto key_of(const Acl& acl) {
 }
 
 std::string kafkas_word(std::string word) {
-    std::transform(word.begin(), word.end(), word.begin(), [](unsigned char c) {
-        return c == '-' ? '_' : static_cast<char>(std::toupper(c));
-    });
-    return word;
+    std::ranges::replace(word, '-', '_');
+    return upper_case(word);
 }
 
 }  // namespace
@@ -197,9 +187,7 @@ ResourcePattern parse_resource(const std::string& text, bool is_literal) {
             resource.name = principal_of(resource.name);
         return resource;
     }
-    std::string types;
-    for (const std::string& one : known)
-        types += (types.empty() ? "" : ", ") + one;
+    const std::string types = joined(known, ", ");
     throw Failure{kUsage, fmt::format("'{}' is not a valid resource", text),
                   colon == std::string::npos
                       ? "Write cluster or TYPE:NAME, such as topic:orders."
@@ -218,10 +206,8 @@ std::string resource_text(const ResourcePattern& resource) {
 }
 
 std::string operation_text(Operation operation) {
-    std::string text = security::operation_name(operation);
-    std::transform(text.begin(), text.end(), text.begin(), [](unsigned char c) {
-        return c == '_' ? '-' : static_cast<char>(std::tolower(c));
-    });
+    std::string text = lower_case(security::operation_name(operation));
+    std::ranges::replace(text, '_', '-');
     return text;
 }
 
@@ -235,7 +221,7 @@ Operation parse_operation(const std::string& text, ResourceType type) {
     if (!meant.empty()) return meant.front();
     const TypeRow& row = row_of(type);
     throw Failure{kUsage, fmt::format("resource type {} does not support the operation '{}'", row.word, text),
-                  fmt::format("Use one of: {}.", list_of(row.operations))};
+                  fmt::format("Use one of: {}.", joined(row.operations, ", ", operation_text))};
 }
 
 std::vector<std::string> operation_words() {
@@ -380,7 +366,7 @@ std::string sentence_of(const AclGroup& group) {
     const Acl& acl = group.acl;
     const std::string who = user_text(acl.principal);
     return fmt::format("{} {} {} {}{}", who == kStar ? "User:*" : who,
-                       acl.allows ? "may" : "may not", list_of(group.operations),
+                       acl.allows ? "may" : "may not", joined(group.operations, ", ", operation_text),
                        resource_text({acl.type, acl.name, acl.is_prefix}),
                        acl.host == kStar ? "" : " from " + printable(acl.host));
 }
@@ -394,7 +380,7 @@ Table table_of(const std::vector<AclGroup>& groups) {
     for (const AclGroup& group : groups) {
         const Acl& acl = group.acl;
         table.add({user_text(acl.principal), acl.allows ? "allow" : "deny",
-                   list_of(group.operations), resource_text({acl.type, acl.name, acl.is_prefix}),
+                   joined(group.operations, ", ", operation_text), resource_text({acl.type, acl.name, acl.is_prefix}),
                    printable(acl.host)});
     }
     return table;

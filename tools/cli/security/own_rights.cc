@@ -7,6 +7,7 @@
 #include "cli/client/client.h"
 #include "cli/groups/group_client.h"
 #include "cli/security/acl_check.h"
+#include "millrace/base/text.h"
 #include "millrace/wire/gen/describe_cluster_request.h"
 #include "millrace/wire/gen/describe_cluster_response.h"
 #include "millrace/wire/gen/metadata_request.h"
@@ -78,8 +79,7 @@ void show_rights(const Context& context, const std::vector<std::string>& topics,
     Table table({"RESOURCE", "ALLOWED OPERATIONS"});
     for (const OwnRights& rights : all) {
         items.push_back({{"resource", rights.resource}, {"operations", rights.operations}});
-        std::string words;
-        for (const std::string& operation : rights.operations) words += (words.empty() ? "" : ", ") + operation;
+        const std::string words = joined(rights.operations, ", ");
         table.add({rights.resource, words.empty() ? "none reported" : words});
         if (context.output == "name") std::cout << rights.resource << '\n';
     }

@@ -13,6 +13,7 @@
 #include "cli/did_you_mean.h"
 #include "cli/plans/plan_state.h"
 #include "cli/text/shown_text.h"
+#include "millrace/base/text.h"
 
 namespace millrace::cli {
 namespace {
@@ -95,9 +96,7 @@ void check_quota_key(const std::string& key, bool for_ip) {
     const KeyRow* row = find_key(key);
     if (row != nullptr && row->for_ip == for_ip) return;
     const std::vector<std::string> known = quota_keys(for_ip);
-    std::string list;
-    for (const std::string& one : known)
-        list += (list.empty() ? "" : ", ") + one;
+    const std::string list = joined(known, ", ");
     if (row != nullptr) {
         throw Failure{kUsage,
                       fmt::format("{} applies only to {}", key, row->for_ip ? "IP addresses" : "users and client ids"),

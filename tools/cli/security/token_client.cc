@@ -6,7 +6,7 @@
 #include <fmt/core.h>
 
 #include "cli/security/principal.h"
-#include "millrace/security/base64.h"
+#include "millrace/base/encoding.h"
 #include "millrace/security/jaas.h"
 #include "millrace/wire/gen/create_delegation_token_request.h"
 #include "millrace/wire/gen/create_delegation_token_response.h"
@@ -38,7 +38,7 @@ void check_token_error(int16_t error_code, const std::string& what) {
 std::string joined(const std::string& type, const std::string& name) { return type + ":" + name; }
 
 Buffer hmac_of(const Token& token) {
-    const auto bytes = security::decode_base64(token.hmac).value_or(std::vector<uint8_t>());
+    const auto bytes = decode_base64(token.hmac).value_or(std::vector<uint8_t>());
     return Buffer::copy_of(ByteView(bytes.data(), bytes.size()));
 }
 
@@ -69,7 +69,7 @@ Token create_token(Client& client, const NewToken& wanted) {
     check_token_error(response.error_code, "delegation token");
     Token token;
     token.id = response.token_id;
-    token.hmac = security::encode_base64(response.hmac.view());
+    token.hmac = encode_base64(response.hmac.view());
     token.owner = joined(response.principal_type, response.principal_name);
     token.requester = version < kVersionOfOwners
                           ? token.owner
@@ -101,7 +101,7 @@ std::vector<Token> read_tokens(Client& client, const std::vector<std::string>& o
     for (const auto& one : response.tokens) {
         Token& token = tokens.emplace_back();
         token.id = one.token_id;
-        token.hmac = security::encode_base64(one.hmac.view());
+        token.hmac = encode_base64(one.hmac.view());
         token.owner = joined(one.principal_type, one.principal_name);
         token.requester = version < kVersionOfOwners
                               ? token.owner

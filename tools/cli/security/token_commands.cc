@@ -10,6 +10,7 @@
 #include "cli/security/principal.h"
 #include "cli/security/token_client.h"
 #include "cli/text/output.h"
+#include "millrace/base/text.h"
 
 namespace millrace::cli {
 namespace {
@@ -28,9 +29,7 @@ struct Options {
 };
 
 std::string users_text(const std::vector<std::string>& principals) {
-    std::string text;
-    for (const std::string& principal : principals)
-        text += (text.empty() ? "" : ", ") + user_text(principal);
+    const std::string text = joined(principals, ", ", user_text);
     return text.empty() ? "-" : text;
 }
 

@@ -1,24 +1,18 @@
 // tools/cli/text/list_page.cc: the part of a long list that a command shows.
 #include "cli/text/list_page.h"
 
+#include "millrace/base/text.h"
+
 namespace millrace::cli {
-namespace {
-
-char lower(char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c + ('a' - 'A')) : c; }
-
-}  // namespace
-
 bool has_text(std::string_view text, std::string_view part) {
     const auto found = std::search(text.begin(), text.end(), part.begin(), part.end(),
-                                   [](char a, char b) { return lower(a) == lower(b); });
+                                   [](char a, char b) { return to_lower(a) == to_lower(b); });
     return part.empty() || found != text.end();
 }
 
 void add_page_options(Command command, ListPage& page, const std::vector<std::string>& columns) {
     constexpr int64_t kMost = std::numeric_limits<int64_t>::max();
-    std::string names;
-    for (const std::string& column : columns)
-        names += (names.empty() ? "" : ", ") + column;
+    const std::string names = joined(columns, ", ");
     command.add_option("--find", page.find, "Show only names that contain PART")->type_name("PART");
     command.add_option("--sort", page.sort, "Sort by " + names + "; prefix with - for descending order")
         ->type_name("COLUMN")

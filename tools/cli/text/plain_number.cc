@@ -9,6 +9,7 @@
 
 #include "cli/text/number_text.h"
 #include "cli/text/time_text.h"
+#include "millrace/base/text.h"
 
 namespace millrace::cli {
 namespace {
@@ -37,13 +38,6 @@ int64_t time_scale(std::string_view key) {
 bool counts_bytes(std::string_view key) {
     return key.find("bytes") != std::string_view::npos || key.ends_with(".size") ||
            key.ends_with(".throttled.rate") || key.starts_with("balancer.throttle.");
-}
-
-/// A megabyte is meant by MB, Mb and mb alike; there are no bits here.
-bool same_letters(std::string_view a, std::string_view b) {
-    return std::equal(a.begin(), a.end(), b.begin(), b.end(), [](unsigned char x, unsigned char y) {
-        return std::tolower(x) == std::tolower(y);
-    });
 }
 
 }  // namespace
@@ -93,7 +87,7 @@ std::string plain_number(const std::string& key, const std::string& text) {
     unit.remove_prefix(std::min(text.find_first_not_of(' ', digits), text.size()));
     if (unit.ends_with("/s")) unit.remove_suffix(2);
     for (const Unit& known : kSizeUnits) {
-        if (!same_letters(unit, known.word)) continue;
+        if (!same_but_case(unit, known.word)) continue;
         const auto bytes = scaled_number(std::string_view(text).substr(0, digits), known.factor);
         return bytes ? std::to_string(*bytes) : text;
     }

@@ -4,6 +4,7 @@
 
 #include "cli/text/output.h"
 #include "cli/text/shown_text.h"
+#include "millrace/base/text.h"
 
 namespace millrace::cli {
 namespace {
@@ -14,11 +15,6 @@ constexpr size_t kTextColumnsMin = 16;
 
 size_t total_of(const std::vector<size_t>& widths) {
     return std::accumulate(widths.begin(), widths.end(), kGap * (widths.size() - 1));
-}
-
-void trim_right(std::string& line) {
-    while (!line.empty() && line.back() == ' ')
-        line.pop_back();
 }
 
 }  // namespace
@@ -82,7 +78,7 @@ std::string Table::lines_of(const Cells& cells, const std::vector<size_t>& width
             if (i > 0) line += std::string(kGap, ' ');
             line += right_[i] ? space + part : part + space;
         }
-        trim_right(line);
+        line.resize(trimmed_end(line, " ").size());
         out += line + "\n";
     }
     return out;
@@ -100,7 +96,7 @@ std::string Table::stacked(const std::vector<Cells>& rows, size_t columns) const
             std::string start = headings_[i] + std::string(names - width_of(headings_[i]) + kGap, ' ');
             for (const std::string& line : wrapped(row[i], std::max(columns, names + 20) - names - kGap)) {
                 std::string whole = start + line;
-                trim_right(whole);
+                whole.resize(trimmed_end(whole, " ").size());
                 out += whole + "\n";
                 start = std::string(names + kGap, ' ');
             }

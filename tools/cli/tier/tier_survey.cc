@@ -8,7 +8,7 @@
 
 #include "cli/client/config_request.h"
 #include "cli/client/service_call.h"
-#include "millrace/base/ascii.h"
+#include "millrace/base/text.h"
 #include "millrace/wire/gen/describe_configs_response.h"
 
 namespace millrace::cli {
