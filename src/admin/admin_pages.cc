@@ -21,7 +21,7 @@
 #include "millrace/broker/directory_requests.h"
 #include "millrace/broker/shards.h"
 #include "millrace/env/clock.h"
-#include "millrace/env/timers.h"
+#include "millrace/env/timer.h"
 #include "millrace/quorum/quorum_driver.h"
 
 namespace millrace::admin {
@@ -152,7 +152,7 @@ struct AdminPages::Waiting {
         if (reply.pending()) reply.send(std::move(response));
     }
     Reply<HttpResponse> reply;
-    env::TimerId timer = env::kNoTimer;
+    env::Timer timer{};
 };
 
 void AdminPages::serve(const HttpRequest& request, Reply<HttpResponse> reply) {
@@ -186,12 +186,12 @@ void AdminPages::serve(const HttpRequest& request, Reply<HttpResponse> reply) {
 void AdminPages::live(const std::shared_ptr<Waiting>& waiting) {
     if (control_ == nullptr) return waiting->send(json(true, R"({"live":true})"));
     env::Env& env = control_->env();
-    waiting->timer = env.timers.arm(env.clock.now() + kShardAnswerMax, [waiting] {
+    waiting->timer.arm(env.timers, env.clock.now() + kShardAnswerMax, [waiting] {
         waiting->send(json(false, R"({"live":false,"why":"a shard is not responding"})"));
     });
     control_->shards().call_all<bool>([](broker::Shard&) { return true; },
-                                      [waiting, &timers = env.timers](const std::vector<bool>&) {
-                                          timers.cancel(waiting->timer);
+                                      [waiting](const std::vector<bool>&) {
+                                          waiting->timer.cancel();
                                           waiting->send(json(true, R"({"live":true})"));
                                       });
 }

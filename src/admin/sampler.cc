@@ -35,11 +35,10 @@ Sampler::Sampler(broker::Shard& control, const std::function<ProcessFacts()>& pr
 
 Sampler::~Sampler() {
     alive_.end();
-    timers_.cancel(timer_);
 }
 
 void Sampler::tick() {
-    timer_ = timers_.arm(control_.env().clock.now() + kStep, [this] { tick(); });
+    timer_.arm(timers_, control_.env().clock.now() + kStep, [this] { tick(); });
     const bool fade = ++ticks_ % kStepsUntilFade == 0;
     control_.shards().call_all<broker::PartitionTraffic>(
         [fade](broker::Shard& shard) {

@@ -14,7 +14,7 @@
 #include "millrace/base/lifetime.h"
 #include "millrace/broker/partition.h"
 #include "millrace/broker/shard.h"
-#include "millrace/env/timers.h"
+#include "millrace/env/timer.h"
 #include "millrace/services/group_survey.h"
 
 namespace millrace::admin {
@@ -48,7 +48,7 @@ class Sampler {
     env::Timers& timers_;  // outlive the shard
     const std::function<ProcessFacts()>& process_;
     Lifetime alive_;
-    env::TimerId timer_ = env::kNoTimer;
+    env::Timer timer_;
     uint64_t ticks_ = 0;
     Instant sampled_at_{};
     broker::PartitionTraffic traffic_;  // then

@@ -92,11 +92,8 @@ void IssuerDocuments::on_read(const config::BearerListener& listener, const Resu
     }
     issuer.logged_problem = status.message();
     if (listener.keys_file.empty()) {
-        env_.timers.cancel(issuer.refresh_timer);
-        issuer.refresh_timer = env_.timers.arm(std::max(issuer.keys.refresh_at(), now + kIssuerRefreshPauseMin),
-                                               [this, listener, alive = alive_.watch()] {
-                                                   if (alive) read(listener);
-                                               });
+        issuer.refresh_timer.arm(env_.timers, std::max(issuer.keys.refresh_at(), now + kIssuerRefreshPauseMin),
+                                               [this, listener] { read(listener); });
     }
     go_on(issuer);
 }

@@ -18,7 +18,7 @@
 #include "millrace/base/move_function.h"
 #include "millrace/config/logins.h"
 #include "millrace/env/env.h"
-#include "millrace/env/timers.h"
+#include "millrace/env/timer.h"
 #include "millrace/security/issuer_keys.h"
 
 namespace millrace::api {
@@ -48,7 +48,7 @@ class IssuerDocuments {
         explicit Issuer(const config::BearerListener& listener);
         security::IssuerKeys keys;
         std::vector<MoveFunction<void()>> waiting;
-        env::TimerId refresh_timer = env::kNoTimer;
+        env::Timer refresh_timer{};
         std::string logged_problem;
         Instant logged_at{};
     };

@@ -11,6 +11,7 @@
 #include "app/instance_metadata.h"
 #include "app/plain_http_connection.h"
 #include "cli/cli.h"
+#include "millrace/base/backoff.h"
 
 namespace millrace::app {
 namespace {
@@ -18,8 +19,7 @@ namespace {
 constexpr int kMetadataAttemptsMax = 4;
 /// For all requests of one attempt.
 constexpr std::chrono::seconds kMetadataAttemptTime{2};
-/// Doubles after each attempt.
-constexpr std::chrono::milliseconds kMetadataFirstPause{250};
+constexpr Backoff kMetadataPause{milliseconds(250), seconds(1)};
 
 bool metadata_may_recover(const Status& status) {
     return status.errc() == Errc::Busy || status.errc() == Errc::Disconnected ||
@@ -27,7 +27,6 @@ bool metadata_may_recover(const Status& status) {
 }
 
 Result<std::string> fetch_cloud_rack(const DomainSource& source) {
-    std::chrono::milliseconds pause = kMetadataFirstPause;
     for (int attempt = 1;; ++attempt) {
         const auto deadline = std::chrono::steady_clock::now() + kMetadataAttemptTime;
         Result<std::string> rack = cloud_rack(source.cloud, [&](const PlainHttpRequest& request) {
@@ -41,8 +40,7 @@ Result<std::string> fetch_cloud_rack(const DomainSource& source) {
                           fmt::format("no response within {} s", kMetadataAttemptTime.count()));
         }
         if (!metadata_may_recover(rack.status()) || attempt == kMetadataAttemptsMax) return rack;
-        std::this_thread::sleep_for(pause);
-        pause *= 2;
+        std::this_thread::sleep_for(std::chrono::nanoseconds(kMetadataPause.after(attempt).nanos));
     }
 }
 

@@ -5,6 +5,8 @@
 
 #include <map>
 
+#include "millrace/base/backoff.h"
+
 namespace millrace::balancer {
 namespace {
 
@@ -26,18 +28,12 @@ MaybeWait wait_for_stability(const Input& input, Duration needed) {
                       "the cluster is not stable yet: " + input.stability.last_change());
 }
 
-Duration pause_after(int64_t failures, Duration first, Duration most) {
-    Duration pause = first;
-    for (int64_t n = 1; n < failures && pause < most; ++n)
-        pause = pause * 2;
-    return std::min(pause, most);
-}
-
 /// For a failure that is not one of single partitions.
 MaybeWait wait_after_failure(const Input& input, Duration first, Duration most) {
     const Memory::Times& times = input.memory.times();
     if (times.failures == 0 || input.setbacks.explain_last_failure) return std::nullopt;
-    return wait_until(time_since(input, times.failure_ms), pause_after(times.failures, first, most),
+    return wait_until(time_since(input, times.failure_ms),
+                      Backoff(first, most).after(times.failures),
                       "the balancer's last plan did not complete");
 }
 
@@ -179,9 +175,9 @@ MaybeWait wait_before_repair(const Input& input, Duration shortest, Duration lon
 MaybeWait wait_after_setback(const Input& input, const Part& part, Goal goal) {
     if (part.setback == nullptr) return std::nullopt;
     const Duration pause = goal == Goal::Repair
-                               ? pause_after(part.setback->count, kPauseMin, kRepairPauseMax)
-                               : pause_after(part.setback->count,
-                                             std::max(input.settings.delay, kPauseMin), kPauseMax);
+                               ? Backoff(kPauseMin, kRepairPauseMax).after(part.setback->count)
+                               : Backoff(std::max(input.settings.delay, kPauseMin), kPauseMax)
+                                     .after(part.setback->count);
     const Duration elapsed = time_since(input, part.setback->last_ms);
     if (elapsed < Duration{} - pause) return std::nullopt;  // by a clock that was wrong
     return wait_until(elapsed, pause,

@@ -38,7 +38,7 @@ BrokerCalls::~BrokerCalls() { stop(); }
 
 void BrokerCalls::stop() {
     alive_.end();
-    env_.timers.cancel(std::exchange(timer_, env::kNoTimer));
+    timer_.cancel();
     const std::map<uint64_t, Call> dropped = std::exchange(open_, {});
 }
 
@@ -142,11 +142,8 @@ void BrokerCalls::fail_later(Call entry, Status why) {
 }
 
 void BrokerCalls::arm_check() {
-    if (timer_ != env::kNoTimer || open_.empty()) return;
-    timer_ = env_.timers.arm(env_.clock.now() + kCheckInterval, [this] {
-        timer_ = env::kNoTimer;
-        check();
-    });
+    if (timer_.is_armed() || open_.empty()) return;
+    timer_.arm(env_.timers, env_.clock.now() + kCheckInterval, [this] { check(); });
 }
 
 void BrokerCalls::check() {

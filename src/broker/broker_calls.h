@@ -21,7 +21,7 @@
 #include "millrace/control/served_versions.h"
 #include "millrace/env/env.h"
 #include "millrace/env/peers.h"
-#include "millrace/env/timers.h"
+#include "millrace/env/timer.h"
 
 namespace millrace::broker {
 
@@ -93,7 +93,7 @@ class BrokerCalls {
     uint64_t next_id_ = 1;
     int32_t next_correlation_ = 1;
     Instant next_warning_{};
-    env::TimerId timer_ = env::kNoTimer;
+    env::Timer timer_;
     Lifetime alive_;
 };
 

@@ -28,7 +28,6 @@ ClusterQuotas::ClusterQuotas(Shard& shard, QuotaCounters& counters)
 
 ClusterQuotas::~ClusterQuotas() {
     alive_.end();
-    shard_.env().timers.cancel(timer_);
 }
 
 void ClusterQuotas::follow(const metadata::Image& image) {
@@ -56,10 +55,8 @@ void ClusterQuotas::carry_out(QuotaParts::Output out) {
         }
     }
     for (const QuotaParts::Question& question : out.questions) ask(question);
-    if (out.wake_at == Instant::never() || timer_ != env::kNoTimer) return;
-    timer_ = shard_.env().timers.arm(out.wake_at, [this, alive = alive_.watch()] {
-        if (!alive) return;
-        timer_ = env::kNoTimer;
+    if (timer_.is_armed()) return;
+    timer_.arm(shard_.env().timers, out.wake_at, [this] {
         QuotaParts::Output next;
         machine_.on_timer(shard_.env().clock.now(), next);
         carry_out(std::move(next));

@@ -11,7 +11,7 @@
 #include "millrace/base/lifetime.h"
 #include "millrace/base/result.h"
 #include "millrace/broker/cluster_client.h"
-#include "millrace/env/timers.h"
+#include "millrace/env/timer.h"
 #include "millrace/metadata/image.h"
 #include "millrace/wire/gen/describe_client_quotas_response.h"
 
@@ -43,7 +43,7 @@ class ClusterQuotas {
     Shard& shard_;
     QuotaCounters& counters_;
     QuotaParts machine_;
-    env::TimerId timer_ = env::kNoTimer;
+    env::Timer timer_;
     ClusterClient brokers_;
     Lifetime alive_;
 };

@@ -26,9 +26,7 @@ void LeaderCalls::start(TopicPartition partition, EncodedRequest request, CallOp
 
 void LeaderCalls::stop() {
     alive_.end();
-    for (const auto& [id, call] : std::exchange(open_, {})) {
-        shard_.env().timers.cancel(call.timer);
-    }
+    const auto dropped = std::exchange(open_, {});
 }
 
 void LeaderCalls::attempt(uint64_t id) {
@@ -36,7 +34,7 @@ void LeaderCalls::attempt(uint64_t id) {
     const Instant now = shard_.env().clock.now();
     const NodeId leader = find_route(shard_.image(), call.partition).leader;
     if (leader == kNoNode) {
-        call.timer = shard_.env().timers.arm(now, [this, id] {
+        call.timer.arm(shard_.env().timers, now, [this, id] {
             on_outcome(id, {Errc::NotFound, open_.at(id).partition.to_string() + " has no leader"},
                        0);
         });
@@ -63,7 +61,7 @@ void LeaderCalls::on_outcome(uint64_t id, const Result<Buffer>& frame, int16_t v
                          frame.status().errc() == Errc::Unsupported || (wanted && !wanted());
     const Lifetime::Watch alive = alive_.watch();
     if (call.attempted(frame, version, is_last) || !alive) return;
-    call.timer = shard_.env().timers.arm(retry_at, [this, id] { attempt(id); });
+    call.timer.arm(shard_.env().timers, retry_at, [this, id] { attempt(id); });
     open_.insert(std::move(entry));
 }
 

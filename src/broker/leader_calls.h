@@ -10,7 +10,7 @@
 #include "broker/leader_route.h"
 #include "millrace/base/lifetime.h"
 #include "millrace/broker/cluster_client.h"
-#include "millrace/env/timers.h"
+#include "millrace/env/timer.h"
 
 namespace millrace::broker {
 
@@ -35,8 +35,8 @@ class LeaderCalls {
         CallOptions options;
         Attempted attempted;
         Instant deadline;
-        RetryDelay delay{};
-        env::TimerId timer = env::kNoTimer;
+        Backoff delay = kRetryDelay;
+        env::Timer timer{};
     };
 
     void attempt(uint64_t id);

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <string_view>
 
+#include "millrace/base/backoff.h"
 #include "millrace/base/ids.h"
 #include "millrace/base/time.h"
 #include "millrace/base/uuid.h"
@@ -29,22 +30,7 @@ inline LeaderRoute find_route(const metadata::Image& image, const TopicPartition
     return {topic->id, state->leader, state->leader_epoch};
 }
 
-/// Delays that double with each attempt.
-class RetryDelay {
-  public:
-    static constexpr Duration kFirst = milliseconds(50);
-    static constexpr Duration kLongest = seconds(1);
-
-    Duration take() {
-        const Duration delay = next_;
-        next_ = std::min(next_ * 2, kLongest);
-        return delay;
-    }
-    void reset() { next_ = kFirst; }
-
-  private:
-    Duration next_ = kFirst;
-};
+inline constexpr Backoff kRetryDelay{milliseconds(50), seconds(1)};
 
 /// No retry starts with less time left. A request that times out resets its connection.
 inline constexpr Duration kAttemptTimeMin = milliseconds(50);

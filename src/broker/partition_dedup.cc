@@ -88,7 +88,6 @@ PartitionDedup::PartitionDedup(DedupWindows& windows, Partition& partition, dedu
 }
 
 PartitionDedup::~PartitionDedup() {
-    windows_.shard().env().timers.cancel(timer_);
     windows_.remove(*this);
     windows_.on_resized(reported_bytes_, 0);
     if (has_turn_) windows_.end_turn();
@@ -160,13 +159,7 @@ void PartitionDedup::trim() {
 }
 
 void PartitionDedup::wake_at(Instant when) {
-    if (when >= timer_at_) return;
-    env::Timers& timers = windows_.shard().env().timers;
-    timers.cancel(timer_);
-    timer_at_ = when;
-    timer_ = timers.arm(when, [this] {
-        timer_ = env::kNoTimer;
-        timer_at_ = Instant::never();
+    timer_.arm_if_earlier(windows_.shard().env().timers, when, [this] {
         trim();
         const std::function<void()> on_wake = on_wake_;
         on_wake();

@@ -8,7 +8,7 @@
 #include "millrace/broker/dedup_windows.h"
 #include "millrace/broker/partition_request.h"
 #include "millrace/dedup/filter.h"
-#include "millrace/env/timers.h"
+#include "millrace/env/timer.h"
 
 namespace millrace::broker {
 
@@ -57,8 +57,7 @@ class PartitionDedup {
     bool has_turn_ = false;
     bool lacks_memory_ = false;  // it has forgotten ids for that reason
     uint64_t reported_bytes_ = 0;
-    env::TimerId timer_ = env::kNoTimer;
-    Instant timer_at_ = Instant::never();
+    env::Timer timer_;
 };
 
 }  // namespace millrace::broker

@@ -3,10 +3,11 @@
 #include <deque>
 #include <utility>
 
+#include "millrace/base/backoff.h"
 #include "millrace/base/log.h"
 #include "millrace/broker/partition.h"
 #include "millrace/env/disk.h"
-#include "millrace/env/timers.h"
+#include "millrace/env/timer.h"
 #include "millrace/record/control_record.h"
 #include "millrace/storage/log_seed.h"
 
@@ -15,8 +16,7 @@ namespace millrace::broker {
 namespace {
 constexpr LogChannel kReplicaTierLog{"tier"};
 /// While a closed segment is not stable. Watching the high watermark would slow down every append.
-constexpr Duration kStableCheckMin = milliseconds(2);
-constexpr Duration kStableCheckMax = seconds(1);
+constexpr Backoff kStableCheck{milliseconds(2), seconds(1)};
 /// Tiered ends that wait for dedup.window.ms to pass, at equal distances in time.
 constexpr int64_t kAgingEndsMax = 8;
 }  // namespace
@@ -29,17 +29,14 @@ class PartitionTier : public std::enable_shared_from_this<PartitionTier> {
           host_(partition.host_),
           topic_id_(partition.topic_id_),
           index_(partition.name_.partition) {}
-    ~PartitionTier() {
-        host_.timers.cancel(timer_);
-        report_gone();
-    }
+    ~PartitionTier() { report_gone(); }
     PartitionTier(const PartitionTier&) = delete;
     PartitionTier& operator=(const PartitionTier&) = delete;
 
     /// Runs local retention and reports the replica, after the present event.
     void note() {
         changed_ = true;
-        pause_ = kStableCheckMin;
+        pause_.reset();
         look_later();
     }
 
@@ -216,13 +213,9 @@ class PartitionTier : public std::enable_shared_from_this<PartitionTier> {
     }
 
     void wake_later() {
-        host_.timers.cancel(std::exchange(timer_, env::kNoTimer));
+        timer_.cancel();
         if (unstable_end_ == Offset(INT64_MAX)) return;
-        timer_ = host_.timers.arm(host_.clock.now() + pause_, [this] {
-            timer_ = env::kNoTimer;
-            look_later();
-        });
-        pause_ = std::min(pause_ * 2, kStableCheckMax);
+        timer_.arm(host_.timers, host_.clock.now() + pause_.take(), [this] { look_later(); });
     }
 
     Partition& partition_;
@@ -240,8 +233,8 @@ class PartitionTier : public std::enable_shared_from_this<PartitionTier> {
     Offset aged_end_ = kNoOffset;
     Offset rolled_at_ = kNoOffset;    // by local retention, since the last periodic check
     Offset unstable_end_{INT64_MAX};  // of the first closed segment that was reported as unstable
-    Duration pause_ = kStableCheckMin;
-    env::TimerId timer_ = env::kNoTimer;
+    Backoff pause_ = kStableCheck;
+    env::Timer timer_;
     bool due_ = false;       // a look is posted, or waits for the device
     bool changed_ = false;   // since the last report
     bool reported_ = false;  // the service knows this replica

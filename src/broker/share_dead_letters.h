@@ -49,7 +49,7 @@ class DeadLetterWriter {
     bool busy_ = false;
     std::optional<Instant> overdue_at_;  // for the topic and the records of the next batch
     std::string obstacle_;
-    RetryDelay delay_;
+    Backoff delay_ = kRetryDelay;
     Instant next_creation_{};
     Instant next_warning_{};
     Lifetime alive_;

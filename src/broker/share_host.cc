@@ -24,11 +24,8 @@ ShareHost::ShareHost(Shard& shard)
 
 ShareHost::~ShareHost() {
     alive_.end();
-    shard_.env().timers.cancel(sweep_timer_);
-    for (auto& [arrival, visit] : waiting_) {
-        shard_.env().timers.cancel(visit.timer);
+    for (auto& [arrival, visit] : waiting_)
         visit.reply.abandon();
-    }
 }
 
 void ShareHost::on_image() {
@@ -121,13 +118,12 @@ void ShareHost::remove_partition(const std::string& group, share::PartitionId id
 }
 
 void ShareHost::arm_sweep() {
-    if (sweep_timer_ != env::kNoTimer || groups_.empty()) return;
-    sweep_timer_ = shard_.env().timers.arm(shard_.env().clock.now() + kShareSweepInterval,
-                                           [this] { sweep(); });
+    if (sweep_timer_.is_armed() || groups_.empty()) return;
+    sweep_timer_.arm(shard_.env().timers, shard_.env().clock.now() + kShareSweepInterval,
+                     [this] { sweep(); });
 }
 
 void ShareHost::sweep() {
-    sweep_timer_ = env::kNoTimer;
     size_t spare_bytes = kIdleStoreBytesMax;
     for (auto& [name, group] : groups_) {
         for (auto next = group.partitions.begin(); next != group.partitions.end();) {
@@ -222,7 +218,7 @@ void ShareHost::fetch(const ShareFetch& wanted, WaitId id, Reply<Fetched> reply)
         partition->watch_log();
     }
     visit.id = id;
-    visit.timer = shard_.env().timers.arm(wanted.deadline, [this, id] { end_wait(id); });
+    visit.timer.arm(shard_.env().timers, wanted.deadline, [this, id] { end_wait(id); });
     member.waits.push_back(id);
     arrivals_.emplace(id, arrival);
     waiting_.emplace(arrival, std::move(visit));
@@ -233,7 +229,7 @@ void ShareHost::end_wait(WaitId id) {
     if (arrival.empty()) return;
     const auto entry = waiting_.extract(arrival.mapped());
     Visit& visit = entry.mapped();
-    shard_.env().timers.cancel(visit.timer);
+    visit.timer.cancel();
     for (const auto& [partition_id, partition] : visit.partitions) {
         partition->waiters.erase(entry.key());
     }

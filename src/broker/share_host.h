@@ -15,6 +15,7 @@
 #include "broker/share_partition.h"
 #include "broker/share_state_client.h"
 #include "millrace/base/reply.h"
+#include "millrace/env/timer.h"
 
 namespace millrace::broker {
 
@@ -86,7 +87,7 @@ class ShareHost {
         Fetched result{};
         Reply<Fetched> reply{};
         WaitId id = kNoWait;
-        env::TimerId timer = env::kNoTimer;
+        env::Timer timer{};
     };
 
     SharePartition* find(share::Holder holder, const share::PartitionId& id);
@@ -109,7 +110,7 @@ class ShareHost {
     uint64_t waits_started_ = 0;
     size_t partition_count_ = 0;
     share::Counts of_removed_partitions_;
-    env::TimerId sweep_timer_ = env::kNoTimer;
+    env::Timer sweep_timer_;
     Lifetime alive_;
 };
 

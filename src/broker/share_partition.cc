@@ -76,8 +76,6 @@ SharePartition::SharePartition(Shard& shard, const ShareSettings& settings,
       name_(partition.name()),
       epoch_(partition.leader_epoch()) {}
 
-SharePartition::~SharePartition() { shard_.env().timers.cancel(timer_); }
-
 Partition* SharePartition::led() {
     if (deposed_) return nullptr;
     Partition* const partition = shard_.partition(id_.topic_id, id_.index);
@@ -382,14 +380,7 @@ void SharePartition::work() {
 }
 
 void SharePartition::arm(Instant when) {
-    if (when >= timer_at_) return;
-    shard_.env().timers.cancel(timer_);
-    timer_at_ = when;
-    timer_ = shard_.env().timers.arm(when, [this] {
-        timer_ = env::kNoTimer;
-        timer_at_ = Instant::never();
-        work();
-    });
+    timer_.arm_if_earlier(shard_.env().timers, when, [this] { work(); });
 }
 
 bool SharePartition::sweep(size_t& spare_bytes) {

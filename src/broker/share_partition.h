@@ -17,6 +17,7 @@
 #include "broker/share_settings.h"
 #include "millrace/broker/share_figures.h"
 #include "millrace/broker/share_requests.h"
+#include "millrace/env/timer.h"
 #include "millrace/share/state_check.h"
 
 namespace millrace::broker {
@@ -27,7 +28,6 @@ class SharePartition {
 
     /// `settings` outlive this object.
     SharePartition(Shard& shard, const ShareSettings& settings, const Partition& partition);
-    ~SharePartition();
     SharePartition(const SharePartition&) = delete;
     SharePartition& operator=(const SharePartition&) = delete;
 
@@ -106,13 +106,12 @@ class SharePartition {
     std::list<WaitingAck> acks_;
     bool calling_ = false;  // a read or a write is in progress
     ErrorCode load_error_ = ErrorCode::None;
-    RetryDelay delay_;
+    Backoff delay_ = kRetryDelay;
     Instant next_call_{};
     Instant next_warning_{};
     bool woken_ = false;
     std::shared_ptr<FetchWait> log_watch_;
-    env::TimerId timer_ = env::kNoTimer;
-    Instant timer_at_ = Instant::never();
+    env::Timer timer_;
     Lifetime alive_;
 };
 

@@ -35,7 +35,7 @@ class ShareStateClient {
         share::StateCall what;
         StateDone done;
         Instant retry_until;
-        RetryDelay delay{};
+        Backoff delay = kRetryDelay;
         TopicPartition coordinator{};
 
         size_t bytes() const { return sizeof(Open) + what.key.group.size(); }

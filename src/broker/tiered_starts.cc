@@ -8,6 +8,7 @@
 
 #include "broker/broker_calls.h"
 #include "broker/peer_versions.h"
+#include "millrace/base/backoff.h"
 #include "millrace/base/log.h"
 #include "millrace/broker/partition.h"
 #include "millrace/broker/shard.h"
@@ -26,8 +27,7 @@ constexpr int64_t kAskLocalStart = -4;
 constexpr int64_t kAskTieredEnd = -5;
 constexpr int16_t kTieredEndFromVersion = 9;
 constexpr int16_t kEpochEndVersion = 4;
-constexpr Duration kStartPauseMin = milliseconds(20);
-constexpr Duration kStartPauseMax = seconds(1);
+constexpr Backoff kStartPause{milliseconds(20), seconds(1)};
 /// After so long a start is reported, and copies the whole log if the leader still has it.
 constexpr Duration kStartPatience = seconds(10);
 /// Longer than a start takes while the leader and the store respond.
@@ -50,11 +50,6 @@ TieredStarts::TieredStarts(Shard& shard,
                            std::function<void(const replication::FetchKey&, bool)> on_done)
     : shard_(shard), on_done_(std::move(on_done)) {}
 
-TieredStarts::~TieredStarts() {
-    for (const auto& [key, start] : starts_)
-        shard_.env().timers.cancel(start.timer);
-}
-
 bool TieredStarts::asks_first(Shard& shard, Partition& partition) {
     const metadata::PartitionImage* state =
         shard.image().topics.partition(partition.topic_id(), partition.name().partition);
@@ -73,7 +68,6 @@ void TieredStarts::add(Partition& partition) {
 void TieredStarts::forget(const replication::FetchKey& key) {
     const auto start = starts_.extract(key);
     if (start.empty()) return;
-    shard_.env().timers.cancel(start.mapped().timer);
     if (start.mapped().attempt == 0) return;
     --running_;
     run_queued();
@@ -98,7 +92,7 @@ void TieredStarts::run_queued() {
             queued_.pop_front();
             Start* const start = find({key, 0});
             Partition* const partition = shard_.partition(key.topic_id, key.partition);
-            if (start == nullptr || start->timer != env::kNoTimer || partition == nullptr) continue;
+            if (start == nullptr || start->timer.is_armed() || partition == nullptr) continue;
             start->attempt = next_attempt_++;
             start->machine.emplace(replication::TieredStart::Options{
                 partition->log().log_end_offset(),
@@ -255,12 +249,11 @@ void TieredStarts::retry(const Ticket& ticket, const std::string& reason) {
     start.met_dead_branch = start.met_dead_branch || !start.machine->rejected().empty();
     start.attempt = 0;
     start.beginning = {};
-    start.pause = std::clamp(start.pause * 2, kStartPauseMin, kStartPauseMax);
-    start.timer = shard_.env().timers.arm(now + start.pause, [this, key = ticket.key] {
-        starts_.at(key).timer = env::kNoTimer;
-        queued_.push_back(key);
-        run_queued();
-    });
+    start.timer.arm(shard_.env().timers, now + kStartPause.after(++start.failures),
+                    [this, key = ticket.key] {
+                        queued_.push_back(key);
+                        run_queued();
+                    });
     --running_;
     run_queued();
 }

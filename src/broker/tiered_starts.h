@@ -13,7 +13,7 @@
 
 #include "millrace/base/lifetime.h"
 #include "millrace/broker/tier_port.h"
-#include "millrace/env/timers.h"
+#include "millrace/env/timer.h"
 #include "millrace/replication/fetcher.h"
 #include "millrace/replication/tiered_start.h"
 
@@ -28,7 +28,6 @@ class TieredStarts {
 
     /// `on_done` never runs inside add(). Its flag says that the log begins elsewhere now.
     TieredStarts(Shard& shard, std::function<void(const replication::FetchKey&, bool)> on_done);
-    ~TieredStarts();
     TieredStarts(const TieredStarts&) = delete;
     TieredStarts& operator=(const TieredStarts&) = delete;
 
@@ -46,8 +45,8 @@ class TieredStarts {
         std::optional<replication::TieredStart> machine;
         storage::LogBeginning beginning;
         Instant since;
-        Duration pause;
-        env::TimerId timer = env::kNoTimer;
+        int64_t failures = 0;
+        env::Timer timer{};
         bool warned = false;
         /// The records before the leader's local start may be only in a segment of a dead branch.
         /// The next attempts therefore ask for the tiered end.

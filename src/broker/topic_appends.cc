@@ -110,8 +110,8 @@ void TopicAppends::add(const TopicPartition& partition, const std::vector<TopicR
                   options.expected_offset,
                   std::move(done),
                   env.clock.now() + options.timeout};
-    append.deadline_timer =
-        env.timers.arm(append.deadline, [this, id] { finish(id, {ErrorCode::RequestTimedOut}); });
+    append.deadline_timer.arm(env.timers, append.deadline,
+                              [this, id] { finish(id, {ErrorCode::RequestTimedOut}); });
     appends_.emplace(id, std::move(append));
     std::set<uint64_t>& queue = queues_[partition];
     queue.insert(id);
@@ -121,17 +121,14 @@ void TopicAppends::add(const TopicPartition& partition, const std::vector<TopicR
 void TopicAppends::stop() {
     alive_.end();
     queues_.clear();
-    for (const auto& [id, append] : std::exchange(appends_, {})) {
-        shard_.env().timers.cancel(append.deadline_timer);
-        shard_.env().timers.cancel(append.attempt_timer);
-    }
+    const auto dropped = std::exchange(appends_, {});
 }
 
 /// Never inside the current event: a partition or the shard's image may be changing.
 void TopicAppends::attempt_at(uint64_t id, Instant when) {
     const env::Env& env = shard_.env();
     if (when > env.clock.now()) {
-        appends_.at(id).attempt_timer = env.timers.arm(when, [this, id] { attempt(id); });
+        appends_.at(id).attempt_timer.arm(env.timers, when, [this, id] { attempt(id); });
         return;
     }
     env.timers.post([this, alive = alive_.watch(), id] {
@@ -226,8 +223,8 @@ void TopicAppends::on_outcome(uint64_t id, Appended outcome) {
 void TopicAppends::finish(uint64_t id, Appended outcome) {
     Append append = std::move(appends_.extract(id).mapped());
     const env::Env& env = shard_.env();
-    env.timers.cancel(append.deadline_timer);
-    env.timers.cancel(append.attempt_timer);
+    append.deadline_timer.cancel();
+    append.attempt_timer.cancel();
     bytes_ -= append.batch.size();
     std::set<uint64_t>& queue = queues_.at(append.partition);
     const bool was_first = *queue.begin() == id;

@@ -14,7 +14,7 @@
 #include "broker/leader_route.h"
 #include "millrace/base/lifetime.h"
 #include "millrace/broker/cluster_client.h"
-#include "millrace/env/timers.h"
+#include "millrace/env/timer.h"
 
 namespace millrace::broker {
 
@@ -38,9 +38,9 @@ class TopicAppends {
         std::optional<Offset> expected_offset;
         MoveFunction<void(Appended)> done;
         Instant deadline;
-        RetryDelay delay{};
-        env::TimerId deadline_timer = env::kNoTimer;
-        env::TimerId attempt_timer = env::kNoTimer;
+        Backoff delay = kRetryDelay;
+        env::Timer deadline_timer{};
+        env::Timer attempt_timer{};
     };
 
     void attempt_at(uint64_t id, Instant when);

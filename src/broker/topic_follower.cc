@@ -103,7 +103,7 @@ class Following : public std::enable_shared_from_this<Following> {
     bool announced_ = false;                   // the last update was caught up with this leader
     bool restarted_ = false;                   // and no update has said so yet
     bool ended_ = false;
-    RetryDelay delay_;
+    Backoff delay_ = kRetryDelay;
     Instant warn_at_ = Instant::never();  // while steps fail
 };
 

@@ -34,7 +34,6 @@ ControllerAbsence::ControllerAbsence(const env::Env& env, Settings settings,
 
 ControllerAbsence::~ControllerAbsence() {
     alive_.end();
-    env_.timers.cancel(timer_);
 }
 
 void ControllerAbsence::look() {
@@ -54,8 +53,7 @@ void ControllerAbsence::look() {
             [&](const raft::Endpoint& e) { return e.listener == settings_.listener; });
         ask(voter.key.id, place == voter.endpoints.end() ? voter.endpoints.front() : *place);
     }
-    timer_ = env_.timers.arm(now + kLookInterval, [this] {
-        timer_ = env::kNoTimer;
+    timer_.arm(env_.timers, now + kLookInterval, [this] {
         look();
     });
 }

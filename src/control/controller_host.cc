@@ -59,7 +59,6 @@ ControllerHost::ControllerHost(const env::Env& env, quorum::QuorumDriver& quorum
 ControllerHost::~ControllerHost() {
     alive_.end();
     env_.timers.cancel(timer_);
-    env_.timers.cancel(silence_timer_);
     MILLRACE_ASSERT(waiting_.empty(), "answer_waiting comes before the end");
 }
 

@@ -67,13 +67,7 @@ void ControllerHost::check_silence() {
 }
 
 void ControllerHost::carry_out_silence(const SilenceOutput& output) {
-    env_.timers.cancel(std::exchange(silence_timer_, env::kNoTimer));
-    if (output.wake_at != Instant::never()) {
-        silence_timer_ = env_.timers.arm(output.wake_at, [this] {
-            silence_timer_ = env::kNoTimer;
-            check_silence();
-        });
-    }
+    silence_timer_.arm(env_.timers, output.wake_at, [this] { check_silence(); });
     for (const SilentLeader& leader : output.probe) {
         watch_.probe_silence(leader.id, leader.epoch, [this, id = leader.id](bool is_silent) {
             silence_.on_probed(id, is_silent);

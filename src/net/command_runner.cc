@@ -14,6 +14,8 @@
 #include <deque>
 #include <utility>
 
+#include "millrace/base/backoff.h"
+#include "millrace/env/timer.h"
 #include "millrace/net/runtime.h"
 #include "net/child_process.h"
 #include "net/event_loop.h"
@@ -29,7 +31,7 @@ using admin::CommandKind;
 constexpr size_t kPieceBytes = 64U << 10;       // what a pipe holds
 constexpr size_t kErrorBytesMax = 16U << 10;    // the last ones are kept
 constexpr Duration kGraceAfterTerm = seconds(5);  // then it is killed
-constexpr Duration kReapPauseMax = milliseconds(50);
+constexpr Backoff kReapPause{milliseconds(1), milliseconds(50)};
 
 /// The read end of a pipe. Lives until the end of the turn in which it was closed.
 class Pipe final : public SocketHandler {
@@ -113,7 +115,7 @@ class Child final : public std::enable_shared_from_this<Child> {
         const std::shared_ptr<Places> places = places_.lock();
         if (!places) return;
         if (kind() == CommandKind::Answer) {
-            timer_ = loop_.arm(loop_.now() + admin::kCommandTimeMax, [self = shared_from_this()] {
+            timer_.arm(loop_, loop_.now() + admin::kCommandTimeMax, [self = shared_from_this()] {
                 self->errors_ += "the command timed out\n";
                 self->end();
             });
@@ -141,9 +143,9 @@ class Child final : public std::enable_shared_from_this<Child> {
     void end() {
         is_ending_ = true;
         if (pid_ <= 0 || std::exchange(was_told_, true)) return;
-        loop_.cancel(timer_);
+        timer_.cancel();
         ::kill(pid_, SIGTERM);
-        timer_ = loop_.arm(loop_.now() + kGraceAfterTerm, [weak = weak_from_this()] {
+        timer_.arm(loop_, loop_.now() + kGraceAfterTerm, [weak = weak_from_this()] {
             const std::shared_ptr<Child> self = weak.lock();
             if (self && self->pid_ > 0) ::kill(self->pid_, SIGKILL);
         });
@@ -187,11 +189,10 @@ class Child final : public std::enable_shared_from_this<Child> {
         const pid_t found = ::waitpid(pid_, &state, WNOHANG);
         if (found == 0) {
             is_reaping_ = true;
-            loop_.arm(loop_.now() + reap_pause_, [self = shared_from_this()] {
+            loop_.arm(loop_.now() + reap_pause_.take(), [self = shared_from_this()] {
                 self->is_reaping_ = false;
                 self->reap();
             });
-            reap_pause_ = std::min(reap_pause_ * 2, kReapPauseMax);
             return;
         }
         pid_ = -1;
@@ -201,7 +202,7 @@ class Child final : public std::enable_shared_from_this<Child> {
 
     void finish() {
         is_over_ = true;
-        loop_.cancel(timer_);
+        timer_.cancel();
         if (const auto places = places_.lock()) places->leave(shared_from_this());
         answer({});
     }
@@ -217,8 +218,8 @@ class Child final : public std::enable_shared_from_this<Child> {
     Pipe error_output_;
     Reply<std::string> reply_;
     std::string errors_;
-    env::TimerId timer_ = env::kNoTimer;
-    Duration reap_pause_ = milliseconds(1);
+    env::Timer timer_;
+    Backoff reap_pause_ = kReapPause;
     pid_t pid_ = -1;
     int exit_code_ = -1;
     bool is_wanted_ = true;

@@ -113,14 +113,12 @@ void Connections::unlink(Connection& connection) {
 }
 
 void Connections::arm_idle_sweep() {
-    if (idle_timer_ != env::kNoTimer || oldest_ == nullptr || ended_) return;
+    if (idle_timer_.is_armed() || oldest_ == nullptr || ended_) return;
     if (options_.connections_max_idle.nanos < 0) return;
     const Instant expiry = oldest_->last_active + options_.connections_max_idle;
-    idle_timer_ =
-        loop_.arm(std::max(expiry, loop_.now() + kIdleSweepMin), [weak = weak_from_this()] {
+    idle_timer_.arm(loop_, std::max(expiry, loop_.now() + kIdleSweepMin), [weak = weak_from_this()] {
             const std::shared_ptr<Connections> self = weak.lock();
             if (!self || self->ended_) return;
-            self->idle_timer_ = env::kNoTimer;
             self->sweep_idle();
             self->arm_idle_sweep();
         });
@@ -146,7 +144,7 @@ void Connections::poll_drain() {
     bool quiet = true;
     for (const Connection* c = oldest_; c != nullptr && quiet; c = c->next) quiet = c->quiet();
     if (!quiet && loop_.now() < drain_deadline_) {
-        drain_timer_ = loop_.arm(loop_.now() + kDrainPoll, [weak = weak_from_this()] {
+        drain_timer_.arm(loop_, loop_.now() + kDrainPoll, [weak = weak_from_this()] {
             const std::shared_ptr<Connections> self = weak.lock();
             if (self && !self->ended_) self->poll_drain();
         });
@@ -160,8 +158,8 @@ void Connections::poll_drain() {
 
 void Connections::end() {
     ended_ = true;
-    loop_.cancel(idle_timer_);
-    loop_.cancel(drain_timer_);
+    idle_timer_.cancel();
+    drain_timer_.cancel();
     while (oldest_ != nullptr) oldest_->close();
     // Sessions must not outlive their host.
     entries_.clear();

@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "millrace/env/timer.h"
 #include "net/connection.h"
 
 namespace millrace::net {
@@ -92,8 +93,8 @@ class Connections final : public ConnectionOwner, public std::enable_shared_from
     std::map<const Connection*, std::unique_ptr<Entry>> entries_;
     Connection* oldest_ = nullptr;
     Connection* newest_ = nullptr;
-    env::TimerId idle_timer_ = env::kNoTimer;
-    env::TimerId drain_timer_ = env::kNoTimer;
+    env::Timer idle_timer_;
+    env::Timer drain_timer_;
     Instant drain_deadline_ = Instant::never();
     MoveFunction<void()> drained_;
     bool ended_ = false;

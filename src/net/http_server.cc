@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "millrace/base/log.h"
+#include "millrace/env/timer.h"
 #include "millrace/net/runtime.h"
 #include "millrace/transport/stream.h"
 #include "net/event_loop.h"
@@ -66,7 +67,7 @@ struct HttpServer::Impl final : public std::enable_shared_from_this<Impl> {
     std::string path_prefix;
     std::vector<std::unique_ptr<Descriptor>> listeners;
     std::vector<std::shared_ptr<Connection>> connections;
-    env::TimerId sweep = env::kNoTimer;
+    env::Timer sweep{};
     bool closed = false;
 };
 
@@ -317,11 +318,10 @@ void HttpServer::Impl::drop(const std::shared_ptr<Connection>& connection) {
 }
 
 void HttpServer::Impl::arm_sweep() {
-    if (sweep != env::kNoTimer || connections.empty()) return;
-    sweep = loop.arm(loop.now() + kHttpIdleMax, [weak = weak_from_this()] {
+    if (sweep.is_armed() || connections.empty()) return;
+    sweep.arm(loop, loop.now() + kHttpIdleMax, [weak = weak_from_this()] {
         const std::shared_ptr<Impl> self = weak.lock();
         if (!self || self->closed) return;
-        self->sweep = env::kNoTimer;
         const auto all = self->connections;
         for (const auto& connection : all) {
             if (connection->is_idle(self->loop.now())) connection->close();
@@ -332,6 +332,7 @@ void HttpServer::Impl::arm_sweep() {
 
 void HttpServer::Impl::close() {
     closed = true;
+    sweep.cancel();
     for (const auto& listener : listeners) {
         boost::system::error_code ignored;
         listener->close(ignored);

@@ -84,7 +84,6 @@ Registration::Registration(broker::Shard& shard, const broker::DirectoryKeeper& 
 Registration::~Registration() {
     alive_.end();
     shard_.report_silent_leader = nullptr;
-    shard_.env().timers.cancel(timer_);
 }
 
 void Registration::on_image(const metadata::ImageLoader::Published& published,
@@ -156,9 +155,7 @@ void Registration::carry_out() {
     }
     const control::LifecycleOutput out = std::exchange(output_, {});
     if (out.wake_at != Instant::never()) {
-        timers.cancel(timer_);
-        timer_ = timers.arm(out.wake_at, [this] {
-            timer_ = env::kNoTimer;
+        timer_.arm(timers, out.wake_at, [this] {
             lifecycle_.on_tick(shard_.env().clock.now(), output_);
             carry_out();
         });

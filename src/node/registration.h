@@ -15,6 +15,7 @@
 #include "millrace/control/controller_absence.h"
 #include "millrace/control/controller_registration.h"
 #include "millrace/control/silence_report.h"
+#include "millrace/env/timer.h"
 #include "node/log_end_reporter.h"
 
 namespace millrace::node {
@@ -77,7 +78,7 @@ class Registration {
     ErrorCode registration_error_ = ErrorCode::None;
     Instant registration_said_;
     Instant heartbeat_said_;
-    env::TimerId timer_ = 0;
+    env::Timer timer_;
     Lifetime alive_;
 };
 

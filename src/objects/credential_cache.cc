@@ -9,7 +9,7 @@ namespace millrace::objects {
 void CredentialCache::take(CredentialResult result, Instant now) {
     if (!result.credentials) {
         last_.failure = std::move(result.failure);
-        renew_at_ = now + pause_after(++failures_);
+        renew_at_ = now + kRetryPause.after(++failures_);
         return;
     }
     const std::optional<Duration> lifetime = result.credentials->lifetime;

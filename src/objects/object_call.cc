@@ -109,8 +109,7 @@ CallStep ObjectCall::repeat(env::ObjectResponse response, Duration asked_pause, 
     const bool throttled = response.outcome == env::ObjectOutcome::Throttled;
     CallStep step = finish(std::move(response));
     step.throttled = throttled;
-    const int64_t longest = pause_after(failures_).nanos;
-    step.pause = std::max(Duration{rng_.between(longest / 2, longest)}, asked_pause);
+    step.pause = std::max(kRetryPause.jittered(failures_, rng_), asked_pause);
     if (failures_ < kAttemptsMax && now + step.pause <= first_failure_ + retry_time_) {
         step.kind = CallStep::Kind::Repeat;
     }

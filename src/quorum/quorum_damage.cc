@@ -186,11 +186,10 @@ struct QuorumDriverImpl::Scrub {
 
 void QuorumDriverImpl::arm_scrub() {
     if (scrub_interval_ <= Duration{} || stopped_) return;
-    scrub_timer_ = env_.timers.arm(env_.clock.now() + scrub_interval_, [this] { scrub(); });
+    scrub_timer_.arm(env_.timers, env_.clock.now() + scrub_interval_, [this] { scrub(); });
 }
 
 void QuorumDriverImpl::scrub() {
-    scrub_timer_ = env::kNoTimer;
     if (stopped_) return;
     auto pass = std::make_shared<Scrub>();
     pass->log_start = log_->log_start_offset();

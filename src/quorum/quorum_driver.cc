@@ -38,7 +38,7 @@ QuorumDriverImpl::~QuorumDriverImpl() {
     env_.timers.cancel(timer_);
     env_.timers.cancel(clean_timer_);
     env_.timers.cancel(farewell_timer_);
-    env_.timers.cancel(scrub_timer_);
+    scrub_timer_.cancel();
 }
 
 Status QuorumDriverImpl::load() {
@@ -465,7 +465,7 @@ void QuorumDriverImpl::close_now() {
     env_.timers.cancel(timer_);
     env_.timers.cancel(clean_timer_);
     env_.timers.cancel(farewell_timer_);
-    env_.timers.cancel(scrub_timer_);
+    scrub_timer_.cancel();
     std::exchange(on_closed_, nullptr)(log_->close(env_.clock.wall()));
 }
 

@@ -9,6 +9,7 @@
 
 #include "millrace/base/lifetime.h"
 #include "millrace/env/clock.h"
+#include "millrace/env/timer.h"
 #include "millrace/env/timers.h"
 #include "millrace/quorum/quorum_driver.h"
 #include "quorum/mend_plan.h"
@@ -226,7 +227,7 @@ class QuorumDriverImpl : public QuorumDriver {
     std::map<std::pair<Offset, LeaderEpoch>, std::vector<raft::PeerReply>> awaiting_check_;  // by snapshot
     SnapshotVerifier verifier_;                        // of the snapshot being fetched
     Duration scrub_interval_{};
-    env::TimerId scrub_timer_ = env::kNoTimer;
+    env::Timer scrub_timer_;
 };
 
 template <class Event>

@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 #include <optional>
 
+#include "millrace/base/backoff.h"
 #include "millrace/base/encoding.h"
 #include "millrace/base/json_limits.h"
 #include "millrace/base/text.h"
@@ -191,18 +192,15 @@ int64_t TokenLife::renewal_ms(int64_t life_ms, double luck) const {
 }
 
 void TokenLife::on_fetched(const Result<std::string>& token, WallMs now, double luck) {
-    constexpr uint32_t kDoublingsMax = 20;
-    constexpr int64_t kPauseMin = 1;
+    constexpr Duration kPauseMin = milliseconds(1);
     constexpr int64_t kRenewalMin = 100;  // whatever the schedule says, and however short a token lives
     std::string text(token.ok() ? trimmed(*token) : "");
     const auto claims = token.ok() ? read_token(text, subject_claim_) : Result<BearerIdentity>(token.status());
     problem_ = claims.status();
     if (problem_.ok() && claims->expires <= now) problem_ = fault("the token has expired");
     if (!problem_.ok()) {
-        const int64_t most = std::max(schedule_.retry_most.millis(), kPauseMin);
-        const int64_t first = std::clamp(schedule_.retry_first.millis(), kPauseMin, most);
-        fetch_at_.value = now.value + std::min(first * (int64_t{1} << std::min(failures_, kDoublingsMax)), most);
-        failures_ += 1;
+        const Backoff pause(std::max(schedule_.retry_first, kPauseMin), std::max(schedule_.retry_most, kPauseMin));
+        fetch_at_.value = now.value + pause.after(++failures_).millis();
         return;
     }
     failures_ = 0;

@@ -3,6 +3,8 @@
 
 #include <algorithm>
 
+#include "millrace/base/backoff.h"
+
 namespace millrace::security {
 
 bool IssuerKeys::wants_reading(std::string_view key_id, Instant now) {
@@ -38,10 +40,7 @@ Status IssuerKeys::on_read(const Result<std::string>& document, Instant now) {
         retry_at_ = now;
         return {};
     }
-    constexpr uint32_t kDoublingsMax = 20;
-    const int64_t factor = int64_t{1} << std::min(failures_, kDoublingsMax);
-    failures_ += 1;
-    retry_at_ = now + std::min(settings_.retry_min * factor, settings_.retry_max);
+    retry_at_ = now + Backoff(settings_.retry_min, settings_.retry_max).after(++failures_);
     return keys.status();
 }
 

@@ -16,7 +16,7 @@
 #include "millrace/broker/shard.h"
 #include "millrace/env/background.h"
 #include "millrace/env/clock.h"
-#include "millrace/env/timers.h"
+#include "millrace/env/timer.h"
 #include "millrace/services/plan_runner.h"
 #include "services/balancer_input.h"
 #include "services/balancer_plan_topic.h"
@@ -107,7 +107,6 @@ class ClusterBalancer final : public BalancerService {
   public:
     ClusterBalancer(const ServiceContext& context, PlanRunner& runner)
         : context_(context), shard_(context.shard), runner_(runner), survey_(context) {}
-    ~ClusterBalancer() override { shard_.env().timers.cancel(timer_); }
 
     void start() override {
         running_ = true;
@@ -128,7 +127,7 @@ class ClusterBalancer final : public BalancerService {
         running_ = false;
         alive_.end();
         survey_.stop();
-        shard_.env().timers.cancel(std::exchange(timer_, env::kNoTimer));
+        timer_.cancel();
     }
 
     bool takes_care_of_repair() const override {
@@ -304,14 +303,7 @@ class ClusterBalancer final : public BalancerService {
 
     /// An earlier wake-up stays.
     void wake_in(Duration time) {
-        const Instant at = now() + time;
-        if (timer_ != env::kNoTimer && wake_at_ <= at) return;
-        shard_.env().timers.cancel(timer_);
-        wake_at_ = at;
-        timer_ = shard_.env().timers.arm(at, [this] {
-            timer_ = env::kNoTimer;
-            begin_round();
-        });
+        timer_.arm_if_earlier(shard_.env().timers, now() + time, [this] { begin_round(); });
     }
 
     void begin_round() {
@@ -703,8 +695,7 @@ class ClusterBalancer final : public BalancerService {
     bool storing_ = false;
     bool in_round_ = false;
     bool round_wanted_ = false;
-    env::TimerId timer_ = env::kNoTimer;
-    Instant wake_at_;
+    env::Timer timer_;
     Lifetime alive_;
 };
 

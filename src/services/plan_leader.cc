@@ -75,21 +75,14 @@ PlanLeader::PlanLeader(const ServiceContext& context, LeaderEpoch epoch, Events 
       throttles_(context.shard, log_) {}
 
 PlanLeader::~PlanLeader() {
-    context_.shard.env().timers.cancel(timer_);
+    timer_.cancel();
     respond(ErrorCode::NotLeaderOrFollower, "this broker no longer leads the plan topic");
 }
 
 Instant PlanLeader::instant() const { return context_.shard.env().clock.now(); }
 
 void PlanLeader::wake_at(Instant when) {
-    if (when >= wake_) return;
-    env::Timers& timers = context_.shard.env().timers;
-    timers.cancel(timer_);
-    wake_ = when;
-    timer_ = timers.arm(when, [this] {
-        wake_ = Instant::never();
-        advance();
-    });
+    timer_.arm_if_earlier(context_.shard.env().timers, when, [this] { advance(); });
 }
 
 plans::ExecutorOptions PlanLeader::next_options() {

@@ -13,6 +13,7 @@
 #include <set>
 #include <string>
 
+#include "millrace/env/timer.h"
 #include "millrace/services/plan_runner.h"
 #include "services/plan_log.h"
 #include "services/plan_run.h"
@@ -124,8 +125,7 @@ class PlanLeader {
     std::map<plans::PlanOrigin, Instant> next_grant_work_;  // to adopt or remove a stored grant
     Instant next_grant_rewrite_{};  // the image may lack the grant until then
     std::string last_problem_;      // logged once
-    Instant wake_ = Instant::never();
-    env::TimerId timer_ = env::kNoTimer;
+    env::Timer timer_;
     Lifetime alive_;
 };
 

@@ -34,8 +34,6 @@ PlanLog::PlanLog(const ServiceContext& context, LeaderEpoch epoch, Events events
     follow();
 }
 
-PlanLog::~PlanLog() { context_.shard.env().timers.cancel(timer_); }
-
 plans::Record PlanLog::memory_record(const std::string& memory) {
     return {std::string(kMemoryKey), std::string(kMemoryHead) + memory};
 }
@@ -64,10 +62,9 @@ void PlanLog::on_update(broker::FollowUpdate update) {
 }
 
 void PlanLog::arm() {
-    if (timer_ != env::kNoTimer || readers_ > 0 || lost_) return;
+    if (timer_.is_armed() || readers_ > 0 || lost_) return;
     env::Env& env = context_.shard.env();
-    timer_ = env.timers.arm(env.clock.now() + milliseconds(1), [this] {
-        timer_ = env::kNoTimer;
+    timer_.arm(env.timers, env.clock.now() + milliseconds(1), [this] {
         if (readers_ == 0 && !lost_) take_slice();
     });
 }

@@ -16,7 +16,7 @@
 #include "millrace/base/lifetime.h"
 #include "millrace/base/log.h"
 #include "millrace/broker/cluster_client.h"
-#include "millrace/env/timers.h"
+#include "millrace/env/timer.h"
 #include "millrace/plans/plan_book.h"
 #include "millrace/services/service.h"
 
@@ -37,7 +37,6 @@ class PlanLog {
     };
 
     PlanLog(const ServiceContext& context, LeaderEpoch epoch, Events events);
-    ~PlanLog();
     PlanLog(const PlanLog&) = delete;
     PlanLog& operator=(const PlanLog&) = delete;
 
@@ -77,7 +76,7 @@ class PlanLog {
     std::multimap<Offset, MoveFunction<void()>> waiting_;  // for taken_
     int readers_ = 0;
     bool lost_ = false;
-    env::TimerId timer_ = env::kNoTimer;
+    env::Timer timer_;
     Lifetime alive_;
 };
 

@@ -92,7 +92,6 @@ PlanRun::PlanRun(const ServiceContext& context, PlanLog& log, std::shared_ptr<Wo
 }
 
 PlanRun::~PlanRun() {
-    context_.shard.env().timers.cancel(timer_);
     if (!ended()) *report_ = {};  // a command would take the plan for running
 }
 
@@ -107,7 +106,7 @@ void PlanRun::stop(const std::string& note, bool hands_over) {
     if (std::exchange(stopping_, true)) return;
     orders_.stop = note;
     orders_.hands_over = hands_over;
-    if (timer_ != env::kNoTimer) step_at(context_.shard.env().clock.now());
+    if (waits_for_timer_) step_at(context_.shard.env().clock.now());
 }
 
 bool PlanRun::notice_users_rate() {
@@ -122,10 +121,9 @@ bool PlanRun::notice_users_rate() {
 }
 
 void PlanRun::step_at(Instant when) {
-    env::Timers& timers = context_.shard.env().timers;
-    timers.cancel(timer_);
-    timer_ = timers.arm(when, [this] {
-        timer_ = env::kNoTimer;
+    waits_for_timer_ = true;
+    timer_.arm(context_.shard.env().timers, when, [this] {
+        waits_for_timer_ = false;
         const bool fixed = notice_users_rate();
         step();
         if (fixed) std::function<void()>{changed_}();

@@ -13,6 +13,7 @@
 #include <string>
 
 #include "millrace/base/lifetime.h"
+#include "millrace/env/timer.h"
 #include "millrace/plans/executor.h"
 #include "millrace/plans/plan_grant.h"
 #include "services/plan_log.h"
@@ -79,7 +80,8 @@ class PlanRun {
     bool stopping_ = false;
     bool claimed_ = false;
     size_t unanswered_ = 0;
-    env::TimerId timer_ = env::kNoTimer;
+    bool waits_for_timer_ = false;  // also for a step that is never due
+    env::Timer timer_;
     Lifetime alive_;
 };
 

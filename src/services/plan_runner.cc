@@ -5,6 +5,7 @@
 
 #include "millrace/broker/shard.h"
 #include "millrace/env/clock.h"
+#include "millrace/env/timer.h"
 #include "millrace/plans/plan_topic.h"
 #include "millrace/services/plan_view.h"
 #include "services/internal_topic.h"
@@ -112,8 +113,8 @@ class ClusterPlanRunner final : public PlanRunner {
 
     void shut_down() {
         stopped_ = true;
-        context_.shard.env().timers.cancel(std::exchange(notify_timer_, env::kNoTimer));
-        context_.shard.env().timers.cancel(std::exchange(restart_timer_, env::kNoTimer));
+        notify_timer_.cancel();
+        restart_timer_.cancel();
         leader_.reset();
         for (const auto& [id, settle] : std::exchange(owed_, {}))
             settle(nullptr);
@@ -152,13 +153,9 @@ class ClusterPlanRunner final : public PlanRunner {
         leader_ = std::make_unique<PlanLeader>(context_, term->second, std::move(events));
     }
 
-    void soon(env::TimerId& timer, std::function<void()> task) {
-        if (timer != env::kNoTimer) return;
+    void soon(env::Timer& timer, MoveFunction<void()> task) {
         env::Env& env = context_.shard.env();
-        timer = env.timers.arm(env.clock.now(), [&timer, then = std::move(task)] {
-            timer = env::kNoTimer;
-            then();
-        });
+        timer.arm_if_earlier(env.timers, env.clock.now(), std::move(task));
     }
 
     void notify() {
@@ -203,8 +200,8 @@ class ClusterPlanRunner final : public PlanRunner {
     uint64_t next_owed_ = 0;
     /// The plan and the report of the last run of each origin.
     std::map<plans::PlanOrigin, std::pair<std::string, std::shared_ptr<plans::RunReport>>> reports_;
-    env::TimerId notify_timer_ = env::kNoTimer;
-    env::TimerId restart_timer_ = env::kNoTimer;
+    env::Timer notify_timer_;
+    env::Timer restart_timer_;
     bool stopped_ = false;
     const std::map<std::string, plans::StoredPlan> no_plans_;
     const std::optional<std::string> no_memory_;

@@ -10,6 +10,7 @@
 #include "millrace/broker/cluster_client.h"
 #include "millrace/broker/shard.h"
 #include "millrace/env/clock.h"
+#include "millrace/env/timer.h"
 #include "millrace/registry/registry.h"
 #include "services/registry_calls.h"
 #include "services/schema_parser.h"
@@ -36,7 +37,7 @@ class BuiltInRegistry final : public RegistryCalls {
         follower_.reset();
         parser_.reset();
         topic_.reset();
-        env_.timers.cancel(timer_);
+        timer_.cancel();
         open_.clear();
     }
 
@@ -78,10 +79,7 @@ class BuiltInRegistry final : public RegistryCalls {
                                run(&registry::Registry::on_appended, attempt, status);
                            });
         }
-        env_.timers.cancel(timer_);
-        if (out.wake_at != Instant::never()) {
-            timer_ = env_.timers.arm(out.wake_at, [this] { run(&registry::Registry::on_timer); });
-        }
+        timer_.arm(env_.timers, out.wake_at, [this] { run(&registry::Registry::on_timer); });
         // Last, because a caller may send its next request at once.
         for (const auto& [call, response] : out.responses) {
             open_.extract(call).mapped()(carrying(response));
@@ -142,7 +140,7 @@ class BuiltInRegistry final : public RegistryCalls {
     Uuid followed_;
     std::map<uint64_t, Respond> open_;
     uint64_t last_call_ = 0;
-    env::TimerId timer_ = env::kNoTimer;
+    env::Timer timer_;
 };
 
 }  // namespace

@@ -24,14 +24,13 @@ void SchemaParser::ask(const worker_link::SchemaQuestion& question, Answered ans
 }
 
 void SchemaParser::end_after(Duration time, std::string reason) {
-    env_.timers.cancel(timer_);
-    timer_ =
-        env_.timers.arm(env_.clock.now() + time, [this, why = std::move(reason)] { on_end(why); });
+    timer_.arm(env_.timers, env_.clock.now() + time,
+               [this, why = std::move(reason)] { on_end(why); });
 }
 
 void SchemaParser::on_end(const std::string& reason) {
     const Status failure(Errc::Disconnected, "The schema parser failed: " + reason + ".");
-    env_.timers.cancel(timer_);
+    timer_.cancel();
     worker_.reset();
     if (!answered_) return;
     log_warn(LogChannel{"registry"}, "{}", failure.message());

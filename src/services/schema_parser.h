@@ -7,7 +7,7 @@
 
 #include "millrace/base/move_function.h"
 #include "millrace/env/env.h"
-#include "millrace/env/timers.h"
+#include "millrace/env/timer.h"
 #include "millrace/env/workers.h"
 #include "millrace/worker_link/schema_messages.h"
 
@@ -23,7 +23,6 @@ class SchemaParser {
 
     /// `workers` may be null; every question then fails.
     SchemaParser(const env::Env& env, env::Workers* workers) : env_(env), workers_(workers) {}
-    ~SchemaParser() { env_.timers.cancel(timer_); }
     SchemaParser(const SchemaParser&) = delete;
     SchemaParser& operator=(const SchemaParser&) = delete;
 
@@ -39,7 +38,7 @@ class SchemaParser {
     env::Workers* workers_;
     std::unique_ptr<env::Worker> worker_;
     Answered answered_;
-    env::TimerId timer_ = env::kNoTimer;
+    env::Timer timer_;
 };
 
 }  // namespace millrace::services

@@ -6,6 +6,7 @@
 
 #include "millrace/broker/shard.h"
 #include "millrace/env/clock.h"
+#include "millrace/env/timer.h"
 #include "millrace/metadata/delta.h"
 
 namespace millrace::services {
@@ -78,11 +79,11 @@ void ServiceHost::call(ServiceCall call, Reply<std::optional<ServiceResponse>> r
     }
     const env::Env& env = context_.shard.env();
     const uint64_t id = next_id_++;
-    const env::TimerId timer =
-        env.timers.arm(env.clock.now() + kCallTimeMax, [this, id, name = call.name] {
-            respond(id, {ErrorCode::RequestTimedOut, name + " did not complete in time"});
-        });
-    open_.emplace(id, OpenCall{std::move(reply), timer});
+    env::Timer timer;
+    timer.arm(env.timers, env.clock.now() + kCallTimeMax, [this, id, name = call.name] {
+        respond(id, {ErrorCode::RequestTimedOut, name + " did not complete in time"});
+    });
+    open_.emplace(id, OpenCall{std::move(reply), std::move(timer)});
     (*service)->on_call(std::move(call),
                         [this, alive = alive_.watch(), id](ServiceResponse response) {
                             if (alive) respond(id, std::move(response));
@@ -92,7 +93,7 @@ void ServiceHost::call(ServiceCall call, Reply<std::optional<ServiceResponse>> r
 void ServiceHost::respond(uint64_t id, ServiceResponse response) {
     auto open = open_.extract(id);
     if (open.empty()) return;  // it timed out
-    context_.shard.env().timers.cancel(open.mapped().timer);
+    open.mapped().timer.cancel();
     if (response.body.size() > wire::kServiceResponseBytesMax) {
         response = {
             ErrorCode::MessageTooLarge,

@@ -6,11 +6,12 @@
 #include <string>
 #include <utility>
 
+#include "millrace/base/backoff.h"
 #include "millrace/base/log.h"
 #include "millrace/broker/captured_offsets.h"
 #include "millrace/broker/shard.h"
 #include "millrace/env/clock.h"
-#include "millrace/env/timers.h"
+#include "millrace/env/timer.h"
 #include "millrace/env/workers.h"
 #include "millrace/metadata/cluster_marker.h"
 #include "millrace/metadata/delta.h"
@@ -22,8 +23,7 @@ namespace millrace::services {
 namespace {
 
 constexpr LogChannel kTableLog{"table"};
-constexpr Duration kTableRestartPauseMin = milliseconds(100);
-constexpr Duration kTableRestartPauseMax = seconds(30);
+constexpr Backoff kTableRestartPause{milliseconds(100), seconds(30)};
 /// After a worker has run this long, the next restart is quick again.
 constexpr Duration kTableWorkerSteadyTime = seconds(60);
 /// A partition forgets its captured offset when its table is turned off and on. This service may
@@ -135,7 +135,7 @@ class TableService final : public Service {
             book_.pause_all(cause, "Set table.url in that broker's config file, and restart it.");
         } else if (worker_) {
             worker_->send(worker_link::encode(book_.assignments()));
-        } else if (timer_ == env::kNoTimer) {
+        } else if (!timer_.is_armed()) {
             start_worker();
         } else {
             show_exit();
@@ -160,18 +160,18 @@ class TableService final : public Service {
 
     void end_worker() {
         worker_.reset();
-        shard_.env().timers.cancel(std::exchange(timer_, env::kNoTimer));
+        timer_.cancel();
     }
 
     void on_exit(const std::string& reason) {
         const Instant now = shard_.env().clock.now();
-        if (now - started_ >= kTableWorkerSteadyTime) restart_pause_ = kTableRestartPauseMin;
-        log_warn(kTableLog, "{}; starting it again in {} ms", reason, restart_pause_.millis());
+        if (now - started_ >= kTableWorkerSteadyTime) restart_pause_.reset();
+        const Duration pause = restart_pause_.take();
+        log_warn(kTableLog, "{}; starting it again in {} ms", reason, pause.millis());
         exits_ += 1;
         last_exit_ = reason;
         show_exit();
-        timer_ = arm_instead(now + restart_pause_, [this] { start_worker(); });
-        restart_pause_ = std::min(restart_pause_ * 2, kTableRestartPauseMax);
+        timer_.arm(shard_.env().timers, now + pause, [this] { start_worker(); });
         worker_.reset();
     }
 
@@ -179,11 +179,6 @@ class TableService final : public Service {
         book_.pause_all(last_exit_, fmt::format("Broker {} starts it again. If this repeats, see "
                                                 "that broker's log and its free memory.",
                                                 shard_.config().node_id.value));
-    }
-
-    env::TimerId arm_instead(Instant when, MoveFunction<void()> fire) {
-        shard_.env().timers.cancel(timer_);
-        return shard_.env().timers.arm(when, std::move(fire));
     }
 
     void on_message(const std::string& message) {
@@ -226,8 +221,8 @@ class TableService final : public Service {
     void repeat_captured() {
         for (const auto& [topic, table] : book_.tables())
             tell_captured(table);
-        timer_ = arm_instead(shard_.env().clock.now() + kCapturedRepeatTime,
-                             [this] { repeat_captured(); });
+        timer_.arm(shard_.env().timers, shard_.env().clock.now() + kCapturedRepeatTime,
+                   [this] { repeat_captured(); });
     }
 
     broker::Shard& shard_;
@@ -236,9 +231,9 @@ class TableService final : public Service {
     TableBook book_;
     std::unique_ptr<env::Worker> worker_;
     /// With a worker it repeats the captured offsets. Without one it starts the next.
-    env::TimerId timer_ = env::kNoTimer;
+    env::Timer timer_;
     Instant started_;
-    Duration restart_pause_ = kTableRestartPauseMin;
+    Backoff restart_pause_ = kTableRestartPause;
     std::string last_exit_;
     uint64_t exits_ = 0;
 };

@@ -55,17 +55,14 @@ bool is_done(const wire::IncrementalAlterConfigsResponse& response) {
 ThrottleKeeperDriver::ThrottleKeeperDriver(broker::Shard& shard, PlanLog& log)
     : shard_(shard), log_(log) {}
 
-ThrottleKeeperDriver::~ThrottleKeeperDriver() { shard_.env().timers.cancel(timer_); }
-
 void ThrottleKeeperDriver::on_record(std::string_view key, std::optional<std::string_view> value) {
     keeper_.on_record(shard_.env().clock.now(), key, value);
     arm();
 }
 
 void ThrottleKeeperDriver::arm() {
-    if (timer_ != env::kNoTimer || keeper_.idle()) return;
-    timer_ = shard_.env().timers.arm(shard_.env().clock.now() + kThrottleTick, [this] {
-        timer_ = env::kNoTimer;
+    if (timer_.is_armed() || keeper_.idle()) return;
+    timer_.arm(shard_.env().timers, shard_.env().clock.now() + kThrottleTick, [this] {
         on_timer();
         arm();
     });

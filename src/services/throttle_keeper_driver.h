@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "millrace/base/lifetime.h"
+#include "millrace/env/timer.h"
 #include "services/plan_log.h"
 #include "services/throttle_keeper.h"
 
@@ -19,7 +20,6 @@ namespace millrace::services {
 class ThrottleKeeperDriver {
   public:
     ThrottleKeeperDriver(broker::Shard& shard, PlanLog& log);
-    ~ThrottleKeeperDriver();
     ThrottleKeeperDriver(const ThrottleKeeperDriver&) = delete;
     ThrottleKeeperDriver& operator=(const ThrottleKeeperDriver&) = delete;
 
@@ -38,7 +38,7 @@ class ThrottleKeeperDriver {
     ThrottleKeeper keeper_;
     std::vector<std::string> running_;
     bool busy_ = false;  // with the controller or the log
-    env::TimerId timer_ = env::kNoTimer;
+    env::Timer timer_;
     Lifetime alive_;
 };
 

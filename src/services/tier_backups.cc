@@ -17,7 +17,7 @@
 #include "millrace/broker/partition_request.h"
 #include "millrace/broker/shard.h"
 #include "millrace/env/clock.h"
-#include "millrace/env/timers.h"
+#include "millrace/env/timer.h"
 #include "millrace/tiering/backups.h"
 
 namespace millrace::services {
@@ -122,7 +122,6 @@ class MetadataBackups {
         : context_(context),
           shard_(context.shard()),
           series_(context.store(), tiering::metadata_backup_prefix(shard_.cluster_id()), shared) {}
-    ~MetadataBackups() { shard_.env().timers.cancel(timer_); }
     MetadataBackups(const MetadataBackups&) = delete;
     MetadataBackups& operator=(const MetadataBackups&) = delete;
 
@@ -139,9 +138,8 @@ class MetadataBackups {
 
   private:
     void schedule() {
-        if (!due_ || writing_ || timer_ != env::kNoTimer) return;
-        timer_ = shard_.env().timers.arm(std::max(not_before_, shard_.env().clock.now()), [this] {
-            timer_ = env::kNoTimer;
+        if (!due_ || writing_ || timer_.is_armed()) return;
+        timer_.arm(shard_.env().timers, std::max(not_before_, shard_.env().clock.now()), [this] {
             if (std::exchange(due_, false)) encode();
         });
     }
@@ -171,7 +169,7 @@ class MetadataBackups {
     bool due_ = false;
     bool writing_ = false;
     Instant not_before_;
-    env::TimerId timer_ = env::kNoTimer;
+    env::Timer timer_;
     Lifetime alive_;
 };
 
@@ -181,18 +179,14 @@ class OffsetsBackups {
   public:
     OffsetsBackups(TierContext& context, BackupSeries::Shared& shared)
         : context_(context), shard_(context.shard()), shared_(shared) {}
-    ~OffsetsBackups() { shard_.env().timers.cancel(timer_); }
     OffsetsBackups(const OffsetsBackups&) = delete;
     OffsetsBackups& operator=(const OffsetsBackups&) = delete;
 
     void schedule() {
-        if (in_round_ || timer_ != env::kNoTimer || offsets_topic() == nullptr) return;
+        if (in_round_ || timer_.is_armed() || offsets_topic() == nullptr) return;
         const Instant when =
             std::max(last_round_ + backup_interval(shard_.config()) * 2, shard_.env().clock.now());
-        timer_ = shard_.env().timers.arm(when, [this] {
-            timer_ = env::kNoTimer;
-            begin_round();
-        });
+        timer_.arm(shard_.env().timers, when, [this] { begin_round(); });
     }
 
   private:
@@ -255,10 +249,8 @@ class OffsetsBackups {
 
     /// Each step has its own event, outside any call of a coordinator.
     void later(void (OffsetsBackups::*step)()) {
-        timer_ = shard_.env().timers.arm(shard_.env().clock.now(), [this, step] {
-            timer_ = env::kNoTimer;
-            (this->*step)();
-        });
+        timer_.arm(shard_.env().timers, shard_.env().clock.now(),
+                   [this, step] { (this->*step)(); });
     }
 
     void next_partition() {
@@ -340,7 +332,7 @@ class OffsetsBackups {
     broker::Shard& shard_;
     BackupSeries::Shared& shared_;
     std::map<PartitionIndex, Saved> saved_;
-    env::TimerId timer_ = env::kNoTimer;
+    env::Timer timer_;
     Instant last_round_;
 
     bool in_round_ = false;
@@ -361,7 +353,6 @@ class SchemasBackups {
           shard_(context.shard()),
           shared_(shared),
           series_(context.store(), tiering::schemas_backup_prefix(shard_.cluster_id()), shared),
-          timer_(shard_.env().timers),
           follower_(context.cluster().follow(
               {internal_topics::kSchemas, PartitionIndex(0)}, Offset(0),
               [this](broker::FollowUpdate update) { on_update(std::move(update)); })) {}
@@ -397,7 +388,8 @@ class SchemasBackups {
 
     void schedule() {
         if (!due_ || !caught_up_ || writing_) return;
-        timer_.arm(std::max(not_before_, shard_.env().clock.now()), [this] { write(); });
+        timer_.arm_if_earlier(shard_.env().timers, std::max(not_before_, shard_.env().clock.now()),
+                              [this] { write(); });
     }
 
     void write() {
@@ -433,7 +425,7 @@ class SchemasBackups {
     bool due_ = false;
     bool writing_ = false;
     Instant not_before_;
-    TierTimer timer_;
+    env::Timer timer_;
     std::unique_ptr<broker::TopicFollower> follower_;
     Lifetime alive_;
 };

@@ -22,7 +22,7 @@ void TierContinuations::on_replica(const TierReplica& replica) {
         if (known->second.leader_epoch == epoch) return;
         attempts_.erase(known);
     }
-    attempts_.try_emplace(id, epoch, context_.shard().env().timers);
+    attempts_.try_emplace(id, epoch);
     find(id);
 }
 
@@ -81,7 +81,9 @@ void TierContinuations::retry(const tiering::PartitionId& id, const std::string&
     if (std::exchange(attempt.problem, text).empty()) {
         log_warn(kLeadingLog, "{}: {}", context_.replica(id)->name.to_string(), text);
     }
-    attempt.timer.arm(context_.shard().env().clock.now() + kRetryDelay, [this, id] { find(id); });
+    attempt.timer.arm_if_earlier(context_.shard().env().timers,
+                                 context_.shard().env().clock.now() + kRetryDelay,
+                                 [this, id] { find(id); });
 }
 
 }  // namespace millrace::services

@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 
+#include "millrace/env/timer.h"
 #include "millrace/tiering/continuation.h"
 #include "services/tier_leading.h"
 #include "services/tier_reads.h"
@@ -27,10 +28,10 @@ class TierContinuations final : public TierPart {
   private:
     /// Exists while the replica awaits the store in one leader epoch, and its catalog is ready.
     struct Attempt {
-        Attempt(LeaderEpoch epoch, env::Timers& timers) : leader_epoch(epoch), timer(timers) {}
+        explicit Attempt(LeaderEpoch epoch) : leader_epoch(epoch) {}
         LeaderEpoch leader_epoch;
         std::string problem;
-        TierTimer timer;
+        env::Timer timer;
         Lifetime alive;
     };
 

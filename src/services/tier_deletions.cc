@@ -20,9 +20,7 @@ void TierDeletions::add(const tiering::RemotePartition& name,
                         std::vector<tiering::Doomed> segments) {
     if (segments.empty()) return;
     const Duration settle = tiering::settle_time(tier_task_interval(context_));
-    Partition& partition =
-        partitions_.try_emplace(name.id(), name, settle, context_.shard().env().timers)
-            .first->second;
+    Partition& partition = partitions_.try_emplace(name.id(), name, settle).first->second;
     for (tiering::Doomed& doomed : segments)
         partition.machine.on_doomed(std::move(doomed));
     take_turns(name.id());
@@ -82,7 +80,8 @@ void TierDeletions::take_turns(const tiering::PartitionId& id) {
         Partition& partition = found->second;
         tiering::DeleterOutput out;
         partition.machine.on_turn(clock.now(), clock.wall(), out);
-        partition.timer.arm(out.wake_at, [this, own = found->first] { take_turns(own); });
+        partition.timer.arm_if_earlier(context_.shard().env().timers, out.wake_at,
+                                       [this, own = found->first] { take_turns(own); });
         if (out.again) turns_.add(found->first);
         if (out.action) run(partition.name, *out.action);
         if (partition.machine.empty(clock.wall()) && partition.machine.failure().problem.empty()) {

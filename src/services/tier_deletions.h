@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "millrace/env/timer.h"
 #include "millrace/tiering/deleter.h"
 #include "services/tier_leading.h"
 
@@ -33,11 +34,11 @@ class TierDeletions final : public TierPart {
 
   private:
     struct Partition {
-        Partition(tiering::RemotePartition of, Duration settle, env::Timers& timers)
-            : name(std::move(of)), machine(settle), timer(timers) {}
+        Partition(tiering::RemotePartition of, Duration settle)
+            : name(std::move(of)), machine(settle) {}
         tiering::RemotePartition name;
         tiering::Deleter machine;
-        TierTimer timer;
+        env::Timer timer;
     };
     struct Counts {
         uint64_t requests = 0;

@@ -8,11 +8,7 @@ namespace millrace::services {
 
 TierExpiry::TierExpiry(TierContext& context, TierUploads& uploads, TierDeletions& deletions,
                        TierPresence& presence)
-    : context_(context),
-      uploads_(uploads),
-      deletions_(deletions),
-      presence_(presence),
-      tick_(context.shard().env().timers) {
+    : context_(context), uploads_(uploads), deletions_(deletions), presence_(presence) {
     deletions_.when_done([this](const tiering::PartitionId& id) {
         if (backlog(id).segments == 0) return;
         due_.add(id);
@@ -53,13 +49,14 @@ void TierExpiry::on_replica_gone(const tiering::PartitionId& id) {
 }
 
 void TierExpiry::arm_tick() {
-    tick_.arm(context_.shard().env().clock.now() + tier_task_interval(context_), [this] {
-        if (led_.empty()) return;
-        for (const auto& [id, led] : led_)
-            due_.add(id);
-        inspect_due();
-        arm_tick();
-    });
+    tick_.arm_if_earlier(context_.shard().env().timers,
+                         context_.shard().env().clock.now() + tier_task_interval(context_), [this] {
+                             if (led_.empty()) return;
+                             for (const auto& [id, led] : led_)
+                                 due_.add(id);
+                             inspect_due();
+                             arm_tick();
+                         });
 }
 
 /// The size of the log and a table's progress change without a report.

@@ -5,6 +5,7 @@
 #include <map>
 #include <set>
 
+#include "millrace/env/timer.h"
 #include "millrace/tiering/expiry.h"
 #include "services/tier_presence.h"
 #include "services/tier_uploads.h"
@@ -54,7 +55,7 @@ class TierExpiry final : public TierPart {
     std::map<tiering::PartitionId, Led> led_;
     TurnQueue due_;
     bool inspecting_ = false;
-    TierTimer tick_;
+    env::Timer tick_;
     Lifetime alive_;
 };
 

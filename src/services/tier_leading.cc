@@ -64,20 +64,4 @@ tiering::PartitionId TurnQueue::take() {
     return id;
 }
 
-void TierTimer::arm(Instant when, MoveFunction<void()> fire) {
-    if (when >= when_) return;
-    cancel();
-    when_ = when;
-    id_ = timers_.arm(when, [this, fire = std::move(fire)]() mutable {
-        id_ = env::kNoTimer;
-        when_ = Instant::never();
-        fire();
-    });
-}
-
-void TierTimer::cancel() {
-    if (id_ != env::kNoTimer) timers_.cancel(std::exchange(id_, env::kNoTimer));
-    when_ = Instant::never();
-}
-
 }  // namespace millrace::services

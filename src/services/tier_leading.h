@@ -44,24 +44,6 @@ class TurnQueue {
     std::set<tiering::PartitionId> members_;
 };
 
-/// One timer, which ends with its owner.
-class TierTimer {
-  public:
-    explicit TierTimer(env::Timers& timers) : timers_(timers) {}
-    ~TierTimer() { cancel(); }
-    TierTimer(const TierTimer&) = delete;
-    TierTimer& operator=(const TierTimer&) = delete;
-
-    /// Keeps an earlier time that is set. `fire` may destroy the timer.
-    void arm(Instant when, MoveFunction<void()> fire);
-    void cancel();
-
-  private:
-    env::Timers& timers_;
-    env::TimerId id_ = env::kNoTimer;
-    Instant when_ = Instant::never();
-};
-
 /// Asks partitions. `done` gets the parts in a later event, unless `alive` has ended.
 template <class Kind>
 void ask_partitions_later(broker::Shard& shard, Lifetime& alive,

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "millrace/base/backoff.h"
 #include "millrace/base/log.h"
 #include "millrace/broker/shard.h"
 #include "millrace/env/clock.h"
@@ -20,8 +21,8 @@ using tiering::ReadPiece;
 constexpr LogChannel kTierReadLog{"tier"};
 constexpr Duration kReadReportPause = seconds(10);
 constexpr Duration kReadExpiryPause = seconds(10);
-constexpr Duration kLoadPauseMin = milliseconds(100);
-constexpr uint32_t kLoadPauseDoublingsMax = 4;
+constexpr Duration kLoadPauseMax = milliseconds(1600);
+constexpr Backoff kLoadPause{milliseconds(100), kLoadPauseMax};
 constexpr uint64_t kManifestBytesGuess = 1024;
 
 uint64_t indexes_bytes_guess(const tiering::RemoteSegment& segment) {
@@ -49,7 +50,7 @@ TierLoader::~TierLoader() = default;
 
 void TierLoader::stop() {
     alive_.end();
-    context_.shard().env().timers.cancel(std::exchange(expiry_, env::kNoTimer));
+    expiry_.cancel();
     for (const auto& [id, load] : std::exchange(loads_, {}))
         load.store->cancel(load.ticket);
 }
@@ -62,14 +63,11 @@ ReadTarget TierLoader::target(const TierReplica& replica, const tiering::RemoteS
 }
 
 void TierLoader::arm_expiry() {
-    if (expiry_ != env::kNoTimer) return;
-    expiry_ = context_.shard().env().timers.arm(time_now() + kReadExpiryPause,
-                                                [this, alive = alive_.watch()] {
-                                                    if (!alive) return;
-                                                    expiry_ = env::kNoTimer;
-                                                    buffer_.expire(time_now());
-                                                    if (!buffer_.empty()) arm_expiry();
-                                                });
+    if (expiry_.is_armed()) return;
+    expiry_.arm(context_.shard().env().timers, time_now() + kReadExpiryPause, [this] {
+        buffer_.expire(time_now());
+        if (!buffer_.empty()) arm_expiry();
+    });
 }
 
 void TierLoader::compute(MoveFunction<void()> work, MoveFunction<void()> done) {
@@ -330,10 +328,8 @@ void TierLoader::fail(uint64_t id, ReadPiece::State state, const std::string& pr
     ReadPiece& piece = *load.piece;
     piece.state = state;
     piece.problem = load.store->location(load.key) + ": " + problem;
-    const uint32_t doublings = state == ReadPiece::State::Broken
-                                   ? kLoadPauseDoublingsMax
-                                   : std::min(piece.failures++, kLoadPauseDoublingsMax);
-    piece.retry_at = time_now() + kLoadPauseMin * (int64_t{1} << doublings);
+    const bool is_broken = state == ReadPiece::State::Broken;
+    piece.retry_at = time_now() + (is_broken ? kLoadPauseMax : kLoadPause.after(++piece.failures));
     const TierReplica* const replica = context_.replica(load.partition.id());
     const bool has_expired = replica != nullptr && load.segment.end < replica->state.log_start;
     if (!has_expired) report(load.partition, piece.problem);

@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "millrace/base/lifetime.h"
-#include "millrace/env/timers.h"
+#include "millrace/env/timer.h"
 #include "millrace/tiering/read_buffer.h"
 #include "services/tier_context.h"
 
@@ -121,7 +121,7 @@ class TierLoader {
     std::map<uint64_t, Load> loads_;
     uint64_t last_load_ = 0;
     std::map<Uuid, TopicCounts> counts_;
-    env::TimerId expiry_ = env::kNoTimer;
+    env::Timer expiry_;
     Instant next_report_{INT64_MIN};
     Lifetime alive_;
 };

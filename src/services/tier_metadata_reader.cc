@@ -78,7 +78,7 @@ TierMetadataReader::~TierMetadataReader() { stop(); }
 void TierMetadataReader::stop() {
     alive_.end();
     follower_.reset();
-    context_.shard.env().timers.cancel(std::exchange(ask_timer_, env::kNoTimer));
+    ask_timer_.cancel();
 }
 
 TopicPartition TierMetadataReader::followed() const {
@@ -221,7 +221,7 @@ void TierMetadataReader::start_over(News& news) {
 }
 
 void TierMetadataReader::ask_for_end() {
-    if (asking_ || ask_timer_ != env::kNoTimer) return;
+    if (asking_ || ask_timer_.is_armed()) return;
     for (auto& [id, wait] : waits_) {
         wait.asked = !wait.end;
         asking_ = asking_ || wait.asked;
@@ -249,10 +249,7 @@ void TierMetadataReader::on_end(Result<Offset> end) {
     ask_problem_ = end.status().message();
     if (!end.ok()) {
         const env::Env& env = context_.shard.env();
-        ask_timer_ = env.timers.arm(env.clock.now() + kTierEndRetryDelay, [this] {
-            ask_timer_ = env::kNoTimer;
-            ask_for_end();
-        });
+        ask_timer_.arm(env.timers, env.clock.now() + kTierEndRetryDelay, [this] { ask_for_end(); });
         return;
     }
     for (auto& [id, wait] : waits_) {

@@ -16,7 +16,7 @@
 
 #include "millrace/base/lifetime.h"
 #include "millrace/broker/cluster_client.h"
-#include "millrace/env/timers.h"
+#include "millrace/env/timer.h"
 #include "millrace/services/service.h"
 #include "millrace/tiering/replay.h"
 
@@ -86,7 +86,7 @@ class TierMetadataReader {
     LeaderEpoch read_in_ = kNoLeaderEpoch;
     std::optional<LeaderEpoch> caught_up_in_;
     bool asking_ = false;
-    env::TimerId ask_timer_ = env::kNoTimer;
+    env::Timer ask_timer_;
     std::string ask_problem_;
     size_t unsaved_ = 0;  // records
     bool saving_ = false;

@@ -38,7 +38,7 @@ NewTopic new_tier_topic(const config::RemoteMetadataTopic& wanted, int32_t broke
 void TierMetadataTopic::set_wanted(bool wanted) {
     if (std::exchange(wanted_, wanted) == wanted) return;
     alive_.renew();
-    shard_.env().timers.cancel(std::exchange(timer_, env::kNoTimer));
+    timer_.cancel();
     refusal_.clear();
     if (wanted) create_after({});
 }
@@ -50,11 +50,10 @@ std::string TierMetadataTopic::problem() const {
 
 void TierMetadataTopic::create_after(Duration delay) {
     const env::Env& env = shard_.env();
-    timer_ = env.timers.arm(env.clock.now() + delay, [this] { create(); });
+    timer_.arm(env.timers, env.clock.now() + delay, [this] { create(); });
 }
 
 void TierMetadataTopic::create() {
-    timer_ = env::kNoTimer;
     const auto brokers = static_cast<int32_t>(shard_.image().cluster.brokers.size());
     create_internal_topic(shard_,
                           new_tier_topic(shard_.config().remote_log_metadata_topic, brokers),

@@ -4,7 +4,7 @@
 #include <string>
 
 #include "millrace/base/lifetime.h"
-#include "millrace/env/timers.h"
+#include "millrace/env/timer.h"
 #include "millrace/services/service.h"
 
 namespace millrace::services {
@@ -27,7 +27,7 @@ class TierMetadataTopic {
 
     broker::Shard& shard_;
     bool wanted_ = false;
-    env::TimerId timer_ = env::kNoTimer;
+    env::Timer timer_;
     std::string refusal_;
     Lifetime alive_;
 };

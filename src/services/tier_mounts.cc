@@ -11,6 +11,7 @@
 #include "millrace/base/log.h"
 #include "millrace/broker/tier_port.h"
 #include "millrace/env/clock.h"
+#include "millrace/env/timer.h"
 #include "millrace/metadata/topic_name.h"
 #include "millrace/tiering/keys.h"
 #include "millrace/tiering/manifest.h"
@@ -46,7 +47,7 @@ struct TierMounts::Mount {
 
     bool scheduled = false;  // its timer is armed, it is due, or it is being scanned
     bool scanning = false;
-    env::TimerId timer = env::kNoTimer;
+    env::Timer timer{};
     Instant scanned_at{};
     std::set<std::string> listed;
     std::vector<std::string> missing;  // listed, and not in `segments`
@@ -85,7 +86,7 @@ void TierMounts::stop() {
     searches_.clear();
     for (const auto& [id, mount] : mounts_) {
         mount->alive.end();
-        context_.shard().env().timers.cancel(std::exchange(mount->timer, env::kNoTimer));
+        mount->timer.cancel();
     }
 }
 
@@ -128,7 +129,7 @@ void TierMounts::on_replica(const TierReplica& replica) {
 void TierMounts::on_replica_gone(const tiering::PartitionId& id) {
     const auto gone = mounts_.extract(id);
     if (gone.empty()) return;
-    context_.shard().env().timers.cancel(gone.mapped()->timer);
+    gone.mapped()->timer.cancel();
     std::erase(due_, id);
     if (gone.mapped()->scanning) --scans_;
     start_scans();
@@ -136,15 +137,12 @@ void TierMounts::on_replica_gone(const tiering::PartitionId& id) {
 
 void TierMounts::hurry(const tiering::PartitionId& id) {
     Mount& mount = *mounts_.at(id);
-    if (mount.timer != env::kNoTimer) scan_at(mount, mount.scanned_at + kMountScanGapMin);
+    if (mount.timer.is_armed()) scan_at(mount, mount.scanned_at + kMountScanGapMin);
 }
 
 void TierMounts::scan_at(Mount& mount, Instant when) {
-    env::Timers& timers = context_.shard().env().timers;
-    timers.cancel(mount.timer);
     mount.scheduled = true;
-    mount.timer = timers.arm(when, [this, &mount] {
-        mount.timer = env::kNoTimer;
+    mount.timer.arm(context_.shard().env().timers, when, [this, &mount] {
         due_.push_back(mount.name.id());
         start_scans();
     });

@@ -21,8 +21,7 @@ constexpr Duration kOwnershipPauseMax = seconds(30);
 TierOwnership::TierOwnership(TierContext& context)
     : context_(context),
       pause_(kOwnershipPauseMin,
-             std::clamp(tier_task_interval(context), kOwnershipPauseMin, kOwnershipPauseMax)),
-      timer_(context.shard().env().timers) {}
+             std::clamp(tier_task_interval(context), kOwnershipPauseMin, kOwnershipPauseMax)) {}
 
 void TierOwnership::stop() {
     alive_.end();
@@ -94,7 +93,7 @@ void TierOwnership::try_again(std::string problem, std::string fix) {
     obstacle_ = {tiering::StepResult::Failed, std::move(problem), std::move(fix)};
     listed_.clear();
     pause_.fail(context_.shard().env().clock.now());
-    timer_.arm(pause_.until(), [this] { list({}); });
+    timer_.arm_if_earlier(context_.shard().env().timers, pause_.until(), [this] { list({}); });
 }
 
 }  // namespace millrace::services

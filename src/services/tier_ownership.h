@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "millrace/env/timer.h"
 #include "millrace/tiering/ownership.h"
 #include "services/tier_leading.h"
 
@@ -44,7 +45,7 @@ class TierOwnership final : public TierPart {
     tiering::StepOutcome obstacle_{tiering::StepResult::NotYet};
     std::function<void()> listener_;
     tiering::RetryPause pause_;
-    TierTimer timer_;
+    env::Timer timer_;
     Lifetime alive_;
 };
 

@@ -18,10 +18,7 @@ tiering::OffsetRange watched_range(const TierReplica& replica) {
 }  // namespace
 
 TierPresence::TierPresence(TierContext& context, SetMissing set_missing)
-    : context_(context),
-      set_missing_(std::move(set_missing)),
-      tick_(context.shard().env().timers),
-      soon_(context.shard().env().timers) {}
+    : context_(context), set_missing_(std::move(set_missing)) {}
 
 void TierPresence::doubt(const tiering::PartitionId& id, Offset offset) {
     add({id, Reason::Read}, {{offset, offset + 1}});
@@ -72,19 +69,21 @@ void TierPresence::add_metrics(std::vector<ServiceMetric>& out) const {
 }
 
 void TierPresence::arm_tick() {
-    tick_.arm(context_.shard().env().clock.now() + tier_task_interval(context_), [this] {
-        if (partitions_.empty()) return;
-        for (auto& [id, partition] : partitions_) {
-            partition.asked.second = kNoOffset;  // repeats a check that has failed
-            const TierReplica& replica = *context_.replica(id);
-            std::erase_if(partition.damaged, [&replica](const auto& entry) {
-                return replica.catalog->find(entry.first) == nullptr;
-            });
-            confirm_if_asked(replica);
-        }
-        sample();
-        arm_tick();
-    });
+    tick_.arm_if_earlier(context_.shard().env().timers,
+                         context_.shard().env().clock.now() + tier_task_interval(context_), [this] {
+                             if (partitions_.empty()) return;
+                             for (auto& [id, partition] : partitions_) {
+                                 partition.asked.second =
+                                     kNoOffset;  // repeats a check that has failed
+                                 const TierReplica& replica = *context_.replica(id);
+                                 std::erase_if(partition.damaged, [&replica](const auto& entry) {
+                                     return replica.catalog->find(entry.first) == nullptr;
+                                 });
+                                 confirm_if_asked(replica);
+                             }
+                             sample();
+                             arm_tick();
+                         });
 }
 
 void TierPresence::sample() {
@@ -129,7 +128,8 @@ void TierPresence::confirm_if_asked(const TierReplica& replica) {
 void TierPresence::add(const Key& key, Check check) {
     if (!partitions_.contains(key.first) || !checks_.emplace(key, std::move(check)).second) return;
     queued_.push_back(key);
-    soon_.arm(context_.shard().env().clock.now(), [this] { run_queued(); });
+    soon_.arm_if_earlier(context_.shard().env().timers, context_.shard().env().clock.now(),
+                         [this] { run_queued(); });
 }
 
 void TierPresence::run_queued() {

@@ -13,6 +13,7 @@
 #include <string>
 #include <utility>
 
+#include "millrace/env/timer.h"
 #include "millrace/tiering/audit.h"
 #include "millrace/tiering/presence.h"
 #include "services/tier_leading.h"
@@ -102,8 +103,8 @@ class TierPresence final : public TierPart {
     size_t running_ = 0;
     tiering::PartitionId last_sampled_;
     tiering::StepOutcome failure_;
-    TierTimer tick_;
-    TierTimer soon_;
+    env::Timer tick_;
+    env::Timer soon_;
     Lifetime alive_;
 };
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "millrace/broker/shard.h"
+#include "millrace/env/timer.h"
 #include "services/tier_read_jobs.h"
 
 namespace millrace::services {
@@ -20,7 +21,7 @@ struct TierReads::Call {
     std::vector<std::shared_ptr<ReadJob>> jobs;
     Instant deadline;
     Instant deadline_with_records = Instant::never();
-    env::TimerId timer = env::kNoTimer;
+    env::Timer timer{};
     bool is_lookup = false;
     bool queued = false;
 };
@@ -191,16 +192,15 @@ void TierReads::advance(uint64_t id) {
     if (call.has_records()) limit = is_promising ? call.deadline_with_records : now;
     if (computes) limit = call.deadline + kComputeGrace;
     if (!waits || now >= limit) return end(id);
-    env::Timers& timers = context_.shard().env().timers;
-    timers.cancel(call.timer);
-    call.timer = timers.arm(std::min(limit, retry_at), [this, id, alive = alive_.watch()] {
-        if (alive) advance(id);
-    });
+    call.timer.arm(context_.shard().env().timers, std::min(limit, retry_at),
+                   [this, id, alive = alive_.watch()] {
+                       if (alive) advance(id);
+                   });
 }
 
 void TierReads::end(uint64_t id) {
     const std::unique_ptr<Call> call = std::move(calls_.extract(id).mapped());
-    context_.shard().env().timers.cancel(call->timer);
+    call->timer.cancel();
     if (call->is_lookup && !call->queued) --running_lookups_;
     call->answer(*this);
     admit_lookups();

@@ -6,12 +6,14 @@
 #include <tuple>
 #include <utility>
 
+#include "millrace/base/backoff.h"
 #include "millrace/base/log.h"
 #include "millrace/base/rng.h"
 #include "millrace/broker/cluster_client.h"
 #include "millrace/broker/shard.h"
 #include "millrace/broker/tier_port.h"
 #include "millrace/env/clock.h"
+#include "millrace/env/timer.h"
 #include "millrace/metadata/delta.h"
 #include "millrace/tiering/sweeper.h"
 #include "services/tier_ask.h"
@@ -32,8 +34,7 @@ namespace {
 
 constexpr LogChannel kTierServiceLog{"tier"};
 /// A replica that lags behind its catalog is inspected again after a delay that doubles.
-constexpr Duration kTierInspectDelayMin = milliseconds(100);
-constexpr Duration kTierInspectDelayMax = seconds(30);
+constexpr Backoff kTierInspectDelay{milliseconds(100), seconds(30)};
 constexpr Duration kTierWriteWarningInterval = seconds(60);
 /// As leader-epoch-checkpoint: every record has tiering::kMountedEpoch.
 constexpr std::string_view kMountedEpochCheckpoint = "0\n1\n0 0\n";
@@ -119,8 +120,8 @@ class TierService final : public Service, public TierContext, public broker::Tie
         size_t offers = 0;                           // that the replica has not answered
         bool offer_crossed = false;                  // the last report, which may be outdated
         bool inspecting = false;
-        Duration inspect_delay{};
-        env::TimerId inspect_timer = env::kNoTimer;
+        int64_t inspections = 0;  // since the catalog changed
+        env::Timer inspect_timer{};
         Lifetime alive{};
     };
     /// A segment, the state that it is to get, and the number of the write. The marks of a sweep
@@ -128,7 +129,7 @@ class TierService final : public Service, public TierContext, public broker::Tie
     using WriteKey = std::tuple<PartitionId, Uuid, tiering::SegmentState, uint64_t>;
     struct Write {
         MoveFunction<void(WriteOutcome)> done;
-        env::TimerId timer = env::kNoTimer;
+        env::Timer timer{};
     };
 
     void add_parts();
@@ -228,12 +229,10 @@ void TierService::stop() {
     topic_.set_wanted(false);
     for (const auto& [index, reader] : readers_)
         reader->stop();
-    env::Timers& timers = context_.shard.env().timers;
-    for (const auto& [key, write] : std::exchange(writes_, {}))
-        timers.cancel(write.timer);
+    const auto dropped = std::exchange(writes_, {});
     for (auto& [id, tracking] : tracking_) {
         tracking.alive.end();
-        timers.cancel(tracking.inspect_timer);
+        tracking.inspect_timer.cancel();
     }
 }
 
@@ -418,9 +417,9 @@ void TierService::write(tiering::SegmentRecord record, MoveFunction<void(WriteOu
     const bool is_kept = reader != nullptr && reader->replay().catalog_of(id) != nullptr;
     const WriteKey key{id, record.segment.id, record.segment.state, next_write_++};
     const Instant deadline = env.clock.now() + (is_kept ? kTierWriteTimeout : Duration{});
-    writes_[key] = {std::move(done), env.timers.arm(deadline, [this, key] {
-                        end_write(key, WriteOutcome::Failed);
-                    })};
+    Write& write = writes_[key];
+    write.done = std::move(done);
+    write.timer.arm(env.timers, deadline, [this, key] { end_write(key, WriteOutcome::Failed); });
     if (!is_kept) return;
     const TopicPartition target{std::string(tiering::kMetadataTopic),
                                 reader->replay().source().index};
@@ -440,7 +439,7 @@ void TierService::write(tiering::SegmentRecord record, MoveFunction<void(WriteOu
 void TierService::end_write(const WriteKey& key, WriteOutcome outcome) {
     auto write = writes_.extract(key);
     if (write.empty()) return;
-    context_.shard.env().timers.cancel(write.mapped().timer);
+    write.mapped().timer.cancel();
     write.mapped().done(outcome);
 }
 
@@ -486,7 +485,6 @@ void TierService::on_replica_gone(const Uuid& topic_id, PartitionIndex partition
     if (phase_ == Phase::Stopped) return;
     const auto gone = replicas_.extract(id);
     if (gone.empty()) return;
-    context_.shard.env().timers.cancel(tracking_.at(id).inspect_timer);
     tracking_.erase(id);
     if (!gone.mapped().mounted && --own_replicas_ == 0) topic_.set_wanted(false);
     if (phase_ == Phase::New) return mounts_->on_replica_gone(id);
@@ -554,8 +552,8 @@ void TierService::follow_switch(const metadata::ConfigTarget& target) {
 
 void TierService::on_catalog(const PartitionId& id) {
     Tracking& tracking = tracking_.at(id);
-    tracking.inspect_delay = {};
-    context_.shard.env().timers.cancel(std::exchange(tracking.inspect_timer, env::kNoTimer));
+    tracking.inspections = 0;
+    tracking.inspect_timer.cancel();
     TierReplica& replica = replicas_.at(id);
     if (replica.mounted) refresh(replica);
     announce(replica);
@@ -608,18 +606,16 @@ void TierService::offer_tiered_end(const TierReplica& replica) {
 void TierService::inspect_if_lagging(const TierReplica& replica) {
     const PartitionId id = replica.name.id();
     Tracking& tracking = tracking_.at(id);
-    if (tracking.inspecting || tracking.inspect_timer != env::kNoTimer) return;
+    if (tracking.inspecting || tracking.inspect_timer.is_armed()) return;
     if (replica.mounted || !lags_behind_catalog(replica)) return;
     const env::Env& env = context_.shard.env();
-    tracking.inspect_timer =
-        env.timers.arm(env.clock.now() + tracking.inspect_delay, [this, id] { inspect(id); });
-    tracking.inspect_delay =
-        std::clamp(tracking.inspect_delay * 2, kTierInspectDelayMin, kTierInspectDelayMax);
+    const int64_t earlier = tracking.inspections++;
+    const Duration delay = earlier == 0 ? Duration{} : kTierInspectDelay.after(earlier);
+    tracking.inspect_timer.arm(env.timers, env.clock.now() + delay, [this, id] { inspect(id); });
 }
 
 void TierService::inspect(const PartitionId& id) {
     Tracking& tracking = tracking_.at(id);
-    tracking.inspect_timer = env::kNoTimer;
     tracking.inspecting = true;
     ask_tier_replica<broker::InspectReplicas>(
         context_.shard, id, {}, tracking.alive.watch(),

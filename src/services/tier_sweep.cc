@@ -14,8 +14,7 @@ namespace millrace::services {
 TierSweep::TierSweep(TierContext& context, TierDeletions& deletions)
     : context_(context),
       deletions_(deletions),
-      machine_(tiering::settle_time(tier_task_interval(context))),
-      timer_(context.shard().env().timers) {
+      machine_(tiering::settle_time(tier_task_interval(context))) {
     deletions_.when_done([this](const tiering::PartitionId& id) {
         if (unwanted_.contains(id) || machine_.has_listings()) scan_within(kScanDelay);
     });
@@ -63,8 +62,10 @@ void TierSweep::scan_all() {
 }
 
 void TierSweep::scan_within(Duration delay) {
-    timer_.arm(context_.shard().env().clock.now() + std::min(delay, tier_task_interval(context_)),
-               [this] { scan(); });
+    timer_.arm_if_earlier(
+        context_.shard().env().timers,
+        context_.shard().env().clock.now() + std::min(delay, tier_task_interval(context_)),
+        [this] { scan(); });
 }
 
 void TierSweep::scan() {

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "millrace/env/timer.h"
 #include "millrace/tiering/status.h"
 #include "millrace/tiering/sweeper.h"
 #include "services/tier_deletions.h"
@@ -54,7 +55,7 @@ class TierSweep final : public TierPart {
     std::map<tiering::PartitionId, Unwanted> unwanted_;
     std::set<tiering::PartitionId> writing_;  // one step of each at a time
     bool crowded_ = false;                    // the last scan left partitions for the next proof
-    TierTimer timer_;
+    env::Timer timer_;
 
     std::optional<tiering::RemotePartition> listing_;  // one at a time
     std::vector<std::string> listed_;                  // keys to remove, the next one last

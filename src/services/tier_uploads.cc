@@ -53,7 +53,7 @@ void TierUploads::on_image(const metadata::Changes& changes) {
 
 void TierUploads::on_replica(const TierReplica& replica) {
     if (may_upload(replica)) {
-        partitions_.try_emplace(replica.name.id(), replica.name, context_.shard().env().timers);
+        partitions_.try_emplace(replica.name.id(), replica.name);
         counts_.try_emplace(replica.name.topic);
     }
     take_turns(replica.name.id());
@@ -126,7 +126,8 @@ void TierUploads::take_turn(const tiering::PartitionId& id, bool slot) {
         }
     }
     if (out.wants_slot) waiting_.add(id);
-    partition.timer.arm(out.wake_at, [this, id] { take_turns(id); });
+    partition.timer.arm_if_earlier(context_.shard().env().timers, out.wake_at,
+                                   [this, id] { take_turns(id); });
     if (!view && partition.machine.idle()) partitions_.erase(found);
 }
 

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "millrace/env/timer.h"
 #include "millrace/tiering/upload_source.h"
 #include "millrace/tiering/uploader.h"
 #include "services/tier_deletions.h"
@@ -46,14 +47,13 @@ class TierUploads final : public TierPart {
         tiering::StepOutcome outcome;  // of the puts so far
     };
     struct Partition {
-        Partition(tiering::RemotePartition of, env::Timers& timers)
-            : name(std::move(of)), timer(timers) {}
+        explicit Partition(tiering::RemotePartition of) : name(std::move(of)) {}
         tiering::RemotePartition name;
         tiering::Uploader machine;
         std::map<uint64_t, Transfer> transfers;
         Offset reported_damage = kNoOffset;
         size_t slots = 0;  // its share of slots_
-        TierTimer timer;
+        env::Timer timer;
     };
     struct Counts {
         uint64_t bytes = 0;

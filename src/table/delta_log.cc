@@ -7,6 +7,7 @@
 #include <charconv>
 #include <utility>
 
+#include "millrace/base/backoff.h"
 #include "millrace/base/crc32c.h"
 
 namespace millrace::table {
@@ -18,7 +19,7 @@ constexpr const char* kColumnTypesKey = "millrace.columnTypes";
 constexpr const char* kAnotherNameCure = "set table.name to a folder that is not in use";
 constexpr const char* kUndoCure = "undo that change, or set table.name to build a new table";
 constexpr int kProbeAttemptsMax = 5;
-constexpr int64_t kCommitPauseMaxMs = 1000;
+constexpr Backoff kCommitPause{milliseconds(10), seconds(1)};
 /// Pages of a folder that are searched for another program's files before a table is made there.
 constexpr int kFolderPagesMax = 10;
 
@@ -299,8 +300,7 @@ Result<bool> DeltaLog::put_next(Io& io, const std::string& entry, int attempt) {
     const auto response = io.store(env::ObjectRequest::put_if_absent(entry_key(version), entry));
     if (response.outcome == env::ObjectOutcome::Conflict ||
         response.outcome == env::ObjectOutcome::Unclear) {
-        const int64_t most = std::min(kCommitPauseMaxMs, int64_t{10} << std::min(attempt, 10));
-        io.pause(milliseconds(io.rng().between(0, most)));
+        io.pause(kCommitPause.jittered(attempt + 1, io.rng()));
     } else if (!response.ok()) {
         return failure(response);
     }

@@ -8,6 +8,7 @@
 #include <set>
 #include <utility>
 
+#include "millrace/base/backoff.h"
 #include "millrace/base/encoding.h"
 #include "millrace/base/text.h"
 #include "table/data_files.h"
@@ -19,9 +20,8 @@ namespace {
 
 /// While nothing changes, rounds are at least this far apart, however short the interval.
 constexpr Duration kIdleRoundMin = seconds(1);
-/// A merge that failed is tried again after a pause that doubles between these.
-constexpr Duration kMergePauseMin = seconds(1);
-constexpr Duration kMergePauseMax = seconds(600);
+/// Before a merge that failed is tried again.
+constexpr Backoff kMergePause{seconds(1), seconds(600)};
 constexpr size_t kBadSourcesMax = 1000;
 constexpr size_t kExpiredFilesMax = 10'000;  // in one commit
 
@@ -107,7 +107,7 @@ class Keeper::Folder {
     std::map<std::string, Status> bad_sources_;
     Status merge_failure_;
     Instant merge_after_;
-    Duration merge_pause_;
+    Backoff merge_pause_ = kMergePause;
 };
 
 Status Keeper::Folder::apply_retention(const Round& round) {
@@ -163,14 +163,13 @@ Status Keeper::Folder::merge(const Round& round) {
     const auto sources = choose_merge(round.log.snapshot(), round.settings, left_out);
     merge_failure_ = sources.empty() ? Status() : merge_files(round, sources);
     if (!merge_failure_.ok()) {
-        merge_pause_ = std::clamp(merge_pause_ * 2, kMergePauseMin, kMergePauseMax);
-        merge_after_ = round.io.now() + merge_pause_;
+        merge_after_ = round.io.now() + merge_pause_.take();
         Status failed = merge_failure_;
         // While it waits, its failure must not end later rounds.
         merge_failure_ = Status(Errc::Busy, failed.message());
         return failed;
     }
-    merge_pause_ = {};
+    merge_pause_.reset();
     return bad_sources_.empty() ? Status() : bad_sources_.begin()->second;
 }
 

@@ -20,7 +20,7 @@
 #include "millrace/base/move_function.h"
 #include "millrace/base/time.h"
 #include "millrace/env/env.h"
-#include "millrace/env/timers.h"
+#include "millrace/env/timer.h"
 #include "millrace/quorum/quorum_driver.h"
 
 namespace millrace::control {
@@ -58,7 +58,7 @@ class ControllerAbsence {
     Instant led_at_;  // when a leader was last known
     bool was_prospective_ = false;
     bool had_pre_vote_ = false;
-    env::TimerId timer_ = env::kNoTimer;
+    env::Timer timer_;
     int32_t next_correlation_ = 1;
     Lifetime alive_;
 };

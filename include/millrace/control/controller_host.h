@@ -15,6 +15,7 @@
 #include "millrace/control/remote_controller.h"
 #include "millrace/control/session_watch.h"
 #include "millrace/control/silence_judge.h"
+#include "millrace/env/timer.h"
 #include "millrace/env/timers.h"
 #include "millrace/metadata/controller.h"
 #include "millrace/metadata/controller_request.h"
@@ -89,7 +90,7 @@ class ControllerHost final : public ControllerLink, public quorum::QuorumListene
     RemoteController remote_;
     SessionWatch watch_;
     SilenceJudge silence_;
-    env::TimerId silence_timer_ = env::kNoTimer;
+    env::Timer silence_timer_;
     metadata::ControllerOutput output_;
     std::map<metadata::RequestId, Reply<metadata::ControllerResponse>> waiting_;
     metadata::RequestId next_request_ = 1;

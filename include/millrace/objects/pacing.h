@@ -5,18 +5,14 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "millrace/base/backoff.h"
 #include "millrace/base/time.h"
 
 namespace millrace::objects {
 
-inline constexpr Duration kPauseMin = milliseconds(100);
 inline constexpr Duration kPauseMax = seconds(30);
+inline constexpr Backoff kRetryPause{milliseconds(100), kPauseMax};
 inline constexpr uint32_t kRequestsInFlightMax = 64;
-
-/// The pause after so many failures in a row, at least one.
-constexpr Duration pause_after(uint32_t failures) {
-    return std::min(kPauseMin * (int64_t{1} << std::min(failures - 1, 16U)), kPauseMax);
-}
 
 /// Throttling halves the requests in flight. As many other responses as the limit add one.
 class RequestWindow {

@@ -15,7 +15,7 @@
 #include "millrace/base/lifetime.h"
 #include "millrace/broker/cluster_client.h"
 #include "millrace/broker/service_port.h"
-#include "millrace/env/timers.h"
+#include "millrace/env/timer.h"
 #include "millrace/services/service.h"
 
 namespace millrace::services {
@@ -60,7 +60,7 @@ class ServiceHost final : public broker::ServicePort {
     enum class State : uint8_t { New, Starting, Running, Stopped };
     struct OpenCall {
         Reply<std::optional<ServiceResponse>> reply;
-        env::TimerId timer = env::kNoTimer;
+        env::Timer timer{};
     };
 
     void respond(uint64_t id, ServiceResponse response);

@@ -8,6 +8,7 @@
 #include <span>
 #include <string>
 
+#include "millrace/base/backoff.h"
 #include "millrace/storage/log_tier.h"
 #include "millrace/tiering/catalog.h"
 
@@ -72,23 +73,22 @@ struct StepOutcome {
 /// A pause that doubles with each failure.
 class RetryPause {
   public:
-    constexpr RetryPause(Duration first, Duration longest) : first_(first), longest_(longest) {}
+    constexpr RetryPause(Duration first, Duration longest) : pause_(first, longest) {}
 
     /// Failures during a pause do not lengthen it: their steps began before it.
     void fail(Instant now) {
-        if (now < until_) return;
-        pause_ = std::clamp(pause_ * 2, first_, longest_);
-        until_ = now + pause_;
+        if (now >= until_) until_ = now + pause_.take();
     }
-    void reset() { *this = {first_, longest_}; }
-    bool failing() const { return pause_.nanos > 0; }
+    void reset() {
+        pause_.reset();
+        until_ = {};
+    }
+    bool failing() const { return pause_.has_failed(); }
     bool holds(Instant now) const { return now < until_; }
     Instant until() const { return until_; }
 
   private:
-    Duration first_;
-    Duration longest_;
-    Duration pause_;
+    Backoff pause_;
     Instant until_;
 };
 

@@ -6,6 +6,7 @@
 #include "broker/directory_reports.h"
 #include "broker/repair/log_scrubber.h"
 #include "broker/repair/replica_reads.h"
+#include "millrace/base/backoff.h"
 #include "millrace/base/log.h"
 #include "millrace/broker/log_dirs.h"
 #include "millrace/broker/partition.h"
@@ -17,8 +18,7 @@ namespace millrace::broker {
 
 namespace {
 constexpr LogChannel kRepairLog{"repair"};
-constexpr Duration kRepairPauseMin = milliseconds(50);
-constexpr Duration kRepairPauseMax = seconds(5);
+constexpr Backoff kRepairPause{milliseconds(50), seconds(5)};
 /// Each attempt copies the segment up to its unreadable part.
 constexpr Duration kUnreadablePause = seconds(600);
 constexpr size_t kShownRangesMax = 100;
@@ -60,7 +60,7 @@ void LogRepair::stop() {
     stopped_ = true;
     alive_.end();
     scrubber_.reset();
-    shard_.env().timers.cancel(std::exchange(timer_, env::kNoTimer));
+    timer_.cancel();
     if (client_) client_->stop();
 }
 
@@ -135,16 +135,15 @@ bool LogRepair::give_up(const Key& key, storage::OffsetRange range) {
 }
 
 void LogRepair::schedule() {
-    shard_.env().timers.cancel(std::exchange(timer_, env::kNoTimer));
+    timer_.cancel();
     if (busy_ || work_.empty()) return;
     const auto next =
         std::ranges::min_element(work_, {}, [](const auto& entry) { return entry.second.due; });
-    timer_ = shard_.env().timers.arm(std::max(next->second.due, shard_.env().clock.now()),
-                                     [this, key = next->first] {
-                                         timer_ = env::kNoTimer;
-                                         busy_ = true;
-                                         step(key);
-                                     });
+    timer_.arm(shard_.env().timers, std::max(next->second.due, shard_.env().clock.now()),
+               [this, key = next->first] {
+                   busy_ = true;
+                   step(key);
+               });
 }
 
 void LogRepair::end_step(const Key& key, const Status& status) {
@@ -156,10 +155,7 @@ void LogRepair::end_step(const Key& key, const Status& status) {
         partition->on_load_failed(status);
     }
     work.due = shard_.env().clock.now();
-    if (!status.ok()) {
-        work.pause = std::clamp(work.pause * 2, kRepairPauseMin, kRepairPauseMax);
-        work.due = work.due + work.pause;
-    }
+    if (!status.ok()) work.due = work.due + kRepairPause.after(++work.failures);
     Partition* partition = online(key);
     const bool repaired =
         partition != nullptr && !storage::damage_of(partition->log()).needs_repair();
@@ -332,7 +328,7 @@ void LogRepair::rewrite(const Key& key, Partition& partition, storage::Patch pat
                 return end_step(key, try_later());
             }
             if (status.ok()) {
-                work_[key].pause = {};
+                work_[key].failures = 0;
                 work_[key].given_up.remove(range);
                 work_[key].last.unavailable.remove(range);
             }

@@ -12,7 +12,7 @@
 #include "broker/repair/patch_search.h"
 #include "millrace/base/lifetime.h"
 #include "millrace/broker/log_health.h"
-#include "millrace/env/timers.h"
+#include "millrace/env/timer.h"
 
 namespace millrace::broker {
 
@@ -56,7 +56,7 @@ class LogRepair {
         Round last;
         storage::OffsetRanges given_up;
         Instant due{};
-        Duration pause{};
+        int64_t failures = 0;  // in a row
         bool lacks_space = false;
         /// The device has refused to read the first suspect. It is read again from then on.
         Instant unreadable_until{};
@@ -89,7 +89,7 @@ class LogRepair {
     std::optional<Search> search_;
     bool busy_ = false;
     bool stopped_ = false;
-    env::TimerId timer_ = env::kNoTimer;
+    env::Timer timer_;
     LogHealth health_;
     Lifetime alive_;
 };

@@ -51,11 +51,7 @@ LogScrubber::LogScrubber(Shard& control, LogHealth& health)
     wait(milliseconds(std::min(delay_ms, interval_.millis())), &LogScrubber::begin_pass);
 }
 
-LogScrubber::~LogScrubber() {
-    alive_.end();
-    shard_.env().timers.cancel(timer_);
-    shard_.env().timers.cancel(expiry_timer_);
-}
+LogScrubber::~LogScrubber() { alive_.end(); }
 
 /// Without a readable file, the pass begins anew.
 void LogScrubber::load() {
@@ -105,10 +101,8 @@ void LogScrubber::save() {
 }
 
 void LogScrubber::wait(Duration time, void (LogScrubber::*next)()) {
-    timer_ = shard_.env().timers.arm(shard_.env().clock.now() + time, [this, next] {
-        timer_ = env::kNoTimer;
-        (this->*next)();
-    });
+    timer_.arm(shard_.env().timers, shard_.env().clock.now() + time,
+               [this, next] { (this->*next)(); });
 }
 
 void LogScrubber::begin_pass() {
@@ -185,10 +179,7 @@ void LogScrubber::read() {
 
 void LogScrubber::expire_set_aside_soon() {
     const Instant when = shard_.env().clock.now() + kExpiryDelay;
-    if (expiry_at_ <= when) return;
-    expiry_at_ = when;
-    shard_.env().timers.cancel(expiry_timer_);
-    expiry_timer_ = shard_.env().timers.arm(when, [this] { expire_set_aside(); });
+    expiry_timer_.arm_if_earlier(shard_.env().timers, when, [this] { expire_set_aside(); });
 }
 
 void LogScrubber::expire_set_aside() {
@@ -197,8 +188,7 @@ void LogScrubber::expire_set_aside() {
         uint64_t bytes_max;
         Result<std::vector<storage::SetAsideFile>> kept{std::vector<storage::SetAsideFile>()};
     };
-    expiry_timer_ = env::kNoTimer;
-    expiry_at_ = Instant::never();
+    expiry_timer_.cancel();
     const auto percent = static_cast<uint64_t>(shard_.config().number("log.set.aside.max.percent"));
     const WallMs oldest{shard_.env().clock.wall().value -
                         shard_.config().number("log.set.aside.retention.ms")};
@@ -224,9 +214,9 @@ void LogScrubber::expire_set_aside() {
                 for (const auto& file : *dir.kept)
                     health_.set_aside.push_back({file.topic, file.path, file.bytes});
             }
-            if (health_.set_aside.empty() || expiry_timer_ != env::kNoTimer) return;
-            expiry_at_ = shard_.env().clock.now() + kExpiryInterval;
-            expiry_timer_ = shard_.env().timers.arm(expiry_at_, [this] { expire_set_aside(); });
+            if (health_.set_aside.empty() || expiry_timer_.is_armed()) return;
+            const Instant when = shard_.env().clock.now() + kExpiryInterval;
+            expiry_timer_.arm(shard_.env().timers, when, [this] { expire_set_aside(); });
         });
 }
 

@@ -11,7 +11,7 @@
 
 #include "millrace/base/lifetime.h"
 #include "millrace/broker/log_health.h"
-#include "millrace/env/timers.h"
+#include "millrace/env/timer.h"
 #include "millrace/storage/log_damage.h"
 
 namespace millrace::broker {
@@ -56,9 +56,8 @@ class LogScrubber {
     Position at_;
     Instant save_at_{};
     bool saving_ = false;
-    env::TimerId timer_ = env::kNoTimer;
-    env::TimerId expiry_timer_ = env::kNoTimer;
-    Instant expiry_at_ = Instant::never();
+    env::Timer timer_;
+    env::Timer expiry_timer_;
     Lifetime alive_;
 };
 

@@ -289,8 +289,8 @@ TEST(ObjectCalls, NoFailureMisleadsAboutAWrite) {
 }
 
 TEST(Pacing, ThrottlingHalvesTheRequestsInFlight) {
-    EXPECT_EQ(pause_after(3), milliseconds(400));
-    EXPECT_EQ(pause_after(1000), kPauseMax);
+    EXPECT_EQ(kRetryPause.after(3), milliseconds(400));
+    EXPECT_EQ(kRetryPause.after(1000), kPauseMax);
     RequestWindow window;
     for (int i = 0; i < 8; ++i)
         window.begin();
