@@ -2,7 +2,7 @@ millrace_floor(broker
     SOURCES client_quotas.cc coordinator_host.cc coordinator_log.cc coordinator_requests.cc fetch_driver.cc
             fetch_wait.cc log_cleaner.cc log_maintenance.cc long_poll.cc partition.cc partition_answers.cc
             partition_delete.cc partition_follow.cc partition_logs.cc partition_read.cc partition_request.cc
-            partition_dedup.cc partition_write.cc
+            partition_dedup.cc partition_write.cc append_queue.cc
             share_host.cc share_partition.cc share_reader.cc share_requests.cc
             quota_counters.cc replication_quotas.cc request_times.cc shard.cc txn_markers.cc txn_remote.cc
     SELDOM broker_calls.cc cluster_client.cc leader_calls.cc leader_reads.cc topic_appends.cc topic_follower.cc

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "broker/partition_dedup.h"
-#include "broker/refused_batches.h"
 #include "millrace/base/assert.h"
 #include "millrace/base/log.h"
 #include "millrace/env/clock.h"
@@ -32,7 +31,8 @@ Partition::Partition(PartitionHost& host, TopicPartition name, Uuid topic_id, st
       name_(std::move(name)),
       topic_id_(topic_id),
       directory_id_(directory_id),
-      log_(&log) {
+      log_(&log),
+      queue_(host.waiting_bytes) {
     set_settings(std::move(settings));
     watch_log();
 }
@@ -45,7 +45,6 @@ void Partition::watch_log() {
 }
 
 Partition::~Partition() {
-    host_.timers.cancel(timer_);
     stop(ErrorCode::NotLeaderOrFollower);
     alive_.end();
 }
@@ -70,18 +69,13 @@ void Partition::switch_log(storage::Log& log, Uuid directory_id) {
     hold_uncaptured();
     update_tier();
     bytes_told_ = log_->size_bytes();
-    // A flush of the old log says nothing about this one, and a write posted for it is done: its
-    // bytes were copied. Those who wait are told by a new one.
+    // No write or flush of the old log may report its end.
     alive_.renew();
     watch_log();
-    if (stored_start_) store_log_start();
-    retention_waits_ = loads_for_follower_ = false;
-    write_posted_ = write_paused_ = false;
-    if (std::exchange(flushing_, false)) {
-        start_flush();
-    } else {
-        write_later();
-    }
+    if (stored_start_.is_storing()) store_log_start();
+    retention_waits_ = false;
+    follower_loads_.end();
+    tell_order(&replication::WriteOrder::on_log_replaced);
 }
 
 Offset Partition::high_watermark() const {
@@ -97,7 +91,7 @@ Status Partition::apply(const metadata::PartitionImage& image) {
         // An image may skip epochs, and another broker may have led in those.
         const bool stays = leads && leader_ && image.leader_epoch.value - 1 == leader_epoch_.value;
         const Status status = stays ? lead_next_epoch(image) : leads ? become_leader(image) : become_follower(image);
-        if (leader_epoch_ >= expected_epoch_) end_election_wait();
+        if (queue_.awaits_election() && leader_epoch_ >= queue_.expected_epoch()) end_election_wait();
         return status;
     }
     if (image.partition_epoch != partition_epoch_) {
@@ -118,7 +112,6 @@ Status Partition::become_leader(const metadata::PartitionImage& image) {
     partition_epoch_ = image.partition_epoch;
     leader_id_ = image.leader;
     hold_uncaptured();
-    unsynced_from_ = kNoOffset;
     if (Status status = log_->assign_leader_epoch(leader_epoch_, log_->log_end_offset());
         !status.ok()) {
         fail(status);
@@ -131,18 +124,13 @@ Status Partition::become_leader(const metadata::PartitionImage& image) {
     start.replicas = image.replicas;
     start.isr = image.isr;
     start.min_insync_replicas = settings_->topic.min_insync_replicas;
-    start.log_end = log_->written_end_offset();  // nobody was told of more, so no more is committed
-    start.high_watermark = std::min(log_->high_watermark(), start.log_end);
-    // The retry of a batch that is being synced must wait for that, as the batch itself would.
-    if (flushing_ && settings_->log->flush_messages < storage::LogConfig::kForever) {
-        start.unsynced_end = start.log_end;
-        start.log_end = std::clamp(log_->recovery_point(), start.high_watermark, start.unsynced_end);
-    }
-    told_end_ = follower_told_end_ = start.log_end;
+    start.unsynced_end = log_->written_end_offset();  // nobody was told of more, so no more is committed
+    start.high_watermark = std::min(log_->high_watermark(), start.unsynced_end);
+    order_.on_lead(log_progress(), start.high_watermark, settings_->log->flush_messages < storage::LogConfig::kForever);
+    start.log_end = follower_told_end_ = order_.published_end();
     start.replica_lag_time_max = host_.replica_lag_time_max;
     start.now = host_.clock.now();
-    led_since_ = start.now;
-    first_led_epoch_ = leader_epoch_;
+    led_ = {start.now, start.now, leader_epoch_};
     leader_ = std::make_unique<replication::Leader>(std::move(start));
     bytes_told_ = log_->size_bytes();
     log_->set_high_watermark(leader_->high_watermark());
@@ -159,7 +147,6 @@ Status Partition::become_leader(const metadata::PartitionImage& image) {
 
 /// The log is as it was, so whatever waits for a turn, a write, a sync or the followers goes on waiting.
 Status Partition::lead_next_epoch(const metadata::PartitionImage& image) {
-    if (flush_epoch_ == leader_epoch_) flush_epoch_ = image.leader_epoch;
     leader_epoch_ = image.leader_epoch;
     partition_epoch_ = image.partition_epoch;
     hold_uncaptured();
@@ -177,7 +164,7 @@ Status Partition::lead_next_epoch(const metadata::PartitionImage& image) {
 
 /// Waiting fetches name the last epoch, or have waited for this one.
 void Partition::begin_epoch() {
-    epoch_began_ = host_.clock.now();
+    led_.epoch_began = host_.clock.now();
     watches_.notify(kWakeEveryFetch);
     follower_watches_.notify(kWakeEveryFetch);
     call_absent_followers();
@@ -187,26 +174,26 @@ void Partition::begin_epoch() {
 /// of this epoch after the call, so the call is repeated while records or deletions wait for it.
 void Partition::call_absent_followers() {
     if (!leader_ || !leader_->awaits_first_fetch()) return;
-    if (leader_->high_watermark() >= told_end_ && deletions_.empty()) return;
+    if (leader_->high_watermark() >= order_.published_end() && deletions_.empty()) return;
     host_.call_followers();
     const Instant now = host_.clock.now();
-    arm_timer(now + std::clamp(Duration{(now - epoch_began_).nanos / kCallsPerEpochAge}, kCallPauseMin, kCallPauseMax));
+    arm_timer(now + std::clamp(Duration{(now - led_.epoch_began).nanos / kCallsPerEpochAge}, kCallPauseMin, kCallPauseMax));
 }
 
 void Partition::stop(ErrorCode error) {
-    host_.timers.cancel(std::exchange(election_timer_, env::kNoTimer));
+    queue_.end_election_wait();
     dedup_.reset();
     on_tier_change();
+    replication::WriteOutput ended;
+    order_.on_stop(ended);
     if (leader_) {
         leader_->on_resign(error, output_);
         leader_.reset();
         carry_out(output_);
     }
-    std::vector<PendingFlush> flushes = std::move(flushes_);
-    flushes_.clear();
-    for (PendingFlush& pending : flushes) pending.done(error);
-    while (!turns_.empty()) end_first_turn(error);
-    for (MoveFunction<void()>& done : std::exchange(after_write_, {})) done();
+    for (replication::WriteWaiter& waiter : ended.waiters) waiter.done(error);
+    queue_.fail_all(error);
+    for (MoveFunction<void()>& done : ended.after_write) done();
     std::vector<PendingDeletion> deletions = std::exchange(deletions_, {});
     for (PendingDeletion& pending : deletions) pending.done(error, -1);
     watches_.notify(kWakeEveryFetch);
@@ -318,8 +305,8 @@ void Partition::refuse_for_space(ProduceOutcome& outcome) {
 /// the first batch would be out of order until the producer gives it up. After a while whoever goes
 /// on in the middle is one that the log has forgotten.
 bool Partition::overtakes_first(ProducerId producer, int32_t sequence) const {
-    if (sequence <= 0 || first_led_epoch_ <= LeaderEpoch(0)) return false;
-    if (host_.clock.now() >= led_since_ + kFirstBatchPatience) return false;
+    if (sequence <= 0 || led_.first_epoch <= LeaderEpoch(0)) return false;
+    if (host_.clock.now() >= led_.since + kFirstBatchPatience) return false;
     return !log_->producer(producer);
 }
 
@@ -327,17 +314,15 @@ void Partition::append(storage::AppendInput input, ProduceOutcome& outcome) {
     const bool of_client = input.origin == storage::AppendOrigin::Client;
     const auto use = of_client ? storage::SpaceUse::Records : storage::SpaceUse::Coordination;
     const auto refused = [&](const RefusedBatches::Key& key) {
-        if (!refused_) refused_ = std::make_unique<RefusedBatches>();
-        refused_->note(host_.clock.now(), key);
-        refused_->for_space = true;
+        queue_.note_refused(host_.clock.now(), key, ErrorCode::KafkaStorageError);
         refuse_for_space(outcome);
     };
     const auto key = RefusedBatches::key_of(record::BatchView(input.batch.view()));
     const storage::Room room = host_.room_for(directory_id_, use, input.batch.size());
     if (room == storage::Room::None) return refused(key);
-    if (refused_ && refused_->overtakes(host_.clock.now(), key)) {
-        if (refused_->for_space) return refuse_for_space(outcome);
-        outcome.error = ErrorCode::RequestTimedOut;
+    if (const ErrorCode earlier = queue_.refusal_of(host_.clock, key); earlier != ErrorCode::None) {
+        if (earlier == ErrorCode::KafkaStorageError) return refuse_for_space(outcome);
+        outcome.error = earlier;
         return;
     }
     if (of_client && overtakes_first(key.producer, key.sequence)) {
@@ -412,7 +397,7 @@ ProduceOutcome Partition::append_marker(const MarkerAppend& marker) {
 bool Partition::must_wait(Offset required, int16_t acks) const {
     if (offline_ || !leader_) return true;  // when_acked says why it failed
     if (acks == 0) return log_->written_end_offset() < required;
-    return (acks == -1 ? leader_->high_watermark() : told_end_) < required;
+    return (acks == -1 ? leader_->high_watermark() : order_.published_end()) < required;
 }
 
 void Partition::when_acked(Offset required, int16_t acks, Instant deadline,
@@ -423,7 +408,7 @@ void Partition::when_acked(Offset required, int16_t acks, Instant deadline,
     }
     if (acks != -1) {
         if (must_wait(required, acks)) {
-            flushes_.push_back({required, std::move(done)});
+            order_.wait_for(required, std::move(done));
         } else {
             done(ErrorCode::None);
         }
@@ -470,11 +455,8 @@ void Partition::carry_out(replication::LeaderOutput& output) {
 
 /// An earlier wake-up that is armed stays: the machine says then what comes next.
 void Partition::arm_timer(Instant wake_at) {
-    if (wake_at == Instant::never() || (timer_ != env::kNoTimer && timer_at_ <= wake_at)) return;
-    host_.timers.cancel(timer_);
-    timer_at_ = wake_at;
-    timer_ = host_.timers.arm(wake_at, [this] {
-        timer_ = env::kNoTimer;
+    if (wake_at == Instant::never()) return;
+    timer_.arm_if_earlier(host_.timers, wake_at, [this] {
         if (!leader_) return;
         leader_->on_tick(host_.clock.now(), output_);
         carry_out(output_);

@@ -5,7 +5,6 @@
 
 #include <algorithm>
 
-#include "broker/refused_batches.h"
 #include "broker/window_rebuild.h"
 #include "millrace/base/log.h"
 #include "millrace/broker/partition.h"
@@ -40,20 +39,10 @@ bool Partition::reads_window() const { return dedup_ && dedup_->is_rebuilding();
 
 /// REQUIRES: reads_window().
 void Partition::end_late_turns() {
-    const Instant now = host_.clock.now();
-    std::list<Turn> late;
-    for (auto next = turns_.begin(); next != turns_.end();) {
-        const auto turn = next++;
-        if (turn->deadline > now) {
-            dedup_->wake_at(turn->deadline);
-        } else {
-            host_.waiting_bytes -= turn->batch->size();
-            note_timed_out(refused_, now, *turn->batch);
-            late.splice(late.end(), turns_, turn);
-        }
-    }
-    for (Turn& turn : late) {
-        turn.done(ErrorCode::RequestTimedOut);
+    std::vector<AppendQueue::Done> late = queue_.take_late(host_.clock.now());
+    dedup_->wake_at(queue_.next_deadline());
+    for (AppendQueue::Done& done : late) {
+        done(ErrorCode::RequestTimedOut);
     }
 }
 

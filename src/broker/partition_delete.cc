@@ -17,7 +17,7 @@ constexpr LogChannel kLog{"partition"};
 /// The least log start of this replica and of all whose brokers live, in sync or not. One that is
 /// fenced takes over the leader's log start with the first answer that it gets.
 Offset Partition::low_watermark() {
-    Offset low = stored_start_.value_or(log_->log_start_offset());
+    Offset low = stored_start_.or_else(log_->log_start_offset());
     for (const replication::FollowerView& follower : leader_->followers()) {
         if (follower.log_start < low && host_.is_alive(follower.id)) low = follower.log_start;
     }
@@ -54,8 +54,8 @@ DeletionOutcome Partition::delete_records(int64_t offset) {
     }
     outcome.error = *moved;
     if (outcome.error != ErrorCode::None) return outcome;
-    if (log_->log_start_offset() > former_start && host_.write_checkpoints && !stored_start_) {
-        stored_start_ = former_start;
+    if (host_.write_checkpoints && !stored_start_.is_storing() &&
+        stored_start_.on_stored(former_start, log_->log_start_offset())) {
         store_log_start();
     }
     outcome.low_watermark = low_watermark().value;
@@ -71,8 +71,7 @@ void Partition::store_log_start() {
         if (!status.ok()) return fail(status);
         host_.write_checkpoints([this, alive, start] {
             if (!alive || offline_) return;
-            stored_start_ = log_->log_start_offset() > start ? std::optional(start) : std::nullopt;
-            if (stored_start_) store_log_start();
+            if (stored_start_.on_stored(start, log_->log_start_offset())) store_log_start();
             settle_deletions();
         });
     });

@@ -36,7 +36,7 @@ Status Partition::become_follower(const metadata::PartitionImage& image) {
     }
     watches_.notify(kWakeEveryFetch);
     follower_watches_.notify(kWakeEveryFetch);
-    flush_copy();  // the first fetch also acknowledges what this replica wrote as leader
+    tell_order(&replication::WriteOrder::on_follow);
     return offline_ ? Status(Errc::IoError, name_.to_string() + " cannot be flushed") : Status();
 }
 
@@ -48,8 +48,7 @@ std::optional<NodeId> Partition::followed_leader() const {
 }
 
 replication::FetchPosition Partition::follow_position() const {
-    const Offset written = log_->written_end_offset();
-    const Offset end = unsynced_from_ == kNoOffset ? written : std::min(unsynced_from_, written);
+    const Offset end = order_.fetch_offset(log_->written_end_offset());
     return {leader_epoch_, end, log_->latest_epoch(), log_->log_start_offset()};
 }
 
@@ -139,8 +138,7 @@ FollowResult Partition::on_fetched(const replication::FetchPosition& asked,
         const storage::Room room = host_.room_for(directory_id_, copied_use(), fetched.records.size());
         const bool defers = room == storage::Room::Plenty && log_->write_may_wait();
         result = room == storage::Room::None ? FollowResult::Full : append_fetched(fetched, defers);
-        if (is_writing()) write_later();
-        if (!offline_) flush_copy();
+        if (!offline_) on_appended();
         if (offline_) return FollowResult::Failed;
         if (result != FollowResult::Done && result != FollowResult::Full) return result;
     }

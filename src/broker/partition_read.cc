@@ -25,8 +25,6 @@ constexpr NodeId kConsumer{-1};
 /// A new leader hears of what was committed before it with its followers' first Fetch, milliseconds
 /// later on an idle machine. Where none comes, readers of other partitions are not held up for longer.
 constexpr Duration kInheritedWatermarkMax = seconds(2);
-/// Where loaded bytes do not stay in memory, the reader waits for them after so many loads.
-constexpr uint8_t kFruitlessLoadsMax = 6;
 }  // namespace
 
 [[gnu::cold, gnu::noinline]] ReadExtras& PartitionRead::add_extras() {
@@ -75,7 +73,9 @@ PartitionRead Partition::read(const PartitionFetch& fetch) {
     if (fetch.replica.value >= 0) {
         const size_t bytes = result.records.size();
         traffic_.replicated_bytes_out += bytes;
-        if (fruitless_loads_ > 0 && bytes > 0 && leader_ && !leader_->in_isr(fetch.replica)) fruitless_loads_ = 0;
+        if (follower_loads_.has_fruitless() && bytes > 0 && leader_ && !leader_->in_isr(fetch.replica)) {
+            follower_loads_.on_records_sent();
+        }
         if (std::find(adding_.begin(), adding_.end(), fetch.replica) != adding_.end()) {
             traffic_.reassigned_bytes_out += bytes;
         }
@@ -88,15 +88,14 @@ PartitionRead Partition::read(const PartitionFetch& fetch) {
 }
 
 bool Partition::load_for_follower(NodeId follower, const storage::MissingBytes& missing) {
-    if (!leader_ || leader_->in_isr(follower) || fruitless_loads_ == kFruitlessLoadsMax) return false;
-    if (std::exchange(loads_for_follower_, true)) return true;
-    ++fruitless_loads_;
+    if (!leader_ || leader_->in_isr(follower) || follower_loads_.is_futile()) return false;
+    if (!follower_loads_.begin()) return true;
     missing.file->load_async(missing.offset, missing.size, [this, alive = alive_.watch()](const Status& loaded) {
         if (!alive) return;
         // In an event of its own, when the fetch is parked.
         host_.timers.post([this, alive, loaded] {
             if (!alive) return;
-            loads_for_follower_ = false;
+            follower_loads_.end();
             if (!loaded.ok()) return fail(loaded);
             follower_watches_.notify(kWakeEveryFetch);
         });
@@ -156,7 +155,7 @@ PartitionRead Partition::read_records(const PartitionFetch& fetch) {
     if (fetch.replica.value >= 0) {
         if (captured_.offset >= 0) result.add_extras().captured = captured_;
     } else if (result.records.empty() && inherits_watermark()) {
-        result.end_unknown_until = led_since_ + kInheritedWatermarkMax;
+        result.end_unknown_until = led_.since + kInheritedWatermarkMax;
     }
     return result;
 }

@@ -1,269 +1,182 @@
-// src/broker/partition_write.cc: a partition's batches on their way into its file and onto the device.
+// src/broker/partition_write.cc: drives replication::WriteOrder and the queue of batches before it.
 //
-// An append is written at once, or deferred: small ones to share a write, all while a write may wait for the
-// device. Then that runs beside the shard, and what producers bring meanwhile waits in its order. The leader
-// machine, and so everybody else, hears only of what is in the file.
+// A write that may wait for the device runs beside the shard. What producers bring meanwhile waits in
+// the AppendQueue, in its order.
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "broker/partition_dedup.h"
-#include "broker/refused_batches.h"
 #include "millrace/broker/partition.h"
 #include "millrace/env/clock.h"
 
 namespace millrace::broker {
 
 namespace {
-// More bytes than this are not held back for a write that they could have now.
-constexpr size_t kDeferredBytesMax = 256U << 10;
-// Sessions bound what their connections have under way. What closed ones left behind may add up to this
-// on a shard; then it waits for the device itself, and takes nothing new meanwhile.
-constexpr size_t kWaitingBytesMax = 256U << 20;
-// Between the tries of a leader's write that found no space.
-constexpr Duration kOutOfSpacePause = seconds(1);
+using replication::WriteOrder;
+using replication::WriteOutput;
+
 // A request that needs no acknowledgement of followers may have any timeout.
 constexpr Duration kWindowWaitMin = seconds(1);
 // So long batches wait for an image that another broker has already.
 constexpr Duration kElectionWaitMax = seconds(1);
 }  // namespace
 
+// --- before the append
+
 bool Partition::takes_now(AppendRecords::Part& part) {
-    return (leader_ && !reads_window() && turns_.empty() && log_->deferred_bytes() == 0) || !has_to_wait(part);
+    return (leader_ && !reads_window() && queue_.empty() && log_->deferred_bytes() == 0) || !has_to_wait(part);
 }
 
 /// The check gives the batch its time, which may end a segment. One that fails it needs no turn.
 bool Partition::has_to_wait(AppendRecords::Part& part) {
     // A follower has not verified the transaction of a batch, so it cannot append that one later.
-    if (!leader_ && (election_timer_ == env::kNoTimer || host_.waiting_bytes > kWaitingBytesMax ||
+    if (!leader_ && (!queue_.awaits_election() || queue_.is_over_limit() ||
                      part.batch.size() < record::kBatchHeaderBytes ||
                      record::BatchView(part.batch.view()).is_transactional())) {
         return false;
     }
     if (!part.checked) AppendRecords::check(part, settings_->produce, name_, host_.clock.wall(), host_.scratch);
     if (part.outcome.error != ErrorCode::None) return false;
-    return !leader_ || reads_window() || !turns_.empty() || would_wait(part.batch);
+    return !leader_ || !queue_.empty() || would_wait(part.batch);
+}
+
+bool Partition::would_wait(const Buffer& batch) const {
+    return reads_window() || log_->append_would_wait(record::BatchView(batch.view()), host_.clock.wall());
 }
 
 void Partition::expect_election(LeaderEpoch epoch) {
-    if (offline_ || leader_ || epoch <= std::max(leader_epoch_, expected_epoch_)) return;
-    expected_epoch_ = epoch;
-    if (election_timer_ != env::kNoTimer) return;
-    election_timer_ = host_.timers.arm(host_.clock.now() + kElectionWaitMax, [this] { end_election_wait(); });
+    if (offline_ || leader_ || epoch <= leader_epoch_) return;
+    queue_.expect_election(epoch, host_.timers, host_.clock.now() + kElectionWaitMax, [this] { end_election_wait(); });
 }
 
 /// The batches that waited are appended, or refused as by any follower.
 void Partition::end_election_wait() {
-    if (election_timer_ == env::kNoTimer) return;
-    host_.timers.cancel(std::exchange(election_timer_, env::kNoTimer));
-    while (!leader_ && !turns_.empty()) end_first_turn(ErrorCode::NotLeaderOrFollower);
-    if (!turns_.empty() && reads_window()) dedup_->wake_at(turns_.front().deadline);
+    queue_.end_election_wait();
+    if (!leader_) return queue_.fail_all(ErrorCode::NotLeaderOrFollower);
+    if (reads_window()) dedup_->wake_at(queue_.next_deadline());
     give_turns();
 }
 
-bool Partition::would_wait(const Buffer& batch) const {
-    return log_->append_would_wait(record::BatchView(batch.view()), host_.clock.wall());
-}
-
+/// Beyond the limit of the queues, the shard waits for the device itself and takes nothing new meanwhile.
 void Partition::when_its_turn(const AppendRecords::Part& part, Duration timeout,
                               MoveFunction<void(ErrorCode)> done) {
-    if (reads_window() && host_.waiting_bytes > kWaitingBytesMax) {
-        note_timed_out(refused_, host_.clock.now(), part.batch);
+    const Instant now = host_.clock.now();
+    if (reads_window() && queue_.is_over_limit()) {
+        const auto key = RefusedBatches::key_of(record::BatchView(part.batch.view()));
+        queue_.note_refused(now, key, ErrorCode::RequestTimedOut);
         return done(ErrorCode::RequestTimedOut);
     }
-    host_.waiting_bytes += part.batch.size();
-    turns_.push_back({&part.batch, host_.clock.now() + std::max(timeout, kWindowWaitMin), std::move(done)});
-    if (reads_window()) return dedup_->wake_at(turns_.back().deadline);
-    if (!leader_ || host_.waiting_bytes <= kWaitingBytesMax || giving_turns_ || log_->is_out_of_space()) return;
+    const Instant deadline = now + std::max(timeout, kWindowWaitMin);
+    queue_.add(part.batch, deadline, std::move(done));
+    if (reads_window()) return dedup_->wake_at(deadline);
+    if (!leader_ || !queue_.is_over_limit() || queue_.is_giving_turns() || log_->is_out_of_space()) return;
     if (const Status status = log_->write_out(); !status.ok()) return fail(status);
-    on_written();  // of a lack of space the end of the write that was under way, or due, tells
+    on_written();  // a lack of space shows at the end of the write that was under way, or due
 }
 
 void Partition::give_turns() {
-    if (turns_.empty() || !leader_ || std::exchange(giving_turns_, true)) return;
-    const Lifetime::Watch alive = alive_.watch();
-    while (!turns_.empty() && !reads_window() && !would_wait(*turns_.front().batch)) {
-        end_first_turn(ErrorCode::None);
-        if (!alive) return;
-    }
-    giving_turns_ = false;
+    if (queue_.empty() || !leader_) return;
+    queue_.give_turns(alive_.watch(), [this](const Buffer& batch) { return !would_wait(batch); });
 }
 
-void Partition::end_first_turn(ErrorCode error) {
-    Turn turn = std::move(turns_.front());
-    turns_.pop_front();
-    host_.waiting_bytes -= turn.batch->size();
-    turn.done(error);
+// --- events of the machine
+
+replication::LogProgress Partition::log_progress() const {
+    const storage::WriteState state = log_->write_state(host_.clock.wall());
+    return {state.end, state.written_end, state.recovery_point, state.deferred_bytes, state.is_writing, state.flush_due};
 }
 
-void Partition::when_written(MoveFunction<void()> done) { after_write_.push_back(std::move(done)); }
+void Partition::tell_order(OrderEvent event) {
+    if (offline_) return;
+    WriteOutput out;
+    (order_.*event)(log_progress(), out);
+    carry_out(out);
+}
 
 void Partition::on_appended() {
-    const size_t deferred = log_->deferred_bytes();
-    if (deferred == 0) return tell_written();
-    if (deferred > kDeferredBytesMax && !log_->write_may_wait()) return on_write_due();
-    if (!flushing_ || deferred > kDeferredBytesMax) write_later();  // else at the end of the flush
+    const replication::LogProgress log = log_progress();
+    WriteOutput out;
+    order_.on_appended(log, log.deferred_bytes > WriteOrder::kDeferredBytesMax && log_->write_may_wait(), out);
+    carry_out(out);
 }
 
-// Batches of several connections that arrive together are one write.
-void Partition::write_later() {
-    if (write_posted_) return;
-    write_posted_ = true;
-    host_.timers.post([this, alive = alive_.watch()] {
-        if (!alive) return;
-        write_posted_ = false;
-        on_write_due();
-    });
+void Partition::on_written() { tell_order(&WriteOrder::on_written); }
+
+void Partition::flush_if_due() { tell_order(&WriteOrder::on_tick); }
+
+void Partition::when_written(MoveFunction<void()> done) { order_.wait_for_write(std::move(done)); }
+
+void Partition::on_no_space() {
+    WriteOutput out;
+    order_.on_no_space(host_.clock.now(), out);
+    carry_out(out);
+    if (!offline_) host_.on_no_room(*this);
 }
 
-void Partition::on_write_due() {
-    if (!offline_ && write_deferred()) on_written();
+// --- its outputs
+
+void Partition::carry_out(WriteOutput& out) {
+    const auto later = [this](OrderEvent event) {
+        return [this, alive = alive_.watch(), event] {
+            if (alive) tell_order(event);
+        };
+    };
+    if (out.wake_at != Instant::never()) host_.timers.arm(out.wake_at, later(&WriteOrder::on_timer));
+    if (out.drop_deferred) {
+        if (const Status status = log_->write_out_or_drop(host_.clock.wall()); !status.ok()) fail(status);
+    }
+    if (out.post_write) host_.timers.post(later(&WriteOrder::on_write_due));
+    if (out.write) return write_deferred();
+    if (out.follow_marks) {
+        follow_watermark();
+        follow_start();
+    }
+    if (out.sync && !offline_) begin_sync();
+    // From here on clients are answered, and an answer may end this partition.
+    const auto alive = out.give_turns && !queue_.empty() ? std::optional(alive_.watch()) : std::nullopt;
+    if (out.publish && leader_) publish();
+    if (out.first_waiter) out.first_waiter(ErrorCode::None);
+    for (replication::WriteWaiter& waiter : out.waiters)
+        waiter.done(ErrorCode::None);
+    for (MoveFunction<void()>& done : out.after_write)
+        done();
+    if (alive && *alive) give_turns();
 }
 
-/// Writes them now, or begins to. False: the disk refused.
-bool Partition::write_deferred() {
-    if (log_->deferred_bytes() == 0 || log_->is_writing() || write_paused_) return true;
+void Partition::write_deferred() {
     if (log_->write_may_wait()) {
         log_->write_out_async([this, alive = alive_.watch()](const Status& status) {
-            if (alive && !offline_) on_write_ended(status);
+            if (!alive || offline_) return;
+            if (!status.ok()) return fail(status);
+            if (log_->is_out_of_space() && !log_->is_writing()) on_no_space();
+            tell_order(&WriteOrder::on_write_ended);
         });
     } else if (const Status status = log_->write_out(); !status.ok()) {
         fail(status);
     } else if (log_->is_out_of_space()) {
-        on_out_of_space();
+        on_no_space();
     }
-    return !offline_;
-}
-
-void Partition::on_write_ended(const Status& status) {
-    if (!status.ok()) return fail(status);
-    if (log_->is_out_of_space() && !log_->is_writing()) on_out_of_space();
-    if (offline_) return;
-    if (log_->deferred_bytes() > 0) write_later();
     on_written();
 }
 
-/// A follower fetches the batches again. A leader has given them offsets, for which requests wait.
-void Partition::on_out_of_space() {
-    if (!leader_) {
-        if (const Status status = log_->write_out_or_drop(host_.clock.wall()); !status.ok()) return fail(status);
-    } else if (!std::exchange(write_paused_, true)) {
-        host_.timers.arm(host_.clock.now() + kOutOfSpacePause, [this, alive = alive_.watch()] {
-            if (!alive) return;
-            write_paused_ = false;
-            on_write_due();
-        });
-    }
-    host_.on_no_room(*this);
-}
-
-/// The file may have grown: everybody goes on who can.
-void Partition::on_written() {
-    const Lifetime::Watch alive = alive_.watch();
-    if (leader_) {
-        tell_written();
-        if (alive && !flushes_.empty()) release_written();
-    } else {
-        follow_watermark();
-        if (alive && !offline_) follow_start();
-        // Not while a fetch is in flight: its answer would be dropped.
-        if (alive && !offline_ && (unsynced_from_ != kNoOffset || !after_write_.empty())) flush_copy();
-    }
-    if (alive && !(turns_.empty() && after_write_.empty())) wake_writers();
-}
-
-void Partition::wake_writers() {
-    if (!after_write_.empty() && (leader_ || !is_writing())) {
-        for (MoveFunction<void()>& done : std::exchange(after_write_, {})) done();
-    }
-    give_turns();
-}
-
-void Partition::tell_written() {
-    if (flushing_) return;  // its end tells
-    // With flush.messages the watermark may pass a record only once it is on the device.
-    if (log_->flush_due(host_.clock.wall())) return start_flush();
-    if (const Offset end = log_->written_end_offset(); end != told_end_) advance_to(end);
-}
-
-void Partition::release_written() {
-    const auto waits = [this](const PendingFlush& pending) { return pending.required > told_end_; };
-    if (flushes_.size() == 1 && !waits(flushes_.front())) {  // mostly; the vector keeps its memory
-        PendingFlush only = std::move(flushes_.front());
-        flushes_.clear();
-        return only.done(ErrorCode::None);
-    }
-    std::vector<PendingFlush> ready;
-    if (std::none_of(flushes_.begin(), flushes_.end(), waits)) {
-        ready.swap(flushes_);
-    } else {
-        std::erase_if(flushes_, [&](PendingFlush& pending) {
-            if (waits(pending)) return false;
-            ready.push_back(std::move(pending));
-            return true;
-        });
-    }
-    for (PendingFlush& pending : ready) pending.done(ErrorCode::None);
-}
-
-void Partition::advance_to(Offset end) {
-    told_end_ = end;
-    if (leader_) {
-        leader_->on_appended(host_.clock.now(), end, output_);
-        if (leader_->awaits_first_fetch()) call_absent_followers();
-        carry_out(output_);
-    }
-    if (!follower_watches_.empty() && end > follower_told_end_) {
-        // At least one byte per record: followers ask for one byte, not for so many.
-        follower_watches_.notify(end - follower_told_end_);
-    }
-    follower_told_end_ = end;
-}
-
-void Partition::start_flush() {
-    if (flushing_) return;  // the running flush is followed by another where one is due
-    flushing_ = true;
-    flush_target_ = log_->written_end_offset();
-    flush_epoch_ = leader_epoch_;
+void Partition::begin_sync() {
+    log_->restart_flush_interval(host_.clock.wall());
     log_->flush_async([this, alive = alive_.watch()](const Status& status) {
-        if (alive) on_flushed(status);
+        if (!alive) return;
+        status.ok() ? tell_order(&WriteOrder::on_sync_ended) : fail(status);
     });
 }
 
-/// A follower's next fetch acknowledges its records. As in Kafka, a flush that is due comes first.
-void Partition::flush_copy() {
-    if (log_->deferred_bytes() > 0) return;  // the end of their write comes here again
-    // The flush that ended may have begun before the records came.
-    const bool owed = unsynced_from_ != kNoOffset && log_->recovery_point() < log_->written_end_offset();
-    if (owed || log_->flush_due(host_.clock.wall())) {
-        if (unsynced_from_ == kNoOffset) unsynced_from_ = log_->recovery_point();
-        start_flush();
-    } else {
-        unsynced_from_ = kNoOffset;
-    }
-}
-
-void Partition::on_flushed(const Status& status) {
-    flushing_ = false;
-    if (!status.ok()) {
-        fail(status);
-        return;
-    }
-    if (offline_ || !write_deferred()) return;
-    if (!leader_) return on_written();
-    // In another epoch the log may have been cut below the target and written anew.
-    const bool stale = flush_epoch_ != leader_epoch_;
-    const bool again = log_->flush_due(host_.clock.wall()) || stale;
-    const Lifetime::Watch alive = alive_.watch();
-    const Offset durable = stale ? told_end_ : std::max(told_end_, flush_target_);
-    advance_to(again ? durable : log_->written_end_offset());
-    if (!alive) return;
-    if (again) start_flush();
-    if (alive) release_written();
-    if (alive) wake_writers();
-}
-
-void Partition::flush_if_due() {
-    if (!offline_ && !flushing_ && log_->flush_due(host_.clock.wall())) start_flush();
+/// Asks the machine for the end: a sync with nothing to do has ended already, and may have raised it.
+void Partition::publish() {
+    const Offset end = order_.published_end();
+    leader_->on_appended(host_.clock.now(), end, output_);
+    if (leader_->awaits_first_fetch()) call_absent_followers();
+    carry_out(output_);
+    // At least one byte per record: followers ask for one byte, not for so many.
+    if (!follower_watches_.empty() && end > follower_told_end_) follower_watches_.notify(end - follower_told_end_);
+    follower_told_end_ = std::max(follower_told_end_, end);
 }
 
 }  // namespace millrace::broker

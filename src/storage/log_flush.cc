@@ -155,16 +155,17 @@ Status Log::flush_blocking() {
     return status.ok() ? status : s.fail(std::move(status));
 }
 
-bool Log::flush_due(WallMs now) {
-    State& s = *state_;
+WriteState Log::write_state(WallMs now) const {
+    const State& s = *state_;
     const int64_t unflushed = s.written_end() - s.recovery_point;
-    if (unflushed <= 0) return false;
     const bool due = unflushed >= s.config->flush_messages ||
                      (s.config->flush_ms < LogConfig::kForever &&
                       now.value - s.last_flush.value >= s.config->flush_ms);
-    if (due) s.last_flush = now;
-    return due;
+    return {s.log_end, s.written_end(), s.recovery_point, s.home.unwritten.bytes(),
+            s.home.unwritten.is_being_written(), due && unflushed > 0};
 }
+
+void Log::restart_flush_interval(WallMs now) { state_->last_flush = now; }
 
 Result<std::optional<FlushWork>> Log::State::begin_close(WallMs now) {
     if (damaged) return std::optional<FlushWork>{};

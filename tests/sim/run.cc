@@ -74,6 +74,7 @@ class Run {
     void plant(const PlantedFault& fault) {
         world_.disk().lie_about_syncs(fault.sync_lie);
         if (fault.write_lie) world_.disk().lie_about_writes();
+        if (fault.syncs_late) world_.disk().sync_after_reporting();
         process_.shard_lie = fault.shard_lie;
     }
 

@@ -361,6 +361,9 @@ std::vector<PlantedFault> make_faults() {
     PlantedFault unwritten{"acked-unwritten", "records are acked while their write is under way"};
     unwritten.nodes = 0;
     unwritten.write_lie = true;
+    PlantedFault unsynced{"acked-before-sync", "records are acked while their sync is under way"};
+    unsynced.nodes = 0;
+    unsynced.syncs_late = true;
     return {
         {"acks-one", "acks=all is answered as acks=1", acks_one},
         last_stand({"min-isr-one", "min.insync.replicas is taken for 1", min_isr_one}),
@@ -398,6 +401,7 @@ std::vector<PlantedFault> make_faults() {
         shards("shard-silent", "a message to a shard is lost", ShardLie::Lost),
         shards("shard-mid-request", "a connection moves to another shard in mid-request", ShardLie::MidRequest),
         unwritten,
+        unsynced,
         disk("sync-of-logs", "records are acked that were not synced", ".log"),
         disk("sync-of-folders", "a new file's name is not durable", "/t"),
         disk("sync-of-metadata", "metadata is acted on that was not synced", "__cluster_metadata"),

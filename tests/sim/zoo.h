@@ -37,6 +37,7 @@ struct PlantedFault {
     bool tiered = false;            // of the runs of --tiered
     bool share = false;             // of the runs of --share
     bool damage = false;            // of the runs of --damage
+    bool syncs_late = false;        // support::SimDisk::sync_after_reporting
     bool repair = false;            // of the runs of --repair
     const char* invariant = "";     // that must find it; empty: any
 };

@@ -180,6 +180,9 @@ class SimFile final : public env::File, public std::enable_shared_from_this<SimF
     }
     void sync_async(MoveFunction<void(Status)> done) override {
         auto status = trouble(DiskOp::SyncAsync, true);
+        if (disk_.syncs_late_ && !status && path_.find("__cluster_metadata") == std::string::npos) {
+            return sync_late(std::move(done));
+        }
         disk_.post([lies = disk_.lies(path_), node = node_, image = image_of(*node_), status = std::move(status),
                     disk = &disk_, incarnation = incarnation_, done = std::move(done)]() mutable {
             if (disk->incarnation_ != incarnation) return;  // the process that asked is dead
@@ -200,6 +203,16 @@ class SimFile final : public env::File, public std::enable_shared_from_this<SimF
     }
 
   private:
+    void sync_late(MoveFunction<void(Status)> done) {
+        disk_.post([node = node_, image = image_of(*node_), disk = &disk_, incarnation = incarnation_,
+                    done = std::move(done)]() mutable {
+            if (disk->incarnation_ != incarnation) return;
+            disk->post([node, image = std::move(image), disk, incarnation] {
+                if (disk->incarnation_ == incarnation) make_durable(*node, image);
+            });
+            done({});
+        });
+    }
     std::optional<Status> trouble(DiskOp op, bool changes, bool* partial = nullptr) {
         if (incarnation_ != disk_.incarnation_) {
             return failure(Errc::IoError, "file of a dead process", path_);

@@ -124,6 +124,8 @@ class SimDisk final : public env::FileSystem {
     void lie_about_syncs(std::string part_of_path) { sync_lie_ = std::move(part_of_path); }
     /// Likewise: write_async says that it is done while the bytes are still the process's.
     void lie_about_writes() { write_lie_ = true; }
+    /// Likewise: sync_async of a log says that it is done, and takes effect a little later.
+    void sync_after_reporting() { syncs_late_ = true; }
     /// Changes one bit of the file, in both images.
     void flip_bit(const std::string& path, uint64_t byte, int bit);
     /// The file is not in memory until it has been loaded so often.
@@ -187,6 +189,7 @@ class SimDisk final : public env::FileSystem {
     std::optional<uint64_t> waits_;
     uint64_t writes_beside_ = 0;
     bool write_lie_ = false;
+    bool syncs_late_ = false;
     bool has_descriptors_ = false;
     std::vector<MoveFunction<void()>> posted_;
     std::map<std::string, uint64_t> locks_;  // path to incarnation

@@ -9,7 +9,6 @@
 #pragma once
 
 #include <cstdint>
-#include <list>
 #include <memory>
 #include <optional>
 #include <string>
@@ -21,8 +20,10 @@
 #include "millrace/base/move_function.h"
 #include "millrace/base/time.h"
 #include "millrace/base/uuid.h"
+#include "millrace/broker/append_queue.h"
 #include "millrace/broker/fetch_wait.h"
 #include "millrace/broker/partition_request.h"
+#include "millrace/broker/partition_state.h"
 #include "millrace/broker/tier_requests.h"
 #include "millrace/broker/topic_settings.h"
 #include "millrace/env/clock.h"
@@ -32,6 +33,7 @@
 #include "millrace/replication/fetcher.h"
 #include "millrace/replication/follower.h"
 #include "millrace/replication/leader.h"
+#include "millrace/replication/write_order.h"
 #include "millrace/storage/free_space.h"
 #include "millrace/storage/log.h"
 
@@ -41,7 +43,6 @@ class DedupWindows;
 class Partition;
 class PartitionDedup;
 class PartitionTier;
-class RefusedBatches;
 
 /// What a partition needs of its shard.
 struct PartitionHost {
@@ -163,7 +164,7 @@ class Partition {
     LeaderEpoch leader_epoch() const { return leader_epoch_; }
     /// Leads, and has led without a break since that epoch. The end of a reassignment raises the epoch, and may
     /// keep the leader.
-    bool leads_since(LeaderEpoch epoch) const { return leader_ != nullptr && first_led_epoch_ <= epoch; }
+    bool leads_since(LeaderEpoch epoch) const { return leader_ != nullptr && led_.first_epoch <= epoch; }
     const PartitionTraffic& traffic() const { return traffic_; }
     /// Committed records of the leader that this replica has yet to copy, as of its last fetch.
     int64_t follower_lag() const;
@@ -189,7 +190,7 @@ class Partition {
     bool takes_now(AppendRecords::Part& part);
     /// takes_now(), and produce_once() would do no more than produce().
     bool takes_plainly(AppendRecords::Part& part) {
-        return !dedup_ && ((leader_ && turns_.empty() && log_->deferred_bytes() == 0) || !has_to_wait(part));
+        return !dedup_ && ((leader_ && queue_.empty() && log_->deferred_bytes() == 0) || !has_to_wait(part));
     }
     /// Calls `done` once, in the order of these calls: with None it is to produce_once() at once. `part` lives
     /// till then. `timeout` bounds only the wait for the window of message ids.
@@ -259,7 +260,7 @@ class Partition {
     FollowResult on_fetched(const replication::FetchPosition& asked, FetchedRecords fetched);
     /// The log's last batches are not in its file yet, or a follower has to sync them; follow_position() is
     /// before them.
-    bool is_writing() const { return !offline_ && (log_->deferred_bytes() > 0 || unsynced_from_ != kNoOffset); }
+    bool is_writing() const { return !offline_ && (log_->deferred_bytes() > 0 || order_.holds_fetch()); }
     /// Calls `done` once, when that is over, or the partition stops, or leads and has written; it may only take
     /// a note. REQUIRES: is_writing().
     void when_written(MoveFunction<void()> done);
@@ -308,16 +309,7 @@ class Partition {
         Instant deadline;
         MoveFunction<void(ErrorCode, int64_t)> done;
     };
-    struct PendingFlush {
-        Offset required;
-        MoveFunction<void(ErrorCode)> done;
-    };
-
-    struct Turn {
-        const Buffer* batch;
-        Instant deadline;
-        MoveFunction<void(ErrorCode)> done;
-    };
+    using OrderEvent = void (replication::WriteOrder::*)(const replication::LogProgress&, replication::WriteOutput&);
 
     Status become_leader(const metadata::PartitionImage& image);
     Status lead_next_epoch(const metadata::PartitionImage& image);
@@ -359,21 +351,15 @@ class Partition {
     bool would_wait(const Buffer& batch) const;
     void give_turns();
     void end_election_wait();
-    void end_first_turn(ErrorCode error);
+    replication::LogProgress log_progress() const;
+    void tell_order(OrderEvent event);
     void on_appended();
-    void write_later();
-    void on_write_due();
-    bool write_deferred();
-    void on_write_ended(const Status& status);
-    void on_out_of_space();
     void on_written();
-    void wake_writers();
-    void tell_written();
-    void release_written();
-    void advance_to(Offset end);
-    void start_flush();
-    void flush_copy();
-    void on_flushed(const Status& status);
+    void on_no_space();
+    void carry_out(replication::WriteOutput& out);
+    void write_deferred();
+    void begin_sync();
+    void publish();
 
     void fail(const Status& status);
     void apply_retention(size_t loads);
@@ -387,28 +373,17 @@ class Partition {
     storage::Log* log_;
     std::shared_ptr<const TopicSettings> settings_;
     std::unique_ptr<replication::Leader> leader_;
-    Instant led_since_;                // without a break
-    LeaderEpoch first_led_epoch_{-1};  // the epoch of that moment
-    Instant epoch_began_;              // the present one, while it leads
-    LeaderEpoch expected_epoch_{-1};   // the last of expect_election()
-    env::TimerId election_timer_ = env::kNoTimer;  // while batches wait for that epoch
+    Leadership led_;
     LeaderEpoch leader_epoch_{-1};
     int32_t partition_epoch_ = -1;
     NodeId leader_id_ = kNoNode;       // of leader_epoch_, as the metadata says
     bool offline_ = false;
     bool leader_throttled_ = false;
     bool follower_throttled_ = false;
-    bool flushing_ = false;
     bool retention_waits_ = false;     // for the device
-    bool write_posted_ = false;        // on_write_due comes at the end of this event
-    bool write_paused_ = false;        // it comes by a timer: the device had no space
-    bool giving_turns_ = false;
-    bool loads_for_follower_ = false;
-    uint8_t fruitless_loads_ = 0;      // of those, since a follower last got records
-    Offset flush_target_ = kNoOffset;  // of the running flush
-    LeaderEpoch flush_epoch_;          // and when it began
-    Offset unsynced_from_ = kNoOffset;  // while a follower's next fetch waits for a flush
-    Offset told_end_ = kNoOffset;      // log end the leader machine knows
+    FollowerLoads follower_loads_;
+    replication::WriteOrder order_;
+    AppendQueue queue_;
     uint64_t bytes_told_ = 0;          // size of the log when watchers were last told
     FetchWatchList watches_;
     FetchWatchList follower_watches_;
@@ -417,20 +392,15 @@ class Partition {
     replication::LeaderOutput output_;
     std::vector<MoveFunction<void(ErrorCode)>> acks_;  // an AckWaiterId is a place in it
     std::vector<replication::AckWaiterId> free_acks_;  // places of those answered
-    std::vector<PendingFlush> flushes_;
-    std::list<Turn> turns_;            // a list has no memory while it is empty
-    std::vector<MoveFunction<void()>> after_write_;
     std::vector<PendingDeletion> deletions_;
-    std::unique_ptr<RefusedBatches> refused_;  // made with the first one for want of space
     std::unique_ptr<PartitionDedup> dedup_;    // while it leads a topic with dedup.header
     std::shared_ptr<PartitionTier> tier_;      // of a tiered topic
-    env::TimerId timer_ = 0;
-    Instant timer_at_ = Instant::never();
+    env::Timer timer_;
     PartitionTraffic traffic_;
     std::vector<NodeId> adding_;       // replicas that a reassignment makes
     Offset leader_mark_ = kNoOffset;   // the leader's high watermark, while this replica follows
     Offset leader_start_ = kNoOffset;  // and its log start
-    std::optional<Offset> stored_start_;  // while a higher log start is on its way to the device
+    StoredLogStart stored_start_;
     wire::CapturedOffset captured_;
     replication::CompactedCopy compacted_copy_;
     Lifetime alive_;                   // with this log

@@ -21,6 +21,16 @@ class BatchView;
 
 namespace millrace::storage {
 
+/// How far a log's records are on their way to the device.
+struct WriteState {
+    Offset end;
+    Offset written_end;
+    Offset recovery_point;
+    size_t deferred_bytes = 0;
+    bool is_writing = false;
+    bool flush_due = false;  // flush.messages or flush.ms ask for a flush of what is written
+};
+
 /// A partition's log: segments, their indexes, producer state and leader epochs, in Kafka's files.
 ///
 /// Owned by the LogStore of one shard and touched on that shard only. It promises: batch offsets
@@ -199,8 +209,9 @@ class Log {
     void flush_async(MoveFunction<void(Status)> done);
     /// The same, waiting for the device. For stop and tools.
     Status flush_blocking();
-    /// True when flush.messages or flush.ms ask for a flush of what is written now.
-    bool flush_due(WallMs now);
+    WriteState write_state(WallMs now) const;
+    /// flush.ms counts from now.
+    void restart_flush_interval(WallMs now);
     /// Clean stop: flushes all, trims indexes, writes the producer snapshot, closes the files. No
     /// call but the destructor may follow.
     Status close(WallMs now);

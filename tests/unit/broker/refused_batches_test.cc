@@ -1,5 +1,5 @@
 // tests/unit/broker/refused_batches_test.cc: the order of a producer's batches when space comes back.
-#include "broker/refused_batches.h"
+#include "millrace/broker/refused_batches.h"
 
 #include <gtest/gtest.h>
 

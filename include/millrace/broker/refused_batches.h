@@ -1,14 +1,13 @@
-// src/broker/refused_batches.h: what was refused for want of space goes first when there is space again.
+// include/millrace/broker/refused_batches.h: a refused batch is the first to be accepted again.
 //
 // A producer has several batches under way. When space comes back between two of them, the earlier
 // one was refused and the later one fits. A log that does not know the producer yet takes any
 // sequence for its first, and the earlier batch is out of order from then on. So the later one is
-// refused, too, until the earlier one came again. Pure; owner: broker/partition.
+// refused, too, until the earlier one came again. Pure; owner: broker/append_queue.
 #pragma once
 
 #include <algorithm>
 #include <cstdint>
-#include <memory>
 #include <vector>
 
 #include "millrace/base/ids.h"
@@ -43,9 +42,6 @@ class RefusedBatches {
         known->until = now + kPatience;
     }
 
-    /// Of the last refusal. False: the batch waited too long for a window of message ids.
-    bool for_space = true;
-
     /// An earlier batch of the same producer has not come again yet.
     bool overtakes(Instant now, const Key& key) {
         if (refused_.empty()) return false;
@@ -69,12 +65,5 @@ class RefusedBatches {
     }
     std::vector<Refused> refused_;
 };
-
-/// REQUIRES: the batch has passed validation.
-inline void note_timed_out(std::unique_ptr<RefusedBatches>& refused, Instant now, const Buffer& batch) {
-    if (!refused) refused = std::make_unique<RefusedBatches>();
-    refused->note(now, RefusedBatches::key_of(record::BatchView(batch.view())));
-    refused->for_space = false;
-}
 
 }  // namespace millrace::broker
