@@ -7,6 +7,7 @@
 #include "balancer/disk_faults.h"
 #include "balancer/goals.h"
 #include "balancer/waits.h"
+#include "millrace/base/assert.h"
 
 namespace millrace::balancer {
 namespace {
@@ -24,6 +25,24 @@ void assign_waves(Goal goal, std::vector<plans::PlannedMove>& moves) {
         for (const auto& [broker, dir] : moves[i].wanted_dirs())
             moves[i].wave = dir_moves[broker]++ / kCopiesPerBrokerAndWave;
     }
+}
+
+void check_decision(const Decision& decision, const Settings& settings) {
+    const bool starts = decision.verdict == Verdict::Start;
+    MILLRACE_ASSERT(decision.moves.empty() != (starts || decision.verdict == Verdict::Advice),
+                    "exactly a plan and advice have moves");
+    MILLRACE_ASSERT(decision.moves.size() <= kMovesMax, "the moves of a plan are limited");
+    MILLRACE_ASSERT(!starts || !settings.paused, "a paused balancer starts no plan");
+    MILLRACE_ASSERT(!decision.reason.empty(), "every decision has a reason");
+    if (!is_verifying()) return;
+    std::set<plans::TopicPartition> partitions;
+    for (const plans::PlannedMove& move : decision.moves) {
+        partitions.insert(move.partition);
+        const std::set<int32_t> brokers(move.to.begin(), move.to.end());
+        MILLRACE_ASSERT(!brokers.empty() && brokers.size() == move.to.size(),
+                        "a partition gets replicas, on distinct brokers");
+    }
+    MILLRACE_ASSERT(partitions.size() == decision.moves.size(), "a partition moves once in a plan");
 }
 
 /// One decision. Each step returns true when it has set the verdict.
@@ -415,7 +434,9 @@ Decision Balancer::decide(const Input& input) {
         decision.reason = "balancer.mode is off";
         return decision;
     }
-    return Decider(input, state_->averages, state_->fruitless, state_->disks).run();
+    Decision decision = Decider(input, state_->averages, state_->fruitless, state_->disks).run();
+    check_decision(decision, input.settings);
+    return decision;
 }
 
 }  // namespace millrace::balancer

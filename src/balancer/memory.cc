@@ -8,6 +8,7 @@
 
 #include "balancer/hash.h"
 #include "balancer/memory_limits.h"
+#include "millrace/base/assert.h"
 #include "millrace/placement/snapshot.h"
 #include "millrace/plans/plan_grant.h"
 
@@ -362,7 +363,16 @@ std::string Hold::text() const {
 
 bool Memory::learn(const Plans& plans, const std::vector<Broker>& brokers, WallMs now,
                    const std::function<bool(int32_t)>& is_empty) {
-    return Learner(*this, plans, brokers, now, is_empty).run();
+    const bool changed = Learner(*this, plans, brokers, now, is_empty).run();
+    check_invariants();
+    return changed;
+}
+
+void Memory::check_invariants() const {
+    MILLRACE_ASSERT(holds_.size() <= kHoldsMax && moved_.size() <= kMovedMax &&
+                        seen_.size() <= kSeenMax && copied_.size() <= kHoursMax,
+                    "the memory stays within the limits of its stored form");
+    MILLRACE_VERIFY(decode(encode()) == *this, "the next responsible broker reads the same memory");
 }
 
 bool Memory::forget_holds() {
@@ -370,6 +380,7 @@ bool Memory::forget_holds() {
     holds_.clear();
     moved_.clear();
     times_.failures = 0;
+    check_invariants();
     return any;
 }
 

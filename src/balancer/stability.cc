@@ -3,6 +3,8 @@
 
 #include <fmt/core.h>
 
+#include "millrace/base/assert.h"
+
 namespace millrace::balancer {
 
 void Stability::observe(Instant now, const std::vector<Broker>& brokers) {
@@ -42,6 +44,13 @@ void Stability::observe(Instant now, const std::vector<Broker>& brokers) {
         if (!next.contains(id)) note(id, "was unregistered");
     }
     brokers_ = std::move(next);
+    check_invariants(now);
+}
+
+void Stability::check_invariants(Instant now) const {
+    MILLRACE_ASSERT(changed_ && *changed_ <= now, "the last change lies in the past");
+    for (const auto& [id, seen] : brokers_)
+        MILLRACE_ASSERT(seen.up || !seen.was_down, "only a broker that is up has returned");
 }
 
 Duration Stability::stable_for(Instant now) const { return now - changed_.value_or(now); }

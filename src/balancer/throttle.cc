@@ -3,6 +3,8 @@
 
 #include <algorithm>
 
+#include "millrace/base/assert.h"
+
 namespace millrace::balancer {
 namespace {
 
@@ -68,6 +70,9 @@ int64_t Throttle::adjust(Instant now, const Pressure& pressure, int64_t needed,
         reason_ = rate_ == settings.max_rate ? "balancer.throttle.max.rate is reached"
                                              : "the brokers have spare capacity";
     }
+    MILLRACE_ASSERT(rate_ <= settings.max_rate, "the rate is at most the highest one");
+    // Another controller may have stored rates that are not positive.
+    MILLRACE_ASSERT(rate_ >= lowest || lowest < 0, "the rate is at least the lowest one");
     return rate_;
 }
 

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "millrace/base/assert.h"
 #include "millrace/base/error_code.h"
 #include "plans/plan_records.h"
 #include "plans/replica_lists.h"
@@ -139,6 +140,7 @@ class Executor::Machine {
     std::string next_writer() { return fmt::format("{}:{}", options_.writer, ++writes_); }
     void update_scope();
     void note_topic_ids();
+    void check_invariants() const;
     /// The view without the topics that were created again. Nothing if there are none.
     std::optional<ClusterView> without_recreated(const ClusterView& view) const;
 
@@ -661,6 +663,19 @@ void Executor::Machine::update_scope() {
     throttles_.widen(scope);
 }
 
+void Executor::Machine::check_invariants() const {
+    MILLRACE_ASSERT(stage_ != Stage::Claiming || !claimed, "a plan is claimed once");
+    MILLRACE_ASSERT(claimed || !waves_, "moves start only in a claimed plan");
+    MILLRACE_ASSERT(stage_ != Stage::Running || waves_, "the survey comes before the waves");
+    MILLRACE_ASSERT(stage_ != Stage::Storing || claimed, "only the driver stores the last state");
+    MILLRACE_ASSERT(!is_lost_ || stage_ == Stage::Yielding || stage_ == Stage::Reverting ||
+                        stage_ == Stage::Closing,
+                    "a driver that has lost the plan only removes what it added");
+    MILLRACE_ASSERT(final_writers_.size() <= Reasons::kNamedMax && repairs_ <= kRepairsMax,
+                    "attempts to store a state are remembered and repeated within limits");
+    throttles_.check_invariants();
+}
+
 Output Executor::Machine::step(Now now, const PlanBook& book, const ClusterView& view) {
     Output out;
     out.wake = now.instant + kPoll;
@@ -675,6 +690,7 @@ Output Executor::Machine::step(Now now, const PlanBook& book, const ClusterView&
         advance(turn);
         expect_topics(topic_ids_, out.calls);
     }
+    check_invariants();
     update_scope();
     if (ending) out.wake = now.instant;
     return out;
@@ -692,6 +708,7 @@ void Executor::Machine::answered(Instant now, const Calls& calls) {
             waves_->answered(now, call);
         }
     }
+    check_invariants();
     if (!failed) {
         if (now - controller_failed_at_ > kFailureLasts) controller_failing_since_.reset();
         return;

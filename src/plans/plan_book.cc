@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "millrace/base/assert.h"
 #include "millrace/base/dates.h"
 #include "millrace/plans/cluster_view.h"
 #include "plans/plan_records.h"
@@ -57,11 +58,23 @@ bool PlanBook::take(std::string_view key, std::optional<std::string_view> value)
         // Otherwise a later state would make a plan of a part of the moves.
         if (has_moves && make_space(id, key.size())) take_record(whole_key, "", plans_);
         weigh(id);
+        check_invariants();
         return false;
     }
     const bool taken = take_record(whole_key, std::optional<std::string>(value), plans_);
     weigh(id);
+    check_invariants();
     return taken;
+}
+
+void PlanBook::check_invariants() const {
+    MILLRACE_ASSERT(weights_.size() == plans_.size(), "every plan is weighed");
+    MILLRACE_ASSERT(plans_.size() <= kPlansMax, "the number of plans is limited");
+    if (!is_verifying()) return;
+    size_t bytes = 0;
+    for (const auto& [id, weight] : weights_)
+        bytes += weight;
+    MILLRACE_ASSERT(bytes == bytes_, "bytes() is the sum of the weights");
 }
 
 bool PlanBook::make_space(const std::string& id, size_t bytes) {

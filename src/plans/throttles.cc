@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <charconv>
 
+#include "millrace/base/assert.h"
 #include "millrace/base/error_code.h"
 #include "millrace/base/text.h"
 #include "millrace/plans/plan_grant.h"
@@ -109,6 +110,15 @@ void Throttles::begin(Instant now, int64_t rate, const StoredPlan& stored) {
     unfinished_ = false;
     watches_ = rate > 0 && is_node_driver(stored.driver);
     stage_ = rate == 0 && notes_.empty() ? Stage::StoreNotes : Stage::Change;
+}
+
+void Throttles::check_invariants() const {
+    MILLRACE_ASSERT(wanted_ || (!busy() && !in_place_), "every round has a rate");
+    if (!is_verifying()) return;
+    for (const auto& [key, entries] : notes_)
+        MILLRACE_ASSERT(needed_.contains(key), "only configs that the moves need are noted");
+    for (const auto& [key, change] : changes_)
+        MILLRACE_ASSERT(needed_.contains(key), "only configs that the moves need are changed");
 }
 
 bool Throttles::is_sending() const {
@@ -346,6 +356,8 @@ void Throttles::add_calls(Calls& calls) {
     std::map<int32_t, std::vector<AlterConfigs>> by_broker;
     for (const auto& [key, change] : changes_) {
         if (acknowledged_.contains(key)) continue;
+        const bool sets = change.operation == kSet || change.operation == kAppend;
+        MILLRACE_ASSERT(!sets || notes_.contains(key), "a config is noted before it is set");
         never_set_.erase(key);
         const auto& [type, name, config] = key;
         const int32_t broker = type == kBrokerType ? brokers_.at(name) : -1;

@@ -44,6 +44,7 @@ class Throttles {
               Output& out);
     /// Returns the error if the cluster refused a change. That ends the round.
     std::optional<Refusal> answered(Instant now, const AlterConfigs& call);
+    void check_invariants() const;
 
   private:
     enum class Stage : uint8_t { Idle, Change, AwaitView, StoreNotes };

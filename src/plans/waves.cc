@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "millrace/base/assert.h"
 #include "millrace/base/error_code.h"
 #include "plans/replica_lists.h"
 
@@ -67,6 +68,18 @@ Waves::Waves(StoredPlan& plan) : plan_(plan), wave_count_(plan.waves()) {
     }
 }
 
+void Waves::check_invariants() const {
+    MILLRACE_ASSERT(open_.size() <= moves_.size(), "only moves of the plan are open");
+    if (!is_verifying()) return;
+    for (const auto& [partition, one] : open_) {
+        MILLRACE_ASSERT(moves_.contains(partition) && one.move->partition == partition,
+                        "only moves of the plan are open");
+        MILLRACE_ASSERT(!given_up_.contains(partition), "a skipped move does not open again");
+    }
+    for (const auto& [partition, responded] : unconfirmed_)
+        MILLRACE_ASSERT(moves_.contains(partition), "only moves of the plan are started");
+}
+
 Waves::Open& Waves::open(const PlannedMove& move) {
     const auto [at, added] = open_.try_emplace(move.partition);
     Open& one = at->second;
@@ -98,6 +111,7 @@ bool Waves::adopt(const ClusterView& view) {
         }
         unopened_.erase(first);
     }
+    check_invariants();
     return any;
 }
 
@@ -377,6 +391,7 @@ Waves::Status Waves::step(Instant now, const ClusterView& view, bool may_start, 
         in_progress = in_progress || (one.started && outcome != Outcome::Closed);
         at = outcome == Outcome::Closed ? open_.erase(at) : std::next(at);
     }
+    MILLRACE_ASSERT(may_start || pass.targets.empty(), "a move starts only when it is allowed to");
     add_dir_moves(pass.dir_moves, out.calls);
     add_reassignments(pass.targets, out.calls);
     add_elections(pass.elections, out.calls);
@@ -392,6 +407,7 @@ Waves::Status Waves::step(Instant now, const ClusterView& view, bool may_start, 
     working = working || crowded_since_.has_value();
     const bool opened = !working && !pausing && open_wave(pass);
     report(pass);
+    check_invariants();
     if (opened) return Status::WaveOpened;
     const bool ended = !working && (pausing ? !in_progress : open_.empty());
     return ended ? Status::Ended : Status::Working;
@@ -475,6 +491,7 @@ void Waves::answered(Instant now, const Call& call) {
     if (const auto* elect = std::get_if<Elect>(&call)) take_results(now, *elect);
     if (const auto* described = std::get_if<DescribeDirs>(&call)) dirs_.answered(now, *described);
     if (const auto* report = std::get_if<AskService>(&call)) reports_.answered(*report);
+    check_invariants();
 }
 
 std::vector<PlannedMove> Waves::take_abandoned() { return std::exchange(abandoned_, {}); }

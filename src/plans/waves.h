@@ -90,6 +90,7 @@ class Waves {
     void take_results(const MoveDirs& call);
     void take_results(Instant now, const Elect& call);
     void report(Pass& pass);
+    void check_invariants() const;
 
     StoredPlan& plan_;
     std::map<TopicPartition, const PlannedMove*> moves_;

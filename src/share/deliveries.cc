@@ -4,6 +4,8 @@
 #include <algorithm>
 #include <iterator>
 
+#include "millrace/base/assert.h"
+
 namespace millrace::share {
 
 namespace {
@@ -44,6 +46,27 @@ Deliveries::Deliveries(const StoredState& stored, bool start_is_stored, const Ru
         run.delivered_with = batch.last - batch.first + 1;
     }
     advance();
+    check_invariants();
+}
+
+void Deliveries::check_invariants() const {
+    MILLRACE_ASSERT(stored_revision_ <= revision_, "only a change that was made is stored");
+    MILLRACE_ASSERT(start_ == (runs_.empty() ? end_ : runs_.begin()->first),
+                    "the runs begin at the start offset");
+    if (!is_verifying()) return;
+    int64_t next = start_;
+    for (const auto& [first, run] : runs_) {
+        MILLRACE_ASSERT(first == next && first <= run.last, "runs neither overlap nor leave holes");
+        next = run.last + 1;
+        const bool is_acquired = run.state == RecordState::Acquired;
+        MILLRACE_ASSERT(is_acquired == (run.holder != 0),
+                        "exactly the acquired runs have a holder");
+        MILLRACE_ASSERT(run.revision <= revision_, "a write covers every change");
+        if (!is_acquired) continue;
+        MILLRACE_ASSERT(start_is_stored_ && is_stored(run), "only stored records are delivered");
+        MILLRACE_ASSERT(next_expiry_ <= run.locked_until, "no lock ends before the wake-up");
+    }
+    MILLRACE_ASSERT(next == end_, "the runs cover all that is in flight");
 }
 
 // --- runs
@@ -251,6 +274,7 @@ std::vector<LogBatch> Deliveries::on_fetch(Instant now, Holder holder,
         overtake_at_ = std::min(overtake_at_, now + kOvertakeAfter);
     // No acknowledgement will follow that corrects the group's lag.
     if (skipped && out.ranges.empty()) ++revision_;
+    check_invariants();
     return needed;
 }
 
@@ -268,12 +292,14 @@ void Deliveries::on_undelivered(Holder holder, std::span<const AcquiredRange> ra
                 if (--run.deliveries > 0) counts_.redelivered -= count;
             });
     }
+    check_invariants();
 }
 
 bool Deliveries::on_log_start(int64_t offset, bool log_is_empty) {
     if (!skip(start_, offset - 1)) return false;
     advance();
     if (log_is_empty) ++revision_;  // for the group's lag
+    check_invariants();
     return true;
 }
 
@@ -359,6 +385,7 @@ AckOutcome Deliveries::on_acknowledge(Instant now, Holder holder,
         }
         apply(now, first, batch.last, static_cast<AckType>(batch.types.back()));
     }
+    check_invariants();
     return {ErrorCode::None, nullptr, revision_ == before ? 0 : revision_};
 }
 
@@ -366,6 +393,7 @@ void Deliveries::on_session_end(Holder holder) {
     for (auto& [first, run] : runs_) {
         if (run.holder == holder) release(run);
     }
+    check_invariants();
 }
 
 void Deliveries::on_tick(Instant now) {
@@ -385,6 +413,7 @@ void Deliveries::on_tick(Instant now) {
             release(run);
         }
     }
+    check_invariants();
 }
 
 // --- writes
@@ -406,6 +435,7 @@ void Deliveries::on_stored(uint64_t revision) {
     stored_revision_ = revision;
     start_is_stored_ = true;
     advance();
+    check_invariants();
 }
 
 std::vector<DeadLetters> Deliveries::dead_letters(int64_t records_max) const {
@@ -427,6 +457,7 @@ void Deliveries::on_dead_letters_done(std::span<const DeadLetters> letters, bool
             decide(run, RecordState::Archived);
         });
     }
+    check_invariants();
 }
 
 }  // namespace millrace::share

@@ -4,6 +4,8 @@
 #include <algorithm>
 #include <set>
 
+#include "millrace/base/assert.h"
+
 namespace millrace::share {
 
 namespace {
@@ -49,7 +51,21 @@ SessionView Sessions::on_request(SessionRequest request) {
     entry.view.partitions = std::move(list);
     entry.next_epoch = request.epoch == INT32_MAX ? 1 : request.epoch + 1;
     if (opens) entry.connection = request.connection;
+    check_invariants();
     return entry.view;
+}
+
+void Sessions::check_invariants() const {
+    MILLRACE_ASSERT(sessions_.size() <= sessions_max_, "the number of sessions is limited");
+    if (!is_verifying()) return;
+    std::set<Holder> holders;
+    for (const auto& [key, entry] : sessions_) {
+        const Holder holder = entry.view.holder;
+        MILLRACE_ASSERT(holder != 0 && holder <= last_holder_, "a holder comes from the counter");
+        holders.insert(holder);
+        MILLRACE_ASSERT(std::ranges::is_sorted(*entry.view.partitions), "partitions ascend");
+    }
+    MILLRACE_ASSERT(holders.size() == sessions_.size(), "no two sessions have the same holder");
 }
 
 std::vector<Holder> Sessions::on_connection_end(uint64_t connection) {
@@ -59,6 +75,7 @@ std::vector<Holder> Sessions::on_connection_end(uint64_t connection) {
         ended.push_back(session.second.view.holder);
         return true;
     });
+    check_invariants();
     return ended;
 }
 

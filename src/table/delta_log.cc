@@ -7,6 +7,7 @@
 #include <charconv>
 #include <utility>
 
+#include "millrace/base/assert.h"
 #include "millrace/base/backoff.h"
 #include "millrace/base/crc32c.h"
 
@@ -182,6 +183,18 @@ void DeltaLog::note_checkpoint(int64_t version, WallMs removed_since) {
                   [&](const auto& file) { return file.second.deleted < removed_since; });
 }
 
+void DeltaLog::check_invariants() const {
+    MILLRACE_ASSERT(snapshot_.rows >= 0, "a file takes away only the rows that it added");
+    if (!is_verifying()) return;
+    MILLRACE_ASSERT(!own_, "puts are remembered only during their commit");
+    int64_t rows = 0;
+    for (const auto& [path, file] : snapshot_.files) {
+        MILLRACE_ASSERT(!snapshot_.removed.contains(path), "a file is live or removed");
+        rows += record_count(file).value_or(0);
+    }
+    MILLRACE_ASSERT(rows == snapshot_.rows, "the rows are those of the live files");
+}
+
 Status DeltaLog::check_table() {
     if (snapshot_.version < 0) return {};
     const Metadata& metadata = snapshot_.metadata;
@@ -261,6 +274,7 @@ Result<Outcome> DeltaLog::commit(Io& io, const Proposal& proposal, WallMs writte
     MILLRACE_TRY(refresh(io));
     Result<Outcome> outcome = propose(io, proposal, written);
     own_.reset();
+    check_invariants();
     return outcome;
 }
 

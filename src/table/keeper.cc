@@ -8,6 +8,7 @@
 #include <set>
 #include <utility>
 
+#include "millrace/base/assert.h"
 #include "millrace/base/backoff.h"
 #include "millrace/base/encoding.h"
 #include "millrace/base/text.h"
@@ -69,13 +70,21 @@ class Keeper::Folder {
                                 &Folder::merge, &Folder::publish_again, &Folder::checkpoint,
                                 &Folder::delete_old_metadata, &Folder::delete_old_files}) {
             if (round.log.snapshot().version < 0) return true;
-            if (!failures.note((this->*step)(round))) return false;
+            const Status status = (this->*step)(round);
+            check_invariants();
+            if (!failures.note(status)) return false;
         }
         return true;
     }
     int64_t iceberg_version() const { return iceberg_.version(); }
 
   private:
+    void check_invariants() const {
+        MILLRACE_ASSERT(bad_sources_.size() <= kBadSourcesMax, "the bad sources are limited");
+        MILLRACE_ASSERT(merge_failure_.ok() || merge_failure_.errc() == Errc::Busy,
+                        "a merge that waits does not end later rounds");
+    }
+
     Status commit_ids(const Round& round) {
         if (round.log.ids_committed()) return {};
         return round.log.add_columns(round.io, {}).status();
@@ -174,6 +183,7 @@ Status Keeper::Folder::merge(const Round& round) {
 }
 
 Status Keeper::Folder::merge_files(const Round& round, const std::vector<AddFile>& sources) {
+    MILLRACE_ASSERT(all_live(round.log.snapshot(), sources), "only live files are merged");
     std::vector<MergeSource> inputs;
     inputs.reserve(sources.size());
     for (const AddFile& source : sources)
@@ -288,6 +298,8 @@ Instant Keeper::next_round(Table& table, const KeeperSettings& settings) const {
 Status Keeper::round(Io& io, Table& table, KeeperFiles& files, const KeeperSettings& settings) {
     last_began_ = io.now();
     Status status = keep_both(io, table, files, settings);
+    table.log().check_invariants();
+    table.dead_letter_log().check_invariants();
     const int64_t version = table.log().snapshot().version;
     idle_ = std::exchange(version_seen_, version) == version;
     progress_.iceberg_version = rows_->iceberg_version();

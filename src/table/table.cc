@@ -6,6 +6,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "millrace/base/assert.h"
+
 namespace millrace::table {
 namespace {
 
@@ -142,7 +144,19 @@ Status Table::turn(Io& io, const std::vector<LedPartition>& led, Source& source)
         progress_.paused = explain(status);
         last_turn_ = io.now();  // a store that fails slowly must leave time for other tables
     }
+    check_invariants();
     return status;
+}
+
+void Table::check_invariants() const {
+    MILLRACE_ASSERT(notes_.size() <= kWaitingNotesMax, "the waiting notes are limited");
+    for (const auto& [partition, known] : checked_) {
+        MILLRACE_ASSERT(known.stored || known.from, "a new partition is read from its log start");
+        MILLRACE_ASSERT(!known.stored || known.from <= known.stored->offset,
+                        "capture goes on at or before the stored offset");
+    }
+    log_.check_invariants();
+    errors_.check_invariants();
 }
 
 Status Table::capture(Io& io, const std::vector<LedPartition>& led, Source& source) {
@@ -260,6 +274,7 @@ Status Table::write_files(Io& io, Source& source, Turn& turn) {
         if (found == piece.reached.end() || found->second.offset <= range.from) continue;
         Position& reached = turn.reached[range.partition] = found->second;
         const Checked& known = checked_[range.partition];
+        MILLRACE_ASSERT(known.from && *known.from <= range.from, "no range repeats captured rows");
         if (!known.stored) continue;
         if (reached.epoch < 0) reached.epoch = known.stored->epoch;
         const int64_t captured = known.stored->offset;

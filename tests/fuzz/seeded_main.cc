@@ -14,6 +14,7 @@
 #include <string>
 #include <vector>
 
+#include "millrace/base/assert.h"
 #include "millrace/base/rng.h"
 #include "seeded_harness.h"
 
@@ -100,6 +101,7 @@ int main(int argc, char** argv) {
         std::fprintf(stderr, "usage: %s HARNESS SEED INPUTS [CORPUS]\n", argv[0]);
         return 2;
     }
+    millrace::start_verifying();
     g_entry = millrace::fuzz::harnesses().at(argv[1]);
     for (const int signal : {SIGABRT, SIGSEGV, SIGFPE, SIGILL, SIGBUS})
         std::signal(signal, tell_and_end);

@@ -14,6 +14,7 @@
 #include <string>
 #include <vector>
 
+#include "millrace/base/assert.h"
 #include "sim/run.h"
 #include "sim/tables/run.h"
 #include "sim/world.h"
@@ -514,6 +515,7 @@ bool parse(int argc, char** argv, Options& options) {
 }
 
 int main_of(int argc, char** argv) {
+    start_verifying();
     Options options;
     if (argc < 2 || !parse(argc, argv, options)) return usage();
     if ((options.secure || options.dedup) && options.nodes == 0) options.nodes = 3;

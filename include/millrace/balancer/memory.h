@@ -115,6 +115,8 @@ class Memory {
     class Learner;
     class Reader;
 
+    void check_invariants() const;
+
     std::vector<Hold> holds_;
     std::map<uint64_t, Moved> moved_;    // by the hash of the partition
     std::map<uint64_t, uint8_t> seen_;   // by the hash of the plan id: its state when last read

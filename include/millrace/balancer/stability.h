@@ -33,6 +33,8 @@ class Stability {
         std::optional<Duration> was_down{};  // before it came up
     };
 
+    void check_invariants(Instant now) const;
+
     std::map<int32_t, Seen> brokers_;
     std::optional<Instant> changed_;
     std::string last_change_ = "the balancer started";

@@ -45,6 +45,7 @@ class PlanBook {
   private:
     bool make_space(const std::string& id, size_t bytes);
     void weigh(const std::string& id);
+    void check_invariants() const;
 
     size_t bytes_max_;
     size_t bytes_ = 0;

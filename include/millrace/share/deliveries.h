@@ -164,6 +164,7 @@ class Deliveries {
     void discard(Run& run);
     void release(Run& run);
     void advance();
+    void check_invariants() const;
 
     const Rules& rules_;
     Counts& counts_;

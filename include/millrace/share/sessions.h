@@ -55,6 +55,8 @@ class Sessions {
         uint64_t connection = 0;
     };
 
+    void check_invariants() const;
+
     size_t sessions_max_;
     std::map<std::pair<std::string, std::string>, Entry> sessions_;
     Holder last_holder_ = 0;

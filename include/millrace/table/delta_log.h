@@ -71,6 +71,7 @@ class DeltaLog {
     Result<Outcome> add_columns(Io& io, const std::vector<columns::Field>& wanted);
     /// Fails if the store ignores the condition of a put. Asks it only until it has passed.
     Status probe(Io& io);
+    void check_invariants() const;
 
     const Snapshot& snapshot() const { return snapshot_; }
     /// Columns that another writer added have ids here. The log has them if ids_committed().

@@ -164,6 +164,7 @@ class Table {
     std::optional<Position> stored(const Snapshot& snapshot, int32_t partition) const;
     const Checked* checked(const LedPartition& partition) const;
     void note(std::string text);
+    void check_invariants() const;
 
     TableSettings settings_;
     DeltaLog log_;

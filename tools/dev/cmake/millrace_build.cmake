@@ -40,7 +40,7 @@ if(MILLRACE_SANITIZE)
     add_link_options(-fsanitize=${MILLRACE_SANITIZE})
 endif()
 if(MILLRACE_FUZZ)
-    add_compile_options(-fsanitize=fuzzer-no-link)
+    add_compile_options(-fsanitize=fuzzer-no-link -DMILLRACE_VERIFY_ON=1)
     add_link_options(-fsanitize=fuzzer-no-link)
 endif()
 add_link_options(-Wl,--gc-sections)
@@ -57,11 +57,12 @@ endif()
 set(MILLRACE_GEN_DIR "${CMAKE_BINARY_DIR}/generated" CACHE PATH "directory of the generated wire messages")
 
 # Tells a test binary where the checkout lies, in one object: the others stay alike in all checkouts.
+# Also turns MILLRACE_VERIFY on.
 function(millrace_source_dir target)
     set(source "${CMAKE_SOURCE_DIR}/tests/support/source_dir.cc")
     set_source_files_properties("${source}" PROPERTIES COMPILE_DEFINITIONS
                                 MILLRACE_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
-    target_sources(${target} PRIVATE "${source}")
+    target_sources(${target} PRIVATE "${source}" "${CMAKE_SOURCE_DIR}/tests/unit/verifying.cc")
 endfunction()
 
 # Several sources a compiler run (tools/dev/unity.py): a third of the time of a clean build, but an edit
