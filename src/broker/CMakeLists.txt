@@ -3,16 +3,20 @@ millrace_floor(broker
             fetch_wait.cc log_cleaner.cc log_maintenance.cc long_poll.cc partition.cc partition_answers.cc
             partition_delete.cc partition_follow.cc partition_logs.cc partition_read.cc partition_request.cc
             partition_dedup.cc partition_write.cc append_queue.cc
-            share_host.cc share_partition.cc share_reader.cc share_requests.cc
+            share/share_host.cc share/share_partition.cc share/share_reader.cc share/share_requests.cc
             quota_counters.cc replication_quotas.cc request_times.cc shard.cc txn_markers.cc txn_remote.cc
-    SELDOM broker_calls.cc cluster_client.cc leader_calls.cc leader_reads.cc topic_appends.cc topic_follower.cc
-           captured_offsets.cc group_offsets.cc conditional_append.cc remote_reads.cc
+    SELDOM client/broker_calls.cc client/cluster_client.cc client/leader_calls.cc client/leader_reads.cc
+           client/topic_appends.cc client/topic_follower.cc
+           captured_offsets.cc client/group_offsets.cc client/conditional_append.cc remote_reads.cc
            partition_tier.cc tier_requests.cc tiered_starts.cc
-           dedup_windows.cc window_rebuild.cc share_dead_letters.cc share_settings.cc share_state_client.cc
+           dedup_windows.cc window_rebuild.cc share/share_dead_letters.cc share/share_settings.cc
+           share/share_state_client.cc
            cluster_quotas.cc coordinator_settings.cc directory_keeper.cc directory_load.cc
            directory_reports.cc directory_requests.cc election_note.cc full_disks.cc isr_changes.cc
-           load_sample.cc log_dir_lines.cc log_dir_moves.cc log_dir_space.cc log_dirs.cc producer_ids.cc quota_news.cc quota_parts.cc
+           load_sample.cc log_dir_lines.cc log_dir_moves.cc log_dir_space.cc log_dirs.cc producer_ids.cc quota_news.cc
+           quota_parts.cc
            shards.cc topic_settings.cc unserved_features.cc
-           repair/eligibility.cc repair/log_repair.cc repair/log_scrubber.cc repair/patch_search.cc repair/replica_reads.cc
+           repair/eligibility.cc repair/log_repair.cc repair/log_scrubber.cc repair/patch_search.cc
+           repair/replica_reads.cc
     DEPS base env record wire raft storage placement metadata quorum config replication coordinator
          telemetry format control dedup share)

@@ -11,7 +11,7 @@
 #include <set>
 #include <string>
 
-#include "broker/broker_calls.h"
+#include "broker/client/broker_calls.h"
 #include "millrace/base/lifetime.h"
 #include "millrace/base/silence_timer.h"
 #include "millrace/broker/partition.h"

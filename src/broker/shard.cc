@@ -13,7 +13,7 @@
 #include "broker/partition_logs.h"
 #include "broker/repair/eligibility.h"
 #include "broker/repair/log_repair.h"
-#include "broker/share_host.h"
+#include "broker/share/share_host.h"
 #include "millrace/base/internal_topics.h"
 #include "millrace/base/log.h"
 #include "millrace/broker/coordinator_host.h"

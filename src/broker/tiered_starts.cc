@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "broker/broker_calls.h"
+#include "broker/client/broker_calls.h"
 #include "broker/peer_versions.h"
 #include "millrace/base/backoff.h"
 #include "millrace/base/log.h"

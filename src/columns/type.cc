@@ -33,8 +33,6 @@ int take_type_argument(std::string_view& text, char after) {
 
 }  // namespace
 
-std::string_view format_name(Format format) { return kFormatNames[static_cast<size_t>(format)]; }
-
 std::optional<Format> parse_format(std::string_view name) {
     for (size_t i = 0; i < std::size(kFormatNames); ++i)
         if (kFormatNames[i] == name) return static_cast<Format>(i);

@@ -2,7 +2,7 @@
 //
 // Once a second, while any plan has notes, at most one plan is cleared: by the controller (brokers
 // that are down are no hindrance there) and with tombstones for its notes.
-// Owner: services/plan_leader, together with the log.
+// Owner: services/plans/plan_leader, together with the log.
 #pragma once
 
 #include <optional>
@@ -12,7 +12,7 @@
 
 #include "millrace/base/lifetime.h"
 #include "millrace/env/timer.h"
-#include "services/plan_log.h"
+#include "services/plans/plan_log.h"
 #include "services/throttle_keeper.h"
 
 namespace millrace::services {

@@ -5,7 +5,7 @@
 #include <string_view>
 
 #include "millrace/base/assert.h"
-#include "services/balancer_report.h"
+#include "services/plans/balancer_report.h"
 
 using namespace millrace::services;  // NOLINT(google-build-using-namespace)
 

@@ -116,7 +116,7 @@ class ClusterClient {
     /// Of appends that are queued or in flight. One more fails with THROTTLING_QUOTA_EXCEEDED.
     static constexpr size_t kQueuedAppendsMax = 1'024;
     static constexpr size_t kQueuedAppendBytesMax = size_t{64} << 20;
-    /// Of call_leader() and call_coordinator() together. One more fails with Errc::LimitExceeded.
+    /// Of call_leader(). One more fails with Errc::LimitExceeded.
     static constexpr size_t kLeaderCallsMax = 10'000;
     /// A FollowUpdate takes no further record once it uses this much memory.
     static constexpr size_t kFollowUpdateBytes = size_t{4} << 20;
@@ -158,15 +158,6 @@ class ClusterClient {
                   then(std::move(response));
                   return true;
               });
-    }
-
-    /// The same for the coordinator of a group or a transactional id.
-    template <class Response, class Request>
-    void call_coordinator(CoordinatorKind kind, std::string_view key, Request request,
-                          CallOptions options, std::function<bool(const Response&)> retry,
-                          MoveFunction<void(Result<Response>)> done) {
-        call_leader<Response>(coordinator_partition(kind, key), std::move(request),
-                              std::move(options), std::move(retry), std::move(done));
     }
 
     /// One attempt. Errc::Unsupported: the broker is Kafka, or has no service with this call.

@@ -31,7 +31,6 @@ inline constexpr int32_t kErrorId = 11;         // dead letters only
 
 enum class Format : uint8_t { Raw, Json, Registry };
 /// "raw", "json", "registry".
-std::string_view format_name(Format format);
 std::optional<Format> parse_format(std::string_view name);
 
 /// Delta's types. Byte, Short, Integer and Float come only from table.schema and other writers.

@@ -1,7 +1,8 @@
 // include/millrace/share/deliveries.h: the records in flight of one share partition.
 //
-// A state machine without I/O; broker/share_partition drives it. After each event the driver looks
-// at next_write(), dead_letters(), stored_revision() and wake_at(). README.md has the invariants.
+// A state machine without I/O; broker/share/share_partition drives it. After each event the driver
+// looks at next_write(), dead_letters(), stored_revision() and wake_at(). README.md has the
+// invariants.
 #pragma once
 
 #include <algorithm>

@@ -27,7 +27,6 @@ struct MetadataSnapshotId {
     Offset end_offset{0};
     LeaderEpoch epoch{0};
     friend auto operator<=>(const MetadataSnapshotId&, const MetadataSnapshotId&) = default;
-    bool is_bootstrap() const { return end_offset.value == 0 && epoch.value == 0; }
     /// "00000000000000000045-0000000001"
     std::string to_string() const;
 };

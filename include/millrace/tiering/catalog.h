@@ -83,8 +83,6 @@ class Catalog {
     size_t finished_count() const { return finished_count_; }
     int64_t finished_bytes() const { return finished_bytes_; }
     size_t missing_count() const { return missing_count_; }
-    /// The segments in CopyStarted or DeleteStarted.
-    size_t unfinished_count() const { return segments_.size() - finished_count_; }
     /// The offset of the Mark record that waits for Confirm or Release.
     std::optional<Offset> open_mark() const {
         return marked_count_ > 0 ? std::optional(mark_) : std::nullopt;

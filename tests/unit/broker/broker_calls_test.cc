@@ -1,6 +1,6 @@
 // tests/unit/broker/broker_calls_test.cc: versions of requests to brokers, and when they are given
 // up.
-#include "broker/broker_calls.h"
+#include "broker/client/broker_calls.h"
 
 #include <gtest/gtest.h>
 

@@ -11,7 +11,7 @@
 #include "millrace/base/rng.h"
 #include "millrace/plans/plan_grant.h"
 #include "millrace/services/service.h"
-#include "services/balancer_input.h"
+#include "services/plans/balancer_input.h"
 #include "unit/services/cluster_world.h"
 
 namespace millrace::services {

@@ -368,9 +368,9 @@ TEST_F(ClusterClientTest, CallsTheCoordinatorOfAGroupOnceItExists) {
     wire::OffsetFetchRequest request;
     request.groups.emplace_back().group_id = "g";
     std::optional<int16_t> error;
-    client.call_coordinator<Response>(
-        broker::CoordinatorKind::Group, "g", request, {{8, 8}, seconds(30)},
-        [](const Response& one) { return one.groups.at(0).error_code != 0; },
+    client.call_leader<Response>(
+        client.coordinator_partition(broker::CoordinatorKind::Group, "g"), request,
+        {{8, 8}, seconds(30)}, [](const Response& one) { return one.groups.at(0).error_code != 0; },
         [&](const Result<Response>& response) { error = response->groups.at(0).error_code; });
     world.run(seconds(2));
     world.create_topic(broker::kOffsetsTopic, std::vector<std::vector<int32_t>>(50, {3}));

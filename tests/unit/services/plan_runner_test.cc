@@ -5,7 +5,7 @@
 #include "millrace/broker/cluster_client.h"
 #include "millrace/plans/plan_book.h"
 #include "millrace/plans/plan_grant.h"
-#include "services/grant_store.h"
+#include "services/plans/grant_store.h"
 #include "unit/services/cluster_world.h"
 
 namespace millrace::services {

@@ -1,5 +1,5 @@
 // tests/unit/services/table_book_test.cc: which of the worker's reports may release records.
-#include "services/table_book.h"
+#include "services/lake/table_book.h"
 
 #include <gtest/gtest.h>
 

@@ -1,0 +1,113 @@
+// src/broker/client/group_offsets.cc: ListGroups and OffsetFetch of one group coordinator.
+#include "millrace/broker/group_offsets.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "millrace/broker/coordinator_host.h"
+#include "millrace/broker/shard.h"
+#include "millrace/broker/shards.h"
+#include "millrace/coordinator/group_request.h"
+
+namespace millrace::broker {
+namespace {
+
+using PartitionAnswers = std::optional<std::vector<coordinator::GroupResponse>>;
+
+struct GatheredPartitionAnswers {
+    PartitionAnswers answers{std::in_place};
+    size_t missing = 1;
+    Reply<PartitionAnswers> reply;
+    ~GatheredPartitionAnswers() { reply.abandon(); }
+    void release() {
+        if (--missing == 0) reply.send(std::move(answers));
+    }
+};
+
+void ask_owned_partition(Shard& owner, PartitionIndex partition, int16_t version,
+                         std::vector<coordinator::GroupRequest> requests,
+                         Reply<PartitionAnswers> reply) {
+    if (std::ranges::count(owner.coordinators().group_partitions(), partition) == 0) {
+        return reply.send(std::nullopt);
+    }
+    const auto all = std::make_shared<GatheredPartitionAnswers>();
+    all->reply = std::move(reply);
+    for (coordinator::GroupRequest& request : requests) {
+        ++all->missing;
+        owner.coordinators().run_group(
+            partition,
+            [version, asked = std::move(request)](
+                coordinator::GroupCoordinator& machine, const coordinator::Tick& tick,
+                coordinator::RequestId id, coordinator::GroupCoordinator::Output& out) mutable {
+                machine.run(tick, id, {version, "", ""}, std::move(asked), out);
+            },
+            Reply<coordinator::GroupResponse>([all](coordinator::GroupResponse answer) {
+                all->answers->push_back(std::move(answer));
+                all->release();
+            }));
+    }
+    all->release();
+}
+
+void ask_group_partition(Shard& here, const Uuid& topic_id, PartitionIndex partition,
+                         int16_t version, std::vector<coordinator::GroupRequest> requests,
+                         MoveFunction<void(PartitionAnswers)> done) {
+    here.shards().ask<PartitionAnswers>(
+        here.shards().owner(topic_id, partition),
+        [partition, version, asked = std::move(requests)](Shard& owner,
+                                                          Reply<PartitionAnswers> reply) mutable {
+            ask_owned_partition(owner, partition, version, std::move(asked), std::move(reply));
+        },
+        std::move(done));
+}
+
+}  // namespace
+
+void list_partition_groups(Shard& here, const Uuid& topic_id, PartitionIndex partition,
+                           MoveFunction<void(std::optional<std::vector<std::string>>)> done) {
+    std::vector<coordinator::GroupRequest> requests;
+    requests.emplace_back(wire::ListGroupsRequest{});
+    ask_group_partition(here, topic_id, partition, wire::ListGroupsRequest::kMaxVersion,
+                        std::move(requests),
+                        [then = std::move(done)](PartitionAnswers answers) mutable {
+                            if (!answers) return then(std::nullopt);
+                            auto& listed = std::get<wire::ListGroupsResponse>(answers->front());
+                            if (listed.error_code != 0) return then(std::nullopt);
+                            std::vector<std::string> groups;
+                            groups.reserve(listed.groups.size());
+                            for (auto& group : listed.groups) {
+                                groups.push_back(std::move(group.group_id));
+                            }
+                            then(std::move(groups));
+                        });
+}
+
+void fetch_partition_offsets(Shard& here, const Uuid& topic_id, PartitionIndex partition,
+                             std::vector<std::string> groups,
+                             MoveFunction<void(std::optional<wire::OffsetFetchResponse>)> done) {
+    constexpr int16_t kVersionWithGroups = 8;
+    std::vector<coordinator::GroupRequest> requests;
+    for (std::string& group : groups) {
+        wire::OffsetFetchRequest request;
+        auto& wanted = request.groups.emplace_back();
+        wanted.group_id = std::move(group);
+        wanted.topics.reset();  // all
+        requests.emplace_back(std::move(request));
+    }
+    ask_group_partition(here, topic_id, partition, kVersionWithGroups, std::move(requests),
+                        [then = std::move(done)](PartitionAnswers answers) mutable {
+                            if (!answers) return then(std::nullopt);
+                            wire::OffsetFetchResponse all;
+                            for (coordinator::GroupResponse& answer : *answers) {
+                                auto& one = std::get<wire::OffsetFetchResponse>(answer);
+                                if (one.groups.empty() || one.groups[0].error_code != 0) {
+                                    return then(std::nullopt);
+                                }
+                                all.groups.push_back(std::move(one.groups[0]));
+                            }
+                            then(std::move(all));
+                        });
+}
+
+}  // namespace millrace::broker

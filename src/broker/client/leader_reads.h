@@ -1,0 +1,91 @@
+// src/broker/client/leader_reads.h: single reads and offset lookups at a partition's leader.
+//
+// A partition of this broker is asked directly. Reads for another broker share one Fetch at a time,
+// on a connection of their own: a Fetch that waits for records would delay other requests.
+// Each `done` is called once, never from inside the call, and not after stop().
+// Owner: ClusterClient.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <vector>
+
+#include "broker/client/broker_calls.h"
+#include "broker/client/leader_route.h"
+#include "millrace/base/lifetime.h"
+#include "millrace/broker/cluster_client.h"
+
+namespace millrace::wire {
+struct FetchResponse;
+}
+
+namespace millrace::broker {
+
+struct LeaderRead {
+    TopicPartition partition;
+    LeaderRoute route;
+    Offset from;
+    LeaderEpoch last_epoch = kNoLeaderEpoch;  // of the record before `from`, if that is known
+    bool may_wait = false;                    // for records, if there are none
+};
+
+struct LeaderRecords {
+    ErrorCode error = ErrorCode::None;
+    bool diverged = false;  // the log does not hold the record before `from` in that epoch
+    Offset high_watermark = kNoOffset;
+    Buffer batches{};  // the last one may be cut off
+};
+
+struct LeaderOffset {
+    ErrorCode error = ErrorCode::None;
+    Offset offset = kNoOffset;
+};
+
+class LeaderReads {
+  public:
+    /// The timestamps of ListOffsets. A new leader refuses End until its high watermark includes
+    /// all that earlier leaders committed.
+    enum class Edge : int8_t { Start = -2, End = -1 };
+
+    LeaderReads(Shard& shard, ClusterClient& cluster, const char* name);
+    ~LeaderReads() { stop(); }
+    LeaderReads(const LeaderReads&) = delete;
+    LeaderReads& operator=(const LeaderReads&) = delete;
+
+    /// REQUIRES (both): the route has a leader.
+    void read(LeaderRead wanted, MoveFunction<void(LeaderRecords)> done);
+    void find(const TopicPartition& partition, const LeaderRoute& route, Edge edge,
+              MoveFunction<void(LeaderOffset)> done);
+    void stop();
+
+    Shard& shard() { return shard_; }
+    /// False after stop().
+    Lifetime::Watch watch() { return alive_.watch(); }
+
+  private:
+    struct Pending {
+        LeaderRead wanted;
+        MoveFunction<void(LeaderRecords)> done;
+    };
+    /// Exists while a Fetch is in flight or about to be sent. A follower has one read at a time.
+    struct Link {
+        std::vector<Pending> sent;
+        std::vector<Pending> waiting;
+        bool long_poll = false;  // the Fetch in flight waits for records
+    };
+
+    void read_at_once(const LeaderRead& wanted, MoveFunction<void(LeaderRecords)> done);
+    void fetch_later(NodeId leader);
+    void fetch(NodeId leader);
+    bool still_leads(NodeId leader) const;
+    void on_fetched(NodeId leader, const Result<wire::FetchResponse>& response);
+
+    Shard& shard_;
+    ClusterClient& cluster_;
+    BrokerCalls fetches_;
+    std::map<NodeId, Link> links_;
+    Lifetime alive_;
+};
+
+}  // namespace millrace::broker
