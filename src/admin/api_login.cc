@@ -65,7 +65,7 @@ bool requires_certificate(const Listener& listener, const metadata::BrokerConfig
     return tls.ok() && tls->settings.client_auth == security::TlsClientAuth::Required;
 }
 
-/// The entrance that knows the user; else the first one, which refuses him in its own time.
+/// The entrance that knows the user; else the first one, which refuses the user in its own time.
 std::optional<Entrance> find_entrance(const std::vector<const Listener*>& listeners,
                                       const metadata::BrokerConfigLayers& layers, const metadata::Image& image,
                                       const std::string& user) {

@@ -2,7 +2,7 @@
 //
 // HTTP Basic carries the name and password of a Kafka user. Nothing is checked here: the command logs in with
 // them at one of this node's listeners, whose answer counts, and so do the ACLs. Where no listener knows
-// users, nobody has to say who he is; where one does, the others are no way around it.
+// users, no user has to authenticate; where one does, the others are no way around it.
 // Without passwords, a client certificate names the user (certificate_user.h), and the command assumes its principal.
 #pragma once
 

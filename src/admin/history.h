@@ -34,7 +34,7 @@ struct HistoryWanted {
     size_t samples = kHistoryPoints;    // the latest
     size_t groups = kHistoryGroupsMax;  // those that are furthest behind now
     std::string group = {};             // this one alone
-    /// A group's figures are sums over its topics: he has to see the group, and all of them.
+    /// A group's figures are sums over its topics: the user must be allowed to see it and all of them.
     std::function<bool(std::string_view)> sees_group = [](std::string_view) { return true; };
     std::function<bool(std::string_view)> sees_topic = [](std::string_view) { return true; };
 };

@@ -1,7 +1,7 @@
-// src/broker/quota_counters.h: who used how much of his quotas, as one shard knows it; a pure machine.
+// src/broker/quota_counters.h: how much of its quotas each client used, as one shard knows it; a pure machine.
 //
-// A counter for each holder of a quota (metadata/client_quota.h), made when he first uses it. Nobody
-// else is counted. A new limit holds for the next request, and what was used stays. What a shard
+// A counter for each holder of a quota (metadata/client_quota.h), made at its first use. No other
+// client is counted. A new limit holds for the next request, and what was used stays. What a shard
 // counts itself is also put down for the others, and what they counted comes in by add_of_other():
 // each then has the node's sum. Where quotas hold for the whole cluster (quota_parts.h) a limit counts
 // only as far as it is this node's.
@@ -51,7 +51,7 @@ struct QuotaPart {
 
 class QuotaCounters {
   public:
-    /// Who was quiet for longest is forgotten first, and has his burst again.
+    /// The client that was idle longest is forgotten first, and has its burst again.
     static constexpr size_t kCountersMax = 10'000;
     /// Clients whose counters are looked up once; the next one starts the list anew.
     static constexpr size_t kClientsMax = 10'000;
@@ -73,21 +73,21 @@ class QuotaCounters {
     bool counts_any() const { return counted_[0] || counted_[1] || counted_[2]; }
 
     /// Adds what a request used and says how long its sender has to wait; zero within the quota. Only
-    /// request time has a bound for that: one window, since nobody chooses how much of it he uses.
+    /// request time has a bound for that: one window, since a client cannot choose how much it uses.
     Duration charge(QuotaKey key, const QuotaClient& who, double amount, Instant now);
     /// The same where nobody waits for it; a negative amount takes back.
     void add(QuotaKey key, const QuotaClient& who, double amount, Instant now);
     void add_of_other(const Told& told, Instant now);
     /// More than this at once would always be throttled; nothing where no quota holds.
     std::optional<double> most_at_once(QuotaKey key, const QuotaClient& who, Instant now);
-    /// He has a quota and used no more than one window's share of it in the whole row.
+    /// The client has a quota and used no more than one window's share of it in the whole row.
     bool rested(QuotaKey key, const QuotaClient& who, Instant now);
 
     bool has_untold() const { return !untold_.empty(); }
     std::vector<Told> take_untold();
     size_t size() const { return counters_.size(); }
 
-    /// From now on looks for who uses more than half of `equal_part` of his limit; 0: for nobody, and
+    /// From now on looks for clients above half of `equal_part` of their limit; 0: for none, and
     /// limits hold in full.
     void look_above_half_of(double equal_part);
     bool has_seen() const { return !seen_.empty(); }
@@ -130,7 +130,7 @@ class QuotaCounters {
     }
     void forget_clients();
     Applied* known(QuotaKey key, const QuotaClient& who);
-    /// Whose limit holds for him, with its counter; null where there is none.
+    /// The limit that holds for the client, with its counter; null where there is none.
     Applied* counted(QuotaKey key, const QuotaClient& who, Instant now);
     Counters::iterator counter_of(const QuotaId& who, Instant now);
     // Here, so that they are no calls: every request of everybody comes by.
@@ -147,7 +147,7 @@ class QuotaCounters {
     }
     QuotaUse use_of(Counter& counter, Instant now);
     void look(Counter& counter, double amount, Instant now);
-    /// Requires that a quota holds for him.
+    /// Requires that a quota holds for the client.
     static double limit_of(const Applied& applied, Instant now);
     void make_room(Instant now);
     void drop_last();

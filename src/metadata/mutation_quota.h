@@ -16,7 +16,7 @@ namespace millrace::metadata {
 
 class MutationQuotas {
   public:
-    /// Who does not use his for longest goes first, and begins anew with a full one.
+    /// The client that was idle longest is dropped first, and begins anew with a full one.
     static constexpr size_t kBucketsMax = 10'000;
 
     explicit MutationQuotas(QuotaWindows windows) : windows_(windows) {}
@@ -37,7 +37,7 @@ class MutationQuotas {
     std::map<QuotaHolder, Bucket> buckets_;
 };
 
-/// What one command of one client costs him.
+/// What one command costs its client.
 class MutationAccount {
   public:
     /// `strict_from`: the first version of the API whose clients understand a refusal.

@@ -149,7 +149,7 @@ void begin_loading(int fd, ByteRange range) {
 
 int wait_for_pages(int fd, ByteRange range) {
     static const int nowhere = ::open("/dev/null", O_WRONLY | O_CLOEXEC);
-    if (nowhere < 0) return 0;  // then the reader waits himself
+    if (nowhere < 0) return 0;  // then the reader itself waits
     auto at = static_cast<off_t>(range.from);
     const auto end = static_cast<off_t>(range.end);
     while (at < end) {

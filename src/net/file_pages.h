@@ -59,10 +59,10 @@ class FilePages {
     bool is_written_out() const { return write_outs_.load(std::memory_order_relaxed) > 0; }
     /// A reader comes. True: the bytes were written, or found in memory, a moment ago.
     bool on_wanted(ByteRange wanted);
-    /// The reader found them in memory. What he uses up of what was read ahead is to be read next; mostly
+    /// The reader found them in memory. What it uses up of what was read ahead is to be read next; mostly
     /// an empty range.
     ByteRange on_found(ByteRange found);
-    /// They have to be loaded for him, and what is returned after them.
+    /// They have to be loaded for the reader, and what is returned after them.
     ByteRange on_missed(ByteRange missed);
     /// The device is asked for pages. Nobody learns when a read-ahead ends.
     void on_loading() { loading_until_ms_.store(coarse_ms() + kLoadMsMax, std::memory_order_relaxed); }

@@ -31,7 +31,7 @@ constexpr int kHttpBacklog = 64;
 constexpr Duration kHttpAcceptPause = milliseconds(100);
 /// Reads, writes and requests of one connection before other work of the shard gets its turn.
 constexpr int kHttpStepsPerTurn = 16;
-/// Of a request that was refused. Who closes while the other still sends takes the answer away from him.
+/// Of a request that was refused. A close while the client still sends would discard the response.
 constexpr size_t kHttpPassedOverMax = 16U << 20;
 
 bool is_on_this_host(const Endpoint& local, const Endpoint& peer) {

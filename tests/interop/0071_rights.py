@@ -16,7 +16,7 @@ answers = importlib.import_module("0051_same_answers")
 Json = rights.Json
 PLAIN = "org.apache.kafka.common.security.plain.PlainLoginModule"
 LISTENERS = ("clients", "nodes")
-# Open to everybody, or to nobody once he is logged in.
+# Open to every client, or to none after authentication.
 FREE = {"ApiVersions", "SaslHandshake", "SaslAuthenticate", "GetTelemetrySubscriptions", "PushTelemetry"}
 # Kafka's controllers advertise these and then fail. Millrace's must answer as Kafka's brokers do.
 ONLY_ADVERTISED = {"DescribeUserScramCredentials", "DescribeDelegationToken"}

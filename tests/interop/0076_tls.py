@@ -246,7 +246,7 @@ def test_the_cluster_of_the_manual(world: World) -> None:
             return bool(command(words, cwd=world.folder, code=None)[0] == 0)
         wait_for(is_made, "a topic with three replicas", 60)
     check("does not speak TLS" not in (world.folder / "log").read_text(), "a node spoke in the clear")
-    # One who lost his disk hears, through TLS, that the others have a past.
+    # A node that lost its disk learns, through TLS, that the cluster already exists.
     ports = free_ports(2)
     code, _, said = command([world.millrace, "start", "cluster.properties", "--cluster-id", "MkU3OEVBNTcwNTJENDM2Qg",
                              "--override", "node.id=3", "--override", "log.dirs=lost", "--override",

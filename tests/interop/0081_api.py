@@ -266,7 +266,7 @@ def test_what_the_node_remembers_obeys_acls(world: World) -> None:
         run("acl", "add", "bob", "describe", resource)
     wait_for(lambda: bob.ask("GET", "/history")[0] == OK, "bob's rights")
     wait_for(lambda: groups(super_user, "/history") == ["bobs", "bobs-other", "secret"], "a sample of all", 90)
-    check_equal(groups(bob, "/history"), ["bobs"], "his groups on his topics")
+    check_equal(groups(bob, "/history"), ["bobs"], "the user's groups on the user's topics")
     check_equal(groups(bob, "/history?group=secret"), [], "another, by its name")
     check_equal(groups(bob, "/readers?topic=orders", "items"), ["bobs"], "readers")
     bob.get("/readers?topic=salaries", FORBIDDEN)

@@ -156,7 +156,7 @@ def test_our_commands(world: World) -> None:
 
 
 def test_an_issuer_that_is_silent(world: World) -> None:
-    """It takes connections and says nothing: who has a limit of his own gives up while the other still waits."""
+    """It takes connections and says nothing: a client with a timeout gives up while the other still waits."""
     world.only_millrace()
     endpoint = Endpoint(world)
     _, port = tokens.oauth_node(world, endpoint.listener())

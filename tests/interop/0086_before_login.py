@@ -106,7 +106,7 @@ def test_crowds(world: World) -> None:
 
 
 def test_a_flood_of_wrong_passwords(world: World) -> None:
-    """Many at once guess with all their might; each waits for his answer, and the honest for nobody."""
+    """Many clients guess passwords at once. Each waits for its response, and other clients do not wait."""
     node, ports, honest = secured_node(world)
     alone_ms, before = honest.median_ms(), node.resident_kib()
     guesses = [security.handshake("PLAIN") + security.token("\0alice\0guess"),

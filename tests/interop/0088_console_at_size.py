@@ -118,7 +118,7 @@ def large_cluster(world: World) -> tuple[Broker, str]:
 
 
 def look_at_pages(chromium: Any, node: Broker, address: str) -> dict[str, dict[str, Any]]:
-    """One after the other, as somebody would who waits until he has seen each."""
+    """One after the other, as a user who waits for each would."""
     def is_quiet() -> bool:
         return all("top --at-once" in line or "defunct" in line for line in api.children(node))
     view = console.Console(chromium, address, console.WIDE)

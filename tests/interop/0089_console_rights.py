@@ -96,7 +96,7 @@ def test_rights_users_and_quotas_change_there(world: World) -> None:
         bob = dev.api("first", "bob")
         wait_for(lambda: bob.ask("GET", "/topics")[0] == api.OK, "bob to log in with what was typed")
         fill("Save user", Name="bob", Password="second")
-        wait_for(lambda: bob.ask("GET", "/topics")[0] == api.UNAUTHORIZED, "his first password to be gone")
+        wait_for(lambda: bob.ask("GET", "/topics")[0] == api.UNAUTHORIZED, "the first password to be gone")
         remove("bob")
         check_equal(dev.items("user", "list"), [], "users that are left")
 

@@ -11,7 +11,7 @@ namespace millrace::sim {
 
 using Acls = std::set<metadata::AclImage>;
 
-/// Whether the user may do that with a topic. `host`: an address, as whom he comes.
+/// Whether the user may do that with a topic. `host`: the client's address.
 /// Written apart from security::Authorizer, against Kafka's documentation.
 inline bool may(const Acls& acls, const std::string& principal, const std::string& host,
                 security::Operation operation, const std::string& topic) {

@@ -1,7 +1,7 @@
 // tests/sim/login_load.h: users who log in by SCRAM while their passwords change, come and go.
 //
-// Once every node that runs has the newest password, it alone opens every door, and does; without one
-// nobody comes in. While a change is on its way either is right.
+// Once every node that runs has the newest password, every listener accepts it and no other. Without one,
+// no client is accepted. While a change is on its way either is right.
 #pragma once
 
 #include <cstdint>
@@ -20,7 +20,7 @@ class LoginLoad {
     void begin();
     /// No more changes.
     void end() { changing_ = false; }
-    /// REQUIRES: sound nodes, after end(). Everybody comes in where he should, and nobody else.
+    /// REQUIRES: sound nodes, after end(). Exactly the expected clients are accepted.
     void finish();
 
   private:

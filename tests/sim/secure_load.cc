@@ -1,4 +1,4 @@
-// tests/sim/secure_load.cc: the loads of locked doors together, and who only knocks.
+// tests/sim/secure_load.cc: all loads of secured listeners, and clients that only connect.
 #include "sim/secure_load.h"
 
 #include <utility>
@@ -17,7 +17,7 @@ struct Stranger final : Peer {
     void on_closed() override {}
 };
 
-/// Who does not finish his handshake is closed in time; a process that stands still does it afterwards.
+/// A connection without a finished handshake is closed in time, by a paused process afterwards.
 void expect_end(World& world, Process& process, const std::shared_ptr<Connection>& connection, Duration time) {
     world.after(time, [&world, &process, connection] {
         if (connection->closed()) return;

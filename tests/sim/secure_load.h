@@ -1,4 +1,4 @@
-// tests/sim/secure_load.h: what a run with locked doors has more than others (--secure).
+// tests/sim/secure_load.h: what a run with secured listeners adds (--secure).
 //
 // TLS on the listeners that the seed draws, certificates that are replaced, rights, passwords and quotas
 // that change under load, and strangers who knock and say nothing.

@@ -162,7 +162,7 @@ void EventLoop::raise(int descriptor) {
     world_.at_shard(world_.now(), owner_, shard_, [this] { run_socket_events(); });
 }
 
-/// As epoll: who is closed by an event of a batch still gets his own of the same batch.
+/// As epoll: a socket that one event of a batch closes still gets its own event of that batch.
 void EventLoop::run_socket_events() {
     scheduled_ = false;
     std::vector<std::pair<SocketHandler*, uint32_t>> events;

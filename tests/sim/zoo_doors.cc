@@ -67,7 +67,7 @@ std::vector<PlantedFault> door_faults() {
     };
     return {
         setting("rights-for-all", "who was given no rights has them all", "allow.everyone.if.no.acl.found", "true"),
-        secure({"rights-forgotten", "a user is refused what he may do", rights_forgotten}),
+        secure({"rights-forgotten", "a user is refused an allowed operation", rights_forgotten}),
         secure({"acl-for-another", "an ACL is stored for another user", acl_for_another}),
         secure({"password-of-before", "a new password is taken for the first one", password_of_before}),
         setting("quota-loose", "a client may send a minute's worth at once", "quota.window.size.seconds", "60"),

@@ -28,7 +28,7 @@ export async function may({ operation, topic = "", group = "" }: Right): Promise
             .then((rights) => new Map(rights.items.map((one) => [one.resource, one.operations])), () => new Map());
     }
     const operations = (await known).get(name ? `${kind}:${name}` : "cluster");
-    // Who may alter may describe: an empty list says that he may neither, but nothing of other rights.
+    // Alter implies Describe: an empty list says that the user has neither, but nothing of other rights.
     if (!operations || (!operations.length && !name && operation !== "ALTER" && operation !== "DESCRIBE")) return true;
     return operations.includes(operation);
 }

@@ -36,7 +36,7 @@ function rule_query(acl: Acl): URLSearchParams {
     if (!prefixed && acl.resourceName.endsWith("*") && acl.resourceName !== "*") query.set("literal", "true");
     return query;
 }
-/// `default` stands for everybody without a quota of his own.
+/// `default` stands for all clients without a quota of their own.
 function quota_query(quota: Quota): Record<string, string> {
     return Object.fromEntries(Object.entries(quota.entity).map(([kind, name]) =>
         (name === null ? ["default" + kind[0].toUpperCase() + kind.slice(1), "true"] : [kind, name])));

@@ -1,6 +1,6 @@
 // include/millrace/admin/command_runner.h: commands of this program, run as processes of their own.
 //
-// Port of the floor: net implements it, tests hand out answers. On the control shard.
+// An interface: net implements it, and tests supply answers. On the control shard.
 #pragma once
 
 #include <cstddef>

@@ -35,7 +35,7 @@ class CleanerTurns {
 
   private:
     void grant(int32_t threads) {
-        // With no threads at all, who waits still has to hear it: he looks at the setting himself.
+        // Without threads, a waiting cleaner is still woken, and reads the setting itself.
         while (!waiting_.empty() && taken_ < std::max(threads, 1)) {
             Reply<bool> next = std::move(waiting_.front());
             waiting_.pop_front();

@@ -1,6 +1,6 @@
 // include/millrace/broker/client_quotas.h: what clients use of their quotas, for the whole node.
 //
-// Handlers and sessions charge here what a client used, and hear how long he has to wait. Every shard
+// Handlers and sessions charge here what a client used, and learn how long it has to wait. Every shard
 // counts its own clients and tells the others soon, so that a limit is the node's: who is connected to
 // several shards may overshoot by what arrives in between. Without a quota in the metadata nothing is
 // counted. With quota.scope=cluster the nodes count together (broker/quota_parts.h).
@@ -24,14 +24,14 @@ class QuotaCounters;
 class Shard;
 struct QuotaPart;
 
-/// Where a client's counters were found, kept by whoever charges him again: a connection. Only for one client
+/// Where a client's counters were found, kept by the connection that charges it again. Only for one client
 /// and one shard.
 struct QuotaPlace {
     uint64_t list = 0;  // that `index` is one of; they are numbered from 1
     size_t index = 0;
 };
 
-/// Whom a request is charged to: his principal, "User:alice", and the client id of the request.
+/// What a request is charged to: the client's principal, "User:alice", and the client id of the request.
 struct QuotaClient {
     std::string_view principal;
     std::string_view client_id;
@@ -52,9 +52,9 @@ class ClientQuotas {
 
     /// producer_byte_rate: a request's bytes. What its sender has to wait.
     Duration charge_produce(const QuotaClient& who, int64_t bytes);
-    /// consumer_byte_rate: the answer's bytes. Who has to wait is answered without them, and they are
-    /// not counted; `waits_anyway`: another quota makes him wait. Only a batch that is larger than the
-    /// quota of a whole row goes out once he has rested (Kafka's consumers wait for it for ever).
+    /// consumer_byte_rate: the answer's bytes. A throttled client is answered without them, and they are
+    /// not counted; `waits_anyway`: another quota throttles it. Only a batch that is larger than the
+    /// quota of a whole row goes out once the client has waited (Kafka's consumers wait for it for ever).
     struct FetchCharge {
         Duration wait;
         bool sent = true;

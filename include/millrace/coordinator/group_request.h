@@ -1,6 +1,6 @@
 // include/millrace/coordinator/group_request.h: what a group coordinator is asked, and its answers.
 //
-// Types of their own, so that a door can name them without the messages of all requests.
+// Types of their own, so that a header can name them without the messages of all requests.
 #pragma once
 
 #include <variant>

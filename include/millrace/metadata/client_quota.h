@@ -3,7 +3,7 @@
 // Of the entities that name the client, the first that has the key wins, each key by itself:
 //   user and client id, user and default client id, user, default user and client id, default user and
 //   default client id, default user, client id, default client id.
-// Whoever is under a default has a counter of his own; a quota on a client id alone is shared by all
+// Each client under a default has a counter of its own; a quota on a client id alone is shared by all
 // users who come with it. Kafka never holds clients without an id to quotas on client ids; here no id is
 // an id like any other.
 // Sources: kafka.server.quota.ClientQuotaManager (KIP-13, 55, 257), ConnectionQuotas (KIP-612).

@@ -1,7 +1,7 @@
 // include/millrace/metadata/controller_request.h: what the controller is asked, and what it
 // answers.
 //
-// Types of their own, so that a door can name them without the messages of all commands.
+// Types of their own, so that a header can name them without the messages of all commands.
 #pragma once
 
 #include <cstdint>
@@ -59,7 +59,7 @@
 
 namespace millrace::metadata {
 
-/// The request as decoded from the wire (after permission checks, which are the API floor's).
+/// The request as decoded from the wire (after permission checks, which the library api makes).
 struct ControllerRequest
     : std::variant<
           wire::CreateTopicsRequest, wire::DeleteTopicsRequest, wire::CreatePartitionsRequest,

@@ -1,6 +1,6 @@
 // include/millrace/security/bearer_tokens.h: how a client of ours gets a bearer token, and when the next one.
 //
-// Pure: floor transport reads the files and asks the endpoints that bearer_source.h names. Sources:
+// Pure: the library transport reads the files and asks the endpoints that bearer_source.h names. Sources:
 // OAuthBearerUnsecuredLoginCallbackHandler, ClientSecretRequestFormatter, ClientAssertionRequestFormatter,
 // JwtBearerRequestFormatter, ExpiringCredentialRefreshingLogin (KIP-255, 768, 1258).
 #pragma once

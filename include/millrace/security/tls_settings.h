@@ -1,7 +1,7 @@
 // include/millrace/security/tls_settings.h: what the ssl.* keys say, for listeners, links between nodes and tools.
 //
 // Keys, defaults and refusals are Kafka's (SslConfigs, DefaultSslEngineFactory; PEM by KIP-651). What the
-// stores hold is read by floor transport, which also finds out their format: the type of a store is
+// stores hold is read by the library transport, which also finds out their format: the type of a store is
 // checked here for sense and not believed there.
 #pragma once
 

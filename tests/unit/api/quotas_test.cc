@@ -1,4 +1,4 @@
-// tests/unit/api/quotas_test.cc: who is over a quota has his answer at once, and is not read for a while.
+// tests/unit/api/quotas_test.cc: a throttled client gets its response at once, and is not read.
 #include <gtest/gtest.h>
 
 #include <cmath>

@@ -81,7 +81,7 @@ TEST(QuotaMeter, AFreshClientMaySendARowsWorth) {
     EXPECT_EQ(meter.excess(windows, 1e6, at(5)), milliseconds(5000));
 }
 
-/// Whoever waits as told gets the limit, whatever he sends: no more and no less, beside his burst.
+/// A client that waits as told gets exactly the limit and its burst, whatever it sends.
 TEST(QuotaMeter, WaitingAsToldKeepsTheLimit) {
     for (uint64_t seed = 1; seed <= 200; ++seed) {
         Rng rng(seed);

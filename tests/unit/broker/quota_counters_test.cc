@@ -97,7 +97,7 @@ TEST(QuotaCounters, TheIdleAndTheManyAreForgotten) {
     for (size_t i = 0; i < 3 * QuotaCounters::kCountersMax; ++i) {
         counters.charge(kProduce, {"alice", std::to_string(i)}, 1, at(0));
         ASSERT_LE(counters.size(), QuotaCounters::kCountersMax);
-        // Who is always there keeps his counter.
+        // A client that is always active keeps its counter.
         ASSERT_EQ(counters.charge(kProduce, {"alice", "busy"}, i == 0 ? 20 : 0, at(0)), seconds(10));
     }
     EXPECT_LE(counters.take_untold().size(), QuotaCounters::kCountersMax);

@@ -167,7 +167,7 @@ TEST(FilePages, WhoReadsOnFindsTheNextBytes) {
     const ByteRange ahead = pages.on_missed({kMiB, 2 * kMiB});
     EXPECT_EQ(ahead.from, 2 * kMiB);
     EXPECT_EQ(ahead.size(), FilePages::kAheadBytes);
-    EXPECT_EQ(pages.on_found({2 * kMiB, 2 * kMiB + 9}).size(), 0U) << "there is enough before him";
+    EXPECT_EQ(pages.on_found({2 * kMiB, 2 * kMiB + 9}).size(), 0U) << "there is enough ahead of the reader";
     const ByteRange next = pages.on_found({2 * kMiB, 3 * kMiB});
     EXPECT_EQ(next.from, ahead.end);
     EXPECT_EQ(next.end, 3 * kMiB + FilePages::kAheadBytes);

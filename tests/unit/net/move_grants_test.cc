@@ -1,4 +1,4 @@
-// tests/unit/net/move_grants_test.cc: who changes his shard, and who does not because it would do harm.
+// tests/unit/net/move_grants_test.cc: which connections change their shard, and which must not.
 #include "net/move_grants.h"
 
 #include <gtest/gtest.h>

@@ -1,5 +1,4 @@
-// tools/cli/text/text_file.h: the one door for text files and standard input that commands read
-// whole.
+// tools/cli/text/text_file.h: reads text files and standard input whole, for all commands.
 //
 // What comes through is plain (base/plain_text.h): without a byte order mark, lines end in line
 // feeds. Directories, UTF-16, spreadsheets and files above a size are refused by name.

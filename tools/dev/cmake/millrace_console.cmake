@@ -1,4 +1,4 @@
-# tools/dev/cmake/millrace_console.cmake: the web console as a source of the admin floor.
+# tools/dev/cmake/millrace_console.cmake: the web console as a source of the library admin.
 option(MILLRACE_CONSOLE "the web console at / of the admin listener, inside the program" ON)
 
 # Sets <variable> to the source that has the files of tools/console, or none of them.
