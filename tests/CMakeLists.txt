@@ -11,7 +11,9 @@ add_test(NAME checks_test COMMAND Python3::Interpreter
 add_test(NAME bench_test COMMAND Python3::Interpreter "${CMAKE_CURRENT_SOURCE_DIR}/unit/dev/bench_test.py")
 add_test(NAME docs_test COMMAND Python3::Interpreter "${CMAKE_CURRENT_SOURCE_DIR}/unit/dev/docs_test.py")
 add_test(NAME build_test COMMAND Python3::Interpreter "${CMAKE_CURRENT_SOURCE_DIR}/unit/dev/build_test.py")
-set_tests_properties(tidy tidy_test unity_test checks_test bench_test docs_test build_test
+add_test(NAME shared_parts_test COMMAND Python3::Interpreter
+         "${CMAKE_CURRENT_SOURCE_DIR}/unit/dev/shared_parts_test.py")
+set_tests_properties(tidy tidy_test shared_parts_test unity_test checks_test bench_test docs_test build_test
                      PROPERTIES LABELS "quick" TIMEOUT 300)
 set_tests_properties(docs_test PROPERTIES SKIP_RETURN_CODE 77)
 

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "millrace/base/text.h"
 #include "millrace/config/tls.h"
 
 namespace millrace::app {
@@ -56,7 +57,7 @@ std::optional<std::string> ImageScript::read(const std::string& path,
         refuse(fmt::format("{} cannot be read ({})", path, source));
         return std::nullopt;
     }
-    text->erase(text->find_last_not_of("\r\n") + 1);
+    text->resize(trimmed_end(*text, "\r\n").size());
     return text;
 }
 

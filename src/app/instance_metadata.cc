@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "millrace/base/json_limits.h"
+#include "millrace/base/text.h"
 
 namespace millrace::app {
 namespace {
@@ -39,8 +40,7 @@ Result<std::string> metadata_text(const AskInstanceMetadata& ask, const PlainHtt
     MILLRACE_TRY_ASSIGN(PlainHttpResponse response, ask(request));
     const int status = response.status;
     if (status == 200) {
-        response.body.erase(response.body.find_last_not_of("\r\n") + 1);
-        return std::move(response.body);
+        return std::string(trimmed_end(response.body, "\r\n"));
     }
     // Azure answers 410 while the service is being updated.
     const bool busy = status == 408 || status == 410 || status == 429 || status >= 500;

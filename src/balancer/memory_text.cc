@@ -8,6 +8,7 @@
 
 #include "balancer/memory_limits.h"
 #include "millrace/balancer/memory.h"
+#include "millrace/base/text.h"
 
 namespace millrace::balancer {
 namespace {
@@ -16,14 +17,6 @@ constexpr std::string_view kMemoryHeading = "balancer-memory";
 /// In the place of the goal, followed by ":BROKER" for each emptied broker. An earlier release
 /// reads such a hold as that of a cancelled plan without a goal.
 constexpr std::string_view kResultWord = "placed";
-
-/// Removes and returns the text up to the next separator.
-std::string_view take_until(std::string_view& text, char separator) {
-    const size_t end = std::min(text.find(separator), text.size());
-    const std::string_view taken = text.substr(0, end);
-    text.remove_prefix(std::min(end + 1, text.size()));
-    return taken;
-}
 
 }  // namespace
 

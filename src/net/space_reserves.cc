@@ -11,6 +11,8 @@
 #include <cstring>
 #include <utility>
 
+#include "millrace/base/text.h"
+
 namespace millrace::net {
 
 namespace {
@@ -124,7 +126,7 @@ class SpaceReserves::Handle final : public env::SpaceReserve {
 
 std::unique_ptr<env::SpaceReserve> SpaceReserves::open(const std::string& directory) {
     auto reserve = std::make_shared<Reserve>();
-    reserve->directory = directory.substr(0, directory.find_last_not_of('/') + 1);
+    reserve->directory = trimmed_end(directory, "/");
     const std::string path = directory + "/" + kSpaceReserveFile;
     reserve->fd = ::open(path.c_str(), O_RDWR | O_CLOEXEC);
     struct stat info {};

@@ -99,7 +99,7 @@ class CredentialLookup {
     /// Others receive a secret, so they need TLS unless they are on loopback.
     Result<HttpRequest> request_to(const char* name, const std::string& usual, bool local) {
         std::string text = has(name) ? variable(name) : usual;
-        text.erase(text.find_last_not_of('/') + 1);
+        text.resize(trimmed_end(text, "/").size());
         const auto address = parse_web_address(text);
         if (!address) return bad_variable(name, "is not an http or https URL");
         if (!local && !address->tls && !address->loopback()) {

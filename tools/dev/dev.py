@@ -538,7 +538,7 @@ def parser():
     long.add_argument("parts", nargs="*", metavar="PART", help="Only these parts: " + ", ".join(long_suite.PARTS))
     long.add_argument("--seeds", type=int, default=long_suite.SEEDS, help="Number of simulator seeds")
     long.add_argument("--first-seed", type=int, default=random.randrange(1 << 30), help="First seed (default: random)")
-    add("tidy", command_tidy, "Check library layering, determinism and citations, and print the size report")
+    add("tidy", command_tidy, "Check library layering, determinism, shared parts and citations, and print the size report")
     linter = add("lint", command_lint, "Run the linters, type checkers and format checks on newer files")
     linter.add_argument("files", nargs="*", metavar="PATH", help="Only these files or folders")
     linter.add_argument("--no-analyzer", action="store_true", help="Omit clang-tidy's static analyzer, as CI does")

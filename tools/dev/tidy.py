@@ -1,15 +1,19 @@
 #!/usr/bin/env python3
 # tools/dev/tidy.py: fails on the order of the floors, on the determinism bans, on citations of Kafka's
-# rules that lead nowhere, and on names of internal topics outside their table; nothing else.
+# rules that lead nowhere, on names of internal topics outside their table, and on a second
+# implementation of a shared part; nothing else.
 """The report of size_report.py is printed too, worst first: it is for a reviewer to act on
 and never fails. `tidy.py --quiet` prints only failures and the last line."""
 import os
 import re
+import subprocess
 import sys
 
+import lint
 import size_report
 from floors import (DETERMINISTIC, FLOORS, ROOMS_OPEN, ROOT, SEEN_THROUGH, THIRD_PARTY, TREE_USERS, TREES, UNSEEN,
                     blank, floor_of, read, source_files)
+from shared_parts import second_implementations
 
 TYPE = re.compile(r"(?<![\w:])(?:::)?(?:millrace::)?(\w+)::\w+")
 INCLUDE = re.compile(r'^[ \t]*#[ \t]*include[ \t]*(["<])([^">]+)[">]', re.M)
@@ -194,8 +198,17 @@ def check_topic_names(path, text, table, failures):
             failures.append(f"{path}:{line_of(text, text.index(literal))}: {literal}: use internal_topics::{constant}")
 
 
+def newer_files():
+    try:
+        return {os.path.relpath(path, lint.ROOT) for path in lint.new_files()}
+    except (OSError, subprocess.CalledProcessError):
+        print(f"tidy: skipped the rules for newer files: this clone's history lacks {lint.FIRST_RELEASE}")
+        return set()
+
+
 def main():
     failures = []
+    newer = newer_files()
     files = source_files("include", "src", "tools/cli", "tests/unit", "tests/sim", "tests/support")
     pages = {floor: set(HEADING.findall(read(f"src/{floor}/KAFKA.md"))) for floor in FLOORS
              if os.path.exists(os.path.join(ROOT, f"src/{floor}/KAFKA.md"))}
@@ -204,6 +217,7 @@ def main():
         check_includes(path, text, failures)
         check_citations(path, text, pages, failures)
         check_topic_names(path, text, texts[INTERNAL_TOPICS], failures)
+        failures += second_implementations(path, text, path in newer)
         code = blank(text)
         check_types(path, code, failures)
         check_unseen(path, texts, failures)
@@ -217,7 +231,7 @@ def main():
     for failure in failures:
         print(failure)
     print(f"tidy: {len(files)} files, " + (f"{len(failures)} failures" if failures else
-          "layering, determinism and citations are correct"))
+          "layering, determinism, shared parts and citations are correct"))
     return 1 if failures else 0
 
 

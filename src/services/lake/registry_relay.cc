@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "millrace/base/lifetime.h"
+#include "millrace/base/text.h"
 #include "millrace/broker/shard.h"
 #include "millrace/env/background.h"
 #include "services/lake/registry_calls.h"
@@ -55,8 +56,7 @@ class RegistryRelay final : public RegistryCalls {
 
     void ask_first() {
         const config::BrokerConfig& config = shard_.config();
-        std::string url = config.schema_registry_url;
-        url.erase(url.find_last_not_of('/') + 1);
+        std::string url(trimmed_end(config.schema_registry_url, "/"));
         auto outcome = std::make_shared<Result<registry::Response>>(Errc::Cancelled, "not asked");
         shard_.env().background.run(
             [outcome, get = http_get_, target = url + waiting_.front().path,

@@ -13,6 +13,7 @@
 #include "cli/client/reassign_client.h"
 #include "cli/plans/cordon.h"
 #include "cli/text/output.h"
+#include "millrace/base/text.h"
 #include "millrace/wire/gen/describe_configs_response.h"
 #include "millrace/wire/gen/describe_log_dirs_request.h"
 #include "millrace/wire/gen/describe_log_dirs_response.h"
@@ -33,9 +34,7 @@ std::optional<std::set<std::string>> named_dirs(Client& client, int32_t broker) 
         if (result.error_code != 0) return std::nullopt;
         for (const auto& config : result.configs) {
             for (std::string path : split(config.value.value_or(""), ',')) {
-                path.erase(0, path.find_first_not_of(' '));
-                path.erase(path.find_last_not_of(" /") + 1);
-                paths.insert(std::move(path));
+                paths.emplace(trimmed_end(trimmed(path, " "), " /"));
             }
         }
     }

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "cli/client/service_call.h"
+#include "millrace/base/text.h"
 #include "millrace/registry/route.h"
 #include "millrace/transport/documents.h"
 
@@ -25,7 +26,7 @@ void add_registry_option(Command command, std::string& url) {
 
 RegistryClient::RegistryClient(const Context& context, std::string url)
     : context_(context), url_(std::move(url)) {
-    url_.erase(url_.find_last_not_of('/') + 1);
+    url_.resize(trimmed_end(url_, "/").size());
 }
 
 registry::Response RegistryClient::send(const registry::Request& request) {

@@ -35,7 +35,7 @@ void check_token_error(int16_t error_code, const std::string& what) {
 }
 
 /// The answers hold type and name apart; there is the one type.
-std::string joined(const std::string& type, const std::string& name) { return type + ":" + name; }
+std::string principal_text(const std::string& type, const std::string& name) { return type + ":" + name; }
 
 Buffer hmac_of(const Token& token) {
     const auto bytes = decode_base64(token.hmac).value_or(std::vector<uint8_t>());
@@ -70,10 +70,10 @@ Token create_token(Client& client, const NewToken& wanted) {
     Token token;
     token.id = response.token_id;
     token.hmac = encode_base64(response.hmac.view());
-    token.owner = joined(response.principal_type, response.principal_name);
+    token.owner = principal_text(response.principal_type, response.principal_name);
     token.requester = version < kVersionOfOwners
                           ? token.owner
-                          : joined(response.token_requester_principal_type,
+                          : principal_text(response.token_requester_principal_type,
                                    response.token_requester_principal_name);
     for (const std::string& renewer : wanted.renewers)
         token.renewers.push_back(principal_of(renewer));
@@ -102,13 +102,13 @@ std::vector<Token> read_tokens(Client& client, const std::vector<std::string>& o
         Token& token = tokens.emplace_back();
         token.id = one.token_id;
         token.hmac = encode_base64(one.hmac.view());
-        token.owner = joined(one.principal_type, one.principal_name);
+        token.owner = principal_text(one.principal_type, one.principal_name);
         token.requester = version < kVersionOfOwners
                               ? token.owner
-                              : joined(one.token_requester_principal_type,
+                              : principal_text(one.token_requester_principal_type,
                                        one.token_requester_principal_name);
         for (const auto& renewer : one.renewers)
-            token.renewers.push_back(joined(renewer.principal_type, renewer.principal_name));
+            token.renewers.push_back(principal_text(renewer.principal_type, renewer.principal_name));
         token.issued_ms = one.issue_timestamp;
         token.expires_ms = one.expiry_timestamp;
         token.expires_at_most_ms = one.max_timestamp;
