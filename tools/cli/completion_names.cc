@@ -12,6 +12,7 @@
 #include "cli/security/quota_rules.h"
 #include "cli/security/scram_users.h"
 #include "cli/security/token_client.h"
+#include "millrace/base/text.h"
 
 namespace millrace::cli {
 namespace {
@@ -154,7 +155,7 @@ std::vector<std::string> profile_words(const TypedBefore& typed) {
 
 /// Kerberos and OAuth ask other servers, whose time limits are too long for a key press.
 bool login_is_quick(const Context& context) {
-    const std::string mechanism = upper_case_name(context.sasl_mechanism);
+    const std::string mechanism = upper_case(context.sasl_mechanism);
     return !has_sasl_user() || mechanism == "PLAIN" || mechanism.starts_with("SCRAM-");
 }
 

@@ -30,9 +30,6 @@ struct ClientPrincipal {
 };
 ClientPrincipal client_principal();
 
-/// The value of security.protocol or sasl.mechanism in any letter case, as Kafka spells it.
-std::string upper_case_name(std::string value);
-
 /// With what new connections are encrypted; null: not at all.
 std::shared_ptr<const transport::TlsContext> tls_of_connections();
 /// Logs in on a new connection to `server`, where a login was taken. `ask` sends a request, header and

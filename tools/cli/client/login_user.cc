@@ -161,7 +161,7 @@ void take_tokens(const Properties& properties, const security::JaasEntry& entry,
 
 security::SaslClient::Options read_user(const Properties& properties) {
     const std::string name = value_of(properties, kMechanism, "GSSAPI");
-    const auto mechanism = security::find_mechanism(upper_case_name(name));
+    const auto mechanism = security::find_mechanism(upper_case(name));
     if (!mechanism) {
         throw Failure{kUsage, fmt::format("{}={} is not a supported SASL mechanism", kMechanism, name),
                       "Use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or GSSAPI."};

@@ -16,6 +16,7 @@
 #include "cli/security/password_input.h"
 #include "cli/text/output.h"
 #include "cli/text/shown_text.h"
+#include "millrace/base/text.h"
 #include "millrace/security/jaas.h"
 
 namespace millrace::cli {
@@ -224,7 +225,7 @@ void ProfileChange::set_sasl_user(ClientProperties& properties) const {
     }
     if (password_) entry.options["password"] = *password_;
     std::string& name = properties[kProfileMechanismKey];
-    auto mechanism = security::find_mechanism(upper_case_name(name));
+    auto mechanism = security::find_mechanism(upper_case(name));
     if (!mechanism || !security::has_password(*mechanism)) {
         if (typed_.contains(kProfileMechanismKey)) {
             throw Failure{kUsage,
@@ -277,13 +278,13 @@ std::optional<std::string> shown_property(const std::string& key, const std::str
 
 std::string protocol_of_profile(const ClientProperties& properties) {
     const auto found = properties.find(kProfileProtocolKey);
-    return found == properties.end() ? "PLAINTEXT" : upper_case_name(found->second);
+    return found == properties.end() ? "PLAINTEXT" : upper_case(found->second);
 }
 
 std::string mechanism_of_profile(const ClientProperties& properties) {
     if (!protocol_of_profile(properties).starts_with("SASL_")) return "";
     const auto found = properties.find(kProfileMechanismKey);
-    return found == properties.end() ? "GSSAPI" : upper_case_name(found->second);
+    return found == properties.end() ? "GSSAPI" : upper_case(found->second);
 }
 
 std::string user_of_profile(const ClientProperties& properties) {

@@ -9,6 +9,7 @@
 #include "cli/scripts/shim_admin.h"
 #include "cli/scripts/shim_java.h"
 #include "cli/security/acl_rules.h"
+#include "millrace/base/text.h"
 
 namespace millrace::cli {
 namespace {
@@ -115,7 +116,7 @@ AclResourceFilter cluster_acl_resource() {
 
 /// Kafka accepts DescribeConfigs in any letter case, but not DESCRIBE_CONFIGS.
 Operation acl_operation_named(const std::string& word) {
-    const std::string wanted = upper_case_name(java_trim(word));
+    const std::string wanted = upper_case(java_trim(word));
     if (wanted == "ANY") illegal_argument("operation must not be ANY");
     constexpr auto kLast = static_cast<int>(Operation::TwoPhaseCommit);
     for (auto code = static_cast<int>(Operation::All); code <= kLast; ++code) {
@@ -194,7 +195,7 @@ ShimOptions shim_acl_options(const std::vector<std::string>& words) {
 
 AclPattern shim_acl_pattern(const ShimOptions& options) {
     const std::string word = *options.value("resource-pattern-type");
-    const std::string wanted = upper_case_name(word);
+    const std::string wanted = upper_case(word);
     for (const AclPattern pattern :
          {AclPattern::Any, AclPattern::Match, AclPattern::Literal, AclPattern::Prefixed}) {
         if (wanted == java_name(pattern)) return pattern;

@@ -47,7 +47,7 @@ bool is_config_key_character(char c) {
 
 /// Whether an argument sets a key whose name suggests a secret.
 bool argument_sets_secret(const std::string& word) {
-    std::string keys = upper_case_name(word.substr(0, word.rfind('=') + 1));
+    std::string keys = upper_case(word.substr(0, word.rfind('=') + 1));
     std::erase_if(keys, [](char c) { return static_cast<uint8_t>(c) <= ' '; });
     for (const char* mark : {"PASSWORD", "PASSPHRASE", "SECRET", "JAAS", "SCRAM-SHA",
                              ".KEY=", ".CERTIFICATE.CHAIN=", ".CERTIFICATES="}) {

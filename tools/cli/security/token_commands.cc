@@ -67,10 +67,10 @@ void make_token(const Context& context, const Options& options) {
     const std::string servers =
         context.bootstrap.empty() ? client.cluster_name() : context.bootstrap;
     const std::string protocol =
-        context.security_protocol.empty() ? "SASL_PLAINTEXT" : upper_case_name(context.security_protocol);
+        context.security_protocol.empty() ? "SASL_PLAINTEXT" : upper_case(context.security_protocol);
     std::string mechanism = options.mechanism;
     if (mechanism.empty()) {
-        mechanism = upper_case_name(context.sasl_mechanism);
+        mechanism = upper_case(context.sasl_mechanism);
         if (!mechanism.starts_with("SCRAM-")) mechanism = "SCRAM-SHA-512";
     }
     const auto login = token_login(token, servers, protocol, mechanism);
