@@ -66,6 +66,7 @@ def test_registry(world):
 def test_token_issuer(world):
     world.only_millrace()
     proxy, issuer = Mock(world, "proxy"), Mock(world, "issuer")
+    url = f"http://{HOST}:{issuer.server_port}/token"
     config = world.folder / "client.properties"
     config.write_text(
         "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=OAUTHBEARER\n"
@@ -73,11 +74,11 @@ def test_token_issuer(world):
         "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginCallbackHandler\n"
         "sasl.jaas.config=org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required "
         'clientId="app" clientSecret="secret";\n'
-        f"sasl.oauthbearer.token.endpoint.url=http://{HOST}:{issuer.server_port}/token\n"
+        f"sasl.oauthbearer.token.endpoint.url={url}\norg.apache.kafka.sasl.oauthbearer.allowed.urls={url}\n"
     )
     words = [world.millrace, "topic", "list", "-b", world.broker().server, "--command-config", config]
     _, _, said = command(words, env=environment(proxy.server_port), code=None)  # the answer has no token
-    check_equal(([url.endswith("/token") for url in proxy.targets[:1]], issuer.targets), ([True], []), said)
+    check_equal(([target.split("/")[-1] for target in proxy.targets[:1]], issuer.targets), (["token"], []), said)
 
 
 if __name__ == "__main__":
