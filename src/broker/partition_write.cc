@@ -20,6 +20,12 @@ using replication::WriteOutput;
 constexpr Duration kWindowWaitMin = seconds(1);
 // So long batches wait for an image that another broker has already.
 constexpr Duration kElectionWaitMax = seconds(1);
+
+// It runs twice for each produce request.
+[[gnu::always_inline]] inline replication::LogProgress progress_of(const storage::Log& log, env::Clock& clock) {
+    const storage::WriteState state = log.write_state(clock.wall());
+    return {state.end, state.written_end, state.recovery_point, state.deferred_bytes, state.is_writing, state.flush_due};
+}
 }  // namespace
 
 // --- before the append
@@ -82,10 +88,7 @@ void Partition::give_turns() {
 
 // --- events of the machine
 
-replication::LogProgress Partition::log_progress() const {
-    const storage::WriteState state = log_->write_state(host_.clock.wall());
-    return {state.end, state.written_end, state.recovery_point, state.deferred_bytes, state.is_writing, state.flush_due};
-}
+replication::LogProgress Partition::log_progress() const { return progress_of(*log_, host_.clock); }
 
 void Partition::tell_order(OrderEvent event) {
     if (offline_) return;
@@ -95,13 +98,18 @@ void Partition::tell_order(OrderEvent event) {
 }
 
 void Partition::on_appended() {
-    const replication::LogProgress log = log_progress();
+    const replication::LogProgress log = progress_of(*log_, host_.clock);
     WriteOutput out;
     order_.on_appended(log, log.deferred_bytes > WriteOrder::kDeferredBytesMax && log_->write_may_wait(), out);
     carry_out(out);
 }
 
-void Partition::on_written() { tell_order(&WriteOrder::on_written); }
+void Partition::on_written() {
+    if (offline_) return;
+    WriteOutput out;
+    order_.on_written(progress_of(*log_, host_.clock), out);
+    carry_out(out);
+}
 
 void Partition::flush_if_due() { tell_order(&WriteOrder::on_tick); }
 
@@ -117,16 +125,20 @@ void Partition::on_no_space() {
 // --- its outputs
 
 void Partition::carry_out(WriteOutput& out) {
-    const auto later = [this](OrderEvent event) {
-        return [this, alive = alive_.watch(), event] {
-            if (alive) tell_order(event);
-        };
-    };
-    if (out.wake_at != Instant::never()) host_.timers.arm(out.wake_at, later(&WriteOrder::on_timer));
+    if (out.wake_at != Instant::never()) {
+        host_.timers.arm(out.wake_at, [this, alive = alive_.watch()] {
+            if (alive) tell_order(&WriteOrder::on_timer);
+        });
+    }
     if (out.drop_deferred) {
         if (const Status status = log_->write_out_or_drop(host_.clock.wall()); !status.ok()) fail(status);
     }
-    if (out.post_write) host_.timers.post(later(&WriteOrder::on_write_due));
+    if (out.post_write) {
+        host_.timers.post([this, alive = alive_.watch()] {
+            if (!alive || offline_) return;
+            order_.on_write_due(log_->deferred_bytes(), log_->is_writing()) ? write_deferred() : on_written();
+        });
+    }
     if (out.write) return write_deferred();
     if (out.follow_marks) {
         follow_watermark();

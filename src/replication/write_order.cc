@@ -12,9 +12,11 @@ Offset WriteOrder::fetch_offset(Offset written_end) const {
     return holds_fetch() ? std::min(unsynced_from_, written_end) : written_end;
 }
 
-void WriteOrder::wait_for(Offset required, MoveFunction<void(ErrorCode)> done) {
+void WriteOrder::wait_for(Offset required, MoveFunction<void(ErrorCode)>&& done) {
     MILLRACE_ASSERT(leads(), "only a leader acknowledges");
-    waiters_.push_back({required, std::move(done)});
+    WriteWaiter& waiter = waiters_.emplace_back();
+    waiter.required = required;
+    waiter.done = std::move(done);
 }
 
 void WriteOrder::on_lead(const LogProgress& log, Offset high_watermark, bool syncs_before_ack) {
@@ -64,10 +66,10 @@ void WriteOrder::on_appended(const LogProgress& log, bool may_wait, WriteOutput&
     check(log);
 }
 
-void WriteOrder::on_write_due(const LogProgress& log, WriteOutput& out) {
+bool WriteOrder::on_write_due(size_t deferred_bytes, bool is_writing) {
     MILLRACE_ASSERT(write_posted_, "a write is due only after it was posted");
     write_posted_ = false;
-    write(log, out);
+    return may_write(deferred_bytes, is_writing);
 }
 
 void WriteOrder::on_written(const LogProgress& log, WriteOutput& out) {
@@ -118,7 +120,7 @@ void WriteOrder::on_tick(const LogProgress& log, WriteOutput& out) {
     check(log);
 }
 
-void WriteOrder::check(const LogProgress& log) const {
+inline void WriteOrder::check(const LogProgress& log) const {
     MILLRACE_ASSERT(published_end_ <= log.written_end && log.written_end <= log.end,
                     "published end <= written end <= log end");
     MILLRACE_ASSERT(leads() ? !holds_fetch() : waiters_.empty(),
@@ -138,7 +140,7 @@ void WriteOrder::post_write(WriteOutput& out) {
 }
 
 void WriteOrder::write(const LogProgress& log, WriteOutput& out) {
-    out.write = log.deferred_bytes > 0 && !log.is_writing && !write_paused_;
+    out.write = may_write(log.deferred_bytes, log.is_writing);
     if (!out.write) on_written(log, out);
 }
 

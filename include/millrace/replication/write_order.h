@@ -6,11 +6,12 @@
 // client, may hear of the records below it.
 //
 // Owner: broker/partition_write.cc.
-// Promises: published end <= written end <= log end. One sync runs at a time. While a sync is due
-// or
-//   runs, a leader publishes only what an earlier sync covered, and a follower's position stays
-//   before the unsynced records. A sync that began before the replica took its role publishes
-//   nothing.
+// Promises:
+//   - published end <= written end <= log end.
+//   - One sync runs at a time.
+//   - While a sync is due or runs, a leader publishes only what an earlier sync covered, and a
+//     follower's position stays before the unsynced records.
+//   - A sync that began before the replica took its role publishes nothing.
 #pragma once
 
 #include <cstddef>
@@ -73,7 +74,7 @@ class WriteOrder {
     bool holds_fetch() const { return unsynced_from_ != kNoOffset; }
 
     /// For acks=1. REQUIRES: it leads, and `required` is not published.
-    void wait_for(Offset required, MoveFunction<void(ErrorCode)> done);
+    void wait_for(Offset required, MoveFunction<void(ErrorCode)>&& done);
     /// Until a follower may fetch again, or a leader has written.
     void wait_for_write(MoveFunction<void()> done) { after_write_.push_back(std::move(done)); }
 
@@ -89,7 +90,8 @@ class WriteOrder {
 
     /// `may_wait`: a write would wait for the device. It counts only above kDeferredBytesMax.
     void on_appended(const LogProgress& log, bool may_wait, WriteOutput& out);
-    void on_write_due(const LogProgress& log, WriteOutput& out);
+    /// Its only output is WriteOutput::write. on_written follows at once in either case.
+    bool on_write_due(size_t deferred_bytes, bool is_writing);
     /// The file may have grown.
     void on_written(const LogProgress& log, WriteOutput& out);
     /// on_written, at the end of a write in the background.
@@ -109,6 +111,9 @@ class WriteOrder {
     void check(const LogProgress& log) const;
     void change_role(Offset published_end);
     void post_write(WriteOutput& out);
+    bool may_write(size_t deferred_bytes, bool is_writing) const {
+        return deferred_bytes > 0 && !is_writing && !write_paused_;
+    }
     void write(const LogProgress& log, WriteOutput& out);
     void begin_sync(const LogProgress& log, WriteOutput& out);
     void publish_or_sync(const LogProgress& log, WriteOutput& out);

@@ -60,7 +60,10 @@ class Replica {
         tell(&WriteOrder::on_sync_ended);
     }
     void run_posted() {
-        if (std::exchange(posted_, false)) tell(&WriteOrder::on_write_due);
+        if (!std::exchange(posted_, false)) return;
+        WriteOutput out;
+        out.write = order.on_write_due(log().deferred_bytes, log().is_writing);
+        out.write ? carry_out(out) : tell(&WriteOrder::on_written);
     }
 
     void step() {
