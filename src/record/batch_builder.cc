@@ -68,6 +68,7 @@ void BatchBuilder::start(const BatchOptions& options) {
     out_.resize(kBatchHeaderBytes);
     staged_.clear();
     uncompressed_bytes_ = kBatchHeaderBytes;
+    is_too_large_ = false;
     record_count_ = 0;
     last_offset_delta_ = -1;
     base_timestamp_ = options.delete_horizon;
@@ -87,7 +88,8 @@ uint8_t* BatchBuilder::grow(size_t bytes) {
 }
 
 void BatchBuilder::flush_staged() {
-    compressor_.append({staged_.data(), staged_.size()});
+    is_too_large_ = out_.size() > options_.compressed_bytes_max;
+    if (!is_too_large_) compressor_.append({staged_.data(), staged_.size()});
     staged_.clear();
 }
 
@@ -157,7 +159,8 @@ Buffer BatchBuilder::finish(std::optional<int32_t> last_offset_delta, WallMs emp
     if (empty) options_.delete_horizon.reset();
     const CompressionType compression = empty ? CompressionType::None : options_.compression;
     if (compression != CompressionType::None) {
-        flush_staged();
+        MILLRACE_ASSERT(!is_too_large_, "no record of the batch was dropped");
+        compressor_.append({staged_.data(), staged_.size()});
         compressor_.finish();
     }
     if (empty) out_.resize(kBatchHeaderBytes);

@@ -271,7 +271,7 @@ struct Compressor::State {
 
     void start_gzip(int level);
     void start_lz4(int level);
-    void start_zstd(int level);
+    void start_zstd(int level, int window_log);
     void run_gzip(ByteView bytes, int flush);
     void run_snappy(ByteView bytes);
     void write_snappy_block(ByteView bytes);
@@ -314,7 +314,7 @@ void Compressor::start(CompressionType type, const CompressionLevels& levels,
             out.insert(out.end(), kXerialHeader.begin(), kXerialHeader.end());
             return;
         case CompressionType::Lz4: return s.start_lz4(levels.lz4);
-        case CompressionType::Zstd: return s.start_zstd(levels.zstd);
+        case CompressionType::Zstd: return s.start_zstd(levels.zstd, levels.zstd_window_log);
     }
 }
 
@@ -431,12 +431,15 @@ void Compressor::State::run_lz4(ByteView bytes) {
     drop(room - used);
 }
 
-void Compressor::State::start_zstd(int level) {
+void Compressor::State::start_zstd(int level, int window_log) {
     if (zstd == nullptr) zstd = ZSTD_createCCtx();
     MILLRACE_ASSERT(zstd != nullptr, "zstd starts");
     ZSTD_CCtx_reset(zstd, ZSTD_reset_session_and_parameters);
     level = std::clamp(level, ZSTD_minCLevel(), ZSTD_maxCLevel());
     ZSTD_CCtx_setParameter(zstd, ZSTD_c_compressionLevel, level);
+    if (window_log == 0) return;
+    ZSTD_CCtx_setParameter(zstd, ZSTD_c_windowLog, window_log);
+    ZSTD_CCtx_setParameter(zstd, ZSTD_c_enableLongDistanceMatching, 1);
 }
 
 void Compressor::State::run_zstd(ByteView bytes, ZSTD_EndDirective mode) {

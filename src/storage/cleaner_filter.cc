@@ -1,11 +1,19 @@
 // src/storage/cleaner_filter.cc: what one batch becomes when it is cleaned.
 #include "storage/cleaner_filter.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <limits>
 
 namespace millrace::storage {
 namespace {
+
+/// The producer may have found matches that the default settings of its codec do not find. A
+/// rebuilt batch may therefore have twice its size and this much more.
+constexpr size_t kGrowthBytesMax = size_t{16} << 20;
+/// Tried in this order. Readers accept no larger window than the last by default.
+constexpr int kZstdWindowLogs[] = {0, 24, 27};
 
 /// A retention of "for ever" must not turn into one that is over (Kafka's sum wraps).
 WallMs saturating_plus(WallMs time, int64_t ms) {
@@ -141,18 +149,35 @@ Status CleanerFilter::rebuild(const record::BatchView& batch, std::optional<Wall
                               Outcome& outcome) {
     record::BatchOptions options = options_like(batch);
     options.delete_horizon = horizon;
-    builder_.start(options);
-    records_.start(batch);
-    record::RecordView record;
-    for (const bool kept : kept_) {
-        if (kept ? records_.copy_next(batch, builder_) : records_.next_key(record)) continue;
-        return {Errc::Corrupt, "records cannot be decoded"};
+    options.compressed_bytes_max = 2 * batch.bytes().size + kGrowthBytesMax;
+    for (const int window_log : kZstdWindowLogs) {
+        options.levels.zstd_window_log = window_log;
+        MILLRACE_TRY(copy_kept(batch, options));
+        if (!builder_.is_too_large() || options.compression != record::CompressionType::Zstd) break;
+    }
+    if (builder_.is_too_large()) {
+        return {Errc::LimitExceeded,
+                fmt::format("the batch at offset {} would grow from {} to more than {} bytes",
+                            batch.base_offset().value, batch.bytes().size, options.compressed_bytes_max)};
     }
     if (builder_.uncompressed_bytes() > static_cast<size_t>(std::numeric_limits<int32_t>::max())) {
         return {Errc::LimitExceeded, "a cleaned batch exceeds 2 GiB"};
     }
     outcome.rebuilt = builder_.finish(batch.last_offset_delta());
     outcome.kept = outcome.rebuilt.view();
+    return {};
+}
+
+Status CleanerFilter::copy_kept(const record::BatchView& batch,
+                                const record::BatchOptions& options) {
+    builder_.start(options);
+    records_.start(batch);
+    record::RecordView record;
+    for (const bool kept : kept_) {
+        if (builder_.is_too_large()) break;
+        if (kept ? records_.copy_next(batch, builder_) : records_.next_key(record)) continue;
+        return {Errc::Corrupt, "records cannot be decoded"};
+    }
     return {};
 }
 

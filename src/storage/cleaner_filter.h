@@ -70,6 +70,7 @@ class CleanerFilter {
     Status keep_records(const record::BatchView& batch, const Verdict& verdict, Outcome& outcome);
     Status rebuild(const record::BatchView& batch, std::optional<WallMs> horizon,
                    Outcome& outcome);
+    Status copy_kept(const record::BatchView& batch, const record::BatchOptions& options);
     /// Until when a tombstone that is met now stays.
     WallMs next_horizon() const;
     void make_empty(const record::BatchView& batch, Outcome& outcome);

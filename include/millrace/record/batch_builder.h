@@ -31,6 +31,8 @@ struct BatchOptions {
     bool is_transactional = false;
     bool is_control = false;
     std::optional<WallMs> delete_horizon;  // becomes base_timestamp
+    /// The codec gets no more records once its output is larger: see is_too_large().
+    size_t compressed_bytes_max = SIZE_MAX;
 };
 
 struct RecordHeader {
@@ -67,6 +69,8 @@ class BatchBuilder {
     size_t size_bytes() const { return out_.size() + staged_.size(); }
     /// Bytes that stand already, without records the codec has not seen: a lower bound of the end.
     size_t flushed_bytes() const { return out_.size(); }
+    /// Records were dropped at BatchOptions::compressed_bytes_max. finish() must not follow.
+    bool is_too_large() const { return is_too_large_; }
     /// Bytes of header and records before compression.
     size_t uncompressed_bytes() const { return uncompressed_bytes_; }
     WallMs max_timestamp() const;
@@ -89,6 +93,7 @@ class BatchBuilder {
     std::vector<uint8_t> out_;     // header, then payload (compressed when there is a codec)
     std::vector<uint8_t> staged_;  // records not yet given to the codec
     size_t uncompressed_bytes_ = 0;
+    bool is_too_large_ = false;
     int32_t record_count_ = 0;
     int32_t last_offset_delta_ = -1;
     std::optional<WallMs> base_timestamp_;

@@ -28,6 +28,8 @@ struct CompressionLevels {
     int gzip = kGzipLevelDefault;  // -1 or 1..9
     int lz4 = kLz4LevelDefault;    // 1..17
     int zstd = kZstdLevelDefault;  // -131072..22
+    /// Above 0: zstd also finds long matches, up to 2 to this power bytes back.
+    int zstd_window_log = 0;
 
     friend bool operator==(const CompressionLevels&, const CompressionLevels&) = default;
 };
