@@ -2,6 +2,9 @@
 # tests/interop/0192_bounded_readers.py: a small batch that decompresses to much more is read in bounded memory.
 """Each batch has under 1 MB, and decompresses to twice the memory that a reader may take."""
 
+import base64
+import gzip
+import json
 import pathlib
 import re
 import struct
@@ -10,13 +13,14 @@ import zlib
 
 from cluster import QUICK, SECONDS, Cluster, batches_of
 from harness import check, check_equal, command, main, wait_for
-from record_fixtures import sized
+from record_fixtures import Record, sized
 
 import wire
 
 MIB = 1 << 20
 BOUND_MIB = 96
 GZIP = 1
+HEADERS = 2_000_000  # empty ones, in one record
 COMPACTED = {"cleanup_policy": "compact", "segment_ms": 100, "min_cleanable_dirty_ratio": 0.01}
 # A process inherits the peak of its parent, so a small parent starts the command. It also counts the output.
 MEASURE = """import resource, subprocess, sys
@@ -71,6 +75,9 @@ def test_commands(world):
     cluster = Cluster(world, 1, **QUICK)
     cluster.create("t")
     cluster.produce("t", many_records())
+    cluster.create("headers")
+    record = b"\0\0\0" + sized(None) * 2 + wire.varint(HEADERS) + b"\0\1" * HEADERS
+    cluster.produce("headers", wire.batch([b""], attributes=GZIP, payload=gzip.compress(sized(record))))
     folder = cluster.nodes[1].data / "t-0"
     segment = folder / f"{0:020}.log"
     for words, printed in (
@@ -79,10 +86,25 @@ def test_commands(world):
         (["log", "dump", segment, "--print-data-log"], 2000 * 100_000),
         (["log", "dump", segment, "--print-data-log", "-o", "json"], 2000 * 100_000),
         (["log", "verify", folder], 1),
+        (["consume", "headers", "--exit", "-o", "json", "-b", cluster.servers], 20 * HEADERS),
+        (["consume", "headers", "--exit", "--events", "-b", cluster.servers], 20 * HEADERS),
+        (["log", "dump", folder.with_name("headers-0") / segment.name, "--deep-iteration", "-o", "json"], HEADERS),
     ):
         said = command([sys.executable, "-c", MEASURE, world.millrace, *words], timeout=SECONDS)
         code, size, peak = map(int, said.split())
         check(code == 0 and size >= printed and peak < BOUND_MIB, f"{words}: exit {code}, {size} bytes, {peak} MiB")
+
+
+def test_a_record_that_is_printed_in_pieces_stays_whole(world):
+    world.only_millrace()
+    cluster = Cluster(world, 1, **QUICK)
+    cluster.create("t")
+    text, binary = 'a"€🔑\n' * 20_000, bytes(range(256)) * 500
+    cluster.append("t", [Record(binary, text.encode(), ((b"\xff", None), (b"h", b"v")))])
+    record = json.loads(cluster.run("consume", "t", "--exit", "-o", "json"))
+    check(record["value"] == text and base64.b64decode(record["keyBase64"]) == binary, "the key and the value")
+    headers = [{"key": "\ufffd", "keyBase64": "/w==", "value": None}, {"key": "h", "value": "v"}]
+    check_equal(record["headers"], headers, "the headers")
 
 
 if __name__ == "__main__":

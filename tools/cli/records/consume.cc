@@ -97,7 +97,7 @@ class Progress {
         const DecodedParts decoded = schemas_.decode(found);
         if (!filter_.matches(decoded.applied_to(found.record))) return true;
         if (options_.events)
-            events_.print(found.partition, found.offset, RecordPrinter::json_text(found, decoded));
+            events_.print(found, decoded);
         else
             printer_.print(found, decoded);
         ++printed_;

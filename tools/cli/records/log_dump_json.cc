@@ -33,17 +33,17 @@ struct DumpOptions {
     RecordDecoder decoder;
 };
 
-Json record_json(const record::BatchView& batch, const record::RecordView& record,
-                 const DumpOptions& options) {
-    Json json{{"offset", record::record_offset(batch, record).value},
+void print_record(const record::BatchView& batch, const record::RecordView& record,
+                  const DumpOptions& options, JsonStream& out) {
+    const Json sizes{{"offset", record::record_offset(batch, record).value},
               {"timestamp", record::record_timestamp(batch, record).value},
               {"keySize", record.key ? Json(record.key->size) : Json(-1)},
               {"valueSize", record.value ? Json(record.value->size) : Json(-1)}};
-    Json keys = Json::array();
+    out.open(sizes, "headerKeys");
     record::HeaderView header;
     for (auto walk = record.headers(); walk.next(header);)
-        keys.push_back(std::string(header.key));
-    json["headerKeys"] = std::move(keys);
+        out.add(header.key);
+    Json json = Json::object();
     if (batch.is_control()) {
         json["control"] = control_text(record).substr(1);
     } else if (options.data && options.decoder != RecordDecoder::Bytes) {
@@ -55,7 +55,7 @@ Json record_json(const record::BatchView& batch, const record::RecordView& recor
         put_bytes(json, "key", record.key);
         put_bytes(json, "value", record.value);
     }
-    return json;
+    out.close(json);
 }
 
 void print_batch(record::BatchIterator& batches, const DumpOptions& options, JsonStream& out) {
@@ -85,7 +85,7 @@ void print_batch(record::BatchIterator& batches, const DumpOptions& options, Jso
     records.start(batch);
     record::RecordView record;
     while (records.next(record))
-        out.add(record_json(batch, record, options));
+        print_record(batch, record, options, out);
     out.close();
 }
 

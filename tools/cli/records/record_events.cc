@@ -40,11 +40,13 @@ void RecordEvents::begin(Positions positions) {
     has_printed_ = true;
 }
 
-void RecordEvents::print(const TopicPartition& partition, int64_t offset, const std::string& json) {
-    positions_[partition.partition] = offset + 1;
+void RecordEvents::print(const FetchedRecord& found, const DecodedParts& decoded) {
+    positions_[found.partition.partition] = found.offset + 1;
     const bool has_id = positions_.size() <= kPositionsInEventMax;
     if (has_id) last_id_ = positions_text(positions_);
-    std::cout << event_text("record", json, has_id ? last_id_ : "");
+    std::cout << event_start("record", has_id ? last_id_ : "");
+    RecordPrinter::write_json(std::cout, found, decoded);
+    std::cout << kEventEnd;
     has_printed_ = true;
 }
 

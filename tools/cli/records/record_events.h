@@ -7,6 +7,7 @@
 #include <string>
 
 #include "cli/client/offsets.h"
+#include "cli/records/record_printer.h"
 
 namespace millrace::cli {
 
@@ -26,7 +27,7 @@ inline constexpr const char* kEndOfEvents = "end";
 class RecordEvents {
   public:
     void begin(Positions positions);
-    void print(const TopicPartition& partition, int64_t offset, const std::string& json);
+    void print(const FetchedRecord& found, const DecodedParts& decoded);
     /// After each look at the log, with how far it went.
     void end_round(Positions positions, int64_t now_ms);
     void end();

@@ -3,6 +3,7 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <iostream>
 
 #include "cli/records/record_schemas.h"
@@ -11,13 +12,33 @@
 namespace millrace::cli {
 namespace {
 
-void put(Json& json, const std::string& name, const std::optional<ByteView>& bytes) {
-    if (!bytes)
-        json[name] = nullptr;
-    else if (is_utf8(bytes->text()))
-        json[name] = std::string(bytes->text());
-    else
-        json[name + "Base64"] = base64(bytes->text());
+/// A multiple of 3, so that the Base64 of the pieces joins.
+constexpr size_t kPieceBytes = size_t{48} << 10;
+
+std::string compact_json(const Json& json) { return json.dump(-1, ' ', false, Json::error_handler_t::replace); }
+
+/// Writes `"name":"text"`, with Base64 for bytes that are not UTF-8. It copies one piece at a time.
+void put(std::ostream& out, const char* name, const std::optional<ByteView>& bytes) {
+    out << ",\"" << name;
+    if (!bytes) {
+        out << "\":null";
+        return;
+    }
+    std::string_view rest = bytes->text();
+    const bool is_text = is_utf8(rest);
+    out << (is_text ? "\":\"" : "Base64\":\"");
+    while (!rest.empty()) {
+        size_t size = std::min(rest.size(), kPieceBytes);
+        while (is_text && size < rest.size() && (rest[size] & 0xc0) == 0x80) ++size;  // a whole character
+        if (is_text) {
+            const std::string quoted = compact_json(rest.substr(0, size));
+            out << std::string_view(quoted).substr(1, quoted.size() - 2);
+        } else {
+            out << base64(rest.substr(0, size));
+        }
+        rest.remove_prefix(size);
+    }
+    out << '"';
 }
 
 /// Beside the bytes, which `produce --json` can send again.
@@ -31,51 +52,55 @@ void put_decoded(Json& json, const std::string& name, const DecodedPart& part) {
 
 void RecordPrinter::print(const FetchedRecord& found, const DecodedParts& decoded) const {
     if (json_) {
-        std::cout << json_text(found, decoded) << '\n';
+        write_json(std::cout, found, decoded);
+        std::cout << '\n';
     } else if (!plain_) {
         const record::RecordView view = decoded.applied_to(found.record);
         std::cout << format_.text_of(
             {found.partition, found.offset, found.timestamp, found.log_append_time, view, found.delivery_count});
     } else {
-        std::cout << plain_text(found, decoded);
+        write_plain(std::cout, found, decoded);
     }
 }
 
-std::string RecordPrinter::plain_text(const FetchedRecord& found, const DecodedParts& decoded) const {
+void RecordPrinter::write_plain(std::ostream& out, const FetchedRecord& found, const DecodedParts& decoded) const {
     const record::RecordView view = decoded.applied_to(found.record);
-    std::string line =
-        fmt::format("{} @ {}  {}  ", found.partition.to_string(), found.offset, time_text(found.timestamp));
-    if (found.delivery_count > 1) line += fmt::format("(delivery {})  ", *found.delivery_count);
+    out << fmt::format("{} @ {}  {}  ", found.partition.to_string(), found.offset, time_text(found.timestamp));
+    if (found.delivery_count > 1) out << fmt::format("(delivery {})  ", *found.delivery_count);
     // On a terminal a line feed in a record must not look like the start of another record.
-    const auto shown = [this](const ByteView& bytes) {
-        return on_terminal_ ? printable(bytes.text()) : std::string(bytes.text());
+    const auto show = [&](const ByteView& bytes) -> std::ostream& {
+        if (on_terminal_) return out << printable(bytes.text());
+        for (size_t at = 0; at < bytes.size; at += kPieceBytes) out << bytes.text().substr(at, kPieceBytes);
+        return out;
     };
-    if (view.key) line += shown(*view.key) + "  ";
-    line += view.value ? shown(*view.value) : "(null)";
-    line += '\n';
-    return line;
+    if (view.key) show(*view.key) << "  ";
+    (view.value ? show(*view.value) : out << "(null)") << '\n';
 }
 
-std::string RecordPrinter::json_text(const FetchedRecord& found, const DecodedParts& decoded) {
-    Json line{{"topic", found.partition.topic},
-              {"partition", found.partition.partition},
-              {"offset", found.offset}};
-    line["timestamp"] = found.timestamp < 0 ? Json(nullptr) : Json(rfc3339(found.timestamp));
-    if (found.delivery_count) line["deliveryCount"] = *found.delivery_count;
-    put(line, "key", found.record.key);
-    put(line, "value", found.record.value);
-    Json headers = Json::array();
+void RecordPrinter::write_json(std::ostream& out, const FetchedRecord& found, const DecodedParts& decoded) {
+    Json first{{"topic", found.partition.topic},
+               {"partition", found.partition.partition},
+               {"offset", found.offset}};
+    first["timestamp"] = found.timestamp < 0 ? Json(nullptr) : Json(rfc3339(found.timestamp));
+    if (found.delivery_count) first["deliveryCount"] = *found.delivery_count;
+    std::string opening = compact_json(first);
+    opening.pop_back();
+    out << opening;
+    put(out, "key", found.record.key);
+    put(out, "value", found.record.value);
+    out << ",\"headers\":[";
+    const char* separator = "";
     record::HeaderView header;
-    for (auto walk = found.record.headers(); walk.next(header);) {
-        Json one{{"key", std::string(header.key)}};
-        if (!is_utf8(header.key)) one["keyBase64"] = base64(header.key);
-        put(one, "value", header.value);
-        headers.push_back(std::move(one));
+    for (auto walk = found.record.headers(); walk.next(header); separator = ",") {
+        out << separator << "{\"key\":" << compact_json(header.key);
+        if (!is_utf8(header.key)) put(out, "key", ByteView(header.key));
+        put(out, "value", header.value);
+        out << '}';
     }
-    line["headers"] = std::move(headers);
-    put_decoded(line, "key", decoded.key);
-    put_decoded(line, "value", decoded.value);
-    return line.dump(-1, ' ', false, Json::error_handler_t::replace);
+    Json last = Json::object();
+    put_decoded(last, "key", decoded.key);
+    put_decoded(last, "value", decoded.value);
+    out << (last.empty() ? "]}" : "]," + compact_json(last).substr(1));
 }
 
 }  // namespace millrace::cli

@@ -1,6 +1,7 @@
 // tools/cli/records/record_printer.h: how `consume` shows a record: as text, by a format, as JSON.
 #pragma once
 
+#include <iosfwd>
 #include <string>
 
 #include "cli/client/fetcher.h"
@@ -18,9 +19,9 @@ class RecordPrinter {
     /// To standard output.
     void print(const FetchedRecord& found, const DecodedParts& decoded) const;
     /// The line that is printed without a format, with its end.
-    std::string plain_text(const FetchedRecord& found, const DecodedParts& decoded) const;
+    void write_plain(std::ostream& out, const FetchedRecord& found, const DecodedParts& decoded) const;
     /// What -o json prints, without the end of the line.
-    static std::string json_text(const FetchedRecord& found, const DecodedParts& decoded);
+    static void write_json(std::ostream& out, const FetchedRecord& found, const DecodedParts& decoded);
 
   private:
     bool json_;

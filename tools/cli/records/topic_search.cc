@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <iostream>
 #include <memory>
+#include <sstream>
 
 #include "cli/records/record_commands.h"
 #include "cli/records/record_filter.h"
@@ -132,8 +133,13 @@ void search_topic(Context context, const TopicSearchOptions& options) {
     };
     query.text_of = [&](const FetchedRecord& found) {
         const DecodedParts decoded = schemas.decode(found);
-        return context.json() ? RecordPrinter::json_text(found, decoded)
-                              : printer.plain_text(found, decoded);
+        std::ostringstream text;
+        if (context.json()) {
+            RecordPrinter::write_json(text, found, decoded);
+        } else {
+            printer.write_plain(text, found, decoded);
+        }
+        return std::move(text).str();
     };
     const SearchPage page = search_page(reader, query, cursor);
 

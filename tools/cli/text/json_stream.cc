@@ -25,10 +25,11 @@ void JsonStream::add(const Json& element) {
     print(indented_json(element));
 }
 
-void JsonStream::close() {
+void JsonStream::close(const Json& members) {
     const bool had_elements = has_elements_.back();
     has_elements_.pop_back();
-    print(had_elements ? "\n  ]\n}" : "]\n}");
+    print(had_elements ? "\n  ]" : "]");
+    print(members.empty() ? "\n}" : "," + indented_json(members).substr(1));
     if (has_elements_.empty()) print("\n");
 }
 

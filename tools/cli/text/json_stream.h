@@ -8,7 +8,7 @@
 
 namespace millrace::cli {
 
-/// Writes nested objects whose last member is a list to standard output, in the layout of
+/// Writes nested objects that have one long list each to standard output, in the layout of
 /// print_items().
 class JsonStream {
   public:
@@ -19,8 +19,8 @@ class JsonStream {
     void open(const Json& members, std::string_view list);
     /// Adds an element to the innermost list.
     void add(const Json& element);
-    /// Ends the innermost list and its object.
-    void close();
+    /// Ends the innermost list, and its object after these further members.
+    void close(const Json& members = Json::object());
 
   private:
     void begin_element();
