@@ -19,7 +19,7 @@ namespace {
 constexpr int kOk = 200;
 constexpr int kCreated = 201;
 /// What a proxy answers for a plain request that it cannot or may not pass on.
-constexpr std::array kProxyRefusals{403, 407, 502, 503, 504};
+constexpr std::array kProxyRefusals{403, 407, 500, 502, 503, 504};
 
 /// Empty where no trust store is named.
 Result<std::string> authorities_in_pem(const security::IssuerTrust& trust) {
@@ -49,7 +49,7 @@ objects::HttpResponse exchange_document(objects::HttpRequest request, HttpOption
     objects::HttpResponse first = HttpClient(options, cancelled).exchange(request);
     const bool refused = !options.tls_only && std::ranges::count(kProxyRefusals, first.status) > 0;
     const bool arrived = first.status == 0 ? first.delivered : !refused;
-    if (arrived || !has_proxy_variable() || objects::is_loopback_url(request.url)) return first;
+    if (arrived || !may_use_proxy(request.url)) return first;
     const std::chrono::nanoseconds took = std::chrono::steady_clock::now() - began;
     options.total_time = options.total_time - Duration{took.count()};
     if (options.total_time.millis() <= 0) return first;

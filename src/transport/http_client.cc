@@ -246,12 +246,26 @@ class HttpExchange {
 
 }  // namespace
 
-bool has_proxy_variable() {
-    const auto names = {"https_proxy", "HTTPS_PROXY", "http_proxy", "all_proxy", "ALL_PROXY"};
-    return std::ranges::any_of(names, [](const char* name) {
-        const char* value = std::getenv(name);
-        return value != nullptr && *value != '\0';
-    });
+bool may_use_proxy(std::string_view url) {
+    const auto first_of = [](std::initializer_list<const char*> names) -> std::string_view {
+        for (const char* name : names) {
+            const char* value = std::getenv(name);
+            if (value != nullptr && *value != '\0') return value;
+        }
+        return {};
+    };
+    const bool has_proxy =
+        url.starts_with("http://")
+            ? !first_of({"http_proxy", "all_proxy", "ALL_PROXY"}).empty()
+            : !first_of({"https_proxy", "HTTPS_PROXY", "all_proxy", "ALL_PROXY"}).empty();
+    if (!has_proxy || objects::is_loopback_url(url)) return false;
+    url.remove_prefix(std::min(url.find("//"), url.size()));
+    url = trimmed(url, "/");
+    const std::string host = "." + lower_case(url.substr(0, url.find_first_of(":/?#")));
+    return std::ranges::none_of(
+        split_list(first_of({"no_proxy", "NO_PROXY"})), [&](const std::string& entry) {
+            return entry == "*" || host.ends_with("." + lower_case(trimmed(entry, ".")));
+        });
 }
 
 HttpClient::~HttpClient() {

@@ -26,8 +26,8 @@ struct HttpOptions {
     Duration total_time{};
 };
 
-/// Whether the environment names a proxy for any address.
-bool has_proxy_variable();
+/// Whether the environment names a proxy for this URL. Address ranges in no_proxy are not read.
+bool may_use_proxy(std::string_view url);
 
 /// For any number of threads. It follows no redirect, and sends each request at most once. The
 /// proxy variables apply, except to loopback and to `direct` requests.

@@ -49,18 +49,27 @@ def test_registry(world):
     world.only_millrace()
     proxy, registry = Mock(world, "proxy"), Mock(world, "registry")
 
+    def words(host):
+        return [world.millrace, "schema", "list", "--registry", f"http://{host}:{registry.server_port}", "-o", "name"]
+
     def answered_by(host=HOST, proxy_port=proxy.server_port, **variables):
-        url = f"http://{host}:{registry.server_port}"
-        words = [world.millrace, "schema", "list", "--registry", url, "-o", "name"]
-        return command(words, env=environment(proxy_port, **variables)).strip()
+        return command(words(host), env=environment(proxy_port, **variables)).strip()
 
     check_equal(answered_by(), "proxy", "with http_proxy")
     check_equal(answered_by(no_proxy="*"), "registry", "with no_proxy")
     check_equal(answered_by(host="127.0.0.1"), "registry", "a registry on loopback")
     check_equal(answered_by(proxy_port=free_ports(1)[0]), "registry", "with a proxy that is down")
-    proxy.status = 502
-    check_equal(answered_by(), "registry", "with a proxy that does not reach the registry")
-    check_equal(len(proxy.targets), 2, "the requests to the proxy")
+    for status in (500, 502):
+        proxy.status = status
+        check_equal(answered_by(), "registry", "with a proxy that does not reach the registry")
+    check_equal(len(proxy.targets), 3, "the requests to the proxy")
+
+    registry.status = 503
+    only_https = {"http_proxy": "", "https_proxy": f"http://127.0.0.1:{proxy.server_port}"}
+    for variables in (only_https, {"no_proxy": "*"}):
+        registry.targets.clear()
+        command(words(HOST), env=environment(proxy.server_port, **variables), code=None)
+        check_equal(len(registry.targets), 1, f"the requests to a failing registry with {variables}")
 
 
 def test_token_issuer(world):
