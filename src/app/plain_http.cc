@@ -85,7 +85,11 @@ Result<std::optional<PlainHttpResponse>> parse_plain_http(std::string_view bytes
     http::response_parser<http::string_body> parser;
     parser.header_limit(2 * kPlainHttpBytesMax);  // never reached
     parser.body_limit(kPlainHttpBytesMax);
-    MILLRACE_TRY(put_http(parser, bytes));
+    // Some servers omit the space before an empty reason phrase. Beast requires it.
+    constexpr size_t kStatusEnd = std::string_view("HTTP/1.1 200").size();
+    std::string text(bytes);
+    if (text.size() > kStatusEnd && text[kStatusEnd] == '\r') text.insert(kStatusEnd, " ");
+    MILLRACE_TRY(put_http(parser, text));
     if (parser.is_done() || (closed && parser.is_header_done() && parser.need_eof())) {
         return Parsed(PlainHttpResponse{static_cast<int>(parser.get().result_int()),
                                         std::move(parser.get().body())});
