@@ -142,6 +142,7 @@ class PatternRewriter {
                 std::min(rest_.find_first_not_of("0123456789abcdefABCDEF"), rest_.size());
             return digits < 4 ? "\\u" : "\\x{" + take_bytes(4) + "}";  // PCRE2 refuses the former
         }
+        if (take("\\b{g}")) return "\\L";  // refused; PCRE2 would take the braces as text
         if (take("\\0")) return "\\o{" + octal_digits() + "}";
         if (take("\\p{")) return property(take_until("}"), false, in_class);
         if (take("\\P{")) return property(take_until("}"), true, in_class);

@@ -77,7 +77,7 @@ TEST(JavaRegex, SplitsAsJavaDoes) {
 TEST(JavaRegex, RefusesWhatItCannotRead) {
     const std::string nested = std::string(100, '[') + "a" + std::string(100, ']');
     for (const char* pattern :
-         {"[a", "(a", "a\\", "[z-a]", "\\p{Nothing}", "\\u12", nested.c_str()}) {
+         {"[a", "(a", "a\\", "[z-a]", "\\p{Nothing}", "\\u12", "\\b{g}a", nested.c_str()}) {
         EXPECT_FALSE(JavaRegex::compile(pattern).ok()) << pattern;
     }
     EXPECT_FALSE(JavaRegex::compile(".*")->matches("\xff").ok());
