@@ -70,9 +70,7 @@ int64_t Throttle::adjust(Instant now, const Pressure& pressure, int64_t needed,
         reason_ = rate_ == settings.max_rate ? "balancer.throttle.max.rate is reached"
                                              : "the brokers have spare capacity";
     }
-    MILLRACE_ASSERT(rate_ <= settings.max_rate, "the rate is at most the highest one");
-    // Another controller may have stored rates that are not positive.
-    MILLRACE_ASSERT(rate_ >= lowest || lowest < 0, "the rate is at least the lowest one");
+    MILLRACE_ASSERT(lowest <= rate_ && rate_ <= settings.max_rate, "the rate is within its limits");
     return rate_;
 }
 

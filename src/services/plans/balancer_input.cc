@@ -163,6 +163,9 @@ balancer::Settings balancer_settings(const metadata::ConfigMap& configs) {
     read("balancer.max.offline.percent", settings.max_offline_percent);
     read("balancer.throttle.max.rate", settings.max_rate);
     read("balancer.throttle.min.rate", settings.min_rate);
+    // A controller of Apache Kafka stores these configs without checking them.
+    settings.max_rate = std::max<int64_t>(settings.max_rate, 1);
+    settings.min_rate = std::max<int64_t>(settings.min_rate, 1);
     settings.excluded_topics = metadata::split_config_list(text("balancer.excluded.topics"));
     for (const std::string& hours : metadata::split_config_list(text("balancer.quiet.hours"))) {
         if (const auto period = metadata::parse_daily_period(hours)) {
