@@ -54,7 +54,7 @@ void store_brokers(const Image& image, std::string_view key, const std::set<Node
     const auto found = stored.find(key);
     if (found == stored.end() ? ids.empty() : !ids.empty() && found->second == text) return;
     records.push_back(make_config({ConfigResource::Broker, ""}, std::string(key),
-                                  ids.empty() ? std::nullopt : std::optional(std::move(text))));
+                                  ids.empty() ? std::nullopt : std::optional(text)));
 }
 
 bool changes_maintenance(const Record& record) {

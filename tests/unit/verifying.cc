@@ -3,6 +3,6 @@
 
 namespace {
 
-[[maybe_unused]] const bool kVerifying = (millrace::start_verifying(), true);
+[[maybe_unused]] const bool verifying = (millrace::start_verifying(), true);
 
 }  // namespace

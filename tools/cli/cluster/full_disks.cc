@@ -33,7 +33,7 @@ std::optional<std::set<std::string>> named_dirs(Client& client, int32_t broker) 
     for (const auto& result : response.results) {
         if (result.error_code != 0) return std::nullopt;
         for (const auto& config : result.configs) {
-            for (std::string path : split(config.value.value_or(""), ',')) {
+            for (const std::string& path : split(config.value.value_or(""), ',')) {
                 paths.emplace(trimmed_end(trimmed(path, " "), " /"));
             }
         }
