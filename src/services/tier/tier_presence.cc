@@ -189,6 +189,7 @@ void TierPresence::step(const Key& key) {
         return;
     }
     ++running_;
+    check.losses = partitions_.at(key.first).losses;
     run_round(key,
               std::make_shared<tiering::SegmentAudit>(context_.replica(key.first)->name, *segment,
                                                       audit_options(key, segment->id)));
@@ -250,6 +251,8 @@ void TierPresence::apply(const Key& key, const tiering::SegmentAudit& audit,
             damage = {result, now + kDamageRereadPause};
         }
     } else if (result.kind == Kind::Intact) {
+        // This audit may have found an object just before another one missed it.
+        if (segment->missing && checks_.at(key).losses != partition.losses) return;
         if (audit.reads_content()) partition.damaged.erase(segment->id);
         if (partition.damaged.contains(segment->id)) return;  // another check has found more
         if (precedes_deletion(reason)) checks_.at(key).intact.insert(segment->id);
@@ -258,6 +261,7 @@ void TierPresence::apply(const Key& key, const tiering::SegmentAudit& audit,
     }
     const bool missing = result.kind != Kind::Intact;
     if (segment->missing == missing) return;
+    if (missing) ++partition.losses;
     if (result.kind == Kind::Missing && replica.catalog->missing_count() == 0) {
         log_error(kLeadingLog,
                   "{}: the store lacks an object of offsets {} to {}; local copies are kept",

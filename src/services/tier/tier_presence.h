@@ -63,6 +63,7 @@ class TierPresence final : public TierPart {
         /// If a deletion depends on the check: the segments that it has found intact.
         std::set<Uuid> intact{};
         bool failed = false;
+        uint64_t losses = 0;  // of the partition, when the audit of the current segment began
     };
     struct Damage {
         tiering::AuditResult result;
@@ -73,6 +74,7 @@ class TierPresence final : public TierPart {
         tiering::SegmentWalk sampled;
         tiering::SegmentWalk missing;
         std::map<Uuid, Damage> damaged;  // by segment
+        uint64_t losses = 0;             // how often a segment was marked as missing
         /// A reader may fail again and again for a reason that no check finds.
         std::pair<Uuid, Instant> read_in_vain;  // the segment, and until when it is not read again
     };
