@@ -444,9 +444,13 @@ std::string BalancerWatch::uneven() const {
         for (const NodeId id : partition.replicas)
             ++counts[id.value];
     });
+    // The balancer leaves a broker empty that a user's plan has emptied.
+    Brokers targets = active();
+    std::erase_if(targets,
+                  [&](int32_t id) { return counts[id] == 0 && left_by_user_.contains(id); });
     for (const auto& [name, replicas] : partitions) {
         for (const int32_t from : replicas) {
-            for (const int32_t to : active()) {
+            for (const int32_t to : targets) {
                 if (counts[from] < counts[to] + 2 || lists(replicas, to) ||
                     !domains_.keeps(replicas, replaced(replicas, from, to))) {
                     continue;

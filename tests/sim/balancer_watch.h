@@ -48,7 +48,13 @@ class BalancerWatch {
     /// fade, which may show that a broker leads too many partitions. Nothing else may move.
     void on_settled() { settled_ = true; }
     /// The moves of the user's plan, until the next call.
-    void on_user_moves(std::vector<plans::PlannedMove> moves) { user_moves_ = std::move(moves); }
+    void on_user_moves(std::vector<plans::PlannedMove> moves) {
+        for (const plans::PlannedMove& move : moves) {
+            for (const int32_t id : move.removing())
+                left_by_user_.insert(id);
+        }
+        user_moves_ = std::move(moves);
+    }
     /// Before another tool asks for that reassignment.
     void on_tool_move(const plans::TopicPartition& name, const Brokers& to) {
         histories_[name].asked_by_tool = to;
@@ -152,6 +158,7 @@ class BalancerWatch {
     metadata::ImagePtr image_ = metadata::empty_image();
     std::map<plans::TopicPartition, History> histories_;
     std::vector<plans::PlannedMove> user_moves_;
+    std::set<int32_t> left_by_user_;  // brokers from which a user's plan took a replica
     std::vector<BrokerChange> broker_changes_;
     std::map<int32_t, Instant> down_since_;
     std::map<int32_t, Instant> back_since_;  // not of a broker's first start
