@@ -3,23 +3,26 @@
 """Prints the folder that has include/, the two libraries and their licences. CMake runs it.
 
 Apache publishes this build inside its pyarrow wheel. The libraries need no Python. They contain their own OpenSSL and
-curl, which the system does not update, so every release of Millrace should pin the newest version."""
+curl, which the system does not update, so every release of Millrace should pin the newest version.
+
+`pinned_arrow.py --check` fails if PyPI has a newer one. `dev long pins` runs that."""
 
 import fcntl
 import hashlib
 import os
 import pathlib
+import re
 import subprocess
 import sys
 import tempfile
 import zipfile
 
-VERSION = "26.0.1"
-LIBRARIES = ("libarrow.so.2600", "libparquet.so.2600")
+VERSION = "27.0.0"
+LIBRARIES = ("libarrow.so.2700", "libparquet.so.2700")
 LICENCES = ("LICENSE.txt", "NOTICE.txt")
 SHA256 = {
-    "x86_64": "39cb0f2418282c24bea6ceda77b03e5a8f0a5766b63a8bf194d4e2a2c423548c",
-    "aarch64": "22a96a225de107eb9acd1ad9a818198ca832df2a4c0952412f754a7ed2105a98",
+    "x86_64": "0502f77ea3847a587be5733d53be2e6ddc5ebebea47e75bd0803b62fc2c0df94",
+    "aarch64": "f31c4913cc787c483612727d6464d8925271902d5d54f508f05f04cb30d0b4a4",
 }
 
 
@@ -51,6 +54,26 @@ def unpack(wheel: pathlib.Path, into: pathlib.Path) -> None:
             target.write_bytes(archive.read(name))
 
 
+def contents(folder: pathlib.Path) -> str:
+    """The libraries inside Arrow's that get security updates elsewhere, for the packages' documents."""
+    code = b"".join((folder / name).read_bytes() for name in LIBRARIES)
+    lines = [f"Apache Arrow and Parquet {VERSION}"]
+    for name, pattern in (("OpenSSL", rb"OpenSSL (\d+\.\d+\.\d+)"), ("curl", rb"libcurl[ /](\d+\.\d+\.\d+)")):
+        lines += sorted({f"{name} {found.decode()}" for found in re.findall(pattern, code)})
+    return "\n".join(lines) + "\n"
+
+
+def check_pin() -> None:
+    command = [sys.executable, "-m", "pip", "index", "versions", "pyarrow"]
+    done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
+    newest = re.match(r"pyarrow \((\S+)\)", done.stdout)
+    if not newest:
+        sys.exit(f"error: pip cannot list the versions of pyarrow: {done.stderr.strip()}")
+    if newest[1] != VERSION:
+        sys.exit(f"error: Arrow {newest[1]} is out\n  fix: Pin it in {__file__}, with its libraries and checksums.")
+    print(f"Arrow {VERSION} is the newest release")
+
+
 def folder_for(machine: str) -> pathlib.Path:
     cache = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache")
     return cache / f"millrace/arrow-{VERSION}-{machine}"
@@ -68,9 +91,13 @@ def main(machine: str) -> None:
             with tempfile.TemporaryDirectory(dir=cache) as name:
                 work = pathlib.Path(name)
                 unpack(download(machine, work), work / "unpacked")
+                (work / "unpacked/CONTENTS.txt").write_text(contents(work / "unpacked"))
                 (work / "unpacked").rename(folder)
     print(folder)
 
 
 if __name__ == "__main__":
-    main(sys.argv[1])
+    if sys.argv[1] == "--check":
+        check_pin()
+    else:
+        main(sys.argv[1])

@@ -7,9 +7,11 @@ if(MILLRACE_ARROW_FOLDER)
     set_target_properties(millrace-table PROPERTIES INSTALL_RPATH "$ORIGIN")
     install(FILES ${MILLRACE_ARROW_LIBRARIES} DESTINATION ${private} COMPONENT table)
     install(FILES "${MILLRACE_ARROW_FOLDER}/LICENSE.txt" "${MILLRACE_ARROW_FOLDER}/NOTICE.txt"
+                  "${MILLRACE_ARROW_FOLDER}/CONTENTS.txt"
             DESTINATION ${documents}/arrow COMPONENT table)
     set(arrow_notice "
 The libraries libarrow and libparquet are Apache Arrow's own, unmodified build. Their licences and notices are in arrow/.
+arrow/CONTENTS.txt has the versions of the libraries inside them, which no update of the system reaches.
 ")
 else()
     set_target_properties(millrace-table PROPERTIES INSTALL_RPATH_USE_LINK_PATH ON)
