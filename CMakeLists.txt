@@ -1,6 +1,7 @@
 # The one build of Millrace: a static library per floor, one binary, one test binary per floor.
 cmake_minimum_required(VERSION 3.25)
-project(millrace VERSION 0.1.0 LANGUAGES CXX)
+# The only source of the version. `dev fmt` copies it into the Helm chart and docs/install.md.
+project(millrace VERSION 1.0.0 LANGUAGES CXX)
 
 list(APPEND CMAKE_MODULE_PATH "${CMAKE_SOURCE_DIR}/tools/dev/cmake")
 include(millrace_build)

@@ -10,32 +10,20 @@
 #include "admin/api_json.h"
 #include "admin/api_login.h"
 #include "admin/api_routes.h"
+#include "admin/asker.h"
 #include "admin/command_answer.h"
 #include "admin/console_sessions.h"
 #include "admin/host_acls.h"
 #include "admin/read_only.h"
 #include "admin/registry_api.h"
 #include "admin/session_route.h"
+#include "admin/single_sign_on.h"
 #include "admin/watched_command.h"
 #include "millrace/env/clock.h"
 #include "millrace/registry/route.h"
 
 namespace millrace::admin {
 namespace {
-
-/// Who asked; forgotten without an answer when the node ends first.
-class Asker {
-  public:
-    explicit Asker(Reply<HttpResponse> reply) : reply_(std::move(reply)) {}
-    Asker(Asker&&) noexcept = default;
-    Asker& operator=(Asker&&) = delete;
-    ~Asker() { reply_.abandon(); }
-    void send(HttpResponse response) { reply_.send(std::move(response)); }
-    Reply<HttpResponse> take() { return std::move(reply_); }
-
-  private:
-    Reply<HttpResponse> reply_;
-};
 
 /// The last id of a stream that had a limit (cli/records/record_events.h).
 constexpr std::string_view kEndOfEvents = "end";
@@ -116,8 +104,23 @@ void after_login(std::unique_ptr<RunningCommand> command, Reply<HttpResponse> re
 Api::Api(CommandRunner& runner, std::string secret)
     : runner_(runner),
       registry_(std::make_unique<RegistryApi>(runner, control_, "registry " + secret)),
-      sessions_(std::make_unique<ConsoleSessions>(std::move(secret))) {}
+      sessions_(std::make_unique<ConsoleSessions>(secret)),
+      sign_on_secret_("sign-on " + std::move(secret)) {}
 Api::~Api() = default;
+
+void Api::attach(broker::Shard& control) {
+    control_ = &control;
+    sign_on_ = std::make_unique<SingleSignOn>(
+        control, *sessions_, issuer_, sign_on_secret_,
+        [this](const HttpRequest& request, const std::string& token, MoveFunction<void(Result<ClientAccess>)> done) {
+            verify_token(request, token, std::move(done));
+        });
+}
+
+void Api::detach() {
+    control_ = nullptr;
+    sign_on_.reset();
+}
 
 bool Api::serves(std::string_view target) { return target.starts_with(kApiRoot); }
 
@@ -139,6 +142,12 @@ bool Api::serves_registry(const config::BrokerConfig& config, std::string_view t
 }
 
 void Api::serve_registry(const HttpRequest& request, Reply<HttpResponse> reply) {
+    if (keeps_passwords(request)) {
+        reply = Reply<HttpResponse>([asker = Asker(std::move(reply))](HttpResponse response) mutable {
+            replace_basic_challenge(response);
+            asker.send(std::move(response));
+        });
+    }
     const auto refuse = [&reply](HttpResponse refusal) { reply.send(as_registry_error(std::move(refusal))); };
     if (control_ == nullptr) return refuse(later("the node is starting or stopping"));
     if (auto refusal = refusal_of(request, guard_rules(control_->config()))) return refuse(*std::move(refusal));
@@ -151,6 +160,10 @@ void Api::run(const HttpRequest& request, Reply<HttpResponse> reply) {
     const auto target = parse_api_target(request.target);
     if (!target) return reply.send(api_error(400, "the URL is invalid", "Percent-encode it as UTF-8."));
     if (target->path == kSessionPath) return serve_session(request, std::move(reply));
+    if (target->path == kSignOnPath) return serve_sign_on(request, std::move(reply));
+    if (target->path == kSignOnReturnPath && request.method == "GET") {
+        return sign_on_->finish(request, target->query, std::move(reply));
+    }
     const ApiMatch match = find_api_route(request.method == "HEAD" ? "GET" : request.method, target->path);
     if (match.route == nullptr) return reply.send(no_route(match, target->path, request));
     if (match.route->answer == ApiAnswer::Table) return reply.send(api_document(request.path_prefix));
@@ -208,8 +221,9 @@ void Api::serve_session(const HttpRequest& request, Reply<HttpResponse> reply) {
     }
     const auto access = access_of(request);
     if (auto refusal = access_refusal(request, access)) return reply.send(*std::move(refusal));
-    HttpResponse description = session_description(*access, is_read_only(control_->config()));
-    if (access->authentication != Authentication::Basic) return reply.send(std::move(description));
+    HttpResponse description =
+        session_description(*access, is_read_only(control_->config()), control_->log_dirs().cluster_id());
+    if (!access->is_unverified()) return reply.send(std::move(description));
     auto running = runner_.start(login_command(*access));
     if (!running) return reply.send(later("too many concurrent API requests"));
     after_login(std::move(running), std::move(reply),
@@ -222,8 +236,7 @@ void Api::log_in(const HttpRequest& request, Reply<HttpResponse> reply) {
         return reply.send(api_error(400, credentials.status().message(),
                                     R"(Send {"user":"NAME","password":"PASSWORD"}.)"));
     }
-    auto access = client_access(control_->config(), control_->config_layers(), control_->image(), *credentials,
-                                request.certificate_subject);
+    auto access = access_with(request, *credentials);
     if (!access.ok()) return reply.send(no_access(access.status()));
     if (access->authentication != Authentication::Basic) {
         return reply.send(api_error(501, "this node does not authenticate users by password",
@@ -243,27 +256,61 @@ void Api::log_in(const HttpRequest& request, Reply<HttpResponse> reply) {
         if (result.status != 200) return asker.send(std::move(result));
         sessions_->close(head);
         const std::string token = sessions_->open(user, granted.stored_credential, control_->env().clock.now());
-        asker.send(with(session_description(granted, is_read_only(control_->config())), {session_cookie(head, token)}));
+        asker.send(with(
+            session_description(granted, is_read_only(control_->config()), control_->log_dirs().cluster_id()),
+            {session_cookie(head, token)}));
     };
     answer_with(std::move(running), ApiAnswer::Json, Reply<HttpResponse>(std::move(open_session)));
 }
 
-Result<ClientAccess> Api::access_of(const HttpRequest& request) {
-    const auto access_with = [&](const std::optional<Credentials>& credentials) {
-        return client_access(control_->config(), control_->config_layers(), control_->image(), credentials,
-                             request.certificate_subject);
-    };
-    const auto basic = parse_basic(header_of(request.headers, "authorization"));
-    const ConsoleSession* session = sessions_->find(request, control_->env().clock.now());
-    if (basic || session == nullptr) return access_with(basic);
-    auto access = access_with(session->credentials);
-    if (access.ok() && access->authentication == Authentication::Basic &&
-        access->stored_credential == session->stored_credential) {
-        access->authentication = Authentication::Cookie;
-        return access;
+void Api::serve_sign_on(const HttpRequest& request, Reply<HttpResponse> reply) {
+    if (request.method == "POST") return sign_on_->begin(request, std::move(reply));
+    if (request.method != "GET" && request.method != "HEAD") {
+        return reply.send(no_route({nullptr, {}, "GET, POST"}, kSignOnPath, request));
     }
-    sessions_->close(request);  // the user was removed, or has a new password
-    return access_with(std::nullopt);
+    reply.send(log_in_methods(takes_passwords(control_->config(), control_->config_layers(), control_->image()),
+                              sign_on_->is_enabled()));
+}
+
+void Api::verify_token(const HttpRequest& request, const std::string& token,
+                       MoveFunction<void(Result<ClientAccess>)> done) {
+    auto access = access_with(request, Credentials{"", "", token});
+    if (!access.ok()) return done(access.status());
+    if (access->authentication != Authentication::Bearer) return done(Status(Errc::Unsupported, "OAUTHBEARER is off"));
+    auto running = runner_.start(login_command(*access));
+    if (!running) return done(Status(Errc::Busy, "too many concurrent API requests"));
+    answer_with(std::move(running), ApiAnswer::Json,
+                Reply<HttpResponse>([granted = *std::move(access), then = std::move(done)](const HttpResponse& result) mutable {
+                    if (result.status == 200) return then(std::move(granted));
+                    then(Status(Errc::Permission, error_and_fix(result.body)));
+                }));
+}
+
+Result<ClientAccess> Api::access_with(const HttpRequest& request, const std::optional<Credentials>& credentials) const {
+    MILLRACE_TRY_ASSIGN(ClientAccess access, client_access(control_->config(), control_->config_layers(),
+                                                           control_->image(), credentials, request.certificate_subject));
+    if (access.expires && *access.expires <= control_->env().clock.wall()) {
+        return {Errc::Permission, "the token has expired\nLog in again, or send a new token."};
+    }
+    complete_access(access, request.client_address, node_certificates_);
+    return access;
+}
+
+Result<ClientAccess> Api::access_of(const HttpRequest& request) {
+    const std::string_view authorization = header_of(request.headers, "authorization");
+    if (const auto basic = parse_basic(authorization)) return access_with(request, basic);
+    if (const ConsoleSession* session = sessions_->find(request, control_->env().clock.now())) {
+        auto access = access_with(request, session->credentials);
+        if (access.ok() && access->is_unverified() && access->stored_credential == session->stored_credential) {
+            access->authentication = Authentication::Cookie;
+            return access;
+        }
+        sessions_->close(request);  // the user was removed, has a new password, or its token has expired
+    }
+    // A proxy may add a token of its own, so a certificate counts first.
+    auto access = access_with(request, std::nullopt);
+    const auto bearer = parse_bearer(authorization);
+    return access.ok() || !bearer ? std::move(access) : access_with(request, bearer);
 }
 
 std::optional<HttpResponse> Api::stream_refusal(const HttpRequest& request, const ClientAccess& opened) {
@@ -274,6 +321,7 @@ std::optional<HttpResponse> Api::stream_refusal(const HttpRequest& request, cons
     if (opened.authentication == Authentication::Basic) {
         return api_error(401, "the user was removed, or its password was changed", "Log in again.");
     }
+    if (opened.authentication == Authentication::Bearer) return api_error(401, "the token has expired", "Send a new token.");
     return api_error(401, "the session has ended", "Reload the page.");
 }
 

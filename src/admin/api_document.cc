@@ -85,7 +85,8 @@ Json operation_of(const ApiRoute& route) {
 
 Json session_operations() {
     const Json error = {{"$ref", "#/components/responses/Error"}};
-    const Json described = {{"description", "principal, authentication (none, basic, cookie or certificate), readOnly"},
+    const Json described = {{"description", "principal, authentication (none, basic, bearer, cookie or certificate), "
+                                            "readOnly, clusterId, version"},
                             {"content", {{"application/json", Json::object()}}}};
     Json operations;
     operations["get"]["summary"] = "Get the current user's principal, and whether the API is read-only";
@@ -113,11 +114,12 @@ HttpResponse api_document(const std::string& path_prefix) {
     document["openapi"] = "3.1.0";
     document["info"] = {{"title", "Millrace"}, {"version", "v1"}};
     document["servers"] = Json::array({{{"url", path_prefix + std::string(kApiRoot)}}});
-    document["security"] = Json::array({Json::object(), {{"basic", Json::array()}}});
+    document["security"] = Json::array({Json::object(), {{"basic", Json::array()}}, {{"bearer", Json::array()}}});
     for (const ApiRoute& route : api_routes()) document["paths"][route.path][lower_case(route.method)] = operation_of(route);
     document["paths"][std::string(kSessionPath)] = session_operations();
     document["components"] = {
-        {"securitySchemes", {{"basic", {{"type", "http"}, {"scheme", "basic"}}}}},
+        {"securitySchemes", {{"basic", {{"type", "http"}, {"scheme", "basic"}}},
+                             {"bearer", {{"type", "http"}, {"scheme", "bearer"}}}}},
         {"schemas",
          {{"Error",
            {{"type", "object"},

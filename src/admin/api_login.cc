@@ -10,10 +10,12 @@
 
 #include "admin/certificate_user.h"
 #include "millrace/base/encoding.h"
+#include "millrace/base/text.h"
 #include "millrace/config/listener_prefix.h"
 #include "millrace/config/logins.h"
 #include "millrace/config/tls.h"
 #include "millrace/security/assumed_principal.h"
+#include "millrace/security/command_keys.h"
 
 namespace millrace::admin {
 namespace {
@@ -144,6 +146,27 @@ std::string server_of(const config::BrokerConfig& config, const Listener& listen
     return fmt::format(fmt::runtime(host.find(':') == std::string::npos ? "{}:{}" : "[{}]:{}"), host, told->port);
 }
 
+bool lacks_trust_store(const Listener& listener, const metadata::BrokerConfigLayers& layers) {
+    if (!config::uses_tls(listener.protocol)) return false;
+    const auto tls = config::make_tls_listener(layers, listener.name, listener.protocol);
+    return tls.ok() && !tls->settings.has_truststore();
+}
+
+/// The principal is what the token states. It counts once a broker has accepted the token.
+Result<ClientAccess> token_access(const config::BrokerConfig& config, const metadata::BrokerConfigLayers& layers,
+                                  const TokenEntrance& entrance, const std::string& token) {
+    const auto identity = security::read_token(token, entrance.bearer.rules.subject_claim);
+    if (!identity.ok()) {
+        return {Errc::Permission, "the token is not valid: " + identity.status().message() +
+                                      "\nUse a JSON web token that the brokers accept over OAUTHBEARER."};
+    }
+    return ClientAccess{server_of(config, *entrance.listener),
+                        protocol_properties(*entrance.listener, layers) + property("sasl.mechanism", "OAUTHBEARER") +
+                            property(security::kBearerTokenKey, token),
+                        "User:" + identity->user, "TOKEN", Authentication::Bearer, identity->expires,
+                        lacks_trust_store(*entrance.listener, layers)};
+}
+
 ClientAccess password_access(const config::BrokerConfig& config, const metadata::BrokerConfigLayers& layers,
                              const Entrance& entrance, const Credentials& credentials) {
     const bool is_plain = entrance.mechanism == Mechanism::Plain;
@@ -155,7 +178,8 @@ ClientAccess password_access(const config::BrokerConfig& config, const metadata:
             protocol_properties(*entrance.listener, layers) +
                 property("sasl.mechanism", security::mechanism_name(entrance.mechanism)) +
                 property("sasl.jaas.config", jaas),
-            "User:" + credentials.user, entrance.stored_credential, Authentication::Basic};
+            "User:" + credentials.user, entrance.stored_credential, Authentication::Basic, std::nullopt,
+            lacks_trust_store(*entrance.listener, layers)};
 }
 
 /// The only case in which a command gets the node's key. It comes together with the principal to assume.
@@ -187,6 +211,40 @@ std::optional<Credentials> parse_basic(std::string_view authorization) {
     return Credentials{text.substr(0, colon), text.substr(colon + 1)};
 }
 
+std::optional<Credentials> parse_bearer(std::string_view authorization) {
+    if (!same_but_case(take_until(authorization, ' '), "bearer") || trimmed(authorization).empty()) return std::nullopt;
+    return Credentials{"", "", std::string(trimmed(authorization))};
+}
+
+std::optional<TokenEntrance> token_entrance(const config::BrokerConfig& config,
+                                            const metadata::BrokerConfigLayers& layers) {
+    std::optional<TokenEntrance> found;
+    for (const Listener* listener : broker_listeners(config)) {
+        if (!config::uses_sasl(listener->protocol) || requires_certificate(*listener, layers)) continue;
+        auto sasl = config::make_sasl_listener(layers, listener->name);
+        if (!sasl.ok() || !sasl->bearer) continue;
+        found = TokenEntrance{listener, *std::move(sasl->bearer)};
+        // The nodes' own listener may expect another issuer than the users have.
+        if (listener->name != config.inter_broker_listener_name) break;
+    }
+    return found;
+}
+
+bool takes_passwords(const config::BrokerConfig& config, const metadata::BrokerConfigLayers& layers,
+                     const metadata::Image& image) {
+    return find_entrance(broker_listeners(config), layers, image, "").has_value();
+}
+
+void complete_access(ClientAccess& access, const std::string& client_address,
+                     const std::function<std::string()>& node_certificates) {
+    if (access.lacks_trust_store && node_certificates) {
+        access.client_config += property("ssl.truststore.type", "PEM") +
+                                property("ssl.truststore.certificates", node_certificates()) +
+                                property(security::kTrustsSystemKey, "true");
+    }
+    if (!client_address.empty()) access.client_config += property(security::kHttpCallerKey, client_address);
+}
+
 Result<ClientAccess> client_access(const config::BrokerConfig& config, const metadata::BrokerConfigLayers& layers,
                                    const metadata::Image& image, const std::optional<Credentials>& credentials,
                                    const std::string& certificate_subject) {
@@ -195,9 +253,17 @@ Result<ClientAccess> client_access(const config::BrokerConfig& config, const met
         return {Errc::Unsupported,
                 "the console and API need a broker; this node is not a broker\nConnect to a broker instead."};
     }
+    const bool has_token = credentials && !credentials->token.empty();
+    const bool has_sign_on = !config.text("admin.oidc.client.id").empty();
+    const auto for_tokens = has_token || has_sign_on ? token_entrance(config, layers) : std::nullopt;
+    if (has_token && for_tokens) return token_access(config, layers, *for_tokens, credentials->token);
     if (const auto entrance = find_entrance(listeners, layers, image, credentials ? credentials->user : "")) {
-        if (credentials) return password_access(config, layers, *entrance, *credentials);
+        if (credentials && !has_token) return password_access(config, layers, *entrance, *credentials);
         return {Errc::Permission, "authentication is required\nLog in with the name and password of a SASL user."};
+    }
+    if (for_tokens && certificate_subject.empty()) {
+        return {Errc::Permission, "authentication is required\nUse single sign-on in the console, or send a token as "
+                                  "Authorization: Bearer."};
     }
     const auto has_sasl = [](const Listener* one) { return config::uses_sasl(one->protocol); };
     if (std::any_of(listeners.begin(), listeners.end(),
@@ -211,11 +277,14 @@ Result<ClientAccess> client_access(const config::BrokerConfig& config, const met
         return {Errc::Unsupported,
                 "the console and API need passwords or mutual TLS; this node has neither\n"
                 "Add an SSL listener with ssl.client.auth=required, or enable PLAIN or SCRAM on a SASL listener "
-                "that does not require a client certificate."};
+                "that does not require a client certificate. With OAUTHBEARER, send the token as Authorization: "
+                "Bearer, or set admin.oidc.client.id."};
     }
     const Listener& listener = *listeners.front();
     const bool is_plaintext = listener.protocol == SecurityProtocol::Plaintext;
-    return ClientAccess{server_of(config, listener), is_plaintext ? "" : protocol_properties(listener, layers)};
+    ClientAccess access{server_of(config, listener), is_plaintext ? "" : protocol_properties(listener, layers)};
+    access.lacks_trust_store = lacks_trust_store(listener, layers);
+    return access;
 }
 
 }  // namespace millrace::admin

@@ -7,11 +7,13 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
 
 #include "millrace/config/config.h"
+#include "millrace/config/logins.h"
 #include "millrace/metadata/image.h"
 
 namespace millrace::admin {
@@ -19,11 +21,14 @@ namespace millrace::admin {
 struct Credentials {
     std::string user;
     std::string password;
+    std::string token{};  // in place of the two: a bearer token, for a listener with OAUTHBEARER
 };
+/// Of an Authorization header; nothing when it is none of the kind Bearer.
+std::optional<Credentials> parse_bearer(std::string_view authorization);
 /// Of an Authorization header; nothing when it is none of the kind Basic.
 std::optional<Credentials> parse_basic(std::string_view authorization);
 
-enum class Authentication : uint8_t { None, Basic, Cookie, Certificate };
+enum class Authentication : uint8_t { None, Basic, Cookie, Certificate, Bearer };
 
 struct ClientAccess {
     std::string server;         // "127.0.0.1:9092"
@@ -32,7 +37,29 @@ struct ClientAccess {
     /// What the listener checks the password against. It changes when the user is removed or gets a new password.
     std::string stored_credential{};
     Authentication authentication = Authentication::None;
+    std::optional<WallMs> expires{};  // of a token
+    bool lacks_trust_store = false;   // the listener has TLS, and client_config names no authority
+
+    /// The request's own header names the user, and nothing has checked it yet.
+    bool is_unverified() const {
+        return authentication == Authentication::Basic || authentication == Authentication::Bearer;
+    }
 };
+
+/// The first broker listener that a command can use with a token.
+struct TokenEntrance {
+    const config::Listener* listener = nullptr;
+    config::BearerListener bearer;
+};
+std::optional<TokenEntrance> token_entrance(const config::BrokerConfig& config,
+                                            const metadata::BrokerConfigLayers& layers);
+bool takes_passwords(const config::BrokerConfig& config, const metadata::BrokerConfigLayers& layers,
+                     const metadata::Image& image);
+
+/// Adds the client's address for the audit log. Without a trust store, the command also trusts
+/// `node_certificates` (PEM), so that it reaches a node whose authority is private.
+void complete_access(ClientAccess& access, const std::string& client_address,
+                     const std::function<std::string()>& node_certificates);
 
 /// Permission: a name and a password are needed. InvalidInput: the client certificate is missing or has no principal.
 /// Unsupported: no listener can be used like this. The second line of a failure's message says what to do.

@@ -25,17 +25,7 @@ std::string session_cookie_name(const HttpRequest& request) {
 }
 
 std::vector<std::string_view> session_tokens(const HttpRequest& request) {
-    const std::string start = session_cookie_name(request) + "=";
-    std::vector<std::string_view> tokens;
-    for (const auto& [name, value] : request.headers) {
-        if (name != "cookie") continue;
-        for (std::string_view rest = value; !rest.empty() && tokens.size() < kSessionCookiesMax;) {
-            const std::string_view cookie = rest.substr(0, rest.find(';'));
-            if (cookie.starts_with(start)) tokens.push_back(cookie.substr(start.size()));
-            rest.remove_prefix(std::min(rest.find_first_not_of("; ", cookie.size()), rest.size()));
-        }
-    }
-    return tokens;
+    return cookies_named(request, session_cookie_name(request));
 }
 
 bool has_one_of(const ConsoleSession& session, const std::vector<std::string_view>& tokens) {
@@ -79,6 +69,33 @@ const ConsoleSession* ConsoleSessions::find(const HttpRequest& request, Instant 
 void ConsoleSessions::close(const HttpRequest& request) {
     const auto tokens = session_tokens(request);
     std::erase_if(sessions_, [&](const auto& session) { return has_one_of(session, tokens); });
+}
+
+ConsoleSession* ConsoleSessions::with_token(std::string_view token) {
+    const auto found = std::ranges::find(sessions_, token, &ConsoleSession::token);
+    return found == sessions_.end() ? nullptr : &*found;
+}
+
+ConsoleSession* ConsoleSessions::next_to_renew(Instant now) {
+    while (!sessions_.empty() && sessions_.front().expires <= now)
+        sessions_.pop_front();
+    const auto first = std::ranges::min_element(
+        sessions_, {}, [](const ConsoleSession& session) { return session.renew_at.nanos; });
+    return first == sessions_.end() || first->renew_at == Instant::never() ? nullptr : &*first;
+}
+
+std::vector<std::string_view> cookies_named(const HttpRequest& request, const std::string& name) {
+    const std::string start = name + "=";
+    std::vector<std::string_view> tokens;
+    for (const auto& [header, value] : request.headers) {
+        if (header != "cookie") continue;
+        for (std::string_view rest = value; !rest.empty() && tokens.size() < kSessionCookiesMax;) {
+            const std::string_view cookie = rest.substr(0, rest.find(';'));
+            if (cookie.starts_with(start)) tokens.push_back(cookie.substr(start.size()));
+            rest.remove_prefix(std::min(rest.find_first_not_of("; ", cookie.size()), rest.size()));
+        }
+    }
+    return tokens;
 }
 
 std::pair<std::string, std::string> session_cookie(const HttpRequest& request,

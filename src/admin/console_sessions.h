@@ -10,6 +10,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "admin/api_login.h"
 #include "millrace/admin/http_message.h"
@@ -27,6 +28,9 @@ struct ConsoleSession {
     Credentials credentials;
     std::string stored_credential;  // ClientAccess::stored_credential at the time of the log-in
     Instant expires;
+    /// Of single sign-on: with what and when credentials.token is renewed.
+    std::string refresh_token{};
+    Instant renew_at = Instant::never();
 };
 
 class ConsoleSessions {
@@ -40,11 +44,19 @@ class ConsoleSessions {
     const ConsoleSession* find(const HttpRequest& request, Instant now);
     void close(const HttpRequest& request);
 
+    /// These results are valid until the next call, too.
+    ConsoleSession* with_token(std::string_view token);
+    /// The session with the earliest renew_at; null if none is ever renewed.
+    ConsoleSession* next_to_renew(Instant now);
+
   private:
     std::string secret_;
     uint64_t opened_ = 0;
     std::deque<ConsoleSession> sessions_;  // oldest first
 };
+
+/// The values of the request's cookies of that name.
+std::vector<std::string_view> cookies_named(const HttpRequest& request, const std::string& name);
 
 /// The Set-Cookie header for the response to `request`. An empty token deletes the cookie.
 std::pair<std::string, std::string> session_cookie(const HttpRequest& request,

@@ -4,6 +4,7 @@
 #include <string_view>
 
 #include "admin/metrics.h"
+#include "millrace/base/version.h"
 #include "millrace/broker/log_dirs.h"
 #include "millrace/env/disk.h"
 
@@ -58,7 +59,7 @@ constexpr Metric kCertificateEnd{"", "", "millrace_tls_certificate_not_after_sec
                                  "Time at which a listener's certificate expires, in Unix seconds."};
 constexpr Metric kReloadFailed{"", "", "millrace_tls_reload_failed", false,
                                "1 if a listener could not load its new key store or trust store."};
-constexpr Metric kBuild{"", "", "millrace_build_info", false, "Always 1. The label is the Millrace version."};
+constexpr Metric kBuild{"", "", "millrace_build_info", false, "Always 1. The labels are the version and commit."};
 
 std::vector<Quantile> quantiles_of(const TimeHistogram& times) {
     return {{"0.50", "50thPercentile", times.quantile_ms(0.5)},   {"0.75", "75thPercentile", times.quantile_ms(0.75)},
@@ -140,7 +141,7 @@ void add_process(MetricPage& page, const ProcessFacts& facts, const std::string&
                      by_shard[shard]);
         }
     }
-    page.add(kBuild, {{"version", version}}, 1);
+    page.add(kBuild, {{"version", version}, {"commit", build_commit()}}, 1);
 }
 
 void add_disks(MetricPage& page, broker::Shard& control) {

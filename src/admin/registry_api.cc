@@ -68,7 +68,7 @@ void RegistryApi::serve(const HttpRequest& request, const ClientAccess& access,
     if (open_requests_ >= kOpenRequestsMax) {
         return reply.send(registry_error(503, "The registry has too many open requests."));
     }
-    if (access.authentication != Authentication::Basic) {
+    if (!access.is_unverified()) {
         return call_registry(request, access.principal, std::move(reply));
     }
     const std::string proof = access.client_config + '\0' + access.stored_credential;

@@ -7,6 +7,7 @@
 
 #include "admin/api_json.h"
 #include "admin/history.h"
+#include "millrace/base/version.h"
 
 namespace millrace::admin {
 namespace {
@@ -16,6 +17,7 @@ const char* authentication_name(Authentication authentication) {
         case Authentication::Basic: return "basic";
         case Authentication::Cookie: return "cookie";
         case Authentication::Certificate: return "certificate";
+        case Authentication::Bearer: return "bearer";
         case Authentication::None: break;
     }
     return "none";
@@ -44,12 +46,24 @@ Result<Credentials> log_in_credentials(const std::string& body) {
     return credentials;
 }
 
-HttpResponse session_description(const ClientAccess& access, bool read_only) {
+HttpResponse log_in_methods(bool password, bool single_sign_on) {
+    HttpResponse response;
+    response.body =
+        fmt::format(R"({{"apiVersion":"v1","kind":"LogInMethods","password":{},"singleSignOn":{}}})"
+                    "\n",
+                    password, single_sign_on);
+    return response;
+}
+
+HttpResponse session_description(const ClientAccess& access, bool read_only,
+                                 std::string_view cluster_id) {
     HttpResponse response;
     response.body = fmt::format(
-        R"({{"apiVersion":"v1","kind":"Session","principal":{},"authentication":"{}","readOnly":{}}})"
+        R"({{"apiVersion":"v1","kind":"Session","principal":{},"authentication":"{}","readOnly":{},)"
+        R"("clusterId":{},"version":"{}"}})"
         "\n",
-        quoted_json(access.principal), authentication_name(access.authentication), read_only);
+        quoted_json(access.principal), authentication_name(access.authentication), read_only,
+        quoted_json(cluster_id), version_with_commit());
     return response;
 }
 

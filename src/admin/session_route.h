@@ -18,7 +18,12 @@ inline constexpr size_t kLogInFieldBytesMax = 4096;
 /// Of {"user":..., "password":...}. InvalidInput says what is wrong, and never quotes the password.
 Result<Credentials> log_in_credentials(const std::string& body);
 
-/// The client's principal, how it authenticated, and whether the API is read-only.
-HttpResponse session_description(const ClientAccess& access, bool read_only);
+/// What the console offers a user who is not logged in.
+HttpResponse log_in_methods(bool password, bool single_sign_on);
+
+/// The client's principal, how it authenticated, whether the API is read-only, the cluster's id and
+/// this node's version.
+HttpResponse session_description(const ClientAccess& access, bool read_only,
+                                 std::string_view cluster_id);
 
 }  // namespace millrace::admin

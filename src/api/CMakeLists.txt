@@ -4,7 +4,8 @@ millrace_floor(api
             group_membership.cc group_offsets.cc init_producer_id.cc kept_metadata.cc list_offsets.cc lookup.cc metadata.cc
             produce.cc session.cc session_host.cc session_login.cc session_quotas.cc session_timing.cc txn.cc
             txn_markers.cc txn_offset_commit.cc txn_verification.cc telemetry.cc session_move.cc share_fetch.cc
-    SELDOM access_controller.cc acls.cc alter_configs.cc client_quotas.cc cluster.cc configs.cc controller_requests.cc
+    SELDOM audited_host.cc
+           access_controller.cc acls.cc alter_configs.cc client_quotas.cc cluster.cc configs.cc controller_requests.cc
            delegation_tokens.cc delete_records.cc group_admin.cc group_checks.cc issuer_documents.cc log_dirs.cc quorum.cc
            reassignment.cc repeats.cc scram.cc security_off.cc service_call.cc text_for_logs.cc token_keys.cc topics.cc
            txn_admin.cc

@@ -4,6 +4,7 @@
 #include <fmt/core.h>
 
 #include "api/access_rules.h"
+#include "api/audited_host.h"
 #include "api/known_rights.h"
 #include "api/lookup.h"
 #include "api/text_for_logs.h"
@@ -72,13 +73,14 @@ bool RequestContext::ask(security::Operation operation, security::ResourceType t
                            : verdict.allowed ? LogLevel::Debug
                                              : LogLevel::Info;
     if (!log_enabled(level)) return verdict.allowed;
+    const AuditedHost from = audited_host(*connection);
     const std::string line = fmt::format(
         "Principal = {} is {} operation = {} from host = {} on resource = {}:LITERAL:{} for "
-        "request = {} with resourceRefCount = 1 based on rule {}",
+        "request = {} with resourceRefCount = 1 based on rule {}{}",
         in_one_line(connection->principal), verdict.allowed ? "Allowed" : "Denied",
-        security::operation_name(operation), connection->peer_host, security::resource_type_name(type),
+        security::operation_name(operation), from.host, security::resource_type_name(type),
         text_for_logs(name, kAuditedNameBytesMax), wire::api_name(api_key),
-        text_for_logs(rule_text(verdict), kAuditedRuleBytesMax));
+        text_for_logs(rule_text(verdict), kAuditedRuleBytesMax), from.remark);
     const bool is_refused_node = !verdict.allowed && operation == security::Operation::ClusterAction;
     if (!is_refused_node || rules == nullptr || rules->is_news(line, received)) log(level, kAudit, "{}", line);
     return verdict.allowed;

@@ -109,6 +109,13 @@ void AnswerSlot::set_client_software(std::string name, std::string version) cons
     session.note_versions_asked();
 }
 
+void AnswerSlot::set_http_caller(std::string address) const {
+    if (!connected()) return;
+    auto changed = std::make_shared<ConnectionFacts>(*link_->session->facts_);
+    changed->http_caller = std::move(address);
+    link_->session->change_facts(std::move(changed));
+}
+
 void AnswerSlot::assume_principal(std::string principal) const {
     if (!connected()) return;
     Session& session = *link_->session;

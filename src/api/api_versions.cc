@@ -10,6 +10,7 @@
 // - a client that names cluster and node (v5) and is at another one gets error 129, with which it
 //   starts again from its bootstrap servers; one of the two alone is error 42 (KIP-1242).
 // - a tagged field of Millrace's lets a super user act as another user (security/assumed_principal.h).
+// - two more ask for the node's version and name a caller of the HTTP API (wire/text_tags.h).
 // Version notes: v3 KIP-511 names and KIP-584 features; v4 features whose minimum is 0 (KIP-1022).
 // Not done: forwardable APIs are not intersected with a remote controller's ranges.
 #include "api/api_versions.h"
@@ -20,10 +21,12 @@
 #include <utility>
 
 #include "api/access.h"
+#include "api/audited_host.h"
 #include "api/control_call.h"
 #include "millrace/api/request_context.h"
 #include "millrace/base/error_code.h"
 #include "millrace/base/reply.h"
+#include "millrace/base/version.h"
 #include "millrace/broker/shard.h"
 #include "millrace/control/controller_link.h"
 #include "millrace/metadata/features.h"
@@ -32,6 +35,7 @@
 #include "millrace/telemetry/client_telemetry.h"
 #include "millrace/wire/gen/api_versions_request.h"
 #include "millrace/wire/headers.h"
+#include "millrace/wire/text_tags.h"
 #include "millrace/wire/writer.h"
 
 namespace millrace::api {
@@ -208,9 +212,13 @@ void handle(RequestContext&& context, wire::ApiVersionsRequest request,
         }
         context.slot.set_client_software(std::move(request.client_software_name),
                                          std::move(request.client_software_version));
-        if (auto principal = assume_named_principal(context, request)) {
-            amend(reply, [in_force = *std::move(principal)](wire::ApiVersionsResponse& response) {
-                security::add_principal_tag(response.unknown_tags, in_force);
+        if (auto caller = http_caller_in(request.unknown_tags)) context.slot.set_http_caller(*std::move(caller));
+        auto principal = assume_named_principal(context, request);
+        const bool asks_version = wire::find_text_tag(request.unknown_tags, wire::kNodeVersionTag).has_value();
+        if (principal || asks_version) {
+            amend(reply, [in_force = std::move(principal), asks_version](wire::ApiVersionsResponse& response) {
+                if (in_force) security::add_principal_tag(response.unknown_tags, *in_force);
+                if (asks_version) wire::add_text_tag(response.unknown_tags, wire::kNodeVersionTag, version_with_commit());
             });
         }
     }

@@ -20,6 +20,7 @@ inline metadata::Requester requester_of(const RequestContext& context) {
     metadata::Requester who;
     who.principal = context.connection->principal;
     who.client_host = context.connection->peer_host;
+    who.http_caller = context.connection->http_caller;
     who.token_authenticated = context.connection->token_authenticated;
     who.client_id = context.client_id();
     who.api_version = context.version;

@@ -11,6 +11,7 @@
 #include <utility>
 #include <variant>
 
+#include "api/audited_host.h"
 #include "api/controller_call.h"
 #include "api/lookup.h"
 #include "api/quorum.h"
@@ -173,6 +174,8 @@ RequestContext client_context(const RequestContext& envelope, const Inner& inner
     host.is_ipv6 = address.size() == host.bytes.size();
     std::copy_n(address.data(), address.size(), host.bytes.begin());
     facts->peer_address = host;
+    facts->peer_host = host_text(host);
+    facts->http_caller = inner.who.http_caller;
     context.connection = std::move(facts);
     context.api_key = inner.head.api;
     context.version = inner.head.api_version;
@@ -206,6 +209,7 @@ void handle(RequestContext&& context, wire::EnvelopeRequest request, EnvelopeRep
     }
     inner.who.client_id = inner.head.client_id;
     inner.who.api_version = inner.head.api_version;
+    inner.who.http_caller = http_caller_in(request.unknown_tags).value_or("");
     inner.context = client_context(context, inner, request.client_host_address);
     if (inner.head.api == wire::ApiKey::DescribeQuorum) return describe_quorum_inner(inner, reply);
     if (inner.head.api == wire::ApiKey::AddRaftVoter) {

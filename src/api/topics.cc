@@ -7,9 +7,11 @@
 // The quota on changes is the controller's too (metadata/mutation_quota.h).
 #include <utility>
 
+#include "api/access.h"
 #include "api/controller_call.h"
 #include "millrace/api/request_context.h"
 #include "millrace/base/reply.h"
+#include "millrace/config/store_urls.h"
 #include "millrace/env/clock.h"
 #include "millrace/wire/gen/create_partitions_request.h"
 #include "millrace/wire/gen/create_partitions_response.h"
@@ -21,6 +23,33 @@
 #include "millrace/wire/gen/elect_leaders_response.h"
 
 namespace millrace::api {
+
+namespace {
+
+std::string mount_url_fault(const wire::CreateTopicsRequest::CreatableTopic& topic) {
+    for (const auto& config : topic.configs) {
+        if (config.name != "remote.mount.url") continue;
+        std::string fault = config::store_url_fault(config.name, config.value.value_or(""));
+        if (!fault.empty()) return fault;
+    }
+    return {};
+}
+
+/// The URL can never be altered, so a credential in it must not reach the metadata log.
+void refuse_bad_mount_urls(wire::CreateTopicsRequest& request, Reply<wire::CreateTopicsResponse>& reply) {
+    auto refused = take_out(request.topics, [](const auto& topic) { return !mount_url_fault(topic).empty(); });
+    if (refused.empty()) return;
+    amend(reply, [topics = std::move(refused)](wire::CreateTopicsResponse& response) {
+        for (const auto& topic : topics) {
+            auto& answer = response.topics.emplace_back();
+            answer.name = topic.name;
+            answer.error_code = static_cast<int16_t>(ErrorCode::InvalidConfig);
+            answer.error_message = mount_url_fault(topic);
+        }
+    });
+}
+
+}  // namespace
 
 void handle(RequestContext&& context, wire::CreateTopicsRequest request,
             Reply<wire::CreateTopicsResponse> reply) {
@@ -36,6 +65,7 @@ void handle(RequestContext&& context, wire::CreateTopicsRequest request,
         }
         return reply.send(std::move(response));
     }
+    refuse_bad_mount_urls(request, reply);
     call_controller(context.shard(), std::move(request), requester_of(context), std::move(reply));
 }
 

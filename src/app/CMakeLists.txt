@@ -20,7 +20,7 @@ endif()
 
 # The program. tools/cli is a library of commands; what runs a node is here.
 add_library(millrace_main OBJECT main.cc dev_cluster.cc dev_signals.cc node_commands.cc node_tls.cc node_tokens.cc
-            process_facts.cc run.cc tier_check.cc)
+            process_facts.cc outside_registry.cc run.cc start_checks.cc tier_check.cc)
 millrace_unity(millrace_main)
 target_compile_options(millrace_main PRIVATE -Og)
 target_include_directories(millrace_main PRIVATE "${CMAKE_SOURCE_DIR}/src")
@@ -28,7 +28,7 @@ target_link_libraries(millrace_main PRIVATE millrace_app millrace_cli)
 add_executable(millrace ${MILLRACE_FAST_OBJECTS} $<TARGET_OBJECTS:millrace_admin> $<TARGET_OBJECTS:millrace_placement>
                $<TARGET_OBJECTS:millrace_main>)
 target_link_libraries(millrace PRIVATE millrace_net millrace_api millrace_admin millrace_broker millrace_replication
-                      millrace_storage millrace_record millrace_app millrace_cli)
+                      millrace_storage millrace_record millrace_app millrace_cli millrace_commit)
 # Some builds of OpenSSL use these libraries too. They must call the system's version, not the one in the program.
 target_link_options(millrace PRIVATE LINKER:--exclude-libs=libz.a:libzstd.a)
 set_target_properties(millrace PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}")

@@ -20,6 +20,8 @@ constexpr int kMetadataAttemptsMax = 4;
 /// For all requests of one attempt.
 constexpr std::chrono::seconds kMetadataAttemptTime{2};
 constexpr Backoff kMetadataPause{milliseconds(250), seconds(1)};
+/// While the service answers that it is busy. An update of Azure's service takes up to 70 s.
+constexpr std::chrono::seconds kMetadataBusyTime{75};
 
 bool metadata_may_recover(const Status& status) {
     return status.errc() == Errc::Busy || status.errc() == Errc::Disconnected ||
@@ -27,19 +29,32 @@ bool metadata_may_recover(const Status& status) {
 }
 
 Result<std::string> fetch_cloud_rack(const DomainSource& source) {
+    const auto busy_until = std::chrono::steady_clock::now() + kMetadataBusyTime;
     for (int attempt = 1;; ++attempt) {
         const auto deadline = std::chrono::steady_clock::now() + kMetadataAttemptTime;
-        Result<std::string> rack = cloud_rack(source.cloud, [&](const PlainHttpRequest& request) {
-            PlainHttpConnection connection(deadline);
-            const Status connected = connection.connect(source.server.address, source.server.port);
-            return connected.ok() ? connection.ask(plain_http_text(source.server, request))
-                                  : connected;
-        });
+        Result<std::string> rack = cloud_rack(
+            source.cloud,
+            [&](const PlainHttpRequest& request) {
+                PlainHttpConnection connection(deadline);
+                const Status connected =
+                    connection.connect(source.server.address, source.server.port);
+                return connected.ok() ? connection.ask(plain_http_text(source.server, request))
+                                      : connected;
+            },
+            source.within_zone);
         if (rack.status().errc() == Errc::TimedOut) {
             rack = Status(Errc::TimedOut,
                           fmt::format("no response within {} s", kMetadataAttemptTime.count()));
         }
-        if (!metadata_may_recover(rack.status()) || attempt == kMetadataAttemptsMax) return rack;
+        const bool busy = rack.status().errc() == Errc::Busy;
+        const bool goes_on =
+            busy ? std::chrono::steady_clock::now() < busy_until : attempt < kMetadataAttemptsMax;
+        if (!metadata_may_recover(rack.status()) || !goes_on) return rack;
+        if (busy && attempt == kMetadataAttemptsMax) {
+            std::cerr << fmt::format(
+                "config: the instance metadata service is busy; waiting up to {} s\n",
+                kMetadataBusyTime.count());
+        }
         std::this_thread::sleep_for(std::chrono::nanoseconds(kMetadataPause.after(attempt).nanos));
     }
 }
@@ -56,7 +71,10 @@ cli::Failure cloud_failure(const DomainSource& source, const std::string& name,
             fmt::format("cannot read this node's domains from the {} instance metadata service at "
                         "http://{}: {}{}",
                         name, source.server.authority(), status.message(),
-                        unreachable ? fmt::format(" ({} attempts)", kMetadataAttemptsMax) : ""),
+                        status.errc() == Errc::Busy
+                            ? fmt::format(" (for {} s)", kMetadataBusyTime.count())
+                        : unreachable ? fmt::format(" ({} attempts)", kMetadataAttemptsMax)
+                                      : ""),
             fmt::format("{} To start without the service, set {}=none and broker.rack.", fix,
                         kDomainSourceKey)};
 }

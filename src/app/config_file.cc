@@ -13,10 +13,11 @@
 #include "app/config_zookeeper.h"
 #include "app/instance_metadata.h"
 #include "app/tier_store.h"
+#include "millrace/base/invisible.h"
 #include "millrace/base/plain_text.h"
+#include "millrace/base/text.h"
 #include "millrace/config/listener_prefix.h"
 #include "millrace/config/security_keys.h"
-#include "millrace/objects/store_url.h"
 
 namespace millrace::app {
 namespace {
@@ -43,8 +44,9 @@ std::vector<std::string> split_lines(const std::string& text) {
 
 /// By extension; else YAML when the first line with content reads "key: value" or "key:".
 bool looks_like_yaml(const std::string& path, const std::vector<std::string>& lines) {
-    if (path.ends_with(".yaml") || path.ends_with(".yml")) return true;
-    if (path.ends_with(".properties") || path.ends_with(".conf")) return false;
+    const std::string name = lower_case(path);
+    if (name.ends_with(".yaml") || name.ends_with(".yml")) return true;
+    if (name.ends_with(".properties") || name.ends_with(".conf")) return false;
     for (const std::string& line : lines) {
         const size_t start = line.find_first_not_of(" \t");
         if (start == std::string::npos || line[start] == '#' || line[start] == '!') continue;
@@ -162,6 +164,16 @@ void check_tier_store(const ConfigFile& file, const config::BrokerConfig& config
     }
 }
 
+/// In the notes from `first` on. The line of a secret is left alone.
+void name_invisible_characters(const ConfigFile& file, std::vector<ConfigNote>& notes, size_t first) {
+    for (size_t i = first; i < notes.size(); ++i) {
+        ConfigNote& note = notes[i];
+        if (note.line <= 0 || static_cast<size_t>(note.line) > file.lines.size()) continue;
+        const auto found = first_invisible_character(shown_line(file, note));
+        if (found) note.text += fmt::format(" (column {} has {})", found->column, found->name);
+    }
+}
+
 }  // namespace
 
 bool any_error(const std::vector<ConfigNote>& notes) {
@@ -255,6 +267,7 @@ ConfigFile read_config_file(const std::string& path) {
 
 std::vector<ConfigNote> check_config_file(const ConfigFile& file, bool strict) {
     std::vector<ConfigNote> notes = file.notes;
+    name_invisible_characters(file, notes, 0);
     for (ConfigNote& note : notes) {
         if (strict && note.is_unknown_key) note.level = NoteLevel::Error;
     }
@@ -278,11 +291,6 @@ std::vector<ConfigNote> check_config_file(const ConfigFile& file, bool strict) {
                                                                                    : kDomainSourceUrlKey;
             notes.push_back(note_at(file, key, NoteLevel::Error, fault));
         }
-        // The note has no hint, so the line is not printed. It may hold a secret.
-        if (const auto url = objects::parse_store_url(made->table_url); !made->table_url.empty() && !url.ok()) {
-            notes.push_back(
-                note_at(file, "table.url", NoteLevel::Error, "'table.url' is invalid: " + url.status().message()));
-        }
         check_tier_store(file, *made, notes);
     }
     for (const config::ConfigWarning& w : warnings) {
@@ -290,6 +298,7 @@ std::vector<ConfigNote> check_config_file(const ConfigFile& file, bool strict) {
         notes.push_back(
             note_at(file, w.key, NoteLevel::Warning, fmt::format("'{}' {}", w.key, w.text)));
     }
+    name_invisible_characters(file, notes, file.notes.size());
     std::stable_sort(notes.begin(), notes.end(),
                      [](const ConfigNote& a, const ConfigNote& b) { return a.line < b.line; });
     return notes;

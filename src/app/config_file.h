@@ -27,6 +27,7 @@ struct ConfigNote {
     size_t width = 0;  // carets
     std::vector<std::string> lines_instead = {};  // printed below that: what to write there
     bool is_unknown_key = false;                  // an error under --strict
+    std::string fix = {};                         // where editing the file is not the usual cure
 };
 
 /// The node's key for Java's property of the same name.

@@ -42,7 +42,14 @@ const char* mode_word(const ConfigKey& key) {
     MILLRACE_UNREACHABLE("dynamic mode");
 }
 
+/// DescribeConfigs reports Kafka's default of these keys, but Millrace acts on another.
+const char* default_in_effect(std::string_view name) {
+    if (name == "follower.fetch.last.tiered.offset.enable") return "`true`";
+    return name.ends_with("streams.num.warmup.replicas") ? "none" : nullptr;
+}
+
 std::string default_word(const ConfigKey& key) {
+    if (const char* own = default_in_effect(key.name)) return fmt::format("{} (reported as `{}`)", own, key.default_text);
     if (key.required) return "required";
     if (key.default_text == nullptr) return "";
     return *key.default_text == '\0' ? "(empty)" : fmt::format("`{}`", key.default_text);

@@ -9,6 +9,7 @@
 #include <string>
 
 #include "cli/cli.h"
+#include "millrace/base/text.h"
 #include "millrace/env/disk.h"
 #include "millrace/storage/log_directory.h"
 
@@ -38,6 +39,15 @@ void unify_directories(config::BrokerConfig& config) {
     }
     const auto found = spelled.find(place_of(config.metadata_log_dir));
     if (found != spelled.end()) config.metadata_log_dir = found->second;
+}
+
+std::string log_directory_around(const config::BrokerConfig& config, const std::string& path) {
+    const std::string place = place_of(path) + "/";
+    for (const std::string& dir : config.log_dirs) {
+        const std::string start = std::string(trimmed_end(place_of(dir), "/")) + "/";
+        if (place.starts_with(start) && !place.substr(start.size()).starts_with('.')) return dir;
+    }
+    return {};
 }
 
 bool directories_are_empty(env::FileSystem& files, const config::BrokerConfig& config) {

@@ -17,4 +17,7 @@ void unify_directories(config::BrokerConfig& config);
 /// any file manager puts there.
 bool directories_are_empty(env::FileSystem& files, const config::BrokerConfig& config);
 
+/// The entry of log.dirs that is `path` or contains it, unless in a hidden folder. Otherwise empty.
+std::string log_directory_around(const config::BrokerConfig& config, const std::string& path);
+
 }  // namespace millrace::app

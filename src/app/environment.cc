@@ -213,6 +213,10 @@ Environment read_environment(const std::vector<std::string>& entries) {
             const auto voters = format_option(value, "--initial-controllers", "-I");
             if (!voters.empty()) found.initial_controllers = voters.front();
             found.scram_users = format_option(value, "--add-scram", "-S");
+            if (!format_option(value, "--restore-from", "--restore-from").empty()) {
+                found.faults.push_back("STORAGE_FORMAT_ARGS has --restore-from, but a start never restores; run "
+                                       "`millrace storage format` with it on every node first, then remove it");
+            }
         }
         if (contains(kForTheJvm, name)) found.for_the_jvm.push_back(name);
         if (contains(kForTheJvm, name) || contains(kPassedOver, name)) continue;

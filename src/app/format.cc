@@ -12,6 +12,7 @@
 #include "app/data_directories.h"
 #include "app/environment.h"
 #include "app/tier_restore.h"
+#include "cli/cluster/environment_file.h"
 #include "cli/text/output.h"
 #include "millrace/base/uuid.h"
 #include "millrace/env/disk.h"
@@ -117,6 +118,8 @@ void format_command(const Context& context, const Flags& flags) {
         *files, WallMs{std::chrono::duration_cast<std::chrono::milliseconds>(now).count()}, rng,
         options, [&](const std::string& line) { lines.push_back(line); });
     if (restore) restore->check();
+    // Kafka's dump of Java objects. `millrace feature list` shows the same levels.
+    if (!context.json()) std::erase_if(lines, [](const auto& line) { return line.starts_with("Bootstrap metadata: "); });
     if (restore && status.ok()) restore->describe(lines);
     if (status.ok() || !context.json()) print_lines(context, "StorageFormat", lines);
     if (!status.ok()) refused(status);
@@ -228,6 +231,7 @@ void add_format(cli::Command storage, Context& context, const std::shared_ptr<Fl
 }  // namespace
 
 config::BrokerConfig load_node_config(const std::string& path) {
+    cli::take_environment_of_config(path);
     ConfigFile file = path == kEnvironmentPath ? own_container_config() : read_config_file(path);
     if (path != kEnvironmentPath) complete_config(file);
     if (!file.readable()) {

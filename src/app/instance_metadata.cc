@@ -49,7 +49,7 @@ Result<std::string> metadata_text(const AskInstanceMetadata& ask, const PlainHtt
                                                            request.method, request.target, status));
 }
 
-Result<std::string> azure_rack(const AskInstanceMetadata& ask) {
+Result<std::string> azure_rack(const AskInstanceMetadata& ask, bool within_zone) {
     MILLRACE_TRY_ASSIGN(
         const std::string text,
         metadata_text(
@@ -69,7 +69,10 @@ Result<std::string> azure_rack(const AskInstanceMetadata& ask) {
     if (const std::string zone = field("zone"); !zone.empty()) {
         const std::string location = field("location");
         if (!is_zone_name(zone) || !is_zone_name(location)) return lacks_valid("location and zone");
-        return location + "-" + zone;
+        if (!within_zone) return location + "-" + zone;
+        if (!is_domain_number(field("platformFaultDomain")))
+            return lacks_valid("platformFaultDomain");
+        return fmt::format("/{0}-{1}/{0}-{1}-FD{2}", location, zone, field("platformFaultDomain"));
     }
     const std::string fault = field("platformFaultDomain");
     const std::string update = field("platformUpdateDomain");
@@ -135,12 +138,13 @@ Result<std::optional<DomainSource>> domain_source_of(const config::BrokerConfig&
                                   kDomainSourceUrlKey));
     }
     const Cloud cloud = name == "azure" ? Cloud::Azure : name == "aws" ? Cloud::Aws : Cloud::Gcp;
-    return Found(DomainSource{cloud, *server});
+    return Found(
+        DomainSource{cloud, *server, says_true(config.text("broker.domain.source.within.zone"))});
 }
 
-Result<std::string> cloud_rack(Cloud cloud, const AskInstanceMetadata& ask) {
+Result<std::string> cloud_rack(Cloud cloud, const AskInstanceMetadata& ask, bool within_zone) {
     switch (cloud) {
-        case Cloud::Azure: return azure_rack(ask);
+        case Cloud::Azure: return azure_rack(ask, within_zone);
         case Cloud::Aws: return aws_rack(ask);
         case Cloud::Gcp: return gcp_rack(ask);
     }

@@ -21,6 +21,7 @@ enum class Cloud : uint8_t { Azure, Aws, Gcp };
 struct DomainSource {
     Cloud cloud = Cloud::Azure;
     PlainHttpServer server;
+    bool within_zone = false;  // broker.domain.source.within.zone
 };
 
 /// Nothing for broker.domain.source=none. A failure if the URL is not valid, or if the config also
@@ -31,6 +32,7 @@ using AskInstanceMetadata = std::function<Result<PlainHttpResponse>(const PlainH
 
 /// The value for broker.rack. Errc::Busy means that the service asks for another attempt. A Status
 /// never quotes an answer, which may hold secrets.
-Result<std::string> cloud_rack(Cloud cloud, const AskInstanceMetadata& ask);
+Result<std::string> cloud_rack(Cloud cloud, const AskInstanceMetadata& ask,
+                               bool within_zone = false);
 
 }  // namespace millrace::app

@@ -26,14 +26,17 @@
 #include "app/node_tokens.h"
 #include "app/ready_probe.h"
 #include "app/run.h"
+#include "app/start_checks.h"
 #include "app/tier_check.h"
 #include "app/tier_restore.h"
+#include "cli/cluster/environment_file.h"
 #include "cli/cluster/feature_commands.h"
 #include "cli/did_you_mean.h"
 #include "cli/profiles/profile_choice.h"
 #include "cli/text/output.h"
 #include "cli/text/plain_number.h"
 #include "cli/text/standard_output.h"
+#include "millrace/base/version.h"
 #include "millrace/config/security_keys.h"
 #include "millrace/security/bearer_source.h"
 
@@ -96,8 +99,11 @@ ConfigFile read_start_config(StartOptions& options, Environment& environment) {
 }
 
 Failure bad_config(const ConfigFile& file, const std::vector<ConfigNote>& notes) {
+    const auto first = std::ranges::find(notes, NoteLevel::Error, &ConfigNote::level);
     return {cli::kUsage, first_error(file, notes),
-            fmt::format("Correct {0}, then run: millrace config check {0}", file.path)};
+            first != notes.end() && !first->fix.empty()
+                ? first->fix
+                : fmt::format("Correct {0}, then run: millrace config check {0}", file.path)};
 }
 
 /// For whoever started the node and reads its output: where it listens.
@@ -117,6 +123,7 @@ void print_ready_json(const char* kind, const config::BrokerConfig& config,
 
 void start(Context& context, StartOptions options) {
     Environment environment;
+    cli::take_environment_of_config(options.file);
     // First: after `--override key secret` the secret would be reported as a missing file.
     ConfigFile overrides;
     apply_overrides(overrides, options.overrides);
@@ -245,7 +252,7 @@ void print_ready(const config::BrokerConfig& config, int port, const std::string
         (admin == "none" ? "" : fmt::format("  Console     {0}/\n  Metrics     {0}/metrics\n", admin)) +
         describe_dev_features(config);
     std::cout << cli::paragraph(
-                     fmt::format("millrace {} · single node · data in {}{}", cli::kVersion, data,
+                     fmt::format("millrace {} · single node · data in {}{}", kProductVersion, data,
                                  temporary ? " (deleted on exit; keep it with --data DIR)" : ""),
                      2)
               << fmt::format(
@@ -345,18 +352,48 @@ void check_stores(const ConfigFile& file, std::vector<ConfigNote>& notes) {
     }
 }
 
+/// What the start would find on this machine. Returns what must happen before it, if anything.
+std::string check_machine(const ConfigFile& file, const Environment& environment, std::vector<ConfigNote>& notes) {
+    if (any_error(notes)) return "";
+    const auto config = config::make_broker_config(file.values);
+    const auto add = [&](NoteLevel level, const std::string& key, std::string text, std::string fix) {
+        ConfigNote& note = notes.emplace_back();
+        if (const auto place = file.places.find(key); place != file.places.end()) {
+            note.line = place->second.line;
+            note.column = place->second.column;
+        }
+        note.level = level;
+        note.text = std::move(text);
+        note.fix = std::move(fix);
+    };
+    for (const auto& [key, failure] : start_problems(*config, false))
+        add(NoteLevel::Error, key, failure.error, failure.fix);
+    for (std::string& doubt : store_doubts(*config)) add(NoteLevel::Warning, "", std::move(doubt), "");
+    if (any_error(notes)) return "";
+    const DirectoryVerdict verdict = check_directories(*config, environment.cluster_id, file.path);
+    if (!verdict.refusal.ok()) {
+        add(NoteLevel::Error, "log.dirs", verdict.refusal.message(),
+            "Compare the config with what is on disk: millrace storage info -c " + file.path);
+    }
+    return verdict.first_step;
+}
+
 void check(Context& context, const CheckOptions& options) {
+    cli::take_environment_of_config(options.file);
     Environment environment;
     ConfigFile file;
     if (options.file == kEnvironmentPath && !std::filesystem::exists(options.file)) {
         environment = own_environment();
         file = container_config("", environment, own_files());
     } else {
-        file = read_config(options.file);
+        StartOptions as_start;
+        as_start.file = options.file;
+        file = read_start_config(as_start, environment);
     }
     complete_config(file, environment, own_files());
     auto notes = check_config_file(file, options.strict);
     check_stores(file, notes);
+    const std::string first_step = check_machine(file, environment, notes);
     name_variables(environment, notes);
     if (context.json()) {
         cli::Json items = cli::Json::array();
@@ -369,7 +406,8 @@ void check(Context& context, const CheckOptions& options) {
         }
         cli::print_items("ConfigCheck", std::move(items));
     } else {
-        std::cout << print_notes(file, notes);
+        std::cout << print_notes(file, notes) << std::flush;
+        if (!first_step.empty()) std::cerr << "note: " << first_step << '\n';
     }
     if (!any_error(notes)) return;
     context.exit_code = cli::kUsage;

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "millrace/base/log.h"
+#include "millrace/base/text.h"
 #include "millrace/config/admin_listener.h"
 #include "millrace/config/listener_prefix.h"
 #include "millrace/env/background.h"
@@ -98,6 +99,11 @@ void NodeTls::add(const config::BrokerConfig& config, const std::string& name, S
     if (!stores.facts().truncated_store.empty()) {
         doubts_.push_back({name, {Errc::Corrupt, stores.facts().truncated_store +
                                                      ": it ends inside a PEM block; that block is ignored"}});
+    }
+    if (!stores.facts().skipped_ciphers.empty()) {
+        doubts_.push_back({name, {Errc::Unsupported, "ssl.cipher.suites: OpenSSL lacks " +
+                                                         joined(stores.facts().skipped_ciphers, ", ") +
+                                                         "; the other suites are used"}});
     }
     if (listens && connects) doubt(config, *entry);
 }
@@ -252,6 +258,16 @@ Status NodeTls::replace(Entry& entry, bool is_unchanged) {
                  entry.name, trials.old_with_new.message());
     }
     return {};
+}
+
+std::string NodeTls::node_certificates() const {
+    std::string text;
+    for (const auto& entry : entries_) {
+        const ListenerStores stores = stores_of(*entry);
+        text += stores.facts().own_pem;
+        if (stores.client) text += stores.client->facts().trusted_pem;
+    }
+    return text;
 }
 
 std::vector<security::ListenerCertificates> NodeTls::certificates() const {

@@ -52,6 +52,8 @@ class NodeTls final : public config::StoreCheck {
     metadata::ConfigCheck check(const metadata::ConfigMap& config,
                                 const std::vector<std::string>& named) const override;
     std::vector<security::ListenerCertificates> certificates() const override;
+    /// In PEM: the chains of this node, and what it trusts when it connects to other nodes.
+    std::string node_certificates() const;
 
   private:
     /// The contexts of one listener name.

@@ -7,11 +7,15 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <chrono>
+#include <cstdlib>
+#include <future>
 #include <map>
 #include <memory>
 #include <random>
 #include <stdexcept>
 #include <string>
+#include <thread>
 #include <utility>
 #include <vector>
 
@@ -23,9 +27,11 @@
 #include "app/node_size.h"
 #include "app/node_tls.h"
 #include "app/node_tokens.h"
+#include "app/outside_registry.h"
 #include "app/process_facts.h"
 #include "app/process_limits.h"
 #include "app/service_manager.h"
+#include "app/start_checks.h"
 #include "app/startup_probes.h"
 #include "app/tier_store.h"
 #include "cli/report.h"
@@ -33,6 +39,7 @@
 #include "millrace/admin/api.h"
 #include "millrace/api/session.h"
 #include "millrace/base/log.h"
+#include "millrace/base/version.h"
 #include "millrace/broker/shard.h"
 #include "millrace/broker/shards.h"
 #include "millrace/config/admin_listener.h"
@@ -290,13 +297,6 @@ api::SessionHost::Options worker_session_options() {
     return options;
 }
 
-Result<registry::Response> ask_outside_registry(const std::string& url, const std::string& user_info) {
-    constexpr Duration kTimeMax = seconds(5);
-    MILLRACE_TRY_ASSIGN(transport::RestResponse response,
-                        transport::call_rest_api({"GET", url, user_info}, {kTimeMax, kTimeMax}));
-    return registry::Response{response.status, std::move(response.body)};
-}
-
 std::string random_secret() {
     std::random_device entropy;
     std::string secret;
@@ -358,12 +358,11 @@ class Run {
     int run() {
         // First, because every step below may wait: for a disk, for other voters, for a name server.
         if (const int code = listen_for_admin(); code != kExitOk) return code;
-        if (!has_worker_program() || !open_tier_store()) return kExitFailed;
-        try {
-            unify_directories(config_);
-        } catch (const cli::Failure& failure) {
-            return cli::print_failure(failure, options_.json);
-        }
+        const std::vector<StartProblem> problems = start_problems(config_, options_.worker_is_optional);
+        if (!problems.empty()) return cli::print_failure(problems.front().failure, options_.json);
+        for (const std::string& doubt : store_doubts(config_)) log_warn(kLog, "{}", doubt);
+        if (!open_tier_store()) return kExitFailed;
+        unify_directories(config_);
         if (const int code = format_when_empty(); code != kExitOk || stopping_) return code;
         if (const int code = bind(); code != kExitOk) return code;
         const Status signals = runtime_.on_stop_signal([this](int) { on_signal(); });
@@ -379,7 +378,7 @@ class Run {
                                [this](const Status& cause) { on_fatal(cause); }});
         node_->use_workers(*workers_);
         if (objects_) node_->use_objects(*objects_);
-        node_->use_http(ask_outside_registry);
+        if (auto registry = outside_registry(config_); registry.ok()) node_->use_http(*std::move(registry));
         runtime_.run([this](ShardId shard) {
             if (shard == broker::kControlShard) start();
         });
@@ -388,6 +387,7 @@ class Run {
     /// False after a sudden end of several shards: questions between them stay without an answer, and
     /// who waits for one must not be taken for a mistake.
     bool may_be_destroyed() const { return size_.shards == 1 || finished_ || !node_; }
+    bool has_store() const { return objects_ != nullptr || !config_.table_url.empty(); }
 
   private:
     static net::RuntimeOptions runtime_options(const config::BrokerConfig& config, const NodeTls& tls,
@@ -408,19 +408,6 @@ class Run {
         return options;
     }
 
-    /// Without it tables would never be written, and their topics would fill the disk.
-    bool has_worker_program() const {
-        if (options_.worker_is_optional) return true;
-        const bool has_tables = !config_.table_url.empty();
-        if (!config_.broker_role || (!has_tables && !config_.schema_registry_enable)) return true;
-        const Result<std::string> program = transport::find_worker_program();
-        if (program.ok()) return true;
-        const std::string key = has_tables ? "table.url" : "schema.registry.enable";
-        print_error(key + " is set, but " + program.status().message(),
-                    "Install the package millrace-table, or remove " + key + " from the config.");
-        return false;
-    }
-
     /// A store that does not respond keeps no node from starting.
     bool open_tier_store() {
         if (!needs_tier_store(config_)) return true;
@@ -431,19 +418,6 @@ class Run {
         }
         objects_ = net::make_object_threads(runtime_, std::move(store->settings), store->cipher, core_count());
         return true;
-    }
-
-    /// Users of SCRAM are made with the directories, or by somebody who is logged in already.
-    bool nobody_could_log_in() const {
-        if (!config_.broker_role || !config_.controller_role || !options_.scram_users.empty()) return false;
-        const auto layers = config::config_layers(config_, nullptr, nullptr);
-        return std::all_of(config_.advertised_listeners.begin(), config_.advertised_listeners.end(),
-                           [&](const config::Listener& listener) {
-            if (!config::uses_sasl(listener.protocol)) return false;
-            const auto sasl = config::make_sasl_listener(layers, listener.name);
-            return sasl.ok() && std::all_of(sasl->offers.begin(), sasl->offers.end(),
-                                            [](const auto& offer) { return security::is_scram(offer.mechanism); });
-        });
     }
 
     int format_when_empty() {
@@ -460,7 +434,7 @@ class Run {
             const config::BrokerConfig planned = with_initial_voters(config_, options_.initial_controllers);
             // The plan's refusal comes first: a node of an existing cluster gets its users from the quorum.
             const FirstStart plan = plan_first_start(planned, options_.cluster_id, options_.config_path);
-            if (nobody_could_log_in()) {
+            if (options_.scram_users.empty() && needs_scram_users(config_)) {
                 print_error(
                     "all listeners require SCRAM authentication, but the empty log directories have no SCRAM users",
                     fix_for_missing_scram_users(plan, options_));
@@ -490,22 +464,6 @@ class Run {
         print_error(status.message(), no_place ? "Set log.dirs to a path where directories can be created."
                                                : fix_for(status, config_, options_));
         return kExitFailed;
-    }
-
-    /// A listener with Kerberos would refuse everybody without its library, or its keytab.
-    bool kerberos_is_ready(const config::Listener& listener) const {
-        if (!config::uses_sasl(listener.protocol)) return true;
-        const auto sasl = config::make_sasl_listener(config::config_layers(config_, nullptr, nullptr),
-                                                     listener.name);
-        if (!sasl.ok() || !sasl->kerberos) return true;
-        const Status status = transport::check_kerberos(sasl->kerberos->keytab);
-        if (status.ok()) return true;
-        print_error("listener " + listener.name + " offers GSSAPI: " + status.message(),
-                    status.errc() == Errc::Unsupported
-                        ? "Install libgssapi-krb5-2 (krb5-libs on RPM systems), or remove GSSAPI from "
-                          "sasl.enabled.mechanisms."
-                        : "Check the keytab: klist -k " + sasl->kerberos->keytab);
-        return false;
     }
 
     /// Metrics and health. They are no reason not to serve Kafka's clients, unless somebody asked for them.
@@ -554,7 +512,6 @@ class Run {
     /// Binds every listener, so that port 0 is known before the node advertises itself.
     int bind() {
         for (config::Listener& listener : config_.listeners) {
-            if (!kerberos_is_ready(listener)) return kExitFailed;
             bool controller = false;
             for (const config::Listener& other : config_.controller_listeners) {
                 controller |= same_place(other, listener);
@@ -614,6 +571,11 @@ class Run {
                                   Reply<admin::HttpResponse> reply) {
             pages_.tell(request, principal, std::move(reply));
         });
+        api_.use_issuer({transport::fetch_document, [](const std::string& url, const security::IssuerTrust& trust,
+                                                       const security::TokenRequest& request) {
+                             return transport::post_token_request(url, trust, request, {});
+                         }});
+        api_.set_node_certificates([this] { return tls_->node_certificates(); });
         api_.attach(node_->shard());
         tls_->follow(control_, [this] { return node_->shard().config_layers(); });
         tokens_.follow(control_);
@@ -703,7 +665,7 @@ class Run {
     const env::Env control_ = runtime_.env(broker::kControlShard);
     std::vector<std::unique_ptr<api::SessionHost>> sessions_;  // by shard
     net::Server server_;
-    admin::AdminPages pages_{{cli::kVersion, [this] { return facts(); }}};
+    admin::AdminPages pages_{{kProductVersion, [this] { return facts(); }}};
     std::unique_ptr<admin::CommandRunner> commands_ = net::make_command_runner(runtime_);
     admin::Api api_{*commands_, random_secret()};
     net::HttpServer http_{runtime_, [this](const admin::HttpRequest& request, Reply<admin::HttpResponse> reply) {
@@ -725,6 +687,35 @@ class Run {
     bool finished_ = false;  // nobody waits for anything any more
 };
 
+/// Before any thread starts, because it sets a variable.
+void limit_workers(const config::BrokerConfig& config) {
+    constexpr uint64_t kWorkerBytesMin = uint64_t{512} << 20;
+    const int64_t wanted = config.number("table.worker.memory.bytes");
+    const auto machine = static_cast<uint64_t>(sysconf(_SC_PHYS_PAGES)) * static_cast<uint64_t>(sysconf(_SC_PAGESIZE));
+    const uint64_t node = memory_limit_bytes() == 0 ? machine : std::min(machine, memory_limit_bytes());
+    const uint64_t bytes = wanted >= 0 ? static_cast<uint64_t>(wanted) : std::max(node / 2, kWorkerBytesMin);
+    setenv(transport::kWorkerMemoryVariable, std::to_string(bytes).c_str(), 1);
+}
+
+/// The logs are closed by now. A call to a store on a hard NFS mount may never return, and only the end of the
+/// process ends it.
+void destroy_or_exit(std::unique_ptr<Run> run, int code) {
+    constexpr std::chrono::seconds kThreadsEndTime{5};
+    std::promise<void> destroyed;
+    std::jthread watch;
+    try {
+        watch = std::jthread([code, done = destroyed.get_future(), kThreadsEndTime] {
+            if (done.wait_for(kThreadsEndTime) == std::future_status::ready) return;
+            log_warn(kLog, "a request to a store does not return; stopping without it");
+            std::_Exit(code);
+        });
+    } catch (const std::system_error& error) {
+        log_warn(kLog, "cannot start a thread that limits the time to stop: {}", error.what());
+    }
+    run.reset();
+    destroyed.set_value();
+}
+
 }  // namespace
 
 int run_broker(const config::BrokerConfig& config, RunOptions options) {
@@ -735,6 +726,8 @@ int run_broker(const config::BrokerConfig& config, RunOptions options) {
     mallopt(M_ARENA_MAX, static_cast<int>(std::max(core_count(), 2U)));
     log_to_stderr();
     set_log_level(options.quiet ? LogLevel::Warn : LogLevel::Info);
+    log_info(kLog, "Millrace {} (commit {}) starts as node {}", kProductVersion, build_commit(), config.node_id.value);
+    limit_workers(config);
     const bool json = options.json;
     auto tls = std::make_unique<NodeTls>(config);
     if (!tls->problems().empty()) {
@@ -757,6 +750,7 @@ int run_broker(const config::BrokerConfig& config, RunOptions options) {
     }
     const int code = run->run();
     if (!run->may_be_destroyed()) static_cast<void>(run.release());  // the process ends
+    if (run != nullptr && run->has_store()) destroy_or_exit(std::move(run), code);
     return code;
 }
 

@@ -7,8 +7,9 @@
 #include "app/config_file.h"
 #include "app/config_sources.h"
 #include "app/tier_store.h"
+#include "cli/cluster/environment_file.h"
 #include "cli/cluster/store_commands.h"
-#include "millrace/transport/object_transfer.h"
+#include "cli/tier/bucket_access.h"
 
 namespace millrace::app {
 namespace {
@@ -19,16 +20,13 @@ struct TierCheckOptions {
     int timeout_ms = 10'000;
 };
 
-objects::StoreSettings settings_of_url(const std::string& text) {
-    const Result<objects::StoreUrl> url = objects::parse_store_url(text);
-    if (!url.ok()) {
-        throw cli::Failure{cli::kUsage,
-                           text.empty() ? "no store was given" : url.status().message(),
+objects::StoreSettings settings_of_given_url(const std::string& text) {
+    if (text.empty()) {
+        throw cli::Failure{cli::kUsage, "no store was given",
                            "Give the store's URL, or a broker's config file with -c FILE."};
     }
-    objects::StoreSettings settings;
-    settings.url = *url;
-    return settings;
+    cli::take_environment_of_service();
+    return cli::settings_of_url(text);
 }
 
 objects::StoreSettings settings_of_config(const std::string& path) {
@@ -37,6 +35,7 @@ objects::StoreSettings settings_of_config(const std::string& path) {
         throw cli::Failure{cli::kNotFound, path + " does not exist",
                            "Give the path of a broker's server.properties or YAML file."};
     }
+    cli::take_environment_of_config(path);
     ConfigFile file = read_config_file(path);
     complete_config(file);
     const std::string fix = "Correct the file, then run: millrace config check " + path;
@@ -65,12 +64,10 @@ void add_tier_check(cli::Command tier, cli::Context& context) {
     cli::add_output_option(check, context);
     check.callback([&context, options] {
         const objects::StoreSettings settings = options->config.empty()
-                                                    ? settings_of_url(options->url)
+                                                    ? settings_of_given_url(options->url)
                                                     : settings_of_config(options->config);
-        const Duration timeout = milliseconds(options->timeout_ms);
-        cli::check_and_report(context,
-                              *transport::open_transfer_store(settings, {timeout, timeout}),
-                              settings.url.location(), objects::StoreUse::TieredStorage);
+        cli::check_and_report(context, settings, milliseconds(options->timeout_ms),
+                              objects::StoreUse::TieredStorage);
     });
 }
 

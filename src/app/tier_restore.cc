@@ -9,6 +9,7 @@
 
 #include "app/format.h"
 #include "app/tier_store.h"
+#include "cli/cluster/environment_file.h"
 #include "cli/text/output.h"
 #include "cli/tier/bucket_access.h"
 #include "cli/wall_clock.h"
@@ -224,6 +225,7 @@ void print_restore_text(const tiering::RestorePlan& plan, const RestoreFlags& fl
 void run_tier_restore(const cli::Context& context, const RestoreFlags& flags,
                       const std::string& config_path) {
     std::optional<config::BrokerConfig> config;
+    if (config_path.empty()) cli::take_environment_of_service();
     if (!config_path.empty()) config = load_node_config(config_path);
     const TierStore store = store_to_restore(flags.url, config ? &*config : nullptr);
     cli::BucketAccess access(store.settings);

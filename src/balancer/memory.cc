@@ -352,7 +352,7 @@ std::string Hold::text() const {
             plan, emptied.size() == 1 ? "broker" : "brokers", fmt::join(emptied, ", "));
     }
     if (cause == Cause::Placed) {
-        return fmt::format("a user's plan {} placed {} {}, which evening out leaves in place", plan,
+        return fmt::format("a user's plan {} placed {} {}, which balancing leaves in place", plan,
                            partitions.size(), partitions.size() == 1 ? "partition" : "partitions");
     }
     const char* verb = "paused";

@@ -21,7 +21,8 @@ std::atomic<LogLevel> root_level{LogLevel::Info};
 std::atomic<LogLevel> lowest_level{LogLevel::Info};
 
 /// Every channel of the program (tests/unit/dev/tidy_test.py compares with the sources).
-constexpr std::array<std::string_view, 28> kChannels = {
+constexpr std::array<std::string_view, 29> kChannels = {
+    "admin",
     "api",      "app",     "authorizer", "balancer", "cleaner",   "controller", "coordinator", "dedup",    "log_dirs",
     "move",     "net",     "node",       "partition", "plans",    "quorum",     "registry",    "repair", "replica", "scrubber", "services",
     "shard",    "storage", "table",      "telemetry", "throttles", "tier", "tls",       "transactions"};

@@ -1,6 +1,7 @@
 // src/base/plain_text.cc: byte order marks, line ends, and what is no text.
 #include "millrace/base/plain_text.h"
 
+#include <algorithm>
 #include <string_view>
 
 namespace millrace {
@@ -51,7 +52,10 @@ std::string make_plain(std::string& text) {
     const size_t zero = text.find('\0');
     // Letters of UTF-16 without a mark have a zero before or behind them.
     if (zero <= 1 && text.size() > 1 && (text[0] != '\0' || text[1] != '\0')) return kUtf16;
-    if (zero != std::string::npos) return "contains NUL bytes: it is corrupt or not a text file";
+    if (zero != std::string::npos) {
+        const auto line = std::count(text.begin(), text.begin() + static_cast<std::ptrdiff_t>(zero), '\n') + 1;
+        return "contains NUL bytes: it is corrupt or not a text file (line " + std::to_string(line) + ")";
+    }
     if (text.starts_with(kByteOrderMark)) text.erase(0, kByteOrderMark.size());
     use_line_feeds(text);
     return "";

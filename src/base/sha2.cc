@@ -9,6 +9,7 @@
 #include <string>
 
 #include "millrace/base/assert.h"
+#include "millrace/base/sha256_stream.h"
 
 namespace millrace {
 namespace {
@@ -49,6 +50,25 @@ const EVP_MAC_CTX* mac_of(ShaKind kind) {
 std::vector<uint8_t> sha2(ShaKind kind, ByteView data) {
     std::vector<uint8_t> digest(digest_size(kind));
     const int done = EVP_Digest(data.data, data.size, digest.data(), nullptr, digest_of(kind), nullptr);
+    MILLRACE_ASSERT(done == 1, "libcrypto hashes");
+    return digest;
+}
+
+Sha256Stream::Sha256Stream()
+    : context_(EVP_MD_CTX_new(), [](void* context) { EVP_MD_CTX_free(static_cast<EVP_MD_CTX*>(context)); }) {
+    const bool ready =
+        context_ != nullptr && EVP_DigestInit_ex(static_cast<EVP_MD_CTX*>(context_.get()), EVP_sha256(), nullptr) == 1;
+    MILLRACE_ASSERT(ready, "libcrypto hashes");
+}
+
+void Sha256Stream::add(ByteView bytes) {
+    const int done = EVP_DigestUpdate(static_cast<EVP_MD_CTX*>(context_.get()), bytes.data, bytes.size);
+    MILLRACE_ASSERT(done == 1, "libcrypto hashes");
+}
+
+std::vector<uint8_t> Sha256Stream::finish() {
+    std::vector<uint8_t> digest(digest_size(ShaKind::Sha256));
+    const int done = EVP_DigestFinal_ex(static_cast<EVP_MD_CTX*>(context_.get()), digest.data(), nullptr);
     MILLRACE_ASSERT(done == 1, "libcrypto hashes");
     return digest;
 }

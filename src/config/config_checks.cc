@@ -11,10 +11,12 @@
 #include "config/config_groups.h"
 #include "config/config_tiered.h"
 #include "config/directory_path.h"
+#include "millrace/base/text.h"
 #include "millrace/config/admin_listener.h"
 #include "millrace/config/listener_prefix.h"
 #include "millrace/config/logins.h"
 #include "millrace/config/security_keys.h"
+#include "millrace/config/store_urls.h"
 #include "millrace/config/tls.h"
 #include "millrace/record/batch.h"
 #include "millrace/security/authorizer.h"
@@ -32,15 +34,6 @@ constexpr const char* kAuthorizer = "org.apache.kafka.metadata.authorizer.Standa
 constexpr const char* kSuperUsers = "super.users";
 constexpr const char* kAllowWithoutAcl = "allow.everyone.if.no.acl.found";
 
-std::string joined(const std::vector<std::string>& list, const char* between) {
-    std::string text;
-    for (const std::string& item : list) {
-        if (&item != &list.front()) text += between;
-        text += item;
-    }
-    return text;
-}
-
 std::vector<std::string> names_of(const std::vector<Listener>& listeners) {
     std::vector<std::string> names;
     for (const Listener& listener : listeners)
@@ -50,12 +43,6 @@ std::vector<std::string> names_of(const std::vector<Listener>& listeners) {
 
 bool contains(const std::vector<std::string>& list, const std::string& item) {
     return std::find(list.begin(), list.end(), item) != list.end();
-}
-
-std::string trimmed(std::string text) {
-    text.erase(0, text.find_first_not_of(' '));
-    text.erase(text.find_last_not_of(' ') + 1);
-    return text;
 }
 
 /// One pass over the rules. `require` is Scala's: its sentences carry a prefix.
@@ -101,6 +88,7 @@ class Rules {
         }
         sockets();
         registry();
+        stores();
         for (std::string& fault : tiered_storage_faults(reader_)) broken_.push_back(std::move(fault));
         ours(plan.ok() ? &*plan : nullptr);
     }
@@ -123,14 +111,29 @@ class Rules {
                fmt::format("'{}' must be {}, not {}", key, valid, reader_.text(key)));
     }
 
+    /// Also a URL that is not used, because DescribeConfigs shows it.
+    void stores() {
+        for (const char* key : {"remote.log.storage.url", "table.url"}) {
+            std::string fault = store_url_fault(key, reader_.text(key));
+            if (!fault.empty()) broken_.push_back(std::move(fault));
+        }
+    }
+
     void registry() {
         const std::string url = reader_.text("schema.registry.url");
         if (url.empty()) return;
         if (reader_.flag("schema.registry.enable")) {
             broken_.emplace_back("'schema.registry.enable' and 'schema.registry.url' exclude each other; remove one");
         }
-        if (!url.starts_with("http://") && !url.starts_with("https://")) {
-            broken_.emplace_back("'schema.registry.url' must start with http:// or https://");
+        const std::vector<std::string> servers = split_list(url);
+        if (servers.empty() || !std::all_of(servers.begin(), servers.end(), [](const std::string& one) {
+                return one.starts_with("http://") || one.starts_with("https://");
+            })) {
+            broken_.emplace_back("'schema.registry.url' must start with http:// or https://, as must each URL of a list");
+        }
+        if (reader_.set("schema.registry.bearer.auth.token") && reader_.set("schema.registry.basic.auth.user.info")) {
+            broken_.emplace_back("'schema.registry.bearer.auth.token' and 'schema.registry.basic.auth.user.info' "
+                                 "exclude each other; remove one");
         }
         if (url.find('@') != std::string::npos) {
             broken_.emplace_back("'schema.registry.url' must not contain a user or password; put them in "
@@ -352,7 +355,7 @@ class Rules {
             if (!known) {
                 broken_.push_back(fmt::format("{} contains invalid addresses : {}", kKey, host));
             }
-            const std::string count = trimmed(pair.substr(colon + 1));
+            const std::string count(trimmed(pair.substr(colon + 1), " "));
             const char* end = count.data() + count.size();
             int32_t number = 0;
             const auto [at, error] = std::from_chars(count.data(), end, number);
@@ -417,6 +420,28 @@ class Rules {
         if (!path_prefix.ok()) broken_.push_back(path_prefix.status().message());
         if (plan == nullptr) return;
         logins(*plan);
+        single_sign_on(*plan);
+    }
+
+    void single_sign_on(const ListenerPlan& plan) {
+        if (!broker_ || reader_.text("admin.oidc.client.id").empty()) return;
+        metadata::BrokerConfigLayers layers;
+        layers.static_file = &reader_.raw();
+        std::optional<BearerListener> bearer;
+        for (const Listener& listener : plan.listeners) {
+            if (!uses_sasl(listener.protocol) || contains(plan.controller_names, listener.name)) continue;
+            const auto sasl = make_sasl_listener(layers, listener.name);
+            if (!sasl.ok()) return;  // logins() reports it
+            if (sasl->bearer && (!bearer || listener.name != plan.inter_broker_name)) bearer = sasl->bearer;
+        }
+        if (!bearer) {
+            broken_.emplace_back("'admin.oidc.client.id' needs a broker listener that offers OAUTHBEARER");
+            return;
+        }
+        const char* key = "admin.oidc.issuer.url";
+        const Status safe = security::check_issuer_url(key, reader_.set(key) ? reader_.text(key) : bearer->rules.issuer,
+                                                       reader_.text(security::kAllowedUrlsKey));
+        if (!safe.ok()) broken_.push_back(safe.message());
     }
 
     /// A listener must ask for all that its config says, and this node must be let in by the others.

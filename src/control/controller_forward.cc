@@ -11,6 +11,7 @@
 #include "millrace/quorum/peer_call.h"
 #include "millrace/wire/gen/envelope_request.h"
 #include "millrace/wire/gen/envelope_response.h"
+#include "millrace/wire/text_tags.h"
 
 namespace millrace::control {
 
@@ -124,6 +125,10 @@ Buffer flat(BufferChain chain) {
     return *bytes;
 }
 
+void add_http_caller(wire::EnvelopeRequest& envelope, const metadata::Requester& who) {
+    if (!who.http_caller.empty()) wire::add_text_tag(envelope.unknown_tags, wire::kHttpCallerTag, who.http_caller);
+}
+
 }  // namespace
 
 Duration ControllerHost::time_for(const metadata::ControllerRequest& request) const {
@@ -210,6 +215,7 @@ void ControllerHost::run_there(metadata::ControllerRequest request, metadata::Re
                             shaped_for(version, std::get<Request>(shared->request))));
                     envelope.request_principal = encode_principal(shared->who);
                     envelope.client_host_address = encode_client_host(shared->who.client_host);
+                    add_http_caller(envelope, shared->who);
                     return quorum::encode_call({0, correlation, settings_.client_id}, envelope);
                 };
                 call.on_frame = [this, shared, accept](const Buffer& frame, int16_t common) {
@@ -236,6 +242,7 @@ void ControllerHost::forward(Buffer request, metadata::Requester who,
     envelope.request_data = std::move(request);
     envelope.request_principal = encode_principal(who);
     envelope.client_host_address = encode_client_host(who.client_host);
+    add_http_caller(envelope, who);
     auto shared = std::make_shared<Reply<Result<Buffer>>>(std::move(reply));
     RemoteController::Call call;
     call.deadline = env_.clock.now() + time;

@@ -25,6 +25,28 @@ const ConfigKey kNodeKeys[] = {
      "and the default port is in use, the node starts without this listener. In the container "
      "image the default is http://0.0.0.0:9644.",
      "", true},
+    {"admin.oidc.client.id", kString, kNull, any(), kLow, kReadOnly, kWorks,
+     "Millrace only. The console's client id at an OpenID Connect provider. It enables single "
+     "sign-on, which needs a broker listener with OAUTHBEARER.",
+     "", true},
+    {"admin.oidc.client.secret", kPassword, kNull, any(), kLow, kReadOnly, kWorks,
+     "Millrace only. The secret of admin.oidc.client.id. A public client has none.",
+     "", true},
+    {"admin.oidc.issuer.url", kString, kNull, any(), kLow, kReadOnly, kWorks,
+     "Millrace only. The provider, whose /.well-known/openid-configuration is read. The default is"
+     " the listener's sasl.oauthbearer.expected.issuer.",
+     "", true},
+    {"admin.oidc.parameters", kString, "", any(), kLow, kReadOnly, kWorks,
+     "Millrace only. More parameters of the authorization request, as a query such as "
+     "audience=kafka.",
+     "", true},
+    {"admin.oidc.scope", kString, "openid", any(), kLow, kReadOnly, kWorks,
+     "Millrace only. The scopes that the console asks for, separated by blanks. Some providers "
+     "renew tokens only with offline_access.",
+     "", true},
+    {"admin.oidc.token", kString, "access_token", one_of("access_token,id_token"), kLow, kReadOnly, kWorks,
+     "Millrace only. Which token of the provider the brokers get over OAUTHBEARER.",
+     "", true},
     {"admin.path.prefix", kString, "", any(), kLow, kReadOnly, kWorks,
      "Millrace only. Path, such as /kafka, under which a reverse proxy serves the console and the "
      "HTTP API. The proxy may remove it or pass it on. All pages also stay available without it.",
@@ -103,6 +125,10 @@ const ConfigKey kNodeKeys[] = {
     {"broker.domain.source.url", kString, kNull, any(), kLow, kReadOnly, kWorks,
      "Millrace only. Address of the instance metadata service, such as http://127.0.0.1:8080. "
      "Defaults to http://169.254.169.254.",
+     "", true},
+    {"broker.domain.source.within.zone", kBoolean, "false", any(), kLow, kReadOnly, kWorks,
+     "Millrace only. With broker.domain.source=azure, a machine in a zone gets its fault domain as"
+     " the second axis: /ZONE/ZONE-FD0. Set it on all brokers.",
      "", true},
     {"broker.fault.domain", kString, kNull, any(), kMedium, kReadOnly, kWorks,
      "Millrace only. Fault domain of this node, such as its rack or availability zone. With "

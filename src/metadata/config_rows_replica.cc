@@ -150,7 +150,8 @@ const ConfigKey kReplicaKeys[] = {
      "Turns on tiered storage. Set it on all brokers and controllers. Brokers also need "
      "remote.log.storage.url."},
     {"remote.log.storage.url", kString, kNull, any(), kHigh, kReadOnly, kWorks,
-     "Millrace only. Where remote segments are stored: file:///PATH, s3://BUCKET/PREFIX or "
+     "Millrace only. Where remote segments are stored: file:///PATH, s3://BUCKET/PREFIX, "
+     "gs://BUCKET/PREFIX or "
      "abfss://CONTAINER@ACCOUNT.dfs.core.windows.net/PREFIX. It must be equal on all brokers. "
      "Credentials come from the environment.",
      "", true},

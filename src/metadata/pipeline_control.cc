@@ -63,10 +63,11 @@ ApiError check_folder_is_free(const CommandContext& context, const std::string& 
                             kFolderNameBytesMax - kErrorsSuffix.size())};
     }
     if (folder.ends_with(kErrorsSuffix)) {
-        return {ErrorCode::InvalidConfig,
-                fmt::format("Table names that end in {} are reserved for dead letters. Set another "
-                            "table.name.",
-                            kErrorsSuffix)};
+        return {
+            ErrorCode::InvalidConfig,
+            fmt::format("Table names that end in {} are reserved for rejected records. Set another "
+                        "table.name.",
+                        kErrorsSuffix)};
     }
     for (const auto& [target, configs] : context.image().configs.by_target) {
         if (target.type != ConfigResource::Topic || target.name == topic) continue;

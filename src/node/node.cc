@@ -380,7 +380,7 @@ Node::~Node() = default;
 
 void Node::use_workers(env::Workers& workers) { impl_->workers = &workers; }
 void Node::use_objects(env::AsyncObjects& objects) { impl_->objects = &objects; }
-void Node::use_http(registry::HttpGet get) { impl_->http_get = get; }
+void Node::use_http(registry::HttpGet get) { impl_->http_get = std::move(get); }
 Status Node::start() { return impl_->start(); }
 
 void Node::stop(MoveFunction<void()> done) {

@@ -14,7 +14,9 @@ void CredentialCache::take(CredentialResult result, Instant now) {
     }
     const std::optional<Duration> lifetime = result.credentials->lifetime;
     renew_at_ = lifetime ? now + Duration{lifetime->nanos / 2} : Instant::never();
-    expires_at_ = lifetime ? now + *lifetime : Instant::never();
+    if (!lifetime && result.credentials->from_file) renew_at_ = now + kFileRereadPause;
+    expires_at_ =
+        lifetime && !result.credentials->usable_after_expiry ? now + *lifetime : Instant::never();
     last_.credentials = std::move(result.credentials);
     last_.failure = env::ObjectResponse::failure(env::ObjectOutcome::Unavailable,
                                                  "the store's credentials have expired");
@@ -29,8 +31,9 @@ CredentialResult CredentialCache::current(Instant now) const {
 
 bool CredentialCache::refused(uint64_t generation, Instant now) {
     if (generation != generation_) return true;
-    if (!last_.credentials || !last_.credentials->lifetime || now < next_forced_) return false;
-    next_forced_ = now + kForcedRenewalPause;
+    if (!last_.credentials || now < next_forced_) return false;
+    if (!last_.credentials->lifetime && !last_.credentials->from_file) return false;
+    next_forced_ = now + (last_.credentials->lifetime ? kForcedRenewalPause : kForcedRereadPause);
     renew_at_ = std::min(renew_at_, now);
     return true;
 }

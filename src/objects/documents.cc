@@ -5,6 +5,7 @@
 #include <pugixml.hpp>
 
 #include "millrace/base/dates.h"
+#include "millrace/base/encoding.h"
 #include "millrace/base/json_limits.h"
 #include "millrace/base/text.h"
 #include "objects/text.h"
@@ -94,11 +95,33 @@ DocumentFields fields_of(std::string_view document) {
     return std::move(collector.fields);
 }
 
+std::string token_to_sign(const TokenParts& parts, WallMs now, Duration lifetime) {
+    nlohmann::json header(parts.header);
+    header["typ"] = "JWT";
+    for (const std::string& certificate : parts.certificates)
+        header["x5c"].push_back(encode_base64(ByteView(certificate)));
+    nlohmann::json claims(parts.claims);
+    claims["iat"] = claims["nbf"] = now.value / 1000;
+    claims["exp"] = (now.value + lifetime.millis()) / 1000;
+    const auto encoded = [](const nlohmann::json& part) {
+        return encode_url_base64(
+            ByteView(part.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace)));
+    };
+    return encoded(header) + "." + encoded(claims);
+}
+
+std::string xml_escaped(std::string_view text) {
+    std::string escaped;
+    for (const char c : text)
+        escaped += c == '&' ? "&amp;" : c == '<' ? "&lt;" : c == '>' ? "&gt;" : std::string(1, c);
+    return escaped;
+}
+
 std::optional<ListingPage> parse_listing(std::string_view document, StoreKind kind) {
     pugi::xml_document xml;
     if (!load_xml(xml, document)) return std::nullopt;
-    return kind == StoreKind::S3 ? s3_listing(xml.child("ListBucketResult"))
-                                 : azure_listing(xml.child("EnumerationResults"));
+    return kind == StoreKind::Azure ? azure_listing(xml.child("EnumerationResults"))
+                                    : s3_listing(xml.child("ListBucketResult"));
 }
 
 }  // namespace millrace::objects

@@ -17,6 +17,18 @@ namespace millrace::objects {
 using DocumentFields = std::map<std::string, std::string>;
 DocumentFields fields_of(std::string_view document);
 
+/// What a client states of itself in a JSON web token.
+struct TokenParts {
+    DocumentFields header;
+    std::vector<std::string> certificates;  // in DER, for the header's x5c
+    DocumentFields claims;
+};
+/// "HEADER.PAYLOAD", valid from `now` on.
+std::string token_to_sign(const TokenParts& parts, WallMs now, Duration lifetime);
+
+/// The text as the content of an XML element.
+std::string xml_escaped(std::string_view text);
+
 struct ListingPage {
     std::vector<env::ObjectEntry> entries;  // with whole keys; no folders
     std::string next_page;

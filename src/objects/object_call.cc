@@ -7,6 +7,8 @@
 
 #include "millrace/base/crc32c.h"
 #include "millrace/base/encoding.h"
+#include "millrace/base/sha256_stream.h"
+#include "millrace/base/text.h"
 #include "millrace/objects/pacing.h"
 #include "objects/crc64.h"
 #include "objects/requests.h"
@@ -18,8 +20,23 @@ namespace {
 constexpr size_t kKeyBytesMax = 1024;
 constexpr size_t kChecksumChunkBytes = size_t{256} << 10;
 
-bool is_write(const env::ObjectRequest& request) {
-    return request.verb == env::ObjectVerb::Put || request.verb == env::ObjectVerb::Remove;
+bool changes_object(const env::ObjectRequest& request, UploadStage::Kind stage) {
+    return request.verb == env::ObjectVerb::Remove ||
+           (request.verb == env::ObjectVerb::Put &&
+            (stage == UploadStage::Kind::Whole || stage == UploadStage::Kind::Complete));
+}
+
+std::vector<std::string> secrets_of(const Credentials& credentials, const HttpRequest& request) {
+    std::vector<std::string> secrets{credentials.secret, credentials.token,
+                                     encode_base64(ByteView(credentials.secret))};
+    for (const std::string_view field : split_nonempty(credentials.sas, '&')) {
+        if (field.starts_with("sig=")) secrets.push_back(percent_decoded(field.substr(4)));
+    }
+    if (const auto found = request.headers.find("authorization"); found != request.headers.end()) {
+        const std::string_view line = trimmed_end(found->second, "=");
+        secrets.emplace_back(line.substr(line.find_last_of(" :=") + 1));  // the signature
+    }
+    return secrets;
 }
 
 }  // namespace
@@ -44,11 +61,17 @@ std::optional<env::ObjectResponse> refusal_of(const env::ObjectRequest& request)
     return env::ObjectResponse::failure(env::ObjectOutcome::Invalid, std::move(why));
 }
 
-Result<ContentChecksums> checksums_of(const env::ObjectRequest& request, StoreKind kind) {
+Result<ContentChecksums> checksums_of(const env::ObjectRequest& request, const StoreUrl& url,
+                                      std::optional<uint32_t> before) {
     ContentChecksums sums;
-    const auto add = [&sums, kind](ByteView bytes) {
+    sums.crc32c_so_far = before.value_or(0);
+    std::optional<Sha256Stream> sha256;
+    if (request.file.file && !url.sends_checksums) sha256.emplace();
+    const auto add = [&](ByteView bytes) {
         sums.crc32c = crc32c_extend(sums.crc32c, bytes);
-        if (kind == StoreKind::Azure) sums.crc64 = crc64_extend(sums.crc64, bytes);
+        sums.crc32c_so_far = before ? crc32c_extend(sums.crc32c_so_far, bytes) : sums.crc32c;
+        if (url.kind == StoreKind::Azure) sums.crc64 = crc64_extend(sums.crc64, bytes);
+        if (sha256) sha256->add(bytes);
     };
     const FileSlice& slice = request.file;
     if (!slice.file) {
@@ -64,7 +87,15 @@ Result<ContentChecksums> checksums_of(const env::ObjectRequest& request, StoreKi
         add({chunk.data(), count});
         done += count;
     }
+    if (sha256) {
+        const std::vector<uint8_t> digest = sha256->finish();
+        sums.sha256 = hex_text({digest.data(), digest.size()});
+    }
     return sums;
+}
+
+std::string UploadStage::block_id() const {
+    return encode_base64(ByteView(fmt::format("{}-{:07}", upload_id, part)));
 }
 
 HttpRequest ObjectCall::attempt(const Credentials& credentials, WallMs now) {
@@ -72,19 +103,27 @@ HttpRequest ObjectCall::attempt(const Credentials& credentials, WallMs now) {
     signed_by_ = StoreAuth::Key;
     if (!credentials.sas.empty()) signed_by_ = StoreAuth::Sas;
     if (!credentials.token.empty()) signed_by_ = StoreAuth::Workload;
-    return http_request(url_, request_, size_only_, checksums_, credentials, now);
+    HttpRequest request = http_request(url_, request_, form_, credentials, now);
+    secrets_ = secrets_of(credentials, request);
+    return request;
 }
 
 CallStep ObjectCall::take(HttpResponse response, Instant now) {
     Verdict verdict =
-        verdict_of({url_, request_, size_only_, signed_by_, sent_at_}, std::move(response));
-    size_only_ = verdict.next == Verdict::Next::AskSize;
-    if (size_only_) return {CallStep::Kind::Repeat, {}, {}, false};
-    may_be_applied_ = may_be_applied_ || (verdict.may_be_applied && is_write(request_));
+        verdict_of({url_, request_, form_, signed_by_, sent_at_, secrets_}, std::move(response));
+    form_.size_only = verdict.next == Verdict::Next::AskSize;
+    if (verdict.next == Verdict::Next::ListFromFirstKey) form_.from_first_key = true;
+    if (form_.size_only || verdict.next == Verdict::Next::ListFromFirstKey) {
+        return {CallStep::Kind::Repeat, {}, {}, false};
+    }
+    may_be_applied_ =
+        may_be_applied_ || (verdict.may_be_applied && changes_object(request_, form_.stage.kind));
     // A second attempt could meet the object of the first, and report a conflict.
     if (may_be_applied_ && request_.conditional()) return finish(std::move(verdict.response));
     if (verdict.next == Verdict::Next::Repeat) {
-        return repeat(std::move(verdict.response), verdict.asked_pause, now);
+        CallStep step = repeat(std::move(verdict.response), verdict.asked_pause, now);
+        step.asked_pause = verdict.asked_pause;
+        return step;
     }
     CallStep step = finish(std::move(verdict.response));
     if (verdict.next == Verdict::Next::Renew && !renewed_) {
@@ -97,6 +136,14 @@ CallStep ObjectCall::take(HttpResponse response, Instant now) {
 CallStep ObjectCall::cannot_attempt(env::ObjectResponse why, Instant now) {
     if (why.outcome == env::ObjectOutcome::Unavailable) return repeat(std::move(why), {}, now);
     return finish(std::move(why));
+}
+
+CallStep ObjectCall::must_wait(Duration left, Instant now) {
+    return repeat(env::ObjectResponse::failure(
+                      env::ObjectOutcome::Throttled,
+                      fmt::format("{} has asked for a pause with Retry-After", url_.location()),
+                      kThrottledFix),
+                  left, now);
 }
 
 CallStep ObjectCall::finish(env::ObjectResponse response) const {

@@ -1,33 +1,23 @@
-// src/objects/requests.cc: an object request as the signed HTTP request of S3 or Azure.
+// src/objects/requests.cc: an object request as the HTTP request of S3, Azure or Google.
 #include "objects/requests.h"
 
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <vector>
 
 #include "millrace/base/dates.h"
 #include "millrace/base/encoding.h"
-#include "millrace/base/sha2.h"
-#include "millrace/base/text.h"
+#include "objects/amazon.h"
+#include "objects/signatures.h"
 
 namespace millrace::objects {
 namespace {
 
 using env::ObjectVerb;
+using Stage = UploadStage::Kind;
 
 constexpr const char* kAzureVersion = "2023-11-03";
 constexpr uint64_t kListingBytesMax = uint64_t{16} << 20;
-
-std::string as_text(const std::vector<uint8_t>& bytes) { return {bytes.begin(), bytes.end()}; }
-
-std::string hmac(std::string_view key, std::string_view text) {
-    return as_text(hmac_sha2(ShaKind::Sha256, ByteView(key), ByteView(text)));
-}
-
-std::string sha256_hex(std::string_view text) {
-    return hex_text(ByteView(as_text(sha2(ShaKind::Sha256, ByteView(text)))));
-}
 
 std::string little_endian(uint64_t value, int bytes) {
     std::string out;
@@ -36,55 +26,42 @@ std::string little_endian(uint64_t value, int bytes) {
     return out;
 }
 
-std::string header_of(const HttpRequest& request, const char* name) {
-    const auto found = request.headers.find(name);
-    return found == request.headers.end() ? std::string() : found->second;
+void set_if_any(HttpRequest& http, const char* name, const std::string& value) {
+    if (!value.empty()) http.headers[name] = value;
 }
 
-std::string shared_key_authorization(const HttpRequest& request, const std::string& path,
-                                     const Query& query, const std::string& account,
-                                     const std::string& key) {
-    const size_t size = request.file.file ? request.file.size : request.body.size();
-    // The empty lines are standard headers that no request of this client has.
-    std::string text =
-        fmt::format("{}\n\n\n{}\n\n\n\n\n{}\n{}\n\n{}\n", request.method,
-                    size == 0 ? "" : std::to_string(size), header_of(request, "if-match"),
-                    header_of(request, "if-none-match"), header_of(request, "range"));
-    for (const auto& [name, value] : request.headers) {
-        if (name.starts_with("x-ms-")) text += fmt::format("{}:{}\n", name, value);
-    }
-    text += fmt::format("/{}{}", account, path);
-    for (const auto& [name, value] : query)
-        text += fmt::format("\n{}:{}", name, value);
-    return fmt::format("SharedKey {}:{}", account, encode_base64(ByteView(hmac(key, text))));
+/// Some servers refuse a start that lies outside the prefix. The client filters in any case.
+bool has_start(const env::ObjectRequest& request) {
+    return request.verb == ObjectVerb::List && request.page.empty() &&
+           !request.start_after.empty() && request.start_after.starts_with(request.key);
 }
 
-Query listing_query(const StoreUrl& url, const env::ObjectRequest& request) {
-    const bool s3 = url.kind == StoreKind::S3;
+Query listing_query(const StoreUrl& url, const env::ObjectRequest& request, bool from_first_key) {
+    const bool azure = url.kind == StoreKind::Azure;
     Query query =
-        s3 ? Query{{"list-type", "2"}} : Query{{"restype", "container"}, {"comp", "list"}};
+        azure ? Query{{"restype", "container"}, {"comp", "list"}} : Query{{"list-type", "2"}};
     const auto add = [&query](const char* name, const std::string& value) {
         if (!value.empty()) query[name] = value;
     };
     add("prefix", url.prefix + request.key);
-    add(s3 ? "continuation-token" : "marker", request.page);
-    add(s3 ? "max-keys" : "maxresults",
+    add(azure ? "marker" : "continuation-token", request.page);
+    add(azure ? "maxresults" : "max-keys",
         std::to_string(std::clamp(request.page_entries, 1U, env::kObjectPageEntriesMax)));
     if (request.shallow) add("delimiter", "/");
-    // Some servers refuse a start that lies outside the prefix. The client filters in any case.
-    if (s3 && request.page.empty() && !request.start_after.empty() &&
-        request.start_after.starts_with(request.key)) {
-        add("start-after", url.prefix + request.start_after);
+    if (azure ? starts_at_key(url, request) && !from_first_key : has_start(request)) {
+        add(azure ? "startFrom" : "start-after", url.prefix + request.start_after);
     }
     return query;
 }
 
-void add_read(HttpRequest& http, const env::ObjectRequest& request, StoreKind kind) {
-    const auto range = range_of(request, kind);
+void add_read(HttpRequest& http, const StoreUrl& url, const env::ObjectRequest& request) {
+    const auto range = range_of(request, url.kind);
     if (request.verb == ObjectVerb::Get) http.sink = request.sink;
     http.response_bytes_max = http.sink ? UINT64_MAX : env::kObjectInMemoryBytesMax;
     if (!range) {
-        if (kind == StoreKind::S3) http.headers["x-amz-checksum-mode"] = "ENABLED";
+        if (url.kind == StoreKind::S3 && url.sends_checksums && url.asks_for_checksums) {
+            http.headers["x-amz-checksum-mode"] = "ENABLED";
+        }
         return;
     }
     http.headers["range"] = fmt::format(
@@ -93,31 +70,119 @@ void add_read(HttpRequest& http, const env::ObjectRequest& request, StoreKind ki
     http.response_bytes_max = std::min(http.response_bytes_max, range->length.value_or(UINT64_MAX));
 }
 
-void add_write(HttpRequest& http, const env::ObjectRequest& request, StoreKind kind,
-               ContentChecksums checksums) {
-    http.method = "PUT";
-    http.file = request.file;
-    if (!http.file.file) http.body = request.bytes;
-    if (request.if_absent) http.headers["if-none-match"] = "*";
-    if (!request.if_match.empty()) http.headers["if-match"] = request.if_match;
-    http.headers[crc32c_header(kind)] = crc32c_text(checksums.crc32c);
-    if (kind == StoreKind::Azure) {
-        http.headers["x-ms-blob-type"] = "BlockBlob";
-        http.headers["x-ms-content-crc64"] =
-            encode_base64(ByteView(little_endian(checksums.crc64, 8)));
+/// The properties of a new object.
+void add_properties(HttpRequest& http, const StoreUrl& url) {
+    if (url.kind == StoreKind::Azure) {
+        set_if_any(http, "x-ms-access-tier", url.storage_class);
+    } else if (url.kind == StoreKind::Google) {
+        set_if_any(http, "x-goog-storage-class", url.storage_class);
+        set_if_any(http, "x-goog-encryption-kms-key-name", url.encryption_key);
+    } else {
+        set_if_any(http, "x-amz-storage-class", url.storage_class);
+        set_if_any(http, "x-amz-server-side-encryption", url.encryption);
+        set_if_any(http, "x-amz-server-side-encryption-aws-kms-key-id", url.encryption_key);
+        if (url.bucket_key)
+            http.headers["x-amz-server-side-encryption-bucket-key-enabled"] = "true";
     }
 }
 
+/// What the store compares the body with.
+void add_checksum(HttpRequest& http, const StoreUrl& url, const ContentChecksums& checksums) {
+    if (url.kind == StoreKind::Azure) {
+        http.headers["x-ms-content-crc64"] =
+            encode_base64(ByteView(little_endian(checksums.crc64, 8)));
+    } else if (url.kind == StoreKind::Google) {
+        http.headers["x-goog-hash"] = "crc32c=" + crc32c_text(checksums.crc32c);
+    } else if (url.sends_checksums) {
+        http.headers["x-amz-checksum-crc32c"] = crc32c_text(checksums.crc32c);
+    }
+}
+
+void add_conditions(HttpRequest& http, const env::ObjectRequest& request, StoreKind kind) {
+    if (kind == StoreKind::Google) {
+        set_if_any(http, "x-goog-if-generation-match", request.if_absent ? "0" : request.if_match);
+        return;
+    }
+    if (request.if_absent) http.headers["if-none-match"] = "*";
+    set_if_any(http, "if-match", request.if_match);
+}
+
+Query stage_query(StoreKind kind, const UploadStage& stage) {
+    if (stage.kind == Stage::Whole) return {};
+    if (kind == StoreKind::Azure) {
+        if (stage.kind != Stage::Part) return {{"comp", "blocklist"}};
+        return {{"comp", "block"}, {"blockid", stage.block_id()}};
+    }
+    if (stage.kind == Stage::Begin) return {{"uploads", ""}};
+    Query query{{"uploadId", stage.upload_id}};
+    if (stage.kind == Stage::Part) query["partNumber"] = std::to_string(stage.part);
+    return query;
+}
+
+void add_write(HttpRequest& http, const StoreUrl& url, const env::ObjectRequest& request,
+               const RequestForm& form) {
+    const Stage stage = form.stage.kind;
+    const bool azure = url.kind == StoreKind::Azure;
+    const bool has_content = stage == Stage::Whole || stage == Stage::Part;
+    http.method = stage == Stage::Abort ? "DELETE" : has_content || azure ? "PUT" : "POST";
+    http.file = request.file;
+    if (!http.file.file) http.body = request.bytes;
+    add_conditions(http, request, url.kind);
+    if (has_content) add_checksum(http, url, form.checksums);
+    if (stage == Stage::Whole || stage == (azure ? Stage::Complete : Stage::Begin)) {
+        add_properties(http, url);
+    }
+    if (stage == Stage::Whole || (azure && stage == Stage::Complete)) {
+        http.headers[crc32c_header(url)] = crc32c_text(form.checksums.crc32c);
+    }
+    if (stage == Stage::Begin && url.kind == StoreKind::S3 && url.sends_checksums) {
+        http.headers["x-amz-checksum-algorithm"] = "CRC32C";
+    }
+    if (azure) set_if_any(http, "x-ms-encryption-scope", url.encryption_key);
+    if (azure && stage == Stage::Whole) http.headers["x-ms-blob-type"] = "BlockBlob";
+}
+
+/// Returns what follows the '?'.
+std::string authorize(HttpRequest& http, const StoreUrl& url, const std::string& path,
+                      const Query& query, const RequestForm& form, const Credentials& credentials,
+                      WallMs now) {
+    std::string parameters = query_text(query);
+    if (url.kind == StoreKind::S3) {
+        // A signed CRC-32C protects a file, which would otherwise be hashed as well.
+        std::string payload = http.file.file ? form.checksums.sha256 : sha256_hex(http.body);
+        if (payload.empty()) payload = "UNSIGNED-PAYLOAD";
+        http.headers["x-amz-content-sha256"] = payload;
+        if (url.requester_pays) http.headers["x-amz-request-payer"] = "requester";
+        sign_for_amazon(http, {path, query, url.region, "s3", payload}, credentials, now);
+        return parameters;
+    }
+    if (url.kind == StoreKind::Azure) {
+        http.headers["x-ms-date"] = http_time(now);
+        http.headers["x-ms-version"] = kAzureVersion;
+    }
+    if (!credentials.sas.empty()) {
+        parameters += (parameters.empty() ? "" : "&") + credentials.sas;
+    } else if (!credentials.token.empty()) {
+        http.headers["authorization"] = "Bearer " + credentials.token;
+    } else if (url.kind == StoreKind::Azure) {
+        http.headers["authorization"] =
+            shared_key_authorization(http, path, query, url.account, credentials.secret);
+    }
+    return parameters;
+}
+
 }  // namespace
+
+const char* crc32c_header(const StoreUrl& url) {
+    if (url.kind == StoreKind::Azure) return "x-ms-meta-crc32c";
+    if (url.kind == StoreKind::Google) return "x-goog-meta-crc32c";
+    return url.sends_checksums ? "x-amz-checksum-crc32c" : "x-amz-meta-crc32c";
+}
 
 std::string crc32c_text(uint32_t crc) {
     std::string bytes = little_endian(crc, 4);
     std::reverse(bytes.begin(), bytes.end());
     return encode_base64(ByteView(bytes));
-}
-
-const char* amazon_domain(const std::string& region) {
-    return region.starts_with("cn-") ? "amazonaws.com.cn" : "amazonaws.com";
 }
 
 WebAddress bucket_address(const StoreUrl& url) {
@@ -127,21 +192,23 @@ WebAddress bucket_address(const StoreUrl& url) {
         address = std::move(*endpoint);
     } else {
         address.tls = true;
-        address.host = s3 ? fmt::format("s3.{}.{}", url.region, amazon_domain(url.region))
-                          : fmt::format("{}.blob.{}", url.account, url.suffix);
+        address.host = s3 ? s3_host(url)
+                       : url.kind == StoreKind::Google
+                           ? "storage.googleapis.com"
+                           : fmt::format("{}{}.blob.{}", url.account, url.zone, url.suffix);
         address.authority = address.host;
     }
     if (s3 && !url.path_style) {
         address.host.insert(0, url.bucket + ".");
         address.authority.insert(0, url.bucket + ".");
     } else {
-        address.path += "/" + url.bucket;
+        address.path += "/" + percent_encoded(url.bucket);
     }
     return address;
 }
 
 std::optional<ByteRange> range_of(const env::ObjectRequest& request, StoreKind kind) {
-    if (request.verb == ObjectVerb::Head && kind == StoreKind::S3) return ByteRange{0, 1};
+    if (request.verb == ObjectVerb::Head && kind != StoreKind::Azure) return ByteRange{0, 1};
     if (request.verb != ObjectVerb::Get) return std::nullopt;
     // No object is larger, and servers read the numbers as signed.
     constexpr uint64_t kFar = uint64_t{1} << 52;
@@ -151,75 +218,40 @@ std::optional<ByteRange> range_of(const env::ObjectRequest& request, StoreKind k
     return range;
 }
 
-std::string sigv4_authorization(const HttpRequest& request, const std::string& path,
-                                const Query& query, const std::string& region,
-                                const Credentials& credentials) {
-    std::string lines;
-    std::string names;
-    for (const auto& [name, value] : request.headers) {
-        lines += fmt::format("{}:{}\n", name, value);
-        names += fmt::format("{}{}", names.empty() ? "" : ";", name);
-    }
-    const std::string canonical =
-        fmt::format("{}\n{}\n{}\n{}\n{}\n{}", request.method, path, query_text(query), lines, names,
-                    header_of(request, "x-amz-content-sha256"));
-    const std::string time = header_of(request, "x-amz-date");
-    const std::string scope = fmt::format("{}/{}/s3/aws4_request", time.substr(0, 8), region);
-    std::string key = "AWS4" + credentials.secret;
-    for (std::string_view rest = scope; !rest.empty();)
-        key = hmac(key, take_until(rest, '/'));
-    const std::string signature =
-        hmac(key, fmt::format("AWS4-HMAC-SHA256\n{}\n{}\n{}", time, scope, sha256_hex(canonical)));
-    return fmt::format("AWS4-HMAC-SHA256 Credential={}/{}, SignedHeaders={}, Signature={}",
-                       credentials.key_id, scope, names, hex_text(ByteView(signature)));
+// With a hierarchical namespace, Azure's order is that of the keys only within one folder. OneLake
+// does not document the parameter, and a page that starts too late would hide commits.
+bool starts_at_key(const StoreUrl& url, const env::ObjectRequest& request) {
+    return url.kind == StoreKind::Azure && !url.is_onelake() && has_start(request) &&
+           request.start_after.find('/', request.key.size()) == std::string::npos;
 }
 
-HttpRequest http_request(const StoreUrl& url, const env::ObjectRequest& request, bool size_only,
-                         ContentChecksums checksums, const Credentials& credentials, WallMs now) {
+HttpRequest http_request(const StoreUrl& url, const env::ObjectRequest& request,
+                         const RequestForm& form, const Credentials& credentials, WallMs now) {
     const WebAddress address = bucket_address(url);
     HttpRequest http;
+    http.proxy = url.proxy;
+    http.ca_file = url.ca_file;
     http.headers["host"] = address.authority;
     std::string path = address.path;
     Query query;
     if (request.verb == ObjectVerb::List) {
-        query = listing_query(url, request);
+        query = listing_query(url, request, form.from_first_key);
         http.response_bytes_max = kListingBytesMax;
         if (path.empty()) path = "/";
     } else {
         path += "/" + percent_encoded(url.prefix + request.key, "-._~/");
     }
-    if (size_only || (request.verb == ObjectVerb::Head && url.kind == StoreKind::Azure)) {
+    if (form.size_only || (request.verb == ObjectVerb::Head && url.kind == StoreKind::Azure)) {
         http.method = "HEAD";
     } else if (request.verb == ObjectVerb::Get || request.verb == ObjectVerb::Head) {
-        add_read(http, request, url.kind);
+        add_read(http, url, request);
     } else if (request.verb == ObjectVerb::Put) {
-        add_write(http, request, url.kind, checksums);
+        query = stage_query(url.kind, form.stage);
+        add_write(http, url, request, form);
     } else if (request.verb == ObjectVerb::Remove) {
         http.method = "DELETE";
     }
-
-    std::string parameters = query_text(query);
-    std::string authorization;
-    if (url.kind == StoreKind::S3) {
-        http.headers["x-amz-date"] = compact_time(now);
-        // The signed CRC-32C protects a file, which would otherwise be hashed as well.
-        http.headers["x-amz-content-sha256"] =
-            http.file.file ? "UNSIGNED-PAYLOAD" : sha256_hex(http.body);
-        if (!credentials.token.empty()) http.headers["x-amz-security-token"] = credentials.token;
-        authorization = sigv4_authorization(http, path, query, url.region, credentials);
-    } else {
-        http.headers["x-ms-date"] = http_time(now);
-        http.headers["x-ms-version"] = kAzureVersion;
-        if (!credentials.sas.empty()) {
-            parameters += (parameters.empty() ? "" : "&") + credentials.sas;
-        } else if (!credentials.token.empty()) {
-            authorization = "Bearer " + credentials.token;
-        } else {
-            authorization =
-                shared_key_authorization(http, path, query, url.account, credentials.secret);
-        }
-    }
-    if (!authorization.empty()) http.headers["authorization"] = std::move(authorization);
+    const std::string parameters = authorize(http, url, path, query, form, credentials, now);
     http.url = address.origin() + path + (parameters.empty() ? "" : "?") + parameters;
     return http;
 }

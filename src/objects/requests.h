@@ -9,14 +9,9 @@
 
 namespace millrace::objects {
 
-/// S3 verifies this header of a put and returns it with the whole object. Azure only returns it.
-inline const char* crc32c_header(StoreKind kind) {
-    return kind == StoreKind::S3 ? "x-amz-checksum-crc32c" : "x-ms-meta-crc32c";
-}
+/// The header in which the store returns the CRC-32C of a whole object.
+const char* crc32c_header(const StoreUrl& url);
 std::string crc32c_text(uint32_t crc);
-
-/// "amazonaws.com", or what takes its place in the region.
-const char* amazon_domain(const std::string& region);
 
 /// The server, and the path of the bucket or container.
 WebAddress bucket_address(const StoreUrl& url);
@@ -26,18 +21,14 @@ struct ByteRange {
     std::optional<uint64_t> length;
 };
 
-/// The range that the HTTP request asks for, if any. S3's HEAD has no error code, so that a missing
-/// bucket would pass for a missing object: there a Head is a GET of the first byte.
+/// The range that the HTTP request asks for, if any. Only Azure's HEAD has an error code. Elsewhere
+/// a missing bucket would pass for a missing object, so a Head is a GET of the first byte.
 std::optional<ByteRange> range_of(const env::ObjectRequest& request, StoreKind kind);
 
-/// `size_only`: send a HEAD, whatever the verb.
-HttpRequest http_request(const StoreUrl& url, const env::ObjectRequest& request, bool size_only,
-                         ContentChecksums checksums, const Credentials& credentials, WallMs now);
+/// Whether the request's first page asks Azure to start at a key.
+bool starts_at_key(const StoreUrl& url, const env::ObjectRequest& request);
 
-/// Signature Version 4. Signs every header; `host`, `x-amz-date` and `x-amz-content-sha256` must be
-/// among them. `path` is encoded. Returns the value of Authorization.
-std::string sigv4_authorization(const HttpRequest& request, const std::string& path,
-                                const Query& query, const std::string& region,
-                                const Credentials& credentials);
+HttpRequest http_request(const StoreUrl& url, const env::ObjectRequest& request,
+                         const RequestForm& form, const Credentials& credentials, WallMs now);
 
 }  // namespace millrace::objects

@@ -26,8 +26,10 @@ class StoreChecker {
             step("create only if absent", created, ObjectRequest::put_if_absent(key_, content),
                  ObjectOutcome::Conflict) &&
             last_.ok()) {
-            wrong("the store overwrote an object although the request forbade it",
-                  "Use a store that supports conditional writes. Tables need them.");
+            wrong(
+                "the store overwrote an object although the request forbade it",
+                "Use a store that supports conditional writes. Tables need them. For Google Cloud "
+                "Storage, use a gs:// URL.");
         }
         if (tables && step("overwrite", created, ObjectRequest::put(key_, kLastContent))) {
             content = kLastContent;

@@ -7,6 +7,7 @@
 
 #include "millrace/base/encoding.h"
 #include "millrace/base/text.h"
+#include "objects/store_variables.h"
 #include "objects/text.h"
 
 namespace millrace::objects {
@@ -91,12 +92,16 @@ class SettingsReader {
             MILLRACE_TRY(read_s3());
         } else if (backend.ends_with(".AzureBlobStorage")) {
             MILLRACE_TRY(read_azure());
+        } else if (backend.ends_with(".GcsStorage")) {
+            MILLRACE_TRY(read_google());
         } else {
-            return fault("storage.backend.class",
-                         fmt::format("cannot be {}: Millrace supports FileSystemStorage, S3Storage "
-                                     "and AzureBlobStorage",
-                                     backend));
+            return fault(
+                "storage.backend.class",
+                fmt::format("cannot be {}: Millrace supports FileSystemStorage, S3Storage, "
+                            "AzureBlobStorage and GcsStorage",
+                            backend));
         }
+        MILLRACE_TRY(read_proxy());
         settings_.url.prefix = plugin_key("key.prefix");
         if (settings_.url.prefix.size() > kKeyPrefixBytesMax ||
             !is_key(settings_.url.prefix + "x")) {
@@ -135,25 +140,91 @@ class SettingsReader {
         add_parameter(url, "endpoint", plugin_key("storage.s3.endpoint.url"));
         if (!path.empty()) add_parameter(url, "style", path == "true" ? "path" : "host");
         MILLRACE_TRY(take_url(url, fmt::format("the keys {}storage.s3.* are", prefix_)));
-        settings_.instance_as_last_resort = plugin_key("storage.aws.access.key.id").empty() &&
-                                            plugin_key("storage.aws.secret.access.key").empty();
-        if (settings_.instance_as_last_resort) return {};
+        MILLRACE_TRY(take_parameter("storage_class", "storage.s3.storage.class"));
+        MILLRACE_TRY(take_parameter("credentials", "storage.aws.credentials.file"));
+        MILLRACE_TRY_ASSIGN(const std::string md5, flag("storage.s3.legacy.md5.plugin.enabled"));
+        settings_.url.sends_checksums = md5 != "true";
+        MILLRACE_TRY(read_provider_class());
+        if (!settings_.url.credentials_file.empty()) return {};
+        if (plugin_key("storage.aws.access.key.id").empty() &&
+            plugin_key("storage.aws.secret.access.key").empty()) {
+            settings_.url.instance_as_last_resort = true;
+            return {};
+        }
         auto& variables = settings_.variables;
         MILLRACE_TRY_ASSIGN(variables["AWS_ACCESS_KEY_ID"], required("storage.aws.access.key.id"));
         MILLRACE_TRY_ASSIGN(variables["AWS_SECRET_ACCESS_KEY"],
                             required("storage.aws.secret.access.key"));
         variables["AWS_SESSION_TOKEN"] = plugin_key("storage.aws.session.token");
+        variables["AWS_SECURITY_TOKEN"] = "";
         settings_.url.auth = StoreAuth::Key;
+        return {};
+    }
+
+    Status take_parameter(std::string_view parameter, const std::string& name) {
+        const std::string value = plugin_key(name);
+        if (value.empty()) return {};
+        const Status taken = set_url_parameter(settings_.url, parameter, value);
+        return taken.ok() ? taken : fault(name, "is invalid: " + taken.message());
+    }
+
+    Status read_provider_class() {
+        constexpr const char* kName = "storage.aws.credentials.provider.class";
+        constexpr std::pair<std::string_view, StoreAuth> kProviders[] = {
+            {".DefaultCredentialsProvider", StoreAuth::Automatic},
+            {".EnvironmentVariableCredentialsProvider", StoreAuth::Key},
+            {".WebIdentityTokenFileCredentialsProvider", StoreAuth::Workload},
+            {".ContainerCredentialsProvider", StoreAuth::Container},
+            {".ProfileCredentialsProvider", StoreAuth::Profile},
+            {".InstanceProfileCredentialsProvider", StoreAuth::Instance},
+        };
+        const std::string name = plugin_key(kName);
+        if (name.empty()) return {};
+        for (const auto& [ending, auth] : kProviders) {
+            if (!name.starts_with("software.amazon.awssdk.") || !name.ends_with(ending)) continue;
+            settings_.url.auth = auth;
+            return {};
+        }
+        return fault(kName,
+                     "names a Java class that Millrace cannot run; remove the key, and give the "
+                     "credentials in the environment or in storage.aws.credentials.file");
+    }
+
+    Status read_google() {
+        MILLRACE_TRY_ASSIGN(const std::string bucket, required("storage.gcs.bucket.name"));
+        std::string url = "gs://" + percent_encoded(bucket);
+        add_parameter(url, "endpoint", plugin_key("storage.gcs.endpoint.url"));
+        MILLRACE_TRY(take_url(url, fmt::format("the keys {}storage.gcs.* are", prefix_)));
+        MILLRACE_TRY(take_parameter("credentials", "storage.gcs.credentials.path"));
+        MILLRACE_TRY_ASSIGN(const std::string usual, flag("storage.gcs.credentials.default"));
+        settings_.url.instance_as_last_resort = usual == "true";
+        if (std::string key = plugin_key("storage.gcs.credentials.json"); !key.empty()) {
+            settings_.variables["GOOGLE_SERVICE_ACCOUNT_KEY"] = std::move(key);
+            settings_.url.auth = StoreAuth::Key;
+        }
+        return {};
+    }
+
+    /// The plugin's proxy speaks SOCKS5, and resolves the store's name.
+    Status read_proxy() {
+        if (settings_.url.kind == StoreKind::Directory) return {};
+        const std::string host = plugin_key("storage.proxy.host");
+        if (host.empty()) return {};
+        MILLRACE_TRY_ASSIGN(const std::string port, required("storage.proxy.port"));
+        const auto address = parse_web_address(fmt::format("http://{}:{}", host, port));
+        if (!address) return fault("storage.proxy.host", "and the port must name a server");
+        std::string user = percent_encoded(plugin_key("storage.proxy.username"));
+        const std::string password = percent_encoded(plugin_key("storage.proxy.password"));
+        if (!user.empty()) user += fmt::format(":{}@", password);
+        settings_.url.proxy = fmt::format("socks5h://{}{}", user, address->authority);
         return {};
     }
 
     /// A field of the connection string, or else the plugin's key.
     std::string azure_value(std::string_view field, const char* name) {
-        const std::string connection = plugin_key("storage.azure.connection.string");
-        for (std::string_view rest = connection; !rest.empty();) {
-            std::string_view value = take_until(rest, ';');
-            if (same_but_case(trimmed(take_until(value, '=')), field)) return std::string(value);
-        }
+        const NamedValues fields =
+            connection_string_fields(plugin_key("storage.azure.connection.string"));
+        if (fields.contains(lower_case(field))) return value_in(fields, lower_case(field));
         return name == nullptr ? "" : plugin_key(std::string("storage.azure.") + name);
     }
 
@@ -176,8 +247,8 @@ class SettingsReader {
         MILLRACE_TRY(take_url(url, fmt::format("the keys {}storage.azure.* are", prefix_)));
         const std::string key = azure_value("AccountKey", "account.key");
         const std::string sas = azure_value("SharedAccessSignature", "sas.token");
-        settings_.instance_as_last_resort = key.empty() && sas.empty();
-        if (settings_.instance_as_last_resort) return {};
+        settings_.url.instance_as_last_resort = key.empty() && sas.empty();
+        if (settings_.url.instance_as_last_resort) return {};
         settings_.variables = {{"AZURE_STORAGE_KEY", key}, {"AZURE_STORAGE_SAS_TOKEN", sas}};
         settings_.url.auth = key.empty() ? StoreAuth::Sas : StoreAuth::Key;
         return {};
@@ -222,17 +293,29 @@ Result<StoreSettings> mounted_store_settings(const StoreSettings& own, std::stri
         return std::pair(of.kind, endpoint ? endpoint->origin() : of.suffix);
     };
     const bool same_server = server(other.url) == server(own.url);
-    // Whoever receives a token can use it. A key only signs.
+    // Whoever receives a token can use it. A key of S3 or Azure only signs.
+    const std::string to = server(other.url).second;
     if (other.url.kind == StoreKind::Azure && !same_server && other.url.auth != StoreAuth::Key &&
-        server(other.url).second != "core.windows.net") {
+        to != "core.windows.net" && to != "storage.azure.net" && to != "fabric.microsoft.com") {
         return {Errc::InvalidInput,
-                "a broker sends Azure tokens only to core.windows.net and to the server of its own "
-                "store; another server needs auth=key in the URL"};
+                "a broker sends Azure tokens only to Microsoft's public cloud and to the server of "
+                "its own store; another server needs auth=key in the URL"};
     }
+    if (other.url.kind == StoreKind::Google && !same_server && !to.empty()) {
+        return {Errc::InvalidInput,
+                "a broker sends Google tokens only to storage.googleapis.com and to the server of "
+                "its own store"};
+    }
+    other.url.proxy = own.url.proxy;
     if (same_server && other.url.account == own.url.account) {
         other.variables = own.variables;
+        other.url.sends_checksums = own.url.sends_checksums;
+        if (other.url.credentials_file.empty() && other.url.profile.empty() &&
+            other.url.auth == StoreAuth::Automatic) {
+            other.url.credentials_file = own.url.credentials_file;
+        }
         if (other.url.auth == StoreAuth::Automatic) {
-            other.instance_as_last_resort = own.instance_as_last_resort;
+            other.url.instance_as_last_resort = own.url.instance_as_last_resort;
         }
     }
     return other;

@@ -3,125 +3,113 @@
 
 #include <fmt/core.h>
 
-#include <set>
+#include <optional>
 
 #include "millrace/base/encoding.h"
 #include "millrace/base/text.h"
 #include "objects/text.h"
+#include "objects/url_parameters.h"
 
 namespace millrace::objects {
 namespace {
 
 constexpr size_t kUrlBytesMax = 4096;
 constexpr size_t kPrefixBytesMax = 512;
+constexpr size_t kWorkspaceBytesMax = 256;
 
 Status wrong_url(std::string what) { return {Errc::InvalidInput, std::move(what)}; }
 
-Status secret_in_url() {
-    return wrong_url(
-        "the URL must not hold credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, "
-        "AZURE_STORAGE_KEY or AZURE_STORAGE_SAS_TOKEN in the environment");
-}
-
-bool names_secret(std::string_view name) {
-    const std::string lower = lower_case(name);
-    for (const char* part : {"sig", "key", "secret", "token", "password", "credential", "sas"}) {
-        if (lower.find(part) != std::string::npos) return true;
-    }
-    return lower == "sv" || lower == "sp" || lower == "se";  // the first fields of a SAS
-}
-
 std::string_view without_last_slashes(std::string_view text) { return trimmed_end(text, "/"); }
 
-Status take_auth(StoreUrl& url, std::string_view value) {
+Status take_bucket(StoreUrl& url, std::string_view name) {
     const bool s3 = url.kind == StoreKind::S3;
-    if (value == "key") {
-        url.auth = StoreAuth::Key;
-    } else if (value == "workload") {
-        url.auth = StoreAuth::Workload;
-    } else if (value == "instance") {
-        url.auth = StoreAuth::Instance;
-    } else if (value == (s3 ? "container" : "sas")) {
-        url.auth = s3 ? StoreAuth::Container : StoreAuth::Sas;
-    } else {
-        return wrong_url(s3 ? "auth must be key, workload, container or instance"
-                            : "auth must be key, sas, workload or instance");
+    if (s3 && name.starts_with("arn:")) {
+        return wrong_url(
+            "the ARN of an access point is not supported; use its alias as the bucket");
     }
+    if (!is_word(name, "-._", 255) || name.starts_with('.')) {
+        return wrong_url(
+            fmt::format("the URL must begin with {}://BUCKET; a server of your own goes in "
+                        "?endpoint=URL",
+                        s3 ? "s3" : "gs"));
+    }
+    if (s3 && (name.ends_with("--x-s3") || name.ends_with("--xa-s3"))) {
+        return wrong_url(
+            "directory buckets (S3 Express One Zone) are not supported, because their listings "
+            "have no order; use a general purpose bucket");
+    }
+    if (s3 &&
+        (name.ends_with(".mrap") || name.ends_with("--op-s3") || name.ends_with("--table-s3"))) {
+        return wrong_url(
+            "multi-region access points, S3 on Outposts and table buckets are not supported; use "
+            "a general purpose bucket");
+    }
+    url.bucket = name;
     return {};
 }
 
-Status take_parameter(StoreUrl& url, std::string_view name, const std::string& value) {
-    const bool s3 = url.kind == StoreKind::S3;
-    if (name == "auth") return take_auth(url, value);
-    if (name == "endpoint") {
-        if (value.find_first_of("@?") != std::string::npos) return secret_in_url();
-        url.endpoint = without_last_slashes(value);
-        if (parse_web_address(url.endpoint)) return {};
-        return wrong_url("endpoint must be http[s]://HOST[:PORT][/PATH]");
+/// ACCOUNT, or ACCOUNT[.ZONE].dfs.SUFFIX, or the same with blob.
+bool take_azure_host(StoreUrl& url, std::string_view text) {
+    const std::string host = lower_case(text);
+    std::string_view rest = host;
+    url.account = take_until(rest, '.');
+    url.suffix = "core.windows.net";
+    if (!rest.empty()) {
+        std::string_view service = take_until(rest, '.');
+        if (service.starts_with('z') && is_word(service, "", 4)) {
+            url.zone = fmt::format(".{}", service);
+            service = take_until(rest, '.');
+        }
+        if ((service != "dfs" && service != "blob") || !is_word(rest, "-.", 200)) return false;
+        url.suffix = rest;
     }
-    if (name == "ca") {
-        url.ca_file = value;
-        if (value.starts_with('/') && value.find('\0') == std::string::npos) return {};
-        return wrong_url("ca must be the absolute path of a PEM file");
+    // OneLake has hosts such as westeurope-onelake, and a workspace's id for a private link.
+    return url.is_onelake() ? is_word(url.account, "-", 63) : is_word(url.account, "", 24);
+}
+
+Status take_container(StoreUrl& url, std::string_view container, std::string_view host) {
+    if (host.find(".privatelink.") != std::string_view::npos) {
+        return wrong_url(
+            "the host must not contain privatelink; the account's usual name resolves to the "
+            "private endpoint");
     }
-    if (s3 && name == "region") {
-        url.region = value;
-        return is_word(value, "-_", 64) ? Status() : wrong_url("region must be like eu-west-1");
-    }
-    if (s3 && name == "style") {
-        url.path_style = value == "path";
-        return url.path_style || value == "host" ? Status()
-                                                 : wrong_url("style must be path or host");
-    }
-    if (names_secret(name)) return secret_in_url();
-    const bool quotable = is_word(name, "-_.", 16) && !value.empty();
+    url.bucket = percent_decoded(container);
+    const bool good =
+        take_azure_host(url, host) &&
+        (url.is_onelake() ? is_key(url.bucket) && url.bucket.size() <= kWorkspaceBytesMax &&
+                                url.bucket.find_first_of("/@") == std::string::npos
+                          : is_word(url.bucket, "-", 63) && url.bucket == lower_case(url.bucket));
+    if (good) return {};
     return wrong_url(
-        fmt::format("the URL has an unknown parameter{}; it may have {}",
-                    quotable ? fmt::format(" '{}'", name) : "",
-                    s3 ? "region, endpoint, style, ca and auth" : "endpoint, ca and auth"));
+        "the URL must begin with abfss://CONTAINER@ACCOUNT[.dfs.core.windows.net], with the "
+        "container in lower case");
 }
 
-Status take_parameters(StoreUrl& url, std::string_view query) {
-    std::set<std::string_view> seen;
-    while (!query.empty()) {
-        std::string_view value = take_until(query, '&');
-        const std::string_view name = take_until(value, '=');
-        MILLRACE_TRY(take_parameter(url, name, percent_decoded(value)));
-        if (!seen.insert(name).second) return wrong_url(fmt::format("{} is given twice", name));
+std::optional<StoreKind> kind_of_scheme(std::string_view scheme) {
+    if (scheme == "file") return StoreKind::Directory;
+    if (scheme == "s3" || scheme == "s3a") return StoreKind::S3;
+    if (scheme == "gs" || scheme == "gcs") return StoreKind::Google;
+    for (const char* azure : {"abfss", "abfs", "wasbs", "wasb", "az", "https"}) {
+        if (scheme == azure) return StoreKind::Azure;
     }
-    if (url.kind == StoreKind::S3 && !seen.contains("style")) {
-        // Amazon's certificates do not cover a bucket with a dot as part of the host.
-        url.path_style = !url.endpoint.empty() || url.bucket.find('.') != std::string::npos;
-    }
-    return {};
+    return std::nullopt;
 }
 
-Status take_bucket(StoreUrl& url, std::string_view authority) {
-    if (!is_word(authority, "-._", 255) || authority.starts_with('.')) {
+/// Takes the bucket or container, and leaves the prefix in `path`.
+Status take_authority(StoreUrl& url, std::string_view scheme, std::string_view& path) {
+    std::string_view authority = take_until(path, '/');
+    if (url.kind != StoreKind::Azure) return take_bucket(url, authority);
+    if (scheme != "https") {
+        const std::string_view container = take_until(authority, '@');
+        return take_container(url, container, authority);
+    }
+    if (authority.find(".blob.") == std::string_view::npos &&
+        authority.find(".dfs.") == std::string_view::npos) {
         return wrong_url(
-            "the URL must begin with s3://BUCKET; a server of your own goes in ?endpoint=URL");
+            "only Azure's stores have an https URL; write s3://BUCKET/PREFIX?region=REGION, "
+            "s3://BUCKET/PREFIX?endpoint=URL or gs://BUCKET/PREFIX");
     }
-    url.bucket = authority;
-    return {};
-}
-
-Status take_container(StoreUrl& url, std::string_view authority) {
-    const std::string_view container = take_until(authority, '@');
-    const std::string_view account = take_until(authority, '.');
-    const std::string_view service = take_until(authority, '.');
-    const bool good_host =
-        service.empty() ? authority.empty()
-                        : (service == "dfs" || service == "blob") && is_word(authority, "-.", 200);
-    if (!is_word(container, "-", 63) || !is_word(account, "", 24) || !good_host ||
-        container != lower_case(container) || account != lower_case(account)) {
-        return wrong_url(
-            "the URL must begin with abfss://CONTAINER@ACCOUNT[.dfs.core.windows.net], in lower "
-            "case");
-    }
-    url.bucket = container;
-    url.account = account;
-    url.suffix = service.empty() ? "core.windows.net" : authority;
-    return {};
+    return take_container(url, take_until(path, '/'), authority);
 }
 
 Result<StoreUrl> directory_url(std::string_view rest) {
@@ -145,8 +133,9 @@ std::string StoreUrl::location(std::string_view key) const {
             text = fmt::format("file://{}/{}", directory, prefix);
             break;
         case StoreKind::S3: text = fmt::format("s3://{}/{}", bucket, prefix); break;
+        case StoreKind::Google: text = fmt::format("gs://{}/{}", bucket, prefix); break;
         case StoreKind::Azure:
-            text = fmt::format("abfss://{}@{}.dfs.{}/{}", bucket, account, suffix, prefix);
+            text = fmt::format("abfss://{}@{}{}.dfs.{}/{}", bucket, account, zone, suffix, prefix);
             break;
     }
     if (key.empty() && text.ends_with('/')) text.pop_back();
@@ -160,26 +149,25 @@ Result<StoreUrl> parse_store_url(std::string_view text) {
     const size_t mark = text.find("://");
     const std::string scheme =
         mark == std::string_view::npos ? "" : lower_case(text.substr(0, mark));
-    const bool azure =
-        scheme == "abfss" || scheme == "abfs" || scheme == "wasbs" || scheme == "wasb";
-    if (!azure && scheme != "s3" && scheme != "file") {
+    const std::optional<StoreKind> kind = kind_of_scheme(scheme);
+    if (!kind) {
         return wrong_url(
-            "the URL must be file:///PATH, s3://BUCKET[/PREFIX] or "
+            "the URL must be file:///PATH, s3://BUCKET[/PREFIX], gs://BUCKET[/PREFIX] or "
             "abfss://CONTAINER@ACCOUNT[/PREFIX]");
     }
     std::string_view query = text.substr(mark + 3);
-    if (scheme == "file") return directory_url(query);
+    if (kind == StoreKind::Directory) return directory_url(query);
 
     std::string_view path = take_until(query, '?');
     // A secret key may hold a '/', so the '@' after it may come after the first one.
     const size_t at = path.find('@');
-    if (at != std::string_view::npos && (path.find(':') < at || (!azure && at < path.find('/')))) {
+    if (at != std::string_view::npos &&
+        (path.find(':') < at || (kind != StoreKind::Azure && at < path.find('/')))) {
         return secret_in_url();
     }
     StoreUrl url;
-    url.kind = azure ? StoreKind::Azure : StoreKind::S3;
-    const std::string_view authority = take_until(path, '/');
-    MILLRACE_TRY(azure ? take_container(url, authority) : take_bucket(url, authority));
+    url.kind = *kind;
+    MILLRACE_TRY(take_authority(url, scheme, path));
     url.prefix = percent_decoded(without_last_slashes(path));
     if (!url.prefix.empty()) {
         if (!is_key(url.prefix) || url.prefix.size() > kPrefixBytesMax) {
@@ -189,7 +177,7 @@ Result<StoreUrl> parse_store_url(std::string_view text) {
         }
         url.prefix += '/';
     }
-    MILLRACE_TRY(take_parameters(url, query));
+    MILLRACE_TRY(take_url_parameters(url, query));
     return url;
 }
 

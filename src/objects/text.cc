@@ -16,6 +16,17 @@ namespace {
 
 constexpr size_t kHostBytesMax = 253;
 constexpr size_t kWebPathBytesMax = 2048;
+constexpr size_t kQuotedBytesMax = 600;
+/// A word that shares this many bytes with a secret is hidden. Escapes may break a longer run.
+constexpr size_t kSharedBytesMin = 12;
+
+bool repeats_secret(std::string_view word, std::string_view secret) {
+    const size_t run = std::min(secret.size(), kSharedBytesMin);
+    for (size_t at = 0; run > 0 && at + run <= word.size(); ++at) {
+        if (secret.find(word.substr(at, run)) != std::string_view::npos) return true;
+    }
+    return false;
+}
 
 }  // namespace
 
@@ -55,6 +66,23 @@ std::optional<uint64_t> whole_number(std::string_view text) {
     const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
     if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
     return number;
+}
+
+std::string quoted_message(std::string_view message, const std::vector<std::string>& secrets) {
+    message = trimmed(message);
+    message = message.substr(0, message.find_first_of("\r\n"));
+    std::string quoted;
+    for (const std::string_view word : split_nonempty(message, ' ')) {
+        if (!quoted.empty()) quoted += ' ';
+        if (quoted.size() + word.size() > kQuotedBytesMax) return quoted + "...";
+        const std::string decoded = percent_decoded(word);
+        const bool hidden = std::ranges::any_of(secrets, [&](const std::string& secret) {
+            return repeats_secret(word, secret) || repeats_secret(decoded, secret);
+        });
+        for (const char c : hidden ? std::string_view("[hidden]") : word)
+            quoted += c >= ' ' && c <= '~' ? c : '?';
+    }
+    return std::string(trimmed_end(quoted, "."));
 }
 
 bool WebAddress::loopback() const {

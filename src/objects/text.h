@@ -6,6 +6,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace millrace::objects {
 
@@ -24,6 +25,10 @@ bool is_printable(std::string_view text);
 bool is_key(std::string_view text);
 /// Digits only.
 std::optional<uint64_t> whole_number(std::string_view text);
+
+/// A server's message for a log line: its first line, in ASCII, of a limited length, and without
+/// the words that repeat a part of a secret.
+std::string quoted_message(std::string_view message, const std::vector<std::string>& secrets);
 
 /// An http or https URL without user, query or fragment.
 struct WebAddress {

@@ -3,7 +3,7 @@
 //
 // The intact beginning stays. The other files get the suffix ".N.damaged". Before that, a file
 // notes the loss, and it stays until the node has caught up. See "The metadata log" in
-// docs/formats.md.
+// src/storage/FORMATS.md.
 #pragma once
 
 #include <functional>

@@ -5,7 +5,7 @@
 #include <cstdint>
 
 #include "millrace/base/utf8.h"
-#include "millrace/wire/tags.h"
+#include "millrace/wire/text_tags.h"
 
 namespace millrace::security {
 namespace {
@@ -24,14 +24,11 @@ bool is_assumable_principal(std::string_view principal) {
 }
 
 void add_principal_tag(wire::UnknownTags& tags, std::string_view principal) {
-    tags.add({kAssumedPrincipalTag, Buffer::copy_of(ByteView(principal))});
+    wire::add_text_tag(tags, kAssumedPrincipalTag, principal);
 }
 
 std::optional<std::string> find_principal_tag(const wire::UnknownTags& tags) {
-    for (uint32_t i = 0; i < tags.count(); ++i) {
-        if (tags[i].tag == kAssumedPrincipalTag) return std::string(tags[i].data.view().text());
-    }
-    return std::nullopt;
+    return wire::find_text_tag(tags, kAssumedPrincipalTag);
 }
 
 }  // namespace millrace::security

@@ -22,7 +22,7 @@ enum class FileStage : uint8_t { Live, Deleted, Cleaned, Swap, Rewritten };
 inline constexpr std::string_view kLeaderEpochFile = "leader-epoch-checkpoint";
 inline constexpr std::string_view kPartitionMetadataFile = "partition.metadata";
 /// Ours, ignored by Kafka: the recovery point that a truncation left, while the directory's
-/// checkpoint may still name a higher one (docs/formats.md).
+/// checkpoint may still name a higher one (FORMATS.md).
 inline constexpr std::string_view kLoweredPointFile = "recovery-point-lowered";
 /// Ours: below which offset gaps between segments are the cleaner's (log_gaps.cc). Kafka removes it
 /// as it loads the log, because of its end: it is there only while nobody else had the folder.

@@ -32,7 +32,32 @@ std::optional<int64_t> broker_epoch_in(std::string_view text) {
     return epoch;
 }
 
+Result<std::vector<PartitionFolder>> partition_folders(env::FileSystem& files, const std::string& path) {
+    MILLRACE_TRY_ASSIGN(const auto entries, files.list(path));
+    std::vector<PartitionFolder> folders;
+    for (const env::DirectoryEntry& entry : entries) {
+        if (!entry.is_directory || entry.name == kMetadataFolder ||
+            entry.name == kRemoteIndexFolder) {
+            continue;
+        }
+        auto folder = parse_partition_folder(entry.name);
+        if (!folder && is_foreign_entry(entry.name)) continue;
+        if (!folder) {
+            return Status(Errc::InvalidInput,
+                          fmt::format("{}: directory {} is not named TOPIC-PARTITION; a log directory may contain "
+                                      "only partition directories",
+                                      path, entry.name));
+        }
+        folders.push_back(std::move(*folder));
+    }
+    return folders;
+}
+
 }  // namespace
+
+Status check_folder_names(env::FileSystem& files, const std::string& path) {
+    return partition_folders(files, path).status();
+}
 
 bool is_foreign_entry(std::string_view name) {
     return name == kRecoveredFilesFolder || (name.starts_with('.') && name != kCleanMarkerFile);
@@ -64,22 +89,7 @@ Result<std::unique_ptr<LogDirectory>> LogDirectory::open(env::FileSystem& files,
 }
 
 Status LogDirectory::scan() {
-    MILLRACE_TRY_ASSIGN(const auto entries, files_.list(path_));
-    for (const env::DirectoryEntry& entry : entries) {
-        if (!entry.is_directory || entry.name == kMetadataFolder ||
-            entry.name == kRemoteIndexFolder) {
-            continue;
-        }
-        auto folder = parse_partition_folder(entry.name);
-        if (!folder && is_foreign_entry(entry.name)) continue;
-        if (!folder) {
-            return {Errc::InvalidInput,
-                    fmt::format("{}: directory {} is not named TOPIC-PARTITION; a log directory may contain only "
-                                "partition directories",
-                                path_, entry.name)};
-        }
-        folders_.push_back(std::move(*folder));
-    }
+    MILLRACE_TRY_ASSIGN(folders_, partition_folders(files_, path_));
     return {};
 }
 

@@ -3,4 +3,3 @@ millrace_floor(table
            data_files.cc expiry.cc iceberg_manifests.cc iceberg_metadata.cc iceberg_view.cc keeper.cc
     DEPS base env columns
     LIBRARIES lib::boost-json)
-target_compile_definitions(millrace_table_seldom PRIVATE MILLRACE_VERSION="${PROJECT_VERSION}")

@@ -7,6 +7,8 @@
 #include <boost/json.hpp>
 #include <utility>
 
+#include "millrace/base/version.h"
+
 namespace millrace::table {
 namespace {
 
@@ -184,7 +186,7 @@ std::string commit_info_text(const CommitInfo& info) {
         R"({{"timestamp":{},"operation":{},"operationParameters":{{}},"isBlindAppend":{},)"
         R"("engineInfo":"Millrace/{}","txnId":{})",
         info.timestamp.value, action_string(info.operation), info.operation == kAppendOperation,
-        MILLRACE_VERSION, action_string(info.id));
+        kProductVersion, action_string(info.id));
     if (!info.notes.empty()) out += R"(,"millraceNotes":)" + action_strings(info.notes);
     if (info.dead_letters) out += R"(,"millraceErrors":)" + add_action_text(*info.dead_letters);
     return out + "}";

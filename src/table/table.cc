@@ -399,7 +399,7 @@ Status Table::forward_dead_letters(Io& io) {
         }
         if (!file && outcome == Outcome::Committed) {
             note(
-                fmt::format("the dead letters of version {} are not in {}: another program "
+                fmt::format("the rejected records of version {} are not in {}: another program "
                             "deleted their file or their log entry",
                             version, errors_.folder()));
         }

@@ -11,7 +11,8 @@
 namespace millrace::tiering {
 
 bool store_checks_content(std::string_view location) {
-    return location.starts_with("s3://") || location.starts_with("abfss://");
+    return location.starts_with("s3://") || location.starts_with("abfss://") ||
+           location.starts_with("gs://");
 }
 
 SegmentAudit::SegmentAudit(RemotePartition partition, RemoteSegment segment, Options options)

@@ -128,7 +128,10 @@ Status read_stored_manifests(const PerformAll& store, std::vector<StoredSegment*
         }
         const std::vector<env::ObjectResponse> responses = store(requests);
         for (size_t i = 0; i < segments.size(); ++i) {
-            if (responses[i].ok()) {
+            if (responses[i].ok() && responses[i].size > kManifestBytesMax) {
+                segments[i]->problem =
+                    fmt::format("its manifest has more than {} bytes", kManifestBytesMax);
+            } else if (responses[i].ok()) {
                 take_stored_manifest(*segments[i], responses[i].bytes);
             } else if (responses[i].outcome == env::ObjectOutcome::NotFound) {
                 segments[i]->problem = "it lacks .rsm-manifest";

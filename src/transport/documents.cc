@@ -1,8 +1,6 @@
 // src/transport/documents.cc: requests to token issuers and schema registries.
 #include "millrace/transport/documents.h"
 
-#include <openssl/pem.h>
-
 #include <algorithm>
 #include <array>
 #include <chrono>
@@ -12,6 +10,7 @@
 #include "millrace/security/issuer_keys.h"
 #include "transport/http_client.h"
 #include "transport/key_store.h"
+#include "transport/pem_text.h"
 
 namespace millrace::transport {
 namespace {
@@ -31,15 +30,24 @@ Result<std::string> authorities_in_pem(const security::IssuerTrust& trust) {
     if (!bytes.ok()) return named(bytes.status());
     const auto store = parse_trust_store(ByteView(*bytes), trust.password);
     if (!store.ok()) return named(store.status());
-    const BioOwner text(BIO_new(BIO_s_mem()));
-    for (const CertificateOwner& certificate : store->trusted) {
-        if (text == nullptr || PEM_write_bio_X509(text.get(), certificate.get()) != 1) {
-            return Status(Errc::LimitExceeded, "out of memory for TLS");
-        }
-    }
-    char* data = nullptr;
-    const long size = BIO_get_mem_data(text.get(), &data);
-    return std::string(data, static_cast<size_t>(size));
+    return certificates_in_pem(store->trusted);
+}
+
+/// Empty where no key store is named.
+Result<std::string> client_key_in_pem(const security::TlsSettings& tls) {
+    if (!tls.has_keystore()) return std::string();
+    const auto bytes = tls.keystore_location.empty()
+                           ? Result<std::string>(tls.keystore_certificate_chain + "\n" + tls.keystore_key)
+                           : read_key_store(tls.keystore_location);
+    const auto store =
+        bytes.ok() ? parse_key_store(ByteView(*bytes), {tls.keystore_password, tls.key_password}) : bytes.status();
+    if (store.ok() && !store->keys.empty()) return key_in_pem(store->keys.front());
+    return Status(Errc::InvalidInput, "the key store " + tls.keystore_location + ": " +
+                                          (store.ok() ? "it contains no private key" : store.status().message()));
+}
+
+security::IssuerTrust trust_in(const security::TlsSettings& tls) {
+    return {tls.truststore_location, tls.truststore_certificates, tls.truststore_password};
 }
 
 /// Servers inside a company's network are often beyond the reach of its proxy, and not in no_proxy.
@@ -59,9 +67,10 @@ objects::HttpResponse exchange_document(objects::HttpRequest request, HttpOption
 }
 
 Result<objects::HttpResponse> ask(objects::HttpRequest request, const security::IssuerTrust& trust,
-                                  DocumentTimes times) {
+                                  DocumentTimes times, std::string key_pem = {}) {
     // The caller has checked whether this address may be used without TLS.
-    HttpOptions options{.tls_only = !request.url.starts_with("http://"),
+    HttpOptions options{.key_pem = std::move(key_pem),
+                        .tls_only = !request.url.starts_with("http://"),
                         .stall_time = times.all * 2,
                         .connect_time = times.connect,
                         .total_time = times.all};
@@ -115,9 +124,17 @@ Result<RestResponse> call_rest_api(const RestRequest& request, DocumentTimes tim
     if (!request.user_info.empty()) {
         http.headers["Authorization"] = "Basic " + encode_base64(ByteView(request.user_info));
     }
+    if (!request.bearer_token.empty()) http.headers["Authorization"] = "Bearer " + request.bearer_token;
     if (!request.body.empty()) http.headers["Content-Type"] = request.content_type;
-    MILLRACE_TRY_ASSIGN(objects::HttpResponse answer, ask(std::move(http), {}, times));
+    MILLRACE_TRY_ASSIGN(std::string key, client_key_in_pem(request.tls));
+    MILLRACE_TRY_ASSIGN(objects::HttpResponse answer,
+                        ask(std::move(http), trust_in(request.tls), times, std::move(key)));
     return RestResponse{answer.status, std::move(answer.body)};
+}
+
+Status check_rest_stores(const security::TlsSettings& tls) {
+    MILLRACE_TRY(authorities_in_pem(trust_in(tls)).status());
+    return client_key_in_pem(tls).status();
 }
 
 }  // namespace millrace::transport

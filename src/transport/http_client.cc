@@ -2,6 +2,7 @@
 #include "transport/http_client.h"
 
 #include <fmt/core.h>
+#include <sys/mman.h>
 
 #include <algorithm>
 #include <charconv>
@@ -14,6 +15,7 @@
 #include "millrace/base/assert.h"
 #include "millrace/base/crc32c.h"
 #include "millrace/base/text.h"
+#include "millrace/base/version.h"
 #include "transport/curl_library.h"
 
 namespace millrace::transport {
@@ -34,6 +36,23 @@ const Curl& loaded_curl() {
     return library;
 }
 
+/// The paths of the files for TLS; empty where there is none.
+struct TlsFiles {
+    std::string authorities;
+    std::string key;
+};
+
+void keep_in_memory(LocalFile& file, const std::string& text) {
+    if (text.empty()) return;
+    file.reset(::memfd_create("pem", MFD_CLOEXEC));
+    if (file.is_open() && !file.write_at(0, ByteView(text)).ok()) file.reset(-1);
+}
+
+/// A file that could not be made has a path that cannot be read, so that the exchange fails.
+std::string path_in_memory(const LocalFile& file, const std::string& text) {
+    return text.empty() ? "" : fmt::format("/proc/self/fd/{}", file.descriptor());
+}
+
 /// The state of one exchange, for libcurl's callbacks.
 class HttpExchange {
   public:
@@ -45,16 +64,21 @@ class HttpExchange {
           cancelled_(cancelled),
           transfer_(transfer) {}
 
-    objects::HttpResponse run(CURL* handle) {
+    objects::HttpResponse run(CURL* handle, const TlsFiles& files) {
         const Curl& library = loaded_curl();
         curl_slist* lines = library.append(nullptr, "Expect:");
         for (const auto& [name, value] : request_.headers)
             lines = library.append(lines, fmt::format("{}: {}", name, value).c_str());
         const std::unique_ptr<curl_slist, void (*)(curl_slist*)> headers(lines, library.free_list);
-        if (configure(handle, lines)) {
+        // Redirects are not followed, so this is the only URL.
+        const std::string scheme = lower_case(request_.url.substr(0, request_.url.find("://")));
+        if (scheme != "https" && (options_.tls_only || scheme != "http")) {
+            stop(Transfer::Impossible, "the URL must begin with https://");
+        } else if (configure(handle, lines, files)) {
             explain(library.perform(handle));
         } else {
-            stop(Transfer::Impossible, "libcurl is too old", "Install libcurl 7.85 or later.");
+            stop(Transfer::Impossible, "libcurl is too old",
+                 "Install libcurl 7.76 or later, with OpenSSL.");
         }
         response_.delivered = began_ && sent_ == body_size_;
         return std::move(response_);
@@ -63,32 +87,31 @@ class HttpExchange {
   private:
     using Clock = std::chrono::steady_clock;
 
-    bool configure(CURL* handle, curl_slist* headers) {
+    /// It uses no option that libcurl 7.76 lacks, which RHEL 9 has.
+    bool configure(CURL* handle, curl_slist* headers, const TlsFiles& files) {
         const auto set = [handle](CURLoption option, auto value) {
             return loaded_curl().set(handle, option, value) == CURLE_OK;
         };
         void* self = this;
         const std::string& method = request_.method;
-        std::string pem = options_.ca_pem;
-        curl_blob blob{pem.data(), pem.size(), CURL_BLOB_COPY};
-        if (!pem.empty() && !set(CURLOPT_CAINFO_BLOB, &blob)) return false;
-        if (!options_.ca_file.empty() && !set(CURLOPT_CAINFO, options_.ca_file.c_str()))
-            return false;
-        // libcurl would add its built-in file and directory. A TLS backend without them refuses
-        // these.
-        constexpr const char* kNone = nullptr;
-        if (!pem.empty()) (void)set(CURLOPT_CAINFO, kNone);
-        if (!pem.empty() || !options_.ca_file.empty()) (void)set(CURLOPT_CAPATH, kNone);
+        if (!files.key.empty() && !set(CURLOPT_SSLCERT, files.key.c_str())) return false;
+        if (!files.authorities.empty()) {
+            if (!set(CURLOPT_CAINFO, files.authorities.c_str())) return false;
+            // libcurl would add its built-in directory. A TLS backend without one refuses this.
+            (void)set(CURLOPT_CAPATH, static_cast<const char*>(nullptr));
+        }
+        const std::string agent = fmt::format("Millrace/{}", kProductVersion);
         const bool direct = request_.direct || objects::is_loopback_url(request_.url);
         const bool has_body = method == "PUT" || method == "POST";
         return set(CURLOPT_URL, request_.url.c_str()) && set(CURLOPT_PATH_AS_IS, 1L) &&
-               set(CURLOPT_PROTOCOLS_STR, options_.tls_only ? "https" : "http,https") &&
-               set(CURLOPT_NOSIGNAL, 1L) &&
+               set(CURLOPT_USERAGENT, agent.c_str()) && set(CURLOPT_NOSIGNAL, 1L) &&
                set(CURLOPT_CONNECTTIMEOUT_MS, static_cast<long>(options_.connect_time.millis())) &&
                set(CURLOPT_TIMEOUT_MS, static_cast<long>(options_.total_time.millis())) &&
                set(CURLOPT_HTTP_VERSION, long{CURL_HTTP_VERSION_1_1}) &&
                set(CURLOPT_HTTPHEADER, headers) && set(CURLOPT_SUPPRESS_CONNECT_HEADERS, 1L) &&
                (!direct || set(CURLOPT_NOPROXY, "*")) &&
+               (request_.direct || request_.proxy.empty() ||
+                (set(CURLOPT_PROXY, request_.proxy.c_str()) && set(CURLOPT_NOPROXY, ""))) &&
                (!has_body ||
                 (set(CURLOPT_UPLOAD, 1L) &&
                  set(CURLOPT_INFILESIZE_LARGE, static_cast<curl_off_t>(body_size_)))) &&
@@ -96,12 +119,13 @@ class HttpExchange {
                set(CURLOPT_CUSTOMREQUEST, method.c_str()) &&
                set(CURLOPT_BUFFERSIZE, kTransferBufferBytes) &&
                set(CURLOPT_UPLOAD_BUFFERSIZE, kTransferBufferBytes) &&
-               set(CURLOPT_PREREQFUNCTION, &on_begin) && set(CURLOPT_PREREQDATA, self) &&
-               set(CURLOPT_READFUNCTION, &on_upload) && set(CURLOPT_READDATA, self) &&
-               set(CURLOPT_HEADERFUNCTION, &on_header) && set(CURLOPT_HEADERDATA, self) &&
-               set(CURLOPT_WRITEFUNCTION, &on_body) && set(CURLOPT_WRITEDATA, self) &&
-               set(CURLOPT_XFERINFOFUNCTION, &on_progress) && set(CURLOPT_XFERINFODATA, self) &&
-               set(CURLOPT_NOPROGRESS, 0L);
+               set(CURLOPT_DEBUGFUNCTION, &on_trace) && set(CURLOPT_DEBUGDATA, self) &&
+               set(CURLOPT_VERBOSE, 1L) && set(CURLOPT_SOCKOPTFUNCTION, &on_new_socket) &&
+               set(CURLOPT_SOCKOPTDATA, self) && set(CURLOPT_READFUNCTION, &on_upload) &&
+               set(CURLOPT_READDATA, self) && set(CURLOPT_HEADERFUNCTION, &on_header) &&
+               set(CURLOPT_HEADERDATA, self) && set(CURLOPT_WRITEFUNCTION, &on_body) &&
+               set(CURLOPT_WRITEDATA, self) && set(CURLOPT_XFERINFOFUNCTION, &on_progress) &&
+               set(CURLOPT_XFERINFODATA, self) && set(CURLOPT_NOPROGRESS, 0L);
     }
 
     /// The first reason counts.
@@ -119,9 +143,9 @@ class HttpExchange {
             stop(Transfer::Impossible, "its certificate is not trusted, or is for another name",
                  options_.trust_fix);
         } else if (code == CURLE_SSL_CACERT_BADFILE) {
-            stop(
-                Transfer::Impossible, "the certificate authorities cannot be read",
-                options_.ca_file.empty() ? "Install ca-certificates." : "Check the URL's ca=FILE.");
+            stop(Transfer::Impossible, "the certificate authorities cannot be read",
+                 request_.ca_file.empty() ? "Install ca-certificates."
+                                          : "Check the file in the URL's ca= or in AWS_CA_BUNDLE.");
         } else if (code == CURLE_SEND_FAIL_REWIND) {
             stop(Transfer::Broken, "the connection was lost");
         } else {
@@ -129,13 +153,24 @@ class HttpExchange {
         }
     }
 
-    /// When a reused connection closes without a response, libcurl sends the request again by
-    /// itself. A conditional put would then conflict with its own first attempt.
-    static int on_begin(void* data, char*, char*, int, int) {
+    /// Only the trace tells every version of libcurl's callers that the request has left. What
+    /// goes to a proxy first begins with CONNECT.
+    static int on_trace(CURL*, curl_infotype kind, char* text, size_t size, void* data) {
         auto& self = *static_cast<HttpExchange*>(data);
-        if (!std::exchange(self.began_, true)) return CURL_PREREQFUNC_OK;
+        if (kind == CURLINFO_HEADER_OUT &&
+            std::string_view(text, size).starts_with(self.request_.method + " ")) {
+            self.began_ = true;
+        }
+        return 0;
+    }
+
+    /// When a reused connection closes without a response, libcurl connects and sends the request
+    /// again by itself. A conditional put would then conflict with its own first attempt.
+    static int on_new_socket(void* data, curl_socket_t, curlsocktype) {
+        auto& self = *static_cast<HttpExchange*>(data);
+        if (!self.began_) return CURL_SOCKOPT_OK;
         self.stop(Transfer::Broken, "the connection was lost");
-        return CURL_PREREQFUNC_ABORT;
+        return CURL_SOCKOPT_ERROR;
     }
 
     static size_t on_upload(char* into, size_t size, size_t count, void* data) {
@@ -268,6 +303,12 @@ bool may_use_proxy(std::string_view url) {
         });
 }
 
+HttpClient::HttpClient(HttpOptions options, const std::atomic<bool>& cancelled)
+    : options_(std::move(options)), cancelled_(cancelled) {
+    keep_in_memory(authorities_, options_.ca_pem);
+    keep_in_memory(key_, options_.key_pem);
+}
+
 HttpClient::~HttpClient() {
     for (void* handle : idle_)
         loaded_curl().cleanup(handle);
@@ -300,11 +341,14 @@ objects::HttpResponse HttpClient::exchange(const objects::HttpRequest& request,
         response.transfer = Transfer::Impossible;
         response.delivered = false;
         response.problem = fmt::format("{} cannot be loaded", kCurlLibrary);
-        response.fix = "Install libcurl4.";
+        response.fix = "Install libcurl4 (libcurl on RPM systems).";
         return response;
     }
+    const TlsFiles files{
+        request.ca_file.empty() ? path_in_memory(authorities_, options_.ca_pem) : request.ca_file,
+        path_in_memory(key_, options_.key_pem)};
     objects::HttpResponse response =
-        HttpExchange(request, options_, cancelled_, transfer).run(handle);
+        HttpExchange(request, options_, cancelled_, transfer).run(handle, files);
     keep_handle(handle);
     return response;
 }

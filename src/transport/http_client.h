@@ -12,13 +12,15 @@
 #include "millrace/base/time.h"
 #include "millrace/objects/http.h"
 #include "millrace/transport/object_transfer.h"
+#include "transport/store/local_file.h"
 
 namespace millrace::transport {
 
 struct HttpOptions {
-    /// The only authorities to trust, as a file or as PEM. With neither, the system's are trusted.
-    std::string ca_file{};
+    /// The only authorities to trust. Without these or a request's ca_file, the system's are
+    /// trusted.
     std::string ca_pem{};
+    std::string key_pem{};    // the client's own key and certificates
     std::string trust_fix{};  // how an operator names an authority
     bool tls_only = false;
     Duration stall_time{};    // without progress
@@ -34,8 +36,7 @@ bool may_use_proxy(std::string_view url);
 class HttpClient {
   public:
     /// An exchange ends within a second after `cancelled` is set.
-    HttpClient(HttpOptions options, const std::atomic<bool>& cancelled)
-        : options_(std::move(options)), cancelled_(cancelled) {}
+    HttpClient(HttpOptions options, const std::atomic<bool>& cancelled);
     ~HttpClient();
     HttpClient(const HttpClient&) = delete;
     HttpClient& operator=(const HttpClient&) = delete;
@@ -50,6 +51,9 @@ class HttpClient {
 
     HttpOptions options_;
     const std::atomic<bool>& cancelled_;
+    /// The two PEM texts as files in memory, because libcurl before 7.77 reads only files.
+    LocalFile authorities_{-1};
+    LocalFile key_{-1};
     std::mutex mutex_;
     std::vector<void*> idle_;  // libcurl's handles, each with its connections
 };

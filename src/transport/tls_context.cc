@@ -16,6 +16,7 @@
 #include "transport/distinguished_name.h"
 #include "transport/key_store.h"
 #include "transport/peer_trust.h"
+#include "transport/pem_text.h"
 #include "transport/tls_problem.h"
 
 namespace millrace::transport {
@@ -124,18 +125,31 @@ Status allow_protocols(SSL_CTX* context, const std::vector<std::string>& names) 
     return {};
 }
 
-Status allow_ciphers(SSL_CTX* context, const std::vector<std::string>& names) {
+/// Java's lists have suites that OpenSSL lacks. Those go to `skipped`, which only narrows the list.
+Status allow_ciphers(SSL_CTX* context, const std::vector<std::string>& names, std::vector<std::string>& skipped) {
     if (names.empty()) return {};
     std::string newer;  // of TLS 1.3, by their own names
     std::string older;
-    for (const std::string& name : names) {
+    for (const std::string& given : names) {
+        if (given == "TLS_EMPTY_RENEGOTIATION_INFO_SCSV") continue;  // a signal, and no suite
+        const std::string name = given.starts_with("SSL_") ? "TLS_" + given.substr(4) : given;
+        if (!name.starts_with("TLS_")) {
+            return {Errc::InvalidInput, "ssl.cipher.suites: " + given + " is not a known cipher suite"};
+        }
         const bool is_newer = name.starts_with("TLS_AES_") || name.starts_with("TLS_CHACHA20_");
-        const char* known = is_newer ? name.c_str() : OPENSSL_cipher_name(name.c_str());
-        if (known == nullptr || std::strcmp(known, "(NONE)") == 0) {
-            return {Errc::InvalidInput, "ssl.cipher.suites: " + name + " is not a known cipher suite"};
+        const char* known = OPENSSL_cipher_name(name.c_str());
+        if (known == nullptr || std::strcmp(known, "(NONE)") == 0 ||
+            (!is_newer && SSL_CTX_set_cipher_list(context, known) != 1)) {
+            skipped.push_back(given);
+            continue;
         }
         std::string& list = is_newer ? newer : older;
         list += (list.empty() ? "" : ":") + std::string(known);
+    }
+    ERR_clear_error();
+    if (newer.empty() && older.empty()) {
+        return {Errc::InvalidInput, "ssl.cipher.suites: " + names.front() + " is not a known cipher suite" +
+                                        (names.size() > 1 ? ", and neither is any other of the list" : "")};
     }
     if (SSL_CTX_set_ciphersuites(context, newer.c_str()) != 1 ||
         (!older.empty() && SSL_CTX_set_cipher_list(context, older.c_str()) != 1)) {
@@ -247,7 +261,7 @@ int verify_mode(TlsSide side, TlsClientAuth asked) {
 TlsContext::~TlsContext() { SSL_CTX_free(context_); }
 
 Result<std::shared_ptr<const TlsContext>> TlsContext::make(const TlsSettings& settings, TlsSide side,
-                                                           std::string_view scope) {
+                                                           std::string_view scope, bool with_system) {
     ERR_clear_error();
     const bool is_server = side == TlsSide::Server;
     if (is_server && !settings.has_keystore()) {
@@ -272,10 +286,11 @@ Result<std::shared_ptr<const TlsContext>> TlsContext::make(const TlsSettings& se
     made->trust_->allows_weak = settings.allows_weak_certificates;
     install_peer_trust(context, *made->trust_);
     MILLRACE_TRY(allow_protocols(context, settings.protocols));
-    MILLRACE_TRY(allow_ciphers(context, settings.cipher_suites));
+    MILLRACE_TRY(allow_ciphers(context, settings.cipher_suites, made->facts_.skipped_ciphers));
     MILLRACE_TRY(show_keys(context, stores.keys));
     const int mode = verify_mode(side, settings.client_auth);
     if (mode != SSL_VERIFY_NONE) MILLRACE_TRY(trust(context, made->trust_->anchors, is_server));
+    if (with_system) MILLRACE_TRY(trust(context, {}, is_server));
     SSL_CTX_set_verify(context, mode, nullptr);
     if (is_server) {
         // Without it a client that comes again with its certificate would be refused.
@@ -290,6 +305,8 @@ Result<std::shared_ptr<const TlsContext>> TlsContext::make(const TlsSettings& se
         for (const StoredKey& entry : stores.keys.keys) made->facts_.entries.push_back(entry_of(entry.chain.front().get()));
         made->facts_.subject = java_name(X509_get_subject_name(stores.keys.keys.front().chain.front().get()));
     }
+    for (const StoredKey& entry : stores.keys.keys) made->facts_.own_pem += certificates_in_pem(entry.chain);
+    made->facts_.trusted_pem = certificates_in_pem(made->trust_->anchors);
     made->facts_.dates = dates_of(stores.keys.keys, made->trust_->anchors);
     made->facts_.truncated_store = std::move(stores.truncated);
     made->fingerprint_ = std::move(stores.fingerprint);

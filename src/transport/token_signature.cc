@@ -1,8 +1,9 @@
-// src/transport/token_signature.cc: RS256 and ES256 by OpenSSL.
+// src/transport/token_signature.cc: RS256, PS256 and ES256 by OpenSSL.
 #include "transport/token_signature.h"
 
 #include <openssl/ec.h>
 #include <openssl/evp.h>
+#include <openssl/rsa.h>
 
 #include <memory>
 #include <vector>
@@ -33,7 +34,7 @@ std::vector<uint8_t> without_der(const std::vector<uint8_t>& der) {
 
 Result<std::string> sign_token(std::string_view text, const std::string& algorithm, ByteView key,
                                const std::optional<std::string>& password) {
-    MILLRACE_TRY_ASSIGN(const KeyStore store, parse_key_store(key, {std::nullopt, password}));
+    MILLRACE_TRY_ASSIGN(const KeyStore store, parse_key_store(key, {password, password}));
     if (store.keys.empty()) return Status(Errc::Corrupt, "it contains no private key");
     EVP_PKEY* signer = store.keys.front().key.get();
     const bool is_elliptic = algorithm == "ES256";
@@ -43,7 +44,10 @@ Result<std::string> sign_token(std::string_view text, const std::string& algorit
     const std::unique_ptr<EVP_MD_CTX, Freed<EVP_MD_CTX_free>> context(EVP_MD_CTX_new());
     const auto* bytes = reinterpret_cast<const unsigned char*>(text.data());
     size_t size = 0;
-    if (context == nullptr || EVP_DigestSignInit(context.get(), nullptr, EVP_sha256(), nullptr, signer) != 1 ||
+    EVP_PKEY_CTX* method = nullptr;
+    if (context == nullptr || EVP_DigestSignInit(context.get(), &method, EVP_sha256(), nullptr, signer) != 1 ||
+        (algorithm == "PS256" && (EVP_PKEY_CTX_set_rsa_padding(method, RSA_PKCS1_PSS_PADDING) != 1 ||
+                                  EVP_PKEY_CTX_set_rsa_pss_saltlen(method, RSA_PSS_SALTLEN_DIGEST) != 1)) ||
         EVP_DigestSign(context.get(), nullptr, &size, bytes, text.size()) != 1) {
         return Status(Errc::Corrupt, tls_problem());
     }

@@ -10,7 +10,7 @@
 
 namespace millrace::transport {
 
-/// The third part of a token (RFC 7518, 3.3 and 3.4). `algorithm`: RS256 or ES256; `key`: PEM.
+/// The third part of a token (RFC 7518, 3.3 and 3.4). `algorithm`: RS256, PS256 or ES256; `key`: PEM or PKCS#12.
 Result<std::string> sign_token(std::string_view text, const std::string& algorithm, ByteView key,
                                const std::optional<std::string>& password);
 

@@ -123,6 +123,9 @@ std::string end_worker(pid_t pid) {
     if (WIFSIGNALED(status)) {
         return "millrace-table was killed by signal " + std::to_string(WTERMSIG(status));
     }
+    if (WEXITSTATUS(status) == kWorkerOutOfMemory) {
+        return "millrace-table needs more memory than table.worker.memory.bytes allows";
+    }
     return "millrace-table exited with code " + std::to_string(WEXITSTATUS(status));
 }
 

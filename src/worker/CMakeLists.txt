@@ -6,10 +6,9 @@ millrace_floor(worker
     LIBRARIES lib::arrow lib::boost-json Threads::Threads)
 
 add_executable(millrace-table main.cc)
-target_compile_definitions(millrace-table PRIVATE MILLRACE_VERSION="${PROJECT_VERSION}")
 target_include_directories(millrace-table PRIVATE "${CMAKE_SOURCE_DIR}/src")
 # Named here for its link options, which decide whose libcrypto is loaded first.
-target_link_libraries(millrace-table PRIVATE millrace_worker lib::arrow)
+target_link_libraries(millrace-table PRIVATE millrace_worker lib::arrow millrace_commit)
 # Arrow and OpenSSL must call their own versions of these libraries, not the ones in the program.
 target_link_options(millrace-table PRIVATE LINKER:--exclude-libs=ALL)
 set_target_properties(millrace-table PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}")

@@ -1,6 +1,7 @@
 // src/worker/main.cc: the program millrace-table, which only millrace starts.
 #include <malloc.h>
 #include <sys/prctl.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -10,8 +11,10 @@
 #include <cstdint>
 #include <cstdio>
 #include <cstdlib>
+#include <new>
 #include <string_view>
 
+#include "millrace/base/version.h"
 #include "millrace/transport/worker_program.h"
 #include "millrace/worker_link/frames.h"
 #include "worker/schema_server.h"
@@ -64,6 +67,20 @@ void be_killed_before_broker() {
     }
 }
 
+/// The worker shares the broker's control group. When that runs out of memory, Kubernetes kills
+/// every process in it, so the worker must end by itself before.
+void limit_memory() {
+#if !defined(__SANITIZE_ADDRESS__) && !defined(__SANITIZE_THREAD__)  // they reserve terabytes
+    const char* text = std::getenv(millrace::transport::kWorkerMemoryVariable);
+    const rlim_t bytes = text == nullptr ? 0 : std::strtoull(text, nullptr, 10);
+    rlimit limit{};
+    if (bytes == 0 || ::getrlimit(RLIMIT_DATA, &limit) != 0) return;
+    limit.rlim_cur = std::min(limit.rlim_cur, bytes);
+    ::setrlimit(RLIMIT_DATA, &limit);
+    std::set_new_handler([] { std::_Exit(millrace::transport::kWorkerOutOfMemory); });
+#endif
+}
+
 /// One heap, which keeps its pages during a turn and which malloc_trim can return whole.
 void use_one_heap() {
     ::setenv("ARROW_DEFAULT_MEMORY_POOL", "system", 1);
@@ -77,7 +94,11 @@ void use_one_heap() {
 int main(int argc, char** argv) {
     using namespace millrace;
     const std::string_view mode = argc == 2 ? argv[1] : "";
-    if (mode == "--version") return std::puts("millrace-table " MILLRACE_VERSION) < 0 ? 1 : 0;
+    set_build_commit(kBuildCommit);
+    if (mode == "--version") {
+        return std::printf("millrace-table %s, commit %s\n", kProductVersion, kBuildCommit) < 0 ? 1
+                                                                                                : 0;
+    }
     if ((mode != worker_link::kTablesMode && mode != worker_link::kSchemasMode) || !has_link()) {
         std::fputs(
             "error: millrace-table is started by millrace, not by hand\n"
@@ -87,11 +108,14 @@ int main(int argc, char** argv) {
     }
     end_with_parent();
     be_killed_before_broker();
+    limit_memory();
     if (mode == worker_link::kSchemasMode) {
         transport::FrameSocket link(worker_link::kLinkDescriptor);
         return worker::serve_schemas(link);
     }
     yield_to_broker();
     use_one_heap();
+    // The store gives objects the mode of its directory. A later chmod could clear set-group-ID.
+    ::umask(0);
     worker::serve_tables();
 }

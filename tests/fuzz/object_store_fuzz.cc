@@ -1,8 +1,8 @@
 // tests/fuzz/object_store_fuzz.cc: any bytes as a store's URL, its responses, and credentials.
 //
 // Input: a byte that chooses the store and the request, one that chooses the status, then
-// "HEADER|BODY". HEADER is the value of every header. It is also read as a URL. No socket is
-// opened.
+// "HEADER|BODY". HEADER is the value of every header. It is also read as a URL, and BODY as
+// a file of credentials. No socket is opened.
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -20,7 +20,14 @@ namespace {
 class SameResponse final : public IdentityPort {
   public:
     HttpResponse response;
-    Result<std::string> read_file(const std::string&) override { return std::string("token"); }
+    std::string file = "token";
+    Result<std::string> read_file(const std::string&) override { return file; }
+    Result<std::string> sign(std::string_view, const std::string&, const SigningKey&) override {
+        return std::string("signature");
+    }
+    Result<std::vector<std::string>> certificates(const SigningKey&) override {
+        return std::vector<std::string>{"certificate"};
+    }
     HttpResponse exchange(const HttpRequest&) override { return response; }
 };
 
@@ -32,6 +39,31 @@ void check_request(const StoreUrl& url, const env::ObjectRequest& request,
     MILLRACE_ASSERT(is_printable(http.url) && http.url.find(' ') == std::string::npos, "one word");
     for (const auto& [name, value] : http.headers)
         MILLRACE_ASSERT(is_printable(value), "no input adds a header");
+}
+
+std::string file_variable(const char* name) {
+    const std::string_view text = name;
+    return text == "HOME" || text == "GOOGLE_APPLICATION_CREDENTIALS" ? "/file" : "";
+}
+
+/// `file` is every file that is read: credentials, profiles, or the key of a service account.
+void check_url_and_files(std::string_view text, std::string_view file,
+                         const env::ObjectRequest& request) {
+    const auto given = parse_store_url(text);
+    MILLRACE_ASSERT(is_printable(given.status().message()), "it can be logged");
+    if (given.ok() && given->kind == StoreKind::Directory) return;
+    static const StoreUrl usual[] = {parse_store_url("s3://b").value(),
+                                     parse_store_url("gs://b").value(),
+                                     parse_store_url("abfs://c@a?credentials=/c").value()};
+    SameResponse port;
+    port.file = file;
+    const auto url =
+        resolve_store(given.ok() ? *given : usual[text.size() % 3], file_variable, port);
+    if (!url.ok()) return;
+    for (const std::string& warning : store_warnings(*url, file_variable, port))
+        MILLRACE_ASSERT(warning.find('\n') == std::string::npos, "one line");
+    const CredentialResult found = obtain_credentials(*url, file_variable, port, {});
+    check_request(*url, request, found.credentials.value_or(Credentials{}));
 }
 
 env::ObjectRequest request_of(unsigned choice) {
@@ -52,11 +84,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     const std::string_view header = take_until(body, '|');
     const env::ObjectRequest request = request_of((data[0] >> 1U) & 3U);
 
-    if (const auto url = parse_store_url(header); !url.ok()) {
-        MILLRACE_ASSERT(is_printable(url.status().message()), "it can be logged");
-    } else if (url->kind != StoreKind::Directory) {
-        check_request(with_region(*url, loopback_variable), request, {});
-    }
+    check_url_and_files(header, body, request);
 
     constexpr int kStatuses[] = {200, 206, 301, 400, 403, 404, 416, 503};
     SameResponse port;

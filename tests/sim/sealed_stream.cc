@@ -166,7 +166,7 @@ struct ssl_st {
 namespace millrace::transport {
 
 Result<std::shared_ptr<const TlsContext>> TlsContext::make(const security::TlsSettings& settings, TlsSide side,
-                                                           std::string_view /*scope*/) {
+                                                           std::string_view /*scope*/, bool) {
     std::shared_ptr<TlsContext> made(new TlsContext());
     made->side_ = side;
     made->context_ = new ssl_ctx_st{settings.keystore_certificate_chain, std::stoi(settings.keystore_key), {},

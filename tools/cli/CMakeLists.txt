@@ -3,7 +3,7 @@ find_package(CLI11 REQUIRED)
 find_package(nlohmann_json REQUIRED)
 add_library(millrace_cli STATIC
     schemas/registry_client.cc schemas/schema_commands.cc
-    security/missing_acl.cc
+    client/librdkafka_file.cc security/missing_acl.cc text/file_places.cc
     scripts/shim_configs_resources.cc
     scripts/shim_configs_quotas.cc
     scripts/shim_configs_options.cc
@@ -42,7 +42,8 @@ add_library(millrace_cli STATIC
     cluster/broker_commands.cc cluster/cluster.cc cluster/cluster_grid.cc cluster/cluster_heat.cc
     cluster/cluster_losses.cc cluster/cluster_state.cc cluster/config_values.cc cluster/coordinator_topics.cc
     cluster/doctor.cc cluster/doctor_certificates.cc cluster/doctor_internal_topics.cc cluster/doctor_reassignments.cc
-    cluster/doctor_rules.cc cluster/doctor_unserved.cc cluster/doctor_unserved_groups.cc cluster/feature_commands.cc
+    cluster/doctor_rules.cc cluster/doctor_unserved.cc cluster/doctor_unserved_groups.cc cluster/environment_file.cc
+    cluster/feature_commands.cc
     cluster/full_disks.cc cluster/leader_elect.cc cluster/quorum_commands.cc cluster/quorum_state.cc
     cluster/rack_commands.cc cluster/rack_file.cc cluster/reassignments.cc cluster/top.cc cluster/top_flow.cc
     cluster/top_reader.cc cluster/top_text.cc cluster/topic_change.cc cluster/topic_describe.cc cluster/topic_list.cc

@@ -15,6 +15,7 @@
 #include "cli/client/client_properties.h"
 #include "cli/cluster/maintenance_commands.h"
 #include "cli/cluster/store_commands.h"
+#include "cli/text/file_places.h"
 #include "cli/tier/tier_commands.h"
 #include "cli/cluster/top_view.h"
 #include "cli/did_you_mean.h"
@@ -195,13 +196,14 @@ bool wants_json(const std::vector<std::string>& words) {
 }
 
 int print_failure(const Failure& failure, bool json) {
+    const std::string error = with_file_places(failure.error, failure.exit_code == kUsage);
     if (json && !failure.json.empty()) {
         std::cerr << with_profile_field(failure.json) << '\n';
     } else if (json) {
         nlohmann::ordered_json form;
         form["apiVersion"] = "v1";
         form["kind"] = "Error";
-        form["error"] = failure.error;
+        form["error"] = error;
         form["fix"] = failure.fix;
         form["exitCode"] = failure.exit_code;
         if (const auto code = error_code_from(failure.kafka_error); code && *code != ErrorCode::None) {
@@ -211,7 +213,7 @@ int print_failure(const Failure& failure, bool json) {
         std::cerr << form.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace) << '\n';
     } else {
         // Names that were typed, and what a broker says, may be any bytes.
-        std::cerr << "error: " << message_text(failure.error) << '\n';
+        std::cerr << "error: " << message_text(error) << '\n';
         if (!failure.fix.empty()) std::cerr << "  fix: " << message_text(advised(failure.fix)) << '\n';
         if (!profile_in_use().name.empty()) std::cerr << " note: this command used " << profile_in_use().text() << '\n';
     }

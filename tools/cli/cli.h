@@ -15,8 +15,6 @@
 
 namespace millrace::cli {
 
-inline constexpr const char* kVersion = "0.1.0";
-
 enum ExitCode : int {
     kDone = 0,
     kFailed = 1,        // or partly failed

@@ -5,11 +5,13 @@
 #include <CLI/CLI.hpp>
 
 #include <fstream>
+#include <iostream>
 #include <memory>
 
 #include "cli/help.h"
 #include "cli/scripts/shim.h"
 #include "millrace/base/text.h"
+#include "millrace/base/version.h"
 
 namespace millrace::cli {
 namespace {
@@ -36,7 +38,7 @@ std::string bold(const std::string& text) { return "\\fB" + roff(text) + "\\fR";
 std::string italic(const std::string& text) { return "\\fI" + roff(text) + "\\fR"; }
 
 std::string title(const std::string& name) {
-    return fmt::format(".TH {} 1 \"\" \"Millrace {}\" \"Millrace\"\n", roff(upper_case(name)), kVersion);
+    return fmt::format(".TH {} 1 \"\" \"Millrace {}\" \"Millrace\"\n", roff(upper_case(name)), kProductVersion);
 }
 
 /// "-b, --bootstrap-server SERVER"
@@ -159,6 +161,46 @@ ManPage script_page(const std::string& script) {
                 "\\fBmillrace\\-shim\\fR(1)\n"};
 }
 
+/// One row for each command below `app` that can be run.
+std::string command_rows(const CLI::App& app, const std::string& full_name) {
+    std::string text;
+    for (const CLI::App* sub : commands_of(app)) {
+        const std::string name = full_name + sub->get_name();
+        if (sub->get_require_subcommand_min() == 0) {
+            text += fmt::format("| `{}` | {} |\n", name, sub->get_description());
+        }
+        text += command_rows(*sub, name + " ");
+    }
+    return text;
+}
+
+constexpr const char* kCommandsIntroduction = R"(# Commands
+
+`millrace __commands` generates this page; do not edit it. `millrace COMMAND --help` and
+`man millrace-COMMAND` have the options and examples.
+
+| Command | Purpose |
+|---|---|
+)";
+
+constexpr const char* kExitCodes = R"(
+## Exit codes
+
+| Code | Meaning |
+|---|---|
+| 0 | Success |
+| 1 | The command failed, wholly or in part, the credentials were rejected, or the node stopped after a fatal error |
+| 2 | Usage or configuration error; systemd does not restart the node |
+| 3 | No connection, or a timeout |
+| 4 | Authorization failed, or the listener requires SASL and none is configured |
+| 5 | Not found |
+| 6 | Conflict with the cluster's current state |
+| 10 | The command ran and found a problem (`health`, `doctor`, `txn find-hanging`) |
+| 11 | `--check` found changes to make |
+| 130 | Interrupted |
+| 141 | The output pipe was closed |
+)";
+
 }  // namespace
 
 std::vector<ManPage> man_pages(CLI::App& root) {
@@ -171,6 +213,9 @@ std::vector<ManPage> man_pages(CLI::App& root) {
 }
 
 void add_man_pages(Command root, Context&) {
+    root.app().add_subcommand("__commands", "")->group("")->callback([root] {
+        std::cout << kCommandsIntroduction << command_rows(root.app(), "") << kExitCodes;
+    });
     CLI::App* command = root.app().add_subcommand("__man", "")->group("");
     auto directory = std::make_shared<std::string>();
     command->add_option("directory", *directory, "")->required();

@@ -15,7 +15,7 @@
 namespace millrace::cli {
 namespace {
 
-constexpr const char* kReference = "Look up the valid values: millrace config reference KEY";
+constexpr const char* kReference = "Look up the keys and their valid values: millrace config reference";
 
 struct Row {
     ErrorCode code;
@@ -79,7 +79,10 @@ std::string fix_of_value(const std::string& refusal) {
             known.push_back(word.starts_with(' ') ? word.substr(1) : word);
     }
     const size_t start = value + kValue.size();
-    return did_you_mean(refusal.substr(start, key - start), known, kReference);
+    const size_t name = refusal.find(' ', key + sizeof " for") + 1;
+    const std::string named = refusal.substr(name, refusal.find_first_of(": ", name) - name);
+    return did_you_mean(refusal.substr(start, key - start), known,
+                        "Look up the valid values: millrace config reference " + named);
 }
 
 /// Refusals whose error code says less than their text.

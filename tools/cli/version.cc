@@ -4,12 +4,15 @@
 #include <iostream>
 
 #include "cli/text/output.h"
+#include "millrace/base/version.h"
 
 namespace millrace::cli {
 
 namespace {
 
-std::string version_line() { return std::string("millrace ") + kVersion + " (compatible with Apache Kafka 4.4)"; }
+std::string version_line() {
+    return std::string("millrace ") + kProductVersion + " (compatible with Apache Kafka 4.4), commit " + build_commit();
+}
 
 }  // namespace
 
@@ -19,7 +22,8 @@ void add_version(Command root, Context& context) {
     add_output_option(*command, context);
     command->callback([&context] {
         if (context.json()) {
-            print_items("Version", Json::array({{{"version", kVersion}, {"kafka", "4.4.0"}}}));
+            print_items("Version",
+                        Json::array({{{"version", kProductVersion}, {"commit", build_commit()}, {"kafka", "4.4.0"}}}));
         } else {
             std::cout << version_line() << "\n";
         }

@@ -31,7 +31,7 @@ FLOORS = {
     "metadata": (4, "pure", ("base", "wire", "placement")),
     "quorum": (4, "ports", ("base", "env", "record", "wire", "raft", "storage")),
     "tiering": (5, "pure", ("base", "env", "record", "wire", "security", "storage", "metadata")),
-    "config": (5, "pure", ("base", "record", "security", "metadata")),
+    "config": (5, "pure", ("base", "record", "security", "objects", "metadata")),
     "replication": (5, "pure", ("base", "metadata")),
     "coordinator": (5, "pure", ("base", "wire", "share", "metadata")),
     "telemetry": (5, "pure", ("base", "record", "security", "metadata")),
@@ -111,7 +111,7 @@ THIRD_PARTY = (
     ("CLI/", ("app", "tools/cli")),
     ("nlohmann/", ("app", "tools/cli", "plans", "balancer", "services", "objects", "registry", "worker_link",
                   "tiering", "src/admin/api_document.cc",
-                  "src/admin/api_json.cc", "src/security/json_web_token.cc", "src/security/bearer_tokens.cc")),
+                  "src/admin/api_json.cc", "src/admin/openid.cc", "src/security/json_web_token.cc", "src/security/bearer_tokens.cc")),
 )
 
 COMMENT_OR_STRING = re.compile(

@@ -4,6 +4,7 @@
 // user who asks, and its JSON is the answer. So a page may do what its user may do, and nothing else.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -11,6 +12,7 @@
 
 #include "millrace/admin/command_runner.h"
 #include "millrace/admin/http_message.h"
+#include "millrace/admin/issuer_calls.h"
 #include "millrace/base/lifetime.h"
 #include "millrace/base/move_function.h"
 #include "millrace/broker/shard.h"
@@ -22,7 +24,9 @@ inline constexpr size_t kApiAnswerBytesMax = size_t{32} << 20;
 
 class ConsoleSessions;
 class RegistryApi;
+class SingleSignOn;
 struct ClientAccess;
+struct Credentials;
 
 /// Owned by the run of a node; called on the control shard.
 class Api {
@@ -35,8 +39,11 @@ class Api {
     void set_node_page(NodePage page) { node_page_ = std::move(page); }
 
     /// Before the node is there everything is answered with 503.
-    void attach(broker::Shard& control) { control_ = &control; }
-    void detach() { control_ = nullptr; }
+    void attach(broker::Shard& control);
+    void detach();
+    /// Both before attach(). The certificates are PEM, for commands without a trust store.
+    void use_issuer(IssuerCalls calls) { issuer_ = calls; }
+    void set_node_certificates(std::function<std::string()> read) { node_certificates_ = std::move(read); }
 
     static bool serves(std::string_view target);
     void serve(const HttpRequest& request, Reply<HttpResponse> reply);
@@ -48,7 +55,11 @@ class Api {
     void run(const HttpRequest& request, Reply<HttpResponse> reply);
     void serve_session(const HttpRequest& request, Reply<HttpResponse> reply);
     void log_in(const HttpRequest& request, Reply<HttpResponse> reply);
-    /// By the request's password, session cookie or certificate. Only a command can verify a password.
+    void serve_sign_on(const HttpRequest& request, Reply<HttpResponse> reply);
+    void verify_token(const HttpRequest& request, const std::string& token,
+                      MoveFunction<void(Result<ClientAccess>)> done);
+    Result<ClientAccess> access_with(const HttpRequest& request, const std::optional<Credentials>& credentials) const;
+    /// By the request's password, token, session cookie or certificate. Only a command can verify a password.
     Result<ClientAccess> access_of(const HttpRequest& request);
     /// Nothing while the client of an open stream is still the user that `opened` describes.
     std::optional<HttpResponse> stream_refusal(const HttpRequest& request, const ClientAccess& opened);
@@ -59,6 +70,10 @@ class Api {
     broker::Shard* control_ = nullptr;
     std::unique_ptr<RegistryApi> registry_;
     std::unique_ptr<ConsoleSessions> sessions_;
+    std::string sign_on_secret_;
+    std::unique_ptr<SingleSignOn> sign_on_;  // while attached
+    IssuerCalls issuer_;
+    std::function<std::string()> node_certificates_;
     NodePage node_page_;
     Lifetime alive_;
 };

@@ -56,6 +56,7 @@ struct ConnectionFacts {
     std::string client_id;      // of this request; null on the wire is ""
     std::string client_software_name = "unknown";     // from ApiVersions v3+ (KIP-511)
     std::string client_software_version = "unknown";
+    std::string http_caller;    // as the client states it; only for api/audited_host.h
     /// "10.0.0.7:51432", for logs.
     std::string peer() const { return peer_host + ":" + std::to_string(peer_port); }
 };
@@ -84,6 +85,7 @@ class AnswerSlot {
     void set_client_software(std::string name, std::string version) const;
     /// For the requests that follow (security/assumed_principal.h).
     void assume_principal(std::string principal) const;
+    void set_http_caller(std::string address) const;
     /// On nodes of several shards: who owns a part of what is asked for, and the fetch session that goes on.
     /// The connection moves to the shard that owns most, and takes the fetch session with it.
     void note_owner(ShardId owner) const;

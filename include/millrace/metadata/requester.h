@@ -17,6 +17,7 @@ struct Requester {
     /// Of the request as the client sent it: quotas on changes refuse newer ones, and only slow down
     /// older ones. What a node asks for itself is of the newest.
     int16_t api_version = std::numeric_limits<int16_t>::max();
+    std::string http_caller{};  // for the audit log: the address of a client of the HTTP API
 };
 
 }  // namespace millrace::metadata

@@ -2,31 +2,32 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <optional>
 #include <string>
 
-#include "millrace/base/result.h"
 #include "millrace/base/time.h"
 #include "millrace/env/object_store.h"
-#include "millrace/objects/http.h"
+#include "millrace/objects/store_environment.h"
 #include "millrace/objects/store_url.h"
 
 namespace millrace::objects {
 
-/// A refused request renews the credentials at most this often.
+/// A refused request renews temporary credentials at most this often.
 inline constexpr Duration kForcedRenewalPause = seconds(30);
-
-/// The value of an environment variable; empty if it is not set.
-using Variables = std::function<std::string(const char* name)>;
+/// Credentials from a file are read again this often, and after a refusal at most every second.
+inline constexpr Duration kFileRereadPause = seconds(60);
+inline constexpr Duration kForcedRereadPause = seconds(1);
 
 /// Every text is fit for a header or a query. Azure has exactly one of secret, sas and token.
 struct Credentials {
     std::string key_id;                // S3
     std::string secret;                // S3: the secret key. Azure: the account key, decoded
     std::string sas;                   // Azure: without the '?'
-    std::string token;                 // S3: the session token, if any. Azure: the bearer token
-    std::optional<Duration> lifetime;  // none: they cannot be renewed
+    std::string token;                 // S3: the session token, if any. Otherwise the bearer token
+    std::optional<Duration> lifetime;  // none: they do not expire
+    bool from_file = false;            // a file holds them, and its content may change
+    /// While its metadata service fails, Amazon goes on accepting an instance's credentials.
+    bool usable_after_expiry = false;
 };
 
 /// Credentials, or a response that is Denied, Invalid, Unavailable or Cancelled.
@@ -35,22 +36,8 @@ struct CredentialResult {
     env::ObjectResponse failure;
 };
 
-/// Both calls block.
-class IdentityPort {
-  public:
-    virtual ~IdentityPort() = default;
-    virtual Result<std::string> read_file(const std::string& path) = 0;
-    virtual HttpResponse exchange(const HttpRequest& request) = 0;
-};
-
-/// The URL with the region that the environment gives, where it names none.
-StoreUrl with_region(StoreUrl url, const Variables& variables);
-
-/// The kind of credentials that the variables name. Automatic if they name none.
-StoreAuth auth_of_variables(StoreKind kind, const Variables& variables);
-
 /// By the URL's `auth`, or else by the variables that are set. The instance metadata service is
-/// asked only if the URL says so. Token files are read each time. REQUIRES: with_region(url).
+/// asked only if the URL says so. All files are read each time. REQUIRES: resolve_store(url).
 CredentialResult obtain_credentials(const StoreUrl& url, const Variables& variables,
                                     IdentityPort& port, WallMs now);
 

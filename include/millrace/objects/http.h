@@ -26,6 +26,8 @@ struct HttpRequest {
     std::string body;
     FileSlice file;       // the body, if file.file is set
     bool direct = false;  // ignore the proxy variables; requests to loopback always do
+    std::string proxy;    // in place of the variables; it may hold a password
+    std::string ca_file;  // in place of the system's authorities
     /// Both apply to the body of a response with status 200 or 206.
     std::shared_ptr<env::ObjectSink> sink;
     uint64_t response_bytes_max = kSmallBodyBytesMax;

@@ -4,9 +4,11 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <map>
 
 #include "millrace/base/backoff.h"
 #include "millrace/base/time.h"
+#include "millrace/env/object_store.h"
 
 namespace millrace::objects {
 
@@ -35,6 +37,21 @@ class RequestWindow {
     uint32_t limit_ = kRequestsInFlightMax;
     uint32_t in_flight_ = 0;
     uint32_t responses_ = 0;
+};
+
+/// The pauses that a store has asked for. One kind of request does not hold up another.
+class AskedPauses {
+  public:
+    void take(env::ObjectVerb verb, Duration pause, Instant now) {
+        if (pause.nanos > 0) until_[verb] = std::max(now + left(verb, now), now + pause);
+    }
+    Duration left(env::ObjectVerb verb, Instant now) const {
+        const auto found = until_.find(verb);
+        return found == until_.end() ? Duration{} : std::max(found->second - now, Duration{});
+    }
+
+  private:
+    std::map<env::ObjectVerb, Instant> until_;
 };
 
 /// A rate that several senders share. Each takes its bytes, pauses, and then sends them.

@@ -24,8 +24,6 @@ struct StoreSettings {
     StoreUrl url;
     /// Credentials from the plugin's keys, in place of these variables of the environment.
     std::map<std::string, std::string> variables;
-    /// If the environment has no credentials, the machine's identity is used, as in the plugin.
-    bool instance_as_last_resort = false;
 
     std::vector<KeyPairFiles> key_pairs;
     std::string encrypting_key_pair;  // an id; empty: uploads are not encrypted

@@ -1,6 +1,6 @@
 // include/millrace/record/batch.h: the header of a record batch, format v2: reading and stamping.
 //
-// A batch is 61 bytes of header and a payload of records (docs/formats.md). The same bytes travel from
+// A batch is 61 bytes of header and a payload of records (src/record/FORMATS.md). The same bytes travel from
 // the producer to the disk and to consumers; the broker changes at most the base offset and leader
 // epoch (outside the checksum) and, where the topic asks for it, timestamp type and maximum.
 // Source: org.apache.kafka.common.record.internal.DefaultRecordBatch.

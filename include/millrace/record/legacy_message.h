@@ -1,7 +1,7 @@
 // include/millrace/record/legacy_message.h: messages from before Kafka 0.11, formats 0 and 1.
 //
 // Logs of old topics hold them, and they stay as they are: brokers keep, copy and serve the bytes.
-// A message is one record, or a wrapper whose value is a compressed run of messages (docs/formats.md).
+// A message is one record, or a wrapper whose value is a compressed run of messages (src/record/FORMATS.md).
 // Where only a batch's header matters (offsets, size, time), a message stands as the header of the
 // batch it would be today; who wants its records opens it.
 // Source: org.apache.kafka.common.record.internal: LegacyRecord, AbstractLegacyRecordBatch.

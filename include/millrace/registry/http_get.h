@@ -1,14 +1,15 @@
 // include/millrace/registry/http_get.h: how a node asks an outside registry.
 #pragma once
 
+#include <functional>
 #include <string>
 
 #include "millrace/registry/lookup.h"
 
 namespace millrace::registry {
 
-/// Blocks for a few seconds at most; called on a background thread. `user_info` is "user:password"
-/// or empty. An error means that there was no response.
-using HttpGet = Result<Response> (*)(const std::string& url, const std::string& user_info);
+/// `path` follows the URL of schema.registry.url. Blocks for a few seconds for each server; called
+/// on a background thread, one call at a time. An error means that there was no response.
+using HttpGet = std::function<Result<Response>(const std::string& path)>;
 
 }  // namespace millrace::registry

@@ -34,6 +34,9 @@ struct PartitionFolder {
 /// entries. No partition's folder, and nothing is lost when such a directory counts as empty.
 bool is_foreign_entry(std::string_view name);
 
+/// The refusal of LogDirectory::open for a folder that is no partition's. It only reads.
+Status check_folder_names(env::FileSystem& files, const std::string& path);
+
 /// Topics with a replica whose checkpointed log start offset is below all its segments. After a crash
 /// such a replica need not be tiered. Only reads, and passes over what it cannot read.
 std::set<std::string> topics_starting_remotely(env::FileSystem& files, const std::string& path);
@@ -43,7 +46,7 @@ std::set<std::string> topics_starting_remotely(env::FileSystem& files, const std
 ///
 /// Owned by the node's control shard, also when several shards have logs in it: their LogStores
 /// give the lines, this writes the file. Blocking calls, some with a sync: run them at start, at
-/// stop, or as work on env::Background (calls do not overlap each other). Formats: docs/formats.md.
+/// stop, or as work on env::Background (calls do not overlap each other). Formats: src/storage/FORMATS.md.
 class LogDirectory {
   public:
     /// Makes the directory when missing and locks it. Busy: another process has it. InvalidInput:

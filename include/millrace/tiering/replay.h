@@ -78,7 +78,7 @@ class Replay {
 
     /// False while a catalog is in a sweep: the saved form has no SweepStage.
     bool can_be_saved() const;
-    /// The saved form: docs/formats.md. No entry of a loaded replay is hosted.
+    /// The saved form: src/tiering/FORMATS.md. No entry of a loaded replay is hosted.
     std::string save() const;
     static Result<Replay> load(std::string_view bytes);
 

@@ -10,6 +10,7 @@
 #include "millrace/base/result.h"
 #include "millrace/base/time.h"
 #include "millrace/security/bearer_tokens.h"
+#include "millrace/security/tls_settings.h"
 
 namespace millrace::transport {
 
@@ -28,10 +29,12 @@ Result<std::string> post_token_request(const std::string& url, const security::I
 inline constexpr size_t kRestResponseBytesMax = size_t{8} << 20;
 struct RestRequest {
     std::string method;
-    std::string url;             // http or https; the system's authorities are trusted
+    std::string url;             // http or https
     std::string user_info{};     // "user:password" for HTTP Basic, or empty
     std::string content_type{};  // of the body, if there is one
     std::string body{};
+    std::string bearer_token{};
+    security::TlsSettings tls{};  // only its stores count; they are read for each request
 };
 struct RestResponse {
     int status = 0;
@@ -39,5 +42,7 @@ struct RestResponse {
 };
 /// Blocks. An error means that there was no response.
 Result<RestResponse> call_rest_api(const RestRequest& request, DocumentTimes times);
+/// Whether the stores of RestRequest::tls can be read.
+Status check_rest_stores(const security::TlsSettings& tls);
 
 }  // namespace millrace::transport

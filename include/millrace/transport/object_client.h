@@ -1,6 +1,6 @@
 // include/millrace/transport/object_client.h: the object store behind a URL.
 //
-// S3 and Azure go through libcurl, which is loaded with the first request. Credentials come from
+// Cloud stores go through libcurl, which is loaded with the first request. Credentials come from
 // the process's environment. Opening does no I/O, so a store that is away or refuses shows in
 // the responses.
 #pragma once

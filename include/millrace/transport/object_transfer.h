@@ -42,6 +42,9 @@ class TransferStore : public env::ObjectStore {
     }
 };
 
+/// objects::store_warnings(), or the error of objects::resolve_store(). It only reads files.
+Result<std::vector<std::string>> inspect_store(const objects::StoreSettings& settings);
+
 /// Keys are relative to the prefix of the settings' URL.
 std::unique_ptr<TransferStore> open_transfer_store(const objects::StoreSettings& settings,
                                                    ObjectClientOptions options = {});

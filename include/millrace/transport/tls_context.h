@@ -35,6 +35,9 @@ struct StoreFacts {
     std::vector<Entry> entries;  // one for each key
     std::string subject;  // of the first key's certificate, as principals have it: "CN=kafka1,O=Ex"
     std::vector<security::CertificateDates> dates;
+    std::vector<std::string> skipped_ciphers;  // of ssl.cipher.suites, which OpenSSL lacks
+    std::string own_pem;                       // the certificates of the key store
+    std::string trusted_pem;                   // those of the trust store
     std::string truncated_store;  // names a store whose PEM text ends inside a block; empty: none
 };
 
@@ -42,8 +45,9 @@ class TlsContext {
   public:
     /// Reads the stores. The Status names the file and what is wrong with it. `scope` is the name of the
     /// listener: tickets of one are worth nothing on another, nor where other clients are trusted.
-    static Result<std::shared_ptr<const TlsContext>> make(const security::TlsSettings& settings,
-                                                          TlsSide side, std::string_view scope);
+    /// `with_system`: the system's authorities are trusted although there is a trust store.
+    static Result<std::shared_ptr<const TlsContext>> make(const security::TlsSettings& settings, TlsSide side,
+                                                          std::string_view scope, bool with_system = false);
     ~TlsContext();
     TlsContext(const TlsContext&) = delete;
     TlsContext& operator=(const TlsContext&) = delete;

@@ -17,6 +17,11 @@
 
 namespace millrace::transport {
 
+/// The variable in which a node tells its workers their limit of memory, in bytes.
+inline constexpr const char* kWorkerMemoryVariable = "TABLE_WORKER_MEMORY_BYTES";
+/// The exit code of a worker that has reached it.
+inline constexpr int kWorkerOutOfMemory = 12;
+
 /// The `fix:` line for a program that is not found.
 inline constexpr std::string_view kWorkerProgramFix =
     "install the package millrace-table, or put that program beside millrace";

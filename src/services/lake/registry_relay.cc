@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "millrace/base/lifetime.h"
-#include "millrace/base/text.h"
 #include "millrace/broker/shard.h"
 #include "millrace/env/background.h"
 #include "services/lake/registry_calls.h"
@@ -20,7 +19,7 @@ constexpr size_t kRelayedLookupsMax = 64;
 class RegistryRelay final : public RegistryCalls {
   public:
     RegistryRelay(const ServiceContext& context, registry::HttpGet http_get)
-        : shard_(context.shard), http_get_(http_get) {}
+        : shard_(context.shard), http_get_(std::move(http_get)) {}
 
     void start() override {}
     void on_image(const metadata::Changes& /*changes*/) override {}
@@ -55,14 +54,9 @@ class RegistryRelay final : public RegistryCalls {
     }
 
     void ask_first() {
-        const config::BrokerConfig& config = shard_.config();
-        std::string url(trimmed_end(config.schema_registry_url, "/"));
         auto outcome = std::make_shared<Result<registry::Response>>(Errc::Cancelled, "not asked");
         shard_.env().background.run(
-            [outcome, get = http_get_, target = url + waiting_.front().path,
-             user_info = std::string(config.text("schema.registry.basic.auth.user.info"))] {
-                *outcome = get(target, user_info);
-            },
+            [outcome, get = http_get_, path = waiting_.front().path] { *outcome = get(path); },
             [this, alive = alive_.watch(), outcome] {
                 if (alive) on_outcome(*outcome);
             });
@@ -79,7 +73,8 @@ class RegistryRelay final : public RegistryCalls {
             return respond({ErrorCode::NetworkException,
                             "schema.registry.url refuses the broker with HTTP status " +
                                 std::to_string(outcome->status) +
-                                "; check schema.registry.basic.auth.user.info"});
+                                "; check schema.registry.basic.auth.user.info or "
+                                "schema.registry.bearer.auth.token"});
         }
         // The others would wait as long for the same.
         const ServiceResponse failure{
@@ -100,7 +95,7 @@ class RegistryRelay final : public RegistryCalls {
 
 std::unique_ptr<Service> make_registry_relay(const ServiceContext& context,
                                              registry::HttpGet http_get) {
-    return std::make_unique<RegistryRelay>(context, http_get);
+    return std::make_unique<RegistryRelay>(context, std::move(http_get));
 }
 
 }  // namespace millrace::services

@@ -166,7 +166,7 @@ void RegistryCalls::on_call(ServiceCall call, Respond respond) {
 std::unique_ptr<Service> make_registry_service(const ServiceContext& context,
                                                registry::HttpGet http_get) {
     if (!context.shard.config().schema_registry_enable) {
-        return make_registry_relay(context, http_get);
+        return make_registry_relay(context, std::move(http_get));
     }
     return std::make_unique<BuiltInRegistry>(context);
 }

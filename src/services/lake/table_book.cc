@@ -117,14 +117,14 @@ void TableBook::add_metrics(int64_t now_ms, std::vector<broker::ServiceMetric>& 
             gauge("millrace_table_rows", "Rows of the whole table at that version.", table.rows);
             gauge("millrace_table_files", "Data files of the whole table at that version.",
                   table.files);
-            gauge("millrace_table_dead_letter_rows", "Rows of the whole dead-letter table.",
+            gauge("millrace_table_dead_letter_rows", "Rows of the whole table of rejected records.",
                   table.dead_letters);
         }
         counter("millrace_table_commits_total", "Commits of records by this broker.",
                 table.commits);
         counter("millrace_table_rows_written_total", "Rows that this broker committed.",
                 table.rows_written);
-        counter("millrace_table_dead_letters_total", "Dead letters that this broker committed.",
+        counter("millrace_table_dead_letters_total", "Rejected records that this broker committed.",
                 table.dead_letters_written);
         int64_t misfits = 0;
         for (const auto& [column, count] : table.misfits)

@@ -51,7 +51,7 @@ Status judge_probe(const GrantResponse& response) {
         }
     }
     if (protects) return {};
-    return {Errc::Unsupported, "the active controller is Apache Kafka or an earlier release"};
+    return {Errc::Unsupported, "the active controller is Apache Kafka or Millrace 0.1.0"};
 }
 
 /// An election of no partition needs the same ACL as a reassignment.

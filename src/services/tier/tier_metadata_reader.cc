@@ -93,23 +93,23 @@ std::string TierMetadataReader::saved_path() const {
 void TierMetadataReader::load() {
     const env::Env& env = context_.shard.env();
     const auto loaded = std::make_shared<std::optional<Result<tiering::Replay>>>();
-    env.background.run(
-        [&files = env.files, path = saved_path(), loaded] {
-            loaded->emplace(read_saved_catalogs(files, path));
-        },
-        [this, alive = alive_.watch(), loaded] {
-            if (!alive) return;
-            Result<tiering::Replay>& saved = **loaded;
-            if (saved.ok() && saved->source() == replay_->source()) {
-                log_debug(kTierReaderLog, "reading {} from offset {}, after the saved catalogs",
-                          followed().to_string(), saved->position().value);
-                return begin(std::make_unique<tiering::Replay>(*std::move(saved)));
-            }
-            if (!saved.ok() && saved.status().errc() != Errc::NotFound) {
-                log_info(kTierReaderLog, "ignoring {}: {}", saved_path(), saved.status().message());
-            }
-            begin(std::make_unique<tiering::Replay>(replay_->source()));
-        });
+    env.background.run([&files = env.files, path = saved_path(),
+                        loaded] { loaded->emplace(read_saved_catalogs(files, path)); },
+                       [this, alive = alive_.watch(), loaded] {
+                           if (!alive) return;
+                           Result<tiering::Replay>& saved = **loaded;
+                           if (saved.ok() && saved->source() == replay_->source()) {
+                               log_debug(kTierReaderLog,
+                                         "reading {} from offset {}, after the saved segment lists",
+                                         followed().to_string(), saved->position().value);
+                               return begin(std::make_unique<tiering::Replay>(*std::move(saved)));
+                           }
+                           if (!saved.ok() && saved.status().errc() != Errc::NotFound) {
+                               log_info(kTierReaderLog, "ignoring {}: {}", saved_path(),
+                                        saved.status().message());
+                           }
+                           begin(std::make_unique<tiering::Replay>(replay_->source()));
+                       });
 }
 
 void TierMetadataReader::begin(std::unique_ptr<tiering::Replay> replay) {
@@ -286,7 +286,7 @@ void TierMetadataReader::save() {
                            if (!alive) return;
                            saving_ = false;
                            if (!status->ok()) {
-                               log_warn(kTierReaderLog, "cannot save the catalogs: {}",
+                               log_warn(kTierReaderLog, "cannot save the segment lists: {}",
                                         status->message());
                            }
                        });

@@ -2,7 +2,7 @@
 //
 // Every replica lists its partition's manifests and makes a catalog of them. The leader's log stays
 // empty, and begins anew at the end of the catalog. Followers begin there as new replicas do.
-// It also serves the call tier.find: docs/formats.md.
+// It also serves the call tier.find: src/tiering/FORMATS.md.
 #pragma once
 
 #include <deque>

@@ -2,7 +2,7 @@
 //
 // A put writes a hidden file, syncs it, gives it its name by link (only if absent) or rename, and
 // syncs the folder. The directory itself is never created: a share that is not mounted must not
-// pass for an empty store.
+// pass for an empty store. Its mode decides who may read the objects, whatever the umask is.
 #include "transport/store/directory_store.h"
 
 #include <dirent.h>
@@ -67,6 +67,28 @@ Status sync_folder(int folder) {
     return ::fsync(folder) == 0 || errno == EINVAL ? Status() : system_failure(errno);
 }
 
+struct ObjectModes {
+    mode_t folder = 0;
+    mode_t file = 0;
+};
+
+/// Objects are replaced and never changed, so nobody else needs to write to a file. A sticky
+/// directory is one whose users must not delete each other's entries.
+ObjectModes modes_below(mode_t directory) {
+    mode_t folder = (directory & ACCESSPERMS) | S_IRWXU;
+    if ((directory & S_ISVTX) != 0) folder &= ~static_cast<mode_t>(S_IWGRP | S_IWOTH);
+    const mode_t readers = (folder & (S_IXGRP | S_IXOTH)) << 2U;  // those who may enter
+    return {folder, S_IRUSR | S_IWUSR | readers};
+}
+
+/// Adds what the umask has removed. A file system without modes refuses, and has its own rules.
+void widen_mode(int descriptor, mode_t wanted) {
+    struct stat info {};
+    if (::fstat(descriptor, &info) < 0 || (info.st_mode & wanted) == wanted) return;
+    const mode_t mode = (info.st_mode & ALLPERMS) | wanted;
+    if (::fchmod(descriptor, mode) < 0) ::fchmod(descriptor, mode & ACCESSPERMS);
+}
+
 bool set_direct(const LocalFile& file, bool direct) {
     return ::fcntl(file.descriptor(), F_SETFL, direct ? O_DIRECT : 0) == 0;
 }
@@ -116,8 +138,10 @@ class DirectoryCall {
         if (errc == Errc::NoSpace) fix = "Free some space on the file system.";
         if (errc == Errc::Permission) {
             outcome = ObjectOutcome::Denied;
-            fix = fmt::format("Give the user with id {} read and write permission in {}.",
-                              ::geteuid(), url_.directory);
+            fix = fmt::format(
+                "Give the user with id {} read and write permission in {}. Under systemd, a "
+                "directory outside /srv/millrace must be in the unit's ReadWritePaths.",
+                ::geteuid(), url_.directory);
         }
         if (missing_) outcome = ObjectOutcome::NotFound;
         if (may_be_applied_) outcome = ObjectOutcome::Unclear;
@@ -210,7 +234,7 @@ class DirectoryCall {
     }
 
     /// Opens the key's folder, and creates what is missing of it.
-    Status enter_folder(LocalFile& folder) const {
+    Status enter_folder(LocalFile& folder, mode_t mode) const {
         folder.reset(::openat(root_.descriptor(), ".", kFolderFlags));
         const std::string& key = request_.key;
         for (size_t at = 0, end = 0; (end = key.find('/', at)) != std::string::npos; at = end + 1) {
@@ -218,11 +242,11 @@ class DirectoryCall {
             const std::string name = key.substr(at, end - at);
             int next = ::openat(folder.descriptor(), name.c_str(), kFolderFlags);
             if (next < 0 && errno == ENOENT) {
-                if (::mkdirat(folder.descriptor(), name.c_str(), 0777) < 0 && errno != EEXIST) {
-                    return system_failure(errno);
-                }
+                const bool made = ::mkdirat(folder.descriptor(), name.c_str(), mode) == 0;
+                if (!made && errno != EEXIST) return system_failure(errno);
                 MILLRACE_TRY(sync_folder(folder.descriptor()));
                 next = ::openat(folder.descriptor(), name.c_str(), kFolderFlags);
+                if (made && next >= 0) widen_mode(next, mode);
             }
             folder.reset(next);
         }
@@ -234,13 +258,16 @@ class DirectoryCall {
         const std::string unique =
             fmt::format("{}{:08x}{:08x}{:08x}", kUnfinishedPrefix, random(), random(), random());
         std::string hidden = transfer_.single_writer ? unfinished_name(request_.key) : unique;
+        struct stat root {};
+        MILLRACE_TRY(checked(::fstat(root_.descriptor(), &root)));
+        const ObjectModes modes = modes_below(root.st_mode);
         LocalFile folder(-1);
         LocalFile file(-1);
         for (int attempt = 1; !file.is_open(); ++attempt) {
-            Status status = enter_folder(folder);
+            Status status = enter_folder(folder, modes.folder);
             if (status.ok()) {
                 file.reset(::openat(folder.descriptor(), hidden.c_str(),
-                                    O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666));
+                                    O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, modes.file));
                 if (!file.is_open() && errno != ENOENT && hidden != unique) {
                     hidden = unique;
                     continue;
@@ -251,6 +278,7 @@ class DirectoryCall {
                 MILLRACE_TRY(status);
             }
         }
+        widen_mode(file.descriptor(), modes.file);
         Status status = fill(file);
         if (status.ok()) status = publish(folder.descriptor(), hidden, file);
         ::unlinkat(folder.descriptor(), hidden.c_str(), 0);

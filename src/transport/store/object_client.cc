@@ -2,12 +2,8 @@
 // threads.
 #include "millrace/transport/object_client.h"
 
-#include <fcntl.h>
-
 #include <atomic>
-#include <cerrno>
 #include <chrono>
-#include <cstdlib>
 #include <cstring>
 #include <mutex>
 #include <random>
@@ -16,10 +12,11 @@
 #include "millrace/objects/credentials.h"
 #include "millrace/objects/object_call.h"
 #include "millrace/objects/pacing.h"
+#include "millrace/objects/part_upload.h"
 #include "millrace/transport/portable_wait.h"
 #include "transport/http_client.h"
 #include "transport/store/directory_store.h"
-#include "transport/store/local_file.h"
+#include "transport/store/process_identity.h"
 
 namespace millrace::transport {
 namespace {
@@ -44,28 +41,21 @@ class BufferSink final : public env::ObjectSink {
     Buffer buffer_;
 };
 
-class CloudStore final : public TransferStore, private objects::IdentityPort {
+class CloudStore final : public TransferStore {
   public:
     CloudStore(const objects::StoreSettings& settings, ObjectClientOptions options)
-        : variables_([own = settings.variables](const char* name) {
-              const auto found = own.find(name);
-              return found == own.end() ? variable(name) : found->second;
-          }),
-          url_(objects::with_region(settings.url, variables_)),
+        : variables_(variables_of(settings)),
+          given_url_(settings.url),
           options_(options),
-          http_({.ca_file = url_.ca_file,
-                 .trust_fix = "Name the server's certificate authority in the URL, as ca=FILE.",
+          http_({.trust_fix = "Name the server's certificate authority in the URL, as ca=FILE.",
                  .stall_time = options.stall_time},
-                cancelled_) {
-        if (settings.instance_as_last_resort &&
-            objects::auth_of_variables(url_.kind, variables_) == objects::StoreAuth::Automatic) {
-            url_.auth = objects::StoreAuth::Instance;
-        }
-    }
+                cancelled_) {}
 
     env::ObjectResponse transfer(const env::ObjectRequest& request,
                                  ObjectTransfer& transfer) override {
         if (auto refusal = objects::refusal_of(request)) return std::move(*refusal);
+        if (auto failure = resolve()) return std::move(*failure);
+        if (objects::goes_in_parts(request)) return send_in_parts(request, transfer);
         if (!transfer.into_buffer || request.verb != env::ObjectVerb::Get) {
             return send(request, transfer);
         }
@@ -99,23 +89,72 @@ class CloudStore final : public TransferStore, private objects::IdentityPort {
   private:
     bool ends(const ObjectTransfer& transfer) const { return cancelled_ || transfer.cancelled; }
 
+    /// The first request reads the files, so that opening a store never blocks. A failure is not
+    /// kept, because a file may appear later.
+    std::optional<env::ObjectResponse> resolve() {
+        const std::lock_guard lock(resolve_mutex_);
+        if (is_resolved_) return std::nullopt;
+        Result<objects::StoreUrl> url = objects::resolve_store(given_url_, variables_, identity_);
+        if (url.ok()) {
+            url_ = *std::move(url);
+            is_resolved_ = true;
+            return std::nullopt;
+        }
+        const bool of_file = url.status().errc() == Errc::Permission;
+        return env::ObjectResponse::failure(
+            of_file ? env::ObjectOutcome::Denied : env::ObjectOutcome::Invalid,
+            "cannot use " + given_url_.location() + ": " + url.status().message(),
+            of_file ? objects::kCredentialsFileFix : "Correct that setting, or remove it.");
+    }
+
+    env::ObjectResponse unreadable(const env::ObjectRequest& request, const Status& why) const {
+        return env::ObjectResponse::failure(
+            env::ObjectOutcome::Unavailable,
+            "cannot write " + url_.location(request.key) + ": " + why.message());
+    }
+
+    env::ObjectResponse send_in_parts(const env::ObjectRequest& request,
+                                      const ObjectTransfer& transfer) {
+        std::random_device entropy;
+        objects::PartUpload upload(url_, request, transfer.crc32c,
+                                   (uint64_t{entropy()} << 32U) | entropy());
+        while (!upload.result()) {
+            Result<objects::RequestForm> form = upload.form();
+            if (!form.ok()) {
+                upload.take(unreadable(request, form.status()));
+                continue;
+            }
+            // The parts of a cancelled upload must go too.
+            const ObjectTransfer not_cancelled;
+            const bool aborts = form->stage.kind == objects::UploadStage::Kind::Abort;
+            upload.take(
+                send_as(upload.request(), *std::move(form), aborts ? not_cancelled : transfer));
+        }
+        return upload.was_refused() ? send(request, transfer) : *upload.result();
+    }
+
     env::ObjectResponse send(const env::ObjectRequest& request, const ObjectTransfer& transfer) {
         Result<objects::ContentChecksums> checksums =
-            objects::ContentChecksums{transfer.crc32c.value_or(0), 0};
-        if (!ends(transfer) && (!transfer.crc32c || url_.kind == objects::StoreKind::Azure)) {
-            checksums = objects::checksums_of(request, url_.kind);
+            objects::ContentChecksums{transfer.crc32c.value_or(0)};
+        if (!ends(transfer) && (!transfer.crc32c || !objects::crc32c_suffices(url_))) {
+            checksums = objects::checksums_of(request, url_);
         }
-        if (!checksums.ok()) {
-            return env::ObjectResponse::failure(
-                env::ObjectOutcome::Unavailable,
-                "cannot write " + url_.location(request.key) + ": " + checksums.status().message());
-        }
+        if (!checksums.ok()) return unreadable(request, checksums.status());
+        return send_as(request, {*std::move(checksums)}, transfer);
+    }
+
+    env::ObjectResponse send_as(const env::ObjectRequest& request, objects::RequestForm form,
+                                const ObjectTransfer& transfer) {
         std::unique_lock lock(mutex_);
-        objects::ObjectCall call(url_, request, *checksums, options_.retry_time, seeds_.next());
+        objects::ObjectCall call(url_, request, std::move(form), options_.retry_time,
+                                 seeds_.next());
         while (true) {
             const objects::CredentialResult found = credentials(transfer, lock);
             const uint64_t generation = cache_.generation();
-            objects::CallStep step = attempt(call, found, transfer, lock);
+            const Duration asked = ends(transfer) ? Duration{} : pauses_.left(request.verb, now());
+            objects::CallStep step = asked.nanos > 0 ? call.must_wait(asked, now())
+                                                     : attempt(call, found, transfer, lock);
+            pauses_.take(request.verb, step.asked_pause, now());
             using Kind = objects::CallStep::Kind;
             if (step.kind == Kind::Finish ||
                 (step.kind == Kind::Renew && !cache_.refused(generation, now()))) {
@@ -124,11 +163,6 @@ class CloudStore final : public TransferStore, private objects::IdentityPort {
             changed_.wait_for(lock, std::chrono::nanoseconds(step.pause.nanos),
                               [&] { return ends(transfer); });
         }
-    }
-
-    static std::string variable(const char* name) {
-        const char* value = std::getenv(name);
-        return value == nullptr ? "" : value;
     }
 
     static Instant now() {
@@ -150,7 +184,7 @@ class CloudStore final : public TransferStore, private objects::IdentityPort {
         if (!ends(transfer) && !renewing_ && cache_.due(now())) {
             renewing_ = true;
             lock.unlock();
-            auto result = objects::obtain_credentials(url_, variables_, *this, wall_time());
+            auto result = objects::obtain_credentials(url_, variables_, identity_, wall_time());
             lock.lock();
             renewing_ = false;
             cache_.take(std::move(result), now());
@@ -181,31 +215,20 @@ class CloudStore final : public TransferStore, private objects::IdentityPort {
         return step;
     }
 
-    Result<std::string> read_file(const std::string& path) override {
-        LocalFile file(::open(path.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC));
-        if (!file.is_open()) return system_failure(errno);
-        std::string text(objects::kSmallBodyBytesMax, '\0');
-        MILLRACE_TRY_ASSIGN(
-            const size_t size,
-            file.read_at(0, {reinterpret_cast<uint8_t*>(text.data()), text.size()}));
-        if (size == text.size()) return Status(Errc::LimitExceeded, "it is too large");
-        text.resize(size);
-        return text;
-    }
-
-    objects::HttpResponse exchange(const objects::HttpRequest& request) override {
-        return http_.exchange(request);
-    }
-
     const objects::Variables variables_;
-    objects::StoreUrl url_;  // constant once constructed
+    const objects::StoreUrl given_url_;
+    std::mutex resolve_mutex_;
+    bool is_resolved_ = false;
+    objects::StoreUrl url_;  // constant once it is resolved
     const ObjectClientOptions options_;
     std::atomic<bool> cancelled_ = false;
     HttpClient http_;
+    ProcessIdentity identity_{http_};
     std::mutex mutex_;  // for all that follows
     std::condition_variable changed_;
     objects::CredentialCache cache_;
     objects::RequestWindow window_;
+    objects::AskedPauses pauses_;
     Rng seeds_{std::random_device()()};
     bool renewing_ = false;
 };
@@ -217,6 +240,15 @@ std::unique_ptr<env::ObjectStore> open_object_store(const objects::StoreUrl& url
     objects::StoreSettings settings;
     settings.url = url;
     return open_transfer_store(settings, options);
+}
+
+Result<std::vector<std::string>> inspect_store(const objects::StoreSettings& settings) {
+    const std::atomic<bool> cancelled = true;  // nothing here sends a request
+    HttpClient http({}, cancelled);
+    ProcessIdentity identity(http);
+    const objects::Variables variables = variables_of(settings);
+    MILLRACE_TRY(objects::resolve_store(settings.url, variables, identity).status());
+    return objects::store_warnings(settings.url, variables, identity);
 }
 
 std::unique_ptr<TransferStore> open_transfer_store(const objects::StoreSettings& settings,

@@ -15,6 +15,7 @@
 #include "cli/text/shown_text.h"
 #include "millrace/base/murmur2.h"
 #include "millrace/base/error_code.h"
+#include "millrace/base/version.h"
 #include "support/source_dir.h"
 #include "unit/cli/run_words.h"
 
@@ -265,8 +266,10 @@ TEST(CliHelp, ListsTheCommands) {
 }
 
 TEST(CliVersion, ForPeopleAndPrograms) {
-    EXPECT_EQ(run_millrace({"version"}).out, "millrace 0.1.0 (compatible with Apache Kafka 4.4)\n");
-    EXPECT_EQ(run_millrace({"--version"}).out, "millrace 0.1.0 (compatible with Apache Kafka 4.4)\n");
+    const std::string line =
+        std::string("millrace ") + kProductVersion + " (compatible with Apache Kafka 4.4), commit unknown\n";
+    EXPECT_EQ(run_millrace({"version"}).out, line);
+    EXPECT_EQ(run_millrace({"--version"}).out, line);
     EXPECT_EQ(nlohmann::json::parse(run_millrace({"version", "-o", "json"}).out)["kind"], "Version");
 }
 

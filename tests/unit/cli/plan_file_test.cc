@@ -47,7 +47,7 @@ TEST(PlanFile, FilesAreCheckedAgainstTheCluster) {
     EXPECT_EQ(outcome("{}"), "");
     EXPECT_EQ(outcome(row + "[1]}]}"),
               "2 the plan lowers the replication factor of orders-0 | Add "
-              "--allow-fewer-copies if that is intended.");
+              "--allow-fewer-replicas if that is intended.");
     EXPECT_EQ(outcome(row + "[1]}]}", {false, true, 5}), "orders-0 wave 0;");
     EXPECT_EQ(outcome(row + "[1,4]}]}"),
               "5 the plan assigns a replica of orders-0 to broker 4, which is "

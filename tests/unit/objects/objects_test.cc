@@ -1,68 +1,27 @@
-// tests/unit/objects/objects_test.cc: URLs, signatures, responses, retries and credentials.
+// tests/unit/objects/objects_test.cc: URLs, signatures, responses and retries.
 //
 // Nothing here opens a socket: requests are values, and the tests write the responses.
 #include <gtest/gtest.h>
 
 #include <ctime>
-#include <deque>
 #include <map>
 #include <vector>
 
-#include "millrace/base/crc32c.h"
 #include "millrace/base/dates.h"
 #include "millrace/objects/object_call.h"
 #include "millrace/objects/pacing.h"
 #include "millrace/objects/store_check.h"
 #include "objects/crc64.h"
 #include "objects/requests.h"
+#include "objects/signatures.h"
+#include "store_fixtures.h"
 #include "support/fake_object_store.h"
 
 namespace millrace::objects {
 namespace {
 
-using env::ObjectOutcome;
 using env::ObjectRequest;
 using Kind = CallStep::Kind;
-
-constexpr WallMs kNewYear{1'767'225'600'000};  // 2026
-
-StoreUrl url_of(std::string_view text) {
-    return with_region(parse_store_url(text).value(), [](const char*) { return std::string(); });
-}
-
-bool mentions(const std::string& text, std::string_view part) {
-    return text.find(part) != std::string::npos;
-}
-
-Credentials some_key() {
-    Credentials credentials;
-    credentials.key_id = "id";
-    credentials.secret = "HUSH";
-    return credentials;
-}
-
-HttpResponse reply(int status, const std::string& body = {}, HttpHeaders headers = {}) {
-    HttpResponse response;
-    response.status = status;
-    response.headers = std::move(headers);
-    response.headers.emplace("content-length", std::to_string(body.size()));
-    response.body = body;
-    response.body_size = body.size();
-    response.body_crc32c = crc32c(ByteView(body));
-    return response;
-}
-
-HttpResponse error_reply(int status, const std::string& code, HttpHeaders headers = {}) {
-    return reply(status, "<Error><Code>" + code + "</Code><Message>HUSH</Message></Error>",
-                 std::move(headers));
-}
-
-HttpResponse broken(bool delivered) {
-    HttpResponse response;
-    response.transfer = Transfer::Broken;
-    response.delivered = delivered;
-    return response;
-}
 
 /// The step after the last response.
 CallStep after(const char* url_text, const ObjectRequest& request,
@@ -86,6 +45,12 @@ TEST(StoreUrls, GiveLocationsAndAddresses) {
         {"s3://b.c", "s3://b.c/k", "https://s3.us-east-1.amazonaws.com/b.c/k"},
         {"s3://b/p?endpoint=http%3A%2F%2F[::1]:9/", "s3://b/p/k", "http://[::1]:9/b/p/k"},
         {"s3://b?style=host&endpoint=https://s.example", "s3://b/k", "https://b.s.example/k"},
+        {"s3a://b?region=eusc-de-east-1", "s3://b/k", "https://b.s3.eusc-de-east-1.amazonaws.eu/k"},
+        {"gs://b/p", "gs://b/p/k", "https://storage.googleapis.com/b/p/k"},
+        {"https://a.blob.core.windows.net/c/p", "abfss://c@a.dfs.core.windows.net/p/k",
+         "https://a.blob.core.windows.net/c/p/k"},
+        {"abfss://c@a.z12.dfs.storage.azure.net", "abfss://c@a.z12.dfs.storage.azure.net/k",
+         "https://a.z12.blob.storage.azure.net/c/k"},
         {"abfs://c@a", "abfss://c@a.dfs.core.windows.net/k", "https://a.blob.core.windows.net/c/k"},
         {"wasbs://c@a.blob.core.chinacloudapi.cn/p", "abfss://c@a.dfs.core.chinacloudapi.cn/p/k",
          "https://a.blob.core.chinacloudapi.cn/c/p/k"},
@@ -94,8 +59,7 @@ TEST(StoreUrls, GiveLocationsAndAddresses) {
         const StoreUrl url = url_of(one[0]);
         EXPECT_EQ(url.location("k"), one[1]);
         EXPECT_EQ(url.location() + "/k", one[1]);
-        EXPECT_EQ(http_request(url, ObjectRequest::get("k"), false, {}, some_key(), {}).url,
-                  one[2]);
+        EXPECT_EQ(http_request(url, ObjectRequest::get("k"), {}, some_key(), {}).url, one[2]);
     }
     EXPECT_EQ(url_of("file:///a%20b/c//").location("k"), "file:///a b/c/k");
 }
@@ -106,7 +70,12 @@ TEST(StoreUrls, RefuseMistakesWithoutQuotingSecrets) {
                              "file://lake",
                              "file:///a/../b",
                              "file:///a?x=HUSH",
-                             "gs://b",
+                             "gs://b?region=r",
+                             "s3://b--usw2-az1--x-s3",
+                             "s3://b?sse=AES256&kms_key=k",
+                             "s3://b?storage_class=GLACIER",
+                             "s3://b?external_id=x",
+                             "https://a.blob.core.windows.net/c?sv=1&sig=HUSH",
                              "s3://",
                              "s3://id:HUSH@b",
                              "s3://id:HU/SH@b",
@@ -163,11 +132,11 @@ TEST(StoreRequests, SignatureEqualsTheExampleOfAmazon) {
     HttpRequest request;
     request.headers = {{"host", "examplebucket.s3.amazonaws.com"},
                        {"range", "bytes=0-9"},
-                       {"x-amz-content-sha256",
-                        "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"},
-                       {"x-amz-date", "20130524T000000Z"}};
-    EXPECT_TRUE(sigv4_authorization(request, "/test.txt", {}, "us-east-1", credentials)
-                    .ends_with("f0e8bdb87c964420e857bd35b5d6ed310bd44f0170aba48dd91039c6036bdb41"));
+                       {"x-amz-content-sha256", sha256_hex("")}};
+    sign_for_amazon(request, {"/test.txt", {}, "us-east-1", "s3", sha256_hex("")}, credentials,
+                    parse_iso_time("2013-05-24T00:00:00Z").value_or(WallMs{}));
+    EXPECT_TRUE(request.headers["authorization"].ends_with(
+        "f0e8bdb87c964420e857bd35b5d6ed310bd44f0170aba48dd91039c6036bdb41"));
 }
 
 TEST(ObjectCalls, ErrorsHaveOutcomesAndFixes) {
@@ -191,6 +160,10 @@ TEST(ObjectCalls, ErrorsHaveOutcomesAndFixes) {
          Kind::Finish, ObjectOutcome::Invalid, "region=eu-west-1"},
         {error_reply(503, "SlowDown"), Kind::Repeat, ObjectOutcome::Throttled, ""},
         {error_reply(429, "", {{"retry-after", "11"}}), Kind::Finish, ObjectOutcome::Throttled, ""},
+        {error_reply(400, "ThrottlingException"), Kind::Repeat, ObjectOutcome::Throttled, "fewer"},
+        {error_reply(400, "KMS.DisabledException"), Kind::Finish, ObjectOutcome::Invalid,
+         "encryption key"},
+        {error_reply(409, "SnapshotsPresent"), Kind::Finish, ObjectOutcome::Invalid, "snapshots"},
         {error_reply(400, "RequestTimeout"), Kind::Repeat, ObjectOutcome::Unavailable, ""},
         {reply(200, "abc", {{"x-amz-checksum-crc32c", "AAAAAA=="}}), Kind::Repeat,
          ObjectOutcome::Unavailable, ""},
@@ -207,6 +180,42 @@ TEST(ObjectCalls, ErrorsHaveOutcomesAndFixes) {
         EXPECT_EQ(step.response.outcome, one.outcome) << one.response.body;
         EXPECT_TRUE(mentions(step.response.fix, one.fix)) << step.response.fix;
     }
+}
+
+TEST(ObjectCalls, AnErrorHasTheStoresMessageAndRequestId) {
+    const HttpResponse denial =
+        reply(403,
+              "<Error><Code>AccessDenied</Code><Message>HUSH may not perform kms:GenerateDataKey"
+              "</Message></Error>",
+              {{"x-amz-request-id", "4442587FB7D0A2F9"}});
+    const auto response = after("s3://b", ObjectRequest::put("k", "x"), {denial}).response;
+    EXPECT_TRUE(mentions(response.problem, "may not perform kms:GenerateDataKey"));
+    EXPECT_TRUE(mentions(response.problem, "request id 4442587FB7D0A2F9"));
+    EXPECT_TRUE(mentions(response.fix, "kms:Decrypt"));
+}
+
+TEST(StoreRequests, CarryEncryptionAndConditionsInEachCloudsHeaders) {
+    const auto headers = [](const char* url) {
+        return http_request(url_of(url), ObjectRequest::put_if_absent("k", "x"), {}, some_key(), {})
+            .headers;
+    };
+    HttpHeaders s3 = headers("s3://b?kms_key=alias/k&storage_class=STANDARD_IA");
+    EXPECT_EQ(s3["x-amz-server-side-encryption"], "aws:kms");
+    EXPECT_EQ(s3["x-amz-server-side-encryption-aws-kms-key-id"], "alias/k");
+    EXPECT_EQ(s3["x-amz-storage-class"], "STANDARD_IA");
+    EXPECT_EQ(headers("abfss://c@a?encryption_scope=s")["x-ms-encryption-scope"], "s");
+    HttpHeaders google = headers("gs://b");
+    EXPECT_EQ(google["x-goog-if-generation-match"], "0");
+    EXPECT_FALSE(google.contains("if-none-match"));
+}
+
+TEST(ObjectCalls, AzureListsFromAKeyUnlessTheServerRefusesThat) {
+    const StoreUrl url = url_of("abfss://c@a");
+    const ObjectRequest request = ObjectRequest::list("log/", "log/7");
+    ObjectCall call(url, request, {}, seconds(10), 1);
+    EXPECT_TRUE(mentions(call.attempt(some_key(), kNewYear).url, "startFrom=log%2F7"));
+    EXPECT_EQ(call.take(error_reply(400, "InvalidHeaderValue"), {}).kind, Kind::Repeat);
+    EXPECT_FALSE(mentions(call.attempt(some_key(), kNewYear).url, "startFrom"));
 }
 
 TEST(ObjectCalls, RangesMustBeTheOnesAskedFor) {
@@ -300,117 +309,6 @@ TEST(Pacing, ThrottlingHalvesTheRequestsInFlight) {
     for (int i = 0; i < 4; ++i)
         window.end(false);
     EXPECT_EQ(window.limit(), 5U);
-}
-
-class ScriptedIdentity final : public IdentityPort {
-  public:
-    std::map<std::string, std::string> variables;
-    std::deque<HttpResponse> responses;
-    std::vector<HttpRequest> requests;
-
-    Result<std::string> read_file(const std::string&) override { return std::string("HUSH\n"); }
-    HttpResponse exchange(const HttpRequest& request) override {
-        requests.push_back(request);
-        if (responses.empty()) return broken(false);
-        HttpResponse response = responses.front();
-        responses.pop_front();
-        return response;
-    }
-    CredentialResult obtain(std::string_view url) {
-        CredentialResult result = obtain_credentials(
-            url_of(url), [this](const char* name) { return variables[name]; }, *this, kNewYear);
-        EXPECT_FALSE(mentions(result.failure.problem + result.failure.fix, "HUSH"));
-        return result;
-    }
-};
-
-TEST(StoreCredentials, NoServiceIsAskedUnlessItIsNamed) {
-    ScriptedIdentity port;
-    EXPECT_TRUE(mentions(port.obtain("s3://b").failure.fix, "AWS_ACCESS_KEY_ID"));
-    EXPECT_TRUE(mentions(port.obtain("abfs://c@a").failure.fix, "AZURE_STORAGE_KEY"));
-    EXPECT_TRUE(port.requests.empty());
-}
-
-TEST(StoreCredentials, TokensNeedTlsAndCannotAddHeaders) {
-    ScriptedIdentity port;
-    port.variables = {{"AWS_ROLE_ARN", "role"},
-                      {"AWS_WEB_IDENTITY_TOKEN_FILE", "/token"},
-                      {"AWS_ENDPOINT_URL_STS", "http://sts.example"},
-                      {"AZURE_POD_IDENTITY_AUTHORITY_HOST", "http://127.0.0.1:1"},
-                      {"AZURE_STORAGE_SAS_TOKEN", "https://a/c?sig=HUSH"}};
-    EXPECT_TRUE(mentions(port.obtain("s3://b").failure.problem, "https"));
-    EXPECT_TRUE(mentions(
-        port.obtain("abfs://c@a?auth=instance&endpoint=http://127.0.0.1:1").failure.problem,
-        "TLS"));
-    EXPECT_FALSE(port.obtain("abfs://c@a").credentials);
-    EXPECT_TRUE(port.requests.empty());
-    port.responses = {reply(200, R"({"access_token":"HUSH\r\nx: y","expires_in":"60"})")};
-    EXPECT_FALSE(port.obtain("abfs://c@a?auth=instance").credentials);
-    EXPECT_TRUE(port.requests.at(0).direct);
-}
-
-TEST(StoreCredentials, ASasTokenGoesWithoutTlsOnlyToLoopback) {
-    ScriptedIdentity port;
-    port.variables = {{"AZURE_STORAGE_SAS_TOKEN", "sv=1&sig=HUSH"}};
-    const std::string clear = "abfs://c@a?endpoint=http://";
-    for (const char* host : {"store.example", "192.0.2.1:10000/a", "127.0.0.1.example",
-                             "127.0.0.256", "127.0.0.09", "127.0.0.1.1", "localhost.example"}) {
-        const CredentialResult found = port.obtain(clear + host);
-        EXPECT_FALSE(found.credentials) << host;
-        EXPECT_EQ(found.failure.outcome, ObjectOutcome::Invalid);
-        EXPECT_TRUE(mentions(found.failure.problem, "a SAS token is sent only over TLS"));
-        EXPECT_TRUE(mentions(found.failure.fix, "https"));
-        EXPECT_FALSE(mentions(found.failure.problem + found.failure.fix, "HUSH"));
-    }
-    for (const char* host : {"127.0.0.1:10000/a", "127.8.9.10", "localhost:1", "[::1]:1"})
-        EXPECT_TRUE(port.obtain(clear + host).credentials) << host;
-    EXPECT_TRUE(port.obtain("abfs://c@a?endpoint=https://store.example").credentials);
-
-    port.variables = {{"AZURE_STORAGE_KEY", "SFVTSA=="}};
-    EXPECT_TRUE(port.obtain(clear + "store.example").credentials);
-}
-
-TEST(StoreCredentials, WebIdentityGivesASession) {
-    ScriptedIdentity port;
-    port.variables = {{"AWS_ROLE_ARN", "arn:role/x"},
-                      {"AWS_WEB_IDENTITY_TOKEN_FILE", "/token"},
-                      {"AWS_ENDPOINT_URL_STS", "https://sts.example"}};
-    port.responses = {error_reply(500, "InternalFailure"), error_reply(400, "InvalidIdentityToken"),
-                      reply(200,
-                            "<R><C><AccessKeyId>a</AccessKeyId><SecretAccessKey>b</SecretAccessKey>"
-                            "<SessionToken>c</SessionToken>"
-                            "<Expiration>2026-01-01T01:00:00Z</Expiration></C></R>")};
-    EXPECT_EQ(port.obtain("s3://b").failure.outcome, ObjectOutcome::Unavailable);
-    EXPECT_EQ(port.obtain("s3://b").failure.outcome, ObjectOutcome::Denied);
-    const auto found = port.obtain("s3://b").credentials;
-    ASSERT_TRUE(found);
-    EXPECT_EQ(found->key_id + found->secret + found->token, "abc");
-    EXPECT_EQ(found->lifetime, seconds(3600));
-    EXPECT_TRUE(port.requests.back().body.ends_with("&WebIdentityToken=HUSH"));
-}
-
-TEST(StoreCredentials, AreRenewedAtHalfTheirLifetimeAndKeptWhileThatFails) {
-    const auto at = [](int64_t second) { return Instant{} + seconds(second); };
-    Credentials session = some_key();
-    session.lifetime = seconds(100);
-    CredentialCache cache;
-    EXPECT_TRUE(cache.due(at(0)));
-    cache.take({session, {}}, at(0));
-    EXPECT_FALSE(cache.due(at(49)));
-    EXPECT_TRUE(cache.due(at(50)));
-    cache.take({std::nullopt, env::ObjectResponse::failure(ObjectOutcome::Denied, "no")}, at(50));
-    EXPECT_FALSE(cache.due(at(50)));
-    EXPECT_TRUE(cache.current(at(99)).credentials);
-    EXPECT_EQ(cache.current(at(100)).failure.problem, "no");
-
-    cache.take({session, {}}, at(100));
-    const uint64_t refused = cache.generation();
-    EXPECT_TRUE(cache.refused(refused, at(101)));
-    EXPECT_TRUE(cache.due(at(101)));
-    cache.take({session, {}}, at(101));
-    EXPECT_TRUE(cache.refused(refused, at(102)));
-    EXPECT_FALSE(cache.refused(cache.generation(), at(102)));
-    EXPECT_FALSE(cache.due(at(102)));
 }
 
 std::string failed_steps(support::FakeObjectStore& store) {

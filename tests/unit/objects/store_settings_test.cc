@@ -50,15 +50,29 @@ TEST(StoreSettingsTest, APluginsPrefixGetsNoSlash) {
 
 TEST(StoreSettingsTest, ThePluginsSecretsReplaceTheEnvironments) {
     BrokerKeys keys{{"storage.s3.bucket.name", "b"}, {"storage.s3.endpoint.url", "http://h:1"}};
-    EXPECT_TRUE(plugin_settings("S3Storage", keys).value().instance_as_last_resort);
+    EXPECT_TRUE(plugin_settings("S3Storage", keys).value().url.instance_as_last_resort);
     keys["storage.aws.access.key.id"] = "id";
     EXPECT_FALSE(plugin_settings("S3Storage", keys).ok());
     keys["storage.aws.secret.access.key"] = "HUSH";
     const StoreSettings s3 = plugin_settings("S3Storage", keys).value();
-    EXPECT_TRUE(s3.url.path_style && !s3.instance_as_last_resort);
+    EXPECT_TRUE(s3.url.endpoint == "http://h:1" && !s3.url.instance_as_last_resort);
     EXPECT_EQ(s3.variables.at("AWS_SECRET_ACCESS_KEY"), "HUSH");
     EXPECT_EQ(s3.variables.at("AWS_SESSION_TOKEN"), "");
-    EXPECT_FALSE(store_settings({{"remote.log.storage.url", "s3://b"}})->instance_as_last_resort);
+    EXPECT_FALSE(
+        store_settings({{"remote.log.storage.url", "s3://b"}})->url.instance_as_last_resort);
+}
+
+TEST(StoreSettingsTest, ThePluginsKeysForPriceAndAccessAreObeyedOrRefused) {
+    BrokerKeys keys{{"storage.s3.bucket.name", "b"}, {"storage.s3.storage.class", "STANDARD_IA"}};
+    EXPECT_EQ(plugin_settings("S3Storage", keys).value().url.storage_class, "STANDARD_IA");
+    keys["storage.aws.credentials.provider.class"] = "com.example.Vault";
+    EXPECT_TRUE(plugin_settings("S3Storage", keys)
+                    .status()
+                    .message()
+                    .starts_with("'rsm.config.storage.aws.credentials.provider.class"));
+    EXPECT_EQ(
+        plugin_settings("GcsStorage", {{"storage.gcs.bucket.name", "b"}}).value().url.location(),
+        "gs://b");
 }
 
 TEST(StoreSettingsTest, ReadsAzuresConnectionStrings) {

@@ -5,6 +5,8 @@
 
 #include "cli/cli.h"
 #include "millrace/base/encoding.h"
+#include "millrace/security/command_keys.h"
+#include "millrace/wire/text_tags.h"
 
 namespace millrace::cli {
 namespace {
@@ -14,9 +16,16 @@ std::string& principal_to_assume() {
     return principal;
 }
 
+std::string& http_caller() {
+    static std::string address;
+    return address;
+}
+
 }  // namespace
 
 void take_assumed_principal(const std::map<std::string, std::string>& properties) {
+    const auto caller = properties.find(security::kHttpCallerKey);
+    if (caller != properties.end()) http_caller() = caller->second;
     const auto found = properties.find(security::kAssumedPrincipalKey);
     if (found == properties.end()) return;
     const auto bytes = decode_base64(found->second);
@@ -32,6 +41,10 @@ const std::string& assumed_principal() { return principal_to_assume(); }
 
 void request_assumed_principal(wire::UnknownTags& tags) {
     if (!assumed_principal().empty()) security::add_principal_tag(tags, assumed_principal());
+}
+
+void name_http_caller(wire::UnknownTags& tags) {
+    if (!http_caller().empty()) wire::add_text_tag(tags, wire::kHttpCallerTag, http_caller());
 }
 
 void check_assumed_principal(const wire::UnknownTags& tags, const std::string& server) {

@@ -23,9 +23,11 @@
 #include "cli/text/output.h"
 #include "millrace/base/endian.h"
 #include "millrace/base/nearest.h"
+#include "millrace/base/version.h"
 #include "millrace/wire/gen/api_versions_request.h"
 #include "millrace/wire/gen/api_versions_response.h"
 #include "millrace/wire/gen/metadata_request.h"
+#include "millrace/wire/text_tags.h"
 
 namespace millrace::cli {
 namespace {
@@ -157,8 +159,10 @@ void Connection::encrypt(std::shared_ptr<const transport::TlsContext> context, T
 void Connection::negotiate(TimePoint deadline) {
     wire::ApiVersionsRequest request;
     request.client_software_name = "millrace";
-    request.client_software_version = kVersion;
-    request_assumed_principal(request.unknown_tags);
+    request.client_software_version = kProductVersion;
+    request_assumed_principal(request.unknown_tags);  // the tags must ascend
+    wire::add_text_tag(request.unknown_tags, wire::kNodeVersionTag, "");
+    name_http_caller(request.unknown_tags);
     // A server that does not know our version answers in v0 with error 35 (KIP-511); v0 is asked
     // second, so that any server can be talked to.
     for (const int16_t version : {wire::ApiVersionsRequest::kMaxVersion, int16_t{0}}) {
@@ -175,6 +179,7 @@ void Connection::negotiate(TimePoint deadline) {
         if (!response.decode(reader, version)) broken("ApiVersions");
         check_error(response.error_code, std::nullopt, "API versions of " + address_.to_string());
         check_assumed_principal(response.unknown_tags, address_.to_string());
+        node_version_ = wire::find_text_tag(response.unknown_tags, wire::kNodeVersionTag).value_or("");
         for (const auto& api : response.api_keys) {
             versions_[api.api_key] = {api.min_version, api.max_version};
         }

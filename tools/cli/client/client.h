@@ -78,6 +78,8 @@ class Connection {
         send_all(writer, deadline);
     }
     const Address& address() const { return address_; }
+    /// "1.0.0+6c73c76e". Empty for Apache Kafka and for Millrace 0.1.0.
+    const std::string& node_version() const { return node_version_; }
     /// Between two requests: the server has gone, and nothing is lost with it.
     bool is_closed() const;
 
@@ -110,6 +112,7 @@ class Connection {
     void negotiate(TimePoint deadline);
 
     Address address_;
+    std::string node_version_;
     std::string client_id_;
     transport::Stream stream_;
     int32_t correlation_id_ = 0;

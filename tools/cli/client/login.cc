@@ -15,6 +15,7 @@
 #include "millrace/base/error_code.h"
 #include "millrace/base/text.h"
 #include "millrace/security/client_login.h"
+#include "millrace/security/command_keys.h"
 #include "millrace/security/tls_settings.h"
 #include "millrace/transport/config_providers.h"
 #include "millrace/transport/kerberos.h"
@@ -53,8 +54,9 @@ void take_tls(const std::map<std::string, std::string>& properties) {
         const auto found = properties.find(std::string(key));
         return found == properties.end() ? tls_default(key) : found->second;
     });
+    const bool with_system = properties.contains(security::kTrustsSystemKey);
     const auto context = settings.ok()
-                             ? transport::TlsContext::make(*settings, transport::TlsSide::Client, "")
+                             ? transport::TlsContext::make(*settings, transport::TlsSide::Client, "", with_system)
                              : Result<std::shared_ptr<const transport::TlsContext>>(settings.status());
     if (!context.ok()) {
         throw Failure{kUsage, context.status().message(), "Correct the ssl.* settings or the files that they name."};
@@ -123,7 +125,8 @@ std::map<std::string, std::string> with_provided_values(const std::map<std::stri
 }
 
 bool is_login_key(const std::string& key) {
-    return key == kProtocol || is_user_key(key) || key.starts_with("ssl.") || key == security::kAssumedPrincipalKey;
+    return key == kProtocol || is_user_key(key) || key.starts_with("ssl.") || key == security::kAssumedPrincipalKey ||
+           key == security::kHttpCallerKey || key == security::kBearerTokenKey || key == security::kTrustsSystemKey;
 }
 
 void take_login(const std::map<std::string, std::string>& properties) {

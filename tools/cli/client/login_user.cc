@@ -15,6 +15,7 @@
 #include "cli/client/client_properties.h"
 #include "cli/text/text_file.h"
 #include "millrace/base/text.h"
+#include "millrace/security/command_keys.h"
 #include "millrace/security/jaas.h"
 #include "millrace/transport/bearer_keeper.h"
 #include "millrace/transport/kerberos.h"
@@ -134,6 +135,16 @@ security::KerberosUser kerberos_user(const Properties& properties, const securit
     return user;
 }
 
+/// The HTTP API has the token of its client, and no way to get another.
+class GivenToken final : public security::BearerTokens {
+  public:
+    explicit GivenToken(std::string token) : token_(std::move(token)) {}
+    Result<std::string> token() override { return token_; }
+
+  private:
+    std::string token_;
+};
+
 void take_tokens(const Properties& properties, const security::JaasEntry& entry, security::SaslClient::Options& user) {
     auto source = security::read_bearer_source(entry, [&](std::string_view key) -> std::optional<std::string> {
         for (const char* prefix : {"oauthbearer.", ""}) {  // with the mechanism in front it counts more
@@ -166,9 +177,14 @@ security::SaslClient::Options read_user(const Properties& properties) {
         throw Failure{kUsage, fmt::format("{}={} is not a supported SASL mechanism", kMechanism, name),
                       "Use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or GSSAPI."};
     }
-    const security::JaasEntry entry = jaas_entry_of(properties, *mechanism);
     security::SaslClient::Options user;
     user.mechanism = *mechanism;
+    if (*mechanism == Mechanism::OauthBearer && properties.contains(security::kBearerTokenKey)) {
+        user.bearer_source = std::make_shared<const security::BearerSource>();
+        user.bearer = std::make_shared<GivenToken>(properties.at(security::kBearerTokenKey));
+        return user;
+    }
+    const security::JaasEntry entry = jaas_entry_of(properties, *mechanism);
     user.user = entry.option("username");
     user.password = entry.option("password");
     user.by_token = says_true(entry.option("tokenauth"));

@@ -20,13 +20,14 @@ void list_brokers(Context& context) {
     read_broker_status(client, state);
     report_leaderless(context, state.quorum);
     Json items = Json::array();
-    Table table({">BROKER", "ADDRESS", "RACK", "STATE", ">LEADERS", ">REPLICAS", ">DISK"});
+    Table table({">BROKER", "ADDRESS", "RACK", "STATE", ">LEADERS", ">REPLICAS", ">DISK", "VERSION"});
     for (const ClusterBroker& broker : state.brokers) {
         items.push_back(broker_json(broker));
         if (context.output == "name") std::cout << broker.id << '\n';
         table.add({std::to_string(broker.id), fmt::format("{}:{}", broker.host, broker.port),
                    broker.rack.empty() ? "-" : broker.rack, broker.shown_state(),
-                   grouped(broker.leaders), grouped(broker.replicas), disk_text(broker)});
+                   grouped(broker.leaders), grouped(broker.replicas), disk_text(broker),
+                   broker.version.empty() ? "-" : broker.version});
     }
     if (context.json())
         print_items("BrokerList", std::move(items));
@@ -53,6 +54,7 @@ void describe_broker(const Context& context, int32_t id) {
     std::cout << fmt::format("leader of {}, hosts {}, disk usage {}\n",
                              counted(broker.leaders, "partition"),
                              counted(broker.replicas, "replica"), disk_text(broker));
+    if (!broker.version.empty()) std::cout << "Millrace " << broker.version << '\n';
     note_hidden_topics(state);
     note_unknown_maintenance(state);
     if (broker.dirs_denied) std::cout << "log directories unknown: the user lacks DESCRIBE on the cluster\n";

@@ -11,6 +11,7 @@
 #include "cli/cluster/broker_status.h"
 #include "cli/plans/plan_store.h"
 #include "cli/text/progress.h"
+#include "millrace/base/escaped_text.h"
 #include "millrace/wire/gen/describe_cluster_request.h"
 #include "millrace/wire/gen/describe_cluster_response.h"
 #include "millrace/wire/gen/describe_configs_response.h"
@@ -22,6 +23,7 @@ namespace millrace::cli {
 namespace {
 
 constexpr int kSilentMs = 2'000;
+constexpr size_t kVersionBytesMax = 64;
 constexpr const char* kMinIsr = "min.insync.replicas";
 
 /// Bytes of partitions, by topic and index: the largest copy of each.
@@ -32,6 +34,7 @@ void read_dirs(Client& client, ClusterBroker& broker, placement::Broker& planned
     wire::DescribeLogDirsRequest request;
     if (sizes != nullptr) request.topics.reset();
     const auto response = client.ask_node<wire::DescribeLogDirsResponse>(broker.id, request);
+    broker.version = with_controls_escaped(client.node(broker.id).node_version().substr(0, kVersionBytesMax));
     // Before version 3 a refusal is an empty list.
     broker.dirs_denied = response.error_code != 0 || response.results.empty();
     for (const auto& result : response.results) {
@@ -229,6 +232,7 @@ Json broker_json(const ClusterBroker& broker) {
                   {"port", broker.port},
                   {"rack", broker.rack.empty() ? Json(nullptr) : Json(broker.rack)},
                   {"state", broker.state()},
+                  {"version", broker.version.empty() ? Json(nullptr) : Json(broker.version)},
                   {"answers", broker.answers},
                   {"leaders", broker.leaders},
                   {"replicas", broker.replicas},

@@ -34,6 +34,7 @@ struct ClusterBroker {
     std::string host;
     int port = 0;
     std::string rack;
+    std::string version;  // empty: it is down, Apache Kafka, or Millrace 0.1.0
     bool fenced = false;
     bool answers = true;  // DescribeLogDirs; false as well for a fenced one, which is not asked
     std::vector<BrokerDir> dirs;

@@ -12,6 +12,7 @@
 
 #include "cli/client/client.h"
 #include "cli/text/output.h"
+#include "millrace/base/version.h"
 #include "millrace/wire/gen/api_versions_request.h"
 #include "millrace/wire/gen/api_versions_response.h"
 #include "millrace/wire/gen/update_features_request.h"
@@ -33,7 +34,7 @@ struct Features {
 Features read_features(Client& client) {
     wire::ApiVersionsRequest request;
     request.client_software_name = "millrace";
-    request.client_software_version = kVersion;
+    request.client_software_version = kProductVersion;
     const auto response = client.ask<wire::ApiVersionsResponse>(request);
     check_error(response.error_code, std::nullopt, "features");
     Features features;

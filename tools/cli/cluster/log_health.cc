@@ -45,7 +45,7 @@ Json log_statuses(Client& client, const ClusterState& state, std::vector<std::st
         try {
             if (!broker.fenced && broker.answers) {
                 status = log_report_of(client, broker.id, {"log.status", ""});
-                reason = "it is starting, or runs Apache Kafka or an older release";
+                reason = "it is starting, or runs Apache Kafka or Millrace 0.1.0";
             }
         } catch (const Failure& failure) {
             if (failure.exit_code != kNoConnection) throw;

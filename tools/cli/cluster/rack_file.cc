@@ -159,6 +159,13 @@ bool same_host(const std::string& a, const std::string& b) {
 
 std::string with_rack(const std::string& text, bool yaml, const std::string& rack) {
     constexpr std::string_view kMark = "\xEF\xBB\xBF";
+    if (text.find('\n') == std::string::npos && text.find('\r') != std::string::npos) {  // lines end in CR alone
+        std::string lines = text;
+        std::replace(lines.begin(), lines.end(), '\r', '\n');
+        lines = with_rack(lines, yaml, rack);
+        std::replace(lines.begin(), lines.end(), '\n', '\r');
+        return lines;
+    }
     const bool marked = text.starts_with(kMark);
     const char* end = "\n";  // of the line at hand
     KeyReader keys(yaml);

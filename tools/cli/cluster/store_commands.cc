@@ -7,9 +7,11 @@
 #include <memory>
 #include <random>
 
+#include "cli/cluster/environment_file.h"
 #include "cli/text/output.h"
+#include "cli/tier/bucket_access.h"
 #include "millrace/objects/store_check.h"
-#include "millrace/transport/object_client.h"
+#include "millrace/transport/object_transfer.h"
 
 namespace millrace::cli {
 namespace {
@@ -73,24 +75,26 @@ void fail_if_store_failed(const std::vector<objects::CheckStep>& steps) {
 }
 
 void run_store_check(const Context& context, const StoreCheckOptions& options) {
-    const auto url = objects::parse_store_url(options.url);
-    if (!url.ok()) {
-        throw Failure{kUsage, url.status().message(),
-                      "Correct the URL. Examples: millrace store check --help"};
-    }
-    const Duration timeout = milliseconds(options.timeout_ms);
-    const auto store = transport::open_object_store(*url, {timeout, timeout});
-    check_and_report(context, *store, url->location(), objects::StoreUse::Tables);
+    take_environment_of_service();
+    check_and_report(context, settings_of_url(options.url), milliseconds(options.timeout_ms),
+                     objects::StoreUse::Tables);
 }
 
 }  // namespace
 
-void check_and_report(const Context& context, env::ObjectStore& store, const std::string& location,
-                      objects::StoreUse use) {
+void check_and_report(const Context& context, const objects::StoreSettings& settings,
+                      Duration timeout, objects::StoreUse use) {
+    // The first step reports an error.
+    if (const auto warnings = transport::inspect_store(settings);
+        warnings.ok() && !context.json()) {
+        for (const std::string& warning : *warnings)
+            std::cerr << "warning: " << warning << '\n';
+    }
     std::random_device random;
-    const auto steps = objects::check_store(
-        store, fmt::format("_millrace-check-{:08x}{:08x}", random(), random()), use);
-    print_store_steps(context, location, steps);
+    const auto steps =
+        objects::check_store(*transport::open_transfer_store(settings, {timeout, timeout}),
+                             fmt::format("_millrace-check-{:08x}{:08x}", random(), random()), use);
+    print_store_steps(context, settings.url.location(), steps);
     fail_if_store_failed(steps);
 }
 

@@ -239,7 +239,7 @@ std::vector<PlannedMove> moves_to_do(const std::vector<FileMove>& rows,
             "Create a new plan, or add --force to apply this one anyway."};
     if (!fewer.empty() && !rules.allow_fewer_copies)
         throw Failure{kUsage, fmt::format("the plan lowers the replication factor of {}", some_names(fewer)),
-                      "Add --allow-fewer-copies if that is intended."};
+                      "Add --allow-fewer-replicas if that is intended."};
     if (!rules.force) check_space(moves, snapshot);
     if (waves && !rules.max_moves_per_broker && !rules.max_bytes_in_flight) return moves;
     // The planner puts urgent moves into early waves. They stay first.

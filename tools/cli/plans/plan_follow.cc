@@ -104,7 +104,7 @@ class PlanFollower {
         if (how_.detach || (response && exit_code_of(response->error) != kDenied)) {
             std::cerr << fmt::format(
                 "the cluster cannot run the plan ({}); this command runs it and must not exit\n",
-                response ? response->body : "the broker is Apache Kafka or an earlier release");
+                response ? response->body : "the broker is Apache Kafka or Millrace 0.1.0");
         }
         return false;
     }

@@ -520,7 +520,7 @@ void add_reassign(Command root, Context& context) {
     applied->add_option("file", options->id, "Plan file, or - for standard input")->required();
     add_starting_options(*applied, context, *options, "none", "the waves in the file, or 5 if it has none");
     add_force(*applied, *options);
-    applied->add_flag("--allow-fewer-copies", options->rules.allow_fewer_copies,
+    applied->add_flag("--allow-fewer-replicas,--allow-fewer-copies", options->rules.allow_fewer_copies,
                       "Allow the plan to lower a replication factor");
     add("list", "List the plans stored in the cluster, newest first", list);
     Command shown = add("status", "Show the progress of a plan", status);

@@ -41,7 +41,7 @@ LivePlan plan_live(Client& client, const PlanOptions& options,
 std::string live_plan_text(const LivePlan& live, int64_t bytes_per_second);
 /// What the commands that only plan print behind it: why it could not start now, or would not last.
 void print_plan_warnings(Client& client, const LivePlan& live, const PlanOptions& options);
-/// " --allow-fewer-copies" if the plan needs that option to start; else empty.
+/// " --allow-fewer-replicas" if the plan needs that option to start; else empty.
 std::string options_to_start(const placement::Plan& plan);
 
 struct Execution {

@@ -151,12 +151,16 @@ StoredPlan run_moves(const Context& context, Client& client, std::vector<Planned
     }
     store.add(plan);
     if (how.cordon >= 0) set_cordon(client, how.cordon);
+    constexpr size_t kNamedPartitionsMax = 10;
     std::set<TopicPartition> names;
     for (const PlannedMove& move : plan.moves)
         names.insert(move.partition);
+    const size_t unnamed = names.size() - std::min(names.size(), kNamedPartitionsMax);
+    names.erase(std::prev(names.end(), static_cast<std::ptrdiff_t>(unnamed)), names.end());
     if (!context.json() && !names.empty())
-        std::cout << paragraph(
-                         "Successfully started partition reassignments for " + names_of(names), 2)
+        std::cout << paragraph("Successfully started partition reassignments for " + names_of(names) +
+                                   (unnamed == 0 ? "" : fmt::format(" and {} more", unnamed)),
+                               2)
                   << std::flush;
     Following following = how.following;
     // Whoever has read the id may kill the command.

@@ -119,6 +119,13 @@ void plan(Context& context, const LiveOptions& options, Client& client) {
         shell_word(path_in(options, kPlanFileName)), more));
 }
 
+/// A topic that the cluster lacks is "not found", as in other commands.
+Failure live_failure(const placement::Refusal& refusal, std::string fix) {
+    Failure failure = failure_of(refusal, std::move(fix));
+    if (refusal.rule == "unknown-topic") failure.exit_code = kNotFound;
+    return failure;
+}
+
 std::string planned_text(const LiveOptions& options) {
     const std::string path = path_in(options, kPlanFileName);
     if (!std::filesystem::exists(path))
@@ -391,7 +398,7 @@ LivePlan plan_live(Client& client, const PlanOptions& options,
     if (empties && !has_racks(live.snapshot)) request.soft_axes = live.snapshot.axes;
     placement::Outcome outcome = plan_with_plan_topic(live.snapshot, request);
     if (outcome.refusal) {
-        throw failure_of(*outcome.refusal, fix_of_refusal(*outcome.refusal, live.snapshot, request));
+        throw live_failure(*outcome.refusal, fix_of_refusal(*outcome.refusal, live.snapshot, request));
     }
     live.plan = std::move(outcome.plan);
     live.notes = broker_notes(live.snapshot, live.plan, request, read_maintenance(client).value_or(std::set<int32_t>()));
@@ -418,7 +425,7 @@ std::string options_to_start(const placement::Plan& plan) {
     const bool fewer = std::ranges::any_of(plan.changes, [](const placement::Change& change) {
         return change.to.size() < change.from.size() && change.name.topic != kPlansTopic;
     });
-    return fewer ? " --allow-fewer-copies" : "";
+    return fewer ? " --allow-fewer-replicas" : "";
 }
 
 void add_rebalance_live(Command group, Context& context) {
@@ -444,7 +451,7 @@ void add_rebalance_live(Command group, Context& context) {
     group.add_option("--username", options->username, "Ignored; accepted for compatibility");
     group.add_option("--password", options->password, "Ignored; accepted for compatibility");
     group.add_flag("--additional", options->additional, "Start even if other reassignments are in progress");
-    group.add_flag("--allow-fewer-copies", options->fewer_copies,
+    group.add_flag("--allow-fewer-replicas,--allow-fewer-copies", options->fewer_copies,
                    "Allow the plan to lower a replication factor");
     add_connection_options(group, context);
     group.callback([group, &context, options] {

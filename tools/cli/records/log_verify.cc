@@ -192,7 +192,7 @@ void verify_time_index(const std::string& log, const std::vector<Batch>& batches
     }
 }
 
-/// Whether compaction may have left the gap after a segment (docs/formats.md, "Gaps between segments").
+/// Whether compaction may have left the gap after a segment (src/storage/FORMATS.md, "Gaps between segments").
 bool is_cleaners_gap(const std::string& folder, int64_t begin, const std::string& segment_line) {
     std::ifstream file(folder + "/gaps-below.deleted");
     if (!file) return true;

@@ -14,6 +14,7 @@
 #include "cli/text/output.h"
 #include "cli/text/progress.h"
 #include "cli/text/standard_output.h"
+#include "millrace/base/invisible.h"
 
 namespace millrace::cli {
 namespace {
@@ -92,7 +93,7 @@ void check_separator(const Options& options, const RecordInputOptions& input,
 /// Everything up to a line that is none of a record's is written.
 void send_lines(const Options& options, const RecordInputOptions& form, int descriptor,
                 RecordSender& sender) {
-    LineInput input(descriptor);
+    LineInput input(descriptor, LineInput::Returns::WithoutFeeds);
     ProgressLine progress;
     // Offsets on the screen say as much.
     const bool shows_part = options.quiet || isatty(STDOUT_FILENO) == 0;
@@ -114,10 +115,10 @@ void send_lines(const Options& options, const RecordInputOptions& form, int desc
         } catch (Failure& failure) {
             sender.flush();
             failure.error = fmt::format("{}line {} is not a valid record: {}", file, number, failure.error);
+            if (const auto found = first_invisible_character(*line))
+                failure.error += fmt::format("; column {} has {}", found->column, found->name);
             throw;
         }
-        if (number == 1 && !form.json && input.read_ahead().empty() && line->find('\r') != std::string_view::npos)
-            warning = "a carriage return without a line feed does not end a record";
         if (!warning.empty() && ++warnings == 1) {
             progress.clear();
             std::cerr << fmt::format("warning: {}line {}: {}\n", file, number, warning);

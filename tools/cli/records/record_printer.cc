@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <iostream>
+#include <utility>
 
 #include "cli/records/record_schemas.h"
 #include "cli/text/shown_text.h"
@@ -48,6 +49,12 @@ void put_decoded(Json& json, const std::string& name, const DecodedPart& part) {
     if (!part.error.empty()) json[name + "DecodeError"] = part.error;
 }
 
+/// Such as a dead letter.
+bool has_only_headers(const record::RecordView& view) {
+    record::HeaderView first;
+    return (!view.value || view.value->empty()) && view.headers().next(first);
+}
+
 }  // namespace
 
 void RecordPrinter::print(const FetchedRecord& found, const DecodedParts& decoded) const {
@@ -60,6 +67,10 @@ void RecordPrinter::print(const FetchedRecord& found, const DecodedParts& decode
             {found.partition, found.offset, found.timestamp, found.log_append_time, view, found.delivery_count});
     } else {
         write_plain(std::cout, found, decoded);
+        if (!on_terminal_ && has_only_headers(found.record) && !std::exchange(has_noted_headers_, true)) {
+            std::cerr << fmt::format("note: {} @ {} has headers and no value; show headers with -o json\n",
+                                     found.partition.to_string(), found.offset);
+        }
     }
 }
 
@@ -74,7 +85,15 @@ void RecordPrinter::write_plain(std::ostream& out, const FetchedRecord& found, c
         return out;
     };
     if (view.key) show(*view.key) << "  ";
-    (view.value ? show(*view.value) : out << "(null)") << '\n';
+    view.value ? show(*view.value) : out << "(null)";
+    if (on_terminal_ && has_only_headers(found.record)) {
+        record::HeaderView header;
+        for (auto walk = found.record.headers(); walk.next(header);) {
+            out << "\n    " << printable(header.key) << ": ";
+            header.value ? show(*header.value) : out << "(null)";
+        }
+    }
+    out << '\n';
 }
 
 void RecordPrinter::write_json(std::ostream& out, const FetchedRecord& found, const DecodedParts& decoded) {

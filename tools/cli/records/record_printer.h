@@ -27,6 +27,7 @@ class RecordPrinter {
     bool json_;
     bool plain_;
     bool on_terminal_ = output_columns() > 0;
+    mutable bool has_noted_headers_ = false;
     RecordFormat format_;
 };
 

@@ -19,6 +19,7 @@ void add_registry_option(Command command, std::string& url) {
                 return "put the user and password into MILLRACE_REGISTRY_USER_INFO, not into the "
                        "URL";
             }
+            if (text.find(',') != std::string::npos) return "give one URL, not a list";
             if (text.starts_with("http://") || text.starts_with("https://")) return "";
             return "the URL must start with http:// or https://";
         });
@@ -73,9 +74,8 @@ registry::Response RegistryClient::send_to_broker(const registry::Request& reque
     }
     if (!answer || answer->error == ErrorCode::InvalidConfig) {
         throw Failure{kFailed,
-                      answer
-                          ? answer->body
-                          : "the broker is Apache Kafka or an older Millrace, and has no registry",
+                      answer ? answer->body
+                             : "the broker is Apache Kafka or Millrace 0.1.0, and has no registry",
                       "Name a registry with --registry URL, or start the brokers with "
                       "schema.registry.enable=true.",
                       wire_error(ErrorCode::InvalidConfig)};

@@ -15,6 +15,7 @@
 #include "cli/text/shown_text.h"
 #include "cli/text/text_file.h"
 #include "millrace/base/json_limits.h"
+#include "millrace/base/text.h"
 
 namespace millrace::cli {
 namespace {
@@ -43,7 +44,10 @@ Failure registry_failure(const registry::Response& response, bool by_http) {
         case 409:
             return {kConflict, message,
                     "Change the schema, or set another compatibility level for the subject."};
-        case 422: return {kFailed, message, "Correct what the message names, and repeat."};
+        case 422:
+            return {kFailed, message,
+                    "Check the schema against the language that its file ending or --type names. "
+                    "Register the schemas that it imports first, and name each with --reference."};
         default: return {kFailed, message, "Check the cluster with `millrace doctor`, and retry."};
     }
 }
@@ -190,7 +194,7 @@ class SchemaCommand {
     }
 
     std::string schema_type() const {
-        const std::string& file = options_.file;
+        const std::string file = lower_case(options_.file);
         const std::string& type = options_.type;
         if (type.empty() ? file.ends_with(".avsc") : type == "avro") return "AVRO";
         if (type.empty() ? file.ends_with(".proto") : type == "protobuf") return "PROTOBUF";

@@ -10,6 +10,7 @@
 #include "cli/scripts/shim.h"
 #include "cli/scripts/shim_options.h"
 #include "cli/text/output.h"
+#include "millrace/base/version.h"
 #include "millrace/wire/api_key.h"
 #include "millrace/wire/gen/api_versions_request.h"
 #include "millrace/wire/gen/api_versions_response.h"
@@ -68,7 +69,7 @@ void print_brokers(Client& client) {
               [](const auto& a, const auto& b) { return a.node_id < b.node_id; });
     wire::ApiVersionsRequest request;
     request.client_software_name = "millrace";
-    request.client_software_version = kVersion;
+    request.client_software_version = kProductVersion;
     for (const auto& broker : brokers) {
         const auto versions =
             client.ask_node<wire::ApiVersionsResponse>(broker.node_id, request);

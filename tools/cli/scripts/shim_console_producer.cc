@@ -232,7 +232,7 @@ void produce(const ShimOptions& options) {
     RecordSender sender(client, sending, topic_to_write(client, sending.topic, created));
     const bool prompt = isatty(STDIN_FILENO) != 0 && isatty(STDOUT_FILENO) != 0;
     const bool sync = options.has("sync");
-    LineInput input;
+    LineInput input(STDIN_FILENO, LineInput::Returns::Always);
     const auto idle = [&] { sender.flush(); };
     try {
         while (true) {

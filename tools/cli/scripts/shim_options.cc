@@ -7,10 +7,12 @@
 #include <iostream>
 #include <limits>
 
+#include "cli/client/librdkafka_file.h"
 #include "cli/client/login.h"
 #include "cli/groups/group_reset.h"
 #include "cli/scripts/shim.h"
 #include "cli/scripts/shim_java.h"
+#include "cli/text/file_places.h"
 #include "cli/text/number_text.h"
 #include "millrace/base/java_properties.h"
 
@@ -174,8 +176,11 @@ void ShimOptions::forbid(const std::string& used, const std::vector<std::string>
 }
 
 std::map<std::string, std::string> read_properties(const std::string& path) {
+    const std::string text = read_file(path);
+    if (auto translated = read_librdkafka_file(path, text)) return *std::move(translated);
     std::map<std::string, std::string> properties;
-    for (const JavaProperty& property : read_java_properties(read_file(path))) {
+    for (const JavaProperty& property : read_java_properties(text)) {
+        note_file_key(path, property.line, property.key);
         if (property.malformed)
             throw Failure{kUsage,
                           fmt::format("{} line {}: Malformed \\uxxxx encoding.", path, property.line),

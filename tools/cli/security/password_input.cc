@@ -13,6 +13,7 @@
 #include "cli/interrupt.h"
 #include "cli/text/output.h"
 #include "cli/text/text_file.h"
+#include "millrace/base/text.h"
 
 namespace millrace::cli {
 namespace {
@@ -62,8 +63,9 @@ std::string ask_hidden(const std::string& question) {
 }  // namespace
 
 std::string password_in(std::string text, const std::string& source) {
-    if (text.ends_with('\n')) text.pop_back();
-    if (text.ends_with('\r')) text.pop_back();
+    // Blank lines may follow the password. Blanks at its own end belong to it.
+    const size_t end = text.find_first_of("\r\n");
+    if (end != std::string::npos && trimmed(std::string_view(text).substr(end)).empty()) text.resize(end);
     if (text.empty()) {
         throw Failure{kUsage, source + " is empty",
                       "Type the password at the prompt, or use --password-file FILE."};
@@ -72,7 +74,9 @@ std::string password_in(std::string text, const std::string& source) {
         return c < ' ' || c == 0x7f;  // a control character: another file than was meant
     });
     if (!is_line || !is_utf8(text) || text.size() > kPasswordBytesMax) {
-        throw Failure{kUsage, source + " is not one line of text",
+        throw Failure{kUsage,
+                      source + " is not one line of text" +
+                          (text.find('\n') == std::string::npos ? "" : ": more text follows line 1"),
                       "Provide only the password, as one line of UTF-8 text."};
     }
     return text;

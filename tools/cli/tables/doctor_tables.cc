@@ -28,7 +28,7 @@ void check_foreign_brokers(const TableSurvey& survey, Findings& findings) {
     for (const int32_t broker : survey.foreign_brokers) {
         findings.push_back(
             {Grade::Problem,
-             fmt::format("broker {} is Apache Kafka or an older Millrace, and ignores table.enable "
+             fmt::format("broker {} is Apache Kafka or Millrace 0.1.0, and ignores table.enable "
                          "and dedup.header of {}",
                          broker, first_names_text({topics.begin(), topics.end()})),
              "Upgrade the broker, or remove these configs from the topics."});
@@ -68,9 +68,9 @@ void check_one_table(const SurveyedTable& table, Findings& findings) {
                             "Correct the producer, or set table.schema and a new table.name."});
     }
     if (!status.keeper_problem.empty()) {
-        findings.push_back({Grade::Warning,
-                            fmt::format("the upkeep of {} fails: {}", topic, status.keeper_problem),
-                            look});
+        findings.push_back(
+            {Grade::Warning,
+             fmt::format("the maintenance of {} fails: {}", topic, status.keeper_problem), look});
     }
 }
 

@@ -78,20 +78,20 @@ std::string one_table_text(const SurveyedTable& table) {
     text += table_line("version", table_version_text(table));
     text += table_line(
         "rows", fmt::format("{} in {}", grouped(status.rows), counted(status.files, "file")));
-    text += table_line("dead letters", grouped(status.dead_letters));
+    text += table_line("rejected", grouped(status.dead_letters));
     text += table_line("lag",
                        fmt::format("{} records, {}", table_lag_text(table), table_age_text(table)));
     if (status.last_commit_ms >= 0) {
         text += table_line("last commit", time_text(status.last_commit_ms) + " UTC");
     }
     for (const auto& [column, count] : status.misfits) {
-        text += table_line("misfits", fmt::format("{} in {}", grouped(count), column));
+        text += table_line("kafka_extra", fmt::format("{} of {}", grouped(count), column));
     }
     if (status.log_gaps > 0) {
         text +=
             table_line("log gaps", counted(status.log_gaps, "offset") + "; see the brokers' logs");
     }
-    if (!status.keeper_problem.empty()) text += table_line("upkeep", status.keeper_problem);
+    if (!status.keeper_problem.empty()) text += table_line("maintenance", status.keeper_problem);
     if (!table.unknown.empty()) {
         text += table_line("unknown", fmt::format("no leader has reported partitions {}",
                                                   fmt::join(table.unknown, ",")));
@@ -104,7 +104,7 @@ std::string all_tables_text(const std::vector<SurveyedTable>& tables) {
         return "No topic has a table. To add one: millrace topic alter TOPIC -c "
                "table.enable=true\n";
     }
-    Table listing({"TOPIC", "STATE", ">VERSION", ">ROWS", ">DEAD LETTERS", ">MISFITS", ">LAG",
+    Table listing({"TOPIC", "STATE", ">VERSION", ">ROWS", ">REJECTED", ">IN KAFKA_EXTRA", ">LAG",
                    ">LAG TIME", "LOCATION"});
     listing.stack_last();
     std::string pauses;
@@ -160,7 +160,7 @@ void add_table_commands(Command root, Context& context) {
     Command table = root.add_subcommand("table", "Show the data lake tables of topics");
     table->require_subcommand(1);
     Command status = table->add_subcommand(
-        "status", "Show location, rows, lag and dead letters, and why a table is paused");
+        "status", "Show location, rows, lag and rejected records, and why a table is paused");
     auto topic = std::make_shared<std::string>();
     status->add_option("topic", *topic, "Show only this topic's table, in detail");
     add_connection_options(*status, context);

@@ -12,6 +12,7 @@ namespace millrace::cli {
 namespace {
 
 constexpr size_t kReadBytes = 64 * 1024;
+constexpr size_t kBytesWithoutFeed = 1024 * 1024;
 constexpr size_t kLineBytesMax = 64 * 1024 * 1024;
 
 /// Kafka's tools end lines here as well (java.io.BufferedReader).
@@ -27,7 +28,8 @@ bool more_waits(int descriptor) {
 
 }  // namespace
 
-LineInput::LineInput(int descriptor) : descriptor_(descriptor), room_(kReadBytes) {}
+LineInput::LineInput(int descriptor, Returns returns)
+    : descriptor_(descriptor), returns_end_lines_(returns == Returns::Always), room_(kReadBytes) {}
 
 bool LineInput::fill(const std::function<void()>& idle) {
     pending_.erase(0, start_);
@@ -47,11 +49,23 @@ bool LineInput::fill(const std::function<void()>& idle) {
 std::optional<std::string_view> LineInput::next(const std::function<void()>& idle) {
     size_t looked_at = start_;
     while (true) {
-        const size_t end = pending_.find('\n', looked_at);
+        if (after_return_ && start_ < pending_.size()) {
+            after_return_ = false;
+            if (pending_[start_] == '\n') looked_at = ++start_;
+        }
+        const size_t end = returns_end_lines_ ? pending_.find_first_of("\r\n", looked_at) : pending_.find('\n', looked_at);
         if (end != std::string::npos) {
             const std::string_view line = std::string_view(pending_).substr(start_, end - start_);
             start_ = end + 1;
+            is_first_line_ = false;
+            after_return_ = pending_[end] == '\r';
             return without_return(line);
+        }
+        if (is_first_line_ && (ended_ || pending_.size() >= kBytesWithoutFeed)) {
+            is_first_line_ = false;
+            returns_end_lines_ = returns_end_lines_ || pending_.find('\r') != std::string::npos;
+            looked_at = start_;
+            continue;
         }
         if (ended_ && start_ == pending_.size()) return std::nullopt;
         if (ended_) {

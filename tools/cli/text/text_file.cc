@@ -10,6 +10,7 @@
 #include <memory>
 
 #include "cli/cli.h"
+#include "cli/text/file_places.h"
 #include "millrace/base/plain_text.h"
 
 namespace millrace::cli {
@@ -54,6 +55,8 @@ LoadedText load_text(const std::string& path, size_t max_bytes) {
         loaded.problem = fmt::format("cannot read {}: {}", name, why);
     } else if (why = make_plain(loaded.text); !why.empty()) {
         loaded.problem = fmt::format("{} {}", name, why);
+    } else {
+        note_file_text(name, loaded.text);
     }
     return loaded;
 }

@@ -22,7 +22,8 @@ objects::StoreSettings settings_of_url(const std::string& url) {
     auto parsed = objects::parse_store_url(url);
     if (!parsed.ok()) {
         throw Failure{kUsage, parsed.status().message(),
-                      "Give the URL as it is in remote.log.storage.url."};
+                      "Give the URL as it is in table.url or remote.log.storage.url. Examples: "
+                      "millrace store check --help"};
     }
     objects::StoreSettings settings;
     settings.url = *std::move(parsed);

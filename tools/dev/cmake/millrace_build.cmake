@@ -56,6 +56,19 @@ endif()
 # The presets share one directory of generated code, so that ccache can share their objects.
 set(MILLRACE_GEN_DIR "${CMAKE_BINARY_DIR}/generated" CACHE PATH "directory of the generated wire messages")
 
+# The commit of the programs (base/version.h). Git's log of HEAD changes with each commit and checkout.
+execute_process(COMMAND git -C "${CMAKE_SOURCE_DIR}" rev-parse --path-format=absolute --git-path logs/HEAD
+                OUTPUT_VARIABLE head_log OUTPUT_STRIP_TRAILING_WHITESPACE ERROR_QUIET)
+if(NOT EXISTS "${head_log}")
+    set(head_log "")
+endif()
+set(commit_script "${CMAKE_CURRENT_LIST_DIR}/build_commit.cmake")
+add_custom_command(OUTPUT "${CMAKE_BINARY_DIR}/build_commit.cc"
+                   COMMAND "${CMAKE_COMMAND}" "-DSOURCE=${CMAKE_SOURCE_DIR}"
+                           "-DOUTPUT=${CMAKE_BINARY_DIR}/build_commit.cc" -P "${commit_script}"
+                   DEPENDS "${commit_script}" ${head_log} VERBATIM)
+add_library(millrace_commit OBJECT "${CMAKE_BINARY_DIR}/build_commit.cc")
+
 # Tells a test binary where the checkout lies, in one object: the others stay alike in all checkouts.
 # Also turns MILLRACE_VERIFY on.
 function(millrace_source_dir target)
