@@ -19,7 +19,7 @@ moves = importlib.import_module("0017_rebalance")
 # Two fault domains hold every copy of three partitions each, the last is spread well.
 BAD = [[1001, 1004, 1007], [1002, 1005, 1008], [1004, 1007, 1001], [1005, 1008, 1002], [1001, 1002, 1003]]
 PAGES = {"overview": "/", "topology": "/topology?topic=orders&partition=0", "heat-map": "/heat-map",
-         "topics": "/topics", "topic": "/topics/orders", "messages": "/topics/orders/messages",
+         "brokers": "/brokers", "topics": "/topics", "topic": "/topics/orders", "messages": "/topics/orders/messages",
          "groups": "/groups", "group": "/groups/readers", "tables": "/tables", "tiers": "/tiers",
          "reassign": "/reassign?plan=1", "balancer": "/balancer", "maintenance": "/maintenance",
          "quorum": "/quorum", "configs": "/configs", "security": "/security"}

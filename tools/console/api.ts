@@ -26,6 +26,7 @@ export interface Broker {
     replicasOutOfSync: number;
     diskBytes?: number;
     diskUsedBytes?: number;
+    version?: string | null;
 }
 export interface Rack extends Pick<Broker, "host" | "rack" | "state" | "answers" | "maintenance" | "drain"> { broker: number; labels: Record<string, string> }
 export interface PartitionName { topic: string; partition: number }

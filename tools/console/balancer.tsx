@@ -84,7 +84,7 @@ function Status(props: { status: BalancerStatus; changed: () => void }): JSX.Ele
             {holds.length > 0 && (
                 <section>
                     <h2>Moves that it will not repeat</h2>
-                    <Table<BalancerStatus["holds"][0]> label="holds" rows={holds} columns={[
+                    <Table<BalancerStatus["holds"][0]> label="moves that the balancer will not repeat" rows={holds} columns={[
                         { name: "plan", show: (hold) => <Name of={hold.plan} href={plan_link(hold.plan)} /> },
                         { name: "reason", show: (hold) => hold.text },
                     ]} />

@@ -1,6 +1,7 @@
 // tools/console/configs.tsx: what holds on a broker or topic, where it comes from, and another value.
 import { Component, h } from "preact";
 import { ask, at, ConfigEntry, Items, Rack } from "./api";
+import { in_units } from "./format";
 import { forget, Load } from "./load";
 import { Action, Select, Table, Text } from "./parts";
 import { choose, here } from "./place";
@@ -51,7 +52,10 @@ function Differences(props: { ids: string[]; mine: ConfigEntry[]; theirs: Config
 function Value(props: { entry?: ConfigEntry }): JSX.Element {
     const { entry } = props;
     if (!entry) return <span class="quiet">–</span>;
-    return entry.sensitive ? <span class="quiet">hidden</span> : <span class="config">{entry.value === "" || entry.value === null ? "–" : breakable(entry.value)}</span>;
+    if (entry.sensitive) return <span class="quiet">hidden</span>;
+    const readable = in_units(entry.key, entry.value);
+    if (readable) return <span class="config">{readable} <small>({entry.value})</small></span>;
+    return <span class="config">{entry.value === "" || entry.value === null ? "–" : breakable(entry.value)}</span>;
 }
 
 /// A narrow screen breaks it behind a dot or comma, not within a word.

@@ -52,6 +52,18 @@ export function duration(ms: number | null | undefined): string {
     return parts.slice(first, first + 2).filter(([value]) => value > 0).map(([value, unit]) => `${value} ${unit}`).join(" ");
 }
 
+/// A config value in its unit, such as "14 d" for retention.ms=1209600000. Empty if that would add nothing.
+export function in_units(key: string, value: string | null): string {
+    if (value === null || !/^-?\d+$/.test(value)) return "";
+    const number = Number(value);
+    const is_time = key.endsWith(".ms");
+    if (!is_time && !key.endsWith(".bytes")) return "";
+    if (value === "9223372036854775807" || (number === -1 && /retention\.(ms|bytes)$/.test(key))) return "unlimited";
+    if (number === -2 && /local\.retention\./.test(key)) return is_time ? "as retention.ms" : "as retention.bytes";
+    if (number < 1024) return number === 1000 && is_time ? "1 s" : "";
+    return is_time ? duration(number) : bytes(number);
+}
+
 /// In the browser's time zone, which is named: "09:14 CET".
 export function clock(time: number | string, seconds = false): string {
     const options: Intl.DateTimeFormatOptions = { hour: "2-digit", minute: "2-digit", hour12: false, timeZoneName: "short" };

@@ -1,10 +1,20 @@
 // tools/console/group_types.tsx: the parts of a group's page that only share groups or streams groups have.
 import { h } from "preact";
-import { at, Deliveries, GroupDetails, StreamsTask, Subtopology } from "./api";
+import { at, ConfigEntry, Deliveries, GroupDetails, Items, StreamsTask, Subtopology } from "./api";
 import { count, duration, plural } from "./format";
+import { Load } from "./load";
 import { Figure, Name, Table } from "./parts";
 
 type Partition = GroupDetails["partitions"][0];
+
+function DeadLetterTopic(props: { group: string }): JSX.Element {
+    return (
+        <Load<Items<ConfigEntry>> path={at("configs", "groups", props.group)} calm={true} meanwhile={<span />} show={(configs) => {
+            const topic = configs.items.find((entry) => entry.key === "errors.deadletterqueue.topic.name")?.value;
+            return topic ? <p>Dead-letter topic: <Name of={topic} href={at("topics", topic, "messages")} /></p> : <p class="quiet">This group has no dead-letter topic.</p>;
+        }} />
+    );
+}
 
 export function ShareFigures({ group }: { group: GroupDetails }): JSX.Element {
     const total = (key: keyof Deliveries): string => (group.unreportedPartitions && group[key] !== null ? "≥ " : "") + count(group[key]);
@@ -18,6 +28,7 @@ export function ShareFigures({ group }: { group: GroupDetails }): JSX.Element {
                 <Figure name="redelivered" value={total("redelivered")} />
                 <Figure name="dead letters" value={total("deadLetters")} tone={Number(group.deadLetters) > 0 ? "warn" : ""} />
             </div>
+            <DeadLetterTopic group={group.group} />
             {failures > 0 && <p class="bad">{plural(failures, "record")} got no dead letter. See the broker's log.</p>}
             {blocked > 0 && <p class="bad">{plural(blocked, "record")} cannot be written to the dead-letter topic yet. Run millrace doctor for the reason.</p>}
             <p class="quiet">A partition's counts restart when its leader changes, and after some minutes without consumers.</p>

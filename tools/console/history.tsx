@@ -28,7 +28,7 @@ export function Plots(): JSX.Element {
             const behind = [...history.groups].sort((a, b) => last(b.behindSeconds) - last(a.behindSeconds));
             return (
                 <div class="pair">
-                    <Plot title={`Throughput of broker ${history.node}`} show={rate}
+                    <Plot title={`History of broker ${history.node}, which serves this page`} show={rate}
                           lines={[line(history, "in", history.throughput.bytesInPerSecond), line(history, "out", history.throughput.bytesOutPerSecond)]} />
                     <Plot title="Consumer lag, in time" show={duration} time={true} lines={behind.map((group) => line(history, group.group, group.behindSeconds, 1000))} />
                 </div>

@@ -1,6 +1,7 @@
 // tools/console/main.tsx: the frame around every page, and which path shows which.
 import { Component, h, render } from "preact";
 import { Balancer } from "./balancer";
+import { Brokers } from "./brokers";
 import { Configs } from "./configs";
 import { GroupPage, Groups } from "./groups";
 import { HeatMap } from "./heat_map";
@@ -29,23 +30,33 @@ interface Page {
 }
 const HEAD_START_MS = 1000;
 
-const PAGES: Page[] = [
-    { path: "", name: "Overview", show: () => <Overview />, samples_after: () => 0 },
-    { path: "topology", name: "Topology", show: () => <Topology />, samples_after: () => HEAD_START_MS },
-    { path: "heat-map", name: "Heat map", show: () => <HeatMap /> },
-    { path: "topics", name: "Topics", show: ([topic, tab]) => (topic ? <TopicPage topic={topic} tab={tab ?? ""} /> : <Topics />),
-      samples_after: ([topic, tab]) => (topic && !tab ? HEAD_START_MS : undefined) },
-    { path: "groups", name: "Groups", show: ([group]) => (group ? <GroupPage group={group} /> : <Groups />),
-      samples_after: ([group]) => (group ? undefined : HEAD_START_MS) },
-    { path: "tables", name: "Tables", show: () => <Tables /> },
-    { path: "tiers", name: "Tiers", show: () => <Tiers /> },
-    { path: "reassign", name: "Reassign", show: () => <Reassign /> },
-    { path: "balancer", name: "Balancer", show: () => <Balancer /> },
-    { path: "maintenance", name: "Maintenance", show: () => <Maintenance /> },
-    { path: "quorum", name: "Quorum", show: () => <Quorum /> },
-    { path: "configs", name: "Configs", show: () => <Configs /> },
-    { path: "security", name: "Security", show: () => <Security /> },
-];
+const SECTIONS: Record<string, Page[]> = {
+    Cluster: [
+        { path: "", name: "Overview", show: () => <Overview />, samples_after: () => 0 },
+        { path: "brokers", name: "Brokers", show: () => <Brokers /> },
+        { path: "topology", name: "Topology", show: () => <Topology />, samples_after: () => HEAD_START_MS },
+        { path: "heat-map", name: "Heat map", show: () => <HeatMap /> },
+        { path: "quorum", name: "Quorum", show: () => <Quorum /> },
+    ],
+    Data: [
+        { path: "topics", name: "Topics", show: ([topic, tab]) => (topic ? <TopicPage topic={topic} tab={tab ?? ""} /> : <Topics />),
+          samples_after: ([topic, tab]) => (topic && !tab ? HEAD_START_MS : undefined) },
+        { path: "groups", name: "Groups", show: ([group]) => (group ? <GroupPage group={group} /> : <Groups />),
+          samples_after: ([group]) => (group ? undefined : HEAD_START_MS) },
+        { path: "tables", name: "Tables", show: () => <Tables /> },
+        { path: "tiers", name: "Tiers", show: () => <Tiers /> },
+    ],
+    Operations: [
+        { path: "reassign", name: "Reassign", show: () => <Reassign /> },
+        { path: "balancer", name: "Balancer", show: () => <Balancer /> },
+        { path: "maintenance", name: "Maintenance", show: () => <Maintenance /> },
+    ],
+    Settings: [
+        { path: "configs", name: "Configs", show: () => <Configs /> },
+        { path: "security", name: "Security", show: () => <Security /> },
+    ],
+};
+const PAGES = Object.values(SECTIONS).flat();
 
 class Frame extends Component<{}, {}> {
     componentDidMount(): void {
@@ -63,11 +74,21 @@ class Frame extends Component<{}, {}> {
                 <a class="skip" href="#page" data-leave="">Skip to the page</a>
                 <header>
                     <a class="brand" href="/">millrace</a>
+                    {session.user && (
+                        <small data-testid="cluster" title="The cluster's id, and the version of the node that serves this page">
+                            cluster {session.user.clusterId} · version {session.user.version}
+                        </small>
+                    )}
                     {session.read_only && <span class="mode" data-testid="mode" title="This node has admin.read.only=true">read-only</span>}
                     <Health />
                     <UserName />
                     <nav aria-label="pages">
-                        {PAGES.map((one) => <a href={"/" + one.path} aria-current={one === page ? "page" : undefined}>{one.name}</a>)}
+                        {Object.entries(SECTIONS).map(([name, pages]) => (
+                            <div role="group" aria-label={name}>
+                                <small aria-hidden="true">{name}</small>
+                                {pages.map((one) => <a href={"/" + one.path} aria-current={one === page ? "page" : undefined}>{one.name}</a>)}
+                            </div>
+                        ))}
                     </nav>
                 </header>
                 <main id="page" tabIndex={-1}>

@@ -8,6 +8,7 @@ import { Load } from "./load";
 import { Bar, Figure, Name, Table } from "./parts";
 import { state_of } from "./reassign_progress";
 import { Repair } from "./repair";
+import { Traffic } from "./traffic";
 
 interface Check { check: string; state: string; found: string; do: string }
 const TOP = 5;
@@ -38,6 +39,7 @@ export class Overview extends Component<{}, {}> {
                     </a>
                 ))}
                 <Load<Items<Check>> path="/doctor" every={15} show={(checks) => <Checks all={checks.items} />} />
+                <Traffic sample={sample} />
                 <Plots />
                 {sample?.measured ? <Busiest sample={sample} /> : <p class="quiet">measuring …</p>}
             </div>

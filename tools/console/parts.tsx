@@ -200,7 +200,7 @@ export class Action extends Component<ActionProps, ActionState> {
                         <button disabled={busy} onClick={() => this.setState({ asks: false })}>No</button>
                     </span>
                 ) : (
-                    <button class={kind ?? ""} disabled={disabled || busy}
+                    <button type="button" class={kind ?? ""} disabled={disabled || busy}
                             onClick={() => (confirm ? this.setState({ asks: true, failure: null }) : this.run())}>{name}</button>
                 )}
                 {failure && <Trouble failure={failure} />}

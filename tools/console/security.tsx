@@ -69,7 +69,7 @@ export function Security(): JSX.Element {
                         { name: "host", wide: true, show: (acl) => (acl.host === "*" ? "any" : acl.host) },
                         { name: "", number: true, show: (acl) => <Action name="Remove" needs={ALTER} confirm="Remove this ACL?" run={() => change("DELETE", `/acls?${rule_query(acl)}`)} /> },
                     ]} />
-                    <Form fields={{ user: "alice, or * for all", operations: "read,write or consumer", resource: "topic:orders-*" }} name="Allow" needs={ALTER} run={(values) => change("POST", "/acls", values)} />
+                    {!session.read_only && <NewAcl change={change} />}
                 </div>
             )} />
             <h2>SCRAM users</h2>
@@ -122,6 +122,23 @@ class Form extends Component<FormProps, { values: Record<string, string> }> {
                     await run(values);
                     this.setState({ values: {} });
                 }} />
+            </div>
+        );
+    }
+}
+
+class NewAcl extends Component<{ change: Change }, { permission: string }> {
+    constructor(props: { change: Change }) {
+        super(props);
+        this.state = { permission: "Allow" };
+    }
+    render(): JSX.Element {
+        const { permission } = this.state;
+        return (
+            <div class="controls form">
+                <Select label="Permission" value={permission} choices={["Allow", "Deny"].map((value) => ({ value, name: value }))} pick={(value) => this.setState({ permission: value })} />
+                <Form fields={{ user: "alice, or * for all", operations: "read,write or consumer", resource: "topic:orders-*" }} name={permission} needs={ALTER}
+                      run={(values) => this.props.change("POST", "/acls", permission === "Deny" ? { ...values, deny: true } : values)} />
             </div>
         );
     }

@@ -1,12 +1,19 @@
 // tools/console/session.ts: who uses the console, and whether the node allows changes.
-import { ask, Failure, when_unauthenticated } from "./api";
+import { ask, Failure, PREFIX, when_unauthenticated } from "./api";
 
 const RETRY_MS = 2000;
 const UNAUTHENTICATED = 401;
+const FAILURE_COOKIE = "millrace_sign_on_failure=";
 /// No response, or the node is starting or busy.
 const TEMPORARY = [0, 502, 503, 504];
 
-interface Description { principal: string; authentication: "none" | "basic" | "cookie" | "certificate"; readOnly: boolean }
+interface Description {
+    principal: string;
+    authentication: "none" | "basic" | "bearer" | "cookie" | "certificate";
+    readOnly: boolean;
+    clusterId: string;
+    version: string;
+}
 
 class Session {
     /// Null until the node has accepted this browser. Pages are shown only afterwards.
@@ -51,6 +58,18 @@ class Session {
                               "Allow cookies for this site. A load balancer must send all requests of a browser to one node.");
         });
         location.reload();
+    }
+    /// Leaves for the provider, which sends the browser back to this page.
+    async sign_on(): Promise<void> {
+        const next = (location.pathname.slice(PREFIX.length) || "/") + location.search;
+        location.assign((await ask<{ url: string }>("/session/sign-on", "POST", { next })).url);
+    }
+    /// Why the last single sign-on failed. The node leaves that in a cookie.
+    take_sign_on_failure(): Failure | null {
+        const found = document.cookie.split("; ").find((cookie) => cookie.startsWith(FAILURE_COOKIE));
+        if (!found) return null;
+        document.cookie = `${FAILURE_COOKIE}; Path=${PREFIX}/; Max-Age=0`;
+        return new Failure(UNAUTHENTICATED, new URLSearchParams(`text=${found.slice(FAILURE_COOKIE.length)}`).get("text") ?? "", "");
     }
     async log_out(): Promise<void> {
         await ask("/session", "DELETE");

@@ -1,6 +1,6 @@
-// tools/console/tables.tsx: the data lake tables of topics: rows, lag, dead letters, and why one is paused.
+// tools/console/tables.tsx: the data lake tables of topics: rows, lag, rejected records, and why one is paused.
 import { h } from "preact";
-import { Items } from "./api";
+import { at, Items } from "./api";
 import { count, duration } from "./format";
 import { Long } from "./json_text";
 import { Load } from "./load";
@@ -34,6 +34,16 @@ export function Tables(): JSX.Element {
     );
 }
 
+/// A part of the page of a topic that has a table.
+export function TopicTable(props: { topic: string }): JSX.Element {
+    return (
+        <section>
+            <h2><a href="/tables">Table</a></h2>
+            <Load<Items<TableStatus>> path={at("tables", props.topic)} every={5} calm={true} show={(answer) => <Listing tables={answer.items} />} />
+        </section>
+    );
+}
+
 function Listing(props: { tables: TableStatus[] }): JSX.Element {
     const { tables } = props;
     if (tables.length === 0) {
@@ -48,7 +58,7 @@ function Listing(props: { tables: TableStatus[] }): JSX.Element {
                 { name: "lag", number: true, by: (table) => Number(table.lagRecords),
                   show: (table) => (table.unknownPartitions.length > 0 ? "≥ " : "") + count(table.lagRecords) },
                 { name: "lag time", number: true, wide: true, by: (table) => table.lagMs, show: (table) => duration(table.lagMs) },
-                { name: "dead letters", number: true, by: (table) => Number(table.deadLetters), show: (table) => count(table.deadLetters) },
+                { name: "rejected records", number: true, by: (table) => Number(table.deadLetters), show: (table) => count(table.deadLetters) },
                 { name: "files", number: true, wide: true, by: (table) => table.files, show: (table) => count(table.files) },
                 { name: "version", number: true, wide: true, show: (table) => count(table.version) },
                 { name: "format", wide: true, show: (table) => table.format },
@@ -59,9 +69,9 @@ function Listing(props: { tables: TableStatus[] }): JSX.Element {
                     <h2><Name of={table.topic} /></h2>
                     <dl>
                         {table.pause && [<dt>paused</dt>, <dd>{table.pause.cause}</dd>, <dt>fix</dt>, <dd>{table.pause.fix}</dd>]}
-                        {table.upkeepProblem && [<dt>upkeep</dt>, <dd>{table.upkeepProblem}</dd>]}
+                        {table.upkeepProblem && [<dt>maintenance fails</dt>, <dd>{table.upkeepProblem}</dd>]}
                         {table.misfits.length > 0 && [
-                            <dt>misfits in kafka_extra</dt>,
+                            <dt>values of another type, in kafka_extra</dt>,
                             <dd>{table.misfits.map((misfit) => `${misfit.column}: ${count(misfit.count)}`).join(", ")}</dd>,
                         ]}
                     </dl>

@@ -19,7 +19,7 @@ interface TieredPartition extends Condition {
     remoteBytes: number | null;
     copyLagBytes: number | null;
 }
-interface TieredTopic extends Condition {
+export interface TieredTopic extends Condition {
     topic: string;
     localBytes: number;
     replicaBytes: number;
@@ -99,7 +99,7 @@ export function TopicTiers(props: { topic: string }): JSX.Element {
     return (
         <Load<Items<TieredTopic>> path={at("tiers", props.topic)} every={5} calm={true} meanwhile={<span />} show={(answer) => (
             <section>
-                <h2>Tiered storage</h2>
+                <h2><a href="/tiers">Tiered storage</a></h2>
                 <Totals topics={answer.items} />
                 <Table<TieredPartition> label="tiered partitions" rows={answer.items[0].partitions ?? []} sorted="#" columns={[
                     { name: "#", number: true, by: (one) => one.partition, show: (one) => one.partition },
@@ -114,4 +114,11 @@ export function TopicTiers(props: { topic: string }): JSX.Element {
             </section>
         )} />
     );
+}
+
+/// For the figures at the top of a tiered topic's page.
+export function RemoteSize(props: { topic: string }): JSX.Element {
+    const figure = (size: number | null): JSX.Element => <Figure name="remote size" value={bytes(size)} />;
+    return <Load<Items<TieredTopic>> path={at("tiers", props.topic)} every={15} calm={true} meanwhile={figure(null)}
+                                     show={(answer) => figure(Number(answer.items[0].remoteBytes))} />;
 }

@@ -11,9 +11,11 @@ import { Action, Figure, Name, Table } from "./parts";
 import { go } from "./place";
 import { is_behind, is_being_added, partition_state } from "./replicas";
 import { Permitted } from "./rights";
-import { TopicTiers } from "./tiers";
+import { TopicSchemas } from "./schemas";
+import { TopicTable } from "./tables";
+import { RemoteSize, TopicTiers } from "./tiers";
 
-const TABS = [["", "Partitions"], ["messages", "Messages"], ["configs", "Configs"]];
+const TABS = [["", "Partitions"], ["messages", "Messages"], ["schemas", "Schemas"], ["configs", "Configs"]];
 
 export function TopicPage(props: { topic: string; tab: string }): JSX.Element {
     const { topic, tab } = props;
@@ -28,6 +30,7 @@ export function TopicPage(props: { topic: string; tab: string }): JSX.Element {
                 <a href={`/topology?topic=${encodeURIComponent(topic)}`}>Topology</a>
             </nav>
             {tab === "messages" ? <Messages topic={topic} />
+                : tab === "schemas" ? <TopicSchemas topic={topic} />
                 : tab === "configs" ? (
                     <Load<Items<ConfigEntry>> path={at("configs", "topics", topic) + "?all=true"}
                           show={(entries, again) => <ConfigTable path={at("configs", "topics", topic)} entries={entries.items} changed={again} />} />
@@ -121,11 +124,13 @@ function Partitions(props: { topic: TopicDetails; changed: () => void }): JSX.El
                 <Figure name={all.length === 1 ? "partition" : "partitions"} value={count(all.length)} />
                 <Figure name="records" value={count(starts === null || ends === null ? null : String(ends - starts))} />
                 <Figure name={tiered ? "local size without replication" : "size without replication"} value={bytes(size === null ? null : Number(size))} />
+                {tiered && <RemoteSize topic={topic.name} />}
                 <Through topic={topic.name} />
                 {unsafe > 0 && <Figure name="not rack-safe" value={count(unsafe)} tone="warn" href={`/topology?topic=${encodeURIComponent(topic.name)}`} />}
             </div>
             <Load<Items<Rack>> path="/racks" calm={true} meanwhile={<PartitionTable all={all} racks={[]} />}
                                show={(racks) => <PartitionTable all={all} racks={racks.items} />} />
+            {topic.configs?.["table.enable"] === "true" && <TopicTable topic={topic.name} />}
             {tiered && <TopicTiers topic={topic.name} />}
             <Readers topic={topic.name} />
             {!topic.internal && <Permitted show={() => <Removal topic={topic} changed={props.changed} />} />}
