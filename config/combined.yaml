@@ -17,8 +17,8 @@ advertised.listeners: [PLAINTEXT://localhost:9092, CONTROLLER://localhost:9093]
 
 log.dirs: /var/lib/millrace
 
-# A single node needs replication factor 1. The last three keys apply to the internal topics for consumer
-# groups and transactions. With their defaults, groups and transactions need three brokers.
+# A single node needs replication factor 1. The keys after the first apply to the internal topics of consumer
+# groups, transactions and share groups. With their defaults, those need three brokers.
 default.replication.factor: 1
 offsets.topic.replication.factor: 1
 transaction.state.log.replication.factor: 1
@@ -29,5 +29,5 @@ share.coordinator.state.topic.min.isr: 1
 log.retention.ms: 7d
 log.segment.bytes: 1GiB
 
-# Move replicas off full log directories, and onto brokers that join later (docs/placement.md).
+# Move replicas off full log directories, and onto brokers that join later (docs/balancer.md).
 balancer.mode: continuous

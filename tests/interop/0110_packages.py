@@ -68,9 +68,9 @@ def test_the_deb_in_debian_13(world: World) -> None:
 
 
 def check_documents(folder: pathlib.Path) -> None:
-    for page in (ROOT / "README.md", *ROOT.glob("docs/*.md")):
-        for link in re.findall(r"\]\(([\w./-]+)[#)]", (folder / page.name).read_text()):
-            check(".." not in link and (folder / link).exists(), f"the installed {page.name} links to {link}")
+    for name in ("index.md", *(page.name for page in ROOT.glob("docs/*.md"))):
+        for link in re.findall(r"\]\(([\w./-]+)[#)]", (folder / name).read_text()):
+            check(".." not in link and (folder / link).exists(), f"the installed {name} links to {link}")
     notice = (folder / "copyright").read_text()
     for name in (*LICENSED.split(), "Apache-2.0", "LGPL-3", "GPL-3"):
         check_in(f"licenses/{name}", notice, "copyright")

@@ -3,6 +3,8 @@ import hashlib
 import os
 import pathlib
 import platform
+import re
+import resource
 import shutil
 import subprocess
 from typing import Any
@@ -70,14 +72,36 @@ class Machine:
         log = self.root / "run/systemctl.log"
         return log.read_text() if log.exists() else ""
 
+    def unit(self) -> dict[str, str]:
+        (path,) = self.root.glob("usr/**/systemd/system/millrace.service")
+        return dict(re.findall(r"^(\w+)=(.*)$", path.read_text(), re.M))
+
+    def as_service(self, line: str) -> list[str]:
+        """The command that runs a line of the unit as systemd would: with the unit's user, umask, variables, limit of
+        files and writable paths. The filter of system calls is not applied."""
+        unit, root = self.unit(), self.root
+        check_equal((unit["ProtectSystem"], unit["PrivateTmp"]), ("strict", "yes"), "the settings that this follows")
+        writable = [f"/var/lib/{unit['StateDirectory']}", *unit["ReadWritePaths"].replace("-/", "/").split()]
+        variables = root / unit["EnvironmentFile"].lstrip("-/")
+        files = min(int(unit["LimitNOFILE"]), resource.getrlimit(resource.RLIMIT_NOFILE)[1])
+        steps = [
+            f"mount --bind {root} {root}",
+            *(f"mount --bind {root}{path} {root}{path}" for path in writable if (root / path[1:]).exists()),
+            f"mount --rbind /proc {root}/proc && mount --rbind /dev {root}/dev && mount -t tmpfs tmp {root}/tmp",
+            f"mount -o remount,bind,ro {root}",
+            f"umask {unit['UMask']} && ulimit -n {files}",
+            f'exec chroot --userspec={unit["User"]} {root} "$@"',
+        ]
+        outside = ["ip", "netns", "exec", self.namespace, "unshare", "--mount", "sh", "-c", " && ".join(steps), "sh"]
+        environment = variables.read_text().split() if variables.exists() else []
+        return [*outside, *ENDS_WITH_TEST, "--no-new-privs", "env", "-i", PATH, *environment, *line.split()]
+
     def start_node(self) -> "subprocess.Popen[bytes]":
-        """What the unit says, without systemd: its user, its command."""
-        (unit,) = self.root.glob("usr/**/systemd/system/millrace.service")
-        words = next(line for line in unit.read_text().splitlines() if line.startswith("ExecStart=")).split("=", 1)[1]
-        inside = ["ip", "netns", "exec", self.namespace, "chroot", "--userspec=millrace:millrace", str(self.root)]
+        command(self.as_service(self.unit()["ExecStartPre"]))
+        words = self.as_service(self.unit()["ExecStart"])
         log = self.world.folder / "node.log"
         with log.open("wb") as stream:
-            node = subprocess.Popen([*inside, *ENDS_WITH_TEST, *words.split()], stdin=subprocess.DEVNULL, stderr=stream)
+            node = subprocess.Popen(words, stdin=subprocess.DEVNULL, stderr=stream)
         self.world.at_end(node.wait)
         self.world.at_end(node.kill)
 
@@ -102,7 +126,8 @@ def check_installation(machine: Machine, generator: str, package: pathlib.Path) 
     machine("millrace", "produce", "kept", stdin="first\nsecond\n")
     check_equal(machine("millrace", "consume", "kept", "-n", "2", "-f", "%s\n"), "first\nsecond\n", "the records")
     check_equal(machine("kafka-topics.sh", "--bootstrap-server", "localhost:9092", "--list"), "kept\n", "the topics")
-    scripts = {"kafka-acls.sh", "kafka-configs.sh", *machine("millrace", "shim").split()}
+    check_equal(machine("stat", "-c", "%a %U:%G", "/etc/millrace/millrace.yaml"), "640 root:millrace\n", "the config")
+    scripts = {"rebalance_rackaware.py", "kafka-acls.sh", "kafka-configs.sh", *machine("millrace", "shim").split()}
     machine("sh", "-ec", 'for name; do command -v "$name"; done', "sh", *scripts)
     return node
 
@@ -131,5 +156,5 @@ def check_upgrade_and_removal(machine: Machine, generator: str, node: "subproces
     check_in("the data is still in", machine.remove(generator))
     check_in("disable --now millrace.service", machine.systemctl())
     check((machine.root / "var/lib/millrace/kept-0").is_dir(), "the removal deleted the data")
-    left = machine("find", "/usr", "-name", "*millrace*", "-o", "-name", "kafka-*")
+    left = machine("find", "/usr", "-name", "*millrace*", "-o", "-name", "kafka-*", "-o", "-name", "rebalance_*")
     check_equal(left, "", "files after the removal")

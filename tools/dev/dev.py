@@ -26,6 +26,7 @@ import packages  # noqa: E402
 import resources  # noqa: E402
 import skips  # noqa: E402
 import test_summary  # noqa: E402
+import version  # noqa: E402
 from floors import FLOORS  # noqa: E402
 
 # CPU-minutes on a 2 GHz Xeon, with an empty ccache. docs/testing.md has the method.
@@ -271,6 +272,7 @@ def command_lint(options):
 def command_fmt(options):
     packages.ensure("lint", say=say)
     files = [pathlib.Path(name).resolve() for name in options.files] or lint.new_files(lint.FORMATTED_SINCE)
+    version.copy()
     if not lint.run_formatters(files, check=False):
         fail("a formatter failed")
 

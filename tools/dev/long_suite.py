@@ -15,7 +15,20 @@ import resources
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 DEV = str(ROOT / "tools/dev/dev")
-PARTS = ("lint", "races", "asan", "spark", "chaos", "variants", "releases", "seeds", "debian13", "arm64")
+PARTS = (
+    "lint",
+    "pins",
+    "races",
+    "asan",
+    "spark",
+    "chaos",
+    "variants",
+    "releases",
+    "installed",
+    "seeds",
+    "debian13",
+    "arm64",
+)
 SEEDS = 2000
 # The simulator's settings, and the share of the seeds that each gets.
 SEED_KINDS = (
@@ -32,6 +45,7 @@ BALANCER_SEEDS_A_PROCESS = 500
 STEADY_HOURS = 24
 # Under AddressSanitizer: every unit test, the fuzz harnesses, the simulator, and real nodes that get bad input.
 ASAN_TESTS = "^(unit_|seeded_|sim_smoke|sim_cluster$|interop_0007|interop_0021|interop_0096)"
+INSTALLED = "0195_installed"
 
 
 def succeeds(*command: str) -> bool:
@@ -47,7 +61,7 @@ def files_with_variants() -> list[str]:
 def variants_pass() -> bool:
     """The files, cases, repetitions and sizes that `dev test` leaves out."""
     files = files_with_variants() + re.findall(r"^\w+", (ROOT / "tests/interop/long_files.txt").read_text(), re.M)
-    numbers = "|".join(sorted({name[:4] for name in files}))
+    numbers = "|".join(sorted({name[:4] for name in files if name != INSTALLED}))
     commands = (
         ("env", "MILLRACE_LONG=1", DEV, "test", "--strict-skips", "--only", f"^interop_({numbers})_|_long$|^demo$"),
         (sys.executable, "tests/placement/brute_check.py", "--millrace", str(ROOT / "build/release/millrace")),
@@ -63,6 +77,13 @@ def mixed_clusters_pass() -> bool:
     variables = [f"{name}={path}" for name, path in programs.items()]
     tests = (DEV, "test", "--strict-skips", "--only", "^interop_(0127|0160|0171|0181)_")
     return all(programs.values()) and succeeds("env", "MILLRACE_LONG=1", *variables, *tests)
+
+
+def installed_passes() -> bool:
+    """The package and the tarball under the unit's settings, and their upgrade from an earlier release."""
+    name = "MILLRACE_RELEASED"
+    program = os.environ.get(name) or releases.program(releases.COMMITS[name])
+    return bool(program) and succeeds("env", f"{name}={program}", DEV, "test", "--strict-skips", "--only", INSTALLED)
 
 
 def seed_runs(first: int, count: int) -> list[tuple[str, ...]]:
@@ -121,12 +142,14 @@ def run(parts: Sequence[str], seeds: Callable[[], bool]) -> bool:
     """Whether all of `parts` passed; `seeds` runs the part of that name."""
     steps: dict[str, Callable[[], bool]] = {
         "lint": lambda: succeeds(DEV, "lint"),
+        "pins": lambda: succeeds(sys.executable, "tools/dev/pinned_arrow.py", "--check"),
         "races": lambda: succeeds(DEV, "races"),
         "asan": lambda: succeeds("env", "MILLRACE_LONG=1", DEV, "test", "--preset", "asan", "--only", ASAN_TESTS),
         "spark": lambda: all([succeeds(DEV, "interop", "spark"), succeeds(DEV, "demo", "pipeline")]),
         "chaos": lambda: all([succeeds(DEV, "chaos"), succeeds(DEV, "chaos", "--damage", "100")]),
         "variants": variants_pass,
         "releases": mixed_clusters_pass,
+        "installed": installed_passes,
         "seeds": seeds,
         "debian13": lambda: succeeds(sys.executable, "tools/dev/long_debian13.py"),
         "arm64": lambda: succeeds(sys.executable, "tools/dev/long_arm64.py"),

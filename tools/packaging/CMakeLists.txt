@@ -8,6 +8,7 @@ if(MILLRACE_CONSOLE)
     list(APPEND contains /usr/share/nodejs/preact)
 endif()
 install(TARGETS millrace RUNTIME DESTINATION bin)
+install(PROGRAMS ../rebalance_rackaware.py DESTINATION bin)
 install(CODE "set(MILLRACE_SOURCE_DIR [[${CMAKE_SOURCE_DIR}]])
 set(MILLRACE_BUILD_DIR [[${CMAKE_BINARY_DIR}]])
 set(MILLRACE_CONTAINS [[${contains}]])")
@@ -51,7 +52,8 @@ set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
 set(CPACK_DEBIAN_PACKAGE_SECTION net)
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
 # Loaded at run time, by those whose listeners ask for them: keys of token issuers by https, Kerberos.
-set(CPACK_DEBIAN_PACKAGE_SUGGESTS "libcurl4, libgssapi-krb5-2")
+# Only rebalance_rackaware.py needs Python.
+set(CPACK_DEBIAN_PACKAGE_SUGGESTS "libcurl4, libgssapi-krb5-2, python3")
 set(CPACK_DEBIAN_PACKAGE_RECOMMENDS millrace-table)
 set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
 set(CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA "${CMAKE_CURRENT_SOURCE_DIR}/deb/conffiles"
@@ -61,11 +63,11 @@ set(CPACK_RPM_FILE_NAME RPM-DEFAULT)
 set(CPACK_RPM_PACKAGE_LICENSE Apache-2.0)
 set(CPACK_RPM_PACKAGE_DESCRIPTION "${CPACK_PACKAGE_DESCRIPTION}")
 set(CPACK_RPM_PACKAGE_REQUIRES_POST /usr/sbin/useradd)
-set(CPACK_RPM_PACKAGE_SUGGESTS "libcurl, krb5-libs, millrace-table")
+set(CPACK_RPM_PACKAGE_SUGGESTS "libcurl, krb5-libs, python3, millrace-table")
 set(CPACK_RPM_POST_INSTALL_SCRIPT_FILE "${scripts}/rpm/post")
 set(CPACK_RPM_PRE_UNINSTALL_SCRIPT_FILE "${scripts}/rpm/preun")
 set(CPACK_RPM_POST_UNINSTALL_SCRIPT_FILE "${scripts}/rpm/postun")
-set(CPACK_RPM_USER_FILELIST "%config(noreplace) /etc/millrace/millrace.yaml")
+set(CPACK_RPM_USER_FILELIST "%config(noreplace) %verify(not mode group) /etc/millrace/millrace.yaml")
 # Directories that belong to other packages.
 set(CPACK_RPM_EXCLUDE_FROM_AUTO_FILELIST_ADDITION /usr/lib/systemd /usr/lib/systemd/system /usr/lib/sysusers.d
     /usr/share/bash-completion /usr/share/bash-completion/completions /usr/share/fish
@@ -74,5 +76,6 @@ set(CPACK_RPM_EXCLUDE_FROM_AUTO_FILELIST_ADDITION /usr/lib/systemd /usr/lib/syst
 # The files are final, so rpmbuild's own stripping and compressing is off. 8 is SHA-256, which FIPS mode requires.
 set(CPACK_RPM_SPEC_MORE_DEFINE "%define __os_install_post %{nil}
 %define _build_id_links none
+%define __requires_exclude ^/usr/bin/(env|python3)$
 %define _binary_filedigest_algorithm 8")
 include(CPack)

@@ -67,7 +67,7 @@ string(REPLACE "/usr/bin/" "${prefix}/bin/" unit "${unit}")
 string(REPLACE "/etc/millrace/" "${etc}/millrace/" unit "${unit}")
 file(WRITE "${made}/millrace.service" "${unit}")
 # The same for several nodes on one machine: millrace@NAME runs NAME.yaml.
-string(REPLACE "/millrace/millrace.yaml" "/millrace/%i.yaml" unit "${unit}")
+string(REGEX REPLACE "/millrace/millrace[.](yaml|env)" "/millrace/%i.\\1" unit "${unit}")
 string(REPLACE "StateDirectory=millrace" "StateDirectory=millrace/%i" unit "${unit}")
 string(REPLACE "log broker" "log broker (%i)" unit "${unit}")
 file(WRITE "${made}/millrace@.service" "${unit}")

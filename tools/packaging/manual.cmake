@@ -9,11 +9,15 @@ endfunction()
 
 put_tree("${documents}/examples" "${MILLRACE_SOURCE_DIR}/config" PATTERN systemd EXCLUDE PATTERN "*.md" EXCLUDE)
 
-# The pages are installed side by side. Other files of the source tree go below source/, and the links follow them.
+# The pages are installed side by side, and docs/README.md as index.md. Other files of the source tree go below
+# source/, and the links follow them.
 file(GLOB pages "${MILLRACE_SOURCE_DIR}/docs/*.md")
 foreach(page "${MILLRACE_SOURCE_DIR}/README.md" ${pages})
     cmake_path(GET page PARENT_PATH folder)
     cmake_path(GET page FILENAME name)
+    if(page STREQUAL "${MILLRACE_SOURCE_DIR}/docs/README.md")
+        set(name index.md)
+    endif()
     file(READ "${page}" text)
     string(REGEX MATCHALL "\\([A-Za-z0-9_./-]+[#)]" links "${text}")
     foreach(link IN LISTS links)
@@ -26,7 +30,9 @@ foreach(page "${MILLRACE_SOURCE_DIR}/README.md" ${pages})
         endif()
         cmake_path(NORMAL_PATH path)
         cmake_path(RELATIVE_PATH path BASE_DIRECTORY "${MILLRACE_SOURCE_DIR}" OUTPUT_VARIABLE target)
-        if(target MATCHES "^(docs/)?([^/]+[.]md)$")
+        if(target STREQUAL "docs/README.md")
+            set(target index.md)
+        elseif(target MATCHES "^(docs/)?([^/]+[.]md)$")
             set(target "${CMAKE_MATCH_2}")
         elseif(target MATCHES "^config/" AND NOT target MATCHES "systemd")
             string(REGEX REPLACE "^config/" "examples/" target "${target}")

@@ -7,8 +7,9 @@ reload_systemd() {
     fi
 }
 
-# Starts nothing, and restarts nothing.
+# Starts nothing, and restarts nothing. $1 is "yes" if the config was installed just now.
 set_up_service() {
+    is_new=$1
     if command -v systemd-sysusers >/dev/null; then
         systemd-sysusers millrace.conf
     elif ! getent passwd millrace >/dev/null; then
@@ -18,7 +19,19 @@ set_up_service() {
     if [ ! -e /var/lib/millrace ]; then
         install -d -m 0700 -o millrace -g millrace /var/lib/millrace
     fi
+    protect_config
     reload_systemd
+}
+
+# The config may get passwords. The mode of an edited config stays, because other users may depend on it.
+protect_config() {
+    for sample in /usr/share/doc/millrace/examples/combined.yaml /usr/local/share/doc/millrace/examples/combined.yaml; do
+        if cmp -s "$sample" /etc/millrace/millrace.yaml; then is_new=yes; fi
+    done
+    if [ "$is_new" = yes ] && [ -f /etc/millrace/millrace.yaml ]; then
+        chgrp millrace /etc/millrace/millrace.yaml
+        chmod 0640 /etc/millrace/millrace.yaml
+    fi
 }
 
 # For a removal, never for an upgrade.

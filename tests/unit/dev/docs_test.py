@@ -19,6 +19,8 @@ NO_REPOSITORY = 77  # ctest counts it as skipped
 THIS_FILE = "tests/unit/dev/docs_test.py"  # its examples name pages that do not exist
 # These describe the form of a citation and mean no particular page.
 NOT_PATHS = {("tools/dev/tidy.py", "KAFKA.md"), ("tests/unit/dev/tidy_test.py", "KAFKA.md")}
+# The packages install docs/README.md under this name.
+NOT_PATHS |= {("tools/packaging/manual.cmake", "index.md"), ("tests/interop/0110_packages.py", "index.md")}
 
 FENCED_CODE = re.compile(r"^ *(`{3,}|~{3,}).*?^ *\1", re.M | re.S)
 INDENTED_CODE = re.compile(r"(?<=\n\n)(?! *(?:[-*]|\d+\.) )(?: {4}.*\n)+")

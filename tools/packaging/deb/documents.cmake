@@ -4,7 +4,7 @@ set(changelog "${share}/doc/${CPACK_PACKAGE_NAME}/changelog")
 string(TIMESTAMP now "%a, %d %b %Y %H:%M:%S +0000" UTC)
 file(WRITE "${changelog}" "millrace (${CPACK_PACKAGE_VERSION}) unstable; urgency=medium
 
-  * Version ${CPACK_PACKAGE_VERSION}.
+  * See the manual's changelog in /usr/share/doc/millrace for the steps of an upgrade.
 
  -- ${CPACK_PACKAGE_CONTACT}  ${now}
 ")
