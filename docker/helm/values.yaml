@@ -57,6 +57,9 @@ faultDomain:
   source: node
   # DoNotSchedule leaves a pod pending rather than spread unevenly. It requires the label on the nodes.
   whenUnsatisfiable: ScheduleAnyway
+  # true: broker.rack is /LABEL/NODE, so replicas also avoid sharing a Kubernetes node. Use it if a zone has several
+  # brokers. Clients that fetch from the closest replica must then set the whole rack as client.rack.
+  nodeIsUpdateDomain: false
 
 # Configuration keys for all nodes, such as `log.retention.ms: 7d`. A change restarts the pods one at a time.
 # The keys are stored in a ConfigMap, so pass passwords through `extraEnv`.
@@ -108,6 +111,17 @@ serviceMonitor:
   # Labels by which your Prometheus selects ServiceMonitors.
   labels: {}
 
+# Restores a lost cluster from its tiered storage. docs/kubernetes.md has the procedure.
+restore:
+  # The old cluster's remote.log.storage.url. While it is set, the pods format their volumes and start no node.
+  from: ""
+  # The id of the cluster to restore, if the store has backups of several.
+  sourceCluster: ""
+  # Confirms that no node of the old cluster runs or will start again.
+  oldClusterIsGone: false
+
+# An existing ServiceAccount for the pods. Default: the chart creates one with the name of its other objects.
+serviceAccountName: ""
 # For an object store's workload identity: azure.workload.identity/client-id or eks.amazonaws.com/role-arn.
 serviceAccountAnnotations: {}
 podAnnotations: {}

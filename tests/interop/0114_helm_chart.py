@@ -4,12 +4,13 @@
 
 import functools
 import json
+import re
 from typing import Any
 
 import yaml
 from containers import Kept
 from control_plane import CHART, ControlPlane, Namespace
-from harness import World, check, check_equal, check_in, command, main, wait_for
+from harness import ROOT, World, check, check_equal, check_in, command, main, wait_for
 
 SECURE = {"tls": {"secret": "tls"}, "auth": {"secret": "users"}}
 EVERYTHING = SECURE | {
@@ -39,6 +40,7 @@ EVERYTHING = SECURE | {
     "extraVolumes": [{"name": "keytab", "secret": {"secretName": "keytab"}}],
     "extraVolumeMounts": [{"name": "keytab", "mountPath": "/etc/keytab"}],
 }
+RESTORE = {"restore": {"from": "s3://tier/prod?region=eu-west-1", "oldClusterIsGone": True}}
 # Only the name of the Prometheus Operator's resource, not its schema.
 SERVICE_MONITORS = {
     "metadata": {"name": "servicemonitors.monitoring.coreos.com"},
@@ -92,7 +94,7 @@ def test_the_api_server_accepts_every_variant(world: World) -> None:
     wait_for(lambda: space.plane.request("GET", "/apis/monitoring.coreos.com/v1")[0] == 200, "the new resource")
     single = {"brokers": {"replicas": 1}, "controllers": {"count": 1}, "faultDomain": {"source": "none"}}
     node_ports = {"external": {"type": "NodePort", "allowUnauthenticated": True}, "serviceMonitor": {"enabled": True}}
-    for values in ({}, single, node_ports, EVERYTHING):
+    for values in ({}, single, node_ports, EVERYTHING, EVERYTHING | RESTORE):
         space.helm("lint", "--strict", CHART, values=values)
         # A violation of the namespace's Pod Security Standard is a warning for a StatefulSet or a Job.
         options = ("--dry-run=server", "--validate=strict", "--warnings-as-errors")
@@ -102,7 +104,31 @@ def test_the_api_server_accepts_every_variant(world: World) -> None:
 def test_the_chart_names_this_version(world: World) -> None:
     world.only_millrace()
     version = json.loads(command([world.millrace, "version", "-o", "json"]))["items"][0]["version"]
-    check_equal(yaml.safe_load((CHART / "Chart.yaml").read_text())["appVersion"], version, "appVersion")
+    chart = yaml.safe_load((CHART / "Chart.yaml").read_text())
+    check_equal((chart["version"], chart["appVersion"]), (version, version), "the versions that `dev fmt` copies")
+
+
+def test_no_password_reaches_the_config_map(world: World) -> None:
+    space = namespace(world, "passwords")
+    keys = re.findall(r"^\| `(\S+)` \| \w+ \| PASSWORD ", (ROOT / "docs/configuration.md").read_text(), re.M)
+    check_in("schema.registry.basic.auth.user.info", keys)
+    urls = ("https://user:hunter2@registry.example.com", "az://tier/prod?sv=1&sig=hunter2")
+    for key, value in [(key, "hunter2") for key in keys] + [("table.url", url) for url in urls]:
+        error = refusal(space, "template", {"config": {key: value}})
+        check("readable in a ConfigMap" in error and "hunter2" not in error, f"{key}: {error}")
+    render(space, {"config": {"table.url": "abfss://lake@account.dfs.core.windows.net/?auth=token&credentials=/a"}})
+
+
+def test_the_pods_always_have_a_service_account(world: World) -> None:
+    space = namespace(world, "account")
+    for values, created, used in (
+        ({"faultDomain": {"source": "pod"}}, ["millrace"], "millrace"),
+        ({"serviceAccountName": "kafka"}, [], "kafka"),
+    ):
+        objects = render(space, values)
+        check_equal([one["metadata"]["name"] for one in of_kind(objects, "ServiceAccount")], created, "accounts")
+        check_equal(of_kind(objects, "StatefulSet")[0]["spec"]["template"]["spec"]["serviceAccountName"], used, "used")
+    check_equal(of_kind(objects, "ClusterRoleBinding")[0]["subjects"][0]["name"], "kafka", "the role's subject")
 
 
 def test_selectors_and_external_services(world: World) -> None:
@@ -167,6 +193,9 @@ def test_bad_values_are_rejected(world: World) -> None:
         ({"config": {"log.dirs": "/data"}}, "error: config sets log.dirs, which the chart manages"),
         ({"config": {"delegation.token.secret.key": "hunter2"}}, "as MILLRACE_DELEGATION_TOKEN_SECRET_KEY"),
         ({"config": {"broker.domain.source": "aws"}}, "fix: Set faultDomain.source to none."),
+        (RESTORE, "fix: Set clusterId"),
+        (EVERYTHING | {"restore": {"from": "s3://tier"}}, "restore.oldClusterIsGone=true"),
+        (EVERYTHING | {"restore": {"from": "s3://a:hunter2@tier"}}, "restore.from contains a credential"),
         ({"external": {"type": "NodePort"}}, "fix: Set auth.secret."),
         (SECURE | {"external": {"type": "LoadBalancer", "host": "kafka.example.com"}}, "contains {id}"),
     ):
@@ -195,6 +224,7 @@ def test_an_upgrade_keeps_what_the_nodes_agree_on(world: World) -> None:
         ({"clusterId": "4L6g3nShT-eMCtK--X86sw"}, "error: clusterId cannot change from"),
         ({"controllers": {"count": 1}}, "error: controllers.count cannot change from '3' to '1'"),
         ({"controllers": {"separate": True}}, "error: controllers.separate cannot change"),
+        (RESTORE, "error: restore.from cannot change from 'not set' to 'set'"),
         ({"tls": {"secret": "tls"}}, "fix: Run helm uninstall"),
         ({"auth": {"secret": "users"}}, "error: auth.secret cannot change from 'not set' to 'set'"),
         ({"fullnameOverride": "kafka"}, "fix: Set fullnameOverride=millrace"),

@@ -25,6 +25,7 @@ from pods import NODES, Nodes, Pod
 
 PAGE = "docs/kubernetes.md"
 SECURITY = "TLS, users and external access"
+RESTORE = "Restore a lost cluster"
 SECONDS = 180
 KUBECTL = """kubectl() {{
     [ "$1 $2 $4" = "exec -i --" ] || {{ {programs}/kubectl "$@"; return; }}
@@ -303,7 +304,36 @@ def test_the_manual(world: World) -> None:
             user.wait(lambda pod=pod: pod.stop, f"{pod.name} to stop")
             check_equal(pod.stop.exit_code, 0, f"the exit code of {pod.name}")
         secure_reinstall(user)
+        user.section(RESTORE)  # test_a_restore runs it
         check_equal(sorted(user.unused), [], "blocks of the page that were not run")
+
+
+def test_a_restore(world: World) -> None:
+    """All volumes are lost. The store is a directory that every pod mounts."""
+    with operator(world, "restore") as user:
+        store = user.nodes.place.folder / "tier"
+        store.mkdir()
+        store.chmod(0o777)
+        config = {"remote.log.storage.system.enable": True, "remote.log.storage.url": "file:///tier"}
+        values = {
+            "config": config | {"remote.log.manager.task.interval.ms": 300},
+            "faultDomain": {"nodeIsUpdateDomain": True},
+            "extraVolumes": [{"name": "tier", "nfs": {"server": "localhost", "path": str(store)}}],
+            "extraVolumeMounts": [{"name": "tier", "mountPath": "/tier"}],
+        }
+        (world.folder / "values.yaml").write_text(json.dumps(values))
+        user.space.kubectl(
+            "label", "namespace", "restore", "pod-security.kubernetes.io/enforce=baseline", "--overwrite"
+        )
+        user.shell("helm install millrace docker/helm -f values.yaml --wait; mr health --wait 2m --brokers 3")
+        racks = [f"/{NODES[pod.spec['nodeName']]}/{pod.spec['nodeName']}" for pod in user.pods()]
+        check_equal([one["rack"] for one in user.items("broker list")], racks, "racks with two axes")
+        user.shell("mr topic create orders -p 1 -c remote.storage.enable=true -c segment.bytes=1MiB")
+        user.shell("seq -f %01000.0f 0 2999 | mr produce orders")
+        user.wait(lambda: list(store.glob("orders-*/0/*.rsm-manifest")), "an upload")
+        user.shell(user.section("Uninstall") + "kubectl delete pvc --all")
+        user.shell(user.section(RESTORE).replace("s3://kafka-tier/prod", "file:///tier"))
+        check_equal(user.shell("mr consume orders --from earliest -n 1 -f %s"), "0" * 1000, "the first record")
 
 
 def test_separate_controllers(world: World) -> None:

@@ -189,6 +189,8 @@ class Pod:
         return found
 
     def make_volume(self, volume: Any) -> pathlib.Path:
+        if "nfs" in volume:
+            return pathlib.Path(volume["nfs"]["path"])
         folder = self.folder / volume["name"]
         if "persistentVolumeClaim" in volume:
             claim = self.read(f"persistentvolumeclaims/{volume['persistentVolumeClaim']['claimName']}")
@@ -227,6 +229,8 @@ class Pod:
         (main,) = self.spec["containers"]
         if kind not in main:
             return True
+        if "exec" in main[kind]:
+            return bool(command(self.container.inside(main[kind]["exec"]["command"]), code=None)[0] == 0)
         request, timeout = main[kind]["httpGet"], main[kind]["timeoutSeconds"]
         (port,) = (one["containerPort"] for one in main["ports"] if one["name"] == request["port"])
         if request["scheme"] == "HTTPS":

@@ -33,6 +33,7 @@ case $RACK_SOURCE in
                 "Label the node and delete this pod. Before Kubernetes 1.35, set faultDomain.source=node."
         ;;
 esac
+[ -z "$rack" ] || [ -z "${NODE_IS_UPDATE_DOMAIN:-}" ] || rack=/$rack/$NODE_NAME
 
 ordinal=${POD_NAME##*-}
 id=$((FIRST_NODE_ID + ordinal))

@@ -13,6 +13,7 @@
   "controllers.count" (toString (int .Values.controllers.count))
   "controllers.separate" (toString .Values.controllers.separate)
   "tls.secret" (ternary "not set" "set" (empty .Values.tls.secret))
+  "restore.from" (ternary "not set" "set" (empty (include "millrace.restoreFrom" .)))
   "auth.secret" (ternary "not set" "set" (empty .Values.auth.secret))
   | toJson -}}
 {{- end }}
@@ -30,10 +31,12 @@
   {{- end -}}
 {{- end -}}
 {{- $wanted := include "millrace.fixedSettings" . | fromJson -}}
-{{- range $key, $old := dig "metadata" "annotations" "millrace/fixed-settings" "{}" $installed | fromJson -}}
+{{- $fixed := dig "metadata" "annotations" "millrace/fixed-settings" "{}" $installed | fromJson -}}
+{{- if and $fixed (not (hasKey $fixed "restore.from")) }}{{ $_ := set $fixed "restore.from" "not set" }}{{ end -}}
+{{- range $key, $old := $fixed -}}
   {{- if ne $old (get $wanted $key) -}}
     {{- $fix := "Keep the installed value. To change it, create a new cluster." -}}
-    {{- if hasSuffix ".secret" $key -}}
+    {{- if or (hasSuffix ".secret" $key) (eq $key "restore.from") -}}
       {{- $fix = "Run helm uninstall, which keeps the volumes. Then install the chart with the new value." -}}
     {{- end -}}
     {{- include "millrace.fail" (list (printf "%s cannot change from '%s' to '%s' in a running cluster" $key $old (get $wanted $key)) $fix) -}}
@@ -48,6 +51,27 @@
 {{- end -}}
 {{- end }}
 
+{{/* Not empty if the text has a URL with a password, a signature or a key. */}}
+{{- define "millrace.hasCredential" -}}
+{{ regexFind "(?i)://([^/@?\\s]*:[^/@?\\s]*@|\\S*[?&][a-z_-]*(sig|signature|secret|password|token|access_?key|account_?key)[a-z_-]*=)" . }}
+{{- end }}
+
+{{- define "millrace.checkRestore" -}}
+{{- if include "millrace.hasCredential" .Values.restore.from -}}
+  {{- include "millrace.fail" (list "restore.from contains a credential" "Pass credentials from a Secret in extraEnv.") -}}
+{{- end -}}
+{{- if not .Values.clusterId -}}
+  {{- include "millrace.fail" (list
+    "a restore needs a new cluster id, but the derived one may be the lost cluster's"
+    "Set clusterId to the output of: millrace storage random-uuid") -}}
+{{- end -}}
+{{- if not .Values.restore.oldClusterIsGone -}}
+  {{- include "millrace.fail" (list
+    "two clusters on one store delete each other's records"
+    "Make sure that no node of the old cluster runs or will start again. Then set restore.oldClusterIsGone=true.") -}}
+{{- end -}}
+{{- end }}
+
 {{- define "millrace.checkConfig" -}}
 {{- $owned := concat (include "millrace.ownConfig" . | fromYaml | keys) (list
   "node.id" "broker.id" "process.roles" "listeners" "advertised.listeners" "log.dir" "metadata.log.dir"
@@ -59,7 +83,12 @@
   {{- if has $key $owned -}}
     {{- include "millrace.fail" (list (printf "config sets %s, which the chart manages" $key) "Remove the key from config.") -}}
   {{- end -}}
-  {{- $isSecret := regexMatch "(password|secret|secret\\.key|master\\.key|keystore\\.key|passphrase|access\\.key|account\\.key|sas\\.token|session\\.token|connection\\.string|jaas\\.config)$" $key -}}
+  {{- /* The endings of all keys of the type password, and of the secrets of the tiered storage plugin. */ -}}
+  {{- $endings := list "password" "secret" "secret.key" "master.key" "keystore.key" "passphrase" "access.key"
+    "account.key" "sas.token" "session.token" "auth.token" "connection.string" "jaas.config" "user.info"
+    "credentials.json" "certificate.chain" "truststore.certificates" -}}
+  {{- $isSecret := or (regexMatch (printf "(%s)$" (join "|" $endings | replace "." "\\.")) $key)
+    (include "millrace.hasCredential" (toString $value)) -}}
   {{- if and $isSecret (not (contains "${" (toString $value))) -}}
     {{- include "millrace.fail" (list
       (printf "config sets %s, whose value would be readable in a ConfigMap" $key)
@@ -95,6 +124,12 @@
       "Set external.host to a name that contains {id}, such as kafka-{id}.example.com.") -}}
   {{- end -}}
 {{- end -}}
+{{- if and .Values.serviceAccountName .Values.serviceAccountAnnotations -}}
+  {{- include "millrace.fail" (list
+    "serviceAccountAnnotations apply only to the ServiceAccount that the chart creates"
+    "Annotate your own ServiceAccount, or remove serviceAccountName.") -}}
+{{- end -}}
 {{- include "millrace.checkConfig" . -}}
 {{- include "millrace.checkUpgrade" . -}}
+{{- if include "millrace.restoreFrom" . }}{{ include "millrace.checkRestore" . }}{{ end -}}
 {{- end }}

@@ -75,3 +75,8 @@ controller:
 {{- end -}}
 {{ join "," $voters }}
 {{- end }}
+
+{{/* Empty unless this installation only restores the volumes. Values of older charts have no `restore`. */}}
+{{- define "millrace.restoreFrom" -}}
+{{ get (.Values.restore | default dict) "from" }}
+{{- end }}

@@ -1,8 +1,8 @@
 {{- /* docker/helm/templates/rbac.yaml: the pods' ServiceAccount; it may read the labels of a Kubernetes node. */ -}}
 {{- $readsNodes := eq .Values.faultDomain.source "node" }}
-{{- if or $readsNodes .Values.serviceAccountAnnotations }}
 {{- $name := include "millrace.name" . }}
 {{- $role := printf "%s:%s:get-nodes" .Release.Namespace $name }}
+{{- if not .Values.serviceAccountName }}
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -13,6 +13,7 @@ metadata:
   annotations: {{- toYaml . | nindent 4 }}
   {{- end }}
 automountServiceAccountToken: false
+{{- end }}
 {{- if $readsNodes }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -30,6 +31,5 @@ metadata:
   labels: {{- include "millrace.labels" . | nindent 4 }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ $role | quote }}}
 subjects:
-  - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ .Release.Namespace | quote }}}
-{{- end }}
+  - {kind: ServiceAccount, name: {{ .Values.serviceAccountName | default $name | quote }}, namespace: {{ .Release.Namespace | quote }}}
 {{- end }}

@@ -4,6 +4,7 @@
 {{- $scheme := include "millrace.adminScheme" . }}
 {{- $faultDomain := .Values.faultDomain }}
 {{- $external := .Values.external }}
+{{- $restore := .Values.restore | default dict }}
 {{- range $component, $set := include "millrace.sets" . | fromYaml }}
 {{- $isBroker := eq $component "broker" }}
 {{- $values := ternary $.Values.brokers $.Values.controllers $isBroker }}
@@ -35,9 +36,7 @@ spec:
         {{- end }}
     spec:
       {{- include "millrace.podSettings" $ | nindent 6 }}
-      {{- if or (eq $rackSource "node") $.Values.serviceAccountAnnotations }}
-      serviceAccountName: {{ $name }}
-      {{- end }}
+      serviceAccountName: {{ $.Values.serviceAccountName | default $name | quote }}
       # This period includes the preStop hook.
       terminationGracePeriodSeconds: {{ add (int $.Values.shutdown.waitSeconds) (int $.Values.shutdown.graceSeconds) }}
       nodeSelector: {{- toYaml $values.nodeSelector | nindent 8 }}
@@ -76,6 +75,7 @@ spec:
             {{- if $isBroker }}
             {{- $variables = merge $variables (dict "RACK_LABEL" $faultDomain.label "EXTERNAL_TYPE" $external.type
                   "EXTERNAL_HOST" $external.host "FIRST_NODE_PORT" (int $external.firstNodePort)) }}
+            {{- if $faultDomain.nodeIsUpdateDomain }}{{ $_ := set $variables "NODE_IS_UPDATE_DOMAIN" "yes" }}{{ end }}
             {{- end }}
             {{- include "millrace.env" $variables | trim | nindent 12 }}
           resources: {{- toYaml ($values.resources | default dict) | nindent 12 }}
@@ -90,7 +90,7 @@ spec:
       containers:
         - name: millrace
           {{- include "millrace.containerSettings" $ | nindent 10 }}
-          command: [sh, /opt/millrace/chart/start.sh]
+          command: [sh, /opt/millrace/chart/{{ if $restore.from }}restore{{ else }}start{{ end }}.sh]
           # Commands such as rebalance-rackaware write their plan to the current directory.
           workingDir: /tmp
           env:
@@ -104,6 +104,12 @@ spec:
                   "ADMIN_SCHEME" $scheme
                   "STOP_WAIT_SECONDS" (int $.Values.shutdown.waitSeconds)
                   "MILLRACE_BOOTSTRAP" (printf "$(POD_NAME).%s:%d" $domain (ternary 9094 9093 $isBroker))) | trim | nindent 12 }}
+            {{- if $restore.from }}
+            {{- include "millrace.env" (dict
+                  "RESTORE_FROM" $restore.from
+                  "RESTORE_SOURCE_CLUSTER" ($restore.sourceCluster | default "")
+                  "RESTORE_BROKERS" (join "," (until (int $.Values.brokers.replicas)))) | trim | nindent 12 }}
+            {{- end }}
             {{- with $.Values.extraEnv }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
@@ -119,6 +125,13 @@ spec:
             - {name: external, containerPort: 9095}
             {{- end }}
             {{- end }}
+          {{- if $restore.from }}
+          readinessProbe:
+            exec:
+              command: [test, -f, /tmp/restored]
+            periodSeconds: 2
+            timeoutSeconds: 3
+          {{- else }}
           # /health/live also succeeds while the node waits for other controllers or loads its logs. A probe of
           # /health/startup would restart the node in both cases.
           startupProbe:
@@ -142,6 +155,7 @@ spec:
             preStop:
               exec:
                 command: [sh, /opt/millrace/chart/wait-until-safe.sh]
+          {{- end }}
           resources: {{- toYaml ($values.resources | default dict) | nindent 12 }}
           volumeMounts:
             {{- include "millrace.sharedMounts" $ | nindent 12 }}
