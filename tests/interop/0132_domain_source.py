@@ -11,7 +11,7 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
-from harness import Broker, World, check, check_equal, check_in, command, main, wait_for
+from harness import Broker, World, check, check_equal, check_in, command, long_only, main, wait_for
 
 TOKEN = "AQAEAsecret=="
 Request = http.server.BaseHTTPRequestHandler
@@ -93,7 +93,7 @@ def rack_of(node: Broker) -> str:
 
 
 def test_a_broker_registers_with_the_domains_of_its_cloud(world: World) -> None:
-    failures = [(410, ""), (429, "")]
+    failures = [(410, ""), (429, ""), (410, ""), (503, "")]
     zone = {"availability-zone": "eu-west-1a"}
     cases = [
         ("azure", azure(zone="", platformFaultDomain="1", platformUpdateDomain="4"), "FD1UD4"),
@@ -156,7 +156,6 @@ def test_a_broker_does_not_start_without_its_domains(world: World) -> None:
     silent: list[Request] = []
     cases = [
         ("aws", silent_once, 3, "closed before the response ended (4 attempts)"),
-        ("azure", lambda _: (503, ""), 3, "HTTP status 503 (4 attempts)"),
         ("azure", lambda _: (302, ""), 1, "HTTP status 302"),
         ("azure", endless, 1, "larger than 256 KiB"),
         ("azure", lambda _: (200, f"<html>{TOKEN}"), 1, "no valid JSON object"),
@@ -173,6 +172,14 @@ def test_a_broker_does_not_start_without_its_domains(world: World) -> None:
         check(TOKEN not in error, "an error quotes a response")
         check(len(mock.paths) <= 4 and "/elsewhere" not in mock.paths, f"requests: {mock.paths}")
         check(not node.data.exists(), "the log directory was formatted")
+
+
+@long_only
+def test_a_busy_service_ends_the_start_only_after_a_minute(world: World) -> None:
+    node = node_of(world, "azure", Mock(world, lambda _: (410, "")))
+    code, _, error = command([world.millrace, "start", node.config], code=None, timeout=120)
+    check_equal(code, 3, f"the exit code after {error}")
+    check_in("HTTP status 410 (for 75 s)", error)
 
 
 if __name__ == "__main__":

@@ -23,7 +23,8 @@ IDENTITY_TOKEN = "the-token-of-the-service-account"
 
 
 def isolated(variables):
-    own = {k: v for k, v in os.environ.items() if not k.startswith(("AWS_", "AZURE_"))}
+    own = {k: v for k, v in os.environ.items() if not k.startswith(("AWS_", "AZURE_", "GOOGLE_"))}
+    own["HOME"] = os.devnull  # no profiles
     return {**own, **{name: str(value) for name, value in variables.items()}}
 
 

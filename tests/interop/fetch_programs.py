@@ -9,6 +9,7 @@ import console_browser
 import control_plane
 import harness
 import object_stores
+import openid_provider
 import schema_registries
 import table_readers
 import tiered_kafka
@@ -25,6 +26,8 @@ if __name__ == "__main__":
         control_plane.install_programs,
         object_stores.azurite_program,
         object_stores.minio_program,
+        object_stores.old_libcurl,
+        openid_provider.library,
         table_readers.python,
         schema_registries.serializers_python,
         *([tiered_kafka.plugin_jars] if "--long" in sys.argv else []),

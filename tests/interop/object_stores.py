@@ -25,6 +25,7 @@ from harness import check, command, die_with_parent, free_ports, skip, wait_for
 
 AZURITE = "3.37.0"
 MINIO = "2025.01.20.14.49.07"
+OLD_LIBCURL = "7.76.1"  # that of RHEL 9
 BUCKET = "lake"
 START_SECONDS = 120
 
@@ -61,6 +62,23 @@ def minio_program():
         command([*create, "-c", "conda-forge", f"minio-server={MINIO}"], timeout=500)
 
     return installed(f"minio-{MINIO}", install) / "env/bin/minio"
+
+
+def old_libcurl():
+    """A folder for LD_LIBRARY_PATH with libcurl and its libraries, but without conda's C++ runtime."""
+
+    def install(folder):
+        if not shutil.which("micromamba"):
+            skip("an old libcurl needs micromamba")
+        shutil.rmtree(folder / "env", ignore_errors=True)
+        create = ["micromamba", "create", "-q", "-y", "-p", folder / "env"]
+        command([*create, "-c", "conda-forge", f"libcurl={OLD_LIBCURL}"], timeout=500)
+        for library in (folder / "env/lib").glob("*.so.*"):
+            if not library.name.startswith(("libstdc++", "libgcc")):
+                (folder / library.name).unlink(missing_ok=True)
+                (folder / library.name).symlink_to(library)
+
+    return installed(f"libcurl-{OLD_LIBCURL}", install)
 
 
 def quote(text, safe=""):

@@ -6,6 +6,7 @@ import dataclasses
 import email.message
 import http.client
 import http.server
+import ssl
 import threading
 import urllib.parse
 
@@ -42,7 +43,7 @@ class Request:
 
 
 class Mock:
-    def __init__(self, world, respond):
+    def __init__(self, world, respond, certificate=None):
         self.respond, self.requests = respond, []
         mock = self
 
@@ -72,8 +73,12 @@ class Mock:
             do_GET = do_HEAD = do_PUT = do_POST = do_DELETE = serve
 
         (port,) = free_ports(1)
-        self.url = f"http://127.0.0.1:{port}"
+        self.url = f"{'https' if certificate else 'http'}://127.0.0.1:{port}"
         server = http.server.ThreadingHTTPServer(("127.0.0.1", port), Handler)
+        if certificate:
+            tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+            tls.load_cert_chain(certificate.pem)
+            server.socket = tls.wrap_socket(server.socket, server_side=True)
         threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
         world.at_end(server.server_close)
         world.at_end(server.shutdown)
