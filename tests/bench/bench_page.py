@@ -36,7 +36,7 @@ def section_table(run: Run, section: str) -> str:
             f"`{row['name']}`: {row['text']}" + (" \\*" if row["disturbed"] else ""),
             bench_report.cell(row, "kafka"),
             bench_report.cell(row, "millrace"),
-            bench_report.ratio_cell(row, "kafka"),
+            bench_report.ratio_cell(row, "kafka").partition(",")[0],
             str(len(row["figures"][0]["values"]["millrace"])),
         ]
         for row in run["rows"]
@@ -44,7 +44,7 @@ def section_table(run: Run, section: str) -> str:
     ]
     if section == "tables":  # Kafka has no such rows, and one of them measures Spark
         return table(["Workload", "Result", "Rounds"], [line[::2] for line in lines])
-    return table(["Workload", "Kafka", "Millrace", "Millrace ÷ Kafka", "Rounds"], lines) if lines else ""
+    return table(["Workload", "Kafka", "Millrace", "Ratio", "Rounds"], lines) if lines else ""
 
 
 def headline_table(run: Run) -> str:

@@ -100,7 +100,9 @@ def test_a_key_given_as_separator(world: World) -> None:
         node.run("produce", "orders", "-k", "user1", stdin="paid by user1\n", code=None)[2],
         "a value with the key",
     )
-    check_in("carriage return", node.run("produce", "orders", stdin="a\rb\r", code=None)[2], "lines that end in CR")
+    node.run("produce", "orders", stdin="a\rb\r")
+    node.run("produce", "orders", stdin="c\rd\ne\r\n")
+    check_equal([one["value"] for one in node.records("orders")][-4:], ["a", "b", "c\rd", "e"], "lines that end in CR")
 
 
 def test_terminals_get_escapes_and_pipes_bytes(world: World) -> None:

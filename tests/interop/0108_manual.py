@@ -9,7 +9,7 @@ import subprocess
 from concurrent.futures import Future
 
 from containers import ENDS_WITH_TEST
-from harness import Failure, World, check, check_equal, check_in, long_only, main, wait_for
+from harness import ROOT, Failure, World, check, check_equal, check_in, long_only, main, wait_for
 from manual import Site, deployed
 
 import wire
@@ -229,8 +229,14 @@ def test_placement(world: World) -> None:
     site.run(page, PLANS, 2)
     check_equal(violations(site), 0, "violations after the resumed plan")
 
-    check_in("advise", site.run(page, "The balancer", 0, 1))
-    check_in("continuous, paused", site.run(page, "The balancer", 2, 3))
+    (world.folder / "bin/rebalance_rackaware.py").symlink_to(ROOT / "tools/rebalance_rackaware.py")
+    site.variables["MILLRACE"] = str(world.millrace)
+    site.run(page, "HDInsight's script")
+    site.check_all_were_run(page)
+
+    page = "docs/balancer.md"
+    check_in("advise", site.run(page, "Turn it on"))
+    check_in("continuous, paused", site.run(page, "Pause the balancer"))
     check(held_by(site, 4) > 0, "nothing to repair")
     site.run(page, "Automatic repair")
     site.run(page, "Automatic repair", swap=("30m", "10s"))

@@ -195,7 +195,7 @@ def test_client_certificates(world: World) -> None:
 def test_read_only_mode_and_reverse_proxies(world: World) -> None:
     world.only_millrace()
     (admin_port,) = free_ports(1)
-    (config,) = blocks(section("docs/monitoring.md", "Read-only mode and reverse proxies"))
+    (config,) = blocks(section("docs/console.md", "Read-only mode and reverse proxies"))
     node = world.broker(admin_listeners=f"http://127.0.0.1:{admin_port}", **settings_in(config))
     shell = Shell(world, node.port, admin_port)
     shell.wait_until_ready()
