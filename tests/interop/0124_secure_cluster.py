@@ -3,14 +3,20 @@
 """Commands and settings come from docs/security.md. The certificate names the loopback address in place of node1."""
 
 from harness import World, check, check_equal, check_in, command, main, wait_for
-from manual import COMMAND, blocks, deployed, section, sections, steps, swapped
+from manual import COMMAND, Site, blocks, deployed, section, sections, steps, swapped
 
 PAGE, TITLE = "docs/security.md", "Secure a running cluster"
 PASSWORD = "n0de"  # of the page's example
 
 
-def test_secure_a_running_cluster(world: World) -> None:
-    users, files, edits, (check_config,), (), (variable, profile_options) = steps(PAGE, TITLE)
+def profile_command() -> str:
+    create = COMMAND.findall(sections("docs/topics.md")["Save a cluster as a profile"][0])[0].strip()
+    return f"{create} {steps(PAGE, TITLE)[-1][-1]}"
+
+
+def secured(world: World) -> Site:
+    """With the topic `orders` from before, and the current profile of `admin`."""
+    users, files, edits, (check_config,), (), (variable, _) = steps(PAGE, TITLE)
     (keys,) = blocks(section(PAGE, TITLE))
     site = deployed(world)
     nodes = {n: site.nodes[n] for n in (1, 2, 3)}
@@ -39,10 +45,14 @@ def test_secure_a_running_cluster(world: World) -> None:
             site.systemctl(verb, node)
 
     del site.variables[variable]
-    create = COMMAND.findall(sections("docs/topics.md")["Save a cluster as a profile"][0])[0].strip()
-    site.shell(f"echo {PASSWORD} | {create} {profile_options}")
+    site.shell(f"echo {PASSWORD} | {profile_command()}")
     site.run("docs/topics.md", "Save a cluster as a profile", 1)
     site.shell("millrace health --wait 1m --brokers 3")
+    return site
+
+
+def test_secure_a_running_cluster(world: World) -> None:
+    site = secured(world)
     site.shell("echo after | millrace produce orders")
     check_equal(
         site.shell("millrace consume orders --from earliest -e -f '%v\\n'").split(), ["before", "after"], "records"
@@ -54,9 +64,9 @@ def test_secure_a_running_cluster(world: World) -> None:
         check(code != 0, f"a topic was created with {options}")
         return str(error)
 
-    check_in("SASL_SSL", refused("-b", nodes[1].server))
+    check_in("SASL_SSL", refused("-b", site.nodes[1].server))
     site.shell("echo secret | millrace user add alice")
-    as_alice = swapped(f"{create} {profile_options}", {"prod": "alice", "admin": "alice"})
+    as_alice = swapped(profile_command(), {"prod": "alice", "admin": "alice"})
     site.shell(f"echo secret | {as_alice}")
     wait_for(lambda: "millrace acl add" in refused("--profile", "alice"), "a denial for a user without ACLs")
 

@@ -145,11 +145,13 @@ class Site:
         if verb in ("stop", "disable"):
             return
         address = f"millrace-manual-{node.port}"
+        # Nodes on one machine cannot share the default port.
+        overrides = [] if "admin.listeners" in node.config.read_text() else ["--override", "admin.listeners=none"]
         with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager, node.log.open("ab") as log:
             manager.bind(f"\0{address}")
             manager.settimeout(READY_SECONDS)
             node.process = subprocess.Popen(
-                [*ENDS_WITH_TEST, self.world.millrace, "start", node.config, "--override", "admin.listeners=none"],
+                [*ENDS_WITH_TEST, self.world.millrace, "start", node.config, *overrides],
                 env={**os.environ, "NOTIFY_SOCKET": f"@{address}"},
                 stdin=subprocess.DEVNULL,
                 stdout=log,
