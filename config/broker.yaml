@@ -17,5 +17,5 @@ log.dirs: [/data/1/millrace, /data/2/millrace]
 # remote.log.storage.system.enable: true
 # remote.log.storage.url: abfss://tier@account.dfs.core.windows.net/cluster-a
 
-# Fill new brokers, replace lost ones, and keep replicas and leaders even (docs/placement.md).
+# Fill new brokers, replace lost ones, and keep replicas and leaders even (docs/balancer.md).
 balancer.mode: continuous

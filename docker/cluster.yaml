@@ -23,5 +23,5 @@ transaction.state.log.min.isr: 2
 share.coordinator.state.topic.replication.factor: 3
 share.coordinator.state.topic.min.isr: 2
 
-# Fill new brokers, replace lost ones, and keep replicas and leaders even (docs/placement.md).
+# Fill new brokers, replace lost ones, and keep replicas and leaders even (docs/balancer.md).
 balancer.mode: continuous

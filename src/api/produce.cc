@@ -1,6 +1,6 @@
 // src/api/produce.cc: Produce (0).
 //
-// Served: v3-13 (v0-2 are advertised and closed: docs/kafka.md).
+// Served: v3-13 (v0-2 are advertised and closed: src/DIFFERENCES.md).
 // Behavior: checks in the order of KAFKA.md B.1; each partition stands or falls alone; acks=0
 // has no answer and closes the connection on any error; acks=-1 waits for the high watermark.
 // Version notes: v8 record errors (KIP-467), v10 leader hints (KIP-951), v11 TRANSACTION_ABORTABLE,

@@ -31,7 +31,7 @@ void find_own_node(const std::vector<std::string>& words) {
 }  // namespace
 
 int main(int argc, char** argv) {
-    millrace::set_build_commit(millrace::kBuildCommit);
+    millrace::set_build_commit(millrace::linked_commit);
     millrace::net::add_private_words(argc, argv);
     const std::vector<std::string> words(argv + (argc > 0 ? 1 : 0), argv + argc);
     return millrace::cli::with_standard_output(millrace::cli::wants_json(words), [&] {

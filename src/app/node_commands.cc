@@ -252,7 +252,7 @@ void print_ready(const config::BrokerConfig& config, int port, const std::string
         (admin == "none" ? "" : fmt::format("  Console     {0}/\n  Metrics     {0}/metrics\n", admin)) +
         describe_dev_features(config);
     std::cout << cli::paragraph(
-                     fmt::format("millrace {} · single node · data in {}{}", kProductVersion, data,
+                     fmt::format("millrace {} · single node · data in {}{}", product_version, data,
                                  temporary ? " (deleted on exit; keep it with --data DIR)" : ""),
                      2)
               << fmt::format(

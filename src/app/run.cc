@@ -665,7 +665,7 @@ class Run {
     const env::Env control_ = runtime_.env(broker::kControlShard);
     std::vector<std::unique_ptr<api::SessionHost>> sessions_;  // by shard
     net::Server server_;
-    admin::AdminPages pages_{{kProductVersion, [this] { return facts(); }}};
+    admin::AdminPages pages_{{product_version, [this] { return facts(); }}};
     std::unique_ptr<admin::CommandRunner> commands_ = net::make_command_runner(runtime_);
     admin::Api api_{*commands_, random_secret()};
     net::HttpServer http_{runtime_, [this](const admin::HttpRequest& request, Reply<admin::HttpResponse> reply) {
@@ -726,7 +726,7 @@ int run_broker(const config::BrokerConfig& config, RunOptions options) {
     mallopt(M_ARENA_MAX, static_cast<int>(std::max(core_count(), 2U)));
     log_to_stderr();
     set_log_level(options.quiet ? LogLevel::Warn : LogLevel::Info);
-    log_info(kLog, "Millrace {} (commit {}) starts as node {}", kProductVersion, build_commit(), config.node_id.value);
+    log_info(kLog, "Millrace {} (commit {}) starts as node {}", product_version, build_commit(), config.node_id.value);
     limit_workers(config);
     const bool json = options.json;
     auto tls = std::make_unique<NodeTls>(config);

@@ -13,7 +13,7 @@ const char*& stated_commit() {
 
 }  // namespace
 
-const char* const kProductVersion = MILLRACE_VERSION;
+const char* const product_version = MILLRACE_VERSION;
 
 void set_build_commit(const char* commit) { stated_commit() = commit; }
 
@@ -21,7 +21,7 @@ const char* build_commit() { return stated_commit(); }
 
 std::string version_with_commit() {
     const std::string commit = build_commit();
-    return kProductVersion + (commit == kUnknownCommit ? "" : "+" + commit);
+    return product_version + (commit == kUnknownCommit ? "" : "+" + commit);
 }
 
 }  // namespace millrace

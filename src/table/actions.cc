@@ -186,7 +186,7 @@ std::string commit_info_text(const CommitInfo& info) {
         R"({{"timestamp":{},"operation":{},"operationParameters":{{}},"isBlindAppend":{},)"
         R"("engineInfo":"Millrace/{}","txnId":{})",
         info.timestamp.value, action_string(info.operation), info.operation == kAppendOperation,
-        kProductVersion, action_string(info.id));
+        product_version, action_string(info.id));
     if (!info.notes.empty()) out += R"(,"millraceNotes":)" + action_strings(info.notes);
     if (info.dead_letters) out += R"(,"millraceErrors":)" + add_action_text(*info.dead_letters);
     return out + "}";

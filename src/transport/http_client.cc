@@ -100,7 +100,7 @@ class HttpExchange {
             // libcurl would add its built-in directory. A TLS backend without one refuses this.
             (void)set(CURLOPT_CAPATH, static_cast<const char*>(nullptr));
         }
-        const std::string agent = fmt::format("Millrace/{}", kProductVersion);
+        const std::string agent = fmt::format("Millrace/{}", product_version);
         const bool direct = request_.direct || objects::is_loopback_url(request_.url);
         const bool has_body = method == "PUT" || method == "POST";
         return set(CURLOPT_URL, request_.url.c_str()) && set(CURLOPT_PATH_AS_IS, 1L) &&

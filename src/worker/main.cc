@@ -94,10 +94,11 @@ void use_one_heap() {
 int main(int argc, char** argv) {
     using namespace millrace;
     const std::string_view mode = argc == 2 ? argv[1] : "";
-    set_build_commit(kBuildCommit);
+    set_build_commit(linked_commit);
     if (mode == "--version") {
-        return std::printf("millrace-table %s, commit %s\n", kProductVersion, kBuildCommit) < 0 ? 1
-                                                                                                : 0;
+        return std::printf("millrace-table %s, commit %s\n", product_version, linked_commit) < 0
+                   ? 1
+                   : 0;
     }
     if ((mode != worker_link::kTablesMode && mode != worker_link::kSchemasMode) || !has_link()) {
         std::fputs(

@@ -9,12 +9,13 @@ import object_stores
 import tiered
 from cluster import PLAIN, Cluster
 from console_browser import WIDE, Console, browser
-from harness import CLUSTER_ID, check, check_equal, check_in, command, free_ports, main, wait_for
+from harness import CLUSTER_ID, check, check_equal, check_in, command, main, wait_for
 from http_api import Api
 from manual import blocks, properties, section, swapped
 from openid_provider import Provider
 
 OAUTH = "org.apache.kafka.common.security.oauthbearer"
+VALIDATOR = f"{OAUTH}.OAuthBearerValidatorCallbackHandler"
 
 
 def with_provider(world, **settings):
@@ -28,7 +29,7 @@ def with_provider(world, **settings):
         "listener.name.users.sasl.enabled.mechanisms": "OAUTHBEARER",
         "listener.name.users.plain.sasl.jaas.config": None,
         "listener.name.users.oauthbearer.sasl.jaas.config": f"{OAUTH}.OAuthBearerLoginModule required;",
-        "listener.name.users.oauthbearer.sasl.server.callback.handler.class": f"{OAUTH}.OAuthBearerValidatorCallbackHandler",
+        "listener.name.users.oauthbearer.sasl.server.callback.handler.class": VALIDATOR,
         "sasl.oauthbearer.jwks.endpoint.url": f"{provider.url}/jwks",
         "sasl.oauthbearer.expected.audience": "kafka",
         "sasl.oauthbearer.expected.issuer": provider.url,

@@ -167,7 +167,8 @@ def test_a_node_stops_while_its_share_hangs(world):
     source.write_text(
         "#include <string.h>\n#include <sys/syscall.h>\n#include <unistd.h>\n"
         "int open(const char* path, int flags, int mode) {\n"
-        f'  if (strstr(path, "{store.path}") && !access("away", F_OK)) {{ write(2, "HANGS\\n", 6); for (;;) pause(); }}\n'
+        f'  if (strstr(path, "{store.path}") && !access("away", F_OK))\n'
+        '    { write(2, "HANGS\\n", 6); for (;;) pause(); }\n'
         "  return syscall(SYS_openat, -100, path, flags, mode); }\n"
     )
     command(["cc", "-shared", "-fPIC", "-w", "-o", world.folder / "hang.so", source])

@@ -16,6 +16,8 @@ from harness import ROOT, check, check_equal, check_in, command, free_ports, mai
 from http_api import Api
 from record_fixtures import Record
 
+JAVA_SUITES = ("TLS_AES_256_GCM_SHA384", "TLS_ECDH_RSA_WITH_AES_128_GCM_SHA256", "TLS_EMPTY_RENEGOTIATION_INFO_SCSV")
+
 
 def test_every_place_names_the_same_version(world):
     world.only_millrace()
@@ -79,7 +81,7 @@ def test_the_api_of_a_node_with_a_private_authority_and_java_s_ciphers(world):
         "listener.name.plaintext.plain.sasl.jaas.config": f'{PLAIN} required username="a" password="b" user_a="b";',
         "ssl.keystore.type": "PEM",
         "ssl.keystore.location": keystore,
-        "ssl.cipher.suites": "TLS_AES_256_GCM_SHA384,TLS_ECDH_RSA_WITH_AES_128_GCM_SHA256,TLS_EMPTY_RENEGOTIATION_INFO_SCSV",
+        "ssl.cipher.suites": ",".join(JAVA_SUITES),
     }
     node.write_config()
     node.format().start(wait=False)

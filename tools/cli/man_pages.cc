@@ -38,7 +38,7 @@ std::string bold(const std::string& text) { return "\\fB" + roff(text) + "\\fR";
 std::string italic(const std::string& text) { return "\\fI" + roff(text) + "\\fR"; }
 
 std::string title(const std::string& name) {
-    return fmt::format(".TH {} 1 \"\" \"Millrace {}\" \"Millrace\"\n", roff(upper_case(name)), kProductVersion);
+    return fmt::format(".TH {} 1 \"\" \"Millrace {}\" \"Millrace\"\n", roff(upper_case(name)), product_version);
 }
 
 /// "-b, --bootstrap-server SERVER"

@@ -11,7 +11,7 @@ namespace millrace::cli {
 namespace {
 
 std::string version_line() {
-    return std::string("millrace ") + kProductVersion + " (compatible with Apache Kafka 4.4), commit " + build_commit();
+    return std::string("millrace ") + product_version + " (compatible with Apache Kafka 4.4), commit " + build_commit();
 }
 
 }  // namespace
@@ -23,7 +23,7 @@ void add_version(Command root, Context& context) {
     command->callback([&context] {
         if (context.json()) {
             print_items("Version",
-                        Json::array({{{"version", kProductVersion}, {"commit", build_commit()}, {"kafka", "4.4.0"}}}));
+                        Json::array({{{"version", product_version}, {"commit", build_commit()}, {"kafka", "4.4.0"}}}));
         } else {
             std::cout << version_line() << "\n";
         }

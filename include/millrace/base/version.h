@@ -6,11 +6,11 @@
 namespace millrace {
 
 /// "1.0.0", from CMakeLists.txt.
-extern const char* const kProductVersion;
+extern const char* const product_version;
 
 /// Only the programs link this (the target millrace_commit), so that a new commit links no test
 /// again. Each passes it to set_build_commit() first.
-extern const char* const kBuildCommit;
+extern const char* const linked_commit;
 void set_build_commit(const char* commit);
 /// Abbreviated; "unknown" for a source tree without Git.
 const char* build_commit();

@@ -267,7 +267,7 @@ TEST(CliHelp, ListsTheCommands) {
 
 TEST(CliVersion, ForPeopleAndPrograms) {
     const std::string line =
-        std::string("millrace ") + kProductVersion + " (compatible with Apache Kafka 4.4), commit unknown\n";
+        std::string("millrace ") + product_version + " (compatible with Apache Kafka 4.4), commit unknown\n";
     EXPECT_EQ(run_millrace({"version"}).out, line);
     EXPECT_EQ(run_millrace({"--version"}).out, line);
     EXPECT_EQ(nlohmann::json::parse(run_millrace({"version", "-o", "json"}).out)["kind"], "Version");

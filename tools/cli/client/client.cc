@@ -159,7 +159,7 @@ void Connection::encrypt(std::shared_ptr<const transport::TlsContext> context, T
 void Connection::negotiate(TimePoint deadline) {
     wire::ApiVersionsRequest request;
     request.client_software_name = "millrace";
-    request.client_software_version = kProductVersion;
+    request.client_software_version = product_version;
     request_assumed_principal(request.unknown_tags);  // the tags must ascend
     wire::add_text_tag(request.unknown_tags, wire::kNodeVersionTag, "");
     name_http_caller(request.unknown_tags);

@@ -34,7 +34,7 @@ struct Features {
 Features read_features(Client& client) {
     wire::ApiVersionsRequest request;
     request.client_software_name = "millrace";
-    request.client_software_version = kProductVersion;
+    request.client_software_version = product_version;
     const auto response = client.ask<wire::ApiVersionsResponse>(request);
     check_error(response.error_code, std::nullopt, "features");
     Features features;

@@ -69,7 +69,7 @@ void print_brokers(Client& client) {
               [](const auto& a, const auto& b) { return a.node_id < b.node_id; });
     wire::ApiVersionsRequest request;
     request.client_software_name = "millrace";
-    request.client_software_version = kProductVersion;
+    request.client_software_version = product_version;
     for (const auto& broker : brokers) {
         const auto versions =
             client.ask_node<wire::ApiVersionsResponse>(broker.node_id, request);
