@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
 # tests/interop/0195_installed.py: the package and the tarball at work, as the service's user under the unit's settings.
-"""`dev long installed` runs it. MILLRACE_RELEASED is the path of the program of release 6c73c76."""
+"""`dev long installed` runs it. MILLRACE_RELEASED_PACKAGES is a folder with the .deb files of release 6c73c76."""
 
 import json
 import os
+import pathlib
 import shutil
 
 import object_stores
@@ -29,22 +30,26 @@ TABLE = "-c table.enable=true -c table.format=json -c table.commit.interval.ms=3
 RECORDS = 3000
 
 
+def install_debs(machine, packages):
+    machine.shell("rm -f *.deb")
+    for package in packages:
+        shutil.copy(package, machine.root / "tmp")
+    machine.shell("apt-get update; apt-get install -o Dpkg::Options::=--force-confold ./*.deb")
+
+
 def install(machine, generator):
-    machine.install(generator, make_package(machine.world, generator=generator))
     if generator == "DEB":
-        shutil.copy(make_package(machine.world, table=True), machine.root / "tmp")
-        machine.shell("apt-get install ./millrace-table_*.deb")
+        install_debs(machine, [make_package(machine.world), make_package(machine.world, table=True)])
+    else:
+        machine.install(generator, make_package(machine.world, generator=generator))
 
 
-def prepared(world, generator):
-    """With the directories of the manual, and a user in the group that may read the tables."""
-    machine = Machine(world, "trixie")
-    install(machine, generator)
+def prepare(machine):
+    """The directories of the manual, and a user in the group that may read the tables."""
     machine.shell("groupadd analysts; useradd -G analysts alice; useradd bob")
     machine.shell(sections("docs/object-stores.md")["A directory"][0])
     with (machine.root / CONFIG).open("a") as config:
         config.write(SETTINGS)
-    return machine
 
 
 def items(machine, *words):
@@ -74,9 +79,13 @@ def register(machine, subject):
     return items(machine, "schema", "show", subject)[0]["id"]
 
 
+def wait_for_rows(machine, count):
+    wait_for(lambda: items(machine, "table", "status", "orders")[0].get("rows") == count, "the rows", 120)
+
+
 def check_table(machine, count):
     """What alice can copy is the whole table. bob is not in the directory's group."""
-    wait_for(lambda: items(machine, "table", "status", "orders")[0].get("rows") == count, "the rows", 120)
+    wait_for_rows(machine, count)
     copy = ["cp", "-r", "/srv/millrace/lake/orders", "/tmp/orders"]
     check(machine("runuser", "-u", "bob", "--", *copy, code=None)[0] != 0, "every user can read the table")
     machine("rm", "-rf", "/tmp/orders")
@@ -88,7 +97,9 @@ def check_table(machine, count):
 
 
 def use(world, generator):
-    machine = prepared(world, generator)
+    machine = Machine(world, "trixie")
+    install(machine, generator)
+    prepare(machine)
     machine.start_node()
     machine("millrace", "topic", "create", "orders", *TOPIC.split(), *TABLE.split())
     produce_and_tier(machine, 0)
@@ -123,26 +134,34 @@ def test_the_checks_read_the_variables_of_the_service(world):
 
 
 def test_an_upgrade_from_the_last_release(world):
-    released = os.environ.get("MILLRACE_RELEASED") or skip("MILLRACE_RELEASED names no program")
-    machine = prepared(world, "DEB")
-    shutil.copy(released, machine.root / "usr/bin/millrace")
+    released = os.environ.get("MILLRACE_RELEASED_PACKAGES") or skip("MILLRACE_RELEASED_PACKAGES names no folder")
+    machine = Machine(world, "trixie")
+    install_debs(machine, pathlib.Path(released).glob("millrace*.deb"))
+    prepare(machine)
+    # That release's unit needs this for a directory store.
+    addition = machine.root / "etc/systemd/system/millrace.service.d/stores.conf"
+    addition.parent.mkdir(parents=True)
+    addition.write_text("[Service]\nReadWritePaths=/srv/millrace\n")
     node = machine.start_node()
     check_in("0.1.0", machine("millrace", "--version"))
-    machine("millrace", "topic", "create", "orders", *TOPIC.split())
+    machine("millrace", "topic", "create", "orders", *TOPIC.split(), *TABLE.split())
     produce_and_tier(machine, 0)
+    wait_for_rows(machine, RECORDS)
     machine("millrace", "consume", "orders", "-g", "readers", "--from", "earliest", "-n", 10)
     check_equal(register(machine, "a"), 1, "the first schema id")
 
-    machine.shell("dpkg --force-confold --install millrace_*.deb")
+    install(machine, "DEB")
+    addition.unlink()
     check(node.poll() is None, "the upgrade ended the node")
     check_equal(items(machine, "broker", "list")[0]["version"], None, "the version of the running release")
     node.terminate()
     check_equal(node.wait(60), 0, "the exit code of the last release")
     machine.start_node()
     check_in(items(machine, "broker", "list")[0]["version"].split("+")[0], machine("millrace", "--version"))
-    machine("millrace", "topic", "alter", "orders", *TABLE.split())
+    machine.shell("chmod -R g+rX /srv/millrace/lake")  # as the changelog says
     produce_and_tier(machine, RECORDS)
     check_records(machine, 2 * RECORDS)
+    check_table(machine, 2 * RECORDS)
     check_equal([register(machine, subject) for subject in "ab"], [1, 2], "the schema ids")
     check_in('"id": 10,', machine("millrace", "consume", "orders", "-g", "readers", "-n", 1))
 

@@ -74,7 +74,8 @@ class Machine:
 
     def unit(self) -> dict[str, str]:
         (path,) = self.root.glob("usr/**/systemd/system/millrace.service")
-        return dict(re.findall(r"^(\w+)=(.*)$", path.read_text(), re.M))
+        texts = [one.read_text() for one in (path, *self.root.glob("etc/systemd/system/millrace.service.d/*.conf"))]
+        return dict(re.findall(r"^(\w+)=(.*)$", "\n".join(texts), re.M))
 
     def as_service(self, line: str) -> list[str]:
         """The command that runs a line of the unit as systemd would: with the unit's user, umask, variables, limit of
@@ -82,7 +83,7 @@ class Machine:
         unit, root = self.unit(), self.root
         check_equal((unit["ProtectSystem"], unit["PrivateTmp"]), ("strict", "yes"), "the settings that this follows")
         writable = [f"/var/lib/{unit['StateDirectory']}", *unit["ReadWritePaths"].replace("-/", "/").split()]
-        variables = root / unit["EnvironmentFile"].lstrip("-/")
+        variables = root / unit.get("EnvironmentFile", "none").lstrip("-/")
         files = min(int(unit["LimitNOFILE"]), resource.getrlimit(resource.RLIMIT_NOFILE)[1])
         steps = [
             f"mount --bind {root} {root}",

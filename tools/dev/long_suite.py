@@ -81,9 +81,9 @@ def mixed_clusters_pass() -> bool:
 
 def installed_passes() -> bool:
     """The package and the tarball under the unit's settings, and their upgrade from an earlier release."""
-    name = "MILLRACE_RELEASED"
-    program = os.environ.get(name) or releases.program(releases.COMMITS[name])
-    return bool(program) and succeeds("env", f"{name}={program}", DEV, "test", "--strict-skips", "--only", INSTALLED)
+    name = "MILLRACE_RELEASED_PACKAGES"
+    folder = os.environ.get(name) or releases.packages(releases.COMMITS["MILLRACE_RELEASED"])
+    return bool(folder) and succeeds("env", f"{name}={folder}", DEV, "test", "--strict-skips", "--only", INSTALLED)
 
 
 def seed_runs(first: int, count: int) -> list[tuple[str, ...]]:

@@ -31,3 +31,14 @@ def program(commit: str) -> pathlib.Path | None:
         return None
     binary.symlink_to(build / "millrace")
     return binary
+
+
+def packages(commit: str) -> pathlib.Path | None:
+    """The folder with that release's Debian packages, which are built unless they are there. None if that fails."""
+    source = ROOT / "build/releases" / commit / "source"
+    folder = source / "build/release"
+    if not any(folder.glob("millrace-table_*.deb")):
+        command = ["tools/dev/dev", "package", "deb"]
+        if not program(commit) or subprocess.run(command, cwd=source, check=False).returncode != 0:
+            return None
+    return folder
