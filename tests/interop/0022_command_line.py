@@ -288,7 +288,7 @@ def test_fixes_name_the_cure(world):
             (["dev", "--prot", "9"], "Did you mean '--port'?"),
             (["topic", "create", "a_b", *server], "in more than dots and underscores"),
             (["topic", "trim", "kept", "--before", "latest", "--yes", *server], "cleanup.policy=compact,delete"),
-            (["dev", "--port", broker.port], "choose another with --port"),
+            (["dev", "--port", broker.port, "--override", "admin.listeners=none"], "choose another with --port"),
             (["dev", "--port", broker.port, "--brokers", "3"], "with --port"),
             (["dev", "--port", "0", "--override", "log.dirs=/proc/x"], "where directories can be created"),
             (["dev", "--port", "0", "--brokers", "3", "--override", "log.dirs=/x"], "Remove --override")):

@@ -92,7 +92,9 @@ def test_same_files_for_every_kind_of_quorum(world):
             results[len(results)] = broker, storage_format(world, broker, kind, *arguments)
         (ours, said), (kafka, kafka_said) = results[0], results[1]
         check_same_folder(world, ours.data, kafka.data, case)
-        check_equal(lines_of(said, ours.data), lines_of(kafka_said, kafka.data), f"{case}: output")
+        # Millrace does not print Kafka's dump of Java objects.
+        wanted = [line for line in lines_of(kafka_said, kafka.data) if not line.startswith("Bootstrap metadata: ")]
+        check_equal(lines_of(said, ours.data), wanted, f"{case}: output")
 
 
 def test_levels_in_development_are_finalized_on_request(world):

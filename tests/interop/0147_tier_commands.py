@@ -4,6 +4,7 @@
 API, the console and `dev --tiered`."""
 
 import json
+import os
 import re
 import subprocess
 
@@ -36,7 +37,8 @@ def config_file(world, keys):
 
 def run(world, *words, code):
     """Both outputs, which never show a secret."""
-    found, out, err = command([world.millrace, *words], code=None)
+    variables = {name: value for name, value in os.environ.items() if not name.endswith("_CA_BUNDLE")}  # they warn
+    found, out, err = command([world.millrace, *words], code=None, env=variables)
     check_equal(found, code, f"the exit code of {words}: {out}{err}")
     check("HUSH" not in out + err, f"{words} shows a secret: {out}{err}")
     check(code == 0 or ("error:" in err and "fix:" in err), f"{words} names no error and fix: {err}")
@@ -61,7 +63,7 @@ def test_config_check(world):
         ({**url, "remote.log.storage.manager.class.name": "org.example.Store"}, "org.example.Store"),
         ({**url, "remote.log.metadata.manager.class.name": "org.example.Manager"}, "org.example.Manager"),
         ({**url, "rlmm.config.remote.log.metadata.topic.num.partitions": "0"}, "num.partitions"),
-        ({**PLUGIN, BACKEND: "io.aiven.kafka.tieredstorage.storage.gcs.GcsStorage"}, "GcsStorage"),
+        ({**PLUGIN, BACKEND: "org.example.TapeStorage"}, "TapeStorage"),
         ({**url, "rsm.config.segment.format": "iceberg"}, "segment.format"),
         ({**url, "rsm.config.encryption.enabled": "true"}, "encryption.key.pair.id"),
         ({**url, pair: "a", f"{pair}.a.public.key.file": "/nope", f"{pair}.a.private.key.file": "/nope"}, "/nope"),
