@@ -16,6 +16,7 @@
 #include "millrace/config/tls.h"
 #include "millrace/security/assumed_principal.h"
 #include "millrace/security/command_keys.h"
+#include "millrace/security/http_caller.h"
 
 namespace millrace::admin {
 namespace {
@@ -242,7 +243,7 @@ void complete_access(ClientAccess& access, const std::string& client_address,
                                 property("ssl.truststore.certificates", node_certificates()) +
                                 property(security::kTrustsSystemKey, "true");
     }
-    if (!client_address.empty()) access.client_config += property(security::kHttpCallerKey, client_address);
+    if (!client_address.empty()) access.client_config += property(security::kHttpCallerKey, security::http_caller_claim(client_address));
 }
 
 Result<ClientAccess> client_access(const config::BrokerConfig& config, const metadata::BrokerConfigLayers& layers,

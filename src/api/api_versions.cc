@@ -212,7 +212,8 @@ void handle(RequestContext&& context, wire::ApiVersionsRequest request,
         }
         context.slot.set_client_software(std::move(request.client_software_name),
                                          std::move(request.client_software_version));
-        if (auto caller = http_caller_in(request.unknown_tags)) context.slot.set_http_caller(*std::move(caller));
+        if (auto caller = http_caller_in(request.unknown_tags, HttpCallerSource::Client))
+            context.slot.set_http_caller(*std::move(caller));
         auto principal = assume_named_principal(context, request);
         const bool asks_version = wire::find_text_tag(request.unknown_tags, wire::kNodeVersionTag).has_value();
         if (principal || asks_version) {

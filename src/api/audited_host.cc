@@ -4,19 +4,34 @@
 #include <fmt/core.h>
 
 #include "millrace/security/host.h"
+#include "millrace/security/http_caller.h"
 #include "millrace/wire/text_tags.h"
 
 namespace millrace::api {
 
-std::optional<std::string> http_caller_in(const wire::UnknownTags& tags) {
+namespace {
+
+constexpr std::string_view kProved = " proved";
+
+bool is_numeric_address(std::string_view text) {
     constexpr size_t kAddressBytesMax = 45;
-    auto text = wire::find_text_tag(tags, wire::kHttpCallerTag);
-    if (!text || text->size() > kAddressBytesMax ||
-        text->find_first_not_of("0123456789abcdefABCDEF.:") != std::string::npos ||
-        !security::parse_host_address(*text)) {
-        return std::nullopt;
-    }
-    return text;
+    return text.size() <= kAddressBytesMax &&
+           text.find_first_not_of("0123456789abcdefABCDEF.:") == std::string::npos &&
+           security::parse_host_address(text);
+}
+
+}  // namespace
+
+std::optional<std::string> http_caller_in(const wire::UnknownTags& tags, HttpCallerSource source) {
+    const auto claim = wire::find_text_tag(tags, wire::kHttpCallerTag);
+    if (!claim) return std::nullopt;
+    std::string caller = claim->substr(0, claim->find(' '));
+    if (!is_numeric_address(caller)) return std::nullopt;
+    const bool is_proved = source == HttpCallerSource::Broker
+                               ? claim->ends_with(kProved)
+                               : security::is_own_http_caller_claim(*claim);
+    if (is_proved) caller += kProved;
+    return caller;
 }
 
 std::string host_text(const security::HostAddress& host) {
@@ -31,10 +46,10 @@ std::string host_text(const security::HostAddress& host) {
 AuditedHost audited_host(const ConnectionFacts& facts) {
     const std::string& peer = facts.peer_host;
     if (facts.http_caller.empty()) return {peer, {}};
-    const bool is_local = peer == facts.local_host || peer.starts_with("127.") ||
-                          security::parse_host_address(peer) == security::parse_host_address("::1");
-    if (is_local) return {facts.http_caller, fmt::format(" through the HTTP API at {}", peer)};
-    return {peer, fmt::format(" for the HTTP client {}", facts.http_caller)};
+    const std::string address = facts.http_caller.substr(0, facts.http_caller.find(' '));
+    if (facts.http_caller.ends_with(kProved))
+        return {address, fmt::format(" through the HTTP API at {}", peer)};
+    return {peer, fmt::format("; the client states that it serves the HTTP client {}", address)};
 }
 
 }  // namespace millrace::api

@@ -209,7 +209,7 @@ void handle(RequestContext&& context, wire::EnvelopeRequest request, EnvelopeRep
     }
     inner.who.client_id = inner.head.client_id;
     inner.who.api_version = inner.head.api_version;
-    inner.who.http_caller = http_caller_in(request.unknown_tags).value_or("");
+    inner.who.http_caller = http_caller_in(request.unknown_tags, HttpCallerSource::Broker).value_or("");
     inner.context = client_context(context, inner, request.client_host_address);
     if (inner.head.api == wire::ApiKey::DescribeQuorum) return describe_quorum_inner(inner, reply);
     if (inner.head.api == wire::ApiKey::AddRaftVoter) {

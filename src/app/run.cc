@@ -58,6 +58,7 @@
 #include "millrace/net/server.h"
 #include "millrace/net/worker_processes.h"
 #include "millrace/node/node.h"
+#include "millrace/security/http_caller.h"
 #include "millrace/transport/documents.h"
 #include "millrace/transport/kerberos.h"
 #include "millrace/transport/worker_program.h"
@@ -726,6 +727,8 @@ int run_broker(const config::BrokerConfig& config, RunOptions options) {
     mallopt(M_ARENA_MAX, static_cast<int>(std::max(core_count(), 2U)));
     log_to_stderr();
     set_log_level(options.quiet ? LogLevel::Warn : LogLevel::Info);
+    std::random_device entropy;
+    security::set_http_caller_secret(fmt::format("{} {} {} {} ", entropy(), entropy(), entropy(), entropy()));
     log_info(kLog, "Millrace {} (commit {}) starts as node {}", product_version, build_commit(), config.node_id.value);
     limit_workers(config);
     const bool json = options.json;
