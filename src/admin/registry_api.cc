@@ -111,7 +111,8 @@ void RegistryApi::on_login(const std::string& login, const std::string& principa
         if (result.status == 200) {
             call_registry(one.request, principal, std::move(one.reply));
         } else if (result.status == 401) {
-            one.reply.send(registry_error(401, "The user name or the password is incorrect."));
+            one.reply.send(registry_error(
+                401, "The user name or the password is incorrect, or the token is not valid."));
         } else {
             one.reply.send(registry_error(503, error_and_fix(result.body)));
         }

@@ -112,7 +112,9 @@ std::string shown_line(const ConfigFile& file, const ConfigNote& note) {
         return entry.second.line == note.line && config::may_hold_secret(entry.first);
     });
     // A flow mapping of YAML may hold keys that were refused, and so have no place.
-    if (!secret && !(file.yaml && line.find('{') != std::string::npos)) return line;
+    const size_t url = line.find("://");
+    const bool in_url = url != std::string::npos && line.find_first_of("@?", url) != std::string::npos;
+    if (!secret && !in_url && !(file.yaml && line.find('{') != std::string::npos)) return line;
     const size_t start = std::min(static_cast<size_t>(std::max(note.column - 1, 0)), line.size());
     return std::string(start, ' ') + line.substr(start, line.find_first_of("=: \t", start) - start) + " [hidden]";
 }
@@ -317,7 +319,7 @@ cli::ConfigText config_text(const std::string& path, const std::string& text) {
     return read;
 }
 
-std::string print_notes(const ConfigFile& file, const std::vector<ConfigNote>& notes) {
+std::string print_notes(const ConfigFile& file, const std::vector<ConfigNote>& notes, const std::string& condition) {
     std::string out;
     size_t errors = 0;
     for (const ConfigNote& note : notes) {
@@ -344,7 +346,8 @@ std::string print_notes(const ConfigFile& file, const std::vector<ConfigNote>& n
         return fmt::format("{} {}{}", n, word, n == 1 ? "" : "s");
     };
     out +=
-        fmt::format("{}: {}, {}\n", errors == 0 ? "server would start" : "server would not start",
+        fmt::format("{}{}{}: {}, {}\n", errors == 0 ? "server would start" : "server would not start",
+                    condition.empty() ? "" : " ", condition,
                     count(errors, "error"), count(warnings, "warning"));
     return out;
 }

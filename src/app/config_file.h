@@ -72,7 +72,8 @@ std::optional<std::string> override_key(const std::string& text);
 /// `strict`), values that are not valid, rules broken, keys without effect. Sorted by line.
 std::vector<ConfigNote> check_config_file(const ConfigFile& file, bool strict);
 /// As compilers print: file:line:column, the line, carets; then one line of verdict.
-std::string print_notes(const ConfigFile& file, const std::vector<ConfigNote>& notes);
+std::string print_notes(const ConfigFile& file, const std::vector<ConfigNote>& notes,
+                        const std::string& condition = {});
 /// A note in one line, for a log: "FILE:LINE: what; did you mean 'that'?"
 std::string note_line(const ConfigFile& file, const ConfigNote& note);
 bool any_error(const std::vector<ConfigNote>& notes);

@@ -44,12 +44,12 @@ const char* mode_word(const ConfigKey& key) {
 
 /// DescribeConfigs reports Kafka's default of these keys, but Millrace acts on another.
 const char* default_in_effect(std::string_view name) {
-    if (name == "follower.fetch.last.tiered.offset.enable") return "`true`";
-    return name.ends_with("streams.num.warmup.replicas") ? "none" : nullptr;
+    if (name == "follower.fetch.last.tiered.offset.enable") return "true";
+    return name.ends_with("streams.num.warmup.replicas") ? "0" : nullptr;
 }
 
 std::string default_word(const ConfigKey& key) {
-    if (const char* own = default_in_effect(key.name)) return fmt::format("{} (reported as `{}`)", own, key.default_text);
+    if (const char* own = default_in_effect(key.name)) return fmt::format("`{}` (reported as `{}`)", own, key.default_text);
     if (key.required) return "required";
     if (key.default_text == nullptr) return "";
     return *key.default_text == '\0' ? "(empty)" : fmt::format("`{}`", key.default_text);
@@ -112,6 +112,7 @@ std::vector<ConfigReferenceRow> config_reference_rows() {
             row.effect = effect_word(key->effect);
             row.type = metadata::config_type_name(key->type);
             if (key->default_text != nullptr) row.standard = key->default_text;
+            if (const char* own = default_in_effect(key->name)) row.standard = own;
             row.required = key->required;
             row.valid = valid_values(*key);
             row.dynamic = section.resource == ConfigResource::Broker ? mode_word(*key) : "";

@@ -42,10 +42,15 @@ void unify_directories(config::BrokerConfig& config) {
 }
 
 std::string log_directory_around(const config::BrokerConfig& config, const std::string& path) {
-    const std::string place = place_of(path) + "/";
+    // Only as text: a call to a store on a network share may never return.
+    const auto folder = [](const std::string& text) {
+        return std::string(trimmed_end(std::filesystem::absolute(text).lexically_normal().native(), "/")) + "/";
+    };
+    const std::string place = folder(path);
     for (const std::string& dir : config.log_dirs) {
-        const std::string start = std::string(trimmed_end(place_of(dir), "/")) + "/";
-        if (place.starts_with(start) && !place.substr(start.size()).starts_with('.')) return dir;
+        for (const std::string& start : {folder(dir), folder(place_of(dir))}) {
+            if (place.starts_with(start) && !place.substr(start.size()).starts_with('.')) return dir;
+        }
     }
     return {};
 }

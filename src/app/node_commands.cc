@@ -352,7 +352,7 @@ void check_stores(const ConfigFile& file, std::vector<ConfigNote>& notes) {
     }
 }
 
-/// What the start would find on this machine. Returns what must happen before it, if anything.
+/// What the start would find on this machine. Returns the condition under which the node would start, if any.
 std::string check_machine(const ConfigFile& file, const Environment& environment, std::vector<ConfigNote>& notes) {
     if (any_error(notes)) return "";
     const auto config = config::make_broker_config(file.values);
@@ -371,11 +371,8 @@ std::string check_machine(const ConfigFile& file, const Environment& environment
     for (std::string& doubt : store_doubts(*config)) add(NoteLevel::Warning, "", std::move(doubt), "");
     if (any_error(notes)) return "";
     const DirectoryVerdict verdict = check_directories(*config, environment.cluster_id, file.path);
-    if (!verdict.refusal.ok()) {
-        add(NoteLevel::Error, "log.dirs", verdict.refusal.message(),
-            "Compare the config with what is on disk: millrace storage info -c " + file.path);
-    }
-    return verdict.first_step;
+    if (!verdict.refusal.ok()) add(NoteLevel::Error, "log.dirs", verdict.refusal.message(), verdict.fix);
+    return verdict.condition;
 }
 
 void check(Context& context, const CheckOptions& options) {
@@ -393,7 +390,7 @@ void check(Context& context, const CheckOptions& options) {
     complete_config(file, environment, own_files());
     auto notes = check_config_file(file, options.strict);
     check_stores(file, notes);
-    const std::string first_step = check_machine(file, environment, notes);
+    const std::string condition = check_machine(file, environment, notes);
     name_variables(environment, notes);
     if (context.json()) {
         cli::Json items = cli::Json::array();
@@ -406,8 +403,7 @@ void check(Context& context, const CheckOptions& options) {
         }
         cli::print_items("ConfigCheck", std::move(items));
     } else {
-        std::cout << print_notes(file, notes) << std::flush;
-        if (!first_step.empty()) std::cerr << "note: " << first_step << '\n';
+        std::cout << print_notes(file, notes, condition) << std::flush;
     }
     if (!any_error(notes)) return;
     context.exit_code = cli::kUsage;

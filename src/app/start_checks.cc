@@ -2,6 +2,7 @@
 #include "app/start_checks.h"
 
 #include <fmt/core.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -12,6 +13,7 @@
 #include "app/outside_registry.h"
 #include "app/tier_store.h"
 #include "millrace/broker/unserved_features.h"
+#include "millrace/config/admin_listener.h"
 #include "millrace/config/logins.h"
 #include "millrace/format/node_identity.h"
 #include "millrace/net/posix_disk.h"
@@ -89,13 +91,68 @@ void check_store_places(const config::BrokerConfig& config, Problems& problems) 
     }
 }
 
-/// Of the directory, or of the nearest one above it that exists.
-bool may_write_in(const std::string& directory) {
+/// The default port gives way to a listener.
+void check_admin_port(const config::BrokerConfig& config, Problems& problems) {
+    const auto admin = config::parse_admin_listener(config.text("admin.listeners"));
+    if (!config.raw.contains("admin.listeners") || !admin.ok()) return;
+    const std::optional<config::AdminListener>& own = *admin;
+    if (!own || own->port == 0) return;
+    const auto is_any = [](const std::string& host) {
+        return host.empty() || host == "0.0.0.0" || host == "::";
+    };
+    const auto address = [](const std::string& host) {
+        return host == "localhost" ? "127.0.0.1" : host;
+    };
+    for (const config::Listener& listener : config.listeners) {
+        if (listener.port != own->port) continue;
+        if (address(listener.host) != address(own->host) && !is_any(listener.host) &&
+            !is_any(own->host))
+            continue;
+        problems.push_back(
+            {"admin.listeners",
+             {cli::kFailed,
+              fmt::format("'admin.listeners' has the port of the listener {}", listener.name),
+              "Give admin.listeners another port, such as 9644."}});
+    }
+}
+
+/// The directory, or the nearest one above it that exists, or a file in it that the node must open.
+/// Empty if this user may use all of them.
+std::string unusable_path_of(const std::string& directory) {
     std::error_code ignored;
     std::filesystem::path path = std::filesystem::absolute(directory, ignored);
     while (::access(path.c_str(), F_OK) != 0 && path.has_relative_path())
         path = path.parent_path();
-    return ::access(path.c_str(), R_OK | W_OK | X_OK) == 0;
+    if (!std::filesystem::is_directory(path, ignored) ||
+        ::access(path.c_str(), R_OK | W_OK | X_OK) != 0)
+        return path;
+    for (const auto& [name, mode] : {std::pair{"meta.properties", R_OK},
+                                     {".lock", W_OK},
+                                     {"__cluster_metadata-0", R_OK | W_OK | X_OK}}) {
+        const std::string file = directory + "/" + name;
+        if (::access(file.c_str(), F_OK) == 0 && ::access(file.c_str(), mode) != 0) return file;
+    }
+    return {};
+}
+
+/// What belongs to another user than root is taken for the directory of a node that runs as that
+/// user.
+DirectoryVerdict verdict_on_unusable(const std::string& path, const std::string& directory) {
+    struct stat facts {};
+    const bool is_known = ::stat(path.c_str(), &facts) == 0;
+    if (is_known && facts.st_uid != 0 && facts.st_uid != ::geteuid() && S_ISDIR(facts.st_mode)) {
+        return {.condition =
+                    fmt::format("as the owner of {}, unless that user's check finds more", path)};
+    }
+    if (is_known && !S_ISDIR(facts.st_mode) && path.size() <= directory.size()) {
+        return {.refusal = {Errc::InvalidInput, fmt::format("{} is not a directory", path)},
+                .fix = "Name a directory in log.dirs."};
+    }
+    return {.refusal = {Errc::Permission, fmt::format("this user may not use {}", path)},
+            .fix = fmt::format("Run the check as the node's user. If that is this user, create {} "
+                               "and make the user the "
+                               "owner of all its files.",
+                               directory)};
 }
 
 }  // namespace
@@ -106,6 +163,7 @@ std::vector<StartProblem> start_problems(const config::BrokerConfig& config,
     if (!worker_is_optional) check_worker_program(config, problems);
     check_kerberos_listeners(config, problems);
     check_store_places(config, problems);
+    check_admin_port(config, problems);
     if (const auto registry = outside_registry(config); !registry.ok() && config.broker_role) {
         problems.push_back({"schema.registry.url",
                             {cli::kUsage, registry.status().message(),
@@ -148,23 +206,19 @@ DirectoryVerdict check_directories(const config::BrokerConfig& config,
                                    const std::string& cluster_id, const std::string& config_path) {
     config::BrokerConfig node = config;
     unify_directories(node);
-    if (!may_write_in(node.metadata_log_dir)) {
-        return {
-            {},
-            fmt::format("this user cannot write in {}, so the log directories were not checked; "
-                        "the node must run as a user that can",
-                        node.metadata_log_dir)};
+    if (const std::string path = unusable_path_of(node.metadata_log_dir); !path.empty()) {
+        return verdict_on_unusable(path, node.metadata_log_dir);
     }
     const auto files = net::make_posix_file_system(nullptr);
     if (directories_are_empty(*files, node)) {
-        const char* empty =
-            "the log directories are empty; before the start, run `millrace storage format`";
+        const char* formatted = "after `millrace storage format`";
         try {
             plan_first_start(node, cluster_id, config_path);
         } catch (const cli::Failure&) {
-            return {{}, empty};
+            return {.condition = formatted};
         }
-        return {{}, needs_scram_users(node) ? fmt::format("{} with --add-scram", empty) : ""};
+        return {.condition =
+                    needs_scram_users(node) ? fmt::format("{} with --add-scram", formatted) : ""};
     }
     Status refusal = broker::check_no_tiered_replicas(*files, node);
     if (refusal.ok()) {
@@ -176,7 +230,9 @@ DirectoryVerdict check_directories(const config::BrokerConfig& config,
         const Status names = storage::check_folder_names(*files, directory);
         if (refusal.ok() && names.errc() == Errc::InvalidInput) refusal = names;
     }
-    return {refusal, {}};
+    return {
+        .refusal = refusal,
+        .fix = "Compare the config with what is on disk: millrace storage info -c " + config_path};
 }
 
 }  // namespace millrace::app

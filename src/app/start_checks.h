@@ -28,8 +28,10 @@ std::vector<std::string> store_doubts(const config::BrokerConfig& config);
 bool needs_scram_users(const config::BrokerConfig& config);
 
 struct DirectoryVerdict {
-    Status refusal;          // with which the node would end
-    std::string first_step;  // what must happen before the start, or what this user cannot check
+    Status refusal{};  // with which the node would end
+    std::string fix{};
+    std::string
+        condition{};  // under which it would start, such as "after `millrace storage format`"
 };
 /// It runs the checks that a node makes when it opens its directories, and changes nothing.
 DirectoryVerdict check_directories(const config::BrokerConfig& config,

@@ -69,7 +69,8 @@ ConfigCheck check_names(const ConfigMap& proposed) {
     std::vector<std::string> prefix_missing;
     for (const auto& [name, text] : proposed) {
         const ConfigKey* key = metadata::find_config_key(ConfigResource::Broker, name);
-        if (key != nullptr && key->mode == DynamicMode::ReadOnly) fixed.push_back(name);
+        // The tier's store reads the plugin's keys only from the file, and some of them are secrets.
+        if (key != nullptr ? key->mode == DynamicMode::ReadOnly : name.starts_with("rsm.config.")) fixed.push_back(name);
         if (is_in(kListenerOnly, name)) prefix_missing.push_back(name);
     }
     if (!fixed.empty()) return listed("Cannot update these configs dynamically: [", fixed);

@@ -142,6 +142,9 @@ class Rules {
     }
 
     void logs() {
+        if (const int64_t bytes = reader_.number("table.worker.memory.bytes"); bytes > 0 && bytes < (256 << 20)) {
+            broken_.emplace_back("'table.worker.memory.bytes' must be at least 256MiB, or 0 or -1");
+        }
         std::vector<std::string> dirs =
             directory_paths(reader_.list(reader_.null("log.dirs") ? "log.dir" : "log.dirs"));
         std::sort(dirs.begin(), dirs.end());

@@ -104,7 +104,7 @@ Result<Uuid> ensure_directory_id(env::FileSystem& files, const std::string& dire
         storage::MetaProperties named = properties;
         named.directory_id = ensemble.make_directory_id(rng);
         MILLRACE_TRY(storage::write_meta_properties(files, directory, named, now));
-        log_info(kLog, "{} was formatted by an older release without a directory id; assigned the id {}",
+        log_info(kLog, "{} was formatted without a directory id; assigned the id {}",
                  directory, named.directory_id->to_string());
         properties = std::move(named);
     }

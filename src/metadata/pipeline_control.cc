@@ -50,7 +50,7 @@ ApiError check_nodes_know(const CommandContext& context, const char* key) {
     if (!node) return {};
     return {ErrorCode::InvalidConfig,
             fmt::format("{} needs a Millrace release that supports it on every node. Node {} is "
-                        "Apache Kafka or an older release. Upgrade or unregister it.",
+                        "Apache Kafka or Millrace 0.1.0. Upgrade or unregister it.",
                         key, node->value)};
 }
 
@@ -108,7 +108,7 @@ ApiError check_mount(const CommandContext& context, const std::string& topic,
     if (const auto broker = node_without(image.cluster.brokers, kTieredFeature)) {
         return refuse(fmt::format(
             "A mounted topic needs Millrace with remote.log.storage.system.enable=true on every "
-            "broker. Broker {} has it off, or is Apache Kafka or an older release.",
+            "broker. Broker {} has it off, or is Apache Kafka or Millrace 0.1.0.",
             broker->value));
     }
     return check_nodes_know(context, "remote.mount.url");
@@ -128,7 +128,7 @@ ApiError check_brokers_can_tier(const CommandContext& context, const std::string
         if (!features.contains(kTopicKeysFeature) || features.contains(kTieredFeature)) continue;
         return {ErrorCode::InvalidConfig,
                 fmt::format("{} needs remote.log.storage.system.enable=true on every broker. "
-                            "Broker {} has it off, or is an older release. Restart it with that "
+                            "Broker {} has it off, or is Millrace 0.1.0. Restart it with that "
                             "key, or unregister it.",
                             kSwitch, id.value)};
     }

@@ -38,6 +38,13 @@ DocumentFields json_fields(std::string_view text) {
         const auto& value = member->is_array() && !member->empty() ? member->front() : *member;
         if (const auto* string = value.get_ptr<const std::string*>()) {
             fields.emplace(member.key(), *string);
+        } else if (member.key() == "error" && value.is_object()) {
+            // The JSON APIs of Azure and Google.
+            for (const auto& [own, as_in_xml] :
+                 {std::pair{"code", "Code"}, {"message", "Message"}}) {
+                if (value.contains(own) && value[own].is_string())
+                    fields.emplace(as_in_xml, value[own].get<std::string>());
+            }
         } else if (value.is_number_unsigned()) {
             fields.emplace(member.key(), std::to_string(value.get<uint64_t>()));
         }

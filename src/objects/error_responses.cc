@@ -51,6 +51,8 @@ StoreError store_error_of(const Asked& asked, const HttpResponse& http) {
     for (const char* name : {"Details", "AuthenticationErrorDetail"}) {
         if (fields.contains(name)) message += " " + fields[name];
     }
+    if (fields.empty() && http.body.find('<') == std::string::npos)
+        message = http.body.substr(0, http.body.find('\n'));
     error.message = quoted_message(message, asked.secrets);
     const std::string id =
         first_word({http.header("x-amz-request-id"), http.header("x-ms-request-id"),
@@ -101,6 +103,12 @@ std::string permission_fix(const Asked& asked, const StoreError& error) {
     if (error.mentions("kms:")) {
         return "Allow kms:GenerateDataKey and kms:Decrypt on the KMS key, also in the key's "
                "policy.";
+    }
+    for (const char* policy :
+         {"vpc endpoint policy", "service control policy", "resource control policy",
+          "permissions boundary", "session policy"}) {
+        if (error.mentions(policy))
+            return fmt::format("Allow {} in the {} that the message names.", needed.s3, policy);
     }
     if (error.mentions("explicit deny")) {
         return asked.request.verb == env::ObjectVerb::Put
@@ -169,7 +177,8 @@ std::string denial_fix(const Asked& asked, const HttpResponse& http, const Store
     if (asked.signed_by == StoreAuth::Sas && error.mentions("expiry")) {
         return "Renew the SAS token. In the URL's credentials=FILE, that needs no restart.";
     }
-    const char* what = asked.signed_by == StoreAuth::Key   ? "AZURE_STORAGE_KEY is a key of"
+    const char* what = asked.signed_by == StoreAuth::Key
+                           ? "the connection string's key or AZURE_STORAGE_KEY is a key of"
                        : asked.signed_by == StoreAuth::Sas ? "AZURE_STORAGE_SAS_TOKEN is valid for"
                                                            : "the identity is in the tenant of";
     return fmt::format(
@@ -187,6 +196,9 @@ const char* rejection_fix(const Asked& asked, const StoreError& error) {
     }
     if (error.status == 501 && asked.request.conditional()) {
         return "Use a store that supports conditional writes.";
+    }
+    if (asked.url.kind == StoreKind::Google && !asked.url.endpoint.empty()) {
+        return "Check that the server has the XML API of Cloud Storage. Some emulators lack it.";
     }
     return "Check the URL, and the store's documentation of this error.";
 }

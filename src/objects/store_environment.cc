@@ -109,6 +109,10 @@ constexpr IgnoredVariable kIgnoredVariables[] = {
     {StoreKind::S3, "AWS_CREDENTIAL_FILE", "", "use AWS_SHARED_CREDENTIALS_FILE"},
     {StoreKind::S3, "BOTO_CONFIG", "", "use AWS_SHARED_CREDENTIALS_FILE"},
     {StoreKind::S3, "AWS_SKIP_SIGNATURE", "", "every request is signed"},
+    {StoreKind::S3, "AWS_S3_EXPRESS", "", "directory buckets are not supported"},
+    {StoreKind::S3, "AWS_PROXY_URL", "", "set https_proxy"},
+    {StoreKind::Azure, "AZURE_PROXY_URL", "", "set https_proxy"},
+    {StoreKind::Google, "GOOGLE_PROXY_URL", "", "set https_proxy"},
     {StoreKind::Azure, "AZURE_STORAGE_ENCRYPTION_KEY", "", kOwnKeys},
     {StoreKind::Azure, "AZURE_STORAGE_USE_EMULATOR", "", "put endpoint=URL in the URL"},
     {StoreKind::Azure, "AZURE_TOKEN_CREDENTIALS", "", "choose the method with auth= in the URL"},
@@ -120,6 +124,29 @@ constexpr IgnoredVariable kIgnoredVariables[] = {
     {StoreKind::Google, "GOOGLE_CLOUD_UNIVERSE_DOMAIN", "", "put endpoint=URL in the URL"},
     {StoreKind::Google, "GOOGLE_API_USE_CLIENT_CERTIFICATE", "", "mutual TLS is not supported"},
 };
+
+/// Where an SDK would choose the other of two identities. Millrace keeps the choice of its release
+/// 0.1.0, so that an upgrade changes no identity. Empty otherwise.
+std::string second_identity(const StoreUrl& url, const StoreVariables& all) {
+    const auto has = [&all](StoreVariables::Names names) {
+        return all.first_credential(names) != nullptr;
+    };
+    if (url.kind == StoreKind::Azure && has({"AZURE_FEDERATED_TOKEN_FILE"}) &&
+        has({"AZURE_CLIENT_SECRET", "AZURE_CLIENT_CERTIFICATE_PATH"})) {
+        return "the client's secret or certificate is ignored; unset AZURE_FEDERATED_TOKEN_FILE to "
+               "use it";
+    }
+    const NamedValues* usual = all.profile("default");
+    if (url.kind == StoreKind::S3 && url.auth == StoreAuth::Automatic &&
+        all.named_profile().empty() && usual != nullptr &&
+        (usual->contains("aws_access_key_id") || usual->contains("role_arn")) &&
+        !has({"AWS_ACCESS_KEY_ID", "AWS_WEB_IDENTITY_TOKEN_FILE"}) &&
+        has({"AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "AWS_CONTAINER_CREDENTIALS_FULL_URI"})) {
+        return "the default profile's credentials are ignored for the container's; put "
+               "auth=profile or auth=container in the URL";
+    }
+    return {};
+}
 
 /// `mounts` is in the format of /proc/self/mounts. The last mount that holds the directory counts.
 bool caches_missing_names(std::string_view mounts, const std::string& directory) {
@@ -175,6 +202,8 @@ std::vector<std::string> store_warnings(const StoreUrl& url, const Variables& va
             "{} is ignored; {}", all->setting(ignored.name).empty() ? ignored.key : ignored.name,
             ignored.instead));
     }
+    if (std::string text = second_identity(url, *all); !text.empty())
+        warnings.push_back(std::move(text));
     // The Python SDKs trust this file. libcurl does not know the variable.
     const Result<StoreUrl> resolved = resolve_store(url, variables, port);
     for (const char* name : {"REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE"}) {

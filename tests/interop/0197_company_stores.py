@@ -5,6 +5,7 @@
 import hashlib
 import importlib
 import os
+import threading
 import urllib.parse
 from xml.sax.saxutils import escape
 
@@ -18,6 +19,17 @@ stores = importlib.import_module("0135_object_stores")
 
 SEGMENT_BYTES = 70 << 20
 RECORD = 500_000
+
+
+def fill_a_segment(cluster):
+    tiered.create(cluster, "big", **{"segment.bytes": SEGMENT_BYTES})
+    values = "".join(os.urandom(RECORD // 2).hex() + "\n" for _ in range(SEGMENT_BYTES // RECORD + 3))
+    cluster.run("produce", "big", stdin=values)
+    return values
+
+
+def open_uploads(store):
+    return object_stores.texts(store.expect((200,), "GET", "", {"uploads": ""}), "UploadId")
 
 
 def upload_in_parts(world, store, is_second_part):
@@ -34,9 +46,7 @@ def upload_in_parts(world, store, is_second_part):
 
     endpoint = Mock(world, respond).url + store.endpoint.removeprefix(store.address)
     cluster = tiered.start(world, store, url=store.url(tiered.PREFIX, endpoint))
-    tiered.create(cluster, "big", **{"segment.bytes": SEGMENT_BYTES})
-    values = "".join(os.urandom(RECORD // 2).hex() + "\n" for _ in range(SEGMENT_BYTES // RECORD + 3))
-    cluster.run("produce", "big", stdin=values)
+    values = fill_a_segment(cluster)
     check(tiered.wait_until_tiered(cluster, "big") > 0, "no segment was uploaded")
     read = cluster.run("consume", "big", "--from", "earliest", "-n", values.count("\n"), "-f", "%s\n")
     check(read == values, "the records differ")
@@ -48,7 +58,27 @@ def test_s3_gets_a_large_segment_in_parts(world):
     world.only_millrace()
     store = object_stores.minio(world)
     upload_in_parts(world, store, lambda request: "partNumber=2" in request.target)
-    check_equal(object_stores.texts(store.expect((200,), "GET", "", {"uploads": ""}), "UploadId"), [], "open uploads")
+    check_equal(open_uploads(store), [], "open uploads")
+
+
+def test_a_stop_aborts_an_upload_in_parts(world):
+    world.only_millrace()
+    store, reached, released = object_stores.minio(world), threading.Event(), threading.Event()
+    world.at_end(released.set)
+
+    def respond(request):
+        if "partNumber=2" not in request.target:
+            return request.forward(store.port)
+        reached.set()
+        released.wait()
+        return None
+
+    cluster = tiered.start(world, store, url=store.url(tiered.PREFIX, Mock(world, respond).url))
+    fill_a_segment(cluster)
+    wait_for(reached.is_set, "the second part")
+    check_equal(len(open_uploads(store)), 1, "open uploads")
+    cluster.node(1).stop()
+    check_equal(open_uploads(store), [], "open uploads after the stop")
 
 
 def test_azure_gets_a_large_segment_in_blocks(world):
@@ -158,26 +188,40 @@ def test_the_libcurl_of_rhel_9(world):
     check(mock.requests[0].headers["User-Agent"].startswith("Millrace/"), "the client does not name itself")
 
 
-def test_a_node_stops_while_its_share_hangs(world):
-    """A preloaded open() never returns, as on a hard NFS mount whose server is away."""
+HANGING_SHARE = r"""
+#include <string.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+static void hang(const char* path) {
+    if (!strstr(path, SHARE) || access("away", F_OK) != 0) return;
+    write(2, "HANGS\n", 6);
+    for (;;) pause();
+}
+int open(const char* path, int flags, int mode) { hang(path); return syscall(SYS_openat, -100, path, flags, mode); }
+int stat(const char* path, void* facts) { hang(path); return syscall(SYS_newfstatat, -100, path, facts, 0); }
+"""
+
+
+def test_a_node_stops_and_starts_while_its_share_hangs(world):
+    """Preloaded calls never return, as on a hard NFS mount whose server is away."""
     store = object_stores.directory(world)
     cluster = tiered.start(world, store)
     tiered.create(cluster, "t")
-    source = world.folder / "hang.c"
-    source.write_text(
-        "#include <string.h>\n#include <sys/syscall.h>\n#include <unistd.h>\n"
-        "int open(const char* path, int flags, int mode) {\n"
-        f'  if (strstr(path, "{store.path}") && !access("away", F_OK))\n'
-        '    { write(2, "HANGS\\n", 6); for (;;) pause(); }\n'
-        "  return syscall(SYS_openat, -100, path, flags, mode); }\n"
-    )
-    command(["cc", "-shared", "-fPIC", "-w", "-o", world.folder / "hang.so", source])
+    source, library = world.folder / "hang.c", world.folder / "hang.so"
+    source.write_text(HANGING_SHARE)
+    command(["cc", "-shared", "-fPIC", "-w", f'-DSHARE="{store.path}"', "-o", library, source])
+
+    def preload():
+        os.putenv("LD_PRELOAD", str(library))
+
     node = cluster.node(1).stop()
-    node.start(limits=lambda: os.putenv("LD_PRELOAD", str(world.folder / "hang.so")))
+    node.start(limits=preload)
     (node.directory / "away").touch()
     tiered.write(cluster, "t", 1)
     wait_for(lambda: "HANGS" in node.log.read_text(), "an upload to hang")
-    node.stop().start()
+    node.stop()
+    command([world.millrace, "config", "check", node.config], cwd=node.directory, preexec_fn=preload)
+    node.start(limits=preload).kill().start()
     tiered.wait_until_tiered(cluster, "t")
     tiered.check_records(cluster, "t")
 

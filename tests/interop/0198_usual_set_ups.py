@@ -4,7 +4,9 @@
 
 import http.server
 import json
+import os
 import re
+import shutil
 import ssl
 import threading
 import urllib.request
@@ -12,7 +14,7 @@ import urllib.request
 import object_stores
 from certificates import Certificate
 from cluster import PASSWORD, PLAIN, Cluster
-from harness import ROOT, check, check_equal, check_in, command, free_ports, main, wait_for
+from harness import ROOT, check, check_equal, check_in, command, free_ports, main, skip, wait_for
 from http_api import Api
 from record_fixtures import Record
 
@@ -57,7 +59,17 @@ def test_config_check_refuses_what_the_start_refuses(world):
         node.settings["schema.registry.url"] = "https://127.0.0.1:1"
         node.settings["schema.registry.ssl.truststore.location"] = node.directory / "missing"
 
-    for fault in (store_in_the_logs, another_node_id, a_foreign_folder, a_missing_truststore):
+    def a_file_as_directory(node):
+        node.settings["log.dirs"] = node.config
+
+    def the_port_of_a_listener(node):
+        node.settings["admin.listeners"] = f"http://{node.server}"
+
+    def a_tiny_worker(node):
+        node.settings["table.worker.memory.bytes"] = 1024
+
+    faults = (store_in_the_logs, another_node_id, a_foreign_folder, a_missing_truststore, a_file_as_directory)
+    for fault in (*faults, the_port_of_a_listener, a_tiny_worker):
         node = world.broker(name=fault.__name__, started=False).format()
         command([world.millrace, "config", "check", node.config])
         fault(node)
@@ -65,6 +77,30 @@ def test_config_check_refuses_what_the_start_refuses(world):
         for words in (["config", "check"], ["start"]):
             code, _, errors = command([world.millrace, *words, node.config], code=None)
             check(code != 0 and "fix: " in errors, f"{words} with {fault.__name__}: exit code {code}: {errors}")
+
+
+def test_config_check_sees_directories_that_root_has_formatted(world):
+    world.only_millrace()
+    if os.geteuid() != 0:
+        skip("running a command as another user needs root")
+    node = world.broker(started=False).format()
+    program = shutil.copy(world.millrace, world.folder)
+    world.folder.chmod(0o755)
+    for mode in (0o755, 0o777):
+        node.data.chmod(mode)
+        for words in (["config", "check"], ["start"]):
+            code, out, errors = command([program, *words, node.config], code=None, user=65534)
+            check(code != 0, f"{words} with the mode {mode:o}: {out}{errors}")
+
+
+def test_no_credential_of_a_store_is_printed_or_stored(world):
+    world.only_millrace()
+    node = world.broker(started=False, table_ur="abfss://c@a?sv=1&sig=hush")
+    _, out, errors = command([world.millrace, "config", "check", node.config], code=None)
+    check("table.ur" in out and "hush" not in out + errors, out + errors)
+    change = "rsm.config.storage.aws.secret.access.key=hush"
+    code, _, errors = Cluster(world, 1).run("config", "set", "broker", 1, change, code=None)
+    check(code != 0 and "config file" in errors and "hush" not in errors, errors)
 
 
 def test_the_api_of_a_node_with_a_private_authority_and_java_s_ciphers(world):
@@ -103,7 +139,16 @@ def test_the_audit_log_names_the_caller_of_the_api(world):
     check_equal(status, 403, "the status")
     log = cluster.node(1).log
     denials = wait_for(lambda: re.findall(r"User:bob is Denied.*", log.read_text()), "a denial in the log")
-    check(all("127.0.0.2" in line for line in denials), f"the denials: {denials}")
+    check(all("from host = 127.0.0.2 " in line for line in denials), f"the denials: {denials}")
+
+    # A Kafka client cannot choose its host in the log.
+    file = world.folder / "bob"
+    login = f"sasl.mechanisms=PLAIN\nsasl.username=bob\nsasl.password={PASSWORD}\n"
+    file.write_text(f"security.protocol=SASL_PLAINTEXT\n{login}millrace.http.caller=192.0.2.7 proved\n")
+    options = ["-b", f"127.0.0.1:{cluster.user_ports[1]}", "--command-config", file]
+    command([world.millrace, "topic", "create", "y", *options], code=4)
+    stated = wait_for(lambda: re.findall(r".*192\.0\.2\.7.*", log.read_text()), "a denial with the stated address")
+    check(all("from host = 127.0.0.1 " in line for line in stated), f"the denials: {stated}")
 
 
 def test_an_outside_registry_with_two_urls_mutual_tls_and_a_token(world):
@@ -162,7 +207,7 @@ def test_files_as_people_save_them(world):
     cluster.run("schema", "register", "a-value", saved("A.AVSC", '"string"'))
 
     cluster.create("lines")
-    cluster.run("produce", "lines", stdin="a\rb\r")
+    check_in("each carriage return ends", cluster.run("produce", "lines", stdin="a\rb\r", code=None)[2])
     cluster.script("console-producer", "--topic", "lines", stdin="c\rd\r")
     check_equal(cluster.consume("lines"), list("abcd"), "the records")
 

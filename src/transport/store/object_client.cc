@@ -124,13 +124,27 @@ class CloudStore final : public TransferStore {
                 upload.take(unreadable(request, form.status()));
                 continue;
             }
-            // The parts of a cancelled upload must go too.
-            const ObjectTransfer not_cancelled;
             const bool aborts = form->stage.kind == objects::UploadStage::Kind::Abort;
-            upload.take(
-                send_as(upload.request(), *std::move(form), aborts ? not_cancelled : transfer));
+            upload.take(aborts && ends(transfer)
+                            ? send_last(upload.request(), *std::move(form))
+                            : send_as(upload.request(), *std::move(form), transfer));
         }
         return upload.was_refused() ? send(request, transfer) : *upload.result();
+    }
+
+    /// One short attempt that no cancellation ends. A store bills the parts of an upload until it
+    /// is aborted.
+    env::ObjectResponse send_last(const env::ObjectRequest& request, objects::RequestForm form) {
+        constexpr Duration kLastRequestTime = seconds(2);
+        std::unique_lock lock(mutex_);
+        const objects::CredentialResult found = cache_.current(now());
+        lock.unlock();
+        if (!found.credentials) return found.failure;
+        const std::atomic<bool> never = false;
+        HttpClient http({.stall_time = kLastRequestTime, .total_time = kLastRequestTime}, never);
+        objects::ObjectCall call(url_, request, std::move(form), {}, 0);
+        return call.take(http.exchange(call.attempt(*found.credentials, wall_time())), now())
+            .response;
     }
 
     env::ObjectResponse send(const env::ObjectRequest& request, const ObjectTransfer& transfer) {

@@ -139,6 +139,9 @@ TEST(StoreEnvironments, NothingIsIgnoredInSilence) {
     };
     EXPECT_TRUE(warnings("s3://b").starts_with("AWS_SSE_CUSTOMER_KEY_BASE64 is ignored"));
     EXPECT_EQ(warnings("gs://b"), "");
+    port.variables = {{"HOME", "/home"}, {"AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "/x"}};
+    port.files["/home/.aws/credentials"] = "[default]\naws_access_key_id=a\n";
+    EXPECT_TRUE(mentions(warnings("s3://b"), "auth=profile"));
     port.files["/proc/self/mounts"] =
         "a / ext4 rw 0 0\nb /share nfs4 rw 0 0\nc /safe nfs4 rw,lookupcache=pos 0 0\n";
     EXPECT_TRUE(mentions(warnings("file:///share/lake"), "lookupcache=positive"));

@@ -192,6 +192,10 @@ TEST(ObjectCalls, AnErrorHasTheStoresMessageAndRequestId) {
     EXPECT_TRUE(mentions(response.problem, "may not perform kms:GenerateDataKey"));
     EXPECT_TRUE(mentions(response.problem, "request id 4442587FB7D0A2F9"));
     EXPECT_TRUE(mentions(response.fix, "kms:Decrypt"));
+    for (const char* body : {R"({"error":{"code":"X","message":"the cause"}})", "the cause\n"}) {
+        const CallStep step = after("gs://b", ObjectRequest::get("k"), {reply(400, body)});
+        EXPECT_TRUE(mentions(step.response.problem, ": the cause")) << body;
+    }
 }
 
 TEST(StoreRequests, CarryEncryptionAndConditionsInEachCloudsHeaders) {

@@ -40,7 +40,8 @@ StoreStepResult store_step_result(const objects::CheckStep& step) {
 }
 
 void print_store_steps(const Context& context, const std::string& location,
-                       const std::vector<objects::CheckStep>& steps) {
+                       const std::vector<objects::CheckStep>& steps,
+                       const std::vector<std::string>& warnings) {
     Json items = Json::array();
     Table table({"STEP", "RESULT"});
     for (const objects::CheckStep& step : steps) {
@@ -52,6 +53,7 @@ void print_store_steps(const Context& context, const std::string& location,
                          {"fix", step.fix.empty() ? Json() : Json(step.fix)}});
     }
     if (context.json()) {
+        if (!items.empty()) items.front()["warnings"] = warnings;
         print_items("StoreCheck", std::move(items));
     } else {
         std::cout << (context.output == "name" ? location + "\n" : table.to_string());
@@ -85,16 +87,17 @@ void run_store_check(const Context& context, const StoreCheckOptions& options) {
 void check_and_report(const Context& context, const objects::StoreSettings& settings,
                       Duration timeout, objects::StoreUse use) {
     // The first step reports an error.
-    if (const auto warnings = transport::inspect_store(settings);
-        warnings.ok() && !context.json()) {
-        for (const std::string& warning : *warnings)
-            std::cerr << "warning: " << warning << '\n';
+    const auto inspected = transport::inspect_store(settings);
+    const std::vector<std::string> warnings =
+        inspected.ok() ? *inspected : std::vector<std::string>();
+    for (const std::string& warning : warnings) {
+        if (!context.json()) std::cerr << "warning: " << warning << '\n';
     }
     std::random_device random;
     const auto steps =
         objects::check_store(*transport::open_transfer_store(settings, {timeout, timeout}),
                              fmt::format("_millrace-check-{:08x}{:08x}", random(), random()), use);
-    print_store_steps(context, settings.url.location(), steps);
+    print_store_steps(context, settings.url.location(), steps, warnings);
     fail_if_store_failed(steps);
 }
 

@@ -107,6 +107,9 @@ void send_lines(const Options& options, const RecordInputOptions& form, int desc
             line = without_mark(*line);
             check_separator(options, form, *line, input.read_ahead());
         }
+        if (number == 2 && input.returns_end_lines()) {
+            std::cerr << "note: the input has no line feed, so each carriage return ends a record\n";
+        }
         if (form.json && line->find_first_not_of(" \t\r") == std::string_view::npos) continue;
         OutgoingRecord record;
         std::string warning;

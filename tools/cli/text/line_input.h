@@ -24,6 +24,7 @@ class LineInput {
     /// `idle` is called before a wait for input that is not there yet, so that a pipe is sent in
     /// large batches and a typed line at once.
     std::optional<std::string_view> next(const std::function<void()>& idle);
+    bool returns_end_lines() const { return returns_end_lines_; }
     /// What has been read beyond the last line; valid until the next call of next().
     std::string_view read_ahead() const { return std::string_view(pending_).substr(start_); }
 

@@ -22,8 +22,9 @@ objects::StoreSettings settings_of_url(const std::string& url) {
     auto parsed = objects::parse_store_url(url);
     if (!parsed.ok()) {
         throw Failure{kUsage, parsed.status().message(),
-                      "Give the URL as it is in table.url or remote.log.storage.url. Examples: "
-                      "millrace store check --help"};
+                      "Use a URL like abfss://CONTAINER@ACCOUNT/PREFIX, s3://BUCKET/PREFIX, "
+                      "gs://BUCKET/PREFIX "
+                      "or file:///PATH. Another server goes into ?endpoint=URL."};
     }
     objects::StoreSettings settings;
     settings.url = *std::move(parsed);

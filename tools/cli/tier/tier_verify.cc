@@ -11,6 +11,7 @@
 
 #include "cli/client/config_request.h"
 #include "cli/client/offsets.h"
+#include "cli/cluster/environment_file.h"
 #include "cli/text/output.h"
 #include "cli/tier/bucket_access.h"
 #include "cli/tier/segment_records.h"
@@ -319,6 +320,7 @@ void print_verify_text(const Verification& verification, const VerifyOptions& op
 }
 
 void run_tier_verify(Context& context, const VerifyOptions& options) {
+    take_environment_of_service();
     std::optional<objects::StoreSettings> settings;
     if (!options.url.empty()) settings = settings_of_url(options.url);
     Client client(context);
