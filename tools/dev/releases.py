@@ -27,7 +27,8 @@ def program(commit: str) -> pathlib.Path | None:
         if subprocess.run(command, cwd=source, check=False).returncode != 0:
             return None
     build = source / "build/release"
-    if build_progress.build(build, ["millrace"], resources.compilers(build)) != 0:
+    target = "programs" if (source / "src/worker").is_dir() else "millrace"  # schemas need the worker
+    if build_progress.build(build, [target], resources.compilers(build)) != 0:
         return None
     binary.symlink_to(build / "millrace")
     return binary
