@@ -51,8 +51,7 @@ StoreError store_error_of(const Asked& asked, const HttpResponse& http) {
     for (const char* name : {"Details", "AuthenticationErrorDetail"}) {
         if (fields.contains(name)) message += " " + fields[name];
     }
-    if (fields.empty() && http.body.find('<') == std::string::npos)
-        message = http.body.substr(0, http.body.find('\n'));
+    if (http.body.find_first_of("<{") == std::string::npos) message = http.body;
     error.message = quoted_message(message, asked.secrets);
     const std::string id =
         first_word({http.header("x-amz-request-id"), http.header("x-ms-request-id"),
