@@ -5,10 +5,10 @@ import json
 import shutil
 import subprocess
 
-from harness import HERE, command, die_with_parent, free_ports, skip, wait_for
+from harness import HERE, check, command, die_with_parent, free_ports, skip, wait_for
 from object_stores import installed
 
-VERSION = "9.16.1"
+VERSION = "8.6.1"  # later ones do not start on the Node.js 18 of Debian 12
 
 
 def library():
@@ -31,8 +31,7 @@ class Provider:
         world.at_end(self.process.wait)
         world.at_end(self.process.kill)
         wait_for(lambda: "{}" in self.log.read_text() or self.process.poll() is not None, "the provider")
-        if self.process.poll() is not None:
-            skip(f"this Node.js cannot run oidc-provider: {self.log.read_text()[-300:]}")
+        check(self.process.poll() is None, f"oidc-provider did not start: {self.log.read_text()[-600:]}")
 
     def tokens(self, grant):
         lines = [json.loads(line) for line in self.log.read_text().splitlines() if line.startswith('{"grant"')]
