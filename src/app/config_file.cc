@@ -111,9 +111,9 @@ std::string shown_line(const ConfigFile& file, const ConfigNote& note) {
     const bool secret = std::any_of(file.places.begin(), file.places.end(), [&](const auto& entry) {
         return entry.second.line == note.line && config::may_hold_secret(entry.first);
     });
-    // A flow mapping of YAML may hold keys that were refused, and so have no place.
     const size_t url = line.find("://");
     const bool in_url = url != std::string::npos && line.find_first_of("@?", url) != std::string::npos;
+    // A flow mapping of YAML may hold keys that were refused, and so have no place.
     if (!secret && !in_url && !(file.yaml && line.find('{') != std::string::npos)) return line;
     const size_t start = std::min(static_cast<size_t>(std::max(note.column - 1, 0)), line.size());
     return std::string(start, ' ') + line.substr(start, line.find_first_of("=: \t", start) - start) + " [hidden]";
