@@ -22,17 +22,21 @@ struct ScriptedCloud {
     std::vector<PlainHttpResponse> responses;
     std::vector<std::string> requests{};
 
-    Result<std::string> rack(Cloud cloud) {
-        return cloud_rack(cloud, [this](const PlainHttpRequest& request) {
-            requests.push_back(request.method + " " + request.target + " " + request.header);
-            return Result<PlainHttpResponse>(responses.at(requests.size() - 1));
-        });
+    Result<std::string> rack(Cloud cloud, bool within_zone = false) {
+        return cloud_rack(
+            cloud,
+            [this](const PlainHttpRequest& request) {
+                requests.push_back(request.method + " " + request.target + " " + request.header);
+                return Result<PlainHttpResponse>(responses.at(requests.size() - 1));
+            },
+            within_zone);
     }
 };
 
 /// The rack, or the name of the error.
-std::string rack_from(Cloud cloud, std::vector<PlainHttpResponse> responses) {
-    const auto rack = ScriptedCloud{std::move(responses)}.rack(cloud);
+std::string rack_from(Cloud cloud, std::vector<PlainHttpResponse> responses,
+                      bool within_zone = false) {
+    const auto rack = ScriptedCloud{std::move(responses)}.rack(cloud, within_zone);
     return rack.ok() ? *rack : errc_name(rack.status().errc());
 }
 
@@ -52,6 +56,17 @@ TEST(InstanceMetadata, AzureGivesTheZoneOrElseBothDomains) {
     for (const auto& [body, wanted] : cases)
         EXPECT_EQ(rack_from(Cloud::Azure, {{200, body}}), wanted) << body;
     EXPECT_EQ(rack_from(Cloud::Azure, {{200, std::string(10'000, '[')}}), "LimitExceeded");
+}
+
+TEST(InstanceMetadata, AzureAddsTheFaultDomainWithinAZoneOnRequest) {
+    const std::pair<const char*, const char*> cases[] = {
+        {R"({"zone":"2","location":"eastus","platformFaultDomain":"1"})", "/eastus-2/eastus-2-FD1"},
+        {R"({"zone":"2","location":"eastus"})", "Corrupt"},
+        {R"({"zone":"","platformFaultDomain":"1","platformUpdateDomain":"4"})", "FD1UD4"},
+    };
+    for (const auto& [body, wanted] : cases) {
+        EXPECT_EQ(rack_from(Cloud::Azure, {{200, body}}, true), wanted) << body;
+    }
 }
 
 TEST(InstanceMetadata, AwsIsAskedWithASessionToken) {
