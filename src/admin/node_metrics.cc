@@ -53,6 +53,8 @@ constexpr Metric kReceived{"", "", "millrace_received_bytes_total", true,
 constexpr Metric kSent{"", "", "millrace_sent_bytes_total", true, "Bytes sent to clients and other nodes."};
 constexpr Metric kParts{"", "", "millrace_partition_requests_total", true,
                         "Partitions in requests, by whether the connection's shard or another shard owns them."};
+constexpr Metric kShardMessages{"", "", "millrace_shard_messages_total", true,
+                                "Messages that a shard has sent to other shards."};
 constexpr Metric kCertificateStart{"", "", "millrace_tls_certificate_not_before_seconds", false,
                                    "Time from which a listener's certificate is valid, in Unix seconds."};
 constexpr Metric kCertificateEnd{"", "", "millrace_tls_certificate_not_after_seconds", false,
@@ -111,6 +113,9 @@ void add_parts(MetricPage& page, const std::vector<ShardFacts>& shards) {
     }
     page.add(kParts, {{"shard", "own"}}, static_cast<double>(at_home));
     page.add(kParts, {{"shard", "other"}}, static_cast<double>(away));
+    for (size_t shard = 0; shard < shards.size(); ++shard) {
+        page.add(kShardMessages, {{"shard", std::to_string(shard)}}, static_cast<double>(shards[shard].messages_sent));
+    }
 }
 
 void add_certificates(MetricPage& page, const std::vector<security::ListenerCertificates>& listeners) {

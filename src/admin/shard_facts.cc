@@ -20,6 +20,7 @@ ShardFacts facts_of(broker::Shard& shard) {
     facts.requests = shard.request_times().read();
     facts.unclean_elections = shard.unclean_elections();
     facts.parked_fetches = shard.parked_fetches().size();
+    facts.messages_sent = shard.shards().messages_sent();
     facts.parts_at_home = shard.shards().part_counts().at_home;
     facts.parts_away = shard.shards().part_counts().away;
     facts.dedup = shard.dedup_windows().figures();

@@ -33,6 +33,7 @@ struct ShardFacts {
     uint64_t parked_fetches = 0;
     uint64_t parked_writes = 0;
     uint64_t parked_deletions = 0;
+    uint64_t messages_sent = 0;  // to other shards
     uint64_t parts_at_home = 0;
     uint64_t parts_away = 0;
     broker::DedupFiguresByTopic dedup;

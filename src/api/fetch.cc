@@ -1,7 +1,8 @@
 // src/api/fetch.cc: Fetch (1).
 //
 // Served: v4-18.
-// Behavior: session, names, reads, then an answer or a long poll (KAFKA.md C.1-C.5). Records
+// Behavior: session, names, reads, then an answer or a long poll (KAFKA.md C.1-C.5). An incremental
+// request reads only the partitions that its session has as ready (broker/fetch_sessions.h). Records
 // are slices of segment files, never read here. Those below a tiered log's local start come from
 // the tier service in a second step (broker/tier_reads.h).
 // Version notes: v7 sessions (KIP-227), v11 the nearest replica (KIP-392), v12 divergence
@@ -20,6 +21,7 @@
 #include "api/note_owners.h"
 #include "millrace/api/request_context.h"
 #include "millrace/base/reply.h"
+#include "millrace/broker/fetch_sessions.h"
 #include "millrace/broker/long_poll.h"
 #include "millrace/broker/partition_request.h"
 #include "millrace/broker/shards.h"
@@ -90,9 +92,10 @@ ErrorCode missing(broker::Shard& shard, const FetchTarget& target, bool topic_kn
                : ErrorCode::UnknownTopicOrPartition;
 }
 
+bool is_incremental(const FetchContext& session) { return session.kind == FetchContext::Kind::Incremental; }
+
 bool remembers(const FetchContext& session) {
-    return session.kind == FetchContext::Kind::Full ||
-           session.kind == FetchContext::Kind::Incremental;
+    return session.kind == FetchContext::Kind::Full || is_incremental(session);
 }
 
 /// Of an id that nobody knows there is no name to ask for.
@@ -132,6 +135,7 @@ void make_parts(FetchOperation& operation) {
         if (remembers(operation.session) && !target.topic_id.is_zero() && !target.known_name) {
             target.known_name = std::make_shared<const std::string>(topic->name);
         }
+        if (is_incremental(operation.session)) part.slot = operation.session.slots[operation.parts.size() - 1];
         part.topic_id = topic->id;
         part.fetch_offset = target.fetch_offset;
         part.log_start = target.log_start_offset;
@@ -304,17 +308,22 @@ bool answered_throttled(FetchOperation& operation) {
     return true;
 }
 
-replication::FetchFinish finish_session(FetchOperation& operation) {
-    if (operation.session.kind == FetchContext::Kind::Sessionless) return {};
+std::vector<FetchAnswerFacts> facts_of(const std::vector<broker::ReadRecords::Part>& parts) {
     std::vector<FetchAnswerFacts> facts;
-    facts.reserve(operation.parts.size());
-    for (const broker::ReadRecords::Part& part : operation.parts) {
+    facts.reserve(parts.size());
+    for (const broker::ReadRecords::Part& part : parts) {
         facts.push_back(facts_of(part.read));
         // Where to read instead is told in every answer, like a divergence.
         facts.back().must_tell |= part.nearer != kNoNode;
+        facts.back().is_idle = part.is_idle;
     }
-    broker::Shard& shard = operation.context.shard();
-    replication::FetchFinish finish = shard.fetch_sessions().finish(operation.session, facts, shard.env().clock.now());
+    return facts;
+}
+
+replication::FetchFinish finish_session(FetchOperation& operation) {
+    if (operation.session.kind == FetchContext::Kind::Sessionless) return {};
+    replication::FetchFinish finish =
+        operation.context.shard().fetch_sessions().finish(operation.session, facts_of(operation.parts));
     for (size_t i = 0; operation.early_parts > 0 && i < finish.include.size(); ++i) {
         if (is_early(operation.terms, operation.parts[i])) finish.include[i] = false;
     }
@@ -355,6 +364,7 @@ void note_call(FetchOperation& operation) {
 void look(const OperationPtr& operation) {
     broker::Shard& shard = operation->context.shard();
     make_parts(*operation);
+    if (is_incremental(operation->session)) shard.fetch_sessions().on_reading(operation->session, operation->parts);
     if (operation->terms.progress) note_owners(operation->context, operation->parts);
     if (operation->terms.replica.value >= 0) {
         note_call(*operation);
@@ -364,16 +374,25 @@ void look(const OperationPtr& operation) {
     broker::ask_partitions<broker::ReadRecords>(shard, operation);
 }
 
+void look_again(const OperationPtr& operation) {
+    if (is_incremental(operation->session)) operation->context.shard().fetch_sessions().look(operation->session);
+    look(operation);
+}
+
 void park(FetchOperation& operation, int64_t bytes_wanted, Instant deadline) {
+    broker::Shard& shard = operation.context.shard();
     operation.terms.progress = false;
-    for (broker::ReadRecords::Part& part : operation.parts) part.read = {};
     broker::LongPoll::Wish wish;
     wish.bytes = bytes_wanted;
     wish.deadline = deadline;
     wish.of_follower = operation.terms.replica.value >= 0;
-    operation.poll.start(operation.context.shard(), operation.parts, wish,
-                         operation.shared_from_this(),
-                         [&operation] { look(operation.shared_from_this()); });
+    if (is_incremental(operation.session)) {
+        shard.fetch_sessions().rest(operation.session, facts_of(operation.parts), wish);
+        operation.parts.clear();  // the session watches them
+    }
+    for (broker::ReadRecords::Part& part : operation.parts) part.read = {};
+    operation.poll.start(shard, operation.parts, wish, operation.shared_from_this(),
+                         [&operation] { look_again(operation.shared_from_this()); });
 }
 
 /// Paced records do not wait for replica.fetch.min.bytes, which the pace may never allow at once.
@@ -408,7 +427,7 @@ void FetchOperation::on_answered() {
     const bool called = terms.replica.value >= 0 && shard.follower_calls() != follower_calls;
     const Instant now = shard.env().clock.now();
     const bool in_time = may_wait && !called && now < deadline;
-    if (!in_time || !summary.readable || summary.answer_now || !context.connected()) {
+    if (!in_time || !(summary.readable || session.has_idle) || summary.answer_now || !context.connected()) {
         if (summary.remote && context.connected()) return fetch_remote(*this);
         if (asked_store) keep_within(terms.max_bytes, parts);
         fetch_finish(*this);
@@ -474,14 +493,6 @@ void fetch(RequestContext&& context, Request request, Reply<Response> reply) {
     terms.replica = NodeId(version >= 15 ? request.replica_state.replica_id : request.replica_id);
     const bool of_follower = terms.replica.value >= 0;
     if (of_follower) context.exempt_from_quotas();
-    operation->session = shard.fetch_sessions().open(
-        {version, request.session_id, request.session_epoch, of_follower},
-        targets_of(request, version), forgotten_of(request), now);
-    if (operation->session.kind == FetchContext::Kind::Error) {
-        Response response;
-        response.error_code = code(operation->session.error);
-        return reply.send(std::move(response));
-    }
     if (of_follower) {
         terms.replica_epoch = BrokerEpoch(version >= 15 ? request.replica_state.replica_epoch : -1);
         const metadata::BrokerImage* broker = shard.image().cluster.broker(terms.replica);
@@ -501,12 +512,23 @@ void fetch(RequestContext&& context, Request request, Reply<Response> reply) {
         terms.max_bytes = std::min<int64_t>(
             terms.max_bytes, shard.client_quotas().fetch_bytes_max(client_of(context)));
     }
+    operation->min_bytes = std::min<int64_t>(request.min_bytes, terms.max_bytes);
+    terms.subscriber.min_bytes = static_cast<int32_t>(operation->min_bytes);
+    operation->session = shard.fetch_sessions().open({version, request.session_id, request.session_epoch, of_follower},
+                                                     targets_of(request, version), forgotten_of(request), terms,
+                                                     {context.access, context.connection});
+    if (operation->session.kind == FetchContext::Kind::Error) {
+        Response response;
+        response.error_code = code(operation->session.error);
+        return reply.send(std::move(response));
+    }
     operation->context = std::move(context);
     operation->reply = std::move(reply);
-    operation->min_bytes = std::min<int64_t>(request.min_bytes, terms.max_bytes);
     operation->may_wait = request.max_wait_ms > 0;
     operation->deadline = now + milliseconds(std::max(0, request.max_wait_ms));
-    look(operation);
+    const bool ends_at_once = !operation->may_wait || operation->min_bytes <= 0;
+    if (!ends_at_once || !operation->session.has_idle || shard.shards().count() == 1) return look(operation);
+    shard.fetch_sessions().catch_up(operation->session, [operation] { look_again(operation); });
 }
 
 /// A client that connects anew may go on with its session, which is where its last connection was.
@@ -516,7 +538,7 @@ void fetch_session_of(broker::Shard& shard, int32_t session_id, std::shared_ptr<
         [session_id](broker::Shard& other) { return other.fetch_sessions().take(session_id); },
         [&shard, request = std::move(request)](std::vector<Session> found) {
             for (Session& session : found) {
-                if (session) shard.fetch_sessions().adopt(std::move(session), shard.env().clock.now());
+                if (session) shard.fetch_sessions().adopt(std::move(session));
             }
             fetch(std::move(request->context), std::move(request->request), std::move(request->reply));
         });

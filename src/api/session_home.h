@@ -7,6 +7,7 @@
 #include "api/home_choice.h"
 #include "api/login.h"
 #include "millrace/api/session.h"
+#include "millrace/broker/fetch_sessions.h"
 #include "millrace/broker/shard.h"
 
 namespace millrace::api {

@@ -91,8 +91,7 @@ Session::Session(SessionHost& host, MovedSession from, MoveFunction<void()> wake
     home_->choice.on_moved(host_.here());
     if (from.parts_->has_share_sessions) end_share_sessions_ = broker::share_connection_end(*host_.shard_, facts_->id);
     if (from.parts_->fetch_session == nullptr) return;
-    broker::Shard& shard = *host_.shard_;
-    shard.fetch_sessions().adopt(std::move(from.parts_->fetch_session), shard.env().clock.now());
+    host_.shard_->fetch_sessions().adopt(std::move(from.parts_->fetch_session));
 }
 
 }  // namespace millrace::api

@@ -80,10 +80,11 @@ class ShareOperation final
             }
         }
         if (opens()) context_.slot.note_share_session(context_.shard());
-        broker::step_share_session(context_.shard(), std::move(step),
-                                   [self = this->shared_from_this()](broker::ShareSession session) {
-                                       self->on_session(std::move(session));
-                                   });
+        broker::step_share_session(
+            context_.shard(), std::move(step), [this] { return context_.connected(); },
+            [self = this->shared_from_this()](broker::ShareSession session) {
+                self->on_session(std::move(session));
+            });
     }
 
   private:
@@ -206,17 +207,13 @@ class ShareOperation final
         // Each request begins with a random partition, so that none starves.
         const std::vector<share::PartitionId>& all = *session_.view.partitions;
         const auto first = static_cast<size_t>(opens() ? 0 : shard.rng().next());
-        for (size_t i = 0; i < all.size(); ++i) {
-            const share::PartitionId& id = all[(first % all.size() + i) % all.size()];
-            const ErrorCode error = share_partition_error(context_, id);
-            if (error == ErrorCode::None) {
-                wanted.partitions.push_back(id);
-            } else {
-                answers_[id].fetched.error = error;
-            }
-        }
+        wanted.partitions = session_.view.partitions;
+        if (!all.empty()) wanted.first = all[first % all.size()];
+        const broker::ShareCheck check{
+            [this](const share::PartitionId& id) { return share_partition_error(context_, id); },
+            {context_.access, context_.connection}};
         broker::acquire_records(
-            shard, wanted,
+            shard, wanted, check,
             [self = this->shared_from_this()](std::vector<broker::SharedRecords> found) {
                 self->on_acquired(std::move(found));
             });

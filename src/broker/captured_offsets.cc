@@ -20,6 +20,7 @@ void SetCapturedOffsets::serve(
 
 void Partition::set_captured(const wire::CapturedOffset& captured) {
     if (leader_ && captured.offset != captured_.offset) on_tier_change();
+    follower_watches_.notify(0);
     captured_ = captured;
     hold_uncaptured();
 }

@@ -111,12 +111,14 @@ void FetchDriver::update(Partition& partition) {
                           partition.leader_epoch() == known->second.epoch;
         if (same) return;
         links_.at(known->second.leader)->machine.unfollow(key);
+        links_.at(known->second.leader)->behind.erase(key);
         followed_.erase(known);
         if (tiered_starts_) tiered_starts_->forget(key);
     }
     if (leader.has_value()) {
         link_to(*leader).machine.follow(key, partition.follow_position());
         followed_[key] = {*leader, partition.leader_epoch(), caught_up};
+        if (!caught_up) link_to(*leader).behind.insert(key);
         // An answer that comes meanwhile is of no use, and a session would not say its watermark again.
         if (partition.is_writing()) wait_for_write(link_to(*leader), key, caught_up ? kNoOffset : Offset(INT64_MAX));
         if (partition.is_tiered() && TieredStarts::asks_first(shard_, partition)) start_tiered(link_to(*leader), key);
@@ -128,6 +130,7 @@ void FetchDriver::forget(const Uuid& topic_id, PartitionIndex index) {
     const auto known = followed_.find({topic_id, index});
     if (known == followed_.end()) return;
     links_.at(known->second.leader)->machine.unfollow(known->first);
+    links_.at(known->second.leader)->behind.erase(known->first);
     if (tiered_starts_) tiered_starts_->forget(known->first);
     followed_.erase(known);
     schedule();
@@ -263,10 +266,8 @@ void FetchDriver::hold_throttled(Link& link, Instant now) {
     if (free_at <= now) return;
     // No longer at once: the rate may be raised meanwhile.
     free_at = std::min(free_at, now + milliseconds(shard_.config().replica_fetch_backoff_ms));
-    for (const auto& [key, followed] : followed_) {
-        if (followed.leader == link.leader && is_throttled(key, followed)) {
-            link.machine.hold(key, free_at);
-        }
+    for (const FetchKey& key : link.behind) {
+        if (is_throttled(key, followed_.at(key))) link.machine.hold(key, free_at);
     }
 }
 
@@ -434,7 +435,10 @@ void FetchDriver::note_position(Link& link, const FetchKey& key, Offset leader_m
     const Partition* here = partition(key);
     if (known == followed_.end() || here == nullptr || known->second.leader != link.leader) return;
     const replication::FetchPosition position = here->follow_position();
-    known->second.caught_up = leader_mark <= position.fetch_offset;
+    const bool caught_up = leader_mark <= position.fetch_offset;
+    if (std::exchange(known->second.caught_up, caught_up) != caught_up) {
+        if (link.behind.erase(key) == 0) link.behind.insert(key);
+    }
     link.machine.on_position(key, position);
 }
 

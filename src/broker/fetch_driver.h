@@ -55,6 +55,7 @@ class FetchDriver {
         /// Those of them that are catching up. Nobody waits for them, but polls are short until `copying_until`.
         std::set<replication::FetchKey> copying;
         Instant copying_until;
+        std::set<replication::FetchKey> behind;  // those that are not `caught_up`
         bool reachable = true;   // the last one was answered; the log says only changes
         SilenceTimer silence;    // from the first unanswered fetch to the next answer
     };

@@ -7,51 +7,62 @@
 
 namespace millrace::broker {
 
+void FetchWatch::link(FetchWatchList& list) {
+    unlink();
+    link_ = &list.first_;
+    next_ = std::exchange(list.first_, this);
+    if (next_ != nullptr) next_->link_ = &next_;
+}
+
+void FetchWatch::unlink() {
+    if (link_ == nullptr) return;
+    *link_ = next_;
+    if (next_ != nullptr) next_->link_ = link_;
+    link_ = nullptr;
+}
+
 FetchWatchList::~FetchWatchList() {
     // The partition goes away: whoever waits must look again, and must not unlink from us later.
-    while (first_ != nullptr) {
-        FetchWait* wait = first_->wait;
-        wait->unlink_all();
-        wait->on_progress(kWakeEveryFetch);
+    while (FetchWatch* const watch = first_) {
+        watch->unlink();
+        watch->on_progress(kWakeEveryFetch);
     }
 }
 
 size_t FetchWatchList::size() const {
     size_t count = 0;
-    for (const FetchWatch* watch = first_; watch != nullptr; watch = watch->next) ++count;
+    for (const FetchWatch* watch = first_; watch != nullptr; watch = watch->next_) ++count;
     return count;
 }
 
 void FetchWatchList::notify(int64_t bytes) {
-    for (FetchWatch* watch = first_; watch != nullptr; watch = watch->next) {
-        watch->wait->on_progress(bytes);
-    }
+    for (FetchWatch* next = first_; next != nullptr;) std::exchange(next, next->next_)->on_progress(bytes);
 }
 
 void FetchWatchList::abandon_all() {
-    while (first_ != nullptr) {
-        FetchWait* wait = first_->wait;
-        wait->unlink_all();
-        const std::shared_ptr<void> dropped = std::move(wait->owner_);
+    while (FetchWatch* const watch = first_) {
+        watch->unlink();
+        watch->on_abandoned();
     }
+}
+
+void FetchWait::Watch::on_abandoned() {
+    wait->unlink_all();
+    const std::shared_ptr<void> dropped = std::move(wait->owner_);
 }
 
 FetchWait::FetchWait(env::Timers& timers, int64_t bytes_needed, MoveFunction<void()> wake)
     : timers_(timers), bytes_needed_(bytes_needed), wake_(std::move(wake)) {}
 
-FetchWait::~FetchWait() {
-    timers_.cancel(timer_);
-    unlink_all();
-}
+FetchWait::~FetchWait() { timers_.cancel(timer_); }
+
+void FetchWait::reserve(size_t partitions) { watches_ = std::vector<Watch>(partitions); }
 
 void FetchWait::watch(FetchWatchList& list) {
-    MILLRACE_ASSERT(watches_.size() < watches_.capacity(), "reserve() before watch()");
-    Linked& linked = watches_.emplace_back();
-    linked.list = &list;
-    linked.watch.wait = this;
-    linked.watch.next = list.first_;
-    if (list.first_ != nullptr) list.first_->previous = &linked.watch;
-    list.first_ = &linked.watch;
+    MILLRACE_ASSERT(watch_count_ < watches_.size(), "reserve() before watch()");
+    Watch& added = watches_[watch_count_++];
+    added.wait = this;
+    added.link(list);
 }
 
 void FetchWait::arm(Instant deadline, std::shared_ptr<void> owner) {
@@ -87,17 +98,7 @@ void FetchWait::fire() {
 }
 
 void FetchWait::unlink_all() {
-    for (Linked& linked : watches_) {
-        if (linked.list == nullptr) continue;
-        FetchWatch& watch = linked.watch;
-        if (watch.previous != nullptr) {
-            watch.previous->next = watch.next;
-        } else {
-            linked.list->first_ = watch.next;
-        }
-        if (watch.next != nullptr) watch.next->previous = watch.previous;
-        linked.list = nullptr;
-    }
+    for (Watch& each : watches_) each.unlink();
 }
 
 }  // namespace millrace::broker

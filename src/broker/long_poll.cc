@@ -85,7 +85,7 @@ void LongPoll::start(Shard& here, const std::vector<ReadRecords::Part>& seen, co
     wake_ = std::move(wake);
     ++round_;
     Wish own = wish;
-    if (here.shards().count() > 1) {
+    if (here.shards().count() > 1 && !seen.empty()) {
         // At least one of several owners has its share when all together have enough.
         std::set<ShardId> owners;
         for (const ReadRecords::Part& part : seen) {
@@ -96,10 +96,11 @@ void LongPoll::start(Shard& here, const std::vector<ReadRecords::Part>& seen, co
         watch_elsewhere(seen, own, operation);
     }
     wait_ = std::make_shared<FetchWait>(here.env().timers, own.bytes, [this] { end(); });
-    wait_->reserve(seen.size() + 2);
+    wait_->reserve(seen.size() + 3);
     wait_->watch(here.parked_fetches());
     if (wish.of_follower) wait_->watch(here.parked_follower_fetches());
-    const int64_t missed = watch(*wait_, here, seen, wish.of_follower);
+    if (wish.news != nullptr) wait_->watch(*wish.news);
+    const int64_t missed = std::max(wish.news_bytes, watch(*wait_, here, seen, wish.of_follower));
     wait_->arm(wish.deadline, std::move(operation));
     // While others answered the read.
     if (missed > 0) wait_->on_progress(missed);

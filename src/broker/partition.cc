@@ -10,6 +10,7 @@
 #include "millrace/env/clock.h"
 #include "millrace/record/control_record.h"
 #include "millrace/storage/log_damage.h"
+#include "millrace/storage/log_start_watch.h"
 
 namespace millrace::broker {
 
@@ -40,6 +41,9 @@ Partition::Partition(PartitionHost& host, TopicPartition name, Uuid topic_id, st
 void Partition::watch_log() {
     storage::watch_for_damage(*log_, [this, alive = alive_.watch()] {
         if (alive) host_.on_damage(topic_id_, name_.partition);
+    });
+    storage::watch_log_start(*log_, [this, alive = alive_.watch()] {
+        if (alive) note_change();
     });
     if (storage::damage_of(*log_).needs_repair()) host_.on_damage(topic_id_, name_.partition);
 }
@@ -72,6 +76,7 @@ void Partition::switch_log(storage::Log& log, Uuid directory_id) {
     // No write or flush of the old log may report its end.
     alive_.renew();
     watch_log();
+    note_change();
     if (stored_start_.is_storing()) store_log_start();
     retention_waits_ = false;
     follower_loads_.end();
@@ -98,6 +103,7 @@ Status Partition::apply(const metadata::PartitionImage& image) {
         partition_epoch_ = image.partition_epoch;
         leader_->on_partition_change(host_.clock.now(), image.partition_epoch, image.replicas,
                                      image.isr, output_);
+        note_change();
         carry_out(output_);
         settle_deletions();
     }
@@ -435,6 +441,7 @@ void Partition::carry_out(replication::LeaderOutput& output) {
                                                : kWakeEveryFetch);
         }
         bytes_told_ = size;
+        if (!follower_watches_.empty()) follower_watches_.notify(0);
         if (on_high_watermark_) on_high_watermark_();
     }
     std::vector<MoveFunction<void(ErrorCode)>> ready;

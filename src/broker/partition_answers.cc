@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "broker/fetch_subscriptions.h"
 #include "broker/hosted_partition.h"
 #include "broker/remote_reads.h"
 #include "millrace/broker/coordinator_host.h"
@@ -216,6 +217,7 @@ void read_part(Shard& owner, const ReadRequest& request, ReadRecords::Part& part
         part.read = read_elsewhere(partition);
     }
     part.mark = partition.watch_mark(terms.replica.value >= 0);
+    if (terms.subscriber.subscription != 0) owner.fetch_subscriptions().watch(terms, part, partition);
     room.take(part);
 }
 
@@ -250,8 +252,11 @@ void find_offset(Shard& owner, const std::shared_ptr<PartitionRequest<FindOffset
 
 void ReadRecords::serve(Shard& owner, const std::shared_ptr<PartitionRequest<ReadRecords>>& request) {
     RoomLeft room{request->terms.max_bytes, request->terms.throttled_max};
+    bool announced = request->terms.subscriber.subscription == 0;
     for (Part& part : request->parts) {
-        if (!part.answered) read_part(owner, request, part, room);
+        if (part.answered) continue;
+        if (!std::exchange(announced, true)) owner.fetch_subscriptions().on_read(request->terms);
+        read_part(owner, request, part, room);
     }
 }
 

@@ -285,6 +285,7 @@ void Partition::on_isr_decision(const replication::IsrProposal& proposal,
                  error_code_name(decision.error));
     }
     leader_->on_isr_decision(host_.clock.now(), proposal, decision, output_);
+    note_change();
     // The image with this decision is still to come, and may say more (a reassignment's end).
     carry_out(output_);
 }
@@ -292,6 +293,7 @@ void Partition::on_isr_decision(const replication::IsrProposal& proposal,
 void Partition::on_broker_changed(NodeId broker, bool eligible) {
     if (!leader_) return;
     leader_->on_eligibility(host_.clock.now(), broker, eligible, output_);
+    watches_.notify(0);  // a consumer may have another nearest replica
     carry_out(output_);
     settle_deletions();
 }

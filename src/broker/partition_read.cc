@@ -182,6 +182,32 @@ int64_t Partition::told_since(const WatchMark& mark, bool of_follower) const {
     return now.bytes > mark.bytes ? static_cast<int64_t>(now.bytes - mark.bytes) : kWakeEveryFetch;
 }
 
+void Partition::note_change() {
+    watches_.notify(0);
+    follower_watches_.notify(0);
+}
+
+bool Partition::is_idle_for(NodeId replica, Offset fetch_offset) const {
+    if (replica.value >= 0) return leader_ != nullptr && leader_->is_idle(replica, fetch_offset);
+    return fetch_offset >= high_watermark() && !inherits_watermark();
+}
+
+uint64_t Partition::state_for_reader(NodeId replica) const {
+    constexpr uint64_t kSpread = 0x9E3779B97F4A7C15;
+    uint64_t state = 0;
+    const auto add = [&state](auto value) { state = (state + static_cast<uint64_t>(value) + 1) * kSpread; };
+    add(offline_);
+    add(is_leader());
+    add(leader_epoch_.value);
+    add(high_watermark().value);
+    add(log_->log_start_offset().value);
+    if (replica.value < 0 || leader_ == nullptr) return state;
+    add(order_.published_end().value);
+    add(leader_->in_isr(replica));
+    add(captured_.offset);
+    return state;
+}
+
 NodeId Partition::nearer_replica(const metadata::Image& image, std::string_view listener,
                                  std::string_view rack, Offset fetch_offset) const {
     if (!leader_) return kNoNode;

@@ -7,6 +7,7 @@
 #include "broker/directory_reports.h"
 #include "broker/election_note.h"
 #include "broker/fetch_driver.h"
+#include "broker/fetch_subscriptions.h"
 #include "broker/full_disks.h"
 #include "broker/isr_changes.h"
 #include "broker/log_dir_moves.h"
@@ -19,6 +20,7 @@
 #include "millrace/broker/coordinator_host.h"
 #include "millrace/broker/dedup_windows.h"
 #include "millrace/broker/directory_keeper.h"
+#include "millrace/broker/fetch_sessions.h"
 #include "millrace/broker/shards.h"
 #include "millrace/broker/tier_port.h"
 #include "millrace/broker/unserved_features.h"
@@ -87,8 +89,8 @@ Shard::Shard(ShardParts parts)
               return parts_.log_dirs.room_for(directory, use, bytes);
           },
           [this](const Partition& partition) { full_disks_->on_no_room(partition); }})),
-      fetch_sessions_(session_slots(parts_.config, parts_.shards.count()),
-                      parts_.env.seed ^ 0xfe7cU),
+      fetch_sessions_(std::make_unique<FetchSessions>(*this, session_slots(parts_.config, parts_.shards.count()))),
+      fetch_subscriptions_(std::make_unique<FetchSubscriptions>(*this)),
       quotas_(*this),
       client_quotas_(*this),
       producer_ids_([this] { request_producer_ids(); }),
@@ -148,6 +150,7 @@ Shard::Shard(ShardParts parts)
 
 Shard::~Shard() {
     alive_.end();
+    fetch_subscriptions_->stop();
     parts_.shards.detach(*this);
     parked_fetches_.abandon_all();
 }
@@ -164,7 +167,8 @@ void Shard::call_followers() {
     const Instant now = parts_.env.clock.now();
     if (now >= next_follower_call_) {
         next_follower_call_ = now + kFollowerCallPause;
-        // They wait on the shards of their connections.
+        // They wait on the shards of their connections, and must know what has changed.
+        fetch_subscriptions_->send_reports();
         for (uint32_t i = 0; i < parts_.shards.count(); ++i) {
             parts_.shards.tell(ShardId{i}, [](Shard& shard) { shard.end_follower_fetches(); });
         }

@@ -34,6 +34,11 @@ void Shards::detach(const Shard& shard) {
     }
 }
 
+void Shards::post(ShardId target, MoveFunction<void()> message) {
+    ++places_[here().value].messages;
+    port_.post(target, std::move(message));
+}
+
 Shards::CallId Shards::wait(ShardId here, Waiting done) {
     Place& place = places_[here.value];
     MILLRACE_ASSERT(place.shard != nullptr, "a shard asks while it is there");

@@ -34,6 +34,41 @@ int64_t told_watermark(const FetchAnswerFacts& answer) {
 int32_t epoch_after(int32_t epoch) {
     return epoch == std::numeric_limits<int32_t>::max() ? 1 : epoch + 1;
 }
+
+bool is_news(const FetchSession::Entry& entry, const FetchAnswerFacts& answer) {
+    return answer.has_records || answer.has_preferred_replica || answer.must_tell ||
+           answer.error != ErrorCode::None || entry.high_watermark != answer.high_watermark ||
+           entry.log_start_offset != answer.log_start_offset;
+}
+
+void make_ready(FetchSession& session, uint32_t slot) {
+    if (!std::exchange(session.entries[slot].is_ready, true)) session.ready.push_back(slot);
+}
+
+/// Takes the entries whose flag was cleared out of the list.
+void shorten_ready(FetchSession& session) {
+    std::erase_if(session.ready, [&](uint32_t slot) { return !session.entries[slot].is_ready; });
+}
+
+uint32_t add_entry(FetchSession& session, FetchTarget target) {
+    if (session.free_slots.empty()) {
+        session.free_slots.push_back(static_cast<uint32_t>(session.entries.size()));
+        session.entries.emplace_back();
+    }
+    const uint32_t slot = session.free_slots.back();
+    session.free_slots.pop_back();
+    FetchSession::Entry& entry = session.entries[slot];
+    entry = {std::move(target), -1, -1, ++session.last_rank, true, entry.is_ready};
+    make_ready(session, slot);
+    return slot;
+}
+
+void keep_names(FetchSession& session, const FetchContext& context) {
+    for (size_t i = 0; i < context.slots.size(); ++i) {
+        FetchTarget& target = session.entries[context.slots[i]].target;
+        if (!target.known_name) target.known_name = context.targets[i].known_name;
+    }
+}
 }  // namespace
 
 size_t FetchTargetKeyHash::operator()(const FetchTargetKey& key) const noexcept {
@@ -56,7 +91,23 @@ FetchSession* FetchSessionCache::find(int32_t id) {
 }
 
 void FetchSessionCache::close(int32_t id) {
-    if (id > 0) shard_of(id).sessions.erase(id);
+    FetchSession* const session = find(id);
+    if (session == nullptr) return;
+    if (session->subscription != 0) ended_.push_back(session->subscription);
+    shard_of(id).sessions.erase(id);
+}
+
+void FetchSessionCache::unsubscribe(FetchSession& session) {
+    if (session.subscription == 0) return;
+    ended_.push_back(std::exchange(session.subscription, 0));
+    for (uint32_t slot = 0; slot < session.entries.size(); ++slot) make_ready(session, slot);
+}
+
+FetchSession* FetchSessionCache::session_of(const FetchContext& context) {
+    FetchSession* const session = find(context.request.session_id);
+    const bool is_latest = session != nullptr && session->next_epoch == context.expected_epoch &&
+                           session->subscription == context.subscription;
+    return is_latest ? session : nullptr;
 }
 
 size_t FetchSessionCache::session_count() const {
@@ -68,13 +119,15 @@ size_t FetchSessionCache::session_count() const {
 std::unique_ptr<FetchSession> FetchSessionCache::take(int32_t id) {
     if (id <= 0) return nullptr;
     auto taken = shard_of(id).sessions.extract(id);
-    return taken.empty() ? nullptr : std::move(taken.mapped());
+    if (taken.empty()) return nullptr;
+    unsubscribe(*taken.mapped());
+    return std::move(taken.mapped());
 }
 
 void FetchSessionCache::adopt(std::unique_ptr<FetchSession> session, Instant now) {
     if (find(session->id) != nullptr) return;
     CacheShard& shard = shard_of(session->id);
-    if (!make_room(shard, session->privileged, session->entries.size(), now)) return;
+    if (!make_room(shard, session->privileged, session->by_key.size(), now)) return;
     const int32_t id = session->id;
     shard.sessions.emplace(id, std::move(session));
 }
@@ -113,10 +166,10 @@ FetchContext FetchSessionCache::open(const FetchSessionRequest& request,
     for (FetchTarget& target : listed) {
         const auto [place, fresh] = session->by_key.try_emplace(key_of(target));
         if (fresh) {
-            session->entries.push_back({std::move(target), -1, -1});
-            place->second = std::prev(session->entries.end());
+            place->second = add_entry(*session, std::move(target));
         } else {
-            FetchSession::Entry& entry = *place->second;
+            FetchSession::Entry& entry = session->entries[place->second];
+            make_ready(*session, place->second);
             // A follower heeds no answer that is older than its epoch.
             if (target.current_leader_epoch != entry.target.current_leader_epoch) {
                 entry.high_watermark = -1;
@@ -128,10 +181,12 @@ FetchContext FetchSessionCache::open(const FetchSessionRequest& request,
     for (const FetchTarget& target : forgotten) {
         const auto found = session->by_key.find(key_of(target));
         if (found == session->by_key.end()) continue;
-        session->entries.erase(found->second);
+        session->entries[found->second].in_use = false;
+        session->free_slots.push_back(found->second);
+        context.forgotten_slots.push_back(found->second);
         session->by_key.erase(found);
     }
-    if (session->entries.empty()) {
+    if (session->by_key.empty()) {
         close(request.session_id);
         context.kind = FetchContext::Kind::Sessionless;
         return context;
@@ -140,11 +195,60 @@ FetchContext FetchSessionCache::open(const FetchSessionRequest& request,
     session->last_used = now;
     context.kind = FetchContext::Kind::Incremental;
     context.expected_epoch = session->next_epoch;
-    context.targets.reserve(session->entries.size());
-    for (const FetchSession::Entry& entry : session->entries) {
-        context.targets.push_back(entry.target);
-    }
+    if (session->subscription == 0) session->subscription = ++last_subscription_;
+    context.subscription = session->subscription;
+    look(context);
     return context;
+}
+
+bool FetchSessionCache::look(FetchContext& context) {
+    FetchSession* const session = session_of(context);
+    if (session != nullptr) keep_names(*session, context);
+    context.targets.clear();
+    context.slots.clear();
+    context.has_idle = false;
+    if (session == nullptr) return false;
+    std::vector<FetchSession::Entry>& entries = session->entries;
+    for (const uint32_t slot : session->ready) entries[slot].is_ready = entries[slot].in_use;
+    shorten_ready(*session);
+    std::ranges::sort(session->ready, {}, [&](uint32_t slot) { return entries[slot].rank; });
+    context.slots = session->ready;
+    context.targets.reserve(context.slots.size());
+    for (const uint32_t slot : context.slots) {
+        entries[slot].changed = false;
+        context.targets.push_back(entries[slot].target);
+    }
+    context.has_idle = context.slots.size() < session->by_key.size();
+    return true;
+}
+
+bool FetchSessionCache::rest(const FetchContext& context, std::span<const FetchAnswerFacts> answers) {
+    FetchSession* const session = session_of(context);
+    if (session == nullptr) return false;
+    for (size_t i = 0; i < answers.size(); ++i) {
+        FetchSession::Entry& entry = session->entries[context.slots[i]];
+        if (answers[i].is_idle && !entry.changed && !is_news(entry, answers[i])) entry.is_ready = false;
+    }
+    shorten_ready(*session);
+    return true;
+}
+
+void FetchSessionCache::on_changed(int32_t id, std::span<const uint32_t> slots) {
+    FetchSession* const session = find(id);
+    if (session == nullptr) return;
+    for (const uint32_t slot : slots) {
+        if (slot >= session->entries.size()) continue;
+        session->entries[slot].changed = true;
+        make_ready(*session, slot);
+    }
+}
+
+void FetchSessionCache::subscribe_again(FetchContext& context) {
+    FetchSession* const session = session_of(context);
+    if (session == nullptr) return;
+    unsubscribe(*session);
+    context.subscription = session->subscription = ++last_subscription_;
+    look(context);
 }
 
 FetchFinish FetchSessionCache::finish(const FetchContext& context,
@@ -164,29 +268,24 @@ FetchFinish FetchSessionCache::finish_incremental(const FetchContext& context,
                                                   std::span<const FetchAnswerFacts> answers) {
     FetchFinish result;
     result.session_id = context.request.session_id;
-    FetchSession* session = find(context.request.session_id);
-    if (session == nullptr || session->next_epoch != context.expected_epoch) {
+    FetchSession* const session = session_of(context);
+    if (session == nullptr) {
         // Another request of the same session came between: this answer would be misread.
         result.error = ErrorCode::InvalidFetchSessionEpoch;
         return result;
     }
     result.include = std::vector<bool>(context.targets.size());
+    keep_names(*session, context);
     for (size_t i = 0; i < answers.size(); ++i) {
         const FetchAnswerFacts& answer = answers[i];
-        const auto found = session->by_key.find(key_of(context.targets[i]));
-        if (found == session->by_key.end()) continue;
-        FetchSession::Entry& entry = *found->second;
-        if (!entry.target.known_name) entry.target.known_name = context.targets[i].known_name;
-        const bool changed = entry.high_watermark != answer.high_watermark ||
-                             entry.log_start_offset != answer.log_start_offset;
-        result.include[i] = answer.has_records || changed || answer.has_preferred_replica ||
-                            answer.must_tell || answer.error != ErrorCode::None;
+        FetchSession::Entry& entry = session->entries[context.slots[i]];
+        result.include[i] = is_news(entry, answer);
         entry.high_watermark = told_watermark(answer);
         entry.log_start_offset = answer.log_start_offset;
-        if (answer.has_records) {
-            session->entries.splice(session->entries.end(), session->entries, found->second);
-        }
+        if (answer.has_records) entry.rank = ++session->last_rank;
+        if (answer.is_idle && !entry.changed) entry.is_ready = false;
     }
+    shorten_ready(*session);
     return result;
 }
 
@@ -215,9 +314,9 @@ int32_t FetchSessionCache::create(const FetchContext& context,
     for (size_t i = 0; i < context.targets.size(); ++i) {
         const auto [place, fresh] = session->by_key.try_emplace(key_of(context.targets[i]));
         if (!fresh) continue;
-        session->entries.push_back(
-            {context.targets[i], told_watermark(answers[i]), answers[i].log_start_offset});
-        place->second = std::prev(session->entries.end());
+        place->second = add_entry(*session, context.targets[i]);
+        session->entries.back().high_watermark = told_watermark(answers[i]);
+        session->entries.back().log_start_offset = answers[i].log_start_offset;
     }
     const int32_t id = session->id;
     shard.sessions.emplace(id, std::move(session));
@@ -230,7 +329,7 @@ bool FetchSessionCache::make_room(CacheShard& shard, bool privileged, size_t par
     const FetchSession* oldest = nullptr;
     const FetchSession* lowest = nullptr;
     const auto rank = [](const FetchSession& s) {
-        return std::tuple(s.privileged, s.entries.size(), s.id);
+        return std::tuple(s.privileged, s.by_key.size(), s.id);
     };
     // The order of an unordered map does not matter here: both searches have a unique minimum.
     for (const auto& [id, session] : shard.sessions) {
@@ -245,14 +344,14 @@ bool FetchSessionCache::make_room(CacheShard& shard, bool privileged, size_t par
         }
     }
     if (oldest != nullptr && now - oldest->last_used > kMinEvictionAge) {
-        shard.sessions.erase(oldest->id);
+        close(oldest->id);
         return true;
     }
     if (lowest == nullptr) return false;
     const bool ranks_higher = std::pair(privileged, partitions) >
-                              std::pair(lowest->privileged, lowest->entries.size());
+                              std::pair(lowest->privileged, lowest->by_key.size());
     if (!ranks_higher) return false;
-    shard.sessions.erase(lowest->id);
+    close(lowest->id);
     return true;
 }
 

@@ -76,6 +76,11 @@ bool Leader::is_joining(Instant now, NodeId id, Offset fetch_offset) const {
     return caught_up(now, *follower) || (last_end != kNoOffset && fetch_offset >= last_end);
 }
 
+bool Leader::is_idle(NodeId id, Offset fetch_offset) const {
+    const auto follower = std::ranges::find(followers_, id, &Follower::id);
+    return follower != followers_.end() && fetch_offset == log_end_ && follower->log_end == log_end_ && in_isr(id);
+}
+
 ErrorCode Leader::check_acks_all() const {
     return static_cast<int32_t>(isr_.size()) < effective_min_isr() ? ErrorCode::NotEnoughReplicas
                                                                     : ErrorCode::None;
@@ -91,7 +96,7 @@ void Leader::on_appended(Instant now, Offset log_end, LeaderOutput& output) {
     MILLRACE_ASSERT(log_end >= log_end_, "a leader's log only grows");
     log_end_ = log_end;
     maybe_advance(now, output);
-    set_wake(output);
+    set_wake(now, output);
 }
 
 ErrorCode Leader::on_follower_fetch(Instant now, const FollowerFetch& fetch,
@@ -127,8 +132,15 @@ ErrorCode Leader::on_follower_fetch(Instant now, const FollowerFetch& fetch,
     follower.leader_end_at_last_fetch = log_end_;
     maybe_expand(follower, output);
     maybe_advance(now, output);
-    set_wake(output);
+    set_wake(now, output);
     return ErrorCode::None;
+}
+
+void Leader::on_still_fetching(Instant when, NodeId id, Offset fetch_offset) {
+    const auto follower = std::ranges::find(followers_, id, &Follower::id);
+    if (follower == followers_.end() || follower->log_end != fetch_offset || !in_isr(id)) return;
+    follower->last_caught_up = std::max(follower->last_caught_up.value_or(when), when);
+    follower->last_fetch = std::max(follower->last_fetch, when);
 }
 
 void Leader::on_eligibility(Instant now, NodeId id, bool eligible, LeaderOutput& output) {
@@ -136,7 +148,7 @@ void Leader::on_eligibility(Instant now, NodeId id, bool eligible, LeaderOutput&
         if (follower.id == id) follower.eligible = eligible;
     }
     maybe_advance(now, output);
-    set_wake(output);
+    set_wake(now, output);
 }
 
 void Leader::park_ack(AckWaiterId waiter, Offset required, Instant deadline, Instant now,
@@ -150,7 +162,7 @@ void Leader::park_ack(AckWaiterId waiter, Offset required, Instant deadline, Ins
     } else {
         waiters_.park(waiter, required, deadline);
     }
-    set_wake(output);
+    set_wake(now, output);
 }
 
 void Leader::on_partition_change(Instant now, int32_t partition_epoch,
@@ -183,7 +195,7 @@ void Leader::on_partition_change(Instant now, int32_t partition_epoch,
     }
     maybe_advance(now, output);
     // A shrunk ISR may be below the minimum: who waits hears of it when the watermark moves.
-    set_wake(output);
+    set_wake(now, output);
 }
 
 void Leader::on_next_epoch(Instant now, Offset epoch_start, int32_t partition_epoch, std::vector<NodeId> replicas,
@@ -202,6 +214,7 @@ void Leader::on_next_epoch(Instant now, Offset epoch_start, int32_t partition_ep
         if (in_isr(follower.id)) absent.last_caught_up = now;
         follower = absent;
     }
+    set_wake(now, output);
 }
 
 void Leader::on_isr_decision(Instant now, const IsrProposal& proposal, const IsrDecision& decision,
@@ -231,7 +244,7 @@ void Leader::on_isr_decision(Instant now, const IsrProposal& proposal, const Isr
             propose(again, output);
         }
     }
-    set_wake(output);
+    set_wake(now, output);
 }
 
 void Leader::propose(std::vector<NodeId> isr, LeaderOutput& output) {
@@ -306,13 +319,14 @@ void Leader::answer(ErrorCode error, LeaderOutput& output) {
 void Leader::on_tick(Instant now, LeaderOutput& output) {
     waiters_.expire(now, answered_);
     answer(ErrorCode::RequestTimedOut, output);
-    if (next_shrink_check_ <= now) {
+    if (!shrink_checks_pause_ && next_shrink_check_ <= now) {
         next_shrink_check_ = now + Duration{replica_lag_time_max_.nanos / 2};
+        shrink_checks_pause_ = !has_follower_behind();
         maybe_shrink(now, output);
     }
     // Who was waited for as almost in sync may be so no more.
     maybe_advance(now, output);
-    set_wake(output);
+    set_wake(now, output);
 }
 
 void Leader::on_resign(ErrorCode error, LeaderOutput& output) {
@@ -320,9 +334,22 @@ void Leader::on_resign(ErrorCode error, LeaderOutput& output) {
     answer(error, output);
 }
 
-void Leader::set_wake(LeaderOutput& output) const {
-    output.wake_at = std::min(
-        {output.wake_at, next_shrink_check_, join_wait_ends_, waiters_.next_deadline()});
+bool Leader::has_follower_behind() const {
+    return std::ranges::any_of(followers_, [this](const Follower& follower) {
+        return follower.log_end != log_end_ && in_isr(follower.id);
+    });
+}
+
+void Leader::set_wake(Instant now, LeaderOutput& output) {
+    if (shrink_checks_pause_ && has_follower_behind()) {
+        shrink_checks_pause_ = false;
+        if (next_shrink_check_ <= now) {  // the next check comes when it would have without the pause
+            const int64_t period = std::max<int64_t>(replica_lag_time_max_.nanos / 2, 1);
+            next_shrink_check_ = now + Duration{period - (now - next_shrink_check_).nanos % period};
+        }
+    }
+    output.wake_at = std::min({output.wake_at, shrink_checks_pause_ ? Instant::never() : next_shrink_check_,
+                               join_wait_ends_, waiters_.next_deadline()});
 }
 
 }  // namespace millrace::replication

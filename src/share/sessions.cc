@@ -36,7 +36,8 @@ SessionView Sessions::on_request(SessionRequest request) {
     const bool opens = request.epoch == kOpeningEpoch;
     if (found == sessions_.end()) {
         if (!opens) return {ErrorCode::ShareSessionNotFound};
-        if (sessions_.size() >= sessions_max_) return {ErrorCode::ShareSessionLimitReached};
+        if (sessions_.size() >= sessions_max_ || !request.has_place)
+            return {ErrorCode::ShareSessionLimitReached};
     } else if (request.epoch == kClosingEpoch) {
         return sessions_.extract(found).mapped().view;
     } else if (!opens && request.epoch != found->second.next_epoch) {
@@ -45,7 +46,8 @@ SessionView Sessions::on_request(SessionRequest request) {
     PartitionList list = changed_list(opens ? nullptr : found->second.view.partitions, request);
     if (list->size() > kSessionPartitionsMax) return {ErrorCode::InvalidRequest};
     if (found == sessions_.end()) {
-        found = sessions_.emplace(std::move(key), Entry{{ErrorCode::None, ++last_holder_}}).first;
+        last_holder_ += holder_step_;
+        found = sessions_.emplace(std::move(key), Entry{{ErrorCode::None, last_holder_}}).first;
     }
     Entry& entry = found->second;
     entry.view.partitions = std::move(list);

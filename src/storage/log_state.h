@@ -112,6 +112,7 @@ struct Log::State {
     Offset epochs_kept_below{0};   // kRemoteEpochsFile has every epoch that starts below it
     std::optional<TierMark> tier_mark;  // as in the folder
     MoveFunction<void()> tier_listener;
+    MoveFunction<void()> start_listener;
     uint32_t generation = 0;       // rises with every truncation: flushes under way then say nothing
     WallMs last_flush;
     /// The recovery point that the directory's checkpoint may still name after a truncation below

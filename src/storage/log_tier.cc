@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "millrace/base/log.h"
+#include "millrace/storage/log_start_watch.h"
 #include "storage/checkpoint_file.h"
 #include "storage/log_state.h"
 #include "storage/producer_snapshot.h"
@@ -286,6 +287,11 @@ std::set<std::string> topics_starting_remotely(env::FileSystem& files, const std
 void Log::State::note_starts() {
     local_start = config->tiered ? std::max(log_start, segments.front()->base()) : log_start;
     note_tier_change();
+    if (start_listener) start_listener();
+}
+
+void watch_log_start(Log& log, MoveFunction<void()> listener) {
+    log.state().start_listener = std::move(listener);
 }
 
 Status Log::State::forget_remote_epochs() {

@@ -17,16 +17,34 @@
 
 namespace millrace::broker {
 
-class FetchWait;
+class FetchWatchList;
 
-/// One partition's watch by one parked Fetch; a node of an intrusive list.
-struct FetchWatch {
-    FetchWait* wait = nullptr;
-    FetchWatch* previous = nullptr;
-    FetchWatch* next = nullptr;
+/// A node of a FetchWatchList. It leaves the list when it is destroyed.
+class FetchWatch {
+  public:
+    FetchWatch() = default;
+    FetchWatch(const FetchWatch&) = delete;
+    FetchWatch& operator=(const FetchWatch&) = delete;
+
+    bool is_linked() const { return link_ != nullptr; }
+    /// Leaves the list that it was in.
+    void link(FetchWatchList& list);
+    void unlink();
+
+  protected:
+    ~FetchWatch() { unlink(); }
+
+  private:
+    friend class FetchWatchList;
+    /// May only take a note, and unlink this watch.
+    virtual void on_progress(int64_t bytes) = 0;
+    virtual void on_abandoned() {}
+
+    FetchWatch** link_ = nullptr;  // what points to this one
+    FetchWatch* next_ = nullptr;
 };
 
-/// The parked fetches of one partition. Owned by the partition.
+/// The parked fetches and the fetch sessions that watch one partition. Owned by the partition.
 class FetchWatchList {
   public:
     FetchWatchList() = default;
@@ -37,13 +55,14 @@ class FetchWatchList {
     bool empty() const { return first_ == nullptr; }
     size_t size() const;  // counts them
     /// `bytes` more can be read. Use a huge number to say that everybody has to look again
-    /// (leadership lost, log truncated or deleted).
+    /// (leadership lost, log truncated or deleted). Use 0 for a change that ends no wait, but that the
+    /// next response must show.
     void notify(int64_t bytes);
     /// The node goes away without answering: every parked operation is dropped.
     void abandon_all();
 
   private:
-    friend class FetchWait;
+    friend class FetchWatch;
     FetchWatch* first_ = nullptr;
 };
 
@@ -59,14 +78,19 @@ class FetchWait : public std::enable_shared_from_this<FetchWait> {
     FetchWait& operator=(const FetchWait&) = delete;
 
     /// Call before any watch().
-    void reserve(size_t partitions) { watches_.reserve(partitions); }
+    void reserve(size_t partitions);
     void watch(FetchWatchList& list);
     void arm(Instant deadline, std::shared_ptr<void> owner);
     /// `bytes` more can be read.
     void on_progress(int64_t bytes);
 
   private:
-    friend class FetchWatchList;
+    struct Watch final : FetchWatch {
+        void on_progress(int64_t bytes) override { wait->on_progress(bytes); }
+        void on_abandoned() override;
+        FetchWait* wait = nullptr;
+    };
+
     void fire();
     void unlink_all();
 
@@ -76,11 +100,8 @@ class FetchWait : public std::enable_shared_from_this<FetchWait> {
     std::shared_ptr<void> owner_;
     env::TimerId timer_ = env::kNoTimer;
     bool fired_ = false;
-    struct Linked {
-        FetchWatch watch;
-        FetchWatchList* list = nullptr;
-    };
-    std::vector<Linked> watches_;  // never reallocated once the first is linked
+    std::vector<Watch> watches_;
+    size_t watch_count_ = 0;  // of those in use
 };
 
 }  // namespace millrace::broker

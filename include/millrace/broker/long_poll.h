@@ -2,7 +2,8 @@
 //
 // The shard of the connection waits itself for its own partitions; every other owner watches its
 // own, and says "look again". What came between a read and the watch is not missed: the owner
-// compares with how far the reader was told (WatchMark).
+// compares with how far the reader was told (WatchMark). An incremental Fetch watches no partition: it waits for
+// the news of its session (fetch_sessions.h).
 // Owner: the Fetch operation, which it keeps alive until it wakes it; on that operation's shard.
 // Source of the rule: kafka.server.DelayedFetch; api/KAFKA.md C.5.
 #pragma once
@@ -30,6 +31,8 @@ class LongPoll {
         int64_t bytes = 0;         // more than what was read
         Instant deadline;
         bool of_follower = false;
+        FetchWatchList* news = nullptr;  // of a session
+        int64_t news_bytes = 0;          // what that list was told since the read began
     };
     /// `seen` is what was read last, of which this needs the marks. Calls `wake` once, on this
     /// shard, never inside start(): when the bytes came, when a partition changed so that the

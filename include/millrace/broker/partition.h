@@ -236,6 +236,14 @@ class Partition {
     /// kWakeEveryFetch.
     WatchMark watch_mark(bool of_follower) const;
     int64_t told_since(const WatchMark& mark, bool of_follower) const;
+    /// Whether a read at that offset finds nothing and changes nothing, until watches() are told. `replica`
+    /// as in PartitionFetch.
+    bool is_idle_for(NodeId replica, Offset fetch_offset) const;
+    /// A hash of all that the answer to an idle reader depends on.
+    uint64_t state_for_reader(NodeId replica) const;
+    void on_still_fetching(Instant when, NodeId follower, Offset fetch_offset) {
+        if (leader_) leader_->on_still_fetching(when, follower, fetch_offset);
+    }
     /// Offset that bounds what this fetch may see.
     Offset upper_bound(const PartitionFetch& fetch) const;
 
@@ -326,6 +334,8 @@ class Partition {
     void follow_start();
     ErrorCode note_follower(const PartitionFetch& fetch);
     void watch_log();
+    /// Something has changed that readers get with their next response, and do not wait for.
+    void note_change();
     bool needs_check(const PartitionFetch& fetch) const;
     void store_log_start();
     Offset low_watermark();

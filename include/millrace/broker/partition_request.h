@@ -140,6 +140,14 @@ struct WatchMark {
     uint64_t bytes = 0;      // of the log
 };
 
+/// The fetch session for which a read leaves watches on its partitions (fetch_sessions.h).
+struct Subscriber {
+    uint64_t subscription = 0;  // 0: there is no session
+    ShardId home{0};
+    uint32_t request = 0;       // counts the requests of the subscription
+    int32_t min_bytes = 1;
+};
+
 /// Fetch: answered with what there is; who wants more waits for it (long_poll.h).
 struct ReadRecords {
     struct Part : PartitionPart {
@@ -148,12 +156,14 @@ struct ReadRecords {
         int32_t max_bytes = 0;
         int32_t current_leader_epoch = -1;
         int32_t last_fetched_epoch = -1;
+        uint32_t slot = 0;                 // in the subscriber's session
 
         PartitionRead read;
         NodeId nearer = kNoNode;           // the replica to read from instead (KIP-392)
         bool throttled = false;            // the records count for the quota of leaders
         bool held = false;                 // by that quota: there are records, but none was read
         uint8_t loads = 0;                 // of what its look-up needed
+        bool is_idle = false;              // the subscriber hears of whatever changes this answer
         WatchMark mark;
     };
     int64_t max_bytes = 0;                 // of all records; the first batch is sent whole
@@ -167,6 +177,7 @@ struct ReadRecords {
     bool leader_only = false;              // consumers below v11 and followers
     std::string rack;                      // of a consumer that may read from followers
     std::string listener;                  // by which it reaches them
+    Subscriber subscriber;
 
     static void serve(Shard& owner, const std::shared_ptr<PartitionRequest<ReadRecords>>& request);
 };

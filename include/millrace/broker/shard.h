@@ -28,7 +28,6 @@
 #include "millrace/env/env.h"
 #include "millrace/metadata/delta.h"
 #include "millrace/metadata/image.h"
-#include "millrace/replication/fetch_session.h"
 
 namespace millrace::control {
 class ControllerLink;
@@ -50,6 +49,8 @@ class DedupWindows;
 class DirectoryKeeper;
 class DirectoryReports;
 class FetchDriver;
+class FetchSessions;
+class FetchSubscriptions;
 class FullDisks;
 class IsrChanges;
 class LogDirMoves;
@@ -141,7 +142,7 @@ class Shard {
     FetchWatchList& parked_follower_fetches() { return parked_follower_fetches_; }
     /// Rises each time that list is told.
     uint64_t follower_calls() const { return follower_calls_; }
-    replication::FetchSessionCache& fetch_sessions() { return fetch_sessions_; }
+    FetchSessions& fetch_sessions() { return *fetch_sessions_; }
     ReplicationQuotas& replication_quotas() { return quotas_; }
     ClientQuotas& client_quotas() { return client_quotas_; }
     DedupWindows& dedup_windows() { return *dedup_windows_; }
@@ -162,6 +163,7 @@ class Shard {
 
     // --- for the rooms of this floor that work on the table
     const TopicSettings& default_settings() const { return *default_settings_; }
+    FetchSubscriptions& fetch_subscriptions() { return *fetch_subscriptions_; }
     DirectoryReports& directory_reports() { return *directory_reports_; }
     LogDirMoves& log_dir_moves() { return *log_dir_moves_; }
     LogRepair& log_repair() { return *log_repair_; }
@@ -198,7 +200,8 @@ class Shard {
     std::unordered_map<Uuid, HostedTopic> topics_;  // for lookup only, never iterated
     std::set<Uuid> topic_order_;                    // the same keys, for iteration
     size_t partition_count_ = 0;
-    replication::FetchSessionCache fetch_sessions_;
+    std::unique_ptr<FetchSessions> fetch_sessions_;
+    std::unique_ptr<FetchSubscriptions> fetch_subscriptions_;
     FetchWatchList parked_fetches_;
     FetchWatchList parked_follower_fetches_;
     uint64_t follower_calls_ = 0;

@@ -60,6 +60,9 @@ class Shards {
     };
     PartCounts& part_counts() const { return places_[here().value].parts; }
 
+    /// Messages that this shard has sent to others.
+    uint64_t messages_sent() const { return places_[here().value].messages; }
+
     /// `shard` is what the calling thread owns from now on; all are there before the first question.
     void attach(Shard& shard);
     /// It goes away, with every `done` that still waits there; what others ask of it from then on is
@@ -95,8 +98,10 @@ class Shards {
         std::vector<Waiting> waiting;  // bounded by the requests and fetches that shards serve
         std::vector<CallId> free;      // places of `waiting`
         PartCounts parts;
+        uint64_t messages = 0;
     };
 
+    void post(ShardId target, MoveFunction<void()> message);
     CallId wait(ShardId here, Waiting done);
     void answer(ShardId here, CallId call, void* answer);
     Shard* shard(ShardId id) const { return places_[id.value].shard; }
@@ -110,7 +115,7 @@ class Shards {
 
 template <class Answer>
 void Shards::send_back(ShardId to, CallId call, Answer answer) {
-    port_.post(to, [this, to, call, answer = std::move(answer)]() mutable {
+    post(to, [this, to, call, answer = std::move(answer)]() mutable {
         this->answer(to, call, &answer);
     });
 }
@@ -125,7 +130,7 @@ void Shards::ask(ShardId target, Work work, Done done) {
     const CallId call = wait(home, [done = std::move(done)](void* answer) mutable {
         done(std::move(*static_cast<Answer*>(answer)));
     });
-    port_.post(target, [this, target, home, call, work = std::move(work)]() mutable {
+    post(target, [this, target, home, call, work = std::move(work)]() mutable {
         if (shard(target) == nullptr) return;
         work(*shard(target), Reply<Answer>([this, home, call](Answer answer) {
                  send_back(home, call, std::move(answer));
@@ -143,7 +148,7 @@ void Shards::call(ShardId target, Work work, Done done) {
     const CallId call = wait(home, [done = std::move(done)](void* answer) mutable {
         done(std::move(*static_cast<Answer*>(answer)));
     });
-    port_.post(target, [this, target, home, call, work = std::move(work)]() mutable {
+    post(target, [this, target, home, call, work = std::move(work)]() mutable {
         if (shard(target) != nullptr) send_back(home, call, work(*shard(target)));
     });
 }
@@ -171,7 +176,7 @@ void Shards::tell(ShardId target, Work work) {
         MILLRACE_ASSERT(shard(target) != nullptr, "a shard asks while it is there");
         return work(*shard(target));
     }
-    port_.post(target, [this, target, work = std::move(work)]() mutable {
+    post(target, [this, target, work = std::move(work)]() mutable {
         if (shard(target) != nullptr) work(*shard(target));
     });
 }

@@ -34,6 +34,10 @@ enum class PeerPurpose : uint8_t {
     ShareState,      // calls to share coordinators
     DeadLetters,     // appends to the dead-letter topics of share groups
     ShareLag,        // ends of logs, for the lag of share groups
+    HttpAppends,     // records that clients of the HTTP API produce
+    HttpReads,       // offsets and older records for its streams
+    HttpPolls,       // new records for them
+    HttpCommittedPolls,  // the same with read_committed
 };
 
 /// Which of the peer's listeners a connection goes to: each has its own rules for who may speak.
@@ -55,6 +59,10 @@ constexpr PeerListener listener_of(PeerPurpose purpose) {
         case PeerPurpose::ShareState:
         case PeerPurpose::DeadLetters:
         case PeerPurpose::ShareLag:
+        case PeerPurpose::HttpAppends:
+        case PeerPurpose::HttpReads:
+        case PeerPurpose::HttpPolls:
+        case PeerPurpose::HttpCommittedPolls:
         case PeerPurpose::Survey: return PeerListener::InterBroker;
         case PeerPurpose::BrokerLook: break;
     }

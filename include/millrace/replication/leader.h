@@ -116,6 +116,10 @@ class Leader {
     /// The high watermark waits for this follower outside the ISR, or will after its fetch at that offset.
     bool is_joining(Instant now, NodeId follower, Offset fetch_offset) const;
 
+    /// The follower is in sync and has all of the log. Another fetch at that offset would only show that
+    /// it is alive, which on_still_fetching() can say later.
+    bool is_idle(NodeId follower, Offset fetch_offset) const;
+
     /// NOT_ENOUGH_REPLICAS when acks=all must be refused before the append.
     ErrorCode check_acks_all() const;
     /// The leader's own log now ends at `log_end`.
@@ -124,6 +128,8 @@ class Leader {
     /// UNKNOWN_LEADER_EPOCH when it is not (yet) a replica, NOT_LEADER_OR_FOLLOWER when it speaks
     /// for an earlier registration of its broker.
     ErrorCode on_follower_fetch(Instant now, const FollowerFetch& fetch, LeaderOutput& output);
+    /// The follower was idle at `fetch_offset`, and went on fetching until `when`.
+    void on_still_fetching(Instant when, NodeId follower, Offset fetch_offset);
     /// What the metadata says of a follower changed.
     void on_eligibility(Instant now, NodeId follower, bool eligible, LeaderOutput& output);
     /// Parks until the high watermark reaches `required` or `deadline` passes. Answers at once
@@ -173,7 +179,8 @@ class Leader {
     void maybe_shrink(Instant now, LeaderOutput& output);
     void propose(std::vector<NodeId> isr, LeaderOutput& output);
     void answer(ErrorCode error, LeaderOutput& output);
-    void set_wake(LeaderOutput& output) const;
+    bool has_follower_behind() const;
+    void set_wake(Instant now, LeaderOutput& output);
 
     NodeId self_;
     LeaderEpoch epoch_;
@@ -187,6 +194,7 @@ class Leader {
     Offset high_watermark_;
     Duration replica_lag_time_max_;
     Instant next_shrink_check_ = Instant::never();
+    bool shrink_checks_pause_ = false;  // while every member of the ISR has all of the log
     Instant join_wait_ends_ = Instant::never();  // of followers outside the ISR that are waited for
     std::vector<Follower> followers_;   // every replica but self
     AckWaiters waiters_;

@@ -71,6 +71,7 @@ struct Budget {
     bool is_untouched = true;  // the first record batch is taken whatever its size
 
     bool is_spent() const { return records <= 0 || (bytes <= 0 && !is_untouched); }
+    friend bool operator==(const Budget&, const Budget&) = default;
 };
 
 /// What one ShareFetch takes from one partition, in one or more calls of on_fetch().

@@ -1,4 +1,4 @@
-// include/millrace/share/sessions.h: the share sessions of one broker.
+// include/millrace/share/sessions.h: the share sessions of one shard of a broker.
 //
 // A session belongs to a member of a group. It ends with the connection that opened it, but its
 // requests may use any connection.
@@ -28,6 +28,7 @@ struct SessionRequest {
     uint64_t connection = 0;
     std::vector<PartitionId> added{};
     std::vector<PartitionId> forgotten{};
+    bool has_place = true;  // for one more session on the broker
 };
 
 struct SessionView {
@@ -38,7 +39,9 @@ struct SessionView {
 
 class Sessions {
   public:
-    explicit Sessions(size_t sessions_max) : sessions_max_(sessions_max) {}
+    /// Every holder, divided by `shards`, leaves the remainder `shard`.
+    explicit Sessions(size_t sessions_max, uint32_t shard = 0, uint32_t shards = 1)
+        : sessions_max_(sessions_max), last_holder_(shard), holder_step_(shards) {}
 
     /// A member that opens its session again stays the same Holder, and so keeps its locks.
     /// kClosingEpoch removes the session. The caller releases its records.
@@ -59,7 +62,8 @@ class Sessions {
 
     size_t sessions_max_;
     std::map<std::pair<std::string, std::string>, Entry> sessions_;
-    Holder last_holder_ = 0;
+    Holder last_holder_;
+    uint32_t holder_step_;
 };
 
 }  // namespace millrace::share

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "broker/hosted_partition.h"
+#include "broker/share/share_fetcher.h"
 #include "millrace/broker/shard.h"
 #include "millrace/broker/shards.h"
 
@@ -20,7 +21,8 @@ ShareHost::ShareHost(Shard& shard)
     : shard_(shard),
       states_(shard),
       dead_letter_client_(shard, env::PeerPurpose::DeadLetters, "dead-letters"),
-      sessions_(static_cast<size_t>(shard.config().number("group.share.max.share.sessions"))),
+      sessions_max_(static_cast<size_t>(shard.config().number("group.share.max.share.sessions"))),
+      sessions_(sessions_max_, shard.shards().here().value, shard.shards().count()),
       image_(shard.image_pointer()) {}
 
 ShareHost::~ShareHost() {
@@ -39,9 +41,25 @@ void ShareHost::on_image() {
             if (partition.led() == nullptr || reconfigured) partition.wake();
         }
     }
-    if (serves_share_groups(shard_)) return;
-    for (const share::Holder holder : sessions_.on_disabled())
+    if (!serves_share_groups(shard_)) end_sessions(sessions_.on_disabled());
+}
+
+void ShareHost::end_sessions(const std::vector<share::Holder>& holders) {
+    free_session_places(holders.size());
+    for (const share::Holder holder : holders)
         end_share_session(shard_, holder);
+}
+
+bool ShareHost::take_session_place() {
+    if (session_places_ >= sessions_max_) return false;
+    ++session_places_;
+    return true;
+}
+
+void ShareHost::free_session_places(size_t count) {
+    if (count == 0) return;
+    shard_.shards().tell(kControlShard,
+                         [count](Shard& control) { control.shares().session_places_ -= count; });
 }
 
 ShareFigures ShareHost::figures() const {
@@ -76,8 +94,10 @@ void ShareHost::remove_member(share::Holder holder) {
     if (--group.members == 0 && group.partitions.empty()) {
         groups_.erase(groups_.find(group.settings.group));
     }
-    for (const WaitId id : member.mapped().waits)
-        end_wait(id);
+    for (const uint64_t arrival : member.mapped().waits) {
+        const auto visit = waiting_.find(arrival);
+        if (visit != waiting_.end()) end_wait(visit->second.wait.id, true);
+    }
 }
 
 Duration ShareHost::lock_duration(share::Holder holder) const {
@@ -107,13 +127,14 @@ SharePartition* ShareHost::open(Group& group, const share::PartitionId& id, Erro
         return nullptr;
     }
     ++partition_count_;
-    return &group.partitions.try_emplace(id, shard_, group.settings, *hosted.partition)
+    return &group.partitions.try_emplace(id, shard_, group.settings, group.ready, *hosted.partition)
                 .first->second;
 }
 
 void ShareHost::remove_partition(const std::string& group, share::PartitionId id) {
-    const auto removed = groups_.at(group).partitions.extract(id);
-    MILLRACE_ASSERT(removed.mapped().waiters.empty(), "no fetch waits for a removed partition");
+    Group& its_group = groups_.at(group);
+    const auto removed = its_group.partitions.extract(id);
+    ++its_group.removals;
     of_removed_partitions_ += removed.mapped().figures().counts;
     --partition_count_;
 }
@@ -164,92 +185,142 @@ ShareHost::WaitId ShareHost::next_wait_id() {
     return ++waits_started_ * shard_.shards().count() + shard_.shards().here().value;
 }
 
-bool ShareHost::try_acquire(Visit& visit) {
-    if (visit.min_bytes > 1) {
-        int64_t missing = visit.min_bytes;
-        for (const auto& [id, partition] : visit.partitions) {
-            if (missing > 0) missing -= partition->available_bytes(missing);
-        }
-        if (missing > 0) return false;
+std::shared_ptr<ShareFetcher> ShareHost::fetcher_of(share::Holder holder) {
+    const auto member = members_.find(holder);
+    if (member != members_.end()) {
+        std::shared_ptr<ShareFetcher>& kept = member->second.fetcher;
+        if (kept == nullptr) kept = std::make_shared<ShareFetcher>(shard_, true);
+        if (!kept->is_busy()) return kept;
     }
-    share::Budget& budget = visit.result.budget;
-    for (const auto& [id, partition] : visit.partitions) {
-        if (budget.is_spent()) break;
-        SharedRecords found{id};
-        partition->acquire(visit.holder, budget, found);
-        if (found.ranges.empty()) continue;
-        visit.result.partitions.push_back(std::move(found));
-    }
-    return !budget.is_untouched;
+    return std::make_shared<ShareFetcher>(shard_, false);
 }
 
-void ShareHost::answer(Visit& visit) {
+/// In the order in which they are served.
+std::vector<SharePartition*> ShareHost::ready_for(const Group& group, const ShareFetch& wanted) {
+    const std::vector<share::PartitionId>& listed = *wanted.partitions;
+    std::vector<SharePartition*> both;
+    if (listed.size() <= group.ready.size()) {
+        for (const share::PartitionId& id : listed) {
+            const auto found = group.ready.find(id);
+            if (found != group.ready.end()) both.push_back(found->second);
+        }
+    } else {
+        for (const auto& [id, partition] : group.ready) {
+            if (std::ranges::binary_search(listed, id)) both.push_back(partition);
+        }
+    }
+    std::ranges::rotate(both,
+                        std::ranges::lower_bound(both, wanted.first, {}, &SharePartition::id));
+    return both;
+}
+
+bool ShareHost::try_acquire(const Group& group, Visit& visit) {
+    const ShareFetch& wanted = visit.wanted;
+    share::Budget& budget = visit.result.budget;
+    const std::vector<SharePartition*> ready = ready_for(group, wanted);
+    int64_t missing = budget.is_untouched && wanted.min_bytes > 1 ? wanted.min_bytes : 0;
+    for (SharePartition* const partition : ready) {
+        partition->on_fetch();
+        if (missing > 0) missing -= partition->available_bytes(missing);
+    }
+    bool has_errors = !visit.result.partitions.empty();
+    for (SharePartition* const partition : ready) {
+        if (budget.is_spent()) break;
+        SharedRecords found{partition->id()};
+        if (missing <= 0) partition->acquire(wanted.holder, budget, found);
+        if (!found.ranges.empty()) {
+            visit.result.partitions.push_back(std::move(found));
+            continue;
+        }
+        has_errors |= partition->error() != ErrorCode::None;
+        partition->rest();
+    }
+    return !budget.is_untouched || (has_errors && !visit.wait.knows_errors);
+}
+
+void ShareHost::answer(const Group& group, Visit& visit) {
     // Records and errors of a partition are joined by the handler, which prefers the records.
-    for (const auto& [id, partition] : visit.partitions) {
+    for (SharePartition* const partition : ready_for(group, visit.wanted)) {
         const ErrorCode error = partition->error();
-        if (error != ErrorCode::None) visit.result.partitions.push_back({id, error});
+        if (error != ErrorCode::None) visit.result.partitions.push_back({partition->id(), error});
     }
     visit.reply.send(std::move(visit.result));
 }
 
-void ShareHost::fetch(const ShareFetch& wanted, WaitId id, Reply<Fetched> reply) {
-    Visit visit{wanted.holder, wanted.budget.is_untouched ? wanted.min_bytes : 0};
-    visit.result.budget = wanted.budget;
-    visit.reply = std::move(reply);
-    const auto found = members_.find(wanted.holder);
-    if (found == members_.end()) return answer(visit);  // its session has ended meanwhile
-    Member& member = found->second;
-    visit.partitions.reserve(wanted.partitions.size());
-    for (const share::PartitionId& partition_id : wanted.partitions) {
+void ShareHost::open_all(Member& member, Visit& visit) {
+    Group& group = *member.group;
+    const SharePartitions& wanted = visit.wanted.partitions;
+    if (member.opened == wanted && member.opened_after == group.removals) return;
+    for (const share::PartitionId& id : *wanted) {
         ErrorCode error = ErrorCode::None;
-        if (SharePartition* const partition = open(*member.group, partition_id, error)) {
-            partition->on_fetch_of(wanted.holder);
-            visit.partitions.emplace_back(partition_id, partition);
+        if (SharePartition* const partition = open(group, id, error)) {
+            partition->add_member(visit.wanted.holder);
         } else {
-            visit.result.partitions.push_back({partition_id, error});
+            visit.result.partitions.push_back({id, error});
         }
     }
-    if (try_acquire(visit) || id == kNoWait || visit.partitions.empty() ||
-        member.waits.size() >= kWaitingFetchesMax) {
-        return answer(visit);
-    }
-    const uint64_t arrival = ++last_arrival_;
-    for (const auto& [partition_id, partition] : visit.partitions) {
-        partition->waiters.insert(partition->waiters.end(), arrival);
-        partition->watch_log();
-    }
-    visit.id = id;
-    visit.timer.arm(shard_.env().timers, wanted.deadline, [this, id] { end_wait(id); });
-    member.waits.push_back(id);
-    arrivals_.emplace(id, arrival);
-    waiting_.emplace(arrival, std::move(visit));
+    member.opened = visit.result.partitions.empty() ? wanted : nullptr;
+    member.opened_after = group.removals;
+    visit.result.is_hopeless = visit.result.partitions.size() == wanted->size();
 }
 
-void ShareHost::end_wait(WaitId id) {
+void ShareHost::fetch(const ShareFetch& wanted, Wait wait, Reply<Fetched> reply) {
+    const auto found = members_.find(wanted.holder);
+    if (found == members_.end()) return reply.send({{}, wanted.budget, true});
+    Member& member = found->second;
+    Visit visit{wanted, wait, {{}, wanted.budget}, std::move(reply)};
+    open_all(member, visit);
+    if (try_acquire(*member.group, visit) || wait.id == kNoWait || visit.result.is_hopeless) {
+        return answer(*member.group, visit);
+    }
+    const uint64_t arrival = ++last_arrival_;
+    member.waits.push_back(arrival);
+    arrivals_.emplace(wait.id, arrival);
+    waiting_.emplace(arrival, std::move(visit));
+    if (member.waits.size() > kWaitingFetchesMax) {
+        end_wait(waiting_.at(member.waits.front()).wait.id, true);
+    }
+}
+
+void ShareHost::end_wait(WaitId id, bool is_urgent) {
     const auto arrival = arrivals_.extract(id);
     if (arrival.empty()) return;
     const auto entry = waiting_.extract(arrival.mapped());
     Visit& visit = entry.mapped();
-    visit.timer.cancel();
-    for (const auto& [partition_id, partition] : visit.partitions) {
-        partition->waiters.erase(entry.key());
+    visit.result.is_urgent = is_urgent;
+    const auto member = members_.find(visit.wanted.holder);
+    if (member == members_.end()) return visit.reply.send(std::move(visit.result));
+    std::erase(member->second.waits, entry.key());
+    answer(*member->second.group, visit);
+}
+
+std::vector<uint64_t> ShareHost::waiters_of(const SharePartition& partition) const {
+    std::vector<uint64_t> arrivals;
+    if (waiting_.empty()) return arrivals;
+    for (const share::Holder holder : partition.members()) {
+        const auto member = members_.find(holder);
+        if (member == members_.end()) continue;
+        for (const uint64_t arrival : member->second.waits) {
+            if (std::ranges::binary_search(*waiting_.at(arrival).wanted.partitions, partition.id()))
+                arrivals.push_back(arrival);
+        }
     }
-    const auto member = members_.find(visit.holder);
-    if (member != members_.end()) std::erase(member->second.waits, id);
-    answer(visit);
+    std::ranges::sort(arrivals);
+    return arrivals;
 }
 
 void ShareHost::serve_waiters(SharePartition& partition) {
-    // An answer may add or remove waiters.
-    const uint64_t newest = last_arrival_;
-    for (uint64_t served = 0;;) {
-        const auto next = partition.waiters.upper_bound(served);
-        if (next == partition.waiters.end() || *next > newest) return;
-        served = *next;
-        Visit& visit = waiting_.at(served);
-        visit.result.is_urgent = partition.led() == nullptr;
-        if (!visit.result.is_urgent && !partition.has_records()) return;
-        if (visit.result.is_urgent || try_acquire(visit)) end_wait(visit.id);
+    for (const uint64_t arrival : waiters_of(partition)) {
+        const auto found = waiting_.find(arrival);  // an answer may end other waits
+        if (found == waiting_.end()) continue;
+        Visit& visit = found->second;
+        const bool is_deposed = partition.led() == nullptr;
+        if (!is_deposed && !partition.has_records() && partition.error() == ErrorCode::None) {
+            return partition.rest();
+        }
+        if (is_deposed || try_acquire(*members_.at(visit.wanted.holder).group, visit)) {
+            end_wait(visit.wait.id, is_deposed);
+        }
     }
 }
 

@@ -68,10 +68,11 @@ SharePartition::Loaded::Loaded(SharePartition& owner, const share::StoredState& 
       reader(owner.shard_, [&owner] { owner.wake(); }),
       dead_letters(owner.shard_, owner.settings_, deliveries, [&owner] { owner.wake(); }) {}
 
-SharePartition::SharePartition(Shard& shard, const ShareSettings& settings,
+SharePartition::SharePartition(Shard& shard, const ShareSettings& settings, ReadyList& ready,
                                const Partition& partition)
     : shard_(shard),
       settings_(settings),
+      ready_(ready),
       id_{partition.topic_id(), partition.name().partition},
       name_(partition.name()),
       epoch_(partition.leader_epoch()) {}
@@ -91,12 +92,19 @@ Partition* SharePartition::led() {
 
 // --- members
 
-void SharePartition::on_fetch_of(share::Holder holder) {
-    members_changed_ |= members_.insert(holder).second;
+void SharePartition::add_member(share::Holder holder) {
+    if (members_.insert(holder).second) on_forgotten();
+}
+
+void SharePartition::on_forgotten() {
+    members_changed_ = true;
+    make_ready();
+}
+
+void SharePartition::on_fetch() {
     if (std::exchange(members_changed_, false)) {
         check_.on_members_changed();
-        if (loaded_ && loaded_->deliveries.is_settled() && acks_.empty() && waiters.empty())
-            unload();
+        if (loaded_ && loaded_->deliveries.is_settled() && acks_.empty()) unload();
     }
     if (loaded_ && check_.is_due(shard_.env().clock.now())) verify();
 }
@@ -297,6 +305,7 @@ void SharePartition::activate(const share::StoredState& stored, bool start_is_st
 /// REQUIRES: no write is in progress, or the object is about to be destroyed.
 void SharePartition::unload() {
     loaded_.reset();
+    make_ready();
     for (WaitingAck& ack : std::exchange(acks_, {}))
         ack.done({ErrorCode::NotLeaderOrFollower});
 }
@@ -328,7 +337,12 @@ void SharePartition::write() {
 
 // --- after each event
 
+void SharePartition::make_ready() {
+    if (!std::exchange(is_ready_, true)) ready_.emplace(id_, this);
+}
+
 void SharePartition::wake() {
+    make_ready();
     if (std::exchange(woken_, true)) return;
     shard_.env().timers.post([this, alive = alive_.watch()] {
         if (!alive) return;
@@ -337,21 +351,25 @@ void SharePartition::wake() {
     });
 }
 
-void SharePartition::watch_log() {
-    Partition* const partition = log_watch_ ? nullptr : led();
+void SharePartition::on_progress(int64_t /*bytes*/) {
+    unlink();
+    wake();
+}
+
+void SharePartition::rest() {
+    Partition* const partition = led();
     if (partition == nullptr) return;
-    log_watch_ = std::make_shared<FetchWait>(shard_.env().timers, 1, [this] {
-        log_watch_.reset();
-        work();
-    });
-    log_watch_->reserve(1);
-    log_watch_->watch(partition->watches());
+    if (!is_linked()) link(partition->watches());
+    if (!loaded_ || members_changed_ || has_records() || error() != ErrorCode::None || woken_)
+        return;
+    if (std::exchange(is_ready_, false)) ready_.erase(id_);
 }
 
 /// Runs as an event of its own, because it may destroy this object.
 void SharePartition::work() {
     const Instant now = shard_.env().clock.now();
     Partition* const partition = led();
+    make_ready();
     if (partition != nullptr && loaded_) {
         loaded_->deliveries.on_tick(now);
         loaded_->dead_letters.step(*partition);
@@ -372,7 +390,7 @@ void SharePartition::work() {
         unload();
         return shard_.shares().remove_partition(settings_.group, id_);
     }
-    if (!waiters.empty()) watch_log();
+    if (!is_linked() && !shard_.shares().waiters_of(*this).empty()) link(partition->watches());
     if (loaded_ && members_.empty() && loaded_->deliveries.is_settled()) unload();
     arm(std::min({loaded_ ? loaded_->deliveries.wake_at() : Instant::never(),
                   acks_.empty() ? Instant::never() : acks_.front().deadline,
@@ -387,9 +405,14 @@ bool SharePartition::sweep(size_t& spare_bytes) {
     if (loaded_) {
         loaded_->reader.forget_if_unused(spare_bytes);
         loaded_->dead_letters.forget_unused_records();
+        // Fetches do not visit an idle partition, and a wait may last for many of them.
+        if (check_.is_due(shard_.env().clock.now())) {
+            make_ready();
+            if (!shard_.shares().waiters_of(*this).empty()) verify();
+        }
     }
     const bool is_old = shard_.env().clock.now() >= last_used_ + kUnusedSharePartitionLife;
-    return !loaded_ && members_.empty() && waiters.empty() && (is_old || counts_.delivered == 0);
+    return !loaded_ && members_.empty() && (is_old || counts_.delivered == 0);
 }
 
 SharePartitionFigures SharePartition::figures() const {

@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <list>
+#include <map>
 #include <memory>
 #include <set>
 #include <span>
@@ -15,6 +16,7 @@
 #include "broker/share/share_dead_letters.h"
 #include "broker/share/share_reader.h"
 #include "broker/share/share_settings.h"
+#include "millrace/broker/fetch_wait.h"
 #include "millrace/broker/share_figures.h"
 #include "millrace/broker/share_requests.h"
 #include "millrace/env/timer.h"
@@ -22,23 +24,32 @@
 
 namespace millrace::broker {
 
-class SharePartition {
+class SharePartition final : private FetchWatch {
   public:
     using AckDone = MoveFunction<void(const share::AckOutcome&)>;
+    /// The partitions of a group that may have records or an error. Each enters itself.
+    using ReadyList = std::map<share::PartitionId, SharePartition*>;
 
-    /// `settings` outlive this object.
-    SharePartition(Shard& shard, const ShareSettings& settings, const Partition& partition);
+    /// `settings` and `ready` outlive this object.
+    SharePartition(Shard& shard, const ShareSettings& settings, ReadyList& ready,
+                   const Partition& partition);
+    ~SharePartition() { ready_.erase(id_); }
     SharePartition(const SharePartition&) = delete;
     SharePartition& operator=(const SharePartition&) = delete;
 
+    const share::PartitionId& id() const { return id_; }
     /// Null for good once another broker has led the partition, or may have.
     Partition* led();
     /// Looks at everything again, after the current event.
     void wake();
 
-    void on_fetch_of(share::Holder holder);
+    /// All that have fetched it.
+    const std::set<share::Holder>& members() const { return members_; }
+    void add_member(share::Holder holder);
+    /// A fetch is about to look for records.
+    void on_fetch();
     /// A session no longer lists the partition. Its member keeps its locks.
-    void on_forgotten() { members_changed_ = true; }
+    void on_forgotten();
     void remove_member(share::Holder holder);
 
     /// Whether acquire() would find something. If not, starts what is needed for that.
@@ -51,10 +62,9 @@ class SharePartition {
     void take_back(share::Holder holder, std::span<const share::AcquiredRange> ranges);
     void acknowledge(share::Holder holder, std::span<const share::AckBatch> batches, AckDone done);
 
-    /// The fetches that wait for records, oldest first. The host keeps this list.
-    std::set<uint64_t> waiters;
-    /// Has new records wake this object.
-    void watch_log();
+    /// A fetch took nothing. New records wake this object. If it has none and expects none, it
+    /// leaves the ready list.
+    void rest();
 
     /// Frees what was not used since the last call. True: the object is no longer needed.
     bool sweep(size_t& spare_bytes);
@@ -76,6 +86,8 @@ class SharePartition {
         AckDone done;
     };
 
+    void on_progress(int64_t bytes) override;
+    void make_ready();
     std::span<const share::LogBatch> next_batches(int64_t from);
     share::Origin origin();
     void call(share::StateOperation operation, share::StoredState state,
@@ -93,6 +105,7 @@ class SharePartition {
 
     Shard& shard_;
     const ShareSettings& settings_;
+    ReadyList& ready_;
     const share::PartitionId id_;
     const TopicPartition name_;
     LeaderEpoch epoch_;
@@ -110,7 +123,7 @@ class SharePartition {
     Instant next_call_{};
     Instant next_warning_{};
     bool woken_ = false;
-    std::shared_ptr<FetchWait> log_watch_;
+    bool is_ready_ = false;
     env::Timer timer_;
     Lifetime alive_;
 };
