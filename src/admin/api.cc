@@ -15,10 +15,14 @@
 #include "admin/console_sessions.h"
 #include "admin/host_acls.h"
 #include "admin/read_only.h"
+#include "admin/records/grants.h"
 #include "admin/registry_api.h"
 #include "admin/session_route.h"
 #include "admin/single_sign_on.h"
+#include "admin/verified_logins.h"
 #include "admin/watched_command.h"
+#include "millrace/base/droppable_reply.h"
+#include "millrace/broker/log_dirs.h"
 #include "millrace/env/clock.h"
 #include "millrace/registry/route.h"
 
@@ -56,19 +60,10 @@ HttpResponse no_access(const Status& why) {
     return response;
 }
 
-/// A browser shows no password dialog for a scheme that it does not know.
-void replace_basic_challenge(HttpResponse& response) {
-    for (auto& [name, value] : response.headers) {
-        if (name == "www-authenticate") value = "Cookie realm=\"millrace\"";
-    }
-}
-
 /// The refusal of a request whose credentials are missing, or may not be used by the page that sent it.
 std::optional<HttpResponse> access_refusal(const HttpRequest& request, const Result<ClientAccess>& access) {
     if (!access.ok()) return no_access(access.status());
-    const Authentication kind = access->authentication;
-    if (kind != Authentication::Cookie && kind != Authentication::Certificate) return std::nullopt;
-    return ambient_refusal_of(request);
+    return access->is_ambient() ? ambient_refusal_of(request) : std::nullopt;
 }
 
 /// For callbacks that outlive a request.
@@ -103,7 +98,9 @@ void after_login(std::unique_ptr<RunningCommand> command, Reply<HttpResponse> re
 
 Api::Api(CommandRunner& runner, std::string secret)
     : runner_(runner),
-      registry_(std::make_unique<RegistryApi>(runner, control_, "registry " + secret)),
+      logins_(std::make_unique<VerifiedLogins>(runner, "logins " + secret)),
+      authorizer_(std::make_unique<ImageAuthorizer>()),
+      registry_(std::make_unique<RegistryApi>(control_, *logins_, *authorizer_)),
       sessions_(std::make_unique<ConsoleSessions>(secret)),
       sign_on_secret_("sign-on " + std::move(secret)) {}
 Api::~Api() = default;
@@ -154,6 +151,34 @@ void Api::serve_registry(const HttpRequest& request, Reply<HttpResponse> reply) 
     const auto access = access_of(request);
     if (auto refusal = access_refusal(request, access)) return refuse(*std::move(refusal));
     registry_->serve(request, *access, std::move(reply));
+}
+
+GrantAnswer Api::grant_of(ClientAccess access) {
+    access.client_config.clear();
+    auto authorizer = authorizer_->of(control_->config(), control_->image());
+    const bool names_hosts = authorizer_->names_hosts(access.principal);
+    return {std::make_shared<const Grant>(
+        Grant{std::move(access), std::move(authorizer), AccessVersion(control_->image()), names_hosts})};
+}
+
+void Api::grant(const HttpRequest& request, Reply<GrantAnswer> reply) {
+    if (control_ == nullptr) return reply.send({});
+    const auto access = access_of(request);
+    if (!access.ok()) return reply.send({});
+    logins_->verify(*access, control_->env().clock,
+                    [this, request, verified = *access, to = DroppableReply(std::move(reply))](const HttpResponse* failure) mutable {
+        if (failure != nullptr) {
+            return to({nullptr, HttpResponse{failure->status, failure->content_type, failure->body, failure->headers}});
+        }
+        // The metadata may have changed while a command logged in.
+        to({renew(request, verified).grant});
+    });
+}
+
+GrantAnswer Api::renew(const HttpRequest& request, const ClientAccess& opened) {
+    if (control_ == nullptr) return {};
+    if (auto refusal = stream_refusal(request, opened)) return {nullptr, std::move(refusal)};
+    return grant_of(opened);
 }
 
 void Api::run(const HttpRequest& request, Reply<HttpResponse> reply) {
@@ -315,7 +340,7 @@ Result<ClientAccess> Api::access_of(const HttpRequest& request) {
 
 std::optional<HttpResponse> Api::stream_refusal(const HttpRequest& request, const ClientAccess& opened) {
     const auto now = access_of(request);
-    if (now.ok() && now->principal == opened.principal && now->stored_credential == opened.stored_credential) {
+    if (now.ok() && now->is_same_login(opened)) {
         return host_refusal(now->principal, request.client_address);
     }
     if (opened.authentication == Authentication::Basic) {
@@ -325,7 +350,10 @@ std::optional<HttpResponse> Api::stream_refusal(const HttpRequest& request, cons
     return api_error(401, "the session has ended", "Reload the page.");
 }
 
-std::optional<HttpResponse> Api::host_refusal(const std::string& principal, const std::string& address) const {
+std::optional<HttpResponse> Api::host_refusal(const std::string& principal, const std::string& address) {
+    if (authorizer_->of(control_->config(), control_->image()) == nullptr || !authorizer_->names_hosts(principal)) {
+        return std::nullopt;
+    }
     const auto gained = permission_gained(control_->config(), control_->image(), principal, address,
                                           [this] { return runner_.source_addresses(); });
     if (!gained) return std::nullopt;

@@ -63,8 +63,10 @@ bool is_from_browser(const HttpRequest& request) {
 GuardRules guard_rules(const config::BrokerConfig& config) {
     GuardRules rules;
     for (const config::Listener& listener : config.advertised_listeners) rules.hosts.push_back(lower_case(listener.host));
-    const auto own = config::parse_admin_listener(config.text("admin.listeners"));
-    if (own.ok() && *own) rules.hosts.push_back(lower_case((*own)->host));
+    for (const char* key : config::kHttpListenerKeys) {
+        const auto own = config::parse_admin_listener(config.text(key), key);
+        if (own.ok() && *own) rules.hosts.push_back(lower_case((*own)->host));
+    }
     for (const std::string& name : metadata::split_config_list(config.text("admin.allowed.hosts"))) {
         rules.hosts.push_back(lower_case(name));
     }
@@ -123,6 +125,12 @@ bool keeps_passwords(const HttpRequest& request) {
     const auto has = [&request](std::string_view name) { return !header_of(request.headers, name).empty(); };
     return header_of(request.headers, "user-agent").starts_with("Mozilla/") &&
            (has("accept-language") || has("sec-fetch-site"));
+}
+
+void replace_basic_challenge(HttpResponse& response) {
+    for (auto& [name, value] : response.headers) {
+        if (name == "www-authenticate") value = "Cookie realm=\"millrace\"";
+    }
 }
 
 HttpHeaders headers_for_origin(const HttpRequest& request, const GuardRules& rules) {

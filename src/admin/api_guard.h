@@ -36,6 +36,9 @@ std::optional<HttpResponse> ambient_refusal_of(const HttpRequest& request);
 /// Whether the client would answer a Basic challenge with a dialog, and keep the password beyond a log-out.
 bool keeps_passwords(const HttpRequest& request);
 
+/// A browser shows no password dialog for a scheme that it does not know.
+void replace_basic_challenge(HttpResponse& response);
+
 /// What a page elsewhere needs to read the answer; empty for pages of this node.
 HttpHeaders headers_for_origin(const HttpRequest& request, const GuardRules& rules);
 

@@ -97,17 +97,19 @@ Status add_values(const std::string& name, std::string_view value, ApiFields& fi
 
 }  // namespace
 
-HttpResponse api_error(int status, std::string_view error, std::string_view fix) {
+std::string failure_json(std::string_view error, std::string_view fix, int exit_code, ErrorCode kafka_error) {
     Json form;
     form["apiVersion"] = "v1";
     form["kind"] = "Error";
     form["error"] = error;
     form["fix"] = fix;
-    form["exitCode"] = exit_code_of(status);
-    HttpResponse response;
-    response.status = status;
-    response.body = form.dump(-1, ' ', false, Json::error_handler_t::replace) + "\n";
-    return response;
+    form["exitCode"] = exit_code;
+    if (kafka_error != ErrorCode::None) form["kafkaError"] = error_code_name(kafka_error);
+    return form.dump(-1, ' ', false, Json::error_handler_t::replace) + "\n";
+}
+
+HttpResponse api_error(int status, std::string_view error, std::string_view fix) {
+    return {status, "application/json", failure_json(error, fix, exit_code_of(status))};
 }
 
 std::string usual_error(const std::string& printed, int exit_code) {

@@ -6,11 +6,14 @@
 
 #include "admin/api_routes.h"
 #include "millrace/admin/http_message.h"
+#include "millrace/base/error_code.h"
 #include "millrace/base/result.h"
 
 namespace millrace::admin {
 
 /// In the form in which commands print a failure.
+std::string failure_json(std::string_view error, std::string_view fix, int exit_code,
+                         ErrorCode kafka_error = ErrorCode::None);
 HttpResponse api_error(int status, std::string_view error, std::string_view fix);
 
 /// What a command printed for a failure; plans that are refused have a form of their own, whose sentence and rule

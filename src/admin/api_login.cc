@@ -238,6 +238,7 @@ bool takes_passwords(const config::BrokerConfig& config, const metadata::BrokerC
 
 void complete_access(ClientAccess& access, const std::string& client_address,
                      const std::function<std::string()>& node_certificates) {
+    access.login_config_bytes = access.client_config.size();
     if (access.lacks_trust_store && node_certificates) {
         access.client_config += property("ssl.truststore.type", "PEM") +
                                 property("ssl.truststore.certificates", node_certificates()) +

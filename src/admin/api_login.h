@@ -39,10 +39,18 @@ struct ClientAccess {
     Authentication authentication = Authentication::None;
     std::optional<WallMs> expires{};  // of a token
     bool lacks_trust_store = false;   // the listener has TLS, and client_config names no authority
+    size_t login_config_bytes = SIZE_MAX;  // the start of client_config, which does not depend on the client's address
 
     /// The request's own header names the user, and nothing has checked it yet.
     bool is_unverified() const {
         return authentication == Authentication::Basic || authentication == Authentication::Bearer;
+    }
+    /// A browser adds such credentials by itself.
+    bool is_ambient() const {
+        return authentication == Authentication::Cookie || authentication == Authentication::Certificate;
+    }
+    bool is_same_login(const ClientAccess& other) const {
+        return principal == other.principal && stored_credential == other.stored_credential;
     }
 };
 

@@ -3,6 +3,7 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 
@@ -39,9 +40,12 @@ Result<std::string> certificate_principal(const config::BrokerConfig& config,
                                           const metadata::BrokerConfigLayers& layers,
                                           const std::vector<const config::Listener*>& listeners,
                                           const std::string& subject) {
-    const auto address = config::parse_admin_listener(config.text("admin.listeners"));
+    const bool has_tls = std::ranges::any_of(config::kHttpListenerKeys, [&config](const char* key) {
+        const auto address = config::parse_admin_listener(config.text(key), key);
+        return address.ok() && *address && (*address)->has_tls;
+    });
     const auto own = mutual_tls_of(layers, config::kAdminListenerName);
-    if (!address.ok() || !*address || !(*address)->has_tls || !own) {
+    if (!has_tls || !own) {
         return {Errc::Unsupported,
                 "the console and API need a SASL listener or client certificates; this node has "
                 "only mutual TLS, and admin.listeners does not ask for a certificate\n"

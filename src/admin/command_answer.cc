@@ -26,32 +26,6 @@ int status_of(int exit_code) {
     }
 }
 
-/// The failure that the command printed; warnings may stand before it.
-HttpResponse failure_with(int exit_code, const std::string& errors) {
-    if (exit_code < 0) return api_error(503, errors, "Retry, or use the command line.");
-    size_t begin = errors.starts_with('{') ? 0 : errors.rfind("\n{");
-    if (begin == std::string::npos) return api_error(status_of(exit_code), errors, "");
-    begin += errors[begin] == '\n' ? 1 : 0;
-    HttpResponse response;
-    response.status = status_of(exit_code);
-    response.body = usual_error(errors.substr(begin), exit_code);
-    // In JSON no text of a user can look like this: its quotes are escaped.
-    if (response.body.find(R"("kafkaError":"SASL_AUTHENTICATION_FAILED")") != std::string::npos) {
-        response.status = 401;
-        response.headers = {log_in_header()};
-    }
-    if (response.body.find(R"("kafkaError":"SECURITY_DISABLED")") != std::string::npos) response.status = 501;
-    if (response.body.find(R"("kafkaError":"POLICY_VIOLATION")") != std::string::npos) response.status = 409;
-    // Leaders change: nothing is broken, and the same question has an answer soon.
-    for (const char* error : {"NOT_CONTROLLER", "NOT_LEADER_OR_FOLLOWER", "LEADER_NOT_AVAILABLE", "NOT_COORDINATOR",
-                              "COORDINATOR_NOT_AVAILABLE", "COORDINATOR_LOAD_IN_PROGRESS", "OFFSET_NOT_AVAILABLE",
-                              "FENCED_LEADER_EPOCH", "UNKNOWN_LEADER_EPOCH", "NOT_ENOUGH_REPLICAS",
-                              "THROTTLING_QUOTA_EXCEEDED"}) {
-        if (response.body.find(std::string(R"("kafkaError":")") + error + '"') != std::string::npos) response.status = 503;
-    }
-    return response;
-}
-
 /// All that the command prints.
 class Collector : public std::enable_shared_from_this<Collector> {
   public:
@@ -106,6 +80,32 @@ class Collector : public std::enable_shared_from_this<Collector> {
 };
 
 }  // namespace
+
+/// The failure that the command printed; warnings may stand before it.
+HttpResponse failure_with(int exit_code, const std::string& errors) {
+    if (exit_code < 0) return api_error(503, errors, "Retry, or use the command line.");
+    size_t begin = errors.starts_with('{') ? 0 : errors.rfind("\n{");
+    if (begin == std::string::npos) return api_error(status_of(exit_code), errors, "");
+    begin += errors[begin] == '\n' ? 1 : 0;
+    HttpResponse response;
+    response.status = status_of(exit_code);
+    response.body = usual_error(errors.substr(begin), exit_code);
+    // In JSON no text of a user can look like this: its quotes are escaped.
+    if (response.body.find(R"("kafkaError":"SASL_AUTHENTICATION_FAILED")") != std::string::npos) {
+        response.status = 401;
+        response.headers = {log_in_header()};
+    }
+    if (response.body.find(R"("kafkaError":"SECURITY_DISABLED")") != std::string::npos) response.status = 501;
+    if (response.body.find(R"("kafkaError":"POLICY_VIOLATION")") != std::string::npos) response.status = 409;
+    // Leaders change: nothing is broken, and the same question has an answer soon.
+    for (const char* error : {"NOT_CONTROLLER", "NOT_LEADER_OR_FOLLOWER", "LEADER_NOT_AVAILABLE", "NOT_COORDINATOR",
+                              "COORDINATOR_NOT_AVAILABLE", "COORDINATOR_LOAD_IN_PROGRESS", "OFFSET_NOT_AVAILABLE",
+                              "FENCED_LEADER_EPOCH", "UNKNOWN_LEADER_EPOCH", "NOT_ENOUGH_REPLICAS",
+                              "THROTTLING_QUOTA_EXCEEDED"}) {
+        if (response.body.find(std::string(R"("kafkaError":")") + error + '"') != std::string::npos) response.status = 503;
+    }
+    return response;
+}
 
 HttpResponse failure_of(const RunningCommand& command) {
     return failure_with(command.exit_code(), command.errors());

@@ -12,6 +12,8 @@
 
 namespace millrace::admin {
 
+/// `errors` is what a command with this exit code printed on standard error.
+HttpResponse failure_with(int exit_code, const std::string& errors);
 /// Of a command that has ended: what it printed, with the status that its exit code means.
 HttpResponse failure_of(const RunningCommand& command);
 

@@ -79,6 +79,23 @@ security::Authorizer::Options authorizer_options(const config::BrokerConfig& con
     return options;
 }
 
+std::shared_ptr<const security::Authorizer> ImageAuthorizer::of(const config::BrokerConfig& config,
+                                                                const metadata::Image& image) {
+    if (config.text("authorizer.class.name").empty()) return nullptr;
+    if (authorizer_ != nullptr && acls_.same_version(image.acls)) return authorizer_;
+    acls_ = image.acls;
+    with_hosts_.clear();
+    std::vector<Acl> all;
+    all.reserve(acls_.size());
+    for (const auto& [id, acl] : acls_) {
+        all.push_back(acl_of_image(*acl));
+        if (acl->host != kAnyHost) with_hosts_.insert(acl->principal);
+    }
+    authorizer_ =
+        std::make_shared<const security::Authorizer>(authorizer_options(config), std::move(all));
+    return authorizer_;
+}
+
 std::optional<std::string> permission_gained(const config::BrokerConfig& config,
                                              const metadata::Image& image,
                                              std::string_view principal,

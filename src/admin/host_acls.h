@@ -6,7 +6,9 @@
 #pragma once
 
 #include <functional>
+#include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -19,6 +21,23 @@ namespace millrace::admin {
 
 security::Acl acl_of_image(const metadata::AclImage& acl);
 security::Authorizer::Options authorizer_options(const config::BrokerConfig& config);
+
+/// The authorizer of the latest image, made once for each version of the ACLs.
+class ImageAuthorizer {
+  public:
+    /// Null without an authorizer.
+    std::shared_ptr<const security::Authorizer> of(const config::BrokerConfig& config,
+                                                   const metadata::Image& image);
+    /// Whether an ACL for the principal names a host, in the image of the last of().
+    bool names_hosts(const std::string& principal) const {
+        return with_hosts_.contains(principal) || with_hosts_.contains("User:*");
+    }
+
+  private:
+    std::shared_ptr<const security::Authorizer> authorizer_;
+    decltype(metadata::Image::acls) acls_;
+    std::set<std::string> with_hosts_;
+};
 
 /// CommandRunner::source_addresses(). If they are unknown, every address may be this node's.
 using SourceAddresses = std::function<std::optional<std::vector<std::string>>()>;

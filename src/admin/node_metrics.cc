@@ -55,6 +55,10 @@ constexpr Metric kParts{"", "", "millrace_partition_requests_total", true,
                         "Partitions in requests, by whether the connection's shard or another shard owns them."};
 constexpr Metric kShardMessages{"", "", "millrace_shard_messages_total", true,
                                 "Messages that a shard has sent to other shards."};
+constexpr Metric kHttpConnections{"", "", "millrace_http_connections", false, "Open connections of the HTTP listeners."};
+constexpr Metric kHttpStreams{"", "", "millrace_http_streams", false, "Open streams of records that the node serves."};
+constexpr Metric kRecordRequests{"", "", "millrace_http_record_requests_total", true,
+                                 "Requests to produce or stream records, by whether the node or a command serves them."};
 constexpr Metric kCertificateStart{"", "", "millrace_tls_certificate_not_before_seconds", false,
                                    "Time from which a listener's certificate is valid, in Unix seconds."};
 constexpr Metric kCertificateEnd{"", "", "millrace_tls_certificate_not_after_seconds", false,
@@ -136,6 +140,10 @@ void add_process(MetricPage& page, const ProcessFacts& facts, const std::string&
     page.add(kOpenFiles, {}, static_cast<double>(facts.open_files));
     page.add(kOpenFilesMax, {}, static_cast<double>(facts.open_files_max));
     page.add(kConnections, {}, static_cast<double>(facts.connections));
+    page.add(kHttpConnections, {}, static_cast<double>(facts.http_connections));
+    page.add(kHttpStreams, {}, static_cast<double>(facts.http_streams));
+    page.add(kRecordRequests, {{"served_by", "node"}}, static_cast<double>(facts.record_requests_in_node));
+    page.add(kRecordRequests, {{"served_by", "command"}}, static_cast<double>(facts.record_requests_by_command));
     page.add(kReceived, {}, static_cast<double>(facts.received_bytes));
     page.add(kSent, {}, static_cast<double>(facts.sent_bytes));
     page.add(kDiskReads, {}, static_cast<double>(facts.disk_read_bytes));

@@ -4,14 +4,10 @@
 #include <optional>
 #include <utility>
 
-#include "admin/api_command.h"
 #include "admin/api_json.h"
-#include "admin/command_answer.h"
-#include "admin/host_acls.h"
 #include "admin/read_only.h"
 #include "millrace/base/escaped_text.h"
 #include "millrace/base/log.h"
-#include "millrace/base/sha2.h"
 #include "millrace/base/text.h"
 #include "millrace/registry/route.h"
 #include "millrace/services/service.h"
@@ -55,83 +51,35 @@ HttpResponse as_registry_error(HttpResponse response) {
     return registry_error(response.status, error_and_fix(response.body));
 }
 
-RegistryApi::~RegistryApi() {
-    for (auto& [login, all] : waiting_) {
-        for (Waiting& one : all) {
-            one.reply.abandon();
-        }
-    }
-}
-
 void RegistryApi::serve(const HttpRequest& request, const ClientAccess& access,
                         Reply<HttpResponse> reply) {
-    if (open_requests_ >= kOpenRequestsMax) {
-        return reply.send(registry_error(503, "The registry has too many open requests."));
-    }
-    if (!access.is_unverified()) {
-        return call_registry(request, access.principal, std::move(reply));
-    }
-    const std::string proof = access.client_config + '\0' + access.stored_credential;
-    const std::vector<uint8_t> hash =
-        hmac_sha2(ShaKind::Sha256, ByteView(secret_), ByteView(proof));
-    const std::string login(hash.begin(), hash.end());
-    if (verified_.contains(login))
-        return call_registry(request, access.principal, std::move(reply));
-
-    const auto known = waiting_.find(login);
-    if (known != waiting_.end()) {
-        ++open_requests_;
-        return known->second.push_back({request, std::move(reply)});
-    }
-    auto command = runner_.start(login_command(access));
-    if (command == nullptr)
-        return reply.send(registry_error(503, "Too many logins are under way."));
-    ++open_requests_;
-    waiting_[login].push_back({request, std::move(reply)});
-    // Without a stored credential nothing would tell that the user was removed.
-    answer_with(std::move(command), ApiAnswer::Json,
-                Reply<HttpResponse>(
-                    [this, alive = alive_.watch(), login, principal = access.principal,
-                     keeps = !access.stored_credential.empty()](const HttpResponse& result) {
-                        if (!alive) return;
-                        if (keeps && result.status == 200) {
-                            if (verified_.size() >= kVerifiedLoginsMax)
-                                verified_.erase(verified_.begin());
-                            verified_.insert(login);
-                        }
-                        on_login(login, principal, result);
-                    }));
+    env::Clock& clock = control_->env().clock;
+    Waiting one{request, access.principal, clock.now() + kWaitMax, Asker(std::move(reply))};
+    logins_.verify(
+        access, clock, [this, waiting = std::move(one)](const HttpResponse* failure) mutable {
+            if (failure != nullptr && failure->status == 401) {
+                return waiting.asker.send(registry_error(
+                    401, "The user name or the password is incorrect, or the token is not valid."));
+            }
+            if (failure != nullptr)
+                return waiting.asker.send(registry_error(503, error_and_fix(failure->body)));
+            waiting_.push_back(std::move(waiting));
+            call_waiting();
+        });
 }
 
-void RegistryApi::on_login(const std::string& login, const std::string& principal,
-                           const HttpResponse& result) {
-    auto all = waiting_.extract(login);
-    open_requests_ -= all.mapped().size();
-    for (Waiting& one : all.mapped()) {
-        if (result.status == 200) {
-            call_registry(one.request, principal, std::move(one.reply));
-        } else if (result.status == 401) {
-            one.reply.send(registry_error(
-                401, "The user name or the password is incorrect, or the token is not valid."));
+void RegistryApi::call_waiting() {
+    if (std::exchange(is_calling_, true)) return;  // the registry often answers inside the call
+    while (open_requests_ < kOpenRequestsMax && !waiting_.empty()) {
+        Waiting next = std::move(waiting_.front());
+        waiting_.pop_front();
+        if (control_ != nullptr && control_->env().clock.now() > next.deadline) {
+            next.asker.send(registry_error(503, "The registry has too many open requests."));
         } else {
-            one.reply.send(registry_error(503, error_and_fix(result.body)));
+            call_registry(next.request, next.principal, next.asker.take());
         }
     }
-}
-
-std::shared_ptr<const security::Authorizer> RegistryApi::authorizer() {
-    if (control_->config().text("authorizer.class.name").empty()) return nullptr;
-    const auto& acls = control_->image().acls;
-    if (authorizer_ != nullptr && acls_.same_version(acls)) return authorizer_;
-    acls_ = acls;
-    std::vector<security::Acl> all;
-    all.reserve(acls.size());
-    for (const auto& [id, acl] : acls) {
-        all.push_back(acl_of_image(*acl));
-    }
-    authorizer_ = std::make_shared<const security::Authorizer>(
-        authorizer_options(control_->config()), std::move(all));
-    return authorizer_;
+    is_calling_ = false;
 }
 
 void RegistryApi::call_registry(const HttpRequest& request, const std::string& principal,
@@ -149,7 +97,7 @@ void RegistryApi::call_registry(const HttpRequest& request, const std::string& p
     call.name = registry::kRequestCall;
     call.body = registry::encode_request(asked);
     call.principal = principal;
-    call.may_see = [acls = authorizer(), principal,
+    call.may_see = [acls = authorizer_.of(control_->config(), control_->image()), principal,
                     host = security::parse_host_address(request.client_address)](
                        security::Operation operation, security::ResourceType type,
                        std::string_view name) {
@@ -170,6 +118,7 @@ void RegistryApi::call_registry(const HttpRequest& request, const std::string& p
                                                   const ServiceAnswer& answer) mutable {
             if (alive) --open_requests_;
             to.send(of_service(answer));
+            if (alive) call_waiting();
         }));
 }
 

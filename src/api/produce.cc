@@ -15,12 +15,14 @@
 #include "api/leader_hint.h"
 #include "api/lookup.h"
 #include "api/note_owners.h"
+#include "api/relayed.h"
 #include "api/txn_verification.h"
 #include "millrace/api/request_context.h"
 #include "millrace/base/reply.h"
 #include "millrace/broker/conditional_append.h"
 #include "millrace/broker/coordinator_host.h"
 #include "millrace/broker/partition_request.h"
+#include "millrace/broker/relay.h"
 #include "millrace/record/batch.h"
 #include "millrace/record/batch_validate.h"
 #include "millrace/wire/expected_offset.h"
@@ -215,6 +217,21 @@ void append_parts(const ProduceOperationPtr& operation) {
     return true;
 }
 
+/// True if the request is relayed for a client that is above its quota, and was answered.
+[[gnu::cold, gnu::noinline]] bool refuse_relayed(ProduceOperation& operation, const wire::UnknownTags& tags) {
+    const RequestContext& context = operation.context;
+    if (!context.shard().client_quotas().in_force()) return false;
+    const std::optional<wire::RelayedFor> client = wire::find_relayed_for(tags);
+    if (!client || !is_relayed(context)) return false;
+    const Duration wait = broker::charge_relayed(context.shard(), *client, context.request_bytes);
+    if (wait == Duration{}) return false;
+    for (Part& part : operation.parts) refuse(part, ErrorCode::ThrottlingQuotaExceeded);
+    operation.response.unknown_tags.add(
+        wire::encode_relay_refusal(static_cast<int32_t>(std::min<int64_t>(wait.millis(), INT32_MAX))));
+    operation.on_answered();
+    return true;
+}
+
 // --- step 8: transactional batches pass the transaction's coordinator first (KIP-890)
 
 /// The partitions that have no open transaction of this epoch give guards, then they are verified.
@@ -379,6 +396,7 @@ void handle(RequestContext&& context, Request request, Reply<Response> reply) {
     const Shapes shapes = split(*operation, request);
     refuse_whole_request(request, shapes, operation->parts);
     if (!request.unknown_tags.empty()) [[unlikely]] {
+        if (refuse_relayed(*operation, request.unknown_tags)) return;
         if (append_on_condition(operation, request.unknown_tags, shapes.transactional)) return;
     }
     if (!shapes.transactional || !request.transactional_id) return append_parts(operation);

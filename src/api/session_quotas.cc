@@ -9,8 +9,10 @@
 #include <string_view>
 #include <utility>
 
+#include "api/relayed.h"
 #include "millrace/api/dispatch.h"
 #include "millrace/api/session.h"
+#include "millrace/broker/relay.h"
 #include "millrace/broker/shard.h"
 #include "millrace/env/clock.h"
 
@@ -31,25 +33,38 @@ bool names_a_broker(std::string_view client_id) {
     return end != std::string_view::npos && end > kPrefix.size() && client_id[end] == '-';
 }
 
+/// Without an authorizer every principal may act as a broker; then only the listener tells.
+bool has_a_brokers_name(const RequestContext& context) {
+    return names_a_broker(context.client_id()) &&
+           (context.access != nullptr ||
+            context.connection->listener == context.shard().config().inter_broker_listener_name);
+}
+
+bool may_act_as_broker(const RequestContext& context) {
+    return context.may_see(security::Operation::ClusterAction, security::ResourceType::Cluster,
+                           security::kClusterResource);
+}
+
 /// A request that a broker sends for the cluster, from a principal that may act as a broker. An administrator with
 /// that permission is still charged for ordinary requests. Fetch decides by its replica id (fetch.cc).
 bool is_of_a_broker(const RequestContext& context) {
     constexpr int16_t kAddPartitionsOfBrokersFrom = 4;
-    if (context.api_key == wire::ApiKey::Fetch) return false;
-    // Without an authorizer every principal may act as a broker; then only the listener tells.
-    const bool name_counts = context.access != nullptr ||
-                             context.connection->listener == context.shard().config().inter_broker_listener_name;
+    if (context.api_key == wire::ApiKey::Fetch) return is_relayed(context);
     const bool claims =
         context.api_key == wire::ApiKey::WriteTxnMarkers ||
         (context.api_key >= wire::ApiKey::InitializeShareGroupState &&
          context.api_key <= wire::ApiKey::ReadShareGroupStateSummary) ||
         (context.api_key == wire::ApiKey::AddPartitionsToTxn && context.version >= kAddPartitionsOfBrokersFrom) ||
-        (name_counts && names_a_broker(context.client_id()));
-    return claims && context.may_see(security::Operation::ClusterAction, security::ResourceType::Cluster,
-                                     security::kClusterResource);
+        has_a_brokers_name(context);
+    return claims && may_act_as_broker(context);
 }
 
 }  // namespace
+
+bool is_relayed(const RequestContext& context) {
+    return context.client_id().ends_with(broker::kRelayNameEnd) && has_a_brokers_name(context) &&
+           may_act_as_broker(context);
+}
 
 void Session::change_facts(std::shared_ptr<const ConnectionFacts> changed) {
     facts_ = std::move(changed);
@@ -64,6 +79,7 @@ void Session::serve_charged(ServeCall&& call, void (*handler)(ServeCall&&)) {
     broker::ClientQuotas& quotas = host_.shard_->client_quotas();
     Duration wait;
     if (call.context.api_key == wire::ApiKey::Produce) {
+        if (is_relayed(call.context)) return handler(std::move(call));
         wait = quotas.charge_produce(quota_client(*facts_), call.context.request_bytes);
         // As for nearly all: the answer has nothing to add.
         if (wait.nanos == 0 && !quotas.counts_time()) return handler(std::move(call));

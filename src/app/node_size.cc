@@ -14,6 +14,7 @@ constexpr uint64_t kLogFilesUsual = 4'000;
 /// Every partition that is written to has an unsynced file, which costs a sync to close.
 constexpr uint64_t kLogFilesMax = 65'536;
 constexpr uint64_t kConnectionsMin = 16;
+constexpr uint64_t kHttpConnectionsOfNode = 64;  // part of kOfNode
 constexpr uint64_t kConnectionsMax = 0x7fffffff;
 /// Of a shard to one other node: fetches, look-ups and markers, and as many left for clients on that host.
 constexpr uint32_t kLinksOfShard = 6;
@@ -37,6 +38,11 @@ NodeSize size_node(const NodeMeans& means) {
     const uint64_t taken = size.log_files + kOfNode + (size.shards - 1) * of_shard;
     size.connections = static_cast<uint32_t>(
         means.descriptors > taken ? std::min(means.descriptors - taken, kConnectionsMax) : kConnectionsMin);
+    // HTTP gets at most a third of what Kafka's clients could have.
+    const uint64_t of_node = std::min(means.http_connections, kHttpConnectionsOfNode);
+    const uint64_t more = std::min<uint64_t>(means.http_connections - of_node, size.connections / 3);
+    size.connections -= static_cast<uint32_t>(more);
+    size.http_connections = static_cast<uint32_t>(of_node + more);
     return size;
 }
 

@@ -18,6 +18,7 @@ struct NodeMeans {
     uint64_t descriptors = 0;
     size_t log_dirs = 1;
     uint32_t connections_per_address = 0x7fffffff;  // that other nodes with this config take
+    uint64_t http_connections = 0;                  // wanted, of all HTTP listeners
 };
 
 struct NodeSize {
@@ -25,6 +26,7 @@ struct NodeSize {
     const char* fewer_shards_for = nullptr;  // the limit for which they are fewer than wanted
     size_t log_files = 0;
     uint32_t connections = 0;
+    uint32_t http_connections = 0;
 };
 
 NodeSize size_node(const NodeMeans& means);

@@ -60,9 +60,11 @@ NodeTls::NodeTls(const config::BrokerConfig& config)
         const bool connects = listener.name == links.controllers.name || listener.name == links.brokers.name;
         add(config, listener.name, listener.protocol, true, connects);
     }
-    const auto admin = config::parse_admin_listener(config.text("admin.listeners"));
-    if (admin.ok() && *admin && (*admin)->has_tls) {
+    for (const char* key : config::kHttpListenerKeys) {
+        const auto address = config::parse_admin_listener(config.text(key), key);
+        if (!address.ok() || !*address || !(*address)->has_tls) continue;
         add(config, config::kAdminListenerName, SecurityProtocol::Ssl, true, false);
+        break;
     }
     add(config, links.controllers.name, links.controllers.protocol, false, true);
     add(config, links.brokers.name, links.brokers.protocol, false, true);

@@ -19,6 +19,7 @@
 #include <utility>
 #include <vector>
 
+#include "app/command_forms.h"
 #include "app/data_directories.h"
 #include "app/environment.h"
 #include "app/first_start.h"
@@ -37,9 +38,11 @@
 #include "cli/report.h"
 #include "millrace/admin/admin_pages.h"
 #include "millrace/admin/api.h"
+#include "millrace/admin/record_routes.h"
 #include "millrace/api/session.h"
 #include "millrace/base/log.h"
 #include "millrace/base/version.h"
+#include "millrace/broker/service_port.h"
 #include "millrace/broker/shard.h"
 #include "millrace/broker/shards.h"
 #include "millrace/config/admin_listener.h"
@@ -58,6 +61,7 @@
 #include "millrace/net/server.h"
 #include "millrace/net/worker_processes.h"
 #include "millrace/node/node.h"
+#include "millrace/registry/lookup.h"
 #include "millrace/security/http_caller.h"
 #include "millrace/transport/documents.h"
 #include "millrace/transport/kerberos.h"
@@ -230,6 +234,21 @@ uint64_t take_descriptors() {
     return limit.rlim_cur;
 }
 
+uint32_t http_listener_count(const config::BrokerConfig& config) {
+    return static_cast<uint32_t>(
+        std::ranges::count_if(config::kHttpListenerKeys, [&](const char* key) { return config.text(key) != "none"; }));
+}
+
+net::HttpLimits http_limits(const config::BrokerConfig& config, const NodeSize& size) {
+    net::HttpLimits limits;
+    limits.connections = size.http_connections / std::max(http_listener_count(config), 1U);
+    limits.streams = std::min(static_cast<size_t>(config.number("admin.max.streams")), limits.connections * 3 / 4);
+    limits.request_bytes = static_cast<size_t>(config.number("admin.queued.max.request.bytes"));
+    return limits;
+}
+
+uint32_t first_client_shard(uint32_t shards) { return shards >= broker::kControlAloneFrom ? 1 : 0; }
+
 NodeSize size_of(const config::BrokerConfig& config) {
     const auto settings = config::make_dynamic_settings(config::config_layers(config, nullptr, nullptr));
     int64_t per_address = settings.max_connections_per_ip;
@@ -238,8 +257,9 @@ NodeSize size_of(const config::BrokerConfig& config) {
             per_address = std::max<int64_t>(per_address, count);
         }
     }
+    const uint64_t of_http = static_cast<uint64_t>(config.number("admin.max.connections")) * http_listener_count(config);
     const NodeSize size = size_node({static_cast<uint32_t>(config.number("shards")), core_count(), take_descriptors(),
-                                     config.log_dirs.size(), static_cast<uint32_t>(per_address)});
+                                     config.log_dirs.size(), static_cast<uint32_t>(per_address), of_http});
     if (size.fewer_shards_for != nullptr) {
         log_warn(kLog, "running with shards={}; to use more shards, raise {}", size.shards, size.fewer_shards_for);
     }
@@ -261,7 +281,7 @@ net::ServerLimits server_limits(const config::DynamicSettings& settings,
 
 net::ServerOptions server_options(const config::BrokerConfig& config, const NodeSize& size) {
     net::ServerOptions options;
-    options.first_client_shard = size.shards >= broker::kControlAloneFrom ? 1 : 0;
+    options.first_client_shard = first_client_shard(size.shards);
     options.connections_max_idle = milliseconds(config.connections_max_idle_ms);
     options.limits = server_limits(
         config::make_dynamic_settings(config::config_layers(config, nullptr, nullptr)), size);
@@ -366,6 +386,7 @@ class Run {
         unify_directories(config_);
         if (const int code = format_when_empty(); code != kExitOk || stopping_) return code;
         if (const int code = bind(); code != kExitOk) return code;
+        if (const int code = listen_for_registry(); code != kExitOk) return code;
         const Status signals = runtime_.on_stop_signal([this](int) { on_signal(); });
         if (!signals.ok()) {
             print_error(signals.to_string(), "Check the resource limits of this process.");
@@ -376,13 +397,15 @@ class Run {
         node_ = std::make_unique<node::Node>(
             std::move(shards), config_,
             node::NodeEvents{[this] { on_ready(); },
-                               [this](const Status& cause) { on_fatal(cause); }});
+                               [this](const Status& cause) { on_fatal(cause); },
+                               [this] { follow_dynamic_limits(); }});
         node_->use_workers(*workers_);
         if (objects_) node_->use_objects(*objects_);
         if (auto registry = outside_registry(config_); registry.ok()) node_->use_http(*std::move(registry));
         runtime_.run([this](ShardId shard) {
             if (shard == broker::kControlShard) start();
         });
+        forms_.stop();
         return exit_code_;
     }
     /// False after a sudden end of several shards: questions between them stay without an answer, and
@@ -395,6 +418,7 @@ class Run {
                                                NodeTokens& tokens, uint32_t shards) {
         net::RuntimeOptions options;
         options.shard_count = shards;
+        options.has_accept_thread = first_client_shard(shards) > 0;
         std::random_device entropy;
         options.seed = (uint64_t{entropy()} << 32) | entropy();
         options.background_threads = std::max(shards, 2U);  // each starts when there is work for it
@@ -477,7 +501,9 @@ class Run {
         options.name = config::kAdminListenerName;
         options.host = (*wanted)->host;
         options.port = (*wanted)->port;
-        options.tls = tls_->listener(config::kAdminListenerName);
+        if ((*wanted)->has_tls) options.tls = tls_->listener(config::kAdminListenerName);
+        http_.set_limits(http_limits(config_, size_));
+        if (config_.broker_role) http_.use_data_routes(records_, first_client_shard(size_.shards));
         const auto prefix = config::parse_admin_path_prefix(config_.text("admin.path.prefix"));
         if (prefix.ok()) http_.set_path_prefix(*prefix);
         const Result<uint16_t> port = http_.listen(options);
@@ -499,6 +525,44 @@ class Run {
         return kExitFailed;
     }
 
+    int listen_for_registry() {
+        const char* const key = config::kRegistryListenerKey;
+        auto wanted = config::parse_admin_listener(config_.text(key), key);
+        if (!wanted.ok() || !*wanted || !config_.broker_role) return kExitOk;
+        net::ListenerOptions options;
+        options.name = "REGISTRY";
+        options.host = (*wanted)->host;
+        options.port = (*wanted)->port;
+        if ((*wanted)->has_tls) options.tls = tls_->listener(config::kAdminListenerName);
+        registry_http_.set_limits(http_limits(config_, size_));
+        const Result<uint16_t> port = registry_http_.listen(options);
+        if (!port.ok()) {
+            print_error("cannot listen on " + (*wanted)->to_string() + ": " + port.status().message(),
+                        std::string("Free the port, or change ") + key + ".");
+            return kExitFailed;
+        }
+        (*wanted)->port = *port;
+        log_info(kLog, "schema registry at {}", (*wanted)->to_string());
+        return kExitOk;
+    }
+
+    /// For the thread that decodes the records of streams. Schemas by id are open to every user.
+    void ask_registry(std::string body, std::function<void(CommandForms::RegistryAnswer)> done) {
+        control_.shards.post(broker::kControlShard, [this, asked = std::move(body), then = std::move(done)] {
+            broker::ServicePort* const services = stopping_ ? nullptr : node_->shard().services;
+            if (services == nullptr) return then(wire::ServiceResponse{ErrorCode::BrokerNotAvailable, "the node is stopping"});
+            const auto allow = [](security::Operation, security::ResourceType, std::string_view) { return true; };
+            services->call({std::string(registry::kRequestCall), asked, "", allow, allow},
+                           Reply<CommandForms::RegistryAnswer>(then));
+        });
+    }
+
+    /// Runs `task` on each shard, after what was sent there before.
+    void on_every_shard(const std::function<void(ShardId)>& task) {
+        task(broker::kControlShard);
+        for (uint32_t i = 1; i < size_.shards; ++i) control_.shards.post(ShardId{i}, [task, i] { task(ShardId{i}); });
+    }
+
     admin::ProcessFacts facts() const {
         admin::ProcessFacts facts = process_facts();
         const net::ServerCounters counters = server_.counters();
@@ -507,6 +571,11 @@ class Run {
         facts.sent_bytes = counters.sent_bytes;
         facts.connections_by_listener = counters.open_by_listener;
         facts.certificates = tls_->certificates();
+        const net::HttpCounters http = http_.counters();
+        facts.http_connections = http.connections + registry_http_.counters().connections;
+        facts.http_streams = http.streams;
+        facts.record_requests_in_node = http.served_as_data;
+        facts.record_requests_by_command = http.passed_on;
         return facts;
     }
 
@@ -559,14 +628,11 @@ class Run {
             runtime_.stop();
             return;
         }
-        sessions_.front()->attach(&node_->shard());
         worker_sessions_.attach(&node_->shard());
-        for (uint32_t i = 1; i < size_.shards; ++i) {
-            const ShardId shard{i};
-            runtime_.env(broker::kControlShard).shards.post(shard, [this, shard] {
-                sessions_[shard.value]->attach(&node_->shard(shard));
-            });
-        }
+        on_every_shard([this](ShardId shard) {
+            sessions_[shard.value]->attach(&node_->shard(shard));
+            records_.attach(node_->shard(shard));
+        });
         pages_.attach(node_->shard());
         api_.set_node_page([this](const admin::HttpRequest& request, const std::string& principal,
                                   Reply<admin::HttpResponse> reply) {
@@ -580,13 +646,16 @@ class Run {
         api_.attach(node_->shard());
         tls_->follow(control_, [this] { return node_->shard().config_layers(); });
         tokens_.follow(control_);
-        server_.before_accept([this] { follow_dynamic_limits(); });
         if (!listens(server_.start_accepting(api::ListenerKind::Controller))) return;
         tell_service_manager("READY=1\nSTATUS=joining the cluster");
     }
 
     /// max.connections and its like may change while the node runs.
     void follow_dynamic_limits() {
+        follow_address_rates();
+        const auto& configs = node_->shard().image().configs.by_target;
+        if (configs_followed_.same_version(configs)) return;
+        configs_followed_ = configs;
         server_.set_limits(server_limits(node_->shard().dynamic_settings(), size_));
         const auto layers = node_->shard().config_layers();
         for (const config::Listener& listener : config_.listeners) {
@@ -594,7 +663,6 @@ class Run {
                 listener.name, listener_limit(layers, listener, "max.connections"),
                 listener_limit(layers, listener, "max.connection.creation.rate"));
         }
-        follow_address_rates();
     }
 
     void follow_address_rates() {
@@ -643,12 +711,15 @@ class Run {
         }
         log_info(kLog, "stopping");
         api_.detach();
+        on_every_shard([this](ShardId shard) { records_.stop(shard); });
         tell_service_manager("STOPPING=1\nSTATUS=transferring partition leadership");
         node_->stop([this] {
             const Instant deadline = runtime_.env(ShardId(0)).clock.now() + kDrainTime;
             server_.drain(deadline, [this] {
                 pages_.detach();
                 http_.close();
+                registry_http_.close();
+                on_every_shard([this](ShardId shard) { records_.detach(shard); });
                 node_->finish([this] {
                     finished_ = true;
                     runtime_.stop();
@@ -662,6 +733,9 @@ class Run {
     std::unique_ptr<NodeTls> tls_;
     NodeTokens tokens_;
     RunOptions options_;
+    CommandForms forms_{[this](std::string body, std::function<void(CommandForms::RegistryAnswer)> done) {
+        ask_registry(std::move(body), std::move(done));
+    }};  // outlives the background threads, which use it
     net::Runtime runtime_;
     const env::Env control_ = runtime_.env(broker::kControlShard);
     std::vector<std::unique_ptr<api::SessionHost>> sessions_;  // by shard
@@ -676,12 +750,17 @@ class Run {
                               }
                               pages_.serve(request, std::move(reply));
                           }};
+    net::HttpServer registry_http_{runtime_, [this](const admin::HttpRequest& request, Reply<admin::HttpResponse> reply) {
+                                       api_.serve_registry(request, std::move(reply));
+                                   }};
     std::unique_ptr<StartupProbes> probes_;  // until the control shard answers
     api::SessionHost worker_sessions_{nullptr, worker_session_options()};
     std::unique_ptr<env::Workers> workers_ = net::make_worker_processes(runtime_, worker_sessions_);
     std::unique_ptr<env::AsyncObjects> objects_;  // null without tiered storage
     std::unique_ptr<node::Node> node_;
+    admin::RecordRoutes records_{api_, forms_, size_.shards, random_secret()};
     decltype(metadata::Image::client_quotas) quotas_followed_;  // by the server
+    decltype(metadata::ConfigsImage::by_target) configs_followed_;
     std::vector<int> ports_;
     int exit_code_ = kExitOk;
     bool stopping_ = false;

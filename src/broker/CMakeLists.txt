@@ -1,12 +1,14 @@
 millrace_floor(broker
     SOURCES client_quotas.cc coordinator_host.cc coordinator_log.cc coordinator_requests.cc fetch_driver.cc
-            fetch_sessions.cc fetch_subscriptions.cc fetch_wait.cc log_cleaner.cc log_maintenance.cc long_poll.cc partition.cc partition_answers.cc
+            fetch_sessions.cc fetch_subscriptions.cc fetch_wait.cc log_cleaner.cc log_maintenance.cc long_poll.cc
+            partition.cc partition_answers.cc
             partition_delete.cc partition_follow.cc partition_logs.cc partition_read.cc partition_request.cc
             partition_dedup.cc partition_write.cc append_queue.cc
-            share/share_fetcher.cc share/share_host.cc share/share_partition.cc share/share_reader.cc share/share_requests.cc
+            share/share_fetcher.cc share/share_host.cc share/share_partition.cc share/share_reader.cc
+            share/share_requests.cc
             quota_counters.cc replication_quotas.cc request_times.cc shard.cc txn_markers.cc txn_remote.cc
     SELDOM client/broker_calls.cc client/cluster_client.cc client/leader_calls.cc client/leader_reads.cc
-           client/topic_appends.cc client/topic_follower.cc
+           client/relay.cc client/topic_appends.cc client/topic_follower.cc
            captured_offsets.cc client/group_offsets.cc client/conditional_append.cc remote_reads.cc
            partition_tier.cc tier_requests.cc tiered_starts.cc
            dedup_windows.cc window_rebuild.cc share/share_dead_letters.cc share/share_settings.cc

@@ -417,8 +417,13 @@ class Rules {
         }
         domains();
         authorizer();
-        const auto admin = parse_admin_listener(reader_.text("admin.listeners"));
-        if (!admin.ok()) broken_.push_back(admin.status().message());
+        for (const char* key : kHttpListenerKeys) {
+            const auto address = parse_admin_listener(reader_.text(key), key);
+            if (!address.ok()) broken_.push_back(address.status().message());
+        }
+        if (reader_.text(kRegistryListenerKey) != "none" && !says_true(reader_.text("schema.registry.enable"))) {
+            broken_.push_back(fmt::format("'{}' is set, but 'schema.registry.enable' is not true", kRegistryListenerKey));
+        }
         const auto path_prefix = parse_admin_path_prefix(reader_.text("admin.path.prefix"));
         if (!path_prefix.ok()) broken_.push_back(path_prefix.status().message());
         if (plan == nullptr) return;

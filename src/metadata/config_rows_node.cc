@@ -25,6 +25,14 @@ const ConfigKey kNodeKeys[] = {
      "and the default port is in use, the node starts without this listener. In the container "
      "image the default is http://0.0.0.0:9644.",
      "", true},
+    {"admin.max.connections", kInt, "8192", at_least(1), kLow, kReadOnly, kWorks,
+     "Millrace only. Open connections of each HTTP listener. At this number, silent ones are "
+     "closed and new ones wait. A low open file limit reduces it.",
+     "", true},
+    {"admin.max.streams", kInt, "4096", at_least(0), kLow, kReadOnly, kWorks,
+     "Millrace only. Open streams of records over HTTP. One more gets status 503. At most three "
+     "quarters of the connections are streams.",
+     "", true},
     {"admin.oidc.client.id", kString, kNull, any(), kLow, kReadOnly, kWorks,
      "Millrace only. The console's client id at an OpenID Connect provider. It enables single "
      "sign-on, which needs a broker listener with OAUTHBEARER.",
@@ -50,6 +58,10 @@ const ConfigKey kNodeKeys[] = {
     {"admin.path.prefix", kString, "", any(), kLow, kReadOnly, kWorks,
      "Millrace only. Path, such as /kafka, under which a reverse proxy serves the console and the "
      "HTTP API. The proxy may remove it or pass it on. All pages also stay available without it.",
+     "", true},
+    {"admin.queued.max.request.bytes", kLong, "67108864", at_least(1048576), kLow, kReadOnly, kWorks,
+     "Millrace only. Memory for HTTP requests above 16 KiB that are being read or served. Further "
+     "ones wait.",
      "", true},
     {"admin.read.only", kBoolean, "false", any(), kMedium, kReadOnly, kWorks,
      "Millrace only. Reject all changes through this node's console and HTTP API, whatever the "

@@ -21,6 +21,11 @@ constexpr ConfigKey kPipelineKeys[] = {
      "Millrace only. Serve a schema registry with Confluent's REST API on admin.listeners. It "
      "stores its state in the topic _schemas.",
      "", true},
+    {"schema.registry.listeners", kString, "none", any(), kMedium, kReadOnly, kWorks,
+     "Millrace only. A further HTTP or HTTPS address, such as https://0.0.0.0:8081, that serves "
+     "only the schema registry. It has the keys listener.name.admin.ssl.*, admin.allowed.hosts and "
+     "admin.allow.plaintext in common with admin.listeners.",
+     "", true},
     {"schema.registry.ssl.key.password", kPassword, kNull, any(), kLow, kReadOnly, kWorks,
      "Millrace only. As ssl.key.password, for the connection to schema.registry.url.", "", true},
     {"schema.registry.ssl.keystore.certificate.chain", kPassword, kNull, any(), kLow, kReadOnly,

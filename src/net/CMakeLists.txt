@@ -2,8 +2,8 @@
 find_package(Boost 1.74 REQUIRED)
 millrace_floor(net
     SOURCES address_overrides.cc asio_build.cc child_process.cc command_runner.cc connection.cc connections.cc
-            event_loop.cc file_pages.cc http_codec.cc http_server.cc mailbox.cc move_grants.cc outbound_socket.cc
-            page_keeper.cc peer_link.cc peer_links.cc posix_disk.cc runtime.cc server.cc socket_options.cc
+            event_loop.cc file_pages.cc http_codec.cc http_connection.cc http_server.cc mailbox.cc move_grants.cc
+            outbound_socket.cc page_keeper.cc peer_link.cc peer_links.cc posix_disk.cc runtime.cc server.cc socket_options.cc
             space_reserves.cc sync_threads.cc task_threads.cc timer_heap.cc worker_processes.cc
     SELDOM object_threads.cc
     DEPS base env objects worker_link wire security transport api admin

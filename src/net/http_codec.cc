@@ -89,6 +89,12 @@ class HttpReader::Message {
         return {ReadKind::Request, framing_, std::move(request_)};
     }
 
+    size_t body_bytes() const { return parser_.get().body().size(); }
+    size_t body_bytes_max() const {
+        return parser_.is_header_done() ? parser_.content_length().value_or(kHttpBodyBytesMax)
+                                        : kHttpBodyBytesMax;
+    }
+
   private:
     /// Shows Beast at most `window` bytes.
     boost::beast::error_code put(std::string_view& bytes, size_t window) {
@@ -201,6 +207,14 @@ HttpReader::~HttpReader() = default;
 void HttpReader::append(std::string_view bytes) {
     input_.erase(0, std::exchange(taken_, 0));
     input_ += bytes;
+}
+
+size_t HttpReader::request_bytes() const {
+    return buffered_bytes() + (message_ == nullptr ? 0 : message_->body_bytes());
+}
+
+size_t HttpReader::body_bytes_max() const {
+    return message_ == nullptr ? kHttpBodyBytesMax : message_->body_bytes_max();
 }
 
 HttpReadStep HttpReader::next() {

@@ -49,6 +49,9 @@ class HttpReader {
     HttpReadStep next();
     /// Whether a part of a request has arrived.
     bool has_begun() const { return message_ != nullptr || taken_ < input_.size(); }
+    /// Of the request that is being read: what has arrived, and the most that its body can have.
+    size_t request_bytes() const;
+    size_t body_bytes_max() const;
     size_t buffered_bytes() const { return input_.size() - taken_; }
 
   private:

@@ -85,10 +85,12 @@ struct Runtime::Impl {
     explicit Impl(const RuntimeOptions& wanted)
         : options(wanted),
           loops(make_loops(wanted)),
+          accepts(wanted.has_accept_thread ? std::make_unique<EventLoop>(ShardId{0}, Duration{}) : nullptr),
           background("background", wanted.background_threads),
           syncs(wanted.sync_threads, *loops.front()),
           files(make_posix_file_system(&syncs, wanted.cache_bytes_max)),
-          shards(loops) {
+          shards(loops),
+          accept_background(accepts ? *accepts : *loops.front(), background) {
         for (const auto& loop : loops) {
             ports.push_back(std::make_unique<ShardPorts>(*loop, background, options.logins));
         }
@@ -120,10 +122,12 @@ struct Runtime::Impl {
     // Destroyed in the reverse order: threads first, then what they post to.
     RuntimeOptions options;
     Loops loops;
+    std::unique_ptr<EventLoop> accepts;  // may be null
     TaskThreads background;
     SyncThreads syncs;
     std::unique_ptr<env::FileSystem> files;
     LoopShards shards;
+    PoolBackground accept_background;
     std::vector<std::unique_ptr<ShardPorts>> ports;
     std::unique_ptr<boost::asio::posix::stream_descriptor> signals;
     MoveFunction<void(int)> on_signal;
@@ -153,6 +157,10 @@ EventLoop& Runtime::loop(ShardId shard) {
     return *impl_->loops[shard.value];
 }
 
+EventLoop& Runtime::accept_loop() { return impl_->accepts ? *impl_->accepts : *impl_->loops.front(); }
+
+env::Background& Runtime::accept_background() { return impl_->accept_background; }
+
 void Runtime::run(MoveFunction<void(ShardId)> started) {
     for (const auto& each : impl_->loops) {
         each->post_from_any_thread([&started, shard = each->shard()] {
@@ -160,22 +168,24 @@ void Runtime::run(MoveFunction<void(ShardId)> started) {
         });
     }
     std::vector<std::thread> threads;
-    for (size_t i = 1; i < impl_->loops.size(); ++i) {
-        threads.emplace_back([loop = impl_->loops[i].get()] {
+    const auto start_thread = [&threads](EventLoop& its_loop, const std::string& name) {
+        threads.emplace_back([&its_loop, name] {
             sigset_t all;
             ::sigfillset(&all);
             ::pthread_sigmask(SIG_BLOCK, &all, nullptr);
-            ::pthread_setname_np(::pthread_self(),
-                                 ("shard-" + std::to_string(loop->shard().value)).c_str());
-            loop->run();
+            ::pthread_setname_np(::pthread_self(), name.c_str());
+            its_loop.run();
         });
-    }
+    };
+    for (size_t i = 1; i < impl_->loops.size(); ++i) start_thread(*impl_->loops[i], "shard-" + std::to_string(i));
+    if (impl_->accepts) start_thread(*impl_->accepts, "accept");
     impl_->loops.front()->run();
     for (std::thread& thread : threads) thread.join();
 }
 
 void Runtime::stop() {
     for (const auto& each : impl_->loops) each->stop();
+    if (impl_->accepts) impl_->accepts->stop();
 }
 
 Status Runtime::on_stop_signal(MoveFunction<void(int)> handler) {

@@ -6,8 +6,10 @@
 
 #include <boost/asio/posix/stream_descriptor.hpp>
 #include <algorithm>
+#include <atomic>
 #include <cerrno>
 #include <cstring>
+#include <mutex>
 #include <set>
 #include <utility>
 #include <vector>
@@ -28,7 +30,6 @@ namespace {
 const LogChannel kLog{"net"};
 constexpr int kAcceptsPerTurnMax = 64;
 constexpr Duration kAcceptPause = milliseconds(100);  // when descriptors or memory ran out
-constexpr Duration kFullRecheck = seconds(1);          // limits may change meanwhile
 constexpr Duration kNamesRecheck = milliseconds(5);    // while host names in limits are resolved
 constexpr size_t kHeldSocketsMax = 1'000;              // of addresses above their quota
 /// Connections say where they want to be served; after this time it is known how busy the shards are, and some move.
@@ -63,7 +64,8 @@ struct Server::Impl final : public std::enable_shared_from_this<Impl> {
         std::string system_congestion;
         std::shared_ptr<Counted> counted;
         ListenerUse use = ListenerUse::Clients;
-        bool enabled = false;    // start_accepting named it
+        bool listens = false;    // start_accepting named it; only the owner's thread uses this
+        bool enabled = false;    // the accepting thread knows that
         bool accepting = false;  // an async_wait is outstanding
         bool paused = false;     // a timer will go on
     };
@@ -75,8 +77,9 @@ struct Server::Impl final : public std::enable_shared_from_this<Impl> {
         Duration busy_before{};  // when the weighing began
     };
 
-    Impl(EventLoop& event_loop, env::Background& background, ServerOptions wanted)
-        : loop(event_loop),
+    Impl(EventLoop& of_owner, EventLoop& event_loop, env::Background& background, ServerOptions wanted)
+        : owner(of_owner),
+          loop(event_loop),
           options(std::move(wanted)),
           overrides(background),
           broker_rate(options.limits.max_creation_rate),
@@ -118,9 +121,11 @@ struct Server::Impl final : public std::enable_shared_from_this<Impl> {
         return listener.use == ListenerUse::Controller ? controller_addresses : broker_addresses;
     }
     void resume_accepting();
+    void drain(Instant deadline);
     void stop();
 
-    EventLoop& loop;
+    EventLoop& owner;  // calls the server
+    EventLoop& loop;   // accepts, and has all state below
     ServerOptions options;
     PerAddressLimit broker_addresses;
     PerAddressLimit controller_addresses;
@@ -130,19 +135,19 @@ struct Server::Impl final : public std::enable_shared_from_this<Impl> {
     CreationRate broker_rate;
     CreationRate controller_rate;
     uint64_t next_id = 1;
-    uint64_t accepted_count = 0;
-    uint64_t refused_count = 0;
+    std::atomic<uint64_t> accepted_count{0};
+    std::atomic<uint64_t> refused_count{0};
     ConnectionCounts open;
     std::vector<std::unique_ptr<Listener>> listeners;
-    std::vector<Place> places;  // by shard; the first is ours
+    std::vector<Place> places;  // by shard
     size_t last_place = 0;      // the last one that got a client
     std::vector<MoveWish> wishes;
     std::vector<ConnectionName> wishers;  // of the same places
     Instant weighing_since{};
-    uint64_t moved_count = 0;
+    std::atomic<uint64_t> moved_count{0};
+    std::mutex counts_mutex;    // for changes of the places' counts, which the owner reads
     size_t draining = 0;        // places that are not done yet
     MoveFunction<void()> drained;
-    MoveFunction<void()> before_accept;
     bool accepting = false;
     bool stopped = false;
 };
@@ -175,10 +180,7 @@ void Server::Impl::add_place(EventLoop& its_loop, api::SessionHost& host) {
 
 void Server::Impl::wait_for_accept(Listener& listener) {
     if (!accepting || !listener.enabled || listener.accepting || listener.paused) return;
-    if (full(listener)) {
-        if (before_accept) pause(listener, kFullRecheck);
-        return;
-    }
+    if (full(listener)) return;
     listener.accepting = true;
     listener.socket.async_wait(
         Descriptor::wait_read,
@@ -192,7 +194,6 @@ void Server::Impl::wait_for_accept(Listener& listener) {
 }
 
 void Server::Impl::accept_some(Listener& listener) {
-    if (before_accept) before_accept();
     overrides.follow(options.limits.max_connections_per_ip_overrides, loop.now());
     if (!overrides.is_ready(loop.now())) return pause(listener, kNamesRecheck);
     for (int i = 0; i < kAcceptsPerTurnMax && accepting && !listener.paused; ++i) {
@@ -352,6 +353,7 @@ void Server::Impl::on_closed(size_t place, size_t listener, const std::string& p
 }
 
 void Server::Impl::count(size_t place, size_t listener, bool comes) {
+    const std::lock_guard lock(counts_mutex);
     Place& its = places[place];
     for (uint32_t* number : {&its.open, &its.open_by_listener[listeners[listener]->options.name]}) {
         *number = comes ? *number + 1 : *number - 1;
@@ -412,7 +414,6 @@ void Server::Impl::pause(Listener& listener, Duration time) {
         const std::shared_ptr<Impl> self = weak.lock();
         if (!self || self->stopped) return;
         listener.paused = false;
-        if (self->before_accept) self->before_accept();
         self->wait_for_accept(listener);
     });
 }
@@ -433,12 +434,12 @@ void Server::Impl::stop() {
 }
 
 Server::Server(Runtime& runtime, ShardId shard, api::SessionHost& host, ServerOptions options)
-    : impl_(std::make_shared<Impl>(runtime.loop(shard), runtime.env(shard).background, std::move(options))) {
+    : impl_(std::make_shared<Impl>(runtime.loop(shard), runtime.loop(shard), runtime.env(shard).background, std::move(options))) {
     impl_->add_place(impl_->loop, host);
 }
 
 Server::Server(Runtime& runtime, const std::vector<api::SessionHost*>& hosts, ServerOptions options)
-    : impl_(std::make_shared<Impl>(runtime.loop(ShardId{0}), runtime.env(ShardId{0}).background,
+    : impl_(std::make_shared<Impl>(runtime.loop(ShardId{0}), runtime.accept_loop(), runtime.accept_background(),
                                    std::move(options))) {
     for (uint32_t i = 0; i < hosts.size(); ++i) {
         impl_->add_place(runtime.loop(ShardId{i}), *hosts[i]);
@@ -473,17 +474,19 @@ Status Server::start_accepting() {
 }
 
 Status Server::start_accepting(api::ListenerKind kind) {
-    impl_->accepting = true;
     for (const auto& listener : impl_->listeners) {
-        if (listener->options.kind != kind || listener->enabled) continue;
+        if (listener->options.kind != kind || listener->listens) continue;
         const ListenerOptions& options = listener->options;
         if (const int error = listen_on_reserved(listener->socket.native_handle(), options.backlog)) {
             return {Errc::Busy, fmt::format("listen on {}://{}:{}: {}", options.name, options.host, options.port,
                                             std::strerror(error))};
         }
-        listener->enabled = true;
+        listener->listens = true;
+        impl_->here(impl_->owner, [enabled = listener.get()](Impl& self) {
+            self.accepting = enabled->enabled = true;
+            self.wait_for_accept(*enabled);
+        });
     }
-    impl_->resume_accepting();
     return {};
 }
 
@@ -493,25 +496,25 @@ Result<uint16_t> Server::listen(const ListenerOptions& options) {
     return port;
 }
 
-void Server::drain(Instant deadline, MoveFunction<void()> done) {
-    Impl& impl = *impl_;
-    impl.accepting = false;
-    for (const auto& listener : impl.listeners) {
+void Server::Impl::drain(Instant deadline) {
+    accepting = false;
+    for (const auto& listener : listeners) {
         boost::system::error_code ignored;
         listener->socket.close(ignored);
     }
-    impl.drained = std::move(done);
-    impl.draining = impl.places.size();
-    for (const Impl::Place& place : impl.places) {
+    draining = places.size();
+    const auto count_drained = [](Impl& self) {
+        if (--self.draining > 0) return;
+        if (&self.owner == &self.loop) return std::exchange(self.drained, nullptr)();
+        self.owner.post_from_any_thread(std::exchange(self.drained, nullptr));
+    };
+    for (const Place& place : places) {
         EventLoop& its_loop = place.connections->loop();
-        const auto drain_there = [self = impl_, deadline, there = place.connections, &its_loop] {
-            there->drain(deadline, [self, &its_loop] {
-                self->here(its_loop, [](Impl& at_home) {
-                    if (--at_home.draining == 0) std::exchange(at_home.drained, nullptr)();
-                });
-            });
+        const auto drain_there = [self = shared_from_this(), deadline, there = place.connections, &its_loop,
+                                  count_drained] {
+            there->drain(deadline, [self, &its_loop, count_drained] { self->here(its_loop, count_drained); });
         };
-        if (&its_loop == &impl.loop) {
+        if (&its_loop == &loop) {
             drain_there();
         } else {
             its_loop.post_from_any_thread(drain_there);
@@ -519,40 +522,54 @@ void Server::drain(Instant deadline, MoveFunction<void()> done) {
     }
 }
 
+void Server::drain(Instant deadline, MoveFunction<void()> done) {
+    impl_->here(impl_->owner, [deadline, then = std::move(done)](Impl& self) mutable {
+        self.drained = std::move(then);
+        self.drain(deadline);
+    });
+}
+
 void Server::set_limits(ServerLimits limits) {
-    impl_->broker_rate.set_limit(limits.max_creation_rate);
-    impl_->controller_rate.set_limit(limits.max_creation_rate);
-    impl_->options.limits = std::move(limits);
+    impl_->here(impl_->owner, [wanted = std::move(limits)](Impl& self) mutable {
+        self.broker_rate.set_limit(wanted.max_creation_rate);
+        self.controller_rate.set_limit(wanted.max_creation_rate);
+        self.options.limits = std::move(wanted);
+        self.resume_accepting();
+    });
 }
 
 void Server::set_address_rates(QuotaWindows windows, std::optional<double> by_default,
                                const std::map<std::string, double>& by_address) {
-    impl_->address_rates.set_limits(windows, by_default, by_address);
+    impl_->here(impl_->owner, [windows, by_default, by_address](Impl& self) {
+        self.address_rates.set_limits(windows, by_default, by_address);
+    });
 }
 
 void Server::set_listener_limits(const std::string& name, uint32_t max_connections,
                                  uint32_t max_creation_rate) {
-    for (const auto& listener : impl_->listeners) {
-        if (listener->options.name != name) continue;
-        listener->options.max_connections = max_connections;
-        listener->counted->rate.set_limit(max_creation_rate);
-    }
+    impl_->here(impl_->owner, [name, max_connections, max_creation_rate](Impl& self) {
+        for (const auto& listener : self.listeners) {
+            if (listener->options.name != name) continue;
+            listener->options.max_connections = max_connections;
+            listener->counted->rate.set_limit(max_creation_rate);
+        }
+        self.resume_accepting();
+    });
 }
-
-void Server::before_accept(MoveFunction<void()> hook) { impl_->before_accept = std::move(hook); }
 
 ServerCounters Server::counters() const {
     ServerCounters counters;
     counters.accepted = impl_->accepted_count;
     counters.refused = impl_->refused_count;
-    counters.open = impl_->open.total();
     counters.moved = impl_->moved_count;
     // The sockets of one listener count together.
     for (const auto& listener : impl_->listeners) {
         counters.open_by_listener[listener->options.name].resize(impl_->places.size());
     }
+    const std::lock_guard lock(impl_->counts_mutex);
     for (size_t shard = 0; shard < impl_->places.size(); ++shard) {
         const Impl::Place& place = impl_->places[shard];
+        counters.open += place.open;
         for (const auto& [name, number] : place.open_by_listener) counters.open_by_listener[name][shard] = number;
         counters.idle_closed += place.connections->idle_closed();
         counters.received_bytes += place.connections->received_bytes();

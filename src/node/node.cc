@@ -289,6 +289,7 @@ void Node::Impl::on_publish(metadata::ImageLoader::Published published) {
 void Node::Impl::on_image(const metadata::ImageLoader::Published& published,
                           bool cordons_changed) {
     if (closing) return;
+    if (events.on_image) events.on_image();
     if (service_host) service_host->on_image(published.changes);
     registration->on_image(published, cordons_changed);
     const bool first = !std::exchange(follows, true);

@@ -123,11 +123,13 @@ Decision list_subjects(const State& state, const Command& command) {
 Decision read_by_id(const State& state, const Command& command, const Answers& answers) {
     const Route& route = command.route;
     const auto& schemas = state.schemas();
-    const auto has_guid = [&](const auto& entry) {
-        return same_but_case(entry.second.guid, route.guid);
-    };
-    const auto found = route.resource == Resource::Guid ? std::ranges::find_if(schemas, has_guid)
-                                                        : schemas.find(route.id);
+    auto found = route.resource == Resource::Guid ? schemas.end() : schemas.find(route.id);
+    if (route.resource == Resource::Guid) {
+        const std::vector<int32_t> ids = state.by_guid().find(lower_case(route.guid));
+        const auto id = std::ranges::find_if(
+            ids, [&](int32_t one) { return same_but_case(schemas.at(one).guid, route.guid); });
+        if (id != ids.end()) found = schemas.find(*id);
+    }
     if (found == schemas.end()) {
         const std::string name = route.guid.empty() ? std::to_string(route.id) : route.guid;
         return {error_response(40403, "Schema " + name + " not found.")};
@@ -232,7 +234,8 @@ std::vector<int32_t> referrers_of(const State& state, const std::string& subject
                (also_deleted || !state.version(use.first, use.second)->deleted);
     };
     std::vector<int32_t> ids;
-    for (const auto& [id, schema] : state.schemas()) {
+    for (const int32_t id : state.by_referenced_subject().find(subject)) {
+        const StoredSchema& schema = state.schemas().at(id);
         if (std::ranges::any_of(schema.references, refers) &&
             std::ranges::any_of(schema.uses, counts)) {
             ids.push_back(id);

@@ -5,6 +5,7 @@
 
 #include "millrace/base/encoding.h"
 #include "millrace/base/sha2.h"
+#include "millrace/base/text.h"
 #include "registry/json_text.h"
 
 namespace millrace::registry {
@@ -70,6 +71,39 @@ std::string digest_of(const Schema& schema) {
     return digest_of(to_text(json));
 }
 
+std::vector<int32_t> SchemaIndex::find(std::string_view text, size_t count_max) const {
+    const size_t hash = hash_of(text);
+    std::vector<int32_t> ids;
+    for (auto entry = entries_.lower_bound({hash, INT32_MIN});
+         entry != entries_.end() && entry->first == hash && ids.size() < count_max; ++entry) {
+        ids.push_back(entry->second);
+    }
+    return ids;
+}
+
+std::string family_of(const Schema& schema) {
+    std::vector<std::string> parts;
+    parts.reserve(schema.references.size());
+    for (const Reference& one : schema.references) {
+        parts.push_back(to_text(Json::array({one.name, one.subject, one.version})));
+    }
+    std::ranges::sort(parts);
+    return parts.empty() ? schema.type : digest_of(schema.type + joined(parts, ""));
+}
+
+void State::index(void (SchemaIndex::*change)(std::string_view, int32_t), int32_t id,
+                  const StoredSchema& schema) {
+    (by_text_.*change)(schema.text, id);
+    (by_guid_.*change)(lower_case(schema.guid), id);
+    if (schema.fingerprint.empty()) {
+        (unparsed_.*change)(family_of(schema), id);
+    } else {
+        (by_fingerprint_.*change)(schema.fingerprint, id);
+    }
+    for (const Reference& one : schema.references)
+        (by_referenced_subject_.*change)(one.subject, id);
+}
+
 bool State::apply(const Record& record) {
     const Json key = parse_object(record.key);
     const std::string type = text_member(key, "keytype");
@@ -118,6 +152,7 @@ bool State::apply_schema(const std::string& subject, int32_t number, const Recor
     const auto [entry, added] = schemas_.try_emplace(*id);
     StoredSchema& stored = entry->second;
     Schema& content = stored;
+    if (!added) index(&SchemaIndex::remove, *id, stored);
     if (added || content != schema) {
         if (!added) bytes_ -= weight_of(content);
         content = std::move(schema);
@@ -126,6 +161,7 @@ bool State::apply_schema(const std::string& subject, int32_t number, const Recor
         stored.fingerprint.clear();
     }
     if (std::string guid = text_member(value, "guid"); !guid.empty()) stored.guid = std::move(guid);
+    index(&SchemaIndex::add, *id, stored);
     stored.uses.emplace(subject, number);
     bytes_ += weight_of(subject, version);
     subjects_[subject][number] = std::move(version);
@@ -139,6 +175,7 @@ void State::remove_version(const std::string& subject, int32_t number) {
     schema->second.uses.erase({subject, number});
     if (schema->second.uses.empty()) {
         bytes_ -= weight_of(schema->second);
+        index(&SchemaIndex::remove, schema->first, schema->second);
         schemas_.erase(schema);
     }
     bytes_ -= weight_of(subject, *found);
@@ -172,7 +209,9 @@ void State::delete_up_to(const std::string& subject, int32_t highest) {
 void State::note_fingerprint(int32_t id, const std::string& digest, std::string fingerprint) {
     const auto found = schemas_.find(id);
     if (found == schemas_.end() || digest_of(found->second) != digest) return;
+    index(&SchemaIndex::remove, id, found->second);
     found->second.fingerprint = std::move(fingerprint);
+    index(&SchemaIndex::add, id, found->second);
 }
 
 const Versions* State::versions(std::string_view subject) const {

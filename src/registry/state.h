@@ -57,6 +57,23 @@ using Versions = std::map<int32_t, Version>;
 /// By subject; "" is the global one.
 using Settings = std::map<std::string, std::string, std::less<>>;
 
+/// Ids of schemas by a text of theirs. A hit is a candidate: the index keeps only hashes.
+class SchemaIndex {
+  public:
+    void add(std::string_view text, int32_t id) { entries_.emplace(hash_of(text), id); }
+    void remove(std::string_view text, int32_t id) { entries_.erase({hash_of(text), id}); }
+    /// In ascending order.
+    std::vector<int32_t> find(std::string_view text, size_t count_max = SIZE_MAX) const;
+
+  private:
+    static size_t hash_of(std::string_view text) { return std::hash<std::string_view>()(text); }
+    std::set<std::pair<size_t, int32_t>> entries_;
+};
+
+/// Equal for schemas of one type with the same references in any order. Only such schemas can be
+/// equal.
+std::string family_of(const Schema& schema);
+
 class State {
   public:
     /// False if the record is malformed; it then changes nothing.
@@ -72,6 +89,14 @@ class State {
     int32_t highest_id() const { return highest_id_; }
     size_t bytes() const { return bytes_; }
 
+    const SchemaIndex& by_text() const { return by_text_; }
+    const SchemaIndex& by_fingerprint() const { return by_fingerprint_; }
+    /// Those without a fingerprint, by family_of().
+    const SchemaIndex& unparsed() const { return unparsed_; }
+    /// By the GUID in lower case.
+    const SchemaIndex& by_guid() const { return by_guid_; }
+    const SchemaIndex& by_referenced_subject() const { return by_referenced_subject_; }
+
     /// Null if there is none.
     const Versions* versions(std::string_view subject) const;
     const Version* version(std::string_view subject, int32_t number) const;
@@ -82,7 +107,16 @@ class State {
     void remove_deleted(const std::string& subject);
     void delete_up_to(const std::string& subject, int32_t highest);
 
+    /// `change` is add or remove.
+    void index(void (SchemaIndex::*change)(std::string_view, int32_t), int32_t id,
+               const StoredSchema& schema);
+
     std::map<int32_t, StoredSchema> schemas_;
+    SchemaIndex by_text_;
+    SchemaIndex by_fingerprint_;
+    SchemaIndex unparsed_;
+    SchemaIndex by_guid_;
+    SchemaIndex by_referenced_subject_;
     std::map<std::string, Versions, std::less<>> subjects_;
     Settings levels_;
     Settings modes_;

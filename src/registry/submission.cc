@@ -253,6 +253,20 @@ class Submission {
         return respond({200, to_text(body)});
     }
 
+    /// The schemas of all subjects that may equal the submitted one, in the order of their ids. Of
+    /// those that the parser has not seen, it has the next few. REQUIRES: parse() has succeeded.
+    std::vector<int32_t> candidates() const {
+        constexpr size_t kUnparsedAtOnceMax = 256;
+        std::set<int32_t> ids;
+        for (const std::vector<int32_t>& some :
+             {state_.by_text().find(schema_.text), state_.by_text().find(parsed_->canonical),
+              state_.by_fingerprint().find(fingerprint_in(source_.type, *parsed_)),
+              state_.unparsed().find(family_of(schema_), kUnparsedAtOnceMax)}) {
+            ids.insert(some.begin(), some.end());
+        }
+        return {ids.begin(), ids.end()};
+    }
+
     /// Sets `id` to that of an equal schema in any subject, or else to the next one.
     bool choose_id(int32_t& id) {
         if (!compare_as_configured()) return false;
@@ -265,11 +279,7 @@ class Submission {
             }
             return refuse(409, message);
         }
-        std::vector<int32_t> ids;
-        ids.reserve(state_.schemas().size());
-        for (const auto& entry : state_.schemas()) {
-            ids.push_back(entry.first);
-        }
+        const std::vector<int32_t> ids = candidates();
         std::optional<size_t> place;
         if (!find_equal(ids, place)) return false;
         if (!place && state_.highest_id() == kHighestNumber) {

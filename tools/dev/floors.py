@@ -46,13 +46,14 @@ FLOORS = {
                          "coordinator", "telemetry", "control", "broker", "share")),
     "services": (8, "ports", ("base", "env", "record", "wire", "security", "placement", "plans", "balancer", "metadata",
                               "config", "control", "broker", "worker_link", "registry", "tiering")),
-    "admin": (9, "ports", ("base", "env", "security", "storage", "metadata", "quorum", "config", "telemetry",
-                           "broker", "services", "registry")),
+    "admin": (9, "ports", ("base", "env", "record", "security", "storage", "metadata", "quorum", "config",
+                           "telemetry", "broker", "services", "registry")),
     "node": (9, "ports", ("base", "env", "wire", "raft", "storage", "metadata", "quorum", "config", "format",
                           "control", "broker", "services", "registry")),
     "net": (10, "os", ("base", "env", "wire", "security", "transport", "api", "admin", "worker_link", "objects")),
     "app": (11, "os", ("base", "env", "security", "transport", "storage", "metadata", "config", "format", "broker",
-                       "api", "admin", "node", "net", "objects", "worker_link", "registry", "tiering")),
+                       "api", "admin", "node", "net", "objects", "worker_link", "registry", "tiering", "record",
+                       "wire")),
 }
 # Values of floors that are not listed, which a listed door hands over. May only shrink.
 SEEN_THROUGH = {

@@ -37,6 +37,10 @@ struct ProcessFacts {
     uint64_t disk_read_bytes = 0;  // past the page cache
     uint64_t disk_written_bytes = 0;
     std::vector<security::ListenerCertificates> certificates;
+    uint64_t http_connections = 0;
+    uint64_t http_streams = 0;
+    uint64_t record_requests_in_node = 0;
+    uint64_t record_requests_by_command = 0;
 };
 
 class Sampler;

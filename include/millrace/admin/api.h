@@ -2,6 +2,7 @@
 //
 // A request becomes a command by a table (admin/api_routes.h), runs as a process beside the node, logged in as the
 // user who asks, and its JSON is the answer. So a page may do what its user may do, and nothing else.
+// The two routes of record_routes.h usually need no command.
 #pragma once
 
 #include <functional>
@@ -23,10 +24,13 @@ namespace millrace::admin {
 inline constexpr size_t kApiAnswerBytesMax = size_t{32} << 20;
 
 class ConsoleSessions;
+class ImageAuthorizer;
 class RegistryApi;
 class SingleSignOn;
+class VerifiedLogins;
 struct ClientAccess;
 struct Credentials;
+struct GrantAnswer;
 
 /// Owned by the run of a node; called on the control shard.
 class Api {
@@ -51,7 +55,13 @@ class Api {
     static bool serves_registry(const config::BrokerConfig& config, std::string_view target);
     void serve_registry(const HttpRequest& request, Reply<HttpResponse> reply);
 
+    /// For the record routes: the user that the request's credentials name, once they are verified.
+    void grant(const HttpRequest& request, Reply<GrantAnswer> reply);
+    /// The same for an open stream, whose credentials were verified as `opened`.
+    GrantAnswer renew(const HttpRequest& request, const ClientAccess& opened);
+
   private:
+    GrantAnswer grant_of(ClientAccess access);
     void run(const HttpRequest& request, Reply<HttpResponse> reply);
     void serve_session(const HttpRequest& request, Reply<HttpResponse> reply);
     void log_in(const HttpRequest& request, Reply<HttpResponse> reply);
@@ -64,10 +74,12 @@ class Api {
     /// Nothing while the client of an open stream is still the user that `opened` describes.
     std::optional<HttpResponse> stream_refusal(const HttpRequest& request, const ClientAccess& opened);
     /// Nothing if a command gives the user no more than the ACLs allow at the client's address.
-    std::optional<HttpResponse> host_refusal(const std::string& principal, const std::string& address) const;
+    std::optional<HttpResponse> host_refusal(const std::string& principal, const std::string& address);
 
     CommandRunner& runner_;
     broker::Shard* control_ = nullptr;
+    std::unique_ptr<VerifiedLogins> logins_;
+    std::unique_ptr<ImageAuthorizer> authorizer_;
     std::unique_ptr<RegistryApi> registry_;
     std::unique_ptr<ConsoleSessions> sessions_;
     std::string sign_on_secret_;

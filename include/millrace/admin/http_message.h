@@ -2,11 +2,13 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
+#include "millrace/base/ids.h"
 #include "millrace/base/reply.h"
 
 namespace millrace::admin {
@@ -49,6 +51,18 @@ struct HttpResponse {
     std::string body{};
     HttpHeaders headers{};  // beside those of every answer; cache-control replaces "no-store"
     std::unique_ptr<HttpBody> stream{};  // what follows the body
+};
+
+/// The requests that any shard can serve. All others belong to the control shard.
+class DataRoutes {
+  public:
+    virtual ~DataRoutes() = default;
+    /// From any thread.
+    virtual bool serves(const HttpRequest& request) const = 0;
+    /// On `shard`. `request` is valid until the reply is sent. Without a response, the control shard gets the request.
+    virtual void serve(ShardId shard, const HttpRequest& request, Reply<std::optional<HttpResponse>> reply) = 0;
+    /// In place of a stream above the node's limit. From any thread.
+    virtual HttpResponse too_many_streams() const = 0;
 };
 
 }  // namespace millrace::admin

@@ -12,6 +12,9 @@ namespace millrace::config {
 
 /// Its ssl.* keys are those of a listener with this name.
 inline constexpr const char* kAdminListenerName = "ADMIN";
+/// The registry's own listener shares those ssl.* keys.
+inline constexpr const char* kRegistryListenerKey = "schema.registry.listeners";
+inline constexpr const char* kHttpListenerKeys[] = {"admin.listeners", kRegistryListenerKey};
 
 struct AdminListener {
     std::string host;  // as in listeners
@@ -22,7 +25,8 @@ struct AdminListener {
 };
 
 /// "http://host:port", "https://host:port", or "none", which is nothing.
-Result<std::optional<AdminListener>> parse_admin_listener(std::string_view text);
+Result<std::optional<AdminListener>> parse_admin_listener(std::string_view text,
+                                                          std::string_view key = "admin.listeners");
 
 /// admin.path.prefix without a trailing slash: "/kafka", or empty. It needs no escaping in a URL, a cookie or HTML.
 Result<std::string> parse_admin_path_prefix(std::string_view text);

@@ -14,6 +14,8 @@ inline constexpr const char* kTopicKeysFeature = "millrace.topic.keys";
 inline constexpr const char* kTablesFeature = "millrace.tables";
 /// The broker runs tiered storage, and knows the topic configs remote.mount.*.
 inline constexpr const char* kTieredFeature = "millrace.tiered";
+/// The broker knows wire/relayed_for.h.
+inline constexpr const char* kRelayFeature = "millrace.relay";
 
 /// Adds a feature with the range 0 to 1 to a broker's or a controller's registration.
 template <class Registration>

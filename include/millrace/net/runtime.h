@@ -42,6 +42,7 @@ struct RuntimeOptions {
     /// client and broker share the cores).
     Duration spin{};
     PeerLogins logins{};
+    bool has_accept_thread = false;  // otherwise shard 0 accepts connections
 };
 
 /// Owned by main; built before and destroyed after everything that uses its ports. Promises that
@@ -58,6 +59,9 @@ class Runtime {
     env::FileSystem& files();
     /// For net's own classes (Server).
     EventLoop& loop(ShardId shard);
+    /// Where Server accepts, and the background work whose completions run there.
+    EventLoop& accept_loop();
+    env::Background& accept_background();
 
     /// Runs shard 0 on the calling thread and the others on threads of their own until stop().
     /// `started` runs on each shard first.

@@ -1,6 +1,6 @@
 // include/millrace/net/server.h: the listeners of a node, and the connections they accepted.
 //
-// One shard accepts for all, so that limits hold for the node, and gives each connection to the shard
+// One thread accepts for all (Runtime::accept_loop), so that limits hold for the node, and gives each connection to the shard
 // that has the fewest; controllers' stay. Later a connection moves to the shard that owns most of what it
 // asks for, where that one has time for it (net/move_grants.h). Reads sockets into api::Session (slabs and frames are the
 // session's memory) and writes what it answers; understands no protocol. Limits and their order are
@@ -80,13 +80,13 @@ struct ServerCounters {
     std::map<std::string, std::vector<uint32_t>> open_by_listener;  // by shard
 };
 
-/// Owned by main; every call on the accepting shard's thread. Destroying it closes all sockets at
+/// Owned by main; every call on the first shard's thread. Destroying it closes all sockets at
 /// once; with several shards their threads have ended by then.
 class Server {
   public:
     /// Accepts and serves on one shard.
     Server(Runtime& runtime, ShardId shard, api::SessionHost& host, ServerOptions options);
-    /// Accepts on the first shard and serves on all: a host for each, in their order.
+    /// Serves on all shards: a host for each, in their order.
     Server(Runtime& runtime, const std::vector<api::SessionHost*>& hosts, ServerOptions options);
     ~Server();
     Server(const Server&) = delete;
@@ -111,9 +111,6 @@ class Server {
     /// is above his is accepted, not served, and closed when he may come again.
     void set_address_rates(QuotaWindows windows, std::optional<double> by_default,
                            const std::map<std::string, double>& by_address);
-    /// Called before connections are accepted, and every second while a limit holds them back:
-    /// the place to call set_limits with what the configuration says now.
-    void before_accept(MoveFunction<void()> hook);
     ServerCounters counters() const;
 
   private:

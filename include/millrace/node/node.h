@@ -31,6 +31,8 @@ struct NodeEvents {
     /// The node cannot go on; the process should end with exit code 1. Corrupt and Unsupported
     /// speak of the metadata that it read, anything else of a device.
     MoveFunction<void(const Status& cause)> on_fatal;
+    /// Every shard has a new image. May be empty.
+    MoveFunction<void()> on_image{};
 };
 
 class Node {

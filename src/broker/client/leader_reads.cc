@@ -23,10 +23,8 @@ namespace {
 
 constexpr control::VersionSpan kFollowFetchVersions{13, 17};  // with topic ids
 constexpr control::VersionSpan kFindEdgeVersions{5, 7};       // with OFFSET_NOT_AVAILABLE
-constexpr int32_t kReadBytesMax = 1 << 20;
 constexpr int32_t kFollowFetchBytesMax = 8 << 20;
 constexpr Duration kReadTimeout = seconds(10);
-/// A read that is not part of the Fetch in flight waits this long for the next one.
 constexpr Duration kRemoteWaitMax = milliseconds(500);
 /// Records and leader changes end the wait. So long it may outlive its follower.
 constexpr Duration kLocalWaitMax = seconds(60);
@@ -48,12 +46,14 @@ class LocalRead final : public PartitionRequest<ReadRecords>,
                         public std::enable_shared_from_this<LocalRead> {
   public:
     LocalRead(Shard& shard, Lifetime::Watch alive, LeaderRead wanted,
-              MoveFunction<void(LeaderRecords)> done)
+              const LeaderReadOptions& options, MoveFunction<void(LeaderRecords)> done)
         : shard_(shard),
           alive_(std::move(alive)),
           wanted_(std::move(wanted)),
+          leaves_files_(options.leaves_files),
           done_(std::move(done)) {
-        terms.max_bytes = kReadBytesMax;
+        terms.max_bytes = options.bytes_max;
+        terms.read_committed = options.read_committed;
         terms.leader_only = true;
     }
 
@@ -64,7 +64,7 @@ class LocalRead final : public PartitionRequest<ReadRecords>,
         part.topic_id = wanted_.route.topic_id;
         part.partition = wanted_.partition.partition;
         part.fetch_offset = wanted_.from.value;
-        part.max_bytes = kReadBytesMax;
+        part.max_bytes = static_cast<int32_t>(terms.max_bytes);
         part.current_leader_epoch = wanted_.route.epoch.value;
         part.last_fetched_epoch = wanted_.last_epoch.value;
         ask_partitions<ReadRecords>(shard_, shared_from_this());
@@ -73,7 +73,7 @@ class LocalRead final : public PartitionRequest<ReadRecords>,
   private:
     void on_answered() override {
         if (!alive_) return;
-        const PartitionRead& read = parts.front().read;
+        PartitionRead& read = parts.front().read;
         if (read.is_remote()) {
             wanted_.may_wait = false;
             return read_remote(shard_, shared_from_this(), Instant::never());
@@ -84,14 +84,29 @@ class LocalRead final : public PartitionRequest<ReadRecords>,
             return poll_.start(shard_, parts, {1, shard_.env().clock.now() + kLocalWaitMax},
                                shared_from_this(), [this] { ask(); });
         }
+        LeaderRecords found{read.error,
+                            read.diverges(),
+                            Offset(read.high_watermark),
+                            {},
+                            Offset(read.last_stable_offset)};
+        if (read.aborted) {
+            for (const auto& one : *read.aborted)
+                found.aborted.push_back({one.producer_id, one.first_offset.value});
+        }
+        if (leaves_files_) {
+            found.unread = std::move(read.records);
+            return done_(std::move(found));
+        }
         Result<Buffer> batches = read.records.flatten();
         if (!batches.ok()) return done_({ErrorCode::KafkaStorageError});
-        done_({read.error, read.diverges(), Offset(read.high_watermark), *std::move(batches)});
+        found.batches = *std::move(batches);
+        done_(std::move(found));
     }
 
     Shard& shard_;
     Lifetime::Watch alive_;
     LeaderRead wanted_;
+    const bool leaves_files_;
     MoveFunction<void(LeaderRecords)> done_;
     LongPoll poll_;
 };
@@ -127,7 +142,9 @@ FetchedPartition fetched_partition(const LeaderRead& wanted) {
     return {wanted.route.topic_id, wanted.partition.partition.value};
 }
 
-void add_to_fetch(const LeaderRead& wanted, wire::FetchRequest& request) {
+void add_to_fetch(const LeaderRead& wanted, const LeaderReadOptions& options,
+                  wire::FetchRequest& request) {
+    request.isolation_level = options.read_committed ? 1 : 0;
     if (request.topics.empty() || request.topics.back().topic_id != wanted.route.topic_id) {
         request.topics.emplace_back().topic_id = wanted.route.topic_id;
     }
@@ -136,7 +153,7 @@ void add_to_fetch(const LeaderRead& wanted, wire::FetchRequest& request) {
     entry.current_leader_epoch = wanted.route.epoch.value;
     entry.fetch_offset = wanted.from.value;
     entry.last_fetched_epoch = wanted.last_epoch.value;
-    entry.partition_max_bytes = kReadBytesMax;
+    entry.partition_max_bytes = options.bytes_max;
     if (!wanted.may_wait) request.max_wait_ms = 0;
 }
 
@@ -147,9 +164,14 @@ std::map<FetchedPartition, LeaderRecords> records_in(const Result<wire::FetchRes
         for (const auto& answer : topic.partitions) {
             Result<Buffer> batches = answer.records ? answer.records->flatten() : Buffer();
             if (!batches.ok()) continue;
-            found[{topic.topic_id, answer.partition_index}] = {
-                known_error(answer.error_code), answer.diverging_epoch.end_offset >= 0,
-                Offset(answer.high_watermark), *std::move(batches)};
+            LeaderRecords& records = found[{topic.topic_id, answer.partition_index}];
+            records = {known_error(answer.error_code), answer.diverging_epoch.end_offset >= 0,
+                       Offset(answer.high_watermark), *std::move(batches),
+                       Offset(answer.last_stable_offset)};
+            if (!answer.aborted_transactions) continue;
+            for (const auto& one : *answer.aborted_transactions) {
+                records.aborted.push_back({ProducerId(one.producer_id), one.first_offset});
+            }
         }
     }
     return found;
@@ -157,8 +179,9 @@ std::map<FetchedPartition, LeaderRecords> records_in(const Result<wire::FetchRes
 
 }  // namespace
 
-LeaderReads::LeaderReads(Shard& shard, ClusterClient& cluster, const char* name)
-    : shard_(shard), cluster_(cluster), fetches_(shard, env::PeerPurpose::ServiceFetches, name) {}
+LeaderReads::LeaderReads(Shard& shard, ClusterClient& cluster, const char* name,
+                         LeaderReadOptions options)
+    : shard_(shard), cluster_(cluster), options_(options), fetches_(shard, options.purpose, name) {}
 
 void LeaderReads::stop() {
     alive_.end();
@@ -169,21 +192,23 @@ void LeaderReads::stop() {
 void LeaderReads::read(LeaderRead wanted, MoveFunction<void(LeaderRecords)> done) {
     const NodeId leader = wanted.route.leader;
     if (leader == shard_.config().node_id) {
-        return std::make_shared<LocalRead>(shard_, watch(), std::move(wanted),
+        return std::make_shared<LocalRead>(shard_, watch(), std::move(wanted), options_,
                                            deferred_answer(shard_, watch(), std::move(done)))
             ->ask();
     }
     const auto [link, is_new] = links_.try_emplace(leader);
     if (link->second.long_poll && !wanted.may_wait) return read_at_once(wanted, std::move(done));
     link->second.waiting.push_back({std::move(wanted), std::move(done)});
-    if (is_new) fetch_later(leader);
+    if (!is_new) return;
+    link->second.wait = options_.first_wait;
+    fetch_later(leader);
 }
 
 /// On the connection of ordinary requests, so that a new follower does not wait for the others.
 void LeaderReads::read_at_once(const LeaderRead& wanted, MoveFunction<void(LeaderRecords)> done) {
     wire::FetchRequest request;
-    request.max_bytes = kReadBytesMax;
-    add_to_fetch(wanted, request);
+    request.max_bytes = options_.bytes_max;
+    add_to_fetch(wanted, options_, request);
     auto leads = [this, partition = wanted.partition, leader = wanted.route.leader] {
         return cluster_.leader_of(partition) == leader;
     };
@@ -241,13 +266,14 @@ void LeaderReads::fetch(NodeId leader) {
         return;
     }
     wire::FetchRequest request;
-    request.max_wait_ms = static_cast<int32_t>(kRemoteWaitMax.millis());
+    request.max_wait_ms = static_cast<int32_t>(link.wait.millis());
+    link.wait = std::min(link.wait + link.wait, kRemoteWaitMax);
     request.min_bytes = 1;
     request.max_bytes = kFollowFetchBytesMax;
     std::set<FetchedPartition> named;  // a Fetch names a partition once
     for (Pending& pending : std::exchange(link.waiting, {})) {
         const bool fits = named.insert(fetched_partition(pending.wanted)).second;
-        if (fits) add_to_fetch(pending.wanted, request);
+        if (fits) add_to_fetch(pending.wanted, options_, request);
         (fits ? link.sent : link.waiting).push_back(std::move(pending));
     }
     link.long_poll = request.max_wait_ms > 0;
@@ -280,6 +306,8 @@ void LeaderReads::on_fetched(NodeId leader, const Result<wire::FetchResponse>& r
     std::stable_partition(sent.begin(), sent.end(), [&](const Pending& pending) {
         return answer_to(pending).batches.empty();
     });
+    if (!sent.empty() && !answer_to(sent.back()).batches.empty())
+        links_.at(leader).wait = options_.first_wait;
     const Lifetime::Watch alive = watch();
     for (Pending& pending : sent) {
         pending.done(std::move(answer_to(pending)));

@@ -3,7 +3,7 @@
 // A partition of this broker is asked directly. Reads for another broker share one Fetch at a time,
 // on a connection of their own: a Fetch that waits for records would delay other requests.
 // Each `done` is called once, never from inside the call, and not after stop().
-// Owner: ClusterClient.
+// Owner: ClusterClient, or Relay.
 #pragma once
 
 #include <cstddef>
@@ -15,6 +15,7 @@
 #include "broker/client/leader_route.h"
 #include "millrace/base/lifetime.h"
 #include "millrace/broker/cluster_client.h"
+#include "millrace/record/abort_filter.h"
 
 namespace millrace::wire {
 struct FetchResponse;
@@ -35,6 +36,19 @@ struct LeaderRecords {
     bool diverged = false;  // the log does not hold the record before `from` in that epoch
     Offset high_watermark = kNoOffset;
     Buffer batches{};  // the last one may be cut off
+    Offset last_stable_offset = kNoOffset;
+    std::vector<record::AbortedFrom> aborted{};
+    BufferChain unread{};  // in place of `batches`, if LeaderReadOptions::leaves_files
+};
+
+struct LeaderReadOptions {
+    env::PeerPurpose purpose = env::PeerPurpose::ServiceFetches;
+    int32_t bytes_max = 1 << 20;  // of one read
+    /// A read that is not part of the Fetch in flight waits for the next one. After records, a
+    /// Fetch waits this long, and each later one twice as long, up to half a second.
+    Duration first_wait = milliseconds(500);
+    bool read_committed = false;
+    bool leaves_files = false;  // the caller reads local records from their files itself
 };
 
 struct LeaderOffset {
@@ -48,7 +62,8 @@ class LeaderReads {
     /// all that earlier leaders committed.
     enum class Edge : int8_t { Start = -2, End = -1 };
 
-    LeaderReads(Shard& shard, ClusterClient& cluster, const char* name);
+    LeaderReads(Shard& shard, ClusterClient& cluster, const char* name,
+                LeaderReadOptions options = {});
     ~LeaderReads() { stop(); }
     LeaderReads(const LeaderReads&) = delete;
     LeaderReads& operator=(const LeaderReads&) = delete;
@@ -73,6 +88,7 @@ class LeaderReads {
         std::vector<Pending> sent;
         std::vector<Pending> waiting;
         bool long_poll = false;  // the Fetch in flight waits for records
+        Duration wait{};         // of the next Fetch
     };
 
     void read_at_once(const LeaderRead& wanted, MoveFunction<void(LeaderRecords)> done);
@@ -83,6 +99,7 @@ class LeaderReads {
 
     Shard& shard_;
     ClusterClient& cluster_;
+    const LeaderReadOptions options_;
     BrokerCalls fetches_;
     std::map<NodeId, Link> links_;
     Lifetime alive_;

@@ -415,25 +415,23 @@ TEST_F(ServerTest, ARaisedLimitLetsTheWaitingIn) {
     ServerOptions options;
     options.limits.max_connections = 1;
     start(options);
-    ServerLimits limits;  // touched on the shard
-    limits.max_connections = 1;
-    on_shard([&] {
-        server->before_accept([&] { server->set_limits(limits); });
-        return true;
-    });
+    ServerLimits limits;
+    limits.max_connections = 2;
     const Client first(port);
     wait_until([](const ServerCounters& c) { return c.open == 1; });
     const Client second(port);
     second.send(request(kApiVersions, 2));
-    on_shard([&] { return limits.max_connections = 2; });
+    on_shard([&] {
+        server->set_limits(limits);
+        return true;
+    });
     EXPECT_EQ(correlation_of(receive_frame(second)), 2);
 }
 
 TEST_F(ServerTest, AListenersOwnLimitMayChange) {
     start({});
-    uint32_t limit = 1;  // touched on the shard
     on_shard([&] {
-        server->before_accept([&] { server->set_listener_limits("PLAINTEXT", limit, 1000); });
+        server->set_listener_limits("PLAINTEXT", 1, 1000);
         return true;
     });
     const Client first(port);
@@ -443,7 +441,10 @@ TEST_F(ServerTest, AListenersOwnLimitMayChange) {
     first.send(request(kApiVersions, 1));
     EXPECT_EQ(correlation_of(receive_frame(first)), 1);
     EXPECT_EQ(counters().open, 1U);
-    on_shard([&] { return limit = 2; });
+    on_shard([&] {
+        server->set_listener_limits("PLAINTEXT", 2, 1000);
+        return true;
+    });
     EXPECT_EQ(correlation_of(receive_frame(second)), 2);
 }
 

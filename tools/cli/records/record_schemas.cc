@@ -58,12 +58,21 @@ RecordSchemas::RecordSchemas(Context context, const DecodeOptions& options, bool
     context_.timeout_ms = kSchemaLookupMs;  // the command's --timeout may mean something else
 }
 
+bool RecordSchemas::may_have_schema(const record::RecordView& record) {
+    const auto is_marked = [&record](const std::optional<ByteView>& bytes,
+                                     std::string_view header) {
+        return bytes && (bytes->text().starts_with('\0') || last_header_named(record, header));
+    };
+    return is_marked(record.key, worker_link::kKeySchemaHeader) ||
+           is_marked(record.value, worker_link::kValueSchemaHeader);
+}
+
 DecodedParts RecordSchemas::decode(const FetchedRecord& found) {
     if (off_) return {};
     DecodedParts parts{decode_part(found, true), decode_part(found, false)};
     const bool is_key = parts.value.error.empty();
     const std::string& error = (is_key ? parts.key : parts.value).error;
-    if (!error.empty() && (always_ || !has_warned_)) {
+    if (!error.empty() && !is_quiet_ && (always_ || !has_warned_)) {
         has_warned_ = true;
         std::cerr << fmt::format("warning: cannot decode the {} of {} at offset {}: {}\n",
                                  is_key ? "key" : "value", found.partition.to_string(),

@@ -51,6 +51,13 @@ class RecordSchemas {
     RecordSchemas& operator=(const RecordSchemas&) = delete;
 
     void use_brokers_of(const Client& reader) { registry_.use_brokers_of(reader); }
+    /// Inside a node. It then prints no warnings.
+    void use_service(RegistryClient::CallService call) {
+        registry_.use_service(std::move(call));
+        is_quiet_ = true;
+    }
+    /// False if the mode auto surely decodes nothing of the record.
+    static bool may_have_schema(const record::RecordView& record);
     /// In the mode always it throws Failure if the registry or the program cannot be used.
     DecodedParts decode(const FetchedRecord& found);
 
@@ -92,6 +99,7 @@ class RecordSchemas {
     std::string outage_;  // why look-ups are suspended
     Clock::time_point outage_since_;
     bool has_warned_ = false;
+    bool is_quiet_ = false;
 };
 
 }  // namespace millrace::cli

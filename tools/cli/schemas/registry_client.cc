@@ -54,24 +54,27 @@ registry::Response RegistryClient::send_by_http(const registry::Request& request
                   "Check the URL after --registry."};
 }
 
+std::optional<wire::ServiceResponse> RegistryClient::call_broker(const std::string& body) {
+    if (client_ == nullptr) client_ = std::make_unique<Client>(context_);
+    client_->renew();
+    if (reader_ != nullptr) client_->learn_brokers_of(*reader_);
+    if (client_->any().is_closed()) client_->forget_connections();  // after an idle time
+    try {
+        return call_service(client_->any(), {std::string(registry::kRequestCall), body},
+                            client_->deadline());
+    } catch (const Failure&) {
+        client_->forget_connections();  // a late response must not answer the next request
+        throw;
+    }
+}
+
 registry::Response RegistryClient::send_to_broker(const registry::Request& request) {
     const std::string body = registry::encode_request(request);
     if (body.size() > wire::kServiceRequestBytesMax) {
         throw Failure{kUsage, "the request to the registry exceeds 1 MiB",
                       "Split the schema, and name its parts with --reference."};
     }
-    if (client_ == nullptr) client_ = std::make_unique<Client>(context_);
-    client_->renew();
-    if (reader_ != nullptr) client_->learn_brokers_of(*reader_);
-    if (client_->any().is_closed()) client_->forget_connections();  // after an idle time
-    std::optional<wire::ServiceResponse> answer;
-    try {
-        answer = call_service(client_->any(), {std::string(registry::kRequestCall), body},
-                              client_->deadline());
-    } catch (const Failure&) {
-        client_->forget_connections();  // a late response must not answer the next request
-        throw;
-    }
+    const std::optional<wire::ServiceResponse> answer = call_ ? call_(body) : call_broker(body);
     if (!answer || answer->error == ErrorCode::InvalidConfig) {
         throw Failure{kFailed,
                       answer ? answer->body

@@ -1,11 +1,14 @@
 // tools/cli/schemas/registry_client.h: a command's blocking way to a schema registry.
 #pragma once
 
+#include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "cli/client/client.h"
 #include "millrace/registry/lookup.h"
+#include "millrace/wire/service_call.h"
 
 namespace millrace::cli {
 
@@ -25,11 +28,17 @@ class RegistryClient {
     Result<registry::ResolvedSchema> resolve(registry::Lookup lookup);
     /// Its brokers are asked when the bootstrap servers are down. It must outlive every request.
     void use_brokers_of(const Client& reader) { reader_ = &reader; }
+    /// Inside a node, in place of a connection to a broker.
+    using CallService =
+        std::function<std::optional<wire::ServiceResponse>(const std::string& body)>;
+    void use_service(CallService call) { call_ = std::move(call); }
 
   private:
     registry::Response send_by_http(const registry::Request& request) const;
     registry::Response send_to_broker(const registry::Request& request);
+    std::optional<wire::ServiceResponse> call_broker(const std::string& body);
 
+    CallService call_;
     const Context& context_;
     std::string url_;
     std::unique_ptr<Client> client_;
