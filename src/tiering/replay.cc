@@ -59,6 +59,7 @@ Replay::Entry read_replay_entry(wire::Reader& reader) {
 bool Replay::keep(Entry& entry) {
     if (std::exchange(entry.kept, true) || entry.first == kNoOffset) return false;
     entry.next = entry.first;
+    entry.rereads = has_rereading_ = true;
     if (entry.first >= next_) return false;
     next_ = entry.first;
     return true;
@@ -99,7 +100,7 @@ void Replay::unhost(const PartitionId& id) {
 }
 
 void Replay::prune(const std::function<bool(const Uuid&)>& exists) {
-    if (next_ <= last_) return;  // some catalogs are incomplete
+    if (next_ <= last_ || copied_last_ != kNoOffset) return;  // some catalogs are incomplete
     std::erase_if(entries_, [&](const auto& pair) {
         const Entry& entry = pair.second;
         return entry.kept && !entry.hosted && entry.catalog.empty() && !exists(entry.name.topic_id);
@@ -115,6 +116,12 @@ Replay::Step Replay::on_record(Offset offset, std::string_view value) {
         if (!is_new && crc != last_crc_) return {Step::Kind::Diverged};
         last_ = offset;
         last_crc_ = crc;
+        if (offset == copied_last_ && crc != copied_crc_) return {Step::Kind::Diverged};
+        if (offset >= copied_last_) copied_last_ = kNoOffset;
+        if (std::exchange(has_rereading_, false)) {
+            for (auto& [id, entry] : entries_)
+                entry.rereads = false;
+        }
     }
     next_ = offset + 1;
 
@@ -160,11 +167,60 @@ size_t Replay::segment_count() const {
 }
 
 bool Replay::can_be_saved() const {
-    return std::ranges::none_of(entries_,
-                                [](const auto& pair) { return pair.second.catalog.is_in_sweep(); });
+    return copied_last_ == kNoOffset && std::ranges::none_of(entries_, [](const auto& pair) {
+               return pair.second.catalog.is_in_sweep();
+           });
+}
+
+std::set<PartitionId> Replay::rereading() const {
+    std::set<PartitionId> ids;
+    if (!has_rereading_) return ids;
+    for (const auto& [id, entry] : entries_) {
+        if (entry.kept && entry.rereads) ids.insert(id);
+    }
+    return ids;
+}
+
+std::optional<std::string> Replay::copy(const std::optional<std::set<PartitionId>>& wanted) const {
+    const auto is_wanted = [&wanted](const PartitionId& id) {
+        return !wanted || wanted->contains(id);
+    };
+    const auto is_unfit = [&](const auto& pair) {
+        return is_wanted(pair.first) && (!pair.second.kept || pair.second.catalog.is_in_sweep());
+    };
+    if (next_ <= last_ || copied_last_ != kNoOffset || std::ranges::any_of(entries_, is_unfit))
+        return std::nullopt;
+    return save(is_wanted);
+}
+
+void Replay::adopt(Replay copy, const std::set<PartitionId>& wanted) {
+    // The catalogs that were not rereading have every record up to the last known one.
+    Offset next = std::min(last_ + 1, copy.next_);
+    for (auto& [id, entry] : entries_) {
+        if (!entry.kept || !entry.rereads) continue;
+        const auto copied = copy.entries_.find(id);
+        if (!wanted.contains(id) || (copied != copy.entries_.end() && !copied->second.kept)) {
+            next = std::min(next, entry.next);
+            continue;
+        }
+        // A copy without the partition is older than its first record, or has pruned its empty
+        // catalog.
+        entry.catalog =
+            copied == copy.entries_.end() ? Catalog() : std::move(copied->second.catalog);
+        entry.next = std::max(entry.first, copy.next_);
+        entry.rereads = entry.next <= last_;
+    }
+    next_ = next;
+    if (copy.last_ <= std::max(last_, copied_last_)) return;
+    copied_last_ = copy.last_;
+    copied_crc_ = copy.last_crc_;
 }
 
 std::string Replay::save() const {
+    return save([](const PartitionId&) { return true; });
+}
+
+std::string Replay::save(const std::function<bool(const PartitionId&)>& is_wanted) const {
     wire::Writer writer;
     writer.i16(kSavedReplayVersion);
     writer.u32(0);
@@ -175,8 +231,13 @@ std::string Replay::save() const {
     writer.i64(last_.value);
     writer.u32(last_crc_);
     writer.uvarint(static_cast<uint32_t>(entries_.size()));
-    for (const auto& [id, entry] : entries_)
-        write_replay_entry(writer, entry);
+    for (const auto& [id, entry] : entries_) {
+        if (is_wanted(id)) {
+            write_replay_entry(writer, entry);
+        } else {
+            write_replay_entry(writer, {entry.name, {}, entry.first, entry.next});
+        }
+    }
     const Buffer bytes = writer.finish_flat();
     store_big(bytes.mutable_data() + sizeof(int16_t),
               crc32c(bytes.view().from(kSavedReplayHeadBytes)));

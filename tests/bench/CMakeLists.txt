@@ -11,14 +11,15 @@ target_link_libraries(millrace_load PRIVATE millrace_wire millrace_record millra
 add_executable(millrace_connect_load EXCLUDE_FROM_ALL connect_load.cc tls_client.cc load_client.cc frames.cc)
 target_include_directories(millrace_connect_load PRIVATE "${CMAKE_SOURCE_DIR}/tests")
 find_package(OpenSSL REQUIRED)
-target_link_libraries(millrace_connect_load PRIVATE millrace_wire millrace_record millrace_security OpenSSL::Crypto)
+target_link_libraries(millrace_connect_load PRIVATE millrace_wire millrace_record millrace_security millrace_transport
+                      OpenSSL::Crypto)
 
 # Groups, offsets and transactions against any broker (dev bench).
 add_executable(millrace_group_load EXCLUDE_FROM_ALL
                group_load.cc group_members.cc load_client.cc txn_load.cc pipeline_load.cc
-               share_load.cc frames.cc)
+               production_load.cc share_load.cc frames.cc)
 target_include_directories(millrace_group_load PRIVATE "${CMAKE_SOURCE_DIR}/tests")
-target_link_libraries(millrace_group_load PRIVATE millrace_wire millrace_record Threads::Threads)
+target_link_libraries(millrace_group_load PRIVATE millrace_wire millrace_record millrace_transport Threads::Threads)
 
 # The record floor: checksum, produce check, codecs.
 add_executable(record_bench EXCLUDE_FROM_ALL record_bench.cc)

@@ -28,7 +28,9 @@ import bench_groups  # noqa: E402
 import bench_guard  # noqa: E402
 import bench_node  # noqa: E402
 import bench_page  # noqa: E402
+import bench_production  # noqa: E402
 import bench_report  # noqa: E402
+import bench_scale  # noqa: E402
 import bench_security  # noqa: E402
 import bench_setup  # noqa: E402
 import bench_share  # noqa: E402
@@ -62,6 +64,8 @@ MODULES = {
     "disk": bench_disk,
     "security": bench_security,
     "cluster": bench_cluster,
+    "production": bench_production,
+    "scale": bench_scale,
     "balancer": bench_balancer,
     "tables": bench_tables,
     "tiered": bench_tiered,
@@ -70,7 +74,7 @@ MODULES = {
 SECTIONS = {name: section for section, module in MODULES.items() for name in module.ROWS}
 TEXTS = {name: text for module in MODULES.values() for name, text in module.ROWS.items()}
 # An earlier build takes part in these.
-COMPARED = (*bench_guard.ROWS, "sustained", "cold-paced", "pipeline", "damage")
+COMPARED = (*bench_guard.ROWS, "sustained", "cold-paced", "pipeline", "damage", "lz4", "zstd", "tls-16k")
 
 
 def cpu_seconds(pid):
@@ -187,6 +191,8 @@ class Bench:
 
     def load(self, mode, broker, tool="load", **options):
         options = {**({"port": broker.port} if broker else {}), **options, **self.load_options.get(broker, {})}
+        if self.options.values and "codec" in options:
+            options["values"] = self.options.values
         words = [str(w) for key, value in options.items() for w in (f"--{key}", value)]
         out = harness.command([self.options.build / f"tests/bench/millrace_{tool}", *mode.split(), *words], timeout=900)
         results = {}
@@ -299,6 +305,7 @@ def parse_options():
         help="publish the figures; rows that were saved with them from another build or day go",
     )
     parser.add_argument("--earlier", type=path, help=f"a binary that takes part in: {', '.join(COMPARED)}")
+    parser.add_argument("--values", type=path, help="a file whose lines are the records of the rows that compress")
     parser.add_argument("--list", action="store_true")
     options = parser.parse_intermixed_args()
     options.guard = options.names[:1] in (["guard"], ["damage"])
@@ -313,8 +320,8 @@ def parse_options():
         sys.exit(f"error: {options.earlier} is not an executable file\nfix: name the millrace binary of another build")
     options.rounds = options.rounds or (3 if options.quick or options.guard else 5)
     options.scale = options.scale or (0.5 if options.quick else 1.0)
-    if options.save and (options.guard or options.scale != 1):
-        sys.exit("error: the published rows state their sizes\nfix: use --save without guard, --quick and --scale")
+    if options.save and (options.guard or options.scale != 1 or options.values):
+        sys.exit("error: the published rows state their sizes\nfix: use --save without guard, --quick, --scale and --values")
     return options
 
 

@@ -30,7 +30,7 @@ directory_ids = importlib.import_module("0012_cluster").DIRECTORY_IDS
 class Cluster:
     """Looks to Bench like one broker where that is enough: kind, port, alive."""
 
-    def __init__(self, bench, kind):
+    def __init__(self, bench, kind, prepare=lambda node: None):
         self.kind = kind
         self.paused = None
         self.nodes = [bench.new(kind, **SETTINGS) for _ in range(NODES)]
@@ -38,6 +38,7 @@ class Cluster:
         voters = ",".join(f"{n}@{place}:{uuid}" for n, (place, uuid) in enumerate(zip(where, directory_ids), 1))
         for number, node in enumerate(self.nodes, 1):
             node.settings.update({"node.id": str(number), "controller.quorum.bootstrap.servers": ",".join(where)})
+            prepare(node)
             node.write_config()
             node.format("--initial-controllers", voters)
         for node in self.nodes:
@@ -101,6 +102,19 @@ class Cluster:
             return len(found) == partitions and all(len(isr) == NODES for _, isr in found.values())
         harness.wait_for(full, f"all in-sync replicas of {topic} on {self.kind}", seconds)
 
+    def wait_until_served(self, name, partitions, seconds=GAP_SECONDS_MAX):
+        self.wait_for_isr(name, partitions, seconds)
+        leaders = self.leaders(name)
+        for port in set(leaders):
+            led = [partition for partition, leader in enumerate(leaders) if leader == port]
+            with wire.Connection(port, timeout=60) as connection:
+                for partition in led:  # Metadata knows it before the leader does
+                    harness.wait_for(lambda p=partition: connection.list_offset(name, p)[0] == 0, f"{name} to be led",
+                                     seconds)
+                # Followers are listed as in sync before they fetch. One record each, acknowledged by all, shows it.
+                errors = connection.produce_many(name, wire.batch([b"x"]), led)
+                harness.check_equal(set(errors.values()), {0}, f"the first records of {name} on {self.kind}")
+
 
 def wire_compact(text):
     return bytes([len(text) + 1]) + text.encode()
@@ -125,16 +139,7 @@ class Rows:
         error = harness.wait_for(lambda: cluster.ask(
             lambda c: (c.create_topic(name, partitions, replication_factor=NODES)[0],)), f"create {name}")[0]
         harness.check(error in (0, 36), f"create {name} on {cluster.kind}: {error}")
-        cluster.wait_for_isr(name, partitions)
-        leaders = cluster.leaders(name)
-        for port in set(leaders):
-            led = [partition for partition, leader in enumerate(leaders) if leader == port]
-            with wire.Connection(port, timeout=60) as connection:
-                for partition in led:  # Metadata knows it before the leader does
-                    harness.wait_for(lambda p=partition: connection.list_offset(name, p)[0] == 0, f"{name} to be led")
-                # Followers are listed as in sync before they fetch. One record each, acknowledged by all, shows it.
-                errors = connection.produce_many(name, wire.batch([b"x"]), led)
-                harness.check_equal(set(errors.values()), {0}, f"the first records of {name} on {cluster.kind}")
+        cluster.wait_until_served(name, partitions)
         return name
 
     def in_new_topic(self, partitions, mebibytes, load):

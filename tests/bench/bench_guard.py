@@ -5,7 +5,7 @@ from typing import Any
 
 import bench_report
 
-ROWS = ("16k", "1m", "small", "rf3")
+ROWS = ("16k", "1m", "small", "rf3", "production")
 SPEED_RATIO_MIN = 0.95
 P99_RATIO_MAX = 1.2
 

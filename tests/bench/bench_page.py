@@ -11,7 +11,8 @@ import bench_report
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 RESULTS = ROOT / "tests/bench/results.json"
 # Sections that are published as runs of their own. The other sections share RESULTS.
-OWN_RESULTS = {name: ROOT / f"tests/bench/results_{name}.json" for name in ("balancer", "tables", "tiered", "share")}
+OWN_SECTIONS = ("balancer", "tables", "tiered", "share", "groups", "disk")
+OWN_RESULTS = {name: ROOT / f"tests/bench/results_{name}.json" for name in OWN_SECTIONS}
 PAGES = (ROOT / "README.md", ROOT / "docs/performance.md")
 BLOCK = re.compile(r"(<!-- bench:(\w+) -->\n).*?(<!-- /bench -->)", re.S)
 # README's text, the row, and the places of its figures.
@@ -19,6 +20,8 @@ HEADLINES = (
     ("Produce, 16 KiB batches, 2 GiB burst", "16k", (0, 1)),
     ("The same, 20 GiB sustained", "sustained", (0, 1)),
     ("Replication factor 3, `acks=all`", "rf3", (0, 1)),
+    ("4,000 partitions, 500 producers, 20 groups, lz4, TLS", "production", (0,)),
+    ("The same at half of Kafka's highest rate", "production-paced", (0, 1)),
     ("End to end at 1,000 records/s", "latency", (1,)),
     ("Leader failover", "leader-kill", (0, 1)),
     ("Resident memory", "memory", (0,)),
@@ -42,7 +45,7 @@ def section_table(run: Run, section: str) -> str:
         for row in run["rows"]
         if row["section"] == section
     ]
-    if section == "tables":  # Kafka has no such rows, and one of them measures Spark
+    if section in ("tables", "scale"):  # Kafka has no such rows, and one of them measures Spark
         return table(["Workload", "Result", "Rounds"], [line[::2] for line in lines])
     return table(["Workload", "Kafka", "Millrace", "Ratio", "Rounds"], lines) if lines else ""
 

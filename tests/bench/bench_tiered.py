@@ -24,15 +24,14 @@ ROWS = {
     "tier-read": "one consumer reads it from the store, with 1 MiB fetches",
     "tier-read-30ms": "the same from MinIO, with 30 ms added to every request",
     "tier-paced": "end to end at 1,000 records/s, beside uploads and reads from the store of 100 MiB/s each",
-    "tier-busy": "the same while 1 GiB is uploaded and 1 GiB is read at full speed",
+    "tier-busy": "the same while 1 GiB is uploaded and 1 GiB is read, without rate limits",
     "tier-grow": "a fourth broker takes 2 of 8 partitions, of 10.5 GiB in all",
 }
 MIB = 1 << 20
 SEGMENT_MIB, SEGMENTS = 128, 8
 FETCH_BYTES = MIB
 PACE_BYTES = 100 * MIB
-PACED_SEGMENTS, BESIDE_SECONDS = 4, 5
-UNMEASURED_SECONDS = 0.2 + BESIDE_SECONDS / 5  # at the start of `load latency`
+PACED_SEGMENTS, CALM_SECONDS = 4, 5
 GROW_PARTITIONS, GROW_SEGMENTS = 8, 10.5  # of each partition, whose active segment is half full as on average
 BROKERS_MAX = 5  # at the end of tier-grow
 POLL_SECONDS = 0.005
@@ -189,8 +188,8 @@ class Rows:
             "tier-upload": lambda: self.alternate(self.upload, (SPEED, CPU, MEMORY)),
             "tier-read": lambda: self.alternate(self.read, READ),
             "tier-read-30ms": self.read_with_delay,
-            "tier-paced": lambda: self.beside(PACED_SEGMENTS, PACE_BYTES),
-            "tier-busy": lambda: self.beside(SEGMENTS, float("inf")),
+            "tier-paced": lambda: self.beside(PACED_SEGMENTS, PACE_BYTES, 5),
+            "tier-busy": lambda: self.beside(SEGMENTS, float("inf"), 10),
             "tier-grow": self.grow,
         }
 
@@ -244,10 +243,10 @@ class Rows:
         # MinIO and the proxy are a part of the work.
         return {"millrace": [{**figures, "others_cpu": 0} for figures in rounds["millrace"]]}, READ
 
-    def beside(self, segments, bytes_per_second):
-        def latency(node):
+    def beside(self, segments, bytes_per_second, seconds):
+        def latency(node, duration):
             topic = self.bench.topic(node, 1)
-            load = {"partitions": 1, "rate": 1000, "seconds": BESIDE_SECONDS, "sleep": 1}
+            load = {"partitions": 1, "rate": 1000, "seconds": duration, "sleep": 1}
             return lambda: self.bench.load("latency", node, topic=topic, **load)["p99_us"]
 
         def measure(node):
@@ -256,10 +255,10 @@ class Rows:
             quota = min(bytes_per_second, (1 << 63) - 1)
             cluster.run("config", "set", "broker", "all", f"{COPY_QUOTA}={quota}")
             self.bench.touch_memory(self.bench.mib(3 * segments * SEGMENT_MIB))
-            calm = latency(node)()
+            calm = latency(node, CALM_SECONDS)()
             with concurrent.futures.ThreadPoolExecutor(1) as pool:
-                busy = pool.submit(latency(node))
-                time.sleep(UNMEASURED_SECONDS)
+                busy = pool.submit(latency(node, seconds))
+                time.sleep(0.2 + seconds / 5)  # `load latency` does not measure its start
                 backlog.start_upload()
                 read = cold.read(bytes_per_second)
             harness.check(tiered.objects(cluster, backlog.topic), "nothing was uploaded meanwhile")

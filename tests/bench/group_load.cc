@@ -168,7 +168,7 @@ void run_rebalance(const Options& options) {
 int run(int argc, char** argv) {
     static const std::map<std::string, void (*)(const Options&)> kModes = {
         {"txn", run_txn}, {"commits", run_commits}, {"rebalance", run_rebalance}, {"pipeline", run_pipeline},
-        {"share", run_share}};
+        {"share", run_share}, {"production", run_production}};
     Options options;
     if (argc > 1) options.mode = argv[1];
     for (int i = 2; i + 1 < argc; i += 2) {

@@ -2,7 +2,7 @@
 //
 // Client libraries cost more than the broker does, so this one sends batches that were encoded and
 // checksummed beforehand over K connections with D requests in flight each, and reads answers
-// without looking at more than the error. One thread, epoll. Prints one JSON line.
+// without looking at more than the error. Each connection is an idempotent producer. One thread, epoll. Prints one JSON line.
 //   load produce  --port P --topic T --partitions N --connections K --depth D --batch-bytes B
 //                 --record-bytes R --codec none|lz4|zstd --acks A --mebibytes M --first-partition F
 //                 --leaders P0,P1,…   (in a cluster: the port of each partition's leader)
@@ -10,6 +10,7 @@
 //   load latency  --port P --topic T --rate R --seconds S   (open loop: from the planned send time)
 //                 --sleep 1   (between records, also where spinning is more exact: the core is needed)
 //   load touch    --mebibytes M   (makes the host give the guest its memory back, then frees it)
+// With --values FILE, produce takes the values from that file's lines.
 // With --seconds S, produce and fetch spread their bytes over that time.
 // With --ca FILE, produce and fetch speak TLS to a broker whose certificate that one signed.
 #include <arpa/inet.h>
@@ -89,12 +90,21 @@ class Histogram {
 struct Target {
     int port = 0;
     std::vector<std::vector<uint8_t>> frames;
+    std::vector<std::pair<size_t, BatchStamp>> stamps{};  // of each Produce frame: where its batch begins
+};
+
+/// A frame whose first bytes are this request's own.
+struct Outgoing {
+    std::vector<uint8_t> head;
+    const std::vector<uint8_t>* frame = nullptr;
+    size_t sent = 0;
 };
 
 struct Connection {
     transport::Stream stream;
     const Target* target = nullptr;
-    std::deque<std::pair<const std::vector<uint8_t>*, size_t>> outgoing;  // frame, bytes sent
+    std::deque<Outgoing> outgoing;
+    std::vector<int32_t> sequences;  // for each frame
     std::deque<int64_t> started;
     std::vector<uint8_t> head;      // size and the first bytes of the answer being read
     uint64_t left = 0;              // bytes of that answer still to come
@@ -170,6 +180,7 @@ class ClosedLoop {
             connections_[i].stream.open(connect_to(connections_[i].target->port));
             if (tls != nullptr) encrypt(connections_[i].stream, tls);
             connections_[i].next_frame = i * connections_[i].target->frames.size() / connections;
+            connections_[i].sequences.resize(connections_[i].target->frames.size());
             epoll_event event{};
             event.events = EPOLLIN;
             event.data.u64 = i;
@@ -208,7 +219,14 @@ class ClosedLoop {
     void fill(Connection& connection) {
         while (to_start_ > 0 && connection.started.size() < depth_) {
             const auto& frames = connection.target->frames;
-            connection.outgoing.emplace_back(&frames[connection.next_frame], 0);
+            const std::vector<uint8_t>& frame = frames[connection.next_frame];
+            Outgoing& next = connection.outgoing.emplace_back(Outgoing{{}, &frame});
+            if (produce_) {
+                const auto& [at, stamp] = connection.target->stamps[connection.next_frame];
+                next.head.assign(frame.data(), frame.data() + at + BatchStamp::kHeadBytes);
+                stamp.write(next.head.data() + at, producer_id(static_cast<size_t>(&connection - connections_.data())),
+                            connection.sequences[connection.next_frame]);
+            }
             connection.next_frame = (connection.next_frame + 1) % frames.size();
             connection.started.push_back(nanos_now());
             --to_start_;
@@ -220,15 +238,16 @@ class ClosedLoop {
         while (!connection.outgoing.empty()) {
             iovec parts[16];
             int count = 0;
-            for (auto& [frame, sent] : connection.outgoing) {
-                if (count == 16) break;
-                parts[count].iov_base = const_cast<uint8_t*>(frame->data() + sent);
-                parts[count++].iov_len = frame->size() - sent;
+            for (auto& [head, frame, sent] : connection.outgoing) {
+                if (count >= 15) break;
+                if (sent < head.size()) parts[count++] = {head.data() + sent, head.size() - sent};
+                const size_t from = std::max(sent, head.size());
+                parts[count++] = {const_cast<uint8_t*>(frame->data() + from), frame->size() - from};
             }
             const auto moved = connection.stream.write(parts, static_cast<size_t>(count));
             if (moved.state == transport::StreamState::Broken) die("send: " + connection.stream.problem());
             for (size_t sent = moved.bytes; sent > 0;) {
-                auto& [frame, at] = connection.outgoing.front();
+                auto& [head, frame, at] = connection.outgoing.front();
                 const size_t step = std::min(sent, frame->size() - at);
                 at += step;
                 sent -= step;
@@ -322,10 +341,11 @@ void print(const Options& options, double seconds, uint64_t requests, double byt
                        static_cast<double>(usage.ru_utime.tv_usec + usage.ru_stime.tv_usec) / 1e6;
     std::printf("{\"mode\":\"%s\",\"seconds\":%.4f,\"requests\":%llu,\"bytes\":%.0f,"
                 "\"mb_per_s\":%.1f,\"requests_per_s\":%.0f,\"p50_us\":%.1f,\"p99_us\":%.1f,"
-                "\"p999_us\":%.1f,\"client_cpu_s\":%.3f,\"errors\":%llu}\n",
+                "\"p999_us\":%.1f,\"max_us\":%.1f,\"client_cpu_s\":%.3f,\"errors\":%llu}\n",
                 options.mode.c_str(), seconds, static_cast<unsigned long long>(requests), bytes,
                 bytes / seconds / 1e6, static_cast<double>(requests) / seconds,
-                histogram.micros(0.5), histogram.micros(0.99), histogram.micros(0.999), cpu,
+                histogram.micros(0.5), histogram.micros(0.99), histogram.micros(0.999),
+                histogram.micros(0.9999999), cpu,
                 static_cast<unsigned long long>(errors));
 }
 
@@ -350,13 +370,15 @@ void run_produce(const Options& options) {
     const auto first = static_cast<int>(options.number("first-partition", 0));
     double payload = 0;
     for (int i = 0; i < partitions; ++i) {
-        const Buffer batch = make_batch(options, rng);
-        payload = static_cast<double>(options.text("codec", "none") == "none"
-                                          ? batch.size()
-                                          : static_cast<size_t>(options.number("batch-bytes", 16384)));
+        size_t plain_bytes = 0;
+        const Buffer batch = make_batch(options, rng, &plain_bytes);
+        payload += static_cast<double>(plain_bytes) / partitions;
         const int port = ports[static_cast<size_t>(i)];
         by_port[port].port = port;
         by_port[port].frames.push_back(produce_frame(options, batch, first + i));
+        constexpr size_t kTagsBytes = 3;  // of the partition, the topic and the request
+        by_port[port].stamps.emplace_back(by_port[port].frames.back().size() - kTagsBytes - batch.size(),
+                                          BatchStamp(batch.view()));
     }
     std::vector<Target> targets;
     for (auto& [port, target] : by_port) targets.push_back(std::move(target));
@@ -455,7 +477,11 @@ void run_latency(const Options& options) {
         if (sent >= warm) late.add(nanos_now() - next);
         std::memcpy(value.data() + 8, &next, 8);
         record::BatchBuilder builder;
-        builder.start({});
+        record::BatchOptions batch;
+        batch.producer_id = ProducerId(producer_id(0));
+        batch.producer_epoch = ProducerEpoch(0);
+        batch.base_sequence = static_cast<int32_t>(sent);
+        builder.start(batch);
         record::NewRecord record;
         record.timestamp = WallMs{std::chrono::duration_cast<std::chrono::milliseconds>(
                                       std::chrono::system_clock::now().time_since_epoch())

@@ -4,6 +4,7 @@
 #include <arpa/inet.h>
 #include <fcntl.h>
 #include <netinet/tcp.h>
+#include <poll.h>
 #include <sys/epoll.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
@@ -16,6 +17,7 @@
 #include <sstream>
 
 #include "millrace/base/endian.h"
+#include "millrace/transport/tls_context.h"
 #include "millrace/wire/gen/find_coordinator_request.h"
 #include "millrace/wire/gen/find_coordinator_response.h"
 #include "millrace/wire/gen/heartbeat_request.h"
@@ -43,6 +45,25 @@ int connect_to(int port) {
     return fd;
 }
 
+std::shared_ptr<const transport::TlsContext> trusting(const std::string& ca) {
+    if (ca.empty()) return nullptr;
+    security::TlsSettings settings;
+    settings.truststore_location = ca;
+    settings.checks_host_name = false;
+    auto context = transport::TlsContext::make(settings, transport::TlsSide::Client, "load");
+    if (!context.ok()) die(context.status().to_string());
+    return *context;
+}
+
+void encrypt(transport::Stream& stream, const std::shared_ptr<const transport::TlsContext>& tls) {
+    if (!stream.encrypt(tls).ok()) die("TLS");
+    for (auto state = stream.shake_hands(); state != transport::StreamState::Open; state = stream.shake_hands()) {
+        if (state == transport::StreamState::Broken) die(stream.problem());
+        pollfd wait{stream.descriptor(), POLLIN, 0};
+        if (::poll(&wait, 1, 60'000) <= 0) die("no TLS handshake for a minute");
+    }
+}
+
 /// Repeats the request until `satisfied` with the answer.
 template <class Request>
 void ask_until(Client& client, const Request& request, int16_t version,
@@ -59,8 +80,11 @@ void ask_until(Client& client, const Request& request, int16_t version,
     }
 }
 
-/// utime and stime of /proc/PID/stat.
+/// utime and stime of /proc/PID/stat; the sum for a list with commas.
 double cpu_of(const std::string& pid) {
+    if (const size_t comma = pid.find(','); comma != std::string::npos) {
+        return cpu_of(pid.substr(0, comma)) + cpu_of(pid.substr(comma + 1));
+    }
     std::ifstream file("/proc/" + pid + "/stat");
     std::string text((std::istreambuf_iterator<char>(file)), {});
     const size_t name_end = text.rfind(')');
@@ -110,15 +134,17 @@ double Sample::quantile(double q) {
     return values_[static_cast<size_t>(std::floor(q * last + 0.5))];
 }
 
-Client::Client(const std::vector<int>& ports) {
+Client::Client(const std::vector<int>& ports, const std::string& ca) {
+    const auto tls = trusting(ca);
     poll_ = ::epoll_create1(EPOLL_CLOEXEC);
-    peers_.resize(ports.size());
+    peers_ = std::vector<Peer>(ports.size());
     for (size_t i = 0; i < ports.size(); ++i) {
-        peers_[i].fd = connect_to(ports[i]);
+        peers_[i].stream.open(connect_to(ports[i]));
+        if (tls != nullptr) encrypt(peers_[i].stream, tls);
         epoll_event event{};
         event.events = EPOLLIN;
         event.data.u64 = i;
-        ::epoll_ctl(poll_, EPOLL_CTL_ADD, peers_[i].fd, &event);
+        ::epoll_ctl(poll_, EPOLL_CTL_ADD, peers_[i].stream.descriptor(), &event);
     }
 }
 
@@ -171,33 +197,33 @@ void Client::turn(int wait_ms) {
 void Client::flush(size_t index) {
     Peer& peer = peers_[index];
     while (peer.sent < peer.out.size()) {
-        const ssize_t sent =
-            ::send(peer.fd, peer.out.data() + peer.sent, peer.out.size() - peer.sent, MSG_NOSIGNAL);
-        if (sent < 0 && errno == EAGAIN) break;
-        if (sent < 0) die("send");
-        peer.sent += static_cast<size_t>(sent);
+        const iovec rest{peer.out.data() + peer.sent, peer.out.size() - peer.sent};
+        const auto moved = peer.stream.write(&rest, 1);
+        peer.sent += moved.bytes;
+        if (moved.state == transport::StreamState::Broken) die("send: " + peer.stream.problem());
+        if (moved.state == transport::StreamState::Blocked) break;
     }
     if (peer.sent == peer.out.size()) {
         peer.out.clear();
         peer.sent = 0;
     }
-    const bool want = !peer.out.empty();
+    const bool want = peer.stream.flush() == transport::StreamState::Blocked || !peer.out.empty();
     if (want == peer.want_write) return;
     peer.want_write = want;
     epoll_event event{};
     event.events = EPOLLIN | (want ? EPOLLOUT : 0U);
     event.data.u64 = index;
-    ::epoll_ctl(poll_, EPOLL_CTL_MOD, peer.fd, &event);
+    ::epoll_ctl(poll_, EPOLL_CTL_MOD, peer.stream.descriptor(), &event);
 }
 
 void Client::read(size_t index) {
     while (true) {
-        const ssize_t got = ::recv(peers_[index].fd, room_.data(), room_.size(), 0);
-        if (got == 0) die("the broker closed the connection");
-        if (got < 0 && errno == EAGAIN) return;
-        if (got < 0) die("recv");
-        take(index, room_.data(), static_cast<size_t>(got));
-        if (static_cast<size_t>(got) < room_.size()) return;
+        const iovec room{room_.data(), room_.size()};
+        const auto got = peers_[index].stream.read(&room, 1);
+        take(index, room_.data(), got.bytes);
+        if (got.state == transport::StreamState::Blocked) return;
+        if (got.state == transport::StreamState::Ended) die("the broker closed the connection");
+        if (got.state == transport::StreamState::Broken) die("recv: " + peers_[index].stream.problem());
     }
 }
 

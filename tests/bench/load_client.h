@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "bench/frames.h"
+#include "millrace/transport/stream.h"
 #include "millrace/wire/api_key.h"
 #include "millrace/wire/headers.h"
 #include "millrace/wire/reader.h"
@@ -52,8 +53,8 @@ class Sample {
 class Client {
   public:
     using Answer = std::function<void(wire::Reader&)>;
-    /// One connection to each of the ports.
-    explicit Client(const std::vector<int>& ports);
+    /// One connection to each of the ports. With `ca`, they speak TLS to brokers whose certificates that file signed.
+    explicit Client(const std::vector<int>& ports, const std::string& ca = "");
     Client(int port, size_t connections) : Client(std::vector<int>(connections, port)) {}
 
     template <class Request>
@@ -81,7 +82,7 @@ class Client {
         Answer then;
     };
     struct Peer {
-        int fd = -1;
+        transport::Stream stream;
         std::vector<uint8_t> out;
         size_t sent = 0;
         bool dirty = false;
@@ -112,6 +113,7 @@ void await_coordinator(Client& client, const std::string& key, int8_t type);
 
 void run_txn(const Options& options);
 void run_pipeline(const Options& options);
+void run_production(const Options& options);
 void run_share(const Options& options);
 
 }  // namespace millrace::bench

@@ -5,6 +5,7 @@
 // consumers have read every record.
 #include <cstdio>
 #include <map>
+#include <ranges>
 #include <sstream>
 
 #include "bench/load_client.h"
@@ -57,6 +58,15 @@ void check_error(const char* api, int16_t error) {
     if (error != 0) die(std::string(api) + ": error code " + std::to_string(error));
 }
 
+const std::vector<wire::ProduceRequest::PartitionProduceData>& batches_of(
+    const wire::ProduceRequest& request) {
+    return request.topic_data[0].partition_data;
+}
+
+Buffer bytes_of(const wire::ProduceRequest::PartitionProduceData& data) {
+    return *data.records.value_or(BufferChain()).flatten();
+}
+
 class Pipeline {
   public:
     explicit Pipeline(const Options& options) : topic_(options.text("topic", "bench")) {
@@ -64,6 +74,8 @@ class Pipeline {
         const auto consumers = static_cast<size_t>(options.number("consumers", 4));
         for (const auto& [port, partitions] : partitions_by_port(options)) {
             const std::vector<wire::ProduceRequest> requests = requests_for(partitions);
+            for (const auto& data : requests | std::views::transform(batches_of) | std::views::join)
+                stamps_.emplace(data.index, BatchStamp(bytes_of(data).view()));
             for (size_t i = 0; i < producers; ++i)
                 producers_.push_back({add_connection(port), requests, i});
             for (size_t i = 0; i < std::min(consumers, partitions.size()); ++i) {
@@ -99,6 +111,7 @@ class Pipeline {
         size_t connection;
         std::vector<wire::ProduceRequest> requests;  // sent in turn
         size_t next;
+        std::map<int32_t, int32_t> sequences{};  // by partition
     };
     struct Consumer {
         size_t connection;
@@ -132,8 +145,14 @@ class Pipeline {
         if (bytes_sent_ >= bytes_wanted_) return;
         const wire::ProduceRequest& request =
             producer.requests[producer.next++ % producer.requests.size()];
-        for (const auto& data : request.topic_data[0].partition_data)
-            bytes_sent_ += data.records ? data.records->size() : 0;
+        // All producers share the bytes of a batch; ask() copies them.
+        for (const auto& data : batches_of(request)) {
+            const Buffer batch = bytes_of(data);
+            stamps_.at(data.index)
+                .write(batch.mutable_data(), producer_id(producer.connection),
+                       producer.sequences[data.index]);
+            bytes_sent_ += batch.size();
+        }
         ++requests_;
         client_->ask(producer.connection, kProduceVersion, request,
                      [this, &producer, sent = nanos_now()](wire::Reader& reader) {
@@ -184,7 +203,8 @@ class Pipeline {
     }
 
     std::string topic_;
-    std::vector<int> ports_;  // of each connection
+    std::vector<int> ports_;                // of each connection
+    std::map<int32_t, BatchStamp> stamps_;  // by partition
     std::vector<Producer> producers_;
     std::vector<Consumer> consumers_;
     Client* client_ = nullptr;

@@ -2,14 +2,17 @@
 //
 // A node keeps the catalogs of its own replicas, or all of them. Of every other partition it keeps
 // only the offset of the first record. If that catalog is needed later, the replay goes back there,
-// and the other catalogs skip what they have seen.
+// and the other catalogs skip what they have seen. A copy from a node that has the catalog spares
+// that way back.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 
@@ -35,6 +38,8 @@ class Replay {
         Offset next{0};            // its records below this offset are in the catalog
         bool kept = false;
         bool hosted = false;
+        bool rereads =
+            false;  // the replay went back for it, and has not reached the last known record
     };
     struct Step {
         enum class Kind : uint8_t {
@@ -67,7 +72,7 @@ class Replay {
     /// REQUIRES: the records from position() on, in order.
     Step on_record(Offset offset, std::string_view value);
     /// Whether a log that ends at `end` lacks records that were read before.
-    bool is_truncated(Offset end) const { return end <= last_; }
+    bool is_truncated(Offset end) const { return end <= std::max(last_, copied_last_); }
 
     const ReplaySource& source() const { return source_; }
     /// Entries keep their address until they are unhosted or pruned.
@@ -82,8 +87,18 @@ class Replay {
     std::string save() const;
     static Result<Replay> load(std::string_view bytes);
 
+    bool is_new() const { return last_ == kNoOffset; }
+    /// The partitions for which position() lies before the last known record.
+    std::set<PartitionId> rereading() const;
+    /// The saved form with only these catalogs, or with all. Nothing unless they are complete and
+    /// outside a sweep.
+    std::optional<std::string> copy(const std::optional<std::set<PartitionId>>& wanted) const;
+    /// Takes the catalogs of `wanted` that are still rereading from a loaded copy() of them.
+    void adopt(Replay copy, const std::set<PartitionId>& wanted);
+
   private:
     bool keep(Entry& entry);
+    std::string save(const std::function<bool(const PartitionId&)>& is_wanted) const;
 
     ReplaySource source_;
     std::map<PartitionId, Entry> entries_;
@@ -91,6 +106,10 @@ class Replay {
     Offset next_{0};
     Offset last_ = kNoOffset;  // the highest record so far
     uint32_t last_crc_ = 0;
+    Offset copied_last_ =
+        kNoOffset;  // the highest record in an adopted catalog, while it is above last_
+    uint32_t copied_crc_ = 0;
+    bool has_rereading_ = false;
 };
 
 }  // namespace millrace::tiering

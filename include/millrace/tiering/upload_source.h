@@ -28,7 +28,7 @@ struct SegmentPuts {
 class UploadSource {
   public:
     /// Of one call of check_more().
-    static constexpr uint64_t kCheckStepBytes = uint64_t{16} << 20;
+    static constexpr uint64_t kCheckStepBytes = uint64_t{4} << 20;
 
     /// With a `cipher` that encrypts, no object has a record or an index in the clear.
     UploadSource(RemotePartition partition, storage::SegmentSource files, const Uuid& id,
@@ -38,6 +38,7 @@ class UploadSource {
     const RemoteSegment& segment() const { return segment_; }
     /// Checks the next batches.
     Status check_more();
+    uint64_t file_bytes() const { return files_.records.size; }
     bool checked() const { return checked_bytes_ == files_.records.size; }
     /// Every call gives the same objects. Errc::Unsupported: the cipher failed. Other errors are
     /// about the local files. REQUIRES: checked().

@@ -26,6 +26,8 @@ struct TopicSettings;
 
 namespace millrace::services {
 
+class TierPace;
+
 /// A replica of a tiered topic that this node hosts.
 struct TierReplica {
     tiering::RemotePartition name;
@@ -98,6 +100,7 @@ class TierContext {
     virtual env::AsyncObjects& objects() = 0;
     /// The cluster's own store.
     virtual env::AsyncObjectStore& store() = 0;
+    virtual TierPace& pace() = 0;
     virtual Uuid random_id() = 0;
 
     virtual const std::map<tiering::PartitionId, TierReplica>& replicas() const = 0;

@@ -13,6 +13,7 @@
 #include "millrace/env/disk.h"
 #include "millrace/wire/gen/list_offsets_request.h"
 #include "millrace/wire/gen/list_offsets_response.h"
+#include "services/tier/tier_catalog_call.h"
 
 namespace millrace::services {
 namespace {
@@ -77,6 +78,7 @@ TierMetadataReader::~TierMetadataReader() { stop(); }
 
 void TierMetadataReader::stop() {
     alive_.end();
+    is_loaded_ = false;
     follower_.reset();
     ask_timer_.cancel();
 }
@@ -117,7 +119,47 @@ void TierMetadataReader::begin(std::unique_ptr<tiering::Replay> replay) {
     for (const auto& [id, name] : hosted_)
         replay_->host(name);
     replay_->keep_all(keeps_all_);
-    follow();
+    is_loaded_ = true;
+    copy_or_follow();
+}
+
+void TierMetadataReader::copy_or_follow() {
+    if (is_copying_) return;
+    const NodeId leader = context_.cluster.leader_of(followed());
+    std::set<tiering::PartitionId> wanted = replay_->rereading();
+    if (!may_copy_ || leader == kNoNode || leader == context_.shard.config().node_id ||
+        (wanted.empty() && !replay_->is_new())) {
+        return follow();
+    }
+    if (replay_->is_new()) {
+        for (const auto& [id, name] : hosted_)
+            wanted.insert(id);
+    }
+    follower_.reset();
+    caught_up_in_.reset();
+    is_copying_ = true;
+    const CatalogsWanted request{replay_->source().index,
+                                 keeps_all_ ? std::nullopt : std::optional(wanted)};
+    context_.cluster.call_service(
+        leader, {std::string(kCatalogsCall), encode_catalogs_wanted(request)}, kTierEndTimeout,
+        [this, alive = alive_.watch(), wanted](const Result<wire::ServiceResponse>& response) {
+            if (alive) on_copy(wanted, response);
+        });
+}
+
+void TierMetadataReader::on_copy(const std::set<tiering::PartitionId>& wanted,
+                                 const Result<wire::ServiceResponse>& response) {
+    is_copying_ = false;
+    if (!response.ok() || response->error != ErrorCode::None) return follow();
+    Result<tiering::Replay> copy = tiering::Replay::load(response->body);
+    if (!copy.ok() || copy->source() != replay_->source() || copy->is_new()) return follow();
+    log_debug(kTierReaderLog, "copied {} segments of {} from its leader, up to offset {}",
+              copy->segment_count(), followed().to_string(), copy->position().value);
+    unsaved_ += kUnsavedRecordsMin + copy->segment_count();
+    if (replay_->is_new()) return begin(std::make_unique<tiering::Replay>(*std::move(copy)));
+    replay_->adopt(*std::move(copy), wanted);
+    // Replicas may have come meanwhile.
+    std::ranges::includes(wanted, replay_->rereading()) ? follow() : copy_or_follow();
 }
 
 void TierMetadataReader::follow() {
@@ -131,7 +173,7 @@ void TierMetadataReader::follow() {
 void TierMetadataReader::host(const tiering::RemotePartition& name) {
     hosted_[name.id()] = name;
     waits_[name.id()] = {};
-    if (follower_ && replay_->host(name)) follow();
+    if (is_loaded_ && replay_->host(name)) copy_or_follow();
     ask_for_end();
 }
 
@@ -142,7 +184,8 @@ void TierMetadataReader::unhost(const tiering::PartitionId& id) {
 }
 
 void TierMetadataReader::keep_all(bool all) {
-    if (std::exchange(keeps_all_, all) != all && follower_ && replay_->keep_all(all)) follow();
+    if (std::exchange(keeps_all_, all) != all && is_loaded_ && replay_->keep_all(all))
+        copy_or_follow();
 }
 
 bool TierMetadataReader::is_ready(const tiering::PartitionId& id) const {
@@ -216,7 +259,9 @@ void TierMetadataReader::start_over(News& news) {
         news.changed.insert(id);
     }
     unsaved_ = kUnsavedRecordsMin;  // the file has the lost records
+    may_copy_ = false;              // the leader's catalogs may have them, too
     begin(std::make_unique<tiering::Replay>(replay_->source()));
+    may_copy_ = true;
     ask_for_end();
 }
 

@@ -1,7 +1,9 @@
 // src/services/tier/tier_metadata_reader.h: follows one partition of __remote_log_metadata.
 //
 // It feeds a tiering::Replay, finds out when each replica's catalog is ready, and saves the replay
-// in a file from time to time.
+// in a file from time to time. Catalogs that are not in that file are copied from the partition's
+// leader, so that the history of deleted segments need not be read. If the leader cannot copy them,
+// it is read.
 #pragma once
 
 #include <cstddef>
@@ -52,6 +54,11 @@ class TierMetadataReader {
     /// Whether it keeps all catalogs, and has read to the end of the log in this leader epoch.
     bool has_all_in(LeaderEpoch epoch) const { return keeps_all_ && caught_up_in_ == epoch; }
     const tiering::Replay& replay() const { return *replay_; }
+    /// See Replay::copy.
+    std::optional<std::string> copy(
+        const std::optional<std::set<tiering::PartitionId>>& wanted) const {
+        return skipped_batch_ ? std::nullopt : replay_->copy(wanted);
+    }
     void set_missing(const tiering::PartitionId& id, const Uuid& segment_id, bool missing) {
         replay_->set_missing(id, segment_id, missing);
     }
@@ -66,6 +73,9 @@ class TierMetadataReader {
     std::string saved_path() const;
     void load();
     void begin(std::unique_ptr<tiering::Replay> replay);
+    void copy_or_follow();
+    void on_copy(const std::set<tiering::PartitionId>& wanted,
+                 const Result<wire::ServiceResponse>& response);
     void follow();
     void on_update(const broker::FollowUpdate& update);
     void note_unreadable(Offset offset, const std::string& problem, News& news);
@@ -77,8 +87,12 @@ class TierMetadataReader {
 
     ServiceContext context_;
     Listener listener_;
-    std::unique_ptr<tiering::Replay> replay_;          // never null; empty until the file is loaded
-    std::unique_ptr<broker::TopicFollower> follower_;  // null until then
+    std::unique_ptr<tiering::Replay> replay_;  // never null; empty until the file is loaded
+    std::unique_ptr<broker::TopicFollower>
+        follower_;  // null until then, and while it waits for a copy
+    bool is_loaded_ = false;
+    bool is_copying_ = false;
+    bool may_copy_ = true;
     std::map<tiering::PartitionId, tiering::RemotePartition> hosted_;
     std::map<tiering::PartitionId, Wait> waits_;  // the hosted ones that are not ready
     bool keeps_all_ = false;

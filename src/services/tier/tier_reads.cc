@@ -6,6 +6,7 @@
 
 #include "millrace/broker/shard.h"
 #include "millrace/env/timer.h"
+#include "services/tier/tier_pace.h"
 #include "services/tier/tier_read_jobs.h"
 
 namespace millrace::services {
@@ -82,6 +83,7 @@ struct TierReads::FetchCall final : Call {
             bytes += size;
         }
         reads.quota_debt_ += static_cast<double>(bytes);
+        reads.context_.pace().on_read(bytes);
         reply.send(std::move(answers));
     }
 
@@ -220,15 +222,20 @@ void TierReads::admit_lookups() {
     admitting_ = false;
 }
 
-/// A token bucket that saves up for one quota window.
+/// A token bucket that saves up for one quota window, or for a moment if reads only yield.
 int64_t TierReads::quota_allowance(Instant& free_at) {
     broker::Shard& shard = context_.shard();
-    const int64_t limit = shard.dynamic_settings().remote_log_manager_fetch_max_bytes_per_second;
+    constexpr double kYieldWindowSeconds = 0.05;
+    const int64_t limit = context_.pace().read_rate();
+    const bool yields =
+        shard.dynamic_settings().remote_log_manager_fetch_max_bytes_per_second == INT64_MAX;
     const Instant now = loader_->time_now();
     const double elapsed = static_cast<double>((now - std::exchange(quota_at_, now)).nanos) / 1e9;
     const auto rate = static_cast<double>(std::max<int64_t>(limit, 1));
     const double saved_max =
-        rate * std::max(shard.config().remote_log_manager_fetch_quota_window_size_seconds, 1);
+        rate *
+        (yields ? kYieldWindowSeconds
+                : std::max(shard.config().remote_log_manager_fetch_quota_window_size_seconds, 1));
     quota_debt_ = std::max(quota_debt_ - rate * elapsed, -saved_max);
     if (limit == INT64_MAX) quota_debt_ = 0;
     if (quota_debt_ <= 0) return static_cast<int64_t>(std::min<double>(saved_max, INT32_MAX));

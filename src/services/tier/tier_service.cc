@@ -18,12 +18,14 @@
 #include "millrace/tiering/sweeper.h"
 #include "services/tier/tier_ask.h"
 #include "services/tier/tier_backups.h"
+#include "services/tier/tier_catalog_call.h"
 #include "services/tier/tier_context.h"
 #include "services/tier/tier_continuations.h"
 #include "services/tier/tier_metadata_reader.h"
 #include "services/tier/tier_metadata_topic.h"
 #include "services/tier/tier_mounts.h"
 #include "services/tier/tier_ownership.h"
+#include "services/tier/tier_pace.h"
 #include "services/tier/tier_presence.h"
 #include "services/tier/tier_reads.h"
 #include "services/tier/tier_status.h"
@@ -74,8 +76,11 @@ class TierService final : public Service, public TierContext, public broker::Tie
     void start() override;
     void on_image(const metadata::Changes& changes) override;
     void stop() override;
-    bool serves(std::string_view name) const override { return part_for(name) != nullptr; }
+    bool serves(std::string_view name) const override {
+        return name == kCatalogsCall || part_for(name) != nullptr;
+    }
     void on_call(ServiceCall call, Respond respond) override {
+        if (call.name == kCatalogsCall) return respond(copy_catalogs(call));
         TierPart* const part = part_for(call.name);
         part->on_call(std::move(call), std::move(respond));
     }
@@ -98,6 +103,7 @@ class TierService final : public Service, public TierContext, public broker::Tie
     broker::ClusterClient& cluster() override { return context_.cluster; }
     env::AsyncObjects& objects() override { return *context_.objects; }
     env::AsyncObjectStore& store() override { return *store_; }
+    TierPace& pace() override { return *pace_; }
     Uuid random_id() override;
     const std::map<PartitionId, TierReplica>& replicas() const override { return replicas_; }
     std::string why_not_ready(const TierReplica& replica) const override;
@@ -144,6 +150,7 @@ class TierService final : public Service, public TierContext, public broker::Tie
     const metadata::PartitionImage* metadata_partition(PartitionIndex index) const;
     TierMetadataReader* reader_of(const PartitionId& id) const;
     bool is_led(PartitionIndex index) const;
+    ServiceResponse copy_catalogs(const ServiceCall& call) const;
     void follow_metadata_topic();
     TierMetadataReader& open_reader(PartitionIndex index);
     void close_reader_if_unused(PartitionIndex index);
@@ -179,6 +186,7 @@ class TierService final : public Service, public TierContext, public broker::Tie
     uint64_t unreadable_records_ = 0;
 
     std::vector<std::unique_ptr<TierPart>> parts_;
+    TierPace* pace_ = nullptr;
     TierReads* reads_ = nullptr;
     TierMounts* mounts_ = nullptr;
     TierPresence* presence_ = nullptr;
@@ -187,6 +195,7 @@ class TierService final : public Service, public TierContext, public broker::Tie
 
 /// A part may use those before it.
 void TierService::add_parts() {
+    pace_ = add(std::make_unique<TierPace>(*this));
     reads_ = add(std::make_unique<TierReads>(*this));
     mounts_ =
         add(std::make_unique<TierMounts>(*this, [this](const PartitionId& id) { on_catalog(id); }));
@@ -293,6 +302,19 @@ bool TierService::is_led(PartitionIndex index) const {
     const auto found = readers_.find(index);
     return found != readers_.end() && leads_metadata_partition(index) &&
            found->second->has_all_in(metadata_partition(index)->leader_epoch);
+}
+
+ServiceResponse TierService::copy_catalogs(const ServiceCall& call) const {
+    if (!call.may_on_cluster(security::Operation::ClusterAction))
+        return {ErrorCode::ClusterAuthorizationFailed, ""};
+    const Result<CatalogsWanted> wanted = decode_catalogs_wanted(call.body);
+    if (!wanted.ok()) return {ErrorCode::InvalidRequest, wanted.status().message()};
+    auto copy =
+        is_led(wanted->index) ? readers_.at(wanted->index)->copy(wanted->partitions) : std::nullopt;
+    if (!copy)
+        return {ErrorCode::ReplicaNotAvailable,
+                "this broker has no complete catalogs of that partition"};
+    return {ErrorCode::None, *std::move(copy)};
 }
 
 std::vector<PartitionIndex> TierService::led_metadata_partitions() const {

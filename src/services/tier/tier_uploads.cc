@@ -7,6 +7,7 @@
 
 #include "millrace/broker/log_health.h"
 #include "millrace/env/clock.h"
+#include "services/tier/tier_pace.h"
 
 namespace millrace::services {
 
@@ -74,8 +75,6 @@ void TierUploads::apply_settings() {
     const config::DynamicSettings& settings = context_.shard().dynamic_settings();
     slots_max_ =
         static_cast<size_t>(std::max(1, settings.remote_log_manager_copier_thread_pool_size));
-    const int64_t rate = settings.remote_log_manager_copy_max_bytes_per_second;
-    if (std::exchange(bytes_per_second_, rate) != rate) context_.objects().limit_uploads(rate);
 }
 
 void TierUploads::take_turns(const tiering::PartitionId& id) {
@@ -103,6 +102,7 @@ void TierUploads::take_turn(const tiering::PartitionId& id, bool slot) {
     partition.machine.on_turn(clock.now(), clock.wall(), view ? &*view : nullptr, slot, out);
     slots_ = slots_ - partition.slots + partition.machine.slots();
     partition.slots = partition.machine.slots();
+    context_.pace().on_uploads(slots_ > 0);
 
     for (const uint64_t upload : out.cancel) {
         Transfer& running = partition.transfers[upload];
@@ -158,7 +158,21 @@ void TierUploads::open(const Key& key, Offset base, LeaderEpoch leader_epoch) {
         });
 }
 
+/// At twice the rate to which uploads yield, so that the next segment is ready in time.
 void TierUploads::check(const Key& key) {
+    const env::Env& env = context_.shard().env();
+    const int64_t rate = context_.pace().yield_rate();
+    if (rate == INT64_MAX) return check_now(key);
+    const uint64_t bytes =
+        std::min(tiering::UploadSource::kCheckStepBytes, transfer(key).source->file_bytes());
+    const Instant start = std::max(checks_free_at_, env.clock.now());
+    checks_free_at_ = start + Duration{static_cast<int64_t>(bytes) * 500'000'000 / rate};
+    env.timers.arm(start, [this, watch = alive_.watch(), key] {
+        if (watch) check_now(key);
+    });
+}
+
+void TierUploads::check_now(const Key& key) {
     if (transfer(key).cancelled) return step_done(key, {StepResult::NotYet});
     const std::shared_ptr<tiering::UploadSource> source = transfer(key).source;
     const auto status = std::make_shared<Status>();

@@ -68,6 +68,7 @@ class TierUploads final : public TierPart {
     Transfer& transfer(const Key& key);
     void open(const Key& key, Offset base, LeaderEpoch leader_epoch);
     void check(const Key& key);
+    void check_now(const Key& key);
     void write(const Key& key, tiering::UploadStep step);
     void store(const Key& key);
     void put(const Key& key, env::ObjectRequest request, std::optional<uint32_t> crc32c);
@@ -83,7 +84,7 @@ class TierUploads final : public TierPart {
     TurnQueue waiting_;  // for a slot
     size_t slots_ = 0;
     size_t slots_max_ = 1;
-    int64_t bytes_per_second_ = INT64_MAX;
+    Instant checks_free_at_;                // the reads that check segments keep a pace, too
     std::map<std::string, Counts> counts_;  // of topics that exist
     Lifetime alive_;
 };
