@@ -194,7 +194,9 @@ class Bench:
         if self.options.values and "codec" in options:
             options["values"] = self.options.values
         words = [str(w) for key, value in options.items() for w in (f"--{key}", value)]
-        out = harness.command([self.options.build / f"tests/bench/millrace_{tool}", *mode.split(), *words], timeout=900)
+        # The system's OpenSSL config may prefer a slower key exchange than Java's clients use.
+        program, variables = self.options.build / f"tests/bench/millrace_{tool}", {"OPENSSL_CONF": os.devnull}
+        out = harness.command([program, *mode.split(), *words], timeout=900, env=os.environ | variables)
         results = {}
         for line in out.splitlines():
             results.update(json.loads(line))

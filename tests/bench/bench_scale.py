@@ -1,6 +1,7 @@
 # tests/bench/bench_scale.py: rows of `dev bench` for the cost of one record on a large node, and for HTTP.
 """Only Millrace takes part. CPU time is that of the brokers' processes."""
 
+import concurrent.futures
 import itertools
 import json
 import statistics
@@ -140,6 +141,12 @@ class Rows:
             load = {"batch-bytes": 1, "record-bytes": 200, "rate": 2000, "records": 4001}
             self.bench.sections["share"].consume(node, self.bench.topic(node, 16), 16, **load)
 
+        backlogs = [bench_tiered.Backlog(self.bench, cluster, 1).make_cold() for _ in range(8)]
+
+        def read_store() -> None:
+            with concurrent.futures.ThreadPoolExecutor(len(backlogs)) as pool:
+                list(pool.map(lambda backlog: backlog.read(), backlogs))
+
         def load(mode: str, **options: int) -> Callable[[], object]:
             return lambda: self.bench.load(mode, node, topic=topic, partitions=60, **options)
 
@@ -150,7 +157,7 @@ class Rows:
             "share groups": share,
             "new connections": connect,
             "HTTP": post,
-            "reads from the store": bench_tiered.Backlog(self.bench, cluster, 4).make_cold().read,
+            "reads from the store": read_store,
         }
         share()  # creates the coordinator's topic
 
