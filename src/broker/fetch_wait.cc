@@ -46,6 +46,11 @@ void FetchWatchList::abandon_all() {
     }
 }
 
+void FetchWait::Watch::on_progress(int64_t bytes) {
+    if (!is_linked()) wait->unlink_all();  // the partition goes away
+    wait->on_progress(bytes);
+}
+
 void FetchWait::Watch::on_abandoned() {
     wait->unlink_all();
     const std::shared_ptr<void> dropped = std::move(wait->owner_);

@@ -7,6 +7,7 @@ import json
 import os
 import re
 import typing
+import urllib.request
 
 from harness import ROOT, Broker, World, check, check_equal, check_in, command, free_ports, long_only, main, wait_for
 from http_api import Api, Stream, children
@@ -103,7 +104,7 @@ def test_many_at_once(world: World) -> None:
 def test_streams(world: World) -> None:
     """From a place, filtered, limited; after a break from where it was; nothing stays when readers leave."""
     world.only_millrace()
-    node, api = node_with_api(world)
+    node, api = node_with_api(world, admin_max_streams=str(STREAMS_MAX))
     api.ask("POST", "/topics", {"name": "t", "partitions": 2})
 
     def write(*values: int) -> None:
@@ -141,13 +142,18 @@ def test_streams(world: World) -> None:
                          ("/topics/t/stream?from=soon", BAD_REQUEST)):
         check_equal(Stream(api, path).status, status, path)
 
+    def has_no_stream() -> bool:
+        with urllib.request.urlopen(f"http://127.0.0.1:{api.port}/metrics") as page:
+            return b"\nmillrace_http_streams 0\n" in page.read()
+
+    wait_for(has_no_stream, "the streams so far to end")
     streams = [Stream(api, "/topics/t/stream?from=now") for _ in range(STREAMS_MAX)]
     check_equal({one.status for one in streams}, {OK}, "streams at once")
     check_equal(Stream(api, "/topics/t/stream").status, UNAVAILABLE, "one more")
     check_equal(api.ask("GET", "/topics")[0], OK, "other questions meanwhile")
     for one in streams:
         one.close()
-    wait_for(lambda: not children(node), "processes to end with their readers")
+    wait_for(lambda: has_no_stream() and not children(node), "streams to end with their readers")
     node.stop()
 
 

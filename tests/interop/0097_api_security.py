@@ -151,7 +151,7 @@ def test_streams_end_when_their_user_is_removed(world: World) -> None:
     change(admin, "DELETE", "/users/carol")
     for stream in streams:
         check_in("removed", failure_of(stream))
-    wait_for(lambda: len(children(node)) == 1, "the processes of carol's streams to end")
+    wait_for(lambda: not children(node), "the process of carol's /live to end")
     change(admin, "POST", "/topics/t/records", {"value": "later"})
     check_equal(other.values(1), ["later"], "the stream of another user")
     node.stop()
@@ -160,7 +160,7 @@ def test_streams_end_when_their_user_is_removed(world: World) -> None:
 def test_no_parameter_is_in_the_arguments_of_a_process(world: World) -> None:
     node, admin = secure_node(world)
     start_with_topic(node, admin)
-    stream = Stream(admin, "/topics/t/stream?where=key=canary")
+    stream = Stream(admin, "/topics/%74/stream?where=key=canary")  # this spelling of t goes to the command
     check_equal((stream.status, len(children(node))), (200, 1), "a stream and its process")
     check("canary" not in children(node)[0], children(node)[0])
     stream.close()

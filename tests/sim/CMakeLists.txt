@@ -96,7 +96,7 @@ add_test(NAME sim_damage_determinism
 add_test(NAME sim_crash_steps COMMAND millrace_sim --crash-steps --stride 267)
 add_test(NAME sim_crash_steps_long COMMAND millrace_sim --crash-steps --stride 89)
 # Of the planted faults those that a few seeds find, by checks of different kinds.
-add_test(NAME sim_zoo COMMAND millrace_sim --zoo acks-one votes-for-all isr-early copy-epoch
+add_test(NAME sim_zoo COMMAND millrace_sim --zoo acks-one votes-for-all isr-early copy-epoch watch-lost wakeup-lost
                               marker-flipped sync-of-logs acked-unwritten acked-before-sync
                               rights-for-all mutations-loose old-certificates one-name unsealed
                               window-not-rebuilt ids-collide log-ends-equal repair-skips never-scrubbed

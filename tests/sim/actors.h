@@ -84,13 +84,15 @@ class Consumer {
         size_t partition;
         int64_t offset;
         bool changed = true;  // to be named in the next incremental fetch
+        int64_t told_end = -1;  // the high watermark in the last response that had the partition
     };
     void think();
     void act();
     void choose();
     void fetch();
     void on_answer(const std::optional<wire::FetchResponse>& response,
-                   const std::map<PartitionModel*, Floor>& floors);
+                   const std::map<PartitionModel*, Floor>& floors, bool must_be_current);
+    void check_nothing_is_missed(const std::map<PartitionModel*, Floor>& floors);
     void on_partition(Target& target, const wire::FetchResponse::PartitionData& data,
                       const std::map<PartitionModel*, Floor>& floors);
     Target* find(const wire::FetchResponse::FetchableTopicResponse& topic, int32_t partition);

@@ -9,6 +9,7 @@ namespace millrace::sim {
 
 namespace {
 constexpr uint64_t kTargetsMax = 4;
+constexpr int32_t kReportMsMax = 200;
 }
 
 Consumer::Consumer(World& world, Servers& servers, Model& model, std::string name,
@@ -90,14 +91,17 @@ void Consumer::fetch() {
         if (version_ < 13) topic.topic_id = Uuid{};
     }
     if (version_ < 7) request.session_epoch = -1;
+    // A short wait may end before another shard's report has arrived.
+    const bool must_be_current = request.session_epoch > 0 &&
+                                 (request.max_wait_ms == 0 || request.max_wait_ms >= kReportMsMax);
     client_.call<wire::FetchResponse>(
-        request, version_, [this, floors = std::move(floors)](auto response) {
-            on_answer(response, floors);
+        request, version_, [this, floors = std::move(floors), must_be_current](auto response) {
+            on_answer(response, floors, must_be_current);
         });
 }
 
 void Consumer::on_answer(const std::optional<wire::FetchResponse>& response,
-                         const std::map<PartitionModel*, Floor>& floors) {
+                         const std::map<PartitionModel*, Floor>& floors, bool must_be_current) {
     if (!response) {
         session_id_ = session_epoch_ = 0;
         return;
@@ -123,9 +127,24 @@ void Consumer::on_answer(const std::optional<wire::FetchResponse>& response,
                          client_.name() + ": a Fetch answer for a partition not asked for");
             on_partition(*target, data, floors);
             again |= data.error_code != 0;
+            // Records end a request at once, which may leave the news of other partitions to the next one.
+            must_be_current &= !data.records || data.records->empty();
         }
     }
-    if (again) choose();
+    if (again) return choose();
+    if (must_be_current && response->throttle_time_ms == 0) check_nothing_is_missed(floors);
+}
+
+void Consumer::check_nothing_is_missed(const std::map<PartitionModel*, Floor>& floors) {
+    for (const Target& target : targets_) {
+        PartitionModel& model = *target.topic->partitions[target.partition];
+        const Floor& floor = floors.at(&model);
+        if (floor.life != model_.life || target.told_end >= floor.high_watermark) continue;
+        world_.fail(kExitSafety, "W2",
+                    model.name() + ": the session of " + client_.name() + " knows the high watermark " +
+                        std::to_string(target.told_end) + ", and " + std::to_string(floor.high_watermark) +
+                        " was visible before its request");
+    }
 }
 
 Consumer::Target* Consumer::find(const wire::FetchResponse::FetchableTopicResponse& topic,
@@ -179,6 +198,7 @@ void Consumer::on_partition(Target& target, const wire::FetchResponse::Partition
                      model.name() + ": a consumer got records below " + std::to_string(next) +
                          ", committed are those below " + std::to_string(committed));
     }
+    target.told_end = data.high_watermark;
     if (next != target.offset) target.changed = true;
     target.offset = next;
 }

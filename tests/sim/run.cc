@@ -76,6 +76,8 @@ class Run {
         if (fault.write_lie) world_.disk().lie_about_writes();
         if (fault.syncs_late) world_.disk().sync_after_reporting();
         process_.shard_lie = fault.shard_lie;
+        if (fault.make != nullptr) meddler_ = fault.make();
+        process_.meddler = meddler_.get();
     }
 
     RunReport run() {
@@ -251,6 +253,7 @@ class Run {
     World world_;
     SwarmOptions options_;
     GroupOptions groups_;
+    std::unique_ptr<Meddler> meddler_;
     Process process_;
     Model model_;
     Nemesis nemesis_;

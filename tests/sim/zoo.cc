@@ -1,6 +1,7 @@
 // tests/sim/zoo.cc: the lies, one small function each.
 #include "sim/zoo.h"
 
+#include <algorithm>
 #include <limits>
 #include <utility>
 
@@ -222,6 +223,33 @@ class EarlyWatermark final : public Meddler {
     }
 };
 std::unique_ptr<Meddler> watermark_early() { return std::make_unique<EarlyWatermark>(); }
+/// Before an append, the partition forgets the sessions of its followers.
+class LostWatch final : public Meddler {
+  public:
+    bool on_request(int from, Process& to, std::string& frame, std::string& answer) override {
+        const auto forget = [&to](int, wire::ProduceRequest& request) {
+            for (const auto& topic : request.topic_data) {
+                for (const auto& part : topic.partition_data) {
+                    broker::Partition* const partition = to.partition(topic.topic_id, PartitionIndex(part.index));
+                    if (partition != nullptr) partition->watches(true).abandon_all();
+                }
+            }
+        };
+        return to.up() && lie_in<wire::ProduceRequest>(Who::Clients, forget)->on_request(from, to, frame, answer);
+    }
+    void on_answer(int, Process&, std::string_view, std::string&) override {}
+};
+std::unique_ptr<Meddler> watch_lost() { return std::make_unique<LostWatch>(); }
+std::unique_ptr<Meddler> wakeup_lost() {
+    return lie_back<wire::FetchResponse>(Who::Clients, [](int, auto& answer) {
+        if (answer.session_id == 0) return;
+        std::erase_if(answer.responses, [](const auto& topic) {
+            return std::ranges::all_of(topic.partitions, [](const FetchPartition& part) {
+                return part.error_code == 0 && part.high_watermark > 5;
+            });
+        });
+    });
+}
 std::unique_ptr<Meddler> aborted_forgotten() {
     return lie_back<wire::FetchResponse>(Who::Clients, [](int, auto& answer) {
         for (auto& topic : answer.responses) {
@@ -358,6 +386,9 @@ std::vector<PlantedFault> make_faults() {
     // Of three voters the leader and the follower that believes it are a majority: no lie.
     PlantedFault quorum{"quorum-watermark", "uncommitted metadata is acted on", quorum_watermark_high};
     quorum.nodes = 5;
+    PlantedFault unwoken{"wakeup-lost", "a consumer's session does not hear of new records", wakeup_lost};
+    unwoken.nodes = 0;
+    unwoken.invariant = "W2";
     PlantedFault unwritten{"acked-unwritten", "records are acked while their write is under way"};
     unwritten.nodes = 0;
     unwritten.write_lie = true;
@@ -376,6 +407,8 @@ std::vector<PlantedFault> make_faults() {
         {"no-divergence", "a follower never cuts what its leader has not", no_divergence},
         {"watermark-high", "a follower takes the log's end for the watermark", watermark_high},
         {"watermark-early", "a consumer is served what is not committed yet", watermark_early},
+        {"watch-lost", "a partition forgets the sessions that wait for its records", watch_lost},
+        unwoken,
         quorum,
         {"copy-altered", "a follower's batch differs from its leader's, checksum and all", copy_altered},
         {"copy-epoch", "a follower stamps batches with an older epoch", copy_epoch},

@@ -86,7 +86,7 @@ class FetchWait : public std::enable_shared_from_this<FetchWait> {
 
   private:
     struct Watch final : FetchWatch {
-        void on_progress(int64_t bytes) override { wait->on_progress(bytes); }
+        void on_progress(int64_t bytes) override;
         void on_abandoned() override;
         FetchWait* wait = nullptr;
     };

@@ -91,7 +91,10 @@ void ShareFetcher::ask_next() {
             there.shares().fetch(asked, {}, std::move(reply));
         },
         [this, self = shared_from_this(), place](ShareHost::Fetched fetched) {
-            owners_[place].found = std::move(fetched.partitions);
+            Owner& owner = owners_[place];
+            owner.found = std::move(fetched.partitions);
+            owner.empty_looks =
+                owner.found.empty() ? std::min(owner.empty_looks + 1, kEmptyLooksMax) : 0;
             fetch_.budget = fetched.budget;
             ask_next();
         });
@@ -136,6 +139,15 @@ void ShareFetcher::on_waited(ShardId shard, ShareHost::WaitId wait, ShareHost::F
     if (!owner->is_hopeless) wait_at(*owner);
 }
 
+void ShareFetcher::wait_at_idle_owners() {
+    fetch_.budget = waits_budget_;
+    for (Owner& owner : owners_) {
+        if (owner.empty_looks < kEmptyLooksMax || owner.shard == here_.shards().here()) continue;
+        owner.empty_looks = 0;
+        if (owner.wait == ShareHost::kNoWait) wait_at(owner);
+    }
+}
+
 void ShareFetcher::on_deadline() {
     const auto self = shared_from_this();
     is_waiting_ = false;
@@ -162,6 +174,7 @@ void ShareFetcher::finish() {
         owner.found.clear();
         owner.is_hopeless = false;
     }
+    if (keeps_waits_ && may_wait_) wait_at_idle_owners();
     // A pipelined fetch may start inside `done`, while a caller of this method still goes on.
     is_ending_ = true;
     std::exchange(done_, nullptr)(std::move(all));

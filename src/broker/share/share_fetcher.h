@@ -27,10 +27,13 @@ class ShareFetcher : public std::enable_shared_from_this<ShareFetcher> {
                MoveFunction<void(std::vector<SharedRecords>)> done);
 
   private:
+    static constexpr int kEmptyLooksMax = 3;
+
     struct Owner {
         ShardId shard;
         SharePartitions partitions;
         ShareHost::WaitId wait = ShareHost::kNoWait;
+        int empty_looks = 0;  // in a row
         // Of the present fetch:
         std::vector<SharedRecords> found{};
         bool is_hopeless = false;  // it can serve none of the partitions
@@ -43,6 +46,8 @@ class ShareFetcher : public std::enable_shared_from_this<ShareFetcher> {
     void wait_at_all();
     void wait_at(Owner& owner);
     void on_waited(ShardId shard, ShareHost::WaitId wait, ShareHost::Fetched fetched);
+    /// A member that always finds records never waits, and would ask idle shards in every fetch.
+    void wait_at_idle_owners();
     void on_deadline();
     void end_wait(Owner& owner);
     void list_turns(bool also_waiting);

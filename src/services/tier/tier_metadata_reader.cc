@@ -153,8 +153,10 @@ void TierMetadataReader::on_copy(const std::set<tiering::PartitionId>& wanted,
     if (!response.ok() || response->error != ErrorCode::None) return follow();
     Result<tiering::Replay> copy = tiering::Replay::load(response->body);
     if (!copy.ok() || copy->source() != replay_->source() || copy->is_new()) return follow();
-    log_debug(kTierReaderLog, "copied {} segments of {} from its leader, up to offset {}",
-              copy->segment_count(), followed().to_string(), copy->position().value);
+    if (copy->segment_count() > 0) {
+        log_info(kTierReaderLog, "copied {} segments of {} from its leader, up to offset {}",
+                 copy->segment_count(), followed().to_string(), copy->position().value);
+    }
     unsaved_ += kUnsavedRecordsMin + copy->segment_count();
     if (replay_->is_new()) return begin(std::make_unique<tiering::Replay>(*std::move(copy)));
     replay_->adopt(*std::move(copy), wanted);

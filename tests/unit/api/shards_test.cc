@@ -5,6 +5,7 @@
 #include <map>
 #include <set>
 
+#include "millrace/broker/fetch_sessions.h"
 #include "millrace/record/batch_iterator.h"
 #include "millrace/wire/gen/delete_records_request.h"
 #include "millrace/wire/gen/delete_records_response.h"
@@ -452,6 +453,101 @@ TEST(SeveralShards, ALongPollEndsInTimeAndLeavesNothingBehind) {
             world.on_owner(i, [](broker::Partition& partition) {
                 EXPECT_TRUE(partition.watches().empty());
             });
+        }
+    }
+}
+
+/// A consumer with an incremental session over all partitions, which has read each to its end.
+class Follower {
+  public:
+    Follower(ShardsWorld& world, ShardId shard) : world_(world), client_(world.connect(shard)) {
+        std::vector<std::pair<int32_t, int64_t>> positions;
+        for (int32_t i = 0; i < kPartitions; ++i) positions.emplace_back(i, 0);
+        for (int i = 0; i < 3; ++i) {
+            ask(std::exchange(positions, {}), 0);
+            world.settle();
+            id_ = response().session_id;
+        }
+    }
+    void ask(const std::vector<std::pair<int32_t, int64_t>>& moved, int32_t wait_ms) {
+        wire::FetchRequest request = fetch_from(moved);
+        if (moved.empty()) request.topics.clear();
+        request.session_id = id_;
+        request.session_epoch = epoch_++;
+        request.max_wait_ms = wait_ms;
+        client_.send(request, kFetch);
+    }
+    bool answered() const { return client_.answered(); }
+    wire::FetchResponse response() const {
+        return client_.answer<wire::FetchResponse>(client_.answers.size() - 1, kFetch);
+    }
+    std::vector<uint64_t> reads_by_partition() {
+        std::vector<uint64_t> reads;
+        for (int32_t i = 0; i < kPartitions; ++i) {
+            world_.on_owner(i, [&](broker::Partition& one) { reads.push_back(one.traffic().fetch_requests); });
+        }
+        return reads;
+    }
+
+  private:
+    ShardsWorld& world_;
+    Client& client_;
+    int32_t id_ = 0;
+    int32_t epoch_ = 0;
+};
+
+void write_one(Client& writer, int32_t partition) {
+    wire::ProduceRequest request;
+    request.acks = 1;
+    add_records(request, partition, batch_of({"value"}));
+    writer.send(request, kProduce);
+}
+
+TEST(SeveralShards, ARecordCostsNoReadOfIdlePartitionsAndNoMessageToTheirShards) {
+    constexpr size_t kRecords = 20;
+    for (const uint32_t shards : {2U, 4U, 12U}) {
+        ShardsWorld world(shards, shards);
+        const ShardId owner = broker::owner_of(world.topic().id, PartitionIndex(0), shards);
+        Follower reader(world, ShardId{(owner.value + 1) % shards});
+        Client& writer = world.connect(owner);
+        std::vector<uint64_t> before = reader.reads_by_partition();
+        const size_t messages = world.port.posted();
+        for (size_t i = 0; i < kRecords; ++i) {
+            reader.ask({{0, static_cast<int64_t>(i)}}, 10'000);
+            world.settle();
+            write_one(writer, 0);
+            world.settle();
+            ASSERT_TRUE(reader.answered());
+            ASSERT_EQ(values_of(reader.response(), 0).size(), 1U);
+        }
+        // A read and its answer before the wait, the report, and a read and its answer after it.
+        EXPECT_LE(world.port.posted() - messages, 5 * kRecords) << shards << " shards";
+        before[0] += 2 * kRecords;
+        EXPECT_EQ(reader.reads_by_partition(), before) << shards << " shards";
+    }
+}
+
+TEST(SeveralShards, ASessionHearsOfEveryRecordWheneverItComes) {
+    for (uint64_t seed = 1; seed <= 30; ++seed) {
+        Rng rng(seed);
+        const auto shards = static_cast<uint32_t>(1 + rng.below(4));
+        ShardsWorld world(shards, seed);
+        Follower reader(world, ShardId{static_cast<uint32_t>(rng.below(shards))});
+        Client& writer = world.connect(ShardId{static_cast<uint32_t>(rng.below(shards))});
+        std::map<int32_t, int64_t> ends;
+        std::vector<std::pair<int32_t, int64_t>> moved;
+        for (int round = 0; round < 30; ++round) {
+            const auto partition = static_cast<int32_t>(rng.below(kPartitions));
+            write_one(writer, partition);
+            const bool waits = rng.chance(2, 3);
+            // A request that does not wait gets the record if it was acknowledged before.
+            while (!waits && !writer.answered()) world.step();
+            for (uint64_t i = rng.below(8); waits && i > 0; --i) world.step();
+            reader.ask(moved, waits ? 10'000 : 0);
+            world.settle();
+            ASSERT_TRUE(reader.answered()) << "seed " << seed;
+            ASSERT_EQ(values_of(reader.response(), partition).size(), 1U) << "seed " << seed;
+            moved = {{partition, ++ends[partition]}};
         }
     }
 }

@@ -24,6 +24,14 @@ TEST(NodeSize, NoDescriptorIsGivenTwice) {
     }
 }
 
+TEST(NodeSize, HttpLeavesTwoThirdsOfTheDescriptorsToKafkasClients) {
+    const NodeSize without = size_node({.shards = 2, .descriptors = 4096});
+    const NodeSize with = size_node({.shards = 2, .descriptors = 4096, .http_connections = 8192});
+    EXPECT_EQ(with.connections + with.http_connections, without.connections + 64);
+    EXPECT_GE(with.connections, without.connections * 2 / 3);
+    EXPECT_EQ(size_node({.shards = 2, .descriptors = 1 << 20, .http_connections = 8192}).http_connections, 8192U);
+}
+
 TEST(NodeSize, FollowersFitTheLimitOfTheirAddress) {
     EXPECT_EQ(size_node({.cores = 64, .descriptors = 1 << 20, .connections_per_address = 20}).shards, 3U);
     EXPECT_EQ(size_node({.cores = 64, .descriptors = 1 << 20, .connections_per_address = 2}).shards, 1U);

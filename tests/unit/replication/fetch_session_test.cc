@@ -65,6 +65,29 @@ TEST(FetchSession, IncrementalLeavesOutWhatDidNotChange) {
     EXPECT_EQ(cache.finish(context, good(2), {}).include, (std::vector<bool>{true, false}));
 }
 
+TEST(FetchSession, ReadsOnlyWhatIsNamedOrHasChanged) {
+    FetchSessionCache cache(1000, 1);
+    const int32_t id = open_session(cache, 100);
+    int32_t epoch = 0;
+    // Returns the partitions that the request reads. `meanwhile` change after the read has begun.
+    const auto fetch = [&](std::vector<FetchTarget> named, const std::vector<uint32_t>& meanwhile = {}) {
+        const FetchContext context = cache.open(request(id, ++epoch), std::move(named), {}, {});
+        cache.on_changed(id, meanwhile);
+        std::vector<FetchAnswerFacts> answers = good(context.targets.size());
+        for (FetchAnswerFacts& answer : answers) answer.is_idle = true;
+        cache.finish(context, answers, {});
+        std::vector<int32_t> read;
+        for (const FetchTarget& one : context.targets) read.push_back(one.partition);
+        return read;
+    };
+    EXPECT_EQ(fetch({}).size(), 100U);
+    EXPECT_TRUE(fetch({}).empty());
+    cache.on_changed(id, std::vector<uint32_t>{70, 3});
+    EXPECT_EQ(fetch({target(50, 5)}, {3, 9}), (std::vector{3, 50, 70})) << "in the session's order";
+    EXPECT_EQ(fetch({}), (std::vector{3, 9}));
+    EXPECT_TRUE(fetch({}).empty());
+}
+
 // From either a follower takes no watermark and no log start: both must be told again.
 TEST(FetchSession, TellsAgainWhatADivergingOrAnOlderFollowerDidNotHeed) {
     FetchSessionCache cache(1000, 1);

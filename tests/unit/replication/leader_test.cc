@@ -43,6 +43,29 @@ TEST(Leader, AcksWaitForTheSlowestInSyncReplica) {
     EXPECT_EQ(output.acks[0].error, ErrorCode::None);
 }
 
+TEST(Leader, AnIdlePartitionNeedsNoTimerAndItsFollowersCountFromTheirLastFetch) {
+    const std::vector<NodeId> all{NodeId(1), NodeId(2), NodeId(3)};
+    const auto after = [](int64_t count) { return Instant{} + seconds(count); };
+    Leader leader(start_with(all, all, 2));
+    LeaderOutput output;
+    for (const NodeId follower : {NodeId(2), NodeId(3)}) {
+        leader.on_follower_fetch(after(0), {follower, Offset(0)}, output);
+        EXPECT_TRUE(leader.is_idle(follower, Offset(0)));
+    }
+    output.clear();
+    leader.on_tick(after(15), output);
+    EXPECT_EQ(output.wake_at, Instant::never());
+    leader.on_still_fetching(after(1000), NodeId(2), Offset(0));
+    leader.on_still_fetching(after(100), NodeId(3), Offset(0));
+    leader.on_appended(after(1000), Offset(1), output);
+    EXPECT_FALSE(leader.is_idle(NodeId(2), Offset(0)));
+    ASSERT_LE(output.wake_at, after(1015));
+    leader.on_tick(output.wake_at, output);
+    ASSERT_TRUE(output.propose.has_value());
+    ASSERT_EQ(output.propose->isr.size(), 2U);
+    EXPECT_EQ(output.propose->isr[1].id, NodeId(2));
+}
+
 TEST(Leader, AProposalEndsWithItsEpoch) {
     const std::vector<NodeId> all{NodeId(1), NodeId(2), NodeId(3)};
     Leader leader(start_with(all, {NodeId(1), NodeId(2)}, 2));

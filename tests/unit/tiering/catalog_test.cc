@@ -103,9 +103,40 @@ TEST_F(TierCatalog, OnlyASegmentThatLeftKafkasIndexIsSuperseded) {
     EXPECT_TRUE(catalog.find(last)->superseded);
 }
 
-/// Replicas come and go, and the node restarts from its saved catalogs, while the log grows.
+Replay replayed(const std::vector<std::string>& log, size_t count) {
+    Replay replay(ReplaySource{});
+    replay.keep_all(true);
+    for (size_t i = 0; i < count; ++i)
+        replay.on_record(Offset(static_cast<int64_t>(i)), log[i]);
+    return replay;
+}
+
+TEST_F(TierCatalog, ACopySparesTheRecordsOfDeletedSegments) {
+    std::vector<std::string> log;
+    for (int64_t i = 0; i < 1000; ++i) {
+        const RemoteSegment one = segment(i, i, {{0, i}});
+        log.push_back(encode_record(started_record(name, one)));
+        for (int state = 1; state <= (i < 998 ? 3 : 1); ++state) {
+            log.push_back(
+                encode_record(update_record(name, one, static_cast<SegmentState>(state), {}, {})));
+        }
+    }
+    Replay replay(ReplaySource{});
+    for (size_t i = 0; i < log.size(); ++i)
+        replay.on_record(Offset(static_cast<int64_t>(i)), log[i]);
+    EXPECT_EQ(replay.copy(std::nullopt), std::nullopt) << "it does not keep the catalog";
+    ASSERT_TRUE(replay.host(name));
+    const std::string copy = *replayed(log, log.size()).copy(replay.rereading());
+    EXPECT_LT(copy.size(), 500U);
+    replay.adopt(*Replay::load(copy), replay.rereading());
+    EXPECT_EQ(replay.position().value, std::ssize(log) - 1);
+    EXPECT_EQ(replay.segment_count(), 2U);
+}
+
+/// Replicas come and go, and the node restarts from its saved catalogs or copies those of a node
+/// that is ahead or behind, while the log grows.
 TEST_F(TierCatalog, AReplayGivesEachKeptCatalogEveryRecordOnce) {
-    for (uint64_t seed = 1; seed <= 30; ++seed) {
+    for (uint64_t seed = 1; seed <= 100; ++seed) {
         Rng rng(seed);
         std::vector<std::string> log;
         std::map<int32_t, Catalog> whole;
@@ -126,7 +157,7 @@ TEST_F(TierCatalog, AReplayGivesEachKeptCatalogEveryRecordOnce) {
         for (int step = 0; step < 200; ++step) {
             const auto index = static_cast<int32_t>(rng.below(4));
             bool went_back = false;
-            switch (rng.below(12)) {
+            switch (rng.below(14)) {
                 case 0:
                     if (hosted.insert(index).second) went_back = replay.host(partition(index));
                     break;
@@ -134,7 +165,9 @@ TEST_F(TierCatalog, AReplayGivesEachKeptCatalogEveryRecordOnce) {
                     if (hosted.erase(index) > 0) replay.unhost(partition(index).id());
                     break;
                 case 2: went_back = replay.keep_all(all = !all); break;
-                case 3: saved = replay.save(); break;
+                case 3:
+                    if (replay.can_be_saved()) saved = replay.save();
+                    break;
                 case 4:
                     replay = *Replay::load(saved);
                     for (const int32_t one : hosted)
@@ -143,6 +176,15 @@ TEST_F(TierCatalog, AReplayGivesEachKeptCatalogEveryRecordOnce) {
                     went_back = true;
                     break;
                 case 5: read(rng.below(20)); break;
+                case 6:
+                case 7: {
+                    const std::set<PartitionId> wanted = replay.rereading();
+                    if (wanted.empty()) break;
+                    const Replay other = replayed(log, log.size() - rng.below(log.size() / 2 + 1));
+                    replay.adopt(*Replay::load(*other.copy(wanted)), wanted);
+                    went_back = true;
+                    break;
+                }
                 default: {
                     const auto& known = whole[index].segments();
                     const SegmentRecord record =

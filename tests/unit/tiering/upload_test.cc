@@ -110,7 +110,8 @@ TEST(UploadSource, EncryptsAsItsManifestSaysAndNeverAChangedFile) {
     files.epochs = {{LeaderEpoch(0), Offset(0)}};
     const auto cipher = std::make_shared<support::FakeCipher>();
     UploadSource source(the_partition(), files, {3, 4}, kSelf, WallMs{5}, cipher);
-    ASSERT_TRUE(source.check_more().ok() && source.checked());
+    while (!source.checked())
+        ASSERT_TRUE(source.check_more().ok());
     const SegmentPuts puts = *source.make_puts();
     EXPECT_EQ(source.make_puts()->manifest.bytes, puts.manifest.bytes);
 
