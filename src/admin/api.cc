@@ -171,7 +171,11 @@ void Api::grant(const HttpRequest& request, Reply<GrantAnswer> reply) {
             return to({nullptr, HttpResponse{failure->status, failure->content_type, failure->body, failure->headers}});
         }
         // The metadata may have changed while a command logged in.
-        to({renew(request, verified).grant});
+        const GrantPtr granted = renew(request, verified).grant;
+        if (granted == nullptr) return to({});
+        auto trusted = std::make_shared<Grant>(*granted);
+        trusted->token_trusted_until = control_->env().clock.now() + VerifiedLogins::kTokenTrustTime;
+        to({std::move(trusted)});
     });
 }
 

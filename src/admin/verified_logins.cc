@@ -17,13 +17,14 @@ void VerifiedLogins::verify(const ClientAccess& access, env::Clock& clock, Verif
     const std::vector<uint8_t> hash =
         hmac_sha2(ShaKind::Sha256, ByteView(secret_), ByteView(proof));
     std::string key(hash.begin(), hash.end());
-    if (verified_.contains(key)) return done(nullptr);
+    const auto known = verified_.find(key);
+    if (known != verified_.end() && clock.now() < known->second) return done(nullptr);
     std::vector<Verified>& all = waiting_[key];
     all.push_back(std::move(done));
     if (all.size() > 1) return;
     // Without a stored credential nothing would tell that the user was removed.
     queued_.push_back({std::move(key), login_command(access), !access.stored_credential.empty(),
-                       clock.now() + kWaitMax});
+                       access.authentication == Authentication::Bearer, clock.now() + kWaitMax});
     start_commands(clock);
 }
 
@@ -40,19 +41,20 @@ void VerifiedLogins::start_commands(env::Clock& clock) {
             continue;
         }
         ++commands_;
-        answer_with(
-            std::move(command), ApiAnswer::Json,
-            Reply<HttpResponse>([this, alive = alive_.watch(), &clock, key = std::move(login.key),
-                                 keeps = login.may_be_kept](const HttpResponse& result) {
-                if (!alive) return;
-                --commands_;
-                if (keeps && result.status == 200) {
-                    if (verified_.size() >= kKeptMax) verified_.erase(verified_.begin());
-                    verified_.insert(key);
-                }
-                finish(key, result.status == 200 ? nullptr : &result);
-                start_commands(clock);
-            }));
+        answer_with(std::move(command), ApiAnswer::Json,
+                    Reply<HttpResponse>([this, alive = alive_.watch(), &clock,
+                                         key = std::move(login.key), keeps = login.may_be_kept,
+                                         is_token = login.is_token](const HttpResponse& result) {
+                        if (!alive) return;
+                        --commands_;
+                        if (keeps && result.status == 200) {
+                            if (verified_.size() >= kKeptMax) verified_.erase(verified_.begin());
+                            verified_[key] =
+                                is_token ? clock.now() + kTokenTrustTime : Instant::never();
+                        }
+                        finish(key, result.status == 200 ? nullptr : &result);
+                        start_commands(clock);
+                    }));
     }
 }
 

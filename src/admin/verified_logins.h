@@ -8,7 +8,6 @@
 #include <deque>
 #include <map>
 #include <optional>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -30,6 +29,8 @@ class VerifiedLogins {
     /// A login that has waited this long for its turn gets 503. The connections limit how many
     /// wait.
     static constexpr Duration kWaitMax = seconds(30);
+    /// A token is verified again after this time, because its issuer may have withdrawn the key.
+    static constexpr Duration kTokenTrustTime = seconds(300);
     /// Null if the login is valid.
     using Verified = MoveFunction<void(const HttpResponse* failure)>;
 
@@ -44,6 +45,7 @@ class VerifiedLogins {
         std::string key;
         Command command;
         bool may_be_kept = false;
+        bool is_token = false;
         Instant deadline;
     };
 
@@ -53,7 +55,7 @@ class VerifiedLogins {
     CommandRunner& runner_;
     std::string secret_;
     /// Both by a keyed hash of the user, the password and the stored credential.
-    std::set<std::string> verified_;
+    std::map<std::string, Instant> verified_;  // until when
     std::map<std::string, std::vector<Verified>> waiting_;
     std::deque<Queued> queued_;
     size_t commands_ = 0;

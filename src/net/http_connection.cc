@@ -74,6 +74,23 @@ void HttpPlace::close() {
         connections.front()->close();
 }
 
+void HttpRequestMemory::set_limit(size_t bytes) {
+    free_ = std::max<size_t>(bytes / 2, kHttpBodyBytesMax);
+    lendable_ = bytes - free_;
+}
+
+bool HttpRequestMemory::borrow(size_t bytes) {
+    const std::lock_guard lock(mutex_);
+    if (bytes > lendable_) return false;
+    lendable_ -= bytes;
+    return true;
+}
+
+void HttpRequestMemory::repay(size_t bytes) {
+    const std::lock_guard lock(mutex_);
+    lendable_ += bytes;
+}
+
 bool HttpRequestMemory::take(size_t bytes, HttpConnectionPtr connection, EventLoop& loop) {
     const std::lock_guard lock(mutex_);
     if (waiting_.empty() && bytes <= free_) {
@@ -251,8 +268,13 @@ bool HttpConnection::receive() {
 
 /// False: the rest of the request waits in the socket.
 bool HttpConnection::reserve_memory() {
-    if (reserved_bytes_ > 0 || reader_.request_bytes() + kHttpReadBytes <= kHttpSmallRequestBytes)
+    const size_t needed = reader_.request_bytes() + kHttpReadBytes;
+    if (reserved_bytes_ > 0 || needed <= kHttpSmallRequestBytes + borrowed_bytes_) return true;
+    if (const size_t more = needed - kHttpSmallRequestBytes - borrowed_bytes_;
+        server_->memory.borrow(more)) {
+        borrowed_bytes_ += more;
         return true;
+    }
     const size_t bytes = std::max<size_t>(reader_.body_bytes_max(), 1);
     answering_ = !server_->memory.take(bytes, shared_from_this(), place_->loop);
     if (!answering_) reserved_bytes_ = bytes;
@@ -268,6 +290,7 @@ void HttpConnection::on_memory(size_t bytes) {
 }
 
 void HttpConnection::release_memory() {
+    if (borrowed_bytes_ > 0) server_->memory.repay(std::exchange(borrowed_bytes_, 0));
     if (reserved_bytes_ > 0) server_->memory.give_back(std::exchange(reserved_bytes_, 0));
 }
 

@@ -43,10 +43,16 @@ struct HttpPlace {
     std::atomic<uint64_t> passed_on{0};
 };
 
-/// Memory for large requests, in the order in which they ask. From any thread.
+/// Memory for large requests. From any thread. A request borrows from one half as its bytes arrive,
+/// so a stalled client holds only what it has sent. If that half is used up, it waits in turn for
+/// its whole size from the other half, which lets it finish.
 class HttpRequestMemory {
   public:
-    void set_limit(size_t bytes) { free_ = bytes; }
+    HttpRequestMemory() { set_limit(HttpLimits().request_bytes); }
+    /// REQUIRES: at least kHttpBodyBytesMax.
+    void set_limit(size_t bytes);
+    bool borrow(size_t bytes);
+    void repay(size_t bytes);
     /// False: `connection` gets on_memory() later, and must stay on `loop` until then.
     bool take(size_t bytes, HttpConnectionPtr connection, EventLoop& loop);
     void give_back(size_t bytes);
@@ -60,7 +66,8 @@ class HttpRequestMemory {
         EventLoop* loop;
     };
     std::mutex mutex_;
-    size_t free_ = HttpLimits().request_bytes;
+    size_t free_ = 0;
+    size_t lendable_ = 0;
     std::deque<Waiting> waiting_;  // at most one for each connection
 };
 
@@ -136,6 +143,7 @@ class HttpConnection final : public SocketHandler,
     std::string output_;
     size_t sent_ = 0;
     size_t passed_over_ = 0;
+    size_t borrowed_bytes_ = 0;
     size_t reserved_bytes_ = 0;
     int steps_ = 0;  // since it last yielded
     Instant last_active_{};

@@ -2,7 +2,9 @@
 # tests/interop/0201_http_records.py: produce and streams over HTTP, which the node serves itself, and the registry.
 """A topic name with a percent sign goes to the command, which serves as the reference."""
 
+import concurrent.futures
 import json
+import pathlib
 import urllib.error
 import urllib.request
 
@@ -40,6 +42,10 @@ def events_of(api, path):
         events.append(event)
     stream.close()
     return events
+
+
+def logs_of(cluster, number, topic):
+    return pathlib.Path(cluster.log_dirs(number)[0]).glob(f"{topic}-0/*.log")
 
 
 def require_files(count):
@@ -130,6 +136,41 @@ def test_writes_and_streams_follow_a_new_leader(world):
     check_equal(event[1]["value"], "back", "the record after the outage")
     api.ask("DELETE", "/topics/t")
     check_equal(stream.event()[0], "failure", "the event for a deleted topic")
+
+
+def test_a_hung_broker_delays_only_its_own_partitions(world):
+    """The broker is not fenced meanwhile, so what waits for it ends with an error or after its return."""
+    cluster, api = start(world, controllers=[1], shards=1, broker_session_timeout_ms=120_000)
+    for topic, replicas in (("stuck", [[2, 3]]), ("free", [[2]]), ("far", [[3]] * 12), ("near", [[1]])):
+        cluster.create(topic, replicas=replicas)
+        post(api, [{"key": str(n), "value": "x" * 9000} for n in range(100)], topic=topic)
+    for _ in range(10):
+        post(api, [{"key": str(n), "value": "x" * 9000} for n in range(100)], topic="far")
+    behind = Stream(api, "/topics/far/stream")
+    with Crowd(api.port, 3) as crowd, concurrent.futures.ThreadPoolExecutor() as pool:
+        with cluster.paused(3):
+            rest = pool.submit(behind.values, 1100)
+            for one in crowd.sockets:
+                one.sendall(http_request("POST", "/api/v1/topics/stuck/records", {"value": "waits"}))
+            wait_for(
+                lambda: b"waits" in b"".join(map(pathlib.Path.read_bytes, logs_of(cluster, 2, "stuck"))), "a write"
+            )
+            post(api, {"value": "passes"}, topic="free")
+            check_equal(len(Stream(api, "/topics/near/stream").values(100)), 100, "records of a local topic")
+            check_equal(list(crowd.receive(0)), [], "responses to the writes that wait")
+        crowd.await_text(b'"Produced"')
+        rest.result()
+
+
+def test_stalled_uploads_do_not_hold_the_memory_of_others(world):
+    cluster, api = start(world, 1)
+    request = http_request("POST", "/api/v1/topics/t/records", {"value": "x" * 1_000_000})
+    with Crowd(api.port, 150) as crowd:
+        for one in crowd.sockets:
+            one.sendall(request[:40_000])
+        post(api, {"value": "x" * 100_000})
+        check_equal(list(crowd.receive(0)), [], "connections that were closed for that write")
+        check_equal(cluster.metrics(1)["millrace_http_connections"] > 150, True, "all are still open")
 
 
 def test_acls_and_quotas_apply_at_every_leader(world):

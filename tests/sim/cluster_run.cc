@@ -114,7 +114,7 @@ metadata::ConfigMap common_config(Rng& rng, const GroupOptions& groups) {
         {"replica.high.watermark.checkpoint.interval.ms", "500"},
         {"log.segment.delete.delay.ms", "1000"},
         {"controller.quorum.append.linger.ms", "5"},
-        {"max.incremental.fetch.session.cache.slots", std::to_string(1 + rng.below(12))},
+        {"max.incremental.fetch.session.cache.slots", std::to_string(4 * (1 + rng.below(12)))},
     };
     const auto set = [&](const char* key, int64_t low, int64_t high) {
         config[key] = std::to_string(rng.between(low, high));

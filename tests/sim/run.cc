@@ -37,7 +37,7 @@ metadata::ConfigMap node_config(Rng& rng, const GroupOptions& groups, int shards
         {"log.flush.start.offset.checkpoint.interval.ms", "1100"},
         {"replica.high.watermark.checkpoint.interval.ms", "500"},
         {"log.segment.delete.delay.ms", "1000"},
-        {"max.incremental.fetch.session.cache.slots", std::to_string(rng.below(4))},
+        {"max.incremental.fetch.session.cache.slots", std::to_string(8 * rng.below(4))},  // a cache has 8 parts
     };
     const auto set = [&](const char* key, int64_t value) { config[key] = std::to_string(value); };
     if (rng.chance(1, 2)) set("internal.metadata.log.segment.bytes", rng.between(8000, 40'000));

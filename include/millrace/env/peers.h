@@ -74,6 +74,7 @@ struct PeerAddress {
     uint16_t port = 0;
     PeerPurpose purpose = PeerPurpose::Quorum;
     bool has_tls = false;  // for BrokerLook; the config says it of the others
+    uint8_t lane = 0;  // each has a connection of its own
     friend auto operator<=>(const PeerAddress&, const PeerAddress&) = default;
 };
 

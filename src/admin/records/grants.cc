@@ -63,7 +63,10 @@ GrantPtr Grants::find(const HttpRequest& request) {
         found = kept_.find(key + '@' + request.client_address);
     if (found == kept_.end() || !found->second->holds(shard_.image(), shard_.env().clock.wall()))
         return nullptr;
-    return found->second;
+    const Grant& grant = *found->second;
+    const bool is_token = grant.access.authentication == Authentication::Bearer;
+    return is_token && shard_.env().clock.now() >= grant.token_trusted_until ? nullptr
+                                                                             : found->second;
 }
 
 void Grants::keep(const HttpRequest& request, const GrantPtr& grant) {

@@ -43,6 +43,8 @@ struct Grant {
     std::shared_ptr<const security::Authorizer> authorizer;  // null: everything is allowed
     AccessVersion version;
     bool depends_on_address = false;  // an ACL of the user names a host
+    /// With a token, a new request may use the grant only before this time. An open stream goes on.
+    Instant token_trusted_until{};
 };
 using GrantPtr = std::shared_ptr<const Grant>;
 

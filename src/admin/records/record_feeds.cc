@@ -117,41 +117,48 @@ void RecordFeeds::load(const FeedPtr& feed, int64_t from) {
     }
     // After an error, a read that does not wait shows whether the partition is back.
     if (feed->has_failed || (feed->known_end >= 0 && from >= feed->known_end))
-        return read(feed, from, false);
-    queued_.emplace_back(feed, from);
-    start_jobs();
+        return read(feed, from, nullptr);
+    Jobs& jobs = jobs_of(*feed);
+    jobs.queued.emplace_back(feed, from);
+    start_jobs(jobs);
 }
 
-void RecordFeeds::start_jobs() {
-    while (jobs_ < kJobsMax && !queued_.empty()) {
-        const auto [feed, from] = std::move(queued_.front());
-        queued_.pop_front();
+RecordFeeds::Jobs& RecordFeeds::jobs_of(const Feed& feed) {
+    const auto* partition = shard_.image().topics.partition(feed.key.topic_id, feed.name.partition);
+    return jobs_[partition != nullptr ? partition->leader : kNoNode];
+}
+
+void RecordFeeds::start_jobs(Jobs& jobs) {
+    while (jobs.running < kJobsMax && !jobs.queued.empty()) {
+        const auto [feed, from] = std::move(jobs.queued.front());
+        jobs.queued.pop_front();
         if (feed->loads.at(from).empty()) {
             load(feed, from);
             continue;
         }
-        ++jobs_;
-        read(feed, from, true);
+        ++jobs.running;
+        read(feed, from, &jobs);
     }
 }
 
-void RecordFeeds::end_job() {
-    --jobs_;
-    start_jobs();
+void RecordFeeds::end_job(Jobs& job) {
+    --job.running;
+    start_jobs(job);
 }
 
-void RecordFeeds::read(const FeedPtr& feed, int64_t from, bool is_job) {
-    relay_.read(
-        {feed->name, feed->key.topic_id, from, feed->key.committed, !is_job && !feed->has_failed},
-        [this, feed, from, is_job](broker::Relay::Records records) {
-            on_read(feed, from, is_job, std::move(records));
-        });
+void RecordFeeds::read(const FeedPtr& feed, int64_t from, Jobs* job) {
+    relay_.read({feed->name, feed->key.topic_id, from, feed->key.committed,
+                 job == nullptr && !feed->has_failed},
+                [this, feed, from, job](broker::Relay::Records records) {
+                    on_read(feed, from, job, std::move(records));
+                });
 }
 
-void RecordFeeds::on_read(const FeedPtr& feed, int64_t from, bool is_job,
+void RecordFeeds::on_read(const FeedPtr& feed, int64_t from, Jobs* job,
                           broker::Relay::Records records) {
+    const bool is_job = job != nullptr;
     if (records.error != ErrorCode::None) {
-        if (is_job) end_job();
+        if (is_job) end_job(*job);
         return on_error(feed, from, records.error);
     }
     const bool was_at_end = !is_job && !feed->has_failed;
@@ -163,24 +170,26 @@ void RecordFeeds::on_read(const FeedPtr& feed, int64_t from, bool is_job,
         }
     }
     if (records.batches.empty() || feed->loads.at(from).empty()) {
-        if (is_job) end_job();
+        if (is_job) end_job(*job);
         // Below the end, a store was too slow or its quota is used up.
         return records.batches.empty() && from < records.end ? load_later(feed, from)
                                                              : load(feed, from);
     }
     auto page = std::make_shared<RecordPage>(RecordPage{feed->name, from, from});
+    Jobs& jobs = is_job ? *job : jobs_of(*feed);
     if (was_at_end && records.batches.size() <= kInlineReadBytesMax) {
         const Result<Buffer> bytes = records.batches.flatten();
         if (bytes.ok() && is_small_read(bytes->view())) {
             fill_page(*page, bytes->view(), std::move(records.aborted));
             if (print_page(*page, feed->key.decode, forms_)) return on_page(feed, page);
-            ++jobs_;
-            return decode(feed, page);
+            ++jobs.running;
+            return decode(feed, page, jobs);
         }
     }
-    if (!is_job && jobs_ >= kJobsMax) return load(feed, from);  // it is read again in its turn
-    if (!is_job) ++jobs_;
-    make_page(feed, std::move(page), std::move(records));
+    if (!is_job && jobs.running >= kJobsMax)
+        return load(feed, from);  // it is read again in its turn
+    if (!is_job) ++jobs.running;
+    make_page(feed, std::move(page), jobs, std::move(records));
 }
 
 void RecordFeeds::on_error(const FeedPtr& feed, int64_t from, ErrorCode error) {
@@ -203,7 +212,7 @@ void RecordFeeds::load_later(const FeedPtr& feed, int64_t from) {
     });
 }
 
-void RecordFeeds::make_page(const FeedPtr& feed, std::shared_ptr<RecordPage> page,
+void RecordFeeds::make_page(const FeedPtr& feed, std::shared_ptr<RecordPage> page, Jobs& job,
                             broker::Relay::Records records) {
     enum class Made : uint8_t { Unreadable, Filled, Printed };
     const auto made = std::make_shared<Made>(Made::Unreadable);
@@ -214,24 +223,25 @@ void RecordFeeds::make_page(const FeedPtr& feed, std::shared_ptr<RecordPage> pag
         fill_page(*page, bytes->view(), std::move(read.aborted));
         *made = print_page(*page, mode, forms) ? Made::Printed : Made::Filled;
     };
-    shard_.env().background.run(
-        std::move(work), [this, alive = alive_.watch(), made, feed, filled = std::move(page)] {
-            if (!alive) return;
-            if (*made == Made::Filled) return decode(feed, filled);
-            end_job();
-            if (*made == Made::Unreadable)
-                return on_error(feed, filled->from, ErrorCode::KafkaStorageError);
-            on_page(feed, filled);
-        });
+    shard_.env().background.run(std::move(work), [this, alive = alive_.watch(), made, feed, &job,
+                                                  filled = std::move(page)] {
+        if (!alive) return;
+        if (*made == Made::Filled) return decode(feed, filled, job);
+        end_job(job);
+        if (*made == Made::Unreadable)
+            return on_error(feed, filled->from, ErrorCode::KafkaStorageError);
+        on_page(feed, filled);
+    });
 }
 
 /// As the last part of a job.
-void RecordFeeds::decode(const FeedPtr& feed, const std::shared_ptr<RecordPage>& page) {
-    auto decoded = shard_.shards().await<bool>([this, alive = alive_.watch(), feed, page](bool) {
-        if (!alive) return;
-        end_job();
-        on_page(feed, page);
-    });
+void RecordFeeds::decode(const FeedPtr& feed, const std::shared_ptr<RecordPage>& page, Jobs& job) {
+    auto decoded =
+        shard_.shards().await<bool>([this, alive = alive_.watch(), feed, page, &job](bool) {
+            if (!alive) return;
+            end_job(job);
+            on_page(feed, page);
+        });
     forms_.decode(page, feed->key.decode == DecodeMode::Always,
                   [&port = shard_.env().shards, home = shard_.shards().here(),
                    then = std::move(decoded)]() mutable {

@@ -43,7 +43,8 @@ class RecordFeeds {
     /// Of the node; each shard has its part, and at least kCacheBytesMin.
     static constexpr size_t kCacheBytes = size_t{32} << 20;
     static constexpr size_t kCacheBytesMin = size_t{8} << 20;
-    /// Reads behind the end of a log, and pages that other threads make. Further ones wait.
+    /// Reads behind the end of a log, and pages that other threads make. Further ones wait. Each
+    /// leader has its own, so that one that hangs delays no other.
     static constexpr size_t kJobsMax = 4;
 
     struct Key {
@@ -81,17 +82,25 @@ class RecordFeeds {
     };
     using Cache = std::list<Cached>;  // the least recently used first
 
+    struct Jobs {
+        size_t running = 0;
+        std::deque<std::pair<FeedPtr, int64_t>>
+            queued;  // at most one for each partition of each stream
+    };
+
+    Jobs& jobs_of(const Feed& feed);
     void load(const FeedPtr& feed, int64_t from);
-    void start_jobs();
-    void read(const FeedPtr& feed, int64_t from, bool is_job);
-    void on_read(const FeedPtr& feed, int64_t from, bool is_job, broker::Relay::Records records);
+    void start_jobs(Jobs& jobs);
+    /// `job` counts the read, and is null for one that is no job.
+    void read(const FeedPtr& feed, int64_t from, Jobs* job);
+    void on_read(const FeedPtr& feed, int64_t from, Jobs* job, broker::Relay::Records records);
     void on_error(const FeedPtr& feed, int64_t from, ErrorCode error);
-    void make_page(const FeedPtr& feed, std::shared_ptr<RecordPage> page,
+    void make_page(const FeedPtr& feed, std::shared_ptr<RecordPage> page, Jobs& job,
                    broker::Relay::Records records);
-    void decode(const FeedPtr& feed, const std::shared_ptr<RecordPage>& page);
+    void decode(const FeedPtr& feed, const std::shared_ptr<RecordPage>& page, Jobs& job);
     void on_page(const FeedPtr& feed, const std::shared_ptr<RecordPage>& page);
     void load_later(const FeedPtr& feed, int64_t from);
-    void end_job();
+    void end_job(Jobs& job);
     void drop(Cache::iterator entry);
 
     broker::Shard& shard_;
@@ -101,9 +110,7 @@ class RecordFeeds {
     std::map<Key, FeedPtr> feeds_;
     Cache cache_;
     size_t cache_bytes_ = 0;
-    std::deque<std::pair<FeedPtr, int64_t>>
-        queued_;  // at most one for each partition of each stream
-    size_t jobs_ = 0;
+    std::map<NodeId, Jobs> jobs_;  // by leader
     std::optional<decltype(metadata::Image::acls)> denied_at_;
     Lifetime alive_;
 };

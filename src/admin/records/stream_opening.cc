@@ -14,6 +14,10 @@ namespace {
 constexpr int64_t kLatestTime = -1;  // of ListOffsets
 constexpr int64_t kEarliestTime = -2;
 
+/// For an election. After that, the command waits for the leader or reports that it is missing.
+constexpr Duration kElectionWaitMax = seconds(3);
+constexpr Duration kOpeningRetryPause = milliseconds(200);
+
 using Offsets = std::vector<int64_t>;
 
 class StreamOpening : public std::enable_shared_from_this<StreamOpening> {
@@ -110,7 +114,14 @@ class StreamOpening : public std::enable_shared_from_this<StreamOpening> {
         return !plan_.partitions.empty();
     }
 
-    /// The command waits for a leader that is missing, or reports it.
+    void find_later() {
+        env::Env& env = records_.shard.env();
+        if (env.clock.now() >= began_ + kElectionWaitMax) return asked_.reply(std::nullopt);
+        env.timers.arm(env.clock.now() + kOpeningRetryPause, [self = shared_from_this()] {
+            if (self->alive_) self->find_next();
+        });
+    }
+
     void find_next() {
         const metadata::TopicImage* topic = records_.shard.image().topics.find(plan_.topic_id);
         if (topic == nullptr) return asked_.reply(std::nullopt);
@@ -118,7 +129,7 @@ class StreamOpening : public std::enable_shared_from_this<StreamOpening> {
         records_.relay.find_offsets(*topic, plan_.partitions, times_[found_.size()],
                                     plan_.committed,
                                     [self = shared_from_this()](broker::Relay::Offsets offsets) {
-                                        if (!offsets) return self->asked_.reply(std::nullopt);
+                                        if (!offsets) return self->find_later();
                                         self->found_.push_back(*std::move(offsets));
                                         self->find_next();
                                     });
@@ -163,6 +174,8 @@ class StreamOpening : public std::enable_shared_from_this<StreamOpening> {
     }
 
     ShardRecords& records_;
+    Lifetime::Watch alive_ = records_.alive.watch();
+    const Instant began_ = records_.shard.env().clock.now();
     RecordRequest asked_;
     StreamPlan plan_;
     std::optional<StreamPlace> from_;

@@ -2,10 +2,14 @@
 // their leader.
 #include "millrace/broker/relay.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
+#include <deque>
 #include <map>
 #include <utility>
 
+#include "broker/client/append_lanes.h"
 #include "broker/client/leader_reads.h"
 #include "millrace/broker/partition_request.h"
 #include "millrace/broker/shard.h"
@@ -103,13 +107,22 @@ Duration charge_relayed(Shard& shard, const wire::RelayedFor& client, int64_t by
 struct Relay::Impl {
     explicit Impl(Shard& home)
         : shard(home),
-          appends(home, env::PeerPurpose::HttpAppends, kRelayName),
           cluster(home, env::PeerPurpose::HttpReads, kRelayName),
           reads(home, cluster, kRelayName,
                 {env::PeerPurpose::HttpPolls, kReadBytesMax, kRelayFirstWait, false, true}),
           committed_reads(
               home, cluster, kRelayName,
-              {env::PeerPurpose::HttpCommittedPolls, kReadBytesMax, kRelayFirstWait, true, true}) {}
+              {env::PeerPurpose::HttpCommittedPolls, kReadBytesMax, kRelayFirstWait, true, true}) {
+        for (uint8_t lane = 0; lane < AppendLanes::kLanes; ++lane) {
+            appends.emplace_back(
+                home.env(), fmt::format("broker-{}-{}", home.config().node_id.value, kRelayName),
+                [&home, lane](NodeId node) {
+                    auto target = BrokerCalls::locate(home, node, env::PeerPurpose::HttpAppends);
+                    if (target) target->address.lane = lane;
+                    return target;
+                });
+        }
+    }
 
     template <class Answer>
     void answer_later(MoveFunction<void(Answer)> done, Answer answer) {
@@ -131,7 +144,8 @@ struct Relay::Impl {
                    bool committed, const std::shared_ptr<OffsetSearch>& search);
 
     Shard& shard;
-    BrokerCalls appends;
+    std::deque<BrokerCalls> appends;  // by lane
+    std::map<NodeId, AppendLanes> lanes;
     ClusterClient cluster;
     LeaderReads reads;
     LeaderReads committed_reads;
@@ -175,17 +189,21 @@ void Relay::Impl::produce(const Write& write, NodeId leader, MoveFunction<void(W
         data.index = write.partition.partition.value;
         data.records = BufferChain(write.batch);
     }
-    appends.send(leader, EncodedRequest::of(std::move(request)),
-                 {kRelayProduceVersions, write.timeout + kRelayResponseTime},
-                 [leader, has_batch = !write.batch.empty(), then = std::move(done)](
-                     const Result<Buffer>& frame, int16_t version) mutable {
-                     Written written = written_in(frame, version);
-                     if (has_batch && written.error == ErrorCode::None && written.base_offset < 0) {
-                         written.error = ErrorCode::UnknownServerError;
-                     }
-                     written.leader = leader;
-                     then(std::move(written));
-                 });
+    const AppendLanes::Ticket ticket =
+        lanes[leader].begin({write.topic_id, write.partition.partition.value});
+    appends[ticket.lane].send(
+        leader, EncodedRequest::of(std::move(request)),
+        {kRelayProduceVersions, write.timeout + kRelayResponseTime},
+        [this, ticket, leader, has_batch = !write.batch.empty(), then = std::move(done)](
+            const Result<Buffer>& frame, int16_t version) mutable {
+            lanes[leader].end(ticket);
+            Written written = written_in(frame, version);
+            if (has_batch && written.error == ErrorCode::None && written.base_offset < 0) {
+                written.error = ErrorCode::UnknownServerError;
+            }
+            written.leader = leader;
+            then(std::move(written));
+        });
 }
 
 void Relay::Impl::find_here(const Uuid& topic_id, const std::vector<int32_t>& partitions,
