@@ -38,10 +38,9 @@ NodeSize size_node(const NodeMeans& means) {
     const uint64_t taken = size.log_files + kOfNode + (size.shards - 1) * of_shard;
     size.connections = static_cast<uint32_t>(
         means.descriptors > taken ? std::min(means.descriptors - taken, kConnectionsMax) : kConnectionsMin);
-    // HTTP gets at most a third of what Kafka's clients could have.
+    // HTTP gets at most a third of what Kafka's clients could have, while they do not use it (net/open_sockets.h).
     const uint64_t of_node = std::min(means.http_connections, kHttpConnectionsOfNode);
     const uint64_t more = std::min<uint64_t>(means.http_connections - of_node, size.connections / 3);
-    size.connections -= static_cast<uint32_t>(more);
     size.http_connections = static_cast<uint32_t>(of_node + more);
     return size;
 }

@@ -11,6 +11,8 @@
 #include <array>
 #include <utility>
 
+#include "net/open_sockets.h"
+
 namespace millrace::net {
 namespace {
 
@@ -132,6 +134,7 @@ HttpConnection::HttpConnection(std::shared_ptr<HttpShared> server, int fd, const
       client_address_(peer.host),
       is_from_here_(is_on_this_host(local_endpoint(fd), peer)) {
     ++server_->open;
+    OpenSockets::of_process().add_http(1);
 }
 
 void HttpConnection::arrive(HttpPlace& place) {
@@ -175,6 +178,7 @@ void HttpConnection::close() {
     end_body();
     release_memory();
     --server_->open;
+    OpenSockets::of_process().add_http(-1);
 }
 
 bool HttpConnection::has_timed_out(Instant now) const {

@@ -15,6 +15,7 @@
 #include "millrace/env/shards.h"
 #include "millrace/net/runtime.h"
 #include "net/http_connection.h"
+#include "net/open_sockets.h"
 
 namespace millrace::net {
 namespace {
@@ -35,7 +36,9 @@ struct HttpServer::Impl final : public std::enable_shared_from_this<Impl> {
     void wait_for_accept(Descriptor& listener);
     /// How long to pause before the next accept.
     Duration accept_some(Descriptor& listener);
-    bool is_full() const { return shared->open >= shared->limits.connections; }
+    bool is_full() const {
+        return shared->open >= shared->limits.connections || !OpenSockets::of_process().has_room_for_http();
+    }
     void make_room();
     void stop_accepting();
 

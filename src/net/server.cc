@@ -22,6 +22,7 @@
 #include "net/connections.h"
 #include "net/event_loop.h"
 #include "net/move_grants.h"
+#include "net/open_sockets.h"
 #include "net/socket_options.h"
 
 namespace millrace::net {
@@ -114,8 +115,15 @@ struct Server::Impl final : public std::enable_shared_from_this<Impl> {
     void carry(size_t from, size_t listener, ShardId to, MovedConnection moved);
     void pause(Listener& listener, Duration time);
     bool full(const Listener& listener) const {
-        return !open.has_room(listener.use, options.limits.max_connections, options.limits.sockets_max) ||
+        const uint32_t sockets = options.limits.sockets_max;
+        const uint32_t left = sockets - std::min(sockets / 2, OpenSockets::of_process().taken_by_http());
+        return !open.has_room(listener.use, options.limits.max_connections, left) ||
                listener.counted->open >= listener.options.max_connections;
+    }
+    void tell_room() const {
+        const int64_t sockets = options.limits.sockets_max;
+        const int64_t of_nodes = std::min<int64_t>(sockets / 8, ConnectionCounts::kReservedSocketsMax);
+        OpenSockets::of_process().set_kafka_room(sockets - of_nodes - open.total());
     }
     PerAddressLimit& per_address(const Listener& listener) {
         return listener.use == ListenerUse::Controller ? controller_addresses : broker_addresses;
@@ -180,7 +188,10 @@ void Server::Impl::add_place(EventLoop& its_loop, api::SessionHost& host) {
 
 void Server::Impl::wait_for_accept(Listener& listener) {
     if (!accepting || !listener.enabled || listener.accepting || listener.paused) return;
-    if (full(listener)) return;
+    if (full(listener)) {
+        if (OpenSockets::of_process().taken_by_http() > 0) pause(listener, kAcceptPause);  // their ends are not told
+        return;
+    }
     listener.accepting = true;
     listener.socket.async_wait(
         Descriptor::wait_read,
@@ -249,6 +260,7 @@ void Server::Impl::accepted(Listener& listener, int fd, const Endpoint& peer) {
     count(place, number, true);
     listener.counted->open += 1;
     open.add(listener.use);
+    tell_room();
     accepted_count += 1;
     if (listener.use == ListenerUse::InterBroker && open.is_over(options.limits.max_connections)) close_a_client();
     give(place, number, fd, std::move(facts));
@@ -350,6 +362,7 @@ void Server::Impl::on_closed(size_t place, size_t listener, const std::string& p
     listeners[listener]->counted->open -= 1;
     count(place, listener, false);
     open.remove(listeners[listener]->use);
+    tell_room();
 }
 
 void Server::Impl::count(size_t place, size_t listener, bool comes) {

@@ -260,6 +260,9 @@ Result<Replay> Replay::load(std::string_view bytes) {
     if (replay.source_.partitions < 1) reader.fail("no partitions");
     for (uint32_t left = reader.uvarint(); left > 0 && reader.ok(); --left) {
         Entry entry = read_replay_entry(reader);
+        // The saved form does not say for which catalogs the replay had gone back.
+        entry.rereads = entry.kept && entry.first != kNoOffset && replay.next_ <= replay.last_;
+        replay.has_rereading_ = replay.has_rereading_ || entry.rereads;
         const PartitionId id = entry.name.id();
         replay.entries_.emplace(id, std::move(entry));
     }

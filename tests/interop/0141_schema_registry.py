@@ -139,7 +139,7 @@ def a_paused_leader(cluster, nodes):
 
 
 def probes_while_requests_wait(cluster, nodes):
-    """Without the other nodes, requests for an unknown id wait. They must not take all 64 connections."""
+    """Without the other nodes, requests for an unknown id wait. Probes are still served."""
     rest, others = nodes[1], (2, 3)
     request = (
         f"GET /schemas/ids/999 HTTP/1.1\r\nHost: 127.0.0.1\r\nAuthorization: {rest.headers['Authorization']}\r\n\r\n"
@@ -149,10 +149,9 @@ def probes_while_requests_wait(cluster, nodes):
         cluster.pause(number)
     for connection in connections:
         connection.sendall(request.encode())
-    answered = select.select(connections, [], [], SECONDS)[0]
-    check_in("503", answered[0].recv(4096).decode().splitlines()[0])
     with urllib.request.urlopen(rest.url + "/health/live") as response:
         check_equal(response.status, 200, "the probe")
+    check_equal(select.select(connections, [], [], 0)[0], [], "requests that were refused instead of waiting")
     for number in others:
         cluster.resume(number)
     for connection in connections:

@@ -5,6 +5,8 @@
 import concurrent.futures
 import json
 import pathlib
+import resource
+import select
 import urllib.error
 import urllib.request
 
@@ -171,6 +173,29 @@ def test_stalled_uploads_do_not_hold_the_memory_of_others(world):
         post(api, {"value": "x" * 100_000})
         check_equal(list(crowd.receive(0)), [], "connections that were closed for that write")
         check_equal(cluster.metrics(1)["millrace_http_connections"] > 150, True, "all are still open")
+
+
+def test_kafkas_clients_get_the_open_files_that_http_clients_give_back(world):
+    world.only_millrace()
+    require_files(8192)
+    (port,) = free_ports(1)
+    node = world.broker(started=False, admin_listeners=f"http://127.0.0.1:{port}", shards="1").format()
+    node.start(limits=lambda: resource.setrlimit(resource.RLIMIT_NOFILE, (2048, 2048)))
+    with Crowd(port, 400) as crowd:
+        check_equal(crowd.ask([http_request("GET", "/health/live")] * 400), {200: 400}, "statuses")
+        clients = []
+        for number in range(910):  # 1,336 open files are for clients; 875 are left without those for other nodes
+            clients.append(wire.Connection(node.port))
+            if number < 800:
+                clients[-1].metadata([])
+        clients[-1].request(wire.METADATA, 1, wire.array([]))
+        clients[0].metadata([])
+        waiting = select.poll()
+        waiting.register(clients[-1].socket, select.POLLIN)
+        check_equal(waiting.poll(0), [], "a response beyond the open files")
+    clients[-1].response()
+    for client in clients:
+        client.socket.close()
 
 
 def test_acls_and_quotas_apply_at_every_leader(world):

@@ -27,8 +27,8 @@ TEST(NodeSize, NoDescriptorIsGivenTwice) {
 TEST(NodeSize, HttpLeavesTwoThirdsOfTheDescriptorsToKafkasClients) {
     const NodeSize without = size_node({.shards = 2, .descriptors = 4096});
     const NodeSize with = size_node({.shards = 2, .descriptors = 4096, .http_connections = 8192});
-    EXPECT_EQ(with.connections + with.http_connections, without.connections + 64);
-    EXPECT_GE(with.connections, without.connections * 2 / 3);
+    EXPECT_EQ(with.connections, without.connections);
+    EXPECT_EQ(with.http_connections, without.connections / 3 + 64);
     EXPECT_EQ(size_node({.shards = 2, .descriptors = 1 << 20, .http_connections = 8192}).http_connections, 8192U);
 }
 
