@@ -15,7 +15,7 @@ from bench_report import P99, THROUGHPUT, Figure
 tls = importlib.import_module("0076_tls")
 
 ROWS = {
-    "production": "500 producers, 20 groups, 4,000 partitions of which 200 are busy, lz4, TLS; bytes before compression",
+    "production": "500 producers, 20 groups, 200 busy partitions of 4,000, lz4, TLS; bytes before compression",
     "production-paced": "the same at half of Kafka's highest rate",
 }
 TOPICS, PARTITIONS, BUSY = 20, 200, 10

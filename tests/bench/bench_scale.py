@@ -20,7 +20,7 @@ from scale_loads import Crowd, FetchSession, cpu_seconds, http_request
 import wire
 
 ROWS = {
-    "idle-partitions": "three brokers: one record with `acks=all` to a consumer that also follows 10,000 idle partitions",
+    "idle-partitions": "three brokers: one record with `acks=all` to a consumer that also has 10,000 idle partitions",
     "many-shards": "one record to a consumer of 32 partitions",
     "control-shard": "16 shards: the control shard's CPU time, divided by an average shard's",
     "http-produce": "1,000 connections post one record at a time",

@@ -20,6 +20,7 @@
 #include "millrace/broker/cleaner_turns.h"
 #include "millrace/broker/log_dirs.h"
 #include "millrace/broker/shards.h"
+#include "millrace/metadata/image.h"
 
 namespace millrace::broker {
 
