@@ -36,6 +36,7 @@ import bench_setup  # noqa: E402
 import bench_share  # noqa: E402
 import bench_tables  # noqa: E402
 import bench_tiered  # noqa: E402
+import bench_yield  # noqa: E402
 import harness  # noqa: E402
 import tiered_kafka  # noqa: E402
 
@@ -69,6 +70,7 @@ MODULES = {
     "balancer": bench_balancer,
     "tables": bench_tables,
     "tiered": bench_tiered,
+    "yield": bench_yield,
     "share": bench_share,
 }
 SECTIONS = {name: section for section, module in MODULES.items() for name in module.ROWS}
@@ -279,7 +281,8 @@ class Bench:
             try:
                 self.measure(name)
                 if self.options.save:
-                    bench_page.save(self.result(), list(TEXTS), {"tiered": tiered_kafka.OLDER_KAFKA})
+                    older = dict.fromkeys(("tiered", "yield"), tiered_kafka.OLDER_KAFKA)
+                    bench_page.save(self.result(), list(TEXTS), older)
             except Exception as failure:
                 failed.append(name)
                 print(f"\n{name}: not measured: {failure!r}", file=sys.stderr, flush=True)

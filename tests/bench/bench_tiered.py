@@ -24,7 +24,6 @@ ROWS = {
     "tier-read": "one consumer reads it from the store, with 1 MiB fetches",
     "tier-read-30ms": "the same from MinIO, with 30 ms added to every request",
     "tier-paced": "end to end at 1,000 records/s, beside uploads and reads from the store of 100 MiB/s each",
-    "tier-busy": "the same while 1 GiB is uploaded and 1 GiB is read, without rate limits",
     "tier-grow": "a fourth broker takes 2 of 8 partitions, of 10.5 GiB in all",
 }
 MIB = 1 << 20
@@ -189,7 +188,6 @@ class Rows:
             "tier-read": lambda: self.alternate(self.read, READ),
             "tier-read-30ms": self.read_with_delay,
             "tier-paced": lambda: self.beside(PACED_SEGMENTS, PACE_BYTES, 5),
-            "tier-busy": lambda: self.beside(SEGMENTS, float("inf"), 10),
             "tier-grow": self.grow,
         }
 
