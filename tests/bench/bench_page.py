@@ -86,7 +86,8 @@ def shown(section: str) -> Run:
         return run
     measured = {row["name"] for row in run["rows"]}
     earlier = json.loads(EARLIER_RESULTS.read_text(encoding="utf-8"))["rows"]
-    return run | {"rows": run["rows"] + [row | {"mark": EARLIER_MARK} for row in earlier if row["name"] not in measured]}
+    kept = [row | {"mark": EARLIER_MARK} for row in earlier if row["name"] not in measured]
+    return run | {"rows": run["rows"] + kept}
 
 
 def filled(page: str) -> str:
