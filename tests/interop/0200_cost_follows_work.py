@@ -2,6 +2,8 @@
 # tests/interop/0200_cost_follows_work.py: a record costs nothing for idle partitions and idle shards.
 """Counts reads of partitions and messages between shards. `dev bench` has the times."""
 
+import pathlib
+import re
 import threading
 
 import groups
@@ -28,6 +30,12 @@ def reads_of(cluster, topic):
     ]
     check(series, f"no metric counts the fetches of {topic}")
     return sum(series)
+
+
+def wakeups_of_control_shard(node):
+    """It runs on the main thread. Accepting sends no message that the metrics count."""
+    status = pathlib.Path(f"/proc/{node.process.pid}/task/{node.process.pid}/status").read_text()
+    return int(re.search(r"^voluntary_ctxt_switches:\s*(\d+)", status, re.M)[1])
 
 
 def deliver(producer, session, count):
@@ -109,8 +117,8 @@ def test_share_fetches_and_new_connections_do_not_pass_the_control_shard(world):
     check(total < 16, f"{total} messages for a record of a share group")
     of_control = cheapest(lambda: scale_loads.shard_messages(cluster)[0], share)
     check(of_control < 2, f"the control shard sent {of_control} messages for a record of a share group")
-    of_control = cheapest(lambda: scale_loads.shard_messages(cluster)[0], connect)
-    check(of_control < 0.5, f"the control shard sent {of_control} messages for a new connection")
+    wakeups = cheapest(lambda: wakeups_of_control_shard(cluster.nodes[1]), connect)
+    check(wakeups < 0.5, f"the control shard woke {wakeups} times for a new connection")
 
 
 def test_a_new_replica_copies_its_catalog_from_another_broker(world):

@@ -98,7 +98,7 @@ def test_large_writes_wait_for_memory(world):
     check_equal(len(cluster.consume("t")), 300, "records")
 
 
-def test_many_streams_share_their_reads_and_a_slow_one_delays_nobody(world):
+def test_slow_streams_hold_little_memory_and_delay_no_other(world):
     require_files(8192)
     cluster, api = start(world)
     slow = [Stream(api, "/topics/t/stream") for _ in range(20)]
@@ -223,7 +223,7 @@ def test_acls_and_quotas_apply_at_every_leader(world):
 
 
 def test_the_registrys_listener_serves_many_clients_and_nothing_else(world):
-    require_files(8192)
+    require_files(12_000)  # two listeners divide HTTP's part of them
     (port,) = free_ports(1)
     start(world, 1, schema_registry_enable="true", schema_registry_listeners=f"http://127.0.0.1:{port}")
 
