@@ -3,9 +3,10 @@
 //
 // The leader charges that client's quota instead of the sender's, if the sender may act as a
 // broker. Apache Kafka and older Millrace ignore the field.
-//   request field:  int8 version, int8 refuses above the quota, the principal as the remaining
-//   bytes response field: int8 version, int32 milliseconds to wait. It is there only if nothing was
-//   written.
+//
+// Request: int8 version, int8 refuses above the quota, the principal as the remaining bytes.
+//
+// Response, only if nothing was written: int8 version, int32 milliseconds to wait.
 #pragma once
 
 #include <cstdint>
