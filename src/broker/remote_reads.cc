@@ -60,6 +60,13 @@ void take_remote_records(Shard& here, const ReadRecords& terms, ReadRecords::Par
 
 }  // namespace
 
+ReadShards::ReadShards(Shard& any)
+    : last_(any.shards().count() - 1),
+      buffer_bytes_(static_cast<uint64_t>(any.config().remote_log_read_buffer_bytes)),
+      count_(static_cast<uint32_t>(std::max<uint64_t>(
+          std::min<uint64_t>((last_ + 1) / kShardsPerReadShard, buffer_bytes_ / kBufferBytesMin),
+          1))) {}
+
 /// The log has said OffsetOutOfRange, and `result` is new.
 void Partition::read_below_local(const PartitionFetch& fetch, PartitionRead& result) {
     const Offset offset(fetch.fetch_offset);
@@ -122,11 +129,12 @@ void read_remote(Shard& here, const std::shared_ptr<PartitionRequest<ReadRecords
         here.env().clock.now() + milliseconds(here.dynamic_settings().remote_fetch_max_wait_ms);
     fetch.deadline_with_records = std::min(fetch.deadline, wanted_by);
     request->hold();
+    const ReadShards readers(here);
     here.shards().ask<Answers>(
-        kControlShard,
-        [fetch = std::move(fetch)](Shard& control, Reply<Answers> reply) mutable {
-            if (control.tier != nullptr) {
-                return control.tier->reads().fetch(std::move(fetch), std::move(reply));
+        readers.shard(readers.index_for(here.shards().here())),
+        [fetch = std::move(fetch)](Shard& reader, Reply<Answers> reply) mutable {
+            if (reader.remote_reads) {
+                return reader.remote_reads->fetch(std::move(fetch), std::move(reply));
             }
             reply.send(Answers(fetch.reads.size(), {ErrorCode::ReplicaNotAvailable, {}, {}}));
         },
@@ -184,7 +192,7 @@ void find_remote_offset(Shard& owner, const std::shared_ptr<PartitionRequest<Fin
         kControlShard,
         [lookup = std::move(lookup)](Shard& control, Reply<OffsetLookup> reply) mutable {
             if (control.tier != nullptr) {
-                return control.tier->reads().find_offset(std::move(lookup), std::move(reply));
+                return control.tier->find_offset(std::move(lookup), std::move(reply));
             }
             OffsetLookup refused;
             refused.error = ErrorCode::ReplicaNotAvailable;

@@ -22,6 +22,7 @@
 #include "millrace/broker/directory_keeper.h"
 #include "millrace/broker/fetch_sessions.h"
 #include "millrace/broker/shards.h"
+#include "millrace/broker/tier_reads.h"
 #include "millrace/broker/tier_port.h"
 #include "millrace/broker/unserved_features.h"
 #include "millrace/control/controller_link.h"
@@ -151,6 +152,7 @@ Shard::Shard(ShardParts parts)
 Shard::~Shard() {
     alive_.end();
     fetch_subscriptions_->stop();
+    remote_reads.reset();
     parts_.shards.detach(*this);
     parked_fetches_.abandon_all();
 }

@@ -31,7 +31,7 @@ class ObjectThreads final : public env::AsyncObjects {
   public:
     ObjectThreads(EventLoop& loop, objects::StoreSettings settings,
                   std::shared_ptr<const env::SegmentCipher> cipher, uint32_t cores)
-        : loop_(loop),
+        : control_loop_(loop),
           settings_(std::move(settings)),
           cipher_(std::move(cipher)),
           quick_("tier-compute", std::clamp(cores, 1U, kObjectComputeThreadsMax), kBehind),
@@ -55,16 +55,18 @@ class ObjectThreads final : public env::AsyncObjects {
 
     void compute(bool bulk, MoveFunction<void()> work, MoveFunction<void()> done) override {
         (bulk ? bulk_ : quick_)
-            .run([&loop = loop_, job = std::move(work), after = std::move(done)]() mutable {
-                job();
-                job = nullptr;
-                loop.post_from_any_thread(std::move(after));
-            });
+            .run(
+                [&loop = calling_loop(), job = std::move(work), after = std::move(done)]() mutable {
+                    job();
+                    job = nullptr;
+                    loop.post_from_any_thread(std::move(after));
+                });
     }
 
     std::shared_ptr<const env::SegmentCipher> cipher() const override { return cipher_; }
 
     std::vector<env::ObjectRequestCount> request_counts() const override {
+        const std::lock_guard lock(counts_mutex_);
         std::vector<env::ObjectRequestCount> all;
         all.reserve(counts_.size());
         for (const auto& [kind, count] : counts_)
@@ -88,6 +90,7 @@ class ObjectThreads final : public env::AsyncObjects {
       public:
         Store(ObjectThreads& threads, objects::StoreSettings settings)
             : threads_(threads),
+              loop_(threads.calling_loop()),
               settings_(std::move(settings)),
               client_(transport::open_transfer_store(settings_)) {}
         ~Store() override {
@@ -119,7 +122,7 @@ class ObjectThreads final : public env::AsyncObjects {
                 };
             }
             calls_.emplace(ticket, Call{job, std::move(done)});
-            pool->run([&loop = threads_.loop_, job, after = finisher(ticket)]() mutable {
+            pool->run([&loop = loop_, job, after = finisher(ticket)]() mutable {
                 if (job->taken.exchange(true)) return;
                 job->response = job->client->transfer(job->request, job->transfer);
                 // The shard releases the job, and with it the file of a log.
@@ -137,7 +140,7 @@ class ObjectThreads final : public env::AsyncObjects {
             job.request.file = {};
             job.response = env::ObjectResponse::failure(env::ObjectOutcome::Cancelled,
                                                         "the request was cancelled");
-            threads_.loop_.post(finisher(ticket));
+            loop_.post(finisher(ticket));
         }
 
         std::string location(std::string_view key) const override {
@@ -155,7 +158,7 @@ class ObjectThreads final : public env::AsyncObjects {
                 if (!alive) return;
                 Call call = std::move(calls_.extract(ticket).mapped());
                 Job& job = *call.job;
-                threads_.counts_[{job.request.verb, job.response.outcome}] += 1;
+                threads_.count(job.request.verb, job.response.outcome);
                 call.done(std::move(job.response), std::move(job.transfer.data));
             };
         }
@@ -172,6 +175,7 @@ class ObjectThreads final : public env::AsyncObjects {
         }
 
         ObjectThreads& threads_;
+        EventLoop& loop_;
         const objects::StoreSettings settings_;
         const std::shared_ptr<transport::TransferStore> client_;
         std::map<std::string, std::shared_ptr<transport::TransferStore>> other_clients_;
@@ -179,6 +183,17 @@ class ObjectThreads final : public env::AsyncObjects {
         env::ObjectTicket last_ticket_ = 0;
         Lifetime alive_;
     };
+
+    /// The control shard's, before the shards run.
+    EventLoop& calling_loop() const {
+        EventLoop* const current = EventLoop::current();
+        return current == nullptr ? control_loop_ : *current;
+    }
+
+    void count(env::ObjectVerb verb, env::ObjectOutcome outcome) {
+        const std::lock_guard lock(counts_mutex_);
+        ++counts_[{verb, outcome}];
+    }
 
     /// On an upload's thread.
     size_t pace(size_t wanted, const std::atomic<bool>& cancelled) {
@@ -195,9 +210,10 @@ class ObjectThreads final : public env::AsyncObjects {
         return grant.bytes;
     }
 
-    EventLoop& loop_;
+    EventLoop& control_loop_;
     const objects::StoreSettings settings_;
     const std::shared_ptr<const env::SegmentCipher> cipher_;
+    mutable std::mutex counts_mutex_;
     std::map<std::pair<env::ObjectVerb, env::ObjectOutcome>, uint64_t> counts_;
     std::mutex pace_mutex_;
     objects::BytePace pace_;

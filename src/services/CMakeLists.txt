@@ -1,6 +1,7 @@
 find_package(nlohmann_json REQUIRED)
 millrace_floor(services
     SOURCES tier/tier_loader.cc tier/tier_read_jobs.cc tier/tier_reads.cc
+           tier/tier_read_shards.cc tier/tier_read_views.cc
     SELDOM dedup_status.cc group_survey.cc service_host.cc share_status.cc
            plans/grant_store.cc plans/plan_leader.cc plans/plan_log.cc plans/plan_run.cc plans/plan_runner.cc
            plans/plan_view.cc

@@ -1,6 +1,9 @@
 # tests/bench/bench_production.py: rows of `dev bench` for three brokers at the size of a real cluster.
-"""The load is production_load.cc. Clients and the brokers among themselves use TLS."""
+"""The load is production_load.cc. Clients and the brokers among themselves use TLS.
 
+Only one cluster runs at a time: an idle Kafka of this size would take much of the other's CPU."""
+
+import functools
 import importlib
 import statistics
 from collections.abc import Callable
@@ -28,7 +31,7 @@ CREATE_SECONDS_MAX = 600
 class Rows:
     def __init__(self, bench: Any) -> None:
         self.bench = bench
-        self.kafka_rates: list[float] = []
+        self.paced_results: dict[str, list[Result]] = {}
 
     def measures(self) -> dict[str, Callable[[], Measured]]:
         return {"production": self.saturated, "production-paced": self.paced}
@@ -72,13 +75,21 @@ class Rows:
         return result
 
     def saturated(self) -> Measured:
-        results = self.bench.compare(self.bench.use("production", self.start), self.run)
-        self.kafka_rates = [one["requests_per_s"] for one in results.get("kafka", [])]
+        """Also makes the paced rounds, while each cluster is there. Kafka comes first."""
+        results: dict[str, list[Result]] = {}
+        self.paced_results = {}
+        for kind in self.bench.kinds_of_row():
+            self.bench.drop_all()
+            one = {kind: self.start(kind)}
+            results |= self.bench.compare(one, self.run)
+            if "kafka" in results:
+                half = int(statistics.median(result["requests_per_s"] for result in results["kafka"]) / 2)
+                paced = functools.partial(self.run, **{"requests-per-second": half})
+                self.paced_results |= self.bench.alternate(one, paced)
+        self.bench.drop_all()
         return results, THROUGHPUT
 
     def paced(self) -> Measured:
-        if not self.kafka_rates:
+        if not self.paced_results:
             self.saturated()
-        rate = {"requests-per-second": int(statistics.median(self.kafka_rates) / 2)}
-        results = self.bench.alternate(self.bench.use("production", self.start), lambda one: self.run(one, **rate))
-        return results, (P99, Figure("cores", "CPU", "cores"), Figure("mb_per_s", "at", "MB/s"))
+        return self.paced_results, (P99, Figure("cores", "CPU", "cores"), Figure("mb_per_s", "at", "MB/s"))

@@ -2,6 +2,7 @@
 # tests/interop/0200_cost_follows_work.py: a record costs nothing for idle partitions and idle shards.
 """Counts reads of partitions and messages between shards. `dev bench` has the times."""
 
+import importlib
 import pathlib
 import re
 import threading
@@ -15,6 +16,8 @@ from harness import check, check_equal, main, wait_for
 from scale_loads import FetchSession
 
 import wire
+
+reads = importlib.import_module("0145_tiered_reads")
 
 RECORD = wire.batch([b"v"])
 RECORDS = 200
@@ -162,6 +165,26 @@ def test_reads_from_the_store_yield_only_while_producers_work(world):
         ended.set()
         producer.join()
     wait_for(lambda: rate_while_reading() == 0, "the limit to end", SECONDS)
+
+
+def test_reads_from_the_store_do_not_pass_the_control_shard(world):
+    cluster = tiered.start(world, shards=16)
+    tiered.create(cluster, "t")
+    tiered.write(cluster, "t", 3)
+    tiered.wait_until_tiered(cluster, "t")
+    connections = [wire.Connection(cluster.nodes[1].port) for _ in range(8)]
+
+    def read():
+        for number in range(RECORDS):
+            check_equal(reads.settled(connections[number % 8], "t", 0).batches[0][0], 0, "the first offset")
+
+    wakeups = cheapest(lambda: wakeups_of_control_shard(cluster.nodes[1]), read)
+    check(wakeups < 0.5, f"the control shard woke {wakeups} times for a read from the store")
+    tiered.write(cluster, "t", 3)
+    tiered.wait_until_tiered(cluster, "t")
+    later = 4 * tiered.SEGMENT_RECORDS
+    for connection in connections:
+        check_equal(reads.settled(connection, "t", later).batches[0][0], later, "a segment that was uploaded since")
 
 
 if __name__ == "__main__":

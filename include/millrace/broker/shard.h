@@ -58,6 +58,7 @@ class LogDirs;
 class LogRepair;
 class Partition;
 class PartitionLogs;
+class RemoteReadPort;
 class ServicePort;
 class Shards;
 class ShareHost;
@@ -96,6 +97,8 @@ class Shard {
     ServicePort* services = nullptr;
     /// Null but on the control shard of a broker with remote.log.storage.system.enable.
     TierPort* tier = nullptr;
+    /// Null but on the read shards of such a broker (tier_reads.h). The tier service sets it.
+    std::unique_ptr<RemoteReadPort> remote_reads;
 
     /// Empty but on the control shard: takes a leader that leaves fetches unanswered.
     std::function<void(NodeId, BrokerEpoch)> report_silent_leader;

@@ -13,7 +13,8 @@
 
 namespace millrace::broker {
 
-class RemoteReadPort;  // tier_reads.h
+struct OffsetLookup;
+struct RemoteLookup;  // tier_reads.h
 
 /// Asks for the finished segment whose stretch of `epoch` contains `offset`. The replica that asks
 /// has no usable epochs of its own. Of several segments, the one that ends first is wanted.
@@ -55,7 +56,8 @@ class TierPort {
     /// Replies like find_replica_start().
     virtual void check_switch_off(const std::vector<std::string>& topics,
                                   Reply<SwitchOffRefusals> reply) = 0;
-    virtual RemoteReadPort& reads() = 0;
+    /// Replies soon after the look-up's deadline at the latest.
+    virtual void find_offset(RemoteLookup lookup, Reply<OffsetLookup> reply) = 0;
 };
 
 }  // namespace millrace::broker

@@ -1,6 +1,6 @@
 // include/millrace/broker/tier_reads.h: reads below the local start of a tiered partition.
 //
-// The partition describes the read, and the tier service on the control shard performs it. A
+// The partition describes the read, and the tier service performs it on a read shard. A
 // description has all that the read needs of the log, as of one moment.
 #pragma once
 
@@ -57,13 +57,33 @@ struct RemoteLookup {
     Instant deadline;
 };
 
-/// Called on the control shard. Each call is answered soon after its deadline at the latest.
+/// The shards that read from the store: the last ones of the node. Each has an equal part of
+/// remote.log.read.buffer.bytes. A connection always uses the same one, which reads ahead for it.
+class ReadShards {
+  public:
+    static constexpr uint32_t kShardsPerReadShard = 4;
+    static constexpr uint64_t kBufferBytesMin = uint64_t{64}
+                                                << 20;  // of each, if there are several
+
+    explicit ReadShards(Shard& any);
+    uint32_t count() const { return count_; }
+    uint64_t buffer_bytes_each() const { return buffer_bytes_ / count_; }
+    /// Which of them serves the requests of a shard.
+    uint32_t index_for(ShardId asking) const { return (last_ - asking.value) % count_; }
+    ShardId shard(uint32_t index) const { return ShardId{last_ - index}; }
+
+  private:
+    uint32_t last_;
+    uint64_t buffer_bytes_;
+    uint32_t count_;
+};
+
+/// Called on a read shard. Each call is answered soon after its deadline at the latest.
 class RemoteReadPort {
   public:
     virtual ~RemoteReadPort() = default;
     /// One answer for each read, in their order.
     virtual void fetch(RemoteFetch fetch, Reply<std::vector<RemoteRecords>> reply) = 0;
-    virtual void find_offset(RemoteLookup lookup, Reply<OffsetLookup> reply) = 0;
 };
 
 /// Fills in the parts whose ReadExtras have a remote read. Then the request is answered once more.

@@ -1,7 +1,7 @@
-// include/millrace/env/async_objects.h: object stores for the control shard, which must not block.
+// include/millrace/env/async_objects.h: object stores for shards, which must not block.
 //
 // Production: net/object_threads.h. It reaches services through their ServiceContext.
-// All methods are called on the control shard, and all callbacks run in later events of it.
+// A store belongs to the shard that opened it. Callbacks run in later events of the calling shard.
 #pragma once
 
 #include <cstdint>

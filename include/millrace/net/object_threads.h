@@ -10,7 +10,7 @@ namespace millrace::net {
 
 class Runtime;
 
-/// Callbacks run on the control shard. `cipher` may be null. `cores` bounds the threads that
+/// `cipher` may be null. `cores` bounds the threads that
 /// compute. Destroying it waits for the threads, so its stores must be gone by then.
 std::unique_ptr<env::AsyncObjects> make_object_threads(
     Runtime& runtime, objects::StoreSettings settings,

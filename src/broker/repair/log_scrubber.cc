@@ -105,10 +105,33 @@ void LogScrubber::wait(Duration time, void (LogScrubber::*next)()) {
                [this, next] { (this->*next)(); });
 }
 
+/// Empty logs are left out: each visit would wake two shards.
 void LogScrubber::begin_pass() {
+    shard_.shards().call_all<std::vector<Key>>(
+        [](Shard& owner) {
+            std::vector<Key> empty;
+            owner.for_each_partition([&empty](Partition& partition) {
+                if (partition.offline()) return;
+                const storage::Log& log = partition.log();
+                if (log.local_start_offset() == log.log_end_offset())
+                    empty.emplace_back(partition.topic_id(), partition.name().partition);
+            });
+            return empty;
+        },
+        [this, alive = alive_.watch()](const std::vector<std::vector<Key>>& by_shard) {
+            if (!alive) return;
+            std::set<Key> empty;
+            for (const std::vector<Key>& keys : by_shard)
+                empty.insert(keys.begin(), keys.end());
+            begin_pass_without(empty);
+        });
+}
+
+void LogScrubber::begin_pass_without(const std::set<Key>& empty) {
     for (const auto& [id, topic] : shard_.image().topics.by_id) {
         for (const auto& [index, state] : topic->partitions) {
-            if (Key(id, index) >= at_.key && state->has_replica(shard_.config().node_id))
+            if (Key(id, index) >= at_.key && state->has_replica(shard_.config().node_id) &&
+                !empty.contains({id, index}))
                 left_.emplace_back(id, index);
         }
     }

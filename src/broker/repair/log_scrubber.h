@@ -6,6 +6,8 @@
 // Owner: the LogRepair of the control shard.
 #pragma once
 
+#include <set>
+
 #include <memory>
 #include <vector>
 
@@ -42,6 +44,7 @@ class LogScrubber {
     void save();
     void wait(Duration time, void (LogScrubber::*next)());
     void begin_pass();
+    void begin_pass_without(const std::set<Key>& empty);
     void next_log();
     void next_segment();
     void read();

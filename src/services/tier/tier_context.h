@@ -1,6 +1,6 @@
 // src/services/tier/tier_context.h: what the parts of the tier service share.
 //
-// Everything runs on the control shard. The context outlives its parts. References to replicas and
+// The parts run on the control shard. The context outlives its parts. References to replicas and
 // catalogs are valid during one event only: keep a PartitionId or a segment's id instead.
 #pragma once
 

@@ -9,7 +9,7 @@
 #include "millrace/env/timer.h"
 #include "millrace/tiering/continuation.h"
 #include "services/tier/tier_leading.h"
-#include "services/tier/tier_reads.h"
+#include "services/tier/tier_read_shards.h"
 
 namespace millrace::services {
 
@@ -17,7 +17,8 @@ class TierContinuations final : public TierPart {
   public:
     static constexpr Duration kRetryDelay = seconds(1);
 
-    TierContinuations(TierContext& context, TierReads& reads) : context_(context), reads_(reads) {}
+    TierContinuations(TierContext& context, TierReadShards& reads)
+        : context_(context), reads_(reads) {}
 
     /// Why the last attempt failed; empty if none did.
     std::string problem_of(const tiering::PartitionId& id) const;
@@ -42,7 +43,7 @@ class TierContinuations final : public TierPart {
     void retry(const tiering::PartitionId& id, const std::string& problem);
 
     TierContext& context_;
-    TierReads& reads_;
+    TierReadShards& reads_;
     std::map<tiering::PartitionId, Attempt> attempts_;
 };
 

@@ -7,6 +7,7 @@
 #include "millrace/base/backoff.h"
 #include "millrace/base/log.h"
 #include "millrace/broker/shard.h"
+#include "millrace/broker/shards.h"
 #include "millrace/env/clock.h"
 #include "millrace/tiering/keys.h"
 
@@ -41,51 +42,101 @@ bool has_expected_size(ReadPiece::Kind kind, const tiering::OpenedSegment* store
 
 }  // namespace
 
-TierLoader::TierLoader(TierContext& context, std::function<void(uint64_t)> wake)
-    : context_(context),
-      wake_(std::move(wake)),
-      buffer_(static_cast<uint64_t>(context.shard().config().remote_log_read_buffer_bytes)) {}
+TierLoader::TierLoader(broker::Shard& shard, const ReadShardSetup& setup,
+                       const std::function<void(uint64_t)>& wake)
+    : shard_(shard),
+      setup_(setup),
+      wake_(wake),
+      views_(shard, setup, wake),
+      buffer_(setup.buffer_bytes) {}
 
 TierLoader::~TierLoader() = default;
 
 void TierLoader::stop() {
     alive_.end();
+    views_.stop();
     expiry_.cancel();
+    counts_timer_.cancel();
     for (const auto& [id, load] : std::exchange(loads_, {}))
         load.store->cancel(load.ticket);
 }
 
-Instant TierLoader::time_now() const { return context_.shard().env().clock.now(); }
+Instant TierLoader::time_now() const { return shard_.env().clock.now(); }
 
-ReadTarget TierLoader::target(const TierReplica& replica, const tiering::RemoteSegment& segment) {
+const ReplicaView* TierLoader::view(const tiering::PartitionId& id, uint64_t call) {
+    arm_expiry();
+    return views_.current(id, call);
+}
+
+ReadTarget TierLoader::target(const ReplicaView& replica, const tiering::RemoteSegment& segment) {
     arm_expiry();
     return {replica, segment, buffer_.segment(replica.name.topic_id, segment.id, time_now())};
 }
 
 void TierLoader::arm_expiry() {
     if (expiry_.is_armed()) return;
-    expiry_.arm(context_.shard().env().timers, time_now() + kReadExpiryPause, [this] {
+    expiry_.arm(shard_.env().timers, time_now() + kReadExpiryPause, [this] {
         buffer_.expire(time_now());
-        if (!buffer_.empty()) arm_expiry();
+        views_.expire();
+        send_counts_soon();
+        if (!buffer_.empty() || !views_.empty()) arm_expiry();
     });
 }
 
 void TierLoader::compute(MoveFunction<void()> work, MoveFunction<void()> done) {
-    context_.objects().compute(false, std::move(work),
-                               [alive = alive_.watch(), done = std::move(done)]() mutable {
-                                   if (alive) done();
-                               });
+    setup_.objects->compute(false, std::move(work),
+                            [alive = alive_.watch(), done = std::move(done)]() mutable {
+                                if (alive) done();
+                            });
 }
 
-TierLoader::TopicCounts& TierLoader::counts_of(const tiering::RemotePartition& partition) {
-    TopicCounts& counts = counts_[partition.topic_id];
+TopicReadCounts& TierLoader::counts_of(const tiering::RemotePartition& partition) {
+    TopicReadCounts& counts = unsent_.counts[partition.topic_id];
     if (counts.topic.empty()) counts.topic = partition.topic;
     return counts;
 }
 
+void TierLoader::count_fetch(const tiering::RemotePartition& partition, uint64_t bytes) {
+    TopicReadCounts& counts = counts_of(partition);
+    ++counts.requests;
+    counts.bytes += bytes;
+    const Instant now = time_now();
+    if (burst_free_at_ > now + kReportPause * kReportBurst) return send_counts_soon();
+    burst_free_at_ = std::max(burst_free_at_, now) + kReportPause;
+    send_counts();
+}
+
+void TierLoader::note_fetching() {
+    unsent_.is_fetching = true;
+    send_counts_soon();
+}
+
+void TierLoader::send_counts_soon() {
+    if (counts_timer_.is_armed()) return;
+    counts_timer_.arm(shard_.env().timers, time_now() + kReportPause, [this] { send_counts(); });
+}
+
+void TierLoader::send_counts() {
+    counts_timer_.cancel();
+    unsent_.buffer_bytes = buffer_.used_bytes();
+    shard_.shards().tell(broker::kControlShard, [setup = setup_, sent = std::exchange(unsent_, {})](
+                                                    broker::Shard& control) {
+        if (control.tier != nullptr) setup.home->on_report(sent, setup.index);
+    });
+}
+
+void TierLoader::suspect(const tiering::PartitionId& id, Offset offset) {
+    shard_.shards().tell(broker::kControlShard,
+                         [home = setup_.home, id, offset](broker::Shard& control) {
+                             if (control.tier != nullptr) home->on_object_suspect(id, offset);
+                         });
+}
+
 void TierLoader::report(const tiering::RemotePartition& partition, const std::string& problem) {
-    if (context_.replica(partition.id()) == nullptr) return;  // deleted, with its objects
+    // A deleted topic loses its objects.
+    if (shard_.image().topics.find(partition.topic_id) == nullptr) return;
     ++counts_of(partition).errors;
+    send_counts();
     if (time_now() < next_report_) return;
     next_report_ = time_now() + kReadReportPause;
     log_warn(kTierReadLog, "{}: cannot read from the store: {}", partition.to_string(), problem);
@@ -253,7 +304,7 @@ void TierLoader::on_response(uint64_t id, const env::ObjectResponse& response, B
     using Kind = ReadPiece::Kind;
     const Load& load = loads_.at(id);
     if (response.outcome == env::ObjectOutcome::NotFound) {
-        context_.on_object_suspect(load.partition.id(), load.segment.start);
+        suspect(load.partition.id(), load.segment.start);
         return fail(id, ReadPiece::State::Broken, "the object is missing");
     }
     if (!response.ok()) {
@@ -272,7 +323,7 @@ void TierLoader::on_response(uint64_t id, const env::ObjectResponse& response, B
     const auto decoded = std::make_shared<Decoded>();
     auto decode = [decoded, kind, data = std::move(data), stored = load.stored,
                    segment = load.segment, position = load.piece->position, size = load.piece->size,
-                   cipher = context_.objects().cipher()] {
+                   cipher = setup_.objects->cipher()] {
         if (kind == Kind::Manifest) {
             auto opened = tiering::OpenedSegment::open(data.view(), segment, cipher);
             decoded->status = opened.status();
@@ -305,7 +356,7 @@ void TierLoader::on_decoded(uint64_t id, Decoded decoded) {
             ~(piece.position << 32U) - 1 - static_cast<uint64_t>(piece.kind);
         if (buffer_.confirms(*piece.home, fingerprint, time_now())) {
             const Load& load = loads_.at(id);
-            context_.on_object_suspect(load.partition.id(), load.segment.start);
+            suspect(load.partition.id(), load.segment.start);
             return fail(id, ReadPiece::State::Broken, decoded.status.message());
         }
 
@@ -330,8 +381,8 @@ void TierLoader::fail(uint64_t id, ReadPiece::State state, const std::string& pr
     piece.problem = load.store->location(load.key) + ": " + problem;
     const bool is_broken = state == ReadPiece::State::Broken;
     piece.retry_at = time_now() + (is_broken ? kLoadPauseMax : kLoadPause.after(++piece.failures));
-    const TierReplica* const replica = context_.replica(load.partition.id());
-    const bool has_expired = replica != nullptr && load.segment.end < replica->state.log_start;
+    const ReplicaView* const replica = views_.last(load.partition.id());
+    const bool has_expired = replica != nullptr && load.segment.end < replica->log_start;
     if (!has_expired) report(load.partition, piece.problem);
     end(id);
 }
@@ -340,7 +391,7 @@ void TierLoader::end(uint64_t id) {
     Load load = std::move(loads_.extract(id).mapped());
     // The store of a topic that was unmounted must not end inside its own callback.
     if (load.store.use_count() == 1) {
-        context_.shard().env().timers.post([store = std::move(load.store)] {});
+        shard_.env().timers.post([store = std::move(load.store)] {});
     }
     const Lifetime::Watch alive = alive_.watch();
     for (const uint64_t call : load.calls) {

@@ -15,7 +15,8 @@
 #include "millrace/base/lifetime.h"
 #include "millrace/env/timer.h"
 #include "millrace/tiering/read_buffer.h"
-#include "services/tier/tier_context.h"
+#include "services/tier/tier_read_shards.h"
+#include "services/tier/tier_read_views.h"
 
 namespace millrace::services {
 
@@ -30,7 +31,7 @@ struct ReadWait {
 
 /// Valid during one event.
 struct ReadTarget {
-    const TierReplica& replica;
+    const ReplicaView& replica;
     const tiering::RemoteSegment& segment;
     tiering::CachedSegment& cached;
 };
@@ -43,24 +44,25 @@ class TierLoader {
     static constexpr Duration kRetryPause = milliseconds(20);
     static constexpr Duration kStalledAfter = seconds(1);
 
-    struct TopicCounts {
-        std::string topic;
-        uint64_t requests = 0;
-        uint64_t errors = 0;
-        uint64_t bytes = 0;
-    };
+    /// The control shard gets the counts of a fetch at once. After a burst of so many reports it
+    /// gets one after each pause.
+    static constexpr int64_t kReportBurst = 32;
+    static constexpr Duration kReportPause = milliseconds(100);
 
-    TierLoader(TierContext& context, std::function<void(uint64_t call)> wake);
+    TierLoader(broker::Shard& shard, const ReadShardSetup& setup,
+               const std::function<void(uint64_t call)>& wake);
     ~TierLoader();
     TierLoader(const TierLoader&) = delete;
     TierLoader& operator=(const TierLoader&) = delete;
     void stop();
 
-    TierContext& context() { return context_; }
+    ReplicaViews& views() { return views_; }
+    /// ReplicaViews::current().
+    const ReplicaView* view(const tiering::PartitionId& id, uint64_t call);
     Instant time_now() const;
     tiering::ReadBuffer& buffer() { return buffer_; }
     const tiering::ReadBuffer& buffer() const { return buffer_; }
-    ReadTarget target(const TierReplica& replica, const tiering::RemoteSegment& segment);
+    ReadTarget target(const ReplicaView& replica, const tiering::RemoteSegment& segment);
 
     // Each gives nothing until it has arrived; `wait` then says why.
     std::shared_ptr<const tiering::OpenedSegment> manifest(const ReadTarget& target,
@@ -81,9 +83,11 @@ class TierLoader {
     void compute(MoveFunction<void()> work, MoveFunction<void()> done);
     /// Counts an error of that topic, and logs it unless another one was logged just before.
     void report(const tiering::RemotePartition& partition, const std::string& problem);
-    TopicCounts& counts_of(const tiering::RemotePartition& partition);
-    std::map<Uuid, TopicCounts>& counts() { return counts_; }
-    const std::map<Uuid, TopicCounts>& counts() const { return counts_; }
+    void count_fetch(const tiering::RemotePartition& partition, uint64_t bytes);
+    /// A fetch wants a share of the node's rate.
+    void note_fetching();
+    /// An object of the segment with this offset is missing or damaged.
+    void suspect(const tiering::PartitionId& id, Offset offset);
 
   private:
     using StoredPtr = std::shared_ptr<const tiering::OpenedSegment>;
@@ -114,13 +118,20 @@ class TierLoader {
     void fail(uint64_t id, tiering::ReadPiece::State state, const std::string& problem);
     void end(uint64_t id);
     void arm_expiry();
+    TopicReadCounts& counts_of(const tiering::RemotePartition& partition);
+    void send_counts_soon();
+    void send_counts();
 
-    TierContext& context_;
+    broker::Shard& shard_;
+    ReadShardSetup setup_;
     std::function<void(uint64_t)> wake_;
+    ReplicaViews views_;
     tiering::ReadBuffer buffer_;
     std::map<uint64_t, Load> loads_;
     uint64_t last_load_ = 0;
-    std::map<Uuid, TopicCounts> counts_;
+    ReadReport unsent_;
+    Instant burst_free_at_{INT64_MIN};
+    env::Timer counts_timer_;
     env::Timer expiry_;
     Instant next_report_{INT64_MIN};
     Lifetime alive_;

@@ -35,12 +35,6 @@ int64_t TierPace::upload_rate() const {
     return quota == INT64_MAX ? rate_ : quota;
 }
 
-int64_t TierPace::read_rate() const {
-    const int64_t quota =
-        context_.shard().dynamic_settings().remote_log_manager_fetch_max_bytes_per_second;
-    return quota == INT64_MAX ? rate_ : quota;
-}
-
 void TierPace::on_read(int64_t bytes) {
     read_bytes_ += bytes;
     if (bytes > 0) wake();
@@ -156,6 +150,7 @@ void TierPace::probe_later() {
 
 void TierPace::set_rate(int64_t rate) {
     rate_ = rate;
+    on_rate_();
     apply();
     probe_later();
 }

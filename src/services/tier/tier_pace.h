@@ -9,6 +9,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "millrace/balancer/throttle.h"
@@ -27,12 +28,12 @@ class TierPace final : public TierPart {
     static constexpr int64_t kRateMin = int64_t{64} << 20;
     static constexpr int64_t kRateMax = int64_t{64} << 30;
 
-    explicit TierPace(TierContext& context) : context_(context) {}
+    TierPace(TierContext& context, MoveFunction<void()> on_rate)
+        : context_(context), on_rate_(std::move(on_rate)) {}
 
     /// Bytes a second; INT64_MAX is no limit.
     int64_t yield_rate() const { return rate_; }
     int64_t upload_rate() const;
-    int64_t read_rate() const;
     void on_read(int64_t bytes);
     void on_uploads(bool any_runs);
 
@@ -51,6 +52,7 @@ class TierPace final : public TierPart {
     void apply();
 
     TierContext& context_;
+    MoveFunction<void()> on_rate_;
     balancer::Throttle throttle_;
     int64_t rate_ = INT64_MAX;
     int64_t applied_upload_rate_ = INT64_MAX;

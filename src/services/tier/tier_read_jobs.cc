@@ -28,7 +28,7 @@ constexpr uint64_t kIndexFingerprint = UINT64_MAX;
 
 std::string object_problem(const ReadTarget& target, tiering::ObjectKind kind,
                            std::string_view problem) {
-    const TierReplica& replica = target.replica;
+    const ReplicaView& replica = target.replica;
     return fmt::format("{}: {}",
                        replica.store->location(object_key(replica.stored_as, target.segment, kind)),
                        problem);
@@ -38,14 +38,15 @@ std::string object_problem(const ReadTarget& target, tiering::ObjectKind kind,
 
 void ReadJob::advance() {
     if (done_ || computing_) return;
-    const TierReplica* const replica = loader_.context().replica(id_);
     do {
         again_ = false;
         waits_for_catalog_ = false;
         wait.pinned.resize(kept_pins_);
         wait.retry_at = Instant::never();
         wait.stalled = false;
-        if (replica == nullptr || !replica->ready) return wait_for_catalog();
+        const ReplicaView* const replica = loader_.view(id_, wait.call);
+        if (replica == nullptr) return;
+        if (!replica->catalog) return wait_for_catalog();
         go_on(*replica);
     } while (again_ && !done_);
     if (!wait.problem.empty()) {
@@ -56,10 +57,18 @@ void ReadJob::advance() {
     if (wait.retry_at != Instant::never()) wait.pinned.resize(kept_pins_);
 }
 
-void ReadJob::fail(const TierReplica& replica, std::string problem) {
+void ReadJob::fail(const ReplicaView& replica, std::string problem) {
     loader_.report(replica.name, problem);
     wait.problem = std::move(problem);
     finish();
+}
+
+void ReadJob::fail_for_lack_of(const ReplicaView& replica, Offset offset) {
+    if (replica.serial > older_views_) {
+        return fail(replica, fmt::format("no remote segment has offset {}", offset.value));
+    }
+    loader_.views().outdate(id_);
+    again_ = true;
 }
 
 void ReadJob::wait_for_catalog() {
@@ -81,7 +90,7 @@ void ReadJob::compute(MoveFunction<void()> work, MoveFunction<void()> done) {
 
 bool ReadJob::is_confirmed(const ReadTarget& target, uint64_t fingerprint) {
     if (loader_.buffer().confirms(target.cached, fingerprint, loader_.time_now())) {
-        loader_.context().on_object_suspect(id_, target.segment.start);
+        loader_.suspect(id_, target.segment.start);
         return true;
     }
     again_ = true;
@@ -232,9 +241,9 @@ int64_t FetchJob::expected_bytes() const {
     return static_cast<int64_t>(std::min(wanted_.max_bytes, segment_bytes_));
 }
 
-void FetchJob::go_on(const TierReplica& replica) {
+void FetchJob::go_on(const ReplicaView& replica) {
     // It expired meanwhile. The partition says so in its next answer.
-    if (span_.from < replica.state.log_start) return finish();
+    if (span_.from < replica.log_start) return finish();
     if (at_ >= span_.upper) {
         const auto epoch =
             replica.mounted ? std::nullopt : tiering::epoch_at(lineage().epochs, span_.from);
@@ -243,9 +252,7 @@ void FetchJob::go_on(const TierReplica& replica) {
         return finish();
     }
     const RemoteSegment* const segment = replica.catalog->holding(at_, lineage());
-    if (segment == nullptr) {
-        return fail(replica, fmt::format("no remote segment has offset {}", at_.value));
-    }
+    if (segment == nullptr) return fail_for_lack_of(replica, at_);
     segment_bytes_ = static_cast<uint64_t>(segment->size);
     const ReadTarget target = loader_.target(replica, *segment);
     Scan* const found = scan(target);
@@ -282,7 +289,7 @@ bool FetchJob::collect_aborts(const ReadTarget& target, const Scan& found) {
             is_own ? &target.segment : target.replica.catalog->holding(search.next, lineage());
         if (segment == nullptr) {
             if (!found.transactional) break;
-            fail(target.replica, fmt::format("no remote segment has offset {}", search.next.value));
+            fail_for_lack_of(target.replica, search.next);
             return false;
         }
         const Offset until =
@@ -325,11 +332,9 @@ bool FetchJob::collect_aborts(const ReadTarget& target, const Scan& found) {
 broker::RemoteRecords FetchJob::deliver() {
     wait.pinned.clear();
     if (!answered_from_) answer_.aborted.clear();
-    const TierReplica* const replica = loader_.context().replica({span_.topic_id, span_.partition});
+    const ReplicaView* const replica = loader_.views().last({span_.topic_id, span_.partition});
     if (replica == nullptr || size() == 0) return std::move(answer_);
-    TierLoader::TopicCounts& counts = loader_.counts_of(replica->name);
-    ++counts.requests;
-    counts.bytes += size();
+    loader_.count_fetch(replica->name, size());
     if (!answered_from_) return std::move(answer_);
 
     tiering::CachedSegment& cached = loader_.target(*replica, *answered_from_).cached;
@@ -366,7 +371,7 @@ broker::OffsetLookup TimeJob::answer() const {
 }
 
 /// Null: `at_` has passed some offsets that no segment has.
-const RemoteSegment* TimeJob::next_segment(const TierReplica& replica) {
+const RemoteSegment* TimeJob::next_segment(const ReplicaView& replica) {
     const tiering::Catalog& catalog = *replica.catalog;
     if (const RemoteSegment* const segment = catalog.holding(at_, lineage())) return segment;
     const auto later = std::ranges::upper_bound(catalog.segments(), at_, {}, &RemoteSegment::start);
@@ -374,7 +379,7 @@ const RemoteSegment* TimeJob::next_segment(const TierReplica& replica) {
     return nullptr;
 }
 
-void TimeJob::go_on(const TierReplica& replica) {
+void TimeJob::go_on(const ReplicaView& replica) {
     for (size_t passed = 0; at_ < span_.upper; ++passed) {
         if (passed == kSegmentsInARowMax) return yield();
         const RemoteSegment* const segment = next_segment(replica);
@@ -444,7 +449,7 @@ const RemoteSegment* ReplicaStartJob::choose(const tiering::Catalog& catalog) co
     return best;
 }
 
-void ReplicaStartJob::go_on(const TierReplica& replica) {
+void ReplicaStartJob::go_on(const ReplicaView& replica) {
     const RemoteSegment* const segment = choose(*replica.catalog);
     if (segment == nullptr) return wait_for_catalog();
     const ReadTarget target = loader_.target(replica, *segment);

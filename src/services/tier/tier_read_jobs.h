@@ -23,7 +23,8 @@ class ReadJob : public std::enable_shared_from_this<ReadJob> {
     /// Times that one job drops a segment's bytes and reads them again.
     static constexpr uint32_t kRereadsMax = 3;
 
-    ReadJob(TierLoader& loader, tiering::PartitionId id) : loader_(loader), id_(id) {}
+    ReadJob(TierLoader& loader, tiering::PartitionId id)
+        : loader_(loader), id_(id), older_views_(loader.views().serial()) {}
     virtual ~ReadJob() = default;
     ReadJob(const ReadJob&) = delete;
     ReadJob& operator=(const ReadJob&) = delete;
@@ -40,9 +41,11 @@ class ReadJob : public std::enable_shared_from_this<ReadJob> {
     std::function<void()> wake;
 
   protected:
-    virtual void go_on(const TierReplica& replica) = 0;
+    virtual void go_on(const ReplicaView& replica) = 0;
     void finish() { done_ = true; }
-    void fail(const TierReplica& replica, std::string problem);
+    void fail(const ReplicaView& replica, std::string problem);
+    /// No segment has the offset. A view that is older than the job is renewed first.
+    void fail_for_lack_of(const ReplicaView& replica, Offset offset);
     void wait_for_catalog();
     void yield() { wait.retry_at = loader_.time_now() + milliseconds(1); }
     /// `work` owns what it uses. `done` runs unless the job has ended.
@@ -56,6 +59,7 @@ class ReadJob : public std::enable_shared_from_this<ReadJob> {
 
   private:
     tiering::PartitionId id_;
+    uint64_t older_views_;  // the highest serial from before the job
     ErrorCode error_ = ErrorCode::None;
     uint32_t rereads_ = 0;
     bool done_ = false;
@@ -105,7 +109,7 @@ class FetchJob final : public ScanJob {
     broker::RemoteRecords deliver();
 
   private:
-    void go_on(const TierReplica& replica) override;
+    void go_on(const ReplicaView& replica) override;
     bool collect_aborts(const ReadTarget& target, const tiering::Scan& found);
 
     bool read_committed_;
@@ -121,8 +125,8 @@ class TimeJob final : public ScanJob {
     broker::OffsetLookup answer() const;
 
   private:
-    void go_on(const TierReplica& replica) override;
-    const tiering::RemoteSegment* next_segment(const TierReplica& replica);
+    void go_on(const ReplicaView& replica) override;
+    const tiering::RemoteSegment* next_segment(const ReplicaView& replica);
 
     broker::OffsetLookup answer_;
     int64_t local_largest_;
@@ -137,7 +141,7 @@ class ReplicaStartJob final : public ReadJob {
     broker::ReplicaStart answer() const;
 
   private:
-    void go_on(const TierReplica& replica) override;
+    void go_on(const ReplicaView& replica) override;
     const tiering::RemoteSegment* choose(const tiering::Catalog& catalog) const;
 
     broker::ReplicaStartQuery query_;

@@ -6,7 +6,6 @@
 
 #include "millrace/broker/shard.h"
 #include "millrace/env/timer.h"
-#include "services/tier/tier_pace.h"
 #include "services/tier/tier_read_jobs.h"
 
 namespace millrace::services {
@@ -25,6 +24,7 @@ struct TierReads::Call {
     env::Timer timer{};
     bool is_lookup = false;
     bool queued = false;
+    bool awaits_views = false;  // after the last begin_jobs()
 };
 
 struct TierReads::FetchCall final : Call {
@@ -32,6 +32,15 @@ struct TierReads::FetchCall final : Call {
 
     bool begin_jobs(TierReads& reads, Instant& retry_at) override {
         if (!by_read.empty()) return true;
+        // A job needs its view to tell how much of the budget it takes.
+        awaits_views = false;
+        for (size_t i = 0; i < std::min(fetch.reads.size(), kFetchJobsMax); ++i) {
+            const broker::RemoteSpan& span = fetch.reads[i].span;
+            if (reads.loader_->view({span.topic_id, span.partition}, id) == nullptr)
+                awaits_views = true;
+        }
+        if (awaits_views) return false;
+        reads.loader_->note_fetching();
         const int64_t allowed = reads.quota_allowance(retry_at);
         if (allowed == 0) return false;
         by_read.resize(fetch.reads.size());
@@ -83,7 +92,6 @@ struct TierReads::FetchCall final : Call {
             bytes += size;
         }
         reads.quota_debt_ += static_cast<double>(bytes);
-        reads.context_.pace().on_read(bytes);
         reply.send(std::move(answers));
     }
 
@@ -107,9 +115,10 @@ struct TierReads::LookupCall final : Call {
     Reply<Answer> reply;
 };
 
-TierReads::TierReads(TierContext& context)
-    : context_(context),
-      loader_(std::make_unique<TierLoader>(context, [this](uint64_t call) { advance(call); })) {}
+TierReads::TierReads(broker::Shard& shard, const ReadShardSetup& setup)
+    : shard_(shard),
+      loader_(
+          std::make_unique<TierLoader>(shard, setup, [this](uint64_t call) { advance(call); })) {}
 
 TierReads::~TierReads() = default;
 
@@ -136,7 +145,7 @@ void TierReads::fetch(broker::RemoteFetch fetch, Reply<std::vector<broker::Remot
 
 void TierReads::find_offset(broker::RemoteLookup lookup, Reply<broker::OffsetLookup> reply) {
     const Duration usual =
-        milliseconds(context_.shard().dynamic_settings().remote_list_offsets_request_timeout_ms);
+        milliseconds(shard_.dynamic_settings().remote_list_offsets_request_timeout_ms);
     const Instant deadline =
         std::min(lookup.deadline, loader_->time_now() + std::max(usual, kLookupTimeoutMax));
     begin(std::make_unique<LookupCall<TimeJob, broker::OffsetLookup>>(
@@ -179,7 +188,7 @@ void TierReads::advance(uint64_t id) {
     const bool is_held = call.queued || !call.begin_jobs(*this, retry_at);
     bool computes = false;
     bool waits = is_held;
-    bool is_promising = false;  // some job is likely to end soon
+    bool is_promising = call.awaits_views;  // some job is likely to end soon
     for (const std::shared_ptr<ReadJob>& job : call.jobs) {
         if (is_held) break;
         job->advance();
@@ -194,7 +203,7 @@ void TierReads::advance(uint64_t id) {
     if (call.has_records()) limit = is_promising ? call.deadline_with_records : now;
     if (computes) limit = call.deadline + kComputeGrace;
     if (!waits || now >= limit) return end(id);
-    call.timer.arm(context_.shard().env().timers, std::min(limit, retry_at),
+    call.timer.arm(shard_.env().timers, std::min(limit, retry_at),
                    [this, id, alive = alive_.watch()] {
                        if (alive) advance(id);
                    });
@@ -224,18 +233,17 @@ void TierReads::admit_lookups() {
 
 /// A token bucket that saves up for one quota window, or for a moment if reads only yield.
 int64_t TierReads::quota_allowance(Instant& free_at) {
-    broker::Shard& shard = context_.shard();
     constexpr double kYieldWindowSeconds = 0.05;
-    const int64_t limit = context_.pace().read_rate();
-    const bool yields =
-        shard.dynamic_settings().remote_log_manager_fetch_max_bytes_per_second == INT64_MAX;
+    const int64_t quota = shard_.dynamic_settings().remote_log_manager_fetch_max_bytes_per_second;
+    const bool yields = quota == INT64_MAX;
+    const int64_t limit = yields ? yield_rate_ : quota;
     const Instant now = loader_->time_now();
     const double elapsed = static_cast<double>((now - std::exchange(quota_at_, now)).nanos) / 1e9;
-    const auto rate = static_cast<double>(std::max<int64_t>(limit, 1));
+    const auto rate = static_cast<double>(std::max<int64_t>(limit / sharers_, 1));
     const double saved_max =
         rate *
         (yields ? kYieldWindowSeconds
-                : std::max(shard.config().remote_log_manager_fetch_quota_window_size_seconds, 1));
+                : std::max(shard_.config().remote_log_manager_fetch_quota_window_size_seconds, 1));
     quota_debt_ = std::max(quota_debt_ - rate * elapsed, -saved_max);
     if (limit == INT64_MAX) quota_debt_ = 0;
     if (quota_debt_ <= 0) return static_cast<int64_t>(std::min<double>(saved_max, INT32_MAX));
@@ -244,29 +252,11 @@ int64_t TierReads::quota_allowance(Instant& free_at) {
     return 0;
 }
 
-void TierReads::on_replica_gone(const tiering::PartitionId& id) {
-    const auto& replicas = context_.replicas();
-    const auto other = replicas.lower_bound({id.topic_id, PartitionIndex(0)});
-    if (other == replicas.end() || other->first.topic_id != id.topic_id) {
-        loader_->counts().erase(id.topic_id);
-    }
-}
+void TierReads::outdate(const tiering::PartitionId& id) { loader_->views().outdate(id); }
 
-void TierReads::add_metrics(std::vector<ServiceMetric>& out) const {
-    for (const auto& [id, counts] : std::as_const(*loader_).counts()) {
-        const auto add = [&out, &topic = counts.topic](const char* name, const char* help,
-                                                       uint64_t value) {
-            out.push_back({name, help, static_cast<double>(value), {{"topic", topic}}, true, true});
-        };
-        add("RemoteFetchBytesPerSec", "Bytes of records that consumers got from the store.",
-            counts.bytes);
-        add("RemoteFetchRequestsPerSec", "Fetches of a partition that the store answered.",
-            counts.requests);
-        add("RemoteFetchErrorsPerSec", "Reads from the store that failed.", counts.errors);
-    }
-    out.push_back({"millrace_tier_read_buffer_bytes",
-                   "Memory in use of remote.log.read.buffer.bytes.",
-                   static_cast<double>(loader_->buffer().used_bytes())});
+void TierReads::set_share(int64_t yield_rate, int64_t sharers) {
+    yield_rate_ = yield_rate;
+    sharers_ = sharers;
 }
 
 }  // namespace millrace::services

@@ -1,4 +1,4 @@
-// src/services/tier/tier_reads.h: the part of the tier service that reads from the store.
+// src/services/tier/tier_reads.h: the reads from the store that one read shard performs.
 //
 // It gives each request its jobs (tier_read_jobs.h), a deadline and a share of the fetch quota.
 #pragma once
@@ -12,15 +12,15 @@
 #include "millrace/base/lifetime.h"
 #include "millrace/broker/tier_port.h"
 #include "millrace/broker/tier_reads.h"
-#include "services/tier/tier_context.h"
+#include "services/tier/tier_read_views.h"
 
 namespace millrace::services {
 
 class ReadJob;
 class TierLoader;
 
-/// Its calls may come before start() and after stop().
-class TierReads final : public TierPart, public broker::RemoteReadPort {
+/// Its calls may come after stop().
+class TierReads final : public broker::RemoteReadPort {
   public:
     /// Partitions of one Fetch that are read at once. The others come back empty.
     static constexpr size_t kFetchJobsMax = 64;
@@ -33,17 +33,18 @@ class TierReads final : public TierPart, public broker::RemoteReadPort {
     /// Bytes that have arrived are checked and sent even so long after a deadline.
     static constexpr Duration kComputeGrace = seconds(1);
 
-    explicit TierReads(TierContext& context);
+    TierReads(broker::Shard& shard, const ReadShardSetup& setup);
     ~TierReads() override;
 
     void fetch(broker::RemoteFetch fetch, Reply<std::vector<broker::RemoteRecords>> reply) override;
-    void find_offset(broker::RemoteLookup lookup, Reply<broker::OffsetLookup> reply) override;
+    void find_offset(broker::RemoteLookup lookup, Reply<broker::OffsetLookup> reply);
     void find_replica_start(const broker::ReplicaStartQuery& query,
                             Reply<broker::ReplicaStart> reply);
 
-    void stop() override;
-    void on_replica_gone(const tiering::PartitionId& id) override;
-    void add_metrics(std::vector<ServiceMetric>& out) const override;
+    void stop();
+    void outdate(const tiering::PartitionId& id);
+    /// The node's rate (TierPace::yield_rate) or quota is divided among so many read shards.
+    void set_share(int64_t yield_rate, int64_t sharers);
 
   private:
     struct Call;
@@ -59,7 +60,7 @@ class TierReads final : public TierPart, public broker::RemoteReadPort {
     /// The bytes that the fetch quota allows now. Otherwise 0, and `free_at` says until when.
     int64_t quota_allowance(Instant& free_at);
 
-    TierContext& context_;
+    broker::Shard& shard_;
     std::unique_ptr<TierLoader> loader_;
     std::map<uint64_t, std::unique_ptr<Call>> calls_;  // one for each request that waits
     uint64_t last_call_ = 0;
@@ -67,6 +68,8 @@ class TierReads final : public TierPart, public broker::RemoteReadPort {
     size_t running_lookups_ = 0;
     bool admitting_ = false;
     bool stopped_ = false;
+    int64_t yield_rate_ = INT64_MAX;
+    int64_t sharers_ = 1;
     double quota_debt_ = 0;  // bytes, as of `quota_at_`; negative: saved up
     Instant quota_at_;
     Lifetime alive_;

@@ -27,7 +27,7 @@
 #include "services/tier/tier_ownership.h"
 #include "services/tier/tier_pace.h"
 #include "services/tier/tier_presence.h"
-#include "services/tier/tier_reads.h"
+#include "services/tier/tier_read_shards.h"
 #include "services/tier/tier_status.h"
 #include "services/tier/tier_switch_off.h"
 
@@ -96,7 +96,9 @@ class TierService final : public Service, public TierContext, public broker::Tie
         if (phase_ != Phase::Running) return reply.send({});
         survey_switch_off(*this, topics, std::move(reply));
     }
-    broker::RemoteReadPort& reads() override { return *reads_; }
+    void find_offset(broker::RemoteLookup lookup, Reply<broker::OffsetLookup> reply) override {
+        reads_->find_offset(std::move(lookup), std::move(reply));
+    }
 
     // TierContext
     broker::Shard& shard() override { return context_.shard; }
@@ -187,7 +189,7 @@ class TierService final : public Service, public TierContext, public broker::Tie
 
     std::vector<std::unique_ptr<TierPart>> parts_;
     TierPace* pace_ = nullptr;
-    TierReads* reads_ = nullptr;
+    TierReadShards* reads_ = nullptr;
     TierMounts* mounts_ = nullptr;
     TierPresence* presence_ = nullptr;
     Lifetime alive_;
@@ -195,8 +197,8 @@ class TierService final : public Service, public TierContext, public broker::Tie
 
 /// A part may use those before it.
 void TierService::add_parts() {
-    pace_ = add(std::make_unique<TierPace>(*this));
-    reads_ = add(std::make_unique<TierReads>(*this));
+    pace_ = add(std::make_unique<TierPace>(*this, [this] { reads_->share_rate(); }));
+    reads_ = add(std::make_unique<TierReadShards>(*this));
     mounts_ =
         add(std::make_unique<TierMounts>(*this, [this](const PartitionId& id) { on_catalog(id); }));
     presence_ = add(std::make_unique<TierPresence>(
@@ -539,7 +541,9 @@ void TierService::find_replica_start(const broker::ReplicaStartQuery& query,
             delete unsent;
         });
     reads_->find_replica_start(
-        query, Reply<broker::ReplicaStart>([this, id, mounted, owed](broker::ReplicaStart start) {
+        query, Reply<broker::ReplicaStart>([this, alive = alive_.watch(), id, mounted,
+                                            owed](broker::ReplicaStart start) {
+            if (!alive) return owed->send(std::move(start));
             if (const auto found = replicas_.find(id); found != replicas_.end()) {
                 found->second.start_problem = start.error == ErrorCode::None ? "" : start.reason;
                 found->second.start_failed_at = context_.shard.env().clock.now();
@@ -574,6 +578,7 @@ void TierService::follow_switch(const metadata::ConfigTarget& target) {
 
 void TierService::on_catalog(const PartitionId& id) {
     Tracking& tracking = tracking_.at(id);
+    reads_->on_catalog(id);
     tracking.inspections = 0;
     tracking.inspect_timer.cancel();
     TierReplica& replica = replicas_.at(id);

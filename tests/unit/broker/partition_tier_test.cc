@@ -5,6 +5,7 @@
 #include <set>
 
 #include "millrace/broker/tier_port.h"
+#include "millrace/broker/tier_reads.h"
 #include "support/fake_async_objects.h"
 #include "unit/broker/node_world.h"
 
@@ -57,7 +58,7 @@ class TieredReplica : public ::testing::Test, public TierPort {
     void check_switch_off(const std::vector<std::string>&, Reply<SwitchOffRefusals>) override {
         std::abort();
     }
-    RemoteReadPort& reads() override { std::abort(); }
+    void find_offset(RemoteLookup, Reply<OffsetLookup>) override { std::abort(); }
 
     ReplicaState seen;
     bool gone = false;
