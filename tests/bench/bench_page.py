@@ -13,9 +13,6 @@ RESULTS = ROOT / "tests/bench/results.json"
 # Sections that are published as runs of their own. The other sections share RESULTS.
 OWN_SECTIONS = ("balancer", "tables", "tiered", "yield", "share", "groups", "disk")
 OWN_RESULTS = {name: ROOT / f"tests/bench/results_{name}.json" for name in OWN_SECTIONS}
-# Rows of an earlier build. The pages show and mark those that RESULTS lacks.
-EARLIER_RESULTS = ROOT / "tests/bench/results_earlier.json"
-EARLIER_MARK = " †"
 PAGES = (ROOT / "README.md", ROOT / "docs/performance.md")
 BLOCK = re.compile(r"(<!-- bench:(\w+) -->\n).*?(<!-- /bench -->)", re.S)
 # README's text, the row, and the places of its figures.
@@ -39,7 +36,7 @@ def table(head: list[str], lines: list[list[str]]) -> str:
 def section_table(run: Run, section: str) -> str:
     lines = [
         [
-            f"`{row['name']}`: {row['text']}" + (" \\*" if row["disturbed"] else "") + row.get("mark", ""),
+            f"`{row['name']}`: {row['text']}" + (" \\*" if row["disturbed"] else ""),
             bench_report.cell(row, "kafka"),
             bench_report.cell(row, "millrace"),
             bench_report.ratio_cell(row, "kafka").partition(",")[0],
@@ -55,13 +52,12 @@ def section_table(run: Run, section: str) -> str:
 
 def headline_table(run: Run) -> str:
     figures = {row["name"]: row["figures"] for row in run["rows"]}
-    marks = {row["name"]: row.get("mark", "") for row in run["rows"]}
 
     def cell(name: str, places: tuple[int, ...], kind: str) -> str:
         return ", ".join(bench_report.median_text(figures[name][place], kind) for place in places)
 
     lines = [
-        [text + marks[name], cell(name, places, "kafka"), cell(name, places, "millrace")]
+        [text, cell(name, places, "kafka"), cell(name, places, "millrace")]
         for text, name, places in HEADLINES
         if name in figures
     ]
@@ -80,18 +76,8 @@ def saved(section: str) -> Run:
     return json.loads(OWN_RESULTS.get(section, RESULTS).read_text(encoding="utf-8"))
 
 
-def shown(section: str) -> Run:
-    run = saved(section)
-    if section in OWN_RESULTS:
-        return run
-    measured = {row["name"] for row in run["rows"]}
-    earlier = json.loads(EARLIER_RESULTS.read_text(encoding="utf-8"))["rows"]
-    kept = [row | {"mark": EARLIER_MARK} for row in earlier if row["name"] not in measured]
-    return run | {"rows": run["rows"] + kept}
-
-
 def filled(page: str) -> str:
-    return BLOCK.sub(lambda found: found[1] + block(shown(found[2]), found[2]) + found[3], page)
+    return BLOCK.sub(lambda found: found[1] + block(saved(found[2]), found[2]) + found[3], page)
 
 
 def merged(kept: Run, run: Run, order: list[str]) -> Run:

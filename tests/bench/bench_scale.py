@@ -30,6 +30,7 @@ ROWS = {
 IDLE_PARTITIONS = 10_000
 RECORD = wire.batch([b"v" * 100])
 QUIET_SECONDS = 10
+SETTLE_SECONDS = 25  # new logs are still being written to disk
 
 
 def cheapest(nodes: list[Any], work: Callable[[], object], times: int = 50) -> float:
@@ -84,22 +85,31 @@ class Rows:
         nodes = list(cluster.nodes.values())
         cluster.create("t", replicas=[[1, 2, 3]])
         alone = [cheapest(nodes, Delivery(nodes[0], {"t": [0]})) for _ in range(3)]
-        followed = {"t": [0]}
+
+        def idle_percent() -> float:
+            before = cpu_seconds(*nodes)
+            time.sleep(QUIET_SECONDS)
+            return float(100 * (cpu_seconds(*nodes) - before) / QUIET_SECONDS / len(nodes))
+
+        empty, followed = idle_percent(), {"t": [0]}
         for name in (f"idle-{number}" for number in range(int(IDLE_PARTITIONS * self.bench.scale) // 1000)):
             cluster.create(name, 1000)
             parts = cluster.metadata(1, [name])["topics"][name][1]
             followed[name] = [index for _, index, leader, *_ in parts if leader == 1]
         cluster.wait_until_all_in_sync()
-        time.sleep(QUIET_SECONDS)
+        time.sleep(SETTLE_SECONDS)
 
         def measure() -> Result:
-            before = cpu_seconds(*nodes)
-            time.sleep(QUIET_SECONDS)
-            idle = 100 * (cpu_seconds(*nodes) - before) / QUIET_SECONDS / len(nodes)
-            return {"beside": cheapest(nodes, Delivery(nodes[0], followed)), "alone": alone.pop(), "idle": idle}
+            idle = {"idle": idle_percent(), "empty": empty}
+            return idle | {"beside": cheapest(nodes, Delivery(nodes[0], followed)), "alone": alone.pop()}
 
-        idle = Figure("idle", "an idle broker", "% of a core")
-        return self.rounds(measure, Figure("beside", "", "µs"), Figure("alone", "without them", "µs"), idle)
+        return self.rounds(
+            measure,
+            Figure("beside", "", "µs"),
+            Figure("alone", "without them", "µs"),
+            Figure("idle", "an idle broker", "% of a core"),
+            Figure("empty", "without them", "% of a core"),
+        )
 
     def many_shards(self) -> Measured:
         counts = (64, 16, 2)
