@@ -19,3 +19,6 @@ log.dirs: [/data/1/millrace, /data/2/millrace]
 
 # Fill new brokers, replace lost ones, and keep replicas and leaders even (docs/balancer.md).
 balancer.mode: continuous
+
+# With ACLs, Write on a topic is then not enough to delete its schemas (docs/schemas.md).
+schema.registry.acl.strict: true

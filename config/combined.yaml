@@ -31,3 +31,6 @@ log.segment.bytes: 1GiB
 
 # Move replicas off full log directories, and onto brokers that join later (docs/balancer.md).
 balancer.mode: continuous
+
+# With ACLs, Write on a topic is then not enough to delete its schemas (docs/schemas.md).
+schema.registry.acl.strict: true

@@ -132,6 +132,13 @@ constexpr ApiParameter kProduce[] = {
     {"partition", kText, "Partition to write to"},
     {"compression", kText, "Compression type: none, gzip, snappy, lz4 or zstd"},
     {"acks", kText, "Required acknowledgements: all, 1 or 0"},
+    {"schema", kText, "Encode each value from JSON by the latest schema of this subject: SUBJECT[:MESSAGE]"},
+    {"keySchema", kText, "The same for each key"},
+};
+constexpr ApiParameter kSchemaVersion[] = {{"version", kText, "Version of the subject (default: latest)"}};
+constexpr ApiParameter kNewSchema[] = {
+    {"type", kText, "Type of the schema: avro, protobuf or json"},
+    {"reference", kList, "A registered schema that this one uses, as NAME=SUBJECT:VERSION"},
 };
 constexpr ApiParameter kNewTopic[] = {
     {"name", kOperand, "Topic name"},
@@ -342,7 +349,13 @@ constexpr ApiRoute kRoutes[] = {
      "Change the throttle of a reassignment", kRate, kJson, kFields},
     {"GET", "/tables", "table status", "", "List the data lake tables with their rows, lag and rejected records"},
     {"GET", "/tables/{topic}", "table status", "{topic}", "Get the status of a topic's table"},
-    {"GET", "/schemas/{subject}", "schema show", "{subject}", "Get the latest schema of a subject"},
+    {"GET", "/schemas", "schema list", "", "List the subjects with their latest version"},
+    {"GET", "/schemas/{subject}", "schema show", "{subject}", "Get a schema of a subject", kSchemaVersion},
+    {"GET", "/schemas/{subject}/versions", "schema list", "{subject}", "List the versions of a subject"},
+    {"POST", "/schemas/{subject}/versions", "schema register", "{subject} -",
+     "Register the text in the schema field, if it is compatible", kNewSchema, kJson, kFields, "schema"},
+    {"POST", "/schemas/{subject}/check", "schema check", "{subject} -",
+     "Check whether the text in the schema field is compatible; changes nothing", kNewSchema, kJson, kFields, "schema"},
     {"GET", "/tiers", "tier status", "", "List the tiered topics with their local and remote bytes"},
     {"GET", "/tiers/{topic}", "tier status", "{topic}", "Get the offsets, bytes and upload lag of a tiered topic"},
     {"GET", "/balancer", "balancer status", "", "Get what the balancer does or waits for"},

@@ -11,7 +11,8 @@ namespace millrace::admin {
 namespace {
 
 /// These use POST only for the size of their parameters.
-constexpr std::string_view kPostsThatOnlyRead[] = {"/reassignments/plan", "/topics/{topic}/search"};
+constexpr std::string_view kPostsThatOnlyRead[] = {
+    "/reassignments/plan", "/schemas/{subject}/check", "/topics/{topic}/search"};
 
 }  // namespace
 

@@ -2,6 +2,7 @@
 //
 // Asked on the broker that a client speaks to, and again by the controller, with the client's name out
 // of the Envelope: Kafka's brokers forward without a look.
+#include <algorithm>
 #include <map>
 #include <optional>
 #include <set>
@@ -11,6 +12,7 @@
 #include "api/access.h"
 #include "api/lookup.h"
 #include "api/served_apis.h"
+#include "millrace/metadata/config_def.h"
 #include "millrace/metadata/controller_request.h"
 #include "millrace/wire/gen/api_versions_request.h"
 #include "millrace/wire/gen/api_versions_response.h"
@@ -60,6 +62,28 @@ const char* text_of(ErrorCode error) {
     }
 }
 
+constexpr const char* kForeignTableText =
+    "table.name needs AlterConfigs on the topic of that name, or Create if there is no such topic.";
+
+/// Whether the configs newly give `topic` a table.name for which the caller could not enable a table.
+template <class Configs>
+bool names_foreign_table(const Context& context, const std::string& topic, const Configs& configs) {
+    const metadata::Image& image = context.shard().image();
+    const metadata::ConfigMap& stored = image.configs.topic(topic);
+    return std::any_of(configs.begin(), configs.end(), [&](const auto& config) {
+        if (config.name != "table.name" || !config.value) return false;
+        const auto before = stored.find(config.name);
+        if (before != stored.end() && before->second == *config.value) return false;
+        const auto* key = metadata::find_config_key(metadata::ConfigResource::Topic, config.name);
+        const std::string name = metadata::normal_config_text(*key, *config.value).value_or("");
+        if (name.empty() || name == topic) return false;
+        const bool may_create = image.topics.find(std::string_view(name)) == nullptr &&
+                                (may_see_cluster(context, Operation::Create) ||
+                                 context.may_see(Operation::Create, ResourceType::Topic, name));
+        return !may_create && !context.may(Operation::AlterConfigs, ResourceType::Topic, name);
+    });
+}
+
 }  // namespace
 
 // --- topics
@@ -89,6 +113,14 @@ bool admit(const Context& context, wire::CreateTopicsRequest& request,
         result.name = topic.name;
         result.error_code = code(ErrorCode::ClusterAuthorizationFailed);
         result.error_message = "Mounting a topic needs Alter on the cluster.";
+    }
+    for (const auto& topic : take_out(request.topics, [&](const auto& wanted) {
+             return !repeated.contains(wanted.name) && names_foreign_table(context, wanted.name, wanted.configs);
+         })) {
+        auto& result = refused.topics.emplace_back();
+        result.name = topic.name;
+        result.error_code = code(ErrorCode::TopicAuthorizationFailed);
+        result.error_message = kForeignTableText;
     }
     amend(reply, [context, refused = std::move(refused)](wire::CreateTopicsResponse& response) mutable {
         for (auto& topic : response.topics) {
@@ -209,6 +241,16 @@ bool check_altered(const Context& context, Request& request, Reply<Response>& re
                                     : ErrorCode::ClusterAuthorizationFailed;
         result.error_code = code(error);
         result.error_message = text_of(error);
+        result.resource_type = resource.resource_type;
+        result.resource_name = resource.resource_name;
+    }
+    for (const auto& resource : take_out(request.resources, [&](const auto& wanted) {
+             return wanted.resource_type == kTopicResource &&
+                    names_foreign_table(context, wanted.resource_name, wanted.configs);
+         })) {
+        auto& result = refused.responses.emplace_back();
+        result.error_code = code(ErrorCode::TopicAuthorizationFailed);
+        result.error_message = kForeignTableText;
         result.resource_type = resource.resource_type;
         result.resource_name = resource.resource_name;
     }

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "broker/partition_dedup.h"
+#include "broker/partition_schemas.h"
 #include "millrace/base/assert.h"
 #include "millrace/base/log.h"
 #include "millrace/env/clock.h"
@@ -61,6 +62,7 @@ void Partition::set_settings(std::shared_ptr<const TopicSettings> settings) {
     leader_throttled_ = settings_->leader_throttled.contains(name_.partition, self);
     follower_throttled_ = settings_->follower_throttled.contains(name_.partition, self);
     if (leader_) leader_->set_min_insync_replicas(settings_->topic.min_insync_replicas);
+    update_schemas();
     update_dedup();
     update_tier();
 }

@@ -49,6 +49,7 @@ void Partition::end_late_turns() {
 /// The log checks the producer's epoch and sequence of the thinned batch, which has the same ones.
 /// A resent batch therefore gets its old answer.
 void Partition::produce_once(AppendRecords::Part& part, int16_t acks) {
+    if (schemas_) apply_schema_verdict(part);
     if (!dedup_) return produce(part, acks);
     dedup_->check(part);
     if (part.outcome.error != ErrorCode::None) return produce(part, acks);

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "broker/partition_dedup.h"
+#include "broker/partition_schemas.h"
 #include "millrace/broker/partition.h"
 #include "millrace/env/clock.h"
 
@@ -31,7 +32,8 @@ constexpr Duration kElectionWaitMax = seconds(1);
 // --- before the append
 
 bool Partition::takes_now(AppendRecords::Part& part) {
-    return (leader_ && !reads_window() && queue_.empty() && log_->deferred_bytes() == 0) || !has_to_wait(part);
+    return (leader_ && !reads_window() && !schemas_ && queue_.empty() && log_->deferred_bytes() == 0) ||
+           !has_to_wait(part);
 }
 
 /// The check gives the batch its time, which may end a segment. One that fails it needs no turn.
@@ -48,7 +50,8 @@ bool Partition::has_to_wait(AppendRecords::Part& part) {
 }
 
 bool Partition::would_wait(const Buffer& batch) const {
-    return reads_window() || log_->append_would_wait(record::BatchView(batch.view()), host_.clock.wall());
+    return reads_window() || log_->append_would_wait(record::BatchView(batch.view()), host_.clock.wall()) ||
+           (schemas_ && !schemas_->judge(batch));
 }
 
 void Partition::expect_election(LeaderEpoch epoch) {
@@ -68,7 +71,7 @@ void Partition::end_election_wait() {
 void Partition::when_its_turn(const AppendRecords::Part& part, Duration timeout,
                               MoveFunction<void(ErrorCode)> done) {
     const Instant now = host_.clock.now();
-    if (reads_window() && queue_.is_over_limit()) {
+    if ((reads_window() || schemas_) && queue_.is_over_limit()) {
         const auto key = RefusedBatches::key_of(record::BatchView(part.batch.view()));
         queue_.note_refused(now, key, ErrorCode::RequestTimedOut);
         return done(ErrorCode::RequestTimedOut);

@@ -12,6 +12,7 @@
 #include "broker/isr_changes.h"
 #include "broker/log_dir_moves.h"
 #include "broker/partition_logs.h"
+#include "broker/partition_schemas.h"
 #include "broker/repair/eligibility.h"
 #include "broker/repair/log_repair.h"
 #include "broker/share/share_host.h"
@@ -128,6 +129,7 @@ Shard::Shard(ShardParts parts)
     };
     partition_host_->may_roll = [this](const Uuid& directory) { return parts_.log_dirs.has_files_for_roll(directory); };
     partition_host_->on_log_emptied = [this](Partition& partition) { log_dir_moves_->restart(partition); };
+    partition_host_->schema_uses = [this]() -> SchemaUses& { return schema_uses(); };
     partition_host_->dedup_windows = dedup_windows_.get();
     partition_host_->is_short_of_space = [this](const Uuid& directory) {
         const LogDir* dir = parts_.log_dirs.find(directory);
@@ -204,6 +206,11 @@ void Shard::refresh_settings() {
     quotas_.log_dirs.set_bytes_per_second(dynamic_.replica_alter_log_dirs_io_max_bytes_per_second);
     default_settings_ = make_topic_settings({}, layers, dynamic_, parts_.config);
     own_settings_.clear();
+}
+
+SchemaUses& Shard::schema_uses() {
+    if (!schema_uses_) schema_uses_ = make_schema_uses(*this, alive_.watch());
+    return *schema_uses_;
 }
 
 std::shared_ptr<const TopicSettings> Shard::settings_for(std::string_view topic) {

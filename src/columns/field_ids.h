@@ -9,7 +9,7 @@
 namespace millrace::columns {
 
 /// For a top-level field of a table of records.
-inline bool is_fixed(const Field& field) { return field.id <= kValueOrExtraId; }
+inline bool is_fixed(const Field& field) { return field.id > 0 && field.id <= kValueOrExtraId; }
 
 /// Gives the field this id, and the following ones to its elements, keys and values. Delta's schema
 /// has no place for those. Members of structs are left alone. Returns the last id used.
@@ -18,6 +18,7 @@ int32_t number_field(Field& field, int32_t id);
 /// Gives ids to the field, and to all fields inside it, that have none.
 void number_new_fields(Field& field, int32_t& last_id);
 
+size_t count_leaves(const Type& type);
 /// How many more leaf columns the table may get.
 size_t leaves_left(const Schema& schema);
 

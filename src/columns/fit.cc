@@ -64,8 +64,16 @@ bool push_decimal(Column& column, const Type& type, const Node& value) {
 
 std::optional<int64_t> as_micros(const Node& value) {
     if (value.tag == Tag::Timestamp) return value.integer;
-    if (value.tag == Tag::Text) return parse_timestamp(value.text());
+    if (value.tag == Tag::Text) return parse_written_time(value.text());
     if (value.tag != Tag::Number) return {};
+    // As seconds these are the years 1973 to 2286, and as milliseconds the first weeks of 1970.
+    constexpr Int128 kFirstSecond = 100'000'000;
+    constexpr Int128 kLastSecond = 9'999'999'999;
+    constexpr Int128 kNanosPerSecond = 1'000'000'000;
+    if (const Int128 nanos = scaled(value.text(), 19, 9).value_or(0);
+        nanos / kNanosPerSecond >= kFirstSecond && nanos / kNanosPerSecond <= kLastSecond) {
+        return static_cast<int64_t>(nanos / 1000);
+    }
     const std::optional<Int128> micros = scaled(value.text(), 18, 3);  // of milliseconds
     if (!micros) return {};
     return static_cast<int64_t>(*micros);

@@ -1,4 +1,4 @@
-// src/columns/inference.cc: each value of a new field votes for a type.
+// src/columns/inference.cc: each value that fits no column votes for a type.
 #include "columns/inference.h"
 
 #include <algorithm>
@@ -10,7 +10,10 @@
 #include <utility>
 
 #include "columns/field_ids.h"
+#include "columns/fit.h"
+#include "columns/json_records.h"
 #include "columns/scalars.h"
+#include "millrace/base/text.h"
 
 namespace millrace::columns {
 namespace {
@@ -18,13 +21,18 @@ namespace {
 /// New fields that one inference considers. Further ones are left to the next.
 constexpr size_t kCandidatesMax = 16'384;
 
-/// What values vote for. The earlier one wins a tie.
-constexpr std::array<Tag, 5> kVotedTags = {Tag::Object, Tag::Array, Tag::Text, Tag::Number,
-                                           Tag::Boolean};
+/// A struct with so many members and leaf columns is taken to have data as its names. It gets no
+/// further members, so that columns are left for other fields.
+constexpr size_t kCrowdedMembers = 64;
+constexpr size_t kCrowdedLeaves = 500;
+
+/// What values vote for. The type with the most votes gets the field's name, and the earlier one
+/// wins a tie.
+enum Vote : uint8_t { kObject, kArray, kText, kNumber, kBoolean, kLogical, kVotes };
 
 Content value_content(const Node& value, size_t level) {
     if (value.tag == Tag::Null) return Content::Empty;
-    if (value.tag < Tag::Object)
+    if (value.tag < Tag::Object || value.tag == Tag::Converted)
         return level <= kLevelsMax ? Content::Typed : Content::BeyondLimits;
     Content most = Content::Empty;
     if (value.tag == Tag::Object) {
@@ -37,37 +45,78 @@ Content value_content(const Node& value, size_t level) {
     return most;
 }
 
+/// Numbers, dates and UUIDs name no fields.
+bool has_data_as_names(const Node& object) {
+    constexpr size_t kUuidBytes = 36;
+    return std::ranges::all_of(last_keys(object), [](const Node* key) {
+        const std::string_view name = key->text();
+        const bool may_be_data = name.size() == kUuidBytes || (!name.empty() && is_digit(name[0]));
+        const char* const allowed =
+            name.size() == kUuidBytes ? "0123456789-abcdefABCDEF" : "0123456789-.:";
+        return may_be_data && name.find_first_not_of(allowed) == std::string_view::npos;
+    });
+}
+
 /// A path in the records.
 struct Candidate {
-    const Type* known = nullptr;  // its column's type, if it has one
-    size_t order = 0;             // of first appearance
-    std::map<std::string, std::unique_ptr<Candidate>, std::less<>> members;
-    std::unique_ptr<Candidate> element;  // of an array, or the value of a map
+    std::vector<const Type*> leaves;  // of its columns that are not nested
+    const Type* known_struct = nullptr;
+    bool is_declared = false;
+    size_t order = 0;  // of first appearance; 0: it has a column
 
-    std::array<uint64_t, kVotedTags.size()> votes{};
+    bool takes_members = false;
+    std::map<std::string, std::unique_ptr<Candidate>, std::less<>> members;
+    std::unique_ptr<Candidate> element;  // of an array
+    std::unique_ptr<Candidate> entry;    // the value of a map
+
+    std::array<uint64_t, kVotes> votes{};
+    Type logical;
     uint64_t plain_integers = 0;
     bool all_whole = true;
     size_t records = 0;
     size_t last_record = 0;
 };
 
-std::unique_ptr<Candidate> known_candidate(const Type& type) {
-    auto candidate = std::make_unique<Candidate>();
-    candidate->known = &type;
+Candidate& made(std::unique_ptr<Candidate>& candidate) {
+    if (!candidate) candidate = std::make_unique<Candidate>();
+    return *candidate;
+}
+
+void note_column(Candidate& candidate, const Type& type) {
     if (type.kind == Kind::Struct) {
+        candidate.known_struct = &type;
+        candidate.takes_members = true;
         for (const Field& field : type.children)
-            candidate->members.emplace(field.source, known_candidate(field.type));
+            note_column(made(candidate.members[field.source]), field.type);
     } else if (type.nested()) {
-        candidate->element = known_candidate(type.children.back().type);
+        note_column(made(type.kind == Kind::Map ? candidate.entry : candidate.element),
+                    type.children.back().type);
+    } else {
+        candidate.leaves.push_back(&type);
     }
-    return candidate;
+}
+
+void note_declared(Candidate& parent, const std::vector<Field>& fields) {
+    for (const Field& field : fields) {
+        const auto found = parent.members.find(field.source);
+        Candidate* candidate = found == parent.members.end() ? nullptr : found->second.get();
+        for (const Type* type = &field.type; candidate != nullptr;) {
+            candidate->is_declared = true;
+            if (type->kind == Kind::Struct) note_declared(*candidate, type->children);
+            if (type->kind <= Kind::Struct) break;
+            candidate = (type->kind == Kind::Map ? candidate->entry : candidate->element).get();
+            type = &type->children.back().type;
+        }
+    }
 }
 
 class Inference {
   public:
-    explicit Inference(const Schema& schema) : leaves_left_(leaves_left(schema)) {
+    Inference(const Schema& schema, const std::vector<Field>& declared)
+        : leaves_left_(leaves_left(schema)) {
         for (const Field& field : schema.fields)
-            if (!is_fixed(field)) top_.members.emplace(field.source, known_candidate(field.type));
+            if (!is_fixed(field)) note_column(made(top_.members[field.source]), field.type);
+        note_declared(top_, declared);
     }
 
     void observe_record(const Node& object) {
@@ -75,8 +124,7 @@ class Inference {
         observe_members(top_, object, 1);
     }
 
-    /// If not all fields can have a column, the more frequent ones come first. So an object whose
-    /// keys are data does not take the columns of the fields after it.
+    /// If not all fields can have a column, the more frequent ones come first.
     std::vector<Field> decide() {
         std::vector<Field> all = decide_members(top_);
         if (leaf_records_.size() <= leaves_left_) return all;
@@ -88,12 +136,27 @@ class Inference {
     }
 
   private:
+    bool fits(const Type& type, const Node& value) {
+        if (value.tag == Tag::Null || value.tag >= Tag::Object) return false;
+        scratch_.length = 0;
+        for (ColumnBuffer* buffer : {&scratch_.validity, &scratch_.offsets, &scratch_.values})
+            buffer->truncate(0);
+        return push_if_fits(scratch_, type, value, Format::Json);
+    }
+
+    bool has_column_for(const Candidate& candidate, const Node& value) {
+        return std::ranges::any_of(candidate.leaves,
+                                   [&](const Type* type) { return fits(*type, value); });
+    }
+
     void observe_members(Candidate& parent, const Node& object, size_t level) {
         for (const Node* key : last_keys(object)) {
             auto found = parent.members.find(key->text());
             if (found == parent.members.end()) {
-                if (candidates_ == kCandidatesMax || member_content(*key, level) != Content::Typed)
-                    continue;
+                // One struct must leave candidates to the others.
+                const bool is_full = candidates_ == kCandidatesMax ||
+                                     (&parent != &top_ && parent.members.size() >= kLeafColumnsMax);
+                if (is_full || member_content(*key, level) != Content::Typed) continue;
                 found = parent.members.emplace(key->text(), std::make_unique<Candidate>()).first;
                 found->second->order = ++candidates_;
             }
@@ -102,33 +165,67 @@ class Inference {
     }
 
     void observe(Candidate& candidate, const Node& value, size_t level) {
-        const Type* known = candidate.known;
-        if (known == nullptr && !vote(candidate, value, level)) return;
-        const auto may_be = [&](Kind kind) { return known == nullptr || known->kind == kind; };
-        if (value.tag == Tag::Array && may_be(Kind::Array)) {
-            if (!candidate.element) candidate.element = std::make_unique<Candidate>();
-            for (const Node* at = &value + 1; at != value.next(); at = at->next())
-                observe(*candidate.element, *at, level + 1);
-        } else if (value.tag == Tag::Object && may_be(Kind::Struct)) {
-            observe_members(candidate, value, level + 1);
-        } else if (value.tag == Tag::Object && may_be(Kind::Map)) {
-            for (const Node* key : last_keys(value))
-                observe(*candidate.element, key[1], level + 1);
+        switch (value.tag) {
+            case Tag::Null: return;
+            case Tag::Converted: return observe_converted(candidate, value, level);
+            case Tag::Object: return observe_object(candidate, value, level);
+            case Tag::Array:
+                if (!vote(candidate, kArray, value, level) && !candidate.element) return;
+                for (const Node* at = &value + 1; at != value.next(); at = at->next())
+                    observe(made(candidate.element), *at, level + 1);
+                return;
+            default: break;
         }
+        if (has_column_for(candidate, value)) return;
+        if (value.tag == Tag::Number || value.tag == Tag::Real)
+            return observe_number(candidate, value, level);
+        vote(candidate, value.tag == Tag::Text ? kText : kBoolean, value, level);
     }
 
-    bool vote(Candidate& candidate, const Node& value, size_t level) const {
+    void observe_object(Candidate& candidate, const Node& value, size_t level) {
+        const bool has_voted = vote(candidate, kObject, value, level);
+        if (has_voted && !candidate.takes_members && !candidate.entry) {
+            candidate.takes_members = !has_data_as_names(value);
+            if (!candidate.takes_members) made(candidate.entry);
+        }
+        if (candidate.takes_members) return observe_members(candidate, value, level + 1);
+        if (!candidate.entry) return;
+        for (const Node* key : last_keys(value))
+            observe(*candidate.entry, key[1], level + 1);
+    }
+
+    void observe_converted(Candidate& candidate, const Node& value, size_t level) {
+        const Node& converted = value.converted();
+        const Node& original = value.original();
+        if (has_column_for(candidate, converted) || has_column_for(candidate, original)) return;
+        if (converted.tag == Tag::Null || (original.tag == Tag::Object && candidate.known_struct))
+            return observe(candidate, original, level);
+        if (converted.tag == Tag::Text) return observe(candidate, converted, level);
+        Type type = converted.tag == Tag::Decimal
+                        ? Type::decimal(converted.precision, converted.scale)
+                        : Type::of(converted.tag == Tag::Date ? Kind::Date : Kind::Timestamp);
+        if (fits(type, converted) && vote(candidate, kLogical, value, level))
+            candidate.logical = std::move(type);
+    }
+
+    void observe_number(Candidate& candidate, const Node& value, size_t level) {
+        const bool is_written = value.tag == Tag::Number;
+        const bool fits_double = fits(double_, value);
+        const bool is_plain = is_written && is_plain_integer(value.text());
+        if (!fits_double && !(is_plain && fits(wide_integer_, value))) return;
+        if (!vote(candidate, kNumber, value, level)) return;
+        candidate.all_whole = candidate.all_whole && is_written && whole(value.text());
+        if (is_plain) ++candidate.plain_integers;
+    }
+
+    bool vote(Candidate& candidate, Vote vote, const Node& value, size_t level) const {
         const bool first_in_record = candidate.last_record != record_;
+        if (candidate.is_declared) return false;
         if (first_in_record && candidate.records == kInferenceRecordsMax) return false;
         if (value_content(value, level) != Content::Typed) return false;
         if (first_in_record) ++candidate.records;
         candidate.last_record = record_;
-        for (size_t i = 0; i < kVotedTags.size(); ++i)
-            if (kVotedTags[i] == value.tag) ++candidate.votes[i];
-        if (value.tag == Tag::Number) {
-            candidate.all_whole = candidate.all_whole && whole(value.text()).has_value();
-            if (is_plain_integer(value.text())) ++candidate.plain_integers;
-        }
+        ++candidate.votes[vote];
         return true;
     }
 
@@ -137,51 +234,62 @@ class Inference {
         members.reserve(parent.members.size());
         for (const auto& [source, member] : parent.members)
             members.emplace_back(&source, member.get());
-        std::stable_sort(members.begin(), members.end(), [](const auto& a, const auto& b) {
-            return a.second->order < b.second->order;
-        });
+        std::ranges::stable_sort(members, {}, [](const auto& one) { return one.second->order; });
+        const Type* const known = parent.known_struct;
+        size_t count = known != nullptr ? known->children.size() : 0;
+        size_t leaves = known != nullptr ? count_leaves(*known) : 0;
         std::vector<Field> fields;
-        for (const auto& [source, member] : members)
-            if (std::optional<Type> type = decide_type(*member))
-                fields.push_back(Field::wanted(*source, std::move(*type)));
+        for (const auto& [source, member] : members) {
+            const bool is_crowded =
+                &parent != &top_ && count >= kCrowdedMembers && leaves >= kCrowdedLeaves;
+            if (is_crowded && member->order > 0) break;
+            for (Type& type : decide_types(*member)) {
+                count += member->order > 0 ? 1 : 0;
+                leaves += count_leaves(type);
+                fields.push_back(Field::wanted(*source, std::move(type)));
+            }
+        }
         return fields;
     }
 
-    /// Nothing, if there is no new leaf at or below the candidate.
-    std::optional<Type> decide_type(const Candidate& candidate) {
-        const std::optional<Kind> kind =
-            candidate.known != nullptr ? candidate.known->kind : majority(candidate);
-        if (kind == Kind::Struct) {
-            std::vector<Field> members = decide_members(candidate);
-            if (members.empty()) return {};
-            return Type::struct_of(std::move(members));
+    /// Only those with a new leaf.
+    std::vector<Type> decide_types(const Candidate& candidate) {
+        std::array<Vote, kVotes> ranked = {kObject, kArray, kText, kNumber, kBoolean, kLogical};
+        std::ranges::stable_sort(ranked, std::greater<>(),
+                                 [&](Vote vote) { return candidate.votes[vote]; });
+        std::vector<Type> types;
+        for (const Vote vote : ranked) {
+            if (vote == kObject && candidate.takes_members) {
+                std::vector<Field> members = decide_members(candidate);
+                if (!members.empty()) types.push_back(Type::struct_of(std::move(members)));
+            } else if (vote == kObject || vote == kArray) {
+                const auto& inner = vote == kObject ? candidate.entry : candidate.element;
+                for (Type& type : inner ? decide_types(*inner) : std::vector<Type>())
+                    types.push_back(
+                        (vote == kObject ? Type::map_of : Type::array_of)(std::move(type)));
+            } else if (candidate.votes[vote] > 0 && candidate.records >= records_min_) {
+                leaf_records_.push_back(candidate.records);
+                types.push_back(vote == kNumber ? number_type(candidate)
+                                : vote == kLogical
+                                    ? candidate.logical
+                                    : Type::of(vote == kText ? Kind::String : Kind::Boolean));
+            }
         }
-        if (kind == Kind::Array || kind == Kind::Map) {
-            std::optional<Type> inner = decide_type(*candidate.element);
-            if (!inner) return {};
-            if (kind == Kind::Map) return Type::map_of(std::move(*inner));
-            return Type::array_of(std::move(*inner));
-        }
-        if (!kind || candidate.known != nullptr || candidate.records < records_min_) return {};
-        leaf_records_.push_back(candidate.records);
-        return Type::of(*kind);
+        return types;
     }
 
-    static std::optional<Kind> majority(const Candidate& candidate) {
-        const auto most = std::max_element(candidate.votes.begin(), candidate.votes.end());
-        if (*most == 0) return {};
-        switch (kVotedTags[static_cast<size_t>(most - candidate.votes.begin())]) {
-            case Tag::Object: return Kind::Struct;
-            case Tag::Array: return Kind::Array;
-            case Tag::Text: return Kind::String;
-            case Tag::Boolean: return Kind::Boolean;
-            default: break;
-        }
+    Type number_type(const Candidate& candidate) const {
+        const uint64_t numbers = candidate.votes[kNumber];
         // A producer that writes 10.0 has a floating-point field, and will write 10.5 next.
-        return candidate.all_whole && candidate.plain_integers * 2 >= *most ? Kind::Long
-                                                                            : Kind::Double;
+        if (candidate.all_whole && candidate.plain_integers * 2 >= numbers)
+            return Type::of(Kind::Long);
+        const bool all_plain = candidate.plain_integers == numbers;
+        return all_plain ? wide_integer_ : double_;
     }
 
+    const Type double_ = Type::of(Kind::Double);
+    const Type wide_integer_ = Type::decimal(kDecimalDigitsMax, 0);
+    Column scratch_;
     Candidate top_;
     size_t leaves_left_;
     size_t record_ = 0;
@@ -219,11 +327,12 @@ Content member_content(const Node& key, size_t level) {
     return key.size > kSourceNameBytesMax ? std::min(content, Content::BeyondLimits) : content;
 }
 
-std::vector<Field> infer_columns(const Schema& schema, std::span<const Record> records) {
-    Inference inference(schema);
-    Value value;
+std::vector<Field> infer_columns(const Schema& schema, const std::vector<Field>& declared,
+                                 std::span<const Record> records) {
+    Inference inference(schema, declared);
+    JsonRecord value;
     for (const Record& record : records) {
-        if (!record.value || !value.parse_json(record.value->text()).ok()) continue;
+        if (!record.value || !value.parse(record.value->text()).ok()) continue;
         if (value.root().tag == Tag::Object) inference.observe_record(value.root());
     }
     return inference.decide();

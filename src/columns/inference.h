@@ -1,4 +1,4 @@
-// src/columns/inference.h: finds the types of JSON fields that have no column yet.
+// src/columns/inference.h: finds the types of JSON values that fit no column yet.
 #pragma once
 
 #include <cstddef>
@@ -26,6 +26,8 @@ enum class Content : uint8_t {
 Content member_content(const Node& key, size_t level);
 
 /// The fields to add to the schema for these records. Values that are not JSON objects are skipped.
-std::vector<Field> infer_columns(const Schema& schema, std::span<const Record> records);
+/// A declared field gets no column of another type.
+std::vector<Field> infer_columns(const Schema& schema, const std::vector<Field>& declared,
+                                 std::span<const Record> records);
 
 }  // namespace millrace::columns

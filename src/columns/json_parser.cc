@@ -1,9 +1,12 @@
 // src/columns/json_parser.cc: JSON text to the nodes of a Value.
 //
 // Strings without escapes and all numbers point into the text. Nothing is read outside it.
+#include <algorithm>
 #include <bit>
 #include <charconv>
 #include <cstring>
+#include <limits>
+#include <utility>
 
 #include "columns/scalars.h"
 #include "millrace/base/utf8.h"
@@ -13,15 +16,23 @@ namespace millrace::columns {
 
 class JsonParser {
   public:
-    JsonParser(Value& out, std::string_view json)
-        : out_(out), begin_(json.data()), at_(begin_), end_(begin_ + json.size()) {}
+    JsonParser(Value& out, std::string_view json, JsonDialect dialect)
+        : out_(out),
+          begin_(json.data()),
+          at_(begin_),
+          end_(begin_ + json.size()),
+          dialect_(dialect) {}
 
     Status run() {
+        constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";
+        if (dialect_ != JsonDialect::Strict && rest().starts_with(kByteOrderMark))
+            at_ += kByteOrderMark.size();
         if (value(0)) {
             peek();
             if (at_ == end_) return {};
             fail("text follows the value");
         }
+        out_.failed_at_ = static_cast<size_t>(at_ - begin_);
         return {errc_, std::string(problem_) + " at byte " + std::to_string(at_ - begin_)};
     }
 
@@ -36,9 +47,21 @@ class JsonParser {
     char peek() {
         for (; at_ != end_; ++at_) {
             const char c = *at_;
+            if (c == '/' && skip_comment()) continue;
             if (c > ' ' || (c != ' ' && c != '\n' && c != '\t' && c != '\r')) return c;
         }
         return 0;
+    }
+
+    /// Moves to the comment's last character.
+    [[gnu::cold, gnu::noinline]] bool skip_comment() {
+        if (dialect_ != JsonDialect::Commented) return false;
+        size_t last = std::string_view::npos;
+        if (rest().starts_with("//")) last = std::min(rest().find('\n'), rest().size() - 1);
+        if (rest().starts_with("/*") && (last = rest().find("*/", 2)) != std::string_view::npos)
+            ++last;
+        if (last != std::string_view::npos) at_ += last;
+        return last != std::string_view::npos;
     }
 
     bool take(char c) {
@@ -70,10 +93,25 @@ class JsonParser {
             default: break;
         }
         const char* const after = skip_number(at_, end_);
-        if (after == nullptr) return fail("expected a value");
+        if (after == nullptr) return not_finite();
         add(Tag::Number, at_, static_cast<size_t>(after - at_));
         at_ = after;
         return true;
+    }
+
+    [[gnu::cold]] bool not_finite() {
+        constexpr double kInfinity = std::numeric_limits<double>::infinity();
+        constexpr std::pair<std::string_view, double> kWords[] = {
+            {"NaN", std::numeric_limits<double>::quiet_NaN()},
+            {"Infinity", kInfinity},
+            {"-Infinity", -kInfinity}};
+        for (const auto& [spelled, meaning] : kWords) {
+            if (dialect_ != JsonDialect::Produced || !rest().starts_with(spelled)) continue;
+            word(spelled, Tag::Real, 0);
+            out_.nodes_.back().real = meaning;
+            return true;
+        }
+        return fail("expected a value");
     }
 
     bool word(std::string_view spelled, Tag tag, int64_t meaning) {
@@ -186,16 +224,18 @@ class JsonParser {
         uint32_t code = 0;
         if (!code_unit(code)) return fail("an invalid escape");
         if (code >= 0xD800 && code <= 0xDFFF) {
+            const char* const after_high = at_;
             uint32_t low = 0;
-            if (code >= 0xDC00 || !code_unit(low) || low < 0xDC00 || low > 0xDFFF)
+            if (code < 0xDC00 && code_unit(low) && low >= 0xDC00 && low <= 0xDFFF) {
+                code = 0x10000 + ((code - 0xD800) << 10) + (low - 0xDC00);
+            } else if (dialect_ == JsonDialect::Produced) {
+                code = 0xFFFD;
+                at_ = after_high;
+            } else {
                 return fail("half of a surrogate pair");
-            code = 0x10000 + ((code - 0xD800) << 10) + (low - 0xDC00);
+            }
         }
-        static constexpr uint32_t kFirstByte[] = {0x00, 0xC0, 0xE0, 0xF0};
-        int more = code < 0x80 ? 0 : code < 0x800 ? 1 : code < 0x10000 ? 2 : 3;
-        unescaped_ += static_cast<char>(kFirstByte[more] | code >> (6 * more));
-        while (more-- > 0)
-            unescaped_ += static_cast<char>(0x80 | (code >> (6 * more) & 63));
+        append_character(unescaped_, code);
         return true;
     }
 
@@ -203,16 +243,18 @@ class JsonParser {
     const char* const begin_;
     const char* at_;
     const char* const end_;
+    const JsonDialect dialect_;
     std::string unescaped_;
     const char* problem_ = "";
     Errc errc_ = Errc::Corrupt;
 };
 
-Status Value::parse_json(std::string_view json) {
+Status Value::parse_json(std::string_view json, JsonDialect dialect) {
     clear();
+    failed_at_ = 0;
     if (json.size() > kValueBytesMax)
         return {Errc::LimitExceeded, "more than " + std::to_string(kValueBytesMax) + " bytes"};
-    Status status = JsonParser(*this, json).run();
+    Status status = JsonParser(*this, json, dialect).run();
     if (!status.ok()) nodes_.clear();
     return status;
 }

@@ -7,6 +7,7 @@
 #include "columns/column_edits.h"
 #include "columns/field_ids.h"
 #include "columns/inference.h"
+#include "columns/json_records.h"
 #include "columns/scalars.h"
 #include "columns/value_columns.h"
 #include "millrace/base/utf8.h"
@@ -21,6 +22,7 @@ constexpr size_t kFixedBytesPerRow = 36;
 constexpr size_t kCheckedSchemasMax = 1024;
 constexpr size_t kErrorBytesMax = 1024;
 
+using FieldList = std::shared_ptr<const std::vector<Field>>;
 using Bytes = std::optional<std::string_view>;
 
 Bytes bytes_of(const std::optional<ByteView>& view) { return view ? Bytes(view->text()) : Bytes(); }
@@ -41,7 +43,8 @@ size_t push_headers(Column& list, const Type& type, record::HeaderIterator heade
     const std::vector<Field>& members = type.children[0].type.children;
     size_t bytes = 0;
     std::string repaired;
-    for (record::HeaderView header; headers.next(header);) {
+    record::HeaderView header;
+    for (size_t count = 0; count < kHeadersMax && headers.next(header); ++count) {
         if (!is_text(header.key)) header.key = repaired = utf8_repaired(header.key);
         for (size_t i = 0; i < members.size(); ++i) {
             Bytes content;
@@ -87,6 +90,13 @@ void end_row(Batch& batch, const Schema& schema, const Record& record, Bytes val
     ++batch.rows;
 }
 
+bool has_too_many_headers(record::HeaderIterator headers) {
+    size_t count = 0;
+    for (record::HeaderView header; count <= kHeadersMax && headers.next(header);)
+        ++count;
+    return count > kHeadersMax;
+}
+
 bool is_full(const Batch& batch) {
     return batch.rows >= kBatchRowsMax || batch.bytes >= kBatchBytesMax;
 }
@@ -107,7 +117,9 @@ class RowBuilder::Impl {
         reset_batch(rows, schema);
         value_columns_.emplace(schema, rows, options_.format);
         declared_checked_ = false;
+        has_leaves_left_ = leaves_left(schema) > 0;
         checked_.clear();
+        checked_keys_.clear();
     }
 
     Added add(std::span<const Record> records) {
@@ -115,6 +127,7 @@ class RowBuilder::Impl {
             if (lacks(options_.declared)) return {0, Stop::NeedsColumns};
             declared_checked_ = true;
         }
+        may_infer_ = has_leaves_left_;
         for (size_t i = 0; i < records.size(); ++i) {
             if (is_full(rows) || is_full(dead_letters)) return {i, Stop::Full};
             if (const Stop stop = add_first(records.subspan(i)); stop != Stop::Done)
@@ -147,61 +160,93 @@ class RowBuilder::Impl {
 
     Stop add_first(std::span<const Record> records) {
         const Record& record = records.front();
+        if (has_too_many_headers(record.headers)) {
+            static_assert(kHeadersMax == 1'048'576, "in the message");
+            return reject(record, "the record has more than 1048576 headers; these are the first");
+        }
         if (options_.format == Format::Raw) {
             ++counts.rows;
             end_row(rows, schema, record, bytes_of(record.value));
             return Stop::Done;
         }
-        if (record.value)
-            return options_.format == Format::Json ? add_json(records) : add_decoded(record);
-        value_columns_->put_nulls();
+        if (options_.format == Format::Registry) return add_decoded(record);
+        if (record.value) return add_json(records);
+        value_columns_->put(nullptr, nullptr);
         return keep_row(record);
     }
 
     Stop add_json(std::span<const Record> records) {
         const Record& record = records.front();
-        if (const Status parsed = value_.parse_json(record.value->text()); !parsed.ok()) {
+        if (const Status parsed = json_.parse(record.value->text()); !parsed.ok()) {
             const bool limit = parsed.errc() == Errc::LimitExceeded;
             return reject(
                 record, (limit ? "the value has " : "the value is not JSON: ") + parsed.message());
         }
-        if (value_.root().tag != Tag::Object)
+        if (json_.root().tag != Tag::Object)
             return reject(record, "the value is JSON, but not an object");
-        value_columns_->put(value_.root());
-        if (value_columns_->has_new_field() && lacks(infer_columns(schema, records))) {
+        value_columns_->put(&json_.root(), nullptr);
+        // One inference sees all records at hand.
+        if (!value_columns_->misfit_paths().empty() && std::exchange(may_infer_, false) &&
+            lacks(infer_columns(schema, options_.declared, records))) {
             value_columns_->undo();
             return Stop::NeedsColumns;
         }
         return keep_row(record);
     }
 
+    /// `checked` has the lists for which the schema lacks nothing.
+    bool lacks_columns_of(const FieldList& fields, std::set<FieldList>& checked, bool of_key) {
+        if (!fields || checked.contains(fields)) return false;
+        if (of_key ? lacks({Field::wanted(std::string(kKeySource), Type::struct_of(*fields))})
+                   : lacks(*fields)) {
+            return true;
+        }
+        if (checked.size() == kCheckedSchemasMax) checked.clear();
+        checked.insert(fields);
+        return false;
+    }
+
+    bool is_unavailable(const Status& status) {
+        if (status.ok() || status.errc() == Errc::Corrupt) return false;
+        failure = status;
+        return true;
+    }
+
     Stop add_decoded(const Record& record) {
-        value_.clear();
-        const RecordDecoder::Decoded decoded = options_.decoder->decode(record, value_);
-        if (value_.overflowed())
-            return reject(record, "the decoded value is too large or too deep");
-        if (decoded.status.errc() == Errc::Corrupt) return reject(record, decoded.status.message());
-        if (!decoded.status.ok()) {
-            failure = decoded.status;
-            return Stop::Unavailable;
+        if (record.value) {
+            value_.clear();
+            const RecordDecoder::Decoded decoded = options_.decoder->decode(record, value_);
+            if (value_.overflowed())
+                return reject(record, "the decoded value is too large or too deep");
+            if (is_unavailable(decoded.status)) return Stop::Unavailable;
+            if (!decoded.status.ok()) return reject(record, decoded.status.message());
+            if (!value_.complete() || value_.root().tag != Tag::Object)
+                return reject(record, "the decoded value is not an object");
+            if (lacks_columns_of(decoded.fields, checked_, false)) return Stop::NeedsColumns;
         }
-        if (!value_.complete() || value_.root().tag != Tag::Object)
-            return reject(record, "the decoded value is not an object");
-        if (decoded.fields && !checked_.contains(decoded.fields)) {
-            if (lacks(*decoded.fields)) return Stop::NeedsColumns;
-            if (checked_.size() == kCheckedSchemasMax) checked_.clear();
-            checked_.insert(decoded.fields);
+        const Node* key = nullptr;
+        if (record.key) {
+            key_.clear();
+            const RecordDecoder::Decoded decoded = options_.decoder->decode_key(record, key_);
+            if (is_unavailable(decoded.status)) return Stop::Unavailable;
+            if (decoded.status.ok() && key_.complete()) key = &key_.root();
+            if (key != nullptr && lacks_columns_of(decoded.fields, checked_keys_, true))
+                return Stop::NeedsColumns;
         }
-        value_columns_->put(value_.root());
+        value_columns_->put(record.value ? &value_.root() : nullptr, key);
         return keep_row(record);
     }
 
     Stop keep_row(const Record& record) {
         const std::string& extra = value_columns_->extra();
+        if (extra.size() > kExtraBytesMax) {
+            value_columns_->undo();
+            return reject(record, "the values that fit no column are too large as JSON");
+        }
         rows.bytes += value_columns_->bytes();
         end_row(rows, schema, record, extra.empty() ? Bytes() : Bytes(extra));
         ++counts.rows;
-        if (!extra.empty()) ++counts.misfit_rows;
+        if (!value_columns_->misfit_paths().empty()) ++counts.misfit_rows;
         for (const std::string& path : value_columns_->misfit_paths())
             if (counts.misfits.size() < kMisfitPathsMax || counts.misfits.contains(path))
                 ++counts.misfits[path];
@@ -209,20 +254,27 @@ class RowBuilder::Impl {
     }
 
     Stop reject(const Record& record, std::string_view error) {
-        counts.last_error = utf8_repaired(error.substr(0, kErrorBytesMax));
+        std::deque<Rejection>& latest = counts.latest_rejections;
+        if (latest.size() == kLatestRejectionsMax) latest.pop_front();
+        latest.push_back(
+            {record.partition, record.offset, utf8_repaired(error.substr(0, kErrorBytesMax))});
         ++counts.dead_letters;
         end_row(dead_letters, dead_letter_schema_, record, bytes_of(record.value),
-                counts.last_error);
+                latest.back().error);
         return Stop::Done;
     }
 
     RowOptions options_;
     Schema dead_letter_schema_ = dead_letter_schema();
     std::optional<ValueColumns> value_columns_;
+    JsonRecord json_;
     Value value_;
+    Value key_;
     bool declared_checked_ = false;
-    /// The decoder's lists that the schema has all columns for. Only looked up, never walked.
-    std::set<std::shared_ptr<const std::vector<Field>>> checked_;
+    bool has_leaves_left_ = false;
+    bool may_infer_ = false;
+    std::set<FieldList> checked_;  // both only looked up, never walked
+    std::set<FieldList> checked_keys_;
 };
 
 RowBuilder::RowBuilder(RowOptions options, const Schema& schema)

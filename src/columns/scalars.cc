@@ -1,11 +1,13 @@
-// src/columns/scalars.cc: exact decimal numbers, and strict Base64.
+// src/columns/scalars.cc: exact decimal numbers, ISO 8601, UTF-8 and strict Base64.
 #include "columns/scalars.h"
 
 #include <algorithm>
 #include <charconv>
 
+#include "millrace/base/dates.h"
 #include "millrace/base/encoding.h"
 #include "millrace/base/text.h"
+#include "millrace/base/utf8.h"
 
 namespace millrace::columns {
 namespace {
@@ -104,6 +106,44 @@ std::string decimal_text(Int128 unscaled, int scale) {
     if (negative) text += '-';
     std::reverse(text.begin(), text.end());
     return text;
+}
+
+std::optional<int64_t> parse_written_time(std::string_view text) {
+    constexpr size_t kMinuteEnd = 16;
+    constexpr size_t kTimeBytesMax = 100;
+    if (const std::optional<int64_t> micros = parse_timestamp(text)) return micros;
+    if (text.size() < kMinuteEnd || text.size() > kTimeBytesMax) return {};
+    const size_t zone_at =
+        std::min(text.find_first_not_of("0123456789:.,", kMinuteEnd), text.size());
+    std::string strict(text.substr(0, zone_at));
+    std::ranges::replace(strict, ',', '.');
+    if (zone_at == kMinuteEnd) strict += ":00";
+    std::string_view zone = trimmed(text.substr(zone_at));
+    // Java and Go write the zone's name after the offset.
+    if (const size_t name = zone.find_first_of("[ "); name != 0) zone = zone.substr(0, name);
+    if (zone.empty() || zone == "UTC") return parse_timestamp(strict + "Z");
+    strict += zone;
+    if (zone.size() == 3) strict += ":00";
+    if (zone.size() == 5) strict.insert(strict.size() - 2, ":");
+    return parse_timestamp(strict);
+}
+
+char32_t take_character(std::string_view& text) {
+    const auto first = static_cast<uint8_t>(text.front());
+    const Utf8Piece piece = first < 0x80 ? Utf8Piece{1, true} : utf8_piece(text);
+    char32_t code = first & (piece.bytes == 1 ? 0x7FU : 0x7FU >> piece.bytes);
+    for (const char more : text.substr(1, piece.bytes - 1))
+        code = code << 6 | (static_cast<uint8_t>(more) & 63U);
+    text.remove_prefix(piece.bytes);
+    return piece.character ? code : 0xFFFD;
+}
+
+void append_character(std::string& text, char32_t code) {
+    static constexpr uint32_t kFirstByte[] = {0x00, 0xC0, 0xE0, 0xF0};
+    int more = code < 0x80 ? 0 : code < 0x800 ? 1 : code < 0x10000 ? 2 : 3;
+    text += static_cast<char>(kFirstByte[more] | code >> (6 * more));
+    while (more-- > 0)
+        text += static_cast<char>(0x80 | (code >> (6 * more) & 63));
 }
 
 std::optional<std::string> parse_base64(std::string_view text) {

@@ -1,4 +1,4 @@
-// src/columns/scalars.h: numbers and bytes to and from text, without rounding.
+// src/columns/scalars.h: numbers, times, characters and bytes to and from text, without rounding.
 #pragma once
 
 #include <cstdint>
@@ -28,6 +28,13 @@ std::optional<Int128> scaled(std::string_view number, int precision, int scale);
 /// If the number is whole and within 64 bits. REQUIRES: is_number.
 std::optional<int64_t> whole(std::string_view number);
 std::string decimal_text(Int128 unscaled, int scale);
+
+/// ISO 8601 as programs write it, in microseconds. A time without a zone counts as UTC.
+std::optional<int64_t> parse_written_time(std::string_view text);
+
+/// Takes one character off UTF-8 text that is not empty. Other bytes give U+FFFD.
+char32_t take_character(std::string_view& text);
+void append_character(std::string& text, char32_t code);
 
 /// Only what encode_base64() writes, so that no two texts give the same bytes.
 std::optional<std::string> parse_base64(std::string_view text);

@@ -4,56 +4,25 @@
 #include <algorithm>
 #include <utility>
 
+#include "columns/column_names.h"
 #include "columns/field_ids.h"
-#include "millrace/base/text.h"
 #include "millrace/base/utf8.h"
 
 namespace millrace::columns {
 namespace {
-
-constexpr size_t kColumnNameBytesMax = 128;
-
-/// Iceberg and Spark use these for top-level columns of their own.
-constexpr std::string_view kReservedNames[] = {
-    "_file",     "_pos",         "_deleted",        "_spec_id",          "_partition",
-    "_metadata", "_change_type", "_commit_version", "_commit_timestamp", "_row_id"};
 
 void append_fixed(Schema& schema, const char* name, Type type) {
     schema.fields.push_back(Field::wanted(name, std::move(type)));
     number_new_fields(schema.fields.back(), schema.last_id);
 }
 
-size_t count_leaves(const Type& type) {
-    size_t count = type.nested() ? 0 : 1;
-    for (const Field& child : type.children)
-        count += count_leaves(child.type);
-    return count;
-}
-
-/// One '_' for each character that is no ASCII letter or digit.
-std::string plain_name(std::string_view source) {
-    std::string name;
-    for (; !source.empty() && name.size() < kColumnNameBytesMax;
-         source.remove_prefix(utf8_piece(source).bytes)) {
-        const char c = source.front();
-        const bool kept = (c >= '0' && c <= '9') || ((c | 0x20) >= 'a' && (c | 0x20) <= 'z');
-        name += kept ? c : '_';
-    }
-    return name.empty() ? "_" : name;
-}
-
-std::string free_name(std::string_view source, const std::vector<Field>& siblings, size_t level) {
-    const auto taken = [&](std::string_view name) {
-        for (const std::string_view reserved : kReservedNames)
-            if (level == 1 && same_but_case(reserved, name)) return true;
-        return std::any_of(siblings.begin(), siblings.end(),
-                           [&](const Field& field) { return same_but_case(field.name, name); });
-    };
-    const std::string plain = plain_name(source);
-    std::string name = plain;
-    for (int suffix = 2; taken(name); ++suffix)
-        name.assign(plain).append("_").append(std::to_string(suffix));
-    return name;
+/// Whether a column of one type holds every value of another. Neither is nested.
+bool covers(const Type& column, const Type& wanted) {
+    const auto is_integer = [](Kind kind) { return kind >= Kind::Byte && kind <= Kind::Long; };
+    if (is_integer(column.kind) && is_integer(wanted.kind)) return column.kind >= wanted.kind;
+    if (column.kind == Kind::Double && wanted.kind == Kind::Float) return true;
+    return column.kind == wanted.kind && column.scale >= wanted.scale &&
+           column.precision - column.scale >= wanted.precision - wanted.scale;
 }
 
 /// Adds fields without ids while leaves are left.
@@ -64,30 +33,34 @@ class ColumnAdder {
     void merge(std::vector<Field>& fields, const std::vector<Field>& wanted, size_t level) {
         for (const Field& want : wanted) {
             if (leaves_ == 0) return;
-            const auto known = std::find_if(fields.begin(), fields.end(), [&](const Field& field) {
-                return field.source == want.source &&
-                       (level > 1 || field.id == 0 || !is_fixed(field));
-            });
-            if (known != fields.end()) {
-                extend(known->type, want.type, level);
-                continue;
-            }
+            const auto takes_it = [&](Field& field) {
+                return field.source == want.source && (level > 1 || !is_fixed(field)) &&
+                       extend(field.type, want.type, level);
+            };
+            if (std::ranges::any_of(fields, takes_it)) continue;
             if (want.source.size() > kSourceNameBytesMax || !is_utf8(want.source)) continue;
             std::optional<Type> type = within_limits(want.type, level);
             if (!type) continue;
             Field field = Field::wanted(want.source, std::move(*type));
-            field.name = free_name(want.source, fields, level);
+            field.name = column_name(field, fields, level);
             fields.push_back(std::move(field));
         }
     }
 
   private:
-    void extend(Type& type, const Type& wanted, size_t level) {
-        if (type.kind != wanted.kind || !type.nested()) return;
-        if (type.kind == Kind::Struct)
-            merge(type.children, wanted.children, level + 1);
-        else
-            extend(type.children.back().type, wanted.children.back().type, level + 1);
+    /// False if the wanted type needs another column.
+    bool extend(Type& type, const Type& wanted, size_t level) {
+        const auto takes_objects = [](const Type& one) {
+            return one.kind == Kind::Map || (one.kind == Kind::Struct && one.form != Form::Wrapped);
+        };
+        if (type.form != wanted.form && type.form != Form::Unknown && wanted.form != Form::Unknown)
+            return false;
+        if (!type.nested() || !wanted.nested()) return covers(type, wanted);
+        if (type.kind != wanted.kind) return takes_objects(type) && takes_objects(wanted);
+        if (type.kind != Kind::Struct)
+            return extend(type.children.back().type, wanted.children.back().type, level + 1);
+        merge(type.children, wanted.children, level + 1);
+        return true;
     }
 
     std::optional<Type> within_limits(const Type& wanted, size_t level) {
@@ -98,6 +71,7 @@ class ColumnAdder {
         }
         if (wanted.kind == Kind::Struct) {
             Type type = Type::of(Kind::Struct);
+            type.form = wanted.form;
             merge(type.children, wanted.children, level + 1);
             if (type.children.empty()) return {};
             return type;
@@ -150,6 +124,13 @@ void number_new_fields(Field& field, int32_t& last_id) {
     if (field.id == 0) last_id = number_field(field, last_id + 1);
     for (Field& child : field.type.children)
         number_new_fields(child, last_id);
+}
+
+size_t count_leaves(const Type& type) {
+    size_t count = type.nested() ? 0 : 1;
+    for (const Field& child : type.children)
+        count += count_leaves(child.type);
+    return count;
 }
 
 size_t leaves_left(const Schema& schema) {

@@ -14,6 +14,7 @@ namespace {
 
 constexpr std::string_view kIdKey = "millrace.id";
 constexpr std::string_view kSourceKey = "millrace.source";
+constexpr std::string_view kFormKey = "millrace.form";
 /// Leaves room below Iceberg's reserved ids for every field that a text can hold.
 constexpr int32_t kStoredIdMax = 1 << 30;
 /// Other writers may nest deeper than kLevelsMax.
@@ -48,6 +49,10 @@ void write_struct(std::string& out, const std::vector<Field>& fields) {
             append_json_string(out += ',', kSourceKey);
             append_json_string(out += ':', field.source);
         }
+        if (const Form form = field.type.innermost().form; form != Form::Unknown) {
+            append_json_string(out += ',', kFormKey);
+            out += form == Form::Plain ? R"(:"plain")" : R"(:"wrapped")";
+        }
         if (!field.other_metadata.empty()) out.append(",").append(field.other_metadata);
         out += "}}";
     }
@@ -72,8 +77,18 @@ Status read_metadata(const Node& metadata, Field& field) {
         const Node& value = key[1];
         if (key->text() == "delta.invariants")
             return {Errc::Unsupported, "column " + field.name + " has an invariant"};
-        if (key->text() == kIdKey) {
-            const int64_t id = value.tag == Tag::Number ? whole(value.text()).value_or(0) : 0;
+        if (key->text() == "delta.generationExpression" ||
+            key->text().starts_with("delta.identity.")) {
+            return {Errc::Unsupported, "column " + field.name + " is generated"};
+        }
+        if (key->text() == kFormKey &&
+            (text_of(&value) == "plain" || text_of(&value) == "wrapped")) {
+            field.type.innermost().form = value.text() == "plain" ? Form::Plain : Form::Wrapped;
+        } else if (key->text() == kIdKey) {
+            // deltalake turns the numbers of metadata into strings.
+            const bool has_number =
+                value.tag == Tag::Number || (value.tag == Tag::Text && is_number(value.text()));
+            const int64_t id = has_number ? whole(value.text()).value_or(0) : 0;
             if (id < 1 || id > kStoredIdMax) return malformed_schema();
             field.id = static_cast<int32_t>(id);
         } else if (key->text() == kSourceKey) {

@@ -71,9 +71,20 @@ Type Type::map_of(Type value) {
     return type;
 }
 
+Type Type::wrapped(Type type) {
+    type.form = Form::Wrapped;
+    return type;
+}
+
+Type& Type::innermost() { return kind > Kind::Struct ? children.back().type.innermost() : *this; }
+
+const Type& Type::innermost() const {
+    return kind > Kind::Struct ? children.back().type.innermost() : *this;
+}
+
 bool Type::operator==(const Type& other) const {
     return kind == other.kind && precision == other.precision && scale == other.scale &&
-           children == other.children;
+           form == other.form && children == other.children;
 }
 
 Field Field::wanted(std::string source, Type type) {

@@ -35,8 +35,8 @@ void append_time(std::string& out, const Node& node) {
         out += std::to_string(value);
 }
 
-void append_nested(std::string& out, const Node& node) {
-    const bool object = node.tag == Tag::Object;
+void append_nested(std::string& out, const Node& node, JsonTexts texts) {
+    const bool object = node.tag != Tag::Array;
     out += object ? '{' : '[';
     for (const Node* at = &node + 1; at != node.next(); at = at->next()) {
         if (at != &node + 1) out += ',';
@@ -45,7 +45,7 @@ void append_nested(std::string& out, const Node& node) {
             out += ':';
             ++at;
         }
-        append_json(out, *at);
+        append_json(out, *at, texts);
     }
     out += object ? '}' : ']';
 }
@@ -78,7 +78,7 @@ void append_json_string(std::string& out, std::string_view text) {
     out += '"';
 }
 
-void append_json(std::string& out, const Node& node) {
+void append_json(std::string& out, const Node& node, JsonTexts texts) {
     switch (node.tag) {
         case Tag::Null: out += "null"; break;
         case Tag::Boolean: out += node.integer != 0 ? "true" : "false"; break;
@@ -94,7 +94,15 @@ void append_json(std::string& out, const Node& node) {
         case Tag::Timestamp:
         case Tag::Date: append_time(out, node); break;
         case Tag::Object:
-        case Tag::Array: append_nested(out, node); break;
+        case Tag::Branch:
+        case Tag::Array: append_nested(out, node, texts); break;
+        case Tag::Converted:
+            append_json(out,
+                        node.converted().tag == Tag::Null ? node.original() : node.converted());
+            break;
+        case Tag::JsonText:
+            append_json(out, texts == JsonTexts::AsValues ? node.original() : node.converted());
+            break;
     }
 }
 
@@ -195,17 +203,38 @@ void Value::key(std::string_view name) {
 }
 
 void Value::begin_json_text() {
-    if (json_text_depth_++ == 0) json_text_start_ = nodes_.size();
+    if (json_text_depth_++ == 0) begin_nested(Tag::JsonText);
 }
 
 void Value::end_json_text() {
     if (--json_text_depth_ > 0 || overflowed_) return;
-    MILLRACE_ASSERT(json_text_start_ < nodes_.size(), "JSON text needs a value");
-    if (nodes_[json_text_start_].tag == Tag::Null) return;
+    const size_t start = open_.back();
+    MILLRACE_ASSERT(start + 1 < nodes_.size(), "JSON text needs a value");
+    if (nodes_[start + 1].tag == Tag::Null) {
+        nodes_.resize(start);
+        open_.pop_back();
+        return null();
+    }
     std::string json;
-    append_json(json, nodes_[json_text_start_]);
-    nodes_.resize(json_text_start_);
+    append_json(json, nodes_[start + 1]);
     push_text(Tag::Text, json);
+    end_nested();
 }
+
+void Value::begin_converted() { begin_nested(Tag::Converted); }
+
+void Value::end_converted(const Logical& logical) {
+    if (overflowed_) return;
+    MILLRACE_ASSERT(open_.back() + 1 < nodes_.size(), "a logical type needs a value");
+    push_meaning(logical, nodes_[open_.back() + 1]);
+    end_nested();
+}
+
+void Value::begin_branch(std::string_view name) {
+    begin_nested(Tag::Branch);
+    key(name);
+}
+
+void Value::end_branch() { end_nested(); }
 
 }  // namespace millrace::columns

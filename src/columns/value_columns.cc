@@ -1,6 +1,11 @@
 // src/columns/value_columns.cc: walks a value and the schema together.
+//
+// A field may have several columns, of different types. A value goes into each one that it fits.
 #include "columns/value_columns.h"
 
+#include <algorithm>
+#include <array>
+#include <cmath>
 #include <utility>
 
 #include "columns/column_edits.h"
@@ -14,72 +19,106 @@ namespace millrace::columns {
 namespace {
 
 constexpr size_t kMisfitPathBytesMax = 200;
+constexpr Node kNoMembers = Node::empty_object();
 
-void begin_extra_member(std::string& extra, std::string_view name) {
-    if (extra.empty()) extra += '{';
-    if (extra.back() != '{') extra += ',';
-    append_json_string(extra, name);
-    extra += ':';
+/// Avro's primitive types.
+std::array<std::string_view, 2> branch_names_of(Tag tag) {
+    switch (tag) {
+        case Tag::Boolean: return {"boolean"};
+        case Tag::Integer: return {"int", "long"};
+        case Tag::Real: return {"float", "double"};
+        case Tag::Text: return {"string"};
+        case Tag::Bytes: return {"bytes"};
+        default: return {};
+    }
+}
+
+bool is_json_column(const Type& type) {
+    return type.kind == Kind::String && type.form == Form::Wrapped;
+}
+
+const Node& as_written(const Node& value) {
+    return value.tag == Tag::Converted || value.tag == Tag::JsonText ? value.original() : value;
 }
 
 }  // namespace
 
-ValueColumns::ValueColumns(const Schema& schema, Batch& batch, Format format)
-    : format_(format), leaves_left_(leaves_left(schema) > 0) {
-    for (size_t i = 0; i < schema.fields.size(); ++i)
-        if (!is_fixed(schema.fields[i])) add_slot(top_, schema.fields[i], batch.columns[i]);
+ValueColumns::ValueColumns(const Schema& schema, Batch& batch, Format format) : format_(format) {
+    for (size_t i = 0; i < schema.fields.size(); ++i) {
+        if (is_fixed(schema.fields[i])) continue;
+        add_member(top_, schema.fields[i], batch.columns[i]);
+        top_slots_.push_back({&schema.fields[i].type, &batch.columns[i]});
+    }
+    for (const Place& member : top_.members)
+        top_cells_ += member.cells;
+    if (const auto key = top_.by_source.find(kKeySource);
+        key != top_.by_source.end() && format == Format::Registry) {
+        key_place_ = &top_.members[key->second];
+    }
 }
 
-void ValueColumns::add_slot(Slot& parent, const Field& field, Column& column) {
-    Slot slot;
-    slot.type = &field.type;
-    slot.column = &column;
-    slot.source = field.source;
-    slot.level = parent.level + 1;
-    slot.shadowed = !parent.by_source.emplace(slot.source, parent.children.size()).second;
-    for (size_t i = 0; i < field.type.children.size(); ++i)
-        add_slot(slot, field.type.children[i], column.children[i]);
-    if (parent.type == nullptr || parent.type->kind == Kind::Struct) parent.cells += slot.cells;
-    parent.children.push_back(std::move(slot));
+void ValueColumns::add_member(Struct& parent, const Field& field, Column& column) {
+    const auto [found, is_new] = parent.by_source.emplace(field.source, parent.members.size());
+    if (is_new) parent.members.emplace_back().source = field.source;
+    add_column(parent.members[found->second], field.type, column);
 }
 
-void ValueColumns::begin_row() {
-    has_new_field_ = false;
-    cells_ = top_.cells;
+void ValueColumns::add_column(Place& place, const Type& type, Column& column) {
+    const Slot slot{&type, &column};
+    const auto inner = [](std::unique_ptr<Place>& made) -> Place& {
+        if (!made) made = std::make_unique<Place>();
+        return *made;
+    };
+    place.is_simple = place.cells++ == 0 && !type.nested() && !is_json_column(type);
+    std::unique_ptr<Struct>& record = type.form == Form::Wrapped ? place.branches : place.record;
+    if (!type.nested()) {
+        place.leaves.push_back(slot);
+    } else if (type.kind == Kind::Array) {
+        place.arrays.push_back(slot);
+        add_column(inner(place.element), type.children[0].type, column.children[0]);
+    } else if (type.kind == Kind::Map && type.children[0].type.kind == Kind::String) {
+        place.maps.push_back(slot);
+        add_column(inner(place.entry), type.children[1].type, column.children[1]);
+    } else if (type.kind == Kind::Struct && !record) {
+        record = std::make_unique<Struct>();
+        record->slot = slot;
+        for (size_t i = 0; i < type.children.size(); ++i)
+            add_member(*record, type.children[i], column.children[i]);
+        for (const Place& member : record->members)
+            place.cells += member.cells;
+    } else {
+        place.unused.push_back(slot);
+    }
+}
+
+void ValueColumns::put_null(const Slot& slot) { push_null(*slot.column, *slot.type); }
+
+void ValueColumns::put(const Node* object, const Node* key) {
+    cells_ = top_cells_;
     text_bytes_ = 0;
     extra_.clear();
     misfit_paths_.clear();
-}
-
-void ValueColumns::put(const Node& object) {
-    begin_row();
-    put_members(top_, object, false);
-    if (!extra_.empty()) extra_ += '}';
-}
-
-void ValueColumns::put_nulls() {
-    begin_row();
-    for (Slot& slot : top_.children)
-        push_null(*slot.column, *slot.type);
+    put_members(top_, object != nullptr ? *object : kNoMembers, {}, key);
+    if (object == nullptr || !extra_.empty()) return;
+    for (const Node* name = object + 1; name != object->next(); name = name[1].next())
+        if (name[1].tag != Tag::Null) return;
+    extra_ = "{}";  // else the row would be that of a tombstone
 }
 
 void ValueColumns::undo() {
-    for (Slot& slot : top_.children)
+    for (const Slot& slot : top_slots_)
         truncate_column(*slot.column, *slot.type, slot.column->length - 1);
 }
 
-void ValueColumns::match_members(Slot& slot, const Node& object,
+void ValueColumns::match_members(Struct& record, const Node& object,
                                  std::vector<const Node*>& unknown) {
-    std::vector<Slot>& members = slot.children;
-    for (Slot& member : members)
-        member.value = nullptr;
+    std::vector<Place>& members = record.members;
     size_t index = 0;  // records mostly have the order of the columns
     const Node* const end = object.next();
     for (const Node* key = &object + 1; key != end; key = key[1].next()) {
-        if (index == members.size() || members[index].source != key->text() ||
-            members[index].shadowed) {
-            const auto found = slot.by_source.find(key->text());
-            if (found == slot.by_source.end()) {
+        if (index == members.size() || members[index].source != key->text()) {
+            const auto found = record.by_source.find(key->text());
+            if (found == record.by_source.end()) {
                 unknown.push_back(key);
                 continue;
             }
@@ -87,89 +126,216 @@ void ValueColumns::match_members(Slot& slot, const Node& object,
         }
         members[index++].value = key + 1;
     }
-    keep_last_keys(unknown);
+    if (!unknown.empty()) keep_last_keys(unknown);
 }
 
-bool ValueColumns::put_members(Slot& slot, const Node& object, bool whole) {
+void ValueColumns::put_members(Struct& record, const Node& object, Step step, const Node* key) {
     std::vector<const Node*> unknown;
-    match_members(slot, object, unknown);
-    for (Slot& member : slot.children) {
-        if (member.value != nullptr) {
-            const size_t length = member.column->length;
-            if (put_value(member, *member.value, whole)) continue;
-            if (whole) return false;
-            truncate_column(*member.column, *member.type, length);
-            add_misfit(member.source, *member.value);
+    match_members(record, object, unknown);
+    frames_.push_back({step, Kind::Struct});
+    for (Place& member : record.members) {
+        const Node* const value = std::exchange(member.value, nullptr);
+        if (&member != key_place_) [[likely]] {
+            put_value(member, value, {member.source});
+            continue;
         }
-        push_null(*member.column, *member.type);
+        if (value != nullptr) add_extra({member.source}, *value, true);
+        ++held_;  // the row has the key's bytes
+        put_value(member, key, {member.source});
+        --held_;
     }
-    for (const Node* key : unknown) {
-        const Content content = member_content(*key, slot.level + 1);
-        if (content == Content::Empty) continue;
-        has_new_field_ |= content == Content::Typed && leaves_left_;
-        if (whole) return false;
-        add_misfit(key->text(), key[1]);
+    for (const Node* name : unknown) {
+        if (name[1].tag == Tag::Null) continue;
+        add_extra({name->text()}, name[1], member_content(*name, frames_.size()) != Content::Empty);
     }
-    return true;
+    leave();
+    if (record.slot.column != nullptr) end_value(*record.slot.column);
 }
 
-bool ValueColumns::put_value(Slot& slot, const Node& value, bool whole) {
-    if (value.tag == Tag::Null) {
-        push_null(*slot.column, *slot.type);
+inline void ValueColumns::put_value(Place& place, const Node* value, Step step) {
+    static constexpr Node kNull;
+    if (value == nullptr) value = &kNull;
+    if (!place.is_simple || value->tag >= Tag::Object) return put_any(place, *value, step);
+    const Slot& leaf = place.leaves.front();
+    if (value->tag == Tag::Null) return put_null(leaf);
+    text_bytes_ += value->size;
+    if (push_if_fits(*leaf.column, *leaf.type, *value, format_)) return;
+    put_null(leaf);
+    add_extra(step, *value, true);
+}
+
+bool ValueColumns::put_leaf(const Slot& leaf, const Node& value) {
+    const Type& type = *leaf.type;
+    const auto push = [&](const Node& single) {
+        if (single.tag == Tag::Null || single.tag >= Tag::Object) return false;
+        text_bytes_ += single.size;
+        return push_if_fits(*leaf.column, type, single, format_);
+    };
+    if (is_json_column(type) && value.tag != Tag::Null && value.tag != Tag::JsonText) {
+        std::string json;
+        append_json(json, value, JsonTexts::AsValues);
+        text_bytes_ += json.size();
+        push_bytes(*leaf.column, json);
         return true;
     }
-    if (!slot.type->nested()) {
-        text_bytes_ += value.size;
-        return push_if_fits(*slot.column, *slot.type, value, format_);
+    if (type.kind == Kind::Boolean && type.form == Form::Wrapped && value.tag == Tag::Object) {
+        static constexpr Node kTrue = Node::true_value();
+        return push(kTrue) && value.size == 0;
     }
-    if (value.tag != (slot.type->kind == Kind::Array ? Tag::Array : Tag::Object)) return false;
-    if (slot.type->kind != Kind::Struct) return put_entries(slot, value);
-
-    path_.push_back(slot.source);
-    const bool fits = put_members(slot, value, whole);
-    if (opened_ == path_.size()) {
-        extra_ += '}';
-        --opened_;
-    }
-    path_.pop_back();
-    if (fits) end_value(*slot.column);
-    return fits;
+    const bool takes_converted = value.tag == Tag::JsonText
+                                     ? type.kind == Kind::String && type.form != Form::Plain
+                                     : value.tag == Tag::Converted && type.kind != Kind::Binary;
+    if ((takes_converted && push(value.converted())) || push(as_written(value))) return true;
+    put_null(leaf);
+    return false;
 }
 
-bool ValueColumns::put_entries(Slot& slot, const Node& value) {
-    const auto put_entry = [&](Slot& child, const Node& node) {
-        cells_ += child.cells;
-        return cells_ <= kRowCellsMax && put_value(child, node, true);
-    };
-    if (value.tag == Tag::Array) {
-        for (const Node* at = &value + 1; at != value.next(); at = at->next())
-            if (!put_entry(slot.children[0], *at)) return false;
-    } else {
-        if (slot.children[0].type->kind != Kind::String) return false;
-        for (const Node* key : last_keys(value))
-            if (!put_entry(slot.children[0], *key) || !put_entry(slot.children[1], key[1]))
-                return false;
+void ValueColumns::put_any(Place& place, const Node& value, Step step) {
+    const bool is_branch = value.tag == Tag::Branch;
+    const Node& inner = is_branch ? (&value)[2] : value;
+    const Node& written = as_written(inner);
+    bool is_held = false;
+    for (const Slot& leaf : place.leaves)
+        is_held |= put_leaf(leaf, inner);
+
+    Struct* record = place.record.get();
+    Struct* branches = place.branches.get();
+    // Older releases did not note which structs are unions.
+    if (is_branch && branches == nullptr && record != nullptr &&
+        record->slot.type->form == Form::Unknown) {
+        std::swap(record, branches);
     }
-    end_entries(*slot.column);
+    if (branches != nullptr && is_branch) {
+        put_members(*branches, value, step);
+        is_held = true;
+    } else if (branches != nullptr) {
+        put_as_branch(*branches, value, step);
+    }
+
+    held_ += is_held ? 1 : 0;
+    bool is_placed = record != nullptr && written.tag == Tag::Object;
+    if (is_placed) {
+        put_members(*record, written, step);
+    } else if (record != nullptr) {
+        put_null(record->slot);
+    }
+    if (is_placed || !put_entries(place, written, step)) {
+        std::ranges::for_each(place.maps, put_null);
+    } else {
+        is_placed = true;
+    }
+    if (put_elements(place, written, step)) {
+        is_placed = true;
+    } else {
+        std::ranges::for_each(place.arrays, put_null);
+    }
+    std::ranges::for_each(place.unused, put_null);
+    held_ -= is_held ? 1 : 0;
+    if (!is_held && !is_placed && value.tag != Tag::Null) add_extra(step, value, true);
+}
+
+/// The field was a union in another version of its schema. The value has a column of its own too.
+void ValueColumns::put_as_branch(Struct& branches, const Node& value, Step step) {
+    const Node& written = as_written(value);
+    Tag tag = written.tag;
+    const auto is_its_branch = [&](const Place& branch) {
+        if (tag == Tag::Array) return !branch.arrays.empty();
+        if (tag == Tag::Object) return branch.record || !branch.maps.empty();
+        return std::ranges::count(branch_names_of(tag), branch.source) > 0;
+    };
+    if (std::ranges::none_of(branches.members, is_its_branch)) {
+        if (written.tag == Tag::Integer) tag = Tag::Real;
+        if (written.tag == Tag::Real && written.real == std::trunc(written.real))
+            tag = Tag::Integer;
+    }
+    if (std::ranges::count_if(branches.members, is_its_branch) != 1) return put_null(branches.slot);
+    std::ranges::find_if(branches.members, is_its_branch)->value = &value;
+    ++held_;
+    put_members(branches, kNoMembers, step);
+    --held_;
+}
+
+bool ValueColumns::take_cells(size_t count) {
+    if (cells_ + count > kRowCellsMax) return false;
+    cells_ += count;
     return true;
 }
 
-void ValueColumns::add_misfit(std::string_view name, const Node& value) {
-    for (; opened_ < path_.size(); ++opened_) {
-        begin_extra_member(extra_, path_[opened_]);
-        extra_ += '{';
+bool ValueColumns::put_elements(Place& place, const Node& value, Step step) {
+    if (value.tag != Tag::Array || place.arrays.empty()) return false;
+    size_t count = 0;
+    for (const Node* at = &value + 1; at != value.next(); at = at->next())
+        ++count;
+    if (!take_cells(count * place.element->cells)) return false;
+    frames_.push_back({step, Kind::Array});
+    size_t index = 0;
+    for (const Node* at = &value + 1; at != value.next(); at = at->next())
+        put_value(*place.element, at, {{}, index++});
+    leave();
+    for (const Slot& array : place.arrays)
+        end_entries(*array.column);
+    return true;
+}
+
+bool ValueColumns::put_entries(Place& place, const Node& value, Step step) {
+    if (value.tag != Tag::Object || place.maps.empty()) return false;
+    const std::vector<const Node*> keys = last_keys(value);
+    if (!take_cells(keys.size() * (place.entry->cells + place.maps.size()))) return false;
+    frames_.push_back({step, Kind::Map});
+    for (const Node* key : keys) {
+        for (const Slot& map : place.maps)
+            push_bytes(map.column->children[0], key->text());
+        text_bytes_ += key->size * place.maps.size();
+        put_value(*place.entry, key + 1, {key->text()});
     }
-    begin_extra_member(extra_, name);
+    leave();
+    for (const Slot& map : place.maps)
+        end_entries(*map.column);
+    return true;
+}
+
+// --- kafka_extra
+
+void ValueColumns::leave() {
+    if (opened_ == frames_.size()) {
+        extra_ += frames_.back().kind == Kind::Array ? ']' : '}';
+        --opened_;
+    }
+    frames_.pop_back();
+}
+
+/// An element keeps its index: nulls stand for those before it.
+void ValueColumns::begin_extra(Frame& parent, Step step) {
+    if (parent.written++ > 0) extra_ += ',';
+    if (parent.kind != Kind::Array) {
+        append_json_string(extra_, step.name);
+        extra_ += ':';
+    }
+    for (; parent.kind == Kind::Array && parent.written <= step.index; ++parent.written)
+        extra_ += "null,";
+}
+
+void ValueColumns::add_extra(Step step, const Node& value, bool is_misfit) {
+    if (held_ > 0) return;
+    for (; opened_ < frames_.size(); ++opened_) {
+        if (opened_ > 0) begin_extra(frames_[opened_ - 1], frames_[opened_].step);
+        extra_ += frames_[opened_].kind == Kind::Array ? '[' : '{';
+    }
+    begin_extra(frames_.back(), step);
     append_json(extra_, value);
 
-    if (misfit_paths_.size() == kMisfitPathsMax) return;
+    if (!is_misfit || misfit_paths_.size() == kMisfitPathsMax) return;
     std::string path;
-    for (const std::string_view outer : path_)
-        path.append(outer).append(".");
-    path += name.substr(0, kMisfitPathBytesMax + 1);
+    for (size_t i = 0; i < frames_.size() && path.size() <= kMisfitPathBytesMax; ++i) {
+        if (frames_[i].kind != Kind::Struct) continue;
+        if (i > 0) path += '.';
+        const std::string_view name = i + 1 < frames_.size() ? frames_[i + 1].step.name : step.name;
+        path += name.substr(0, kMisfitPathBytesMax + 1);
+    }
     if (path.size() > kMisfitPathBytesMax)
         path = utf8_repaired(path.substr(0, kMisfitPathBytesMax));
-    misfit_paths_.push_back(std::move(path));
+    if (misfit_paths_.empty() || misfit_paths_.back() != path)
+        misfit_paths_.push_back(std::move(path));
 }
 
 }  // namespace millrace::columns

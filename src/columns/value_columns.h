@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstddef>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <unordered_map>
@@ -18,17 +19,15 @@ class ValueColumns {
   public:
     ValueColumns(const Schema& schema, Batch& batch, Format format);
 
-    /// Appends one value to each column. The functions below tell about this row.
-    void put(const Node& object);
-    void put_nulls();
+    /// Appends one value to each column. `object` is null for a tombstone, and `key` for a key
+    /// without a schema. The functions below tell about this row.
+    void put(const Node* object, const Node* key);
     /// Takes the row back.
     void undo();
 
-    /// A misfit is a field without a column, and the limits would allow one.
-    bool has_new_field() const { return has_new_field_; }
-    /// The misfits as a JSON object, or "".
+    /// What no column has, as a JSON object, or "".
     const std::string& extra() const { return extra_; }
-    /// At most kMisfitPathsMax.
+    /// Of the misfits, at most kMisfitPathsMax. {} and [] without a column do not count.
     const std::vector<std::string>& misfit_paths() const { return misfit_paths_; }
     /// An estimate of what the buffers grew by.
     size_t bytes() const { return cells_ * sizeof(int64_t) + text_bytes_; }
@@ -37,36 +36,70 @@ class ValueColumns {
     struct Slot {
         const Type* type = nullptr;
         Column* column = nullptr;
-        std::string_view source;
-        size_t level = 0;
-        size_t cells = 1;       // with the members of structs
-        bool shadowed = false;  // an earlier sibling has the same source
-        std::vector<Slot> children;
+    };
+    struct Place;
+    struct Struct {
+        Slot slot;
+        std::vector<Place> members;
         std::unordered_map<std::string_view, size_t> by_source;
+    };
+    /// All columns of one path in the records.
+    struct Place {
+        std::string_view source;
+        size_t cells = 0;        // of a null, with the members of structs
+        bool is_simple = false;  // one column, for single values as they are
+        std::vector<Slot> leaves;
+        std::vector<Slot> arrays;
+        std::vector<Slot> maps;
+        std::vector<Slot> unused;  // of other writers
+        std::unique_ptr<Place> element;
+        std::unique_ptr<Place> entry;
+        std::unique_ptr<Struct> record;
+        std::unique_ptr<Struct> branches;
         const Node* value = nullptr;  // while the parent's members are matched
     };
+    /// From an object or array to one of its values.
+    struct Step {
+        std::string_view name;
+        size_t index = 0;
+    };
+    /// An object or array around the current value.
+    struct Frame {
+        Step step;  // to it
+        Kind kind = Kind::Struct;
+        size_t written = 0;  // its members or elements in extra_
+    };
 
-    static void add_slot(Slot& parent, const Field& field, Column& column);
-    static void match_members(Slot& slot, const Node& object, std::vector<const Node*>& unknown);
-    void begin_row();
-    /// These return false for a misfit, and may then leave a part of it in the column. Inside an
-    /// array or map, `whole` is set: one misfit makes all of it a misfit.
-    bool put_value(Slot& slot, const Node& value, bool whole);
-    bool put_members(Slot& slot, const Node& object, bool whole);
-    bool put_entries(Slot& slot, const Node& value);
-    void add_misfit(std::string_view name, const Node& value);
+    static void add_member(Struct& parent, const Field& field, Column& column);
+    static void add_column(Place& place, const Type& type, Column& column);
+    static void put_null(const Slot& slot);
+    static void match_members(Struct& record, const Node& object,
+                              std::vector<const Node*>& unknown);
+    void put_value(Place& place, const Node* value, Step step);
+    void put_any(Place& place, const Node& value, Step step);
+    bool put_leaf(const Slot& leaf, const Node& value);
+    void put_members(Struct& record, const Node& object, Step step, const Node* key = nullptr);
+    void put_as_branch(Struct& branches, const Node& value, Step step);
+    bool put_elements(Place& place, const Node& value, Step step);
+    bool put_entries(Place& place, const Node& value, Step step);
+    bool take_cells(size_t count);
+    void leave();
+    void begin_extra(Frame& parent, Step step);
+    void add_extra(Step step, const Node& value, bool is_misfit);
 
-    Slot top_;
+    Struct top_;
+    std::vector<Slot> top_slots_;
+    size_t top_cells_ = 0;
+    Place* key_place_ = nullptr;
     Format format_;
-    bool leaves_left_;
 
-    bool has_new_field_ = false;
     size_t cells_ = 0;
     size_t text_bytes_ = 0;
     std::string extra_;
     std::vector<std::string> misfit_paths_;
-    std::vector<std::string_view> path_;  // the structs around the current value
-    size_t opened_ = 0;                   // how many of them extra_ has begun
+    std::vector<Frame> frames_;
+    size_t opened_ = 0;  // how many of them extra_ has begun
+    int held_ = 0;       // above 0: another column has the current value whole
 };
 
 }  // namespace millrace::columns

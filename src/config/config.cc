@@ -122,6 +122,7 @@ void read_topics(const ConfigReader& r, BrokerConfig& c) {
     c.table_url = r.text("table.url");
     c.table_threads = r.number32("table.threads");
     c.schema_registry_enable = r.flag("schema.registry.enable");
+    c.schema_registry_acl_strict = r.flag("schema.registry.acl.strict");
     c.schema_registry_url = r.text("schema.registry.url");
 }
 

@@ -71,6 +71,8 @@ void read_storage_keys(const TopicValues& v, TopicConfig& c) {
 }
 
 void read_pipeline_keys(const TopicValues& v, TopicConfig& c) {
+    c.validates_key_schema = v.flag("confluent.key.schema.validation");
+    c.validates_value_schema = v.flag("confluent.value.schema.validation");
     c.dedup_header = v.text_or_empty("dedup.header");
     c.dedup_window_ids = v.number32("dedup.window.ids");
     c.dedup_window_ms = v.number("dedup.window.ms");

@@ -76,6 +76,7 @@ wire::ControllerRegistrationRequest ControllerRegistration::make_request() const
         feature.max_supported_version = range.max;
     }
     metadata::announce_feature(request, metadata::kTopicKeysFeature);
+    metadata::announce_feature(request, metadata::kSchemaKeysFeature);
     return request;
 }
 

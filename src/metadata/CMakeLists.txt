@@ -10,4 +10,4 @@ millrace_floor(metadata
            quota_control.cc scram_control.cc tiered_control.cc token_control.cc topic_name.cc
            log_end_report.cc unclean_recovery.cc
            silence_control.cc marker_control.cc internal_topic_control.cc
-    DEPS base wire placement)
+    DEPS base wire columns placement)

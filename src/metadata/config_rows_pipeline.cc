@@ -13,6 +13,10 @@ constexpr ConfigKey kPipelineKeys[] = {
      "Millrace only. Memory for the de-duplication windows of all partitions that this broker "
      "leads. At the limit, the largest window forgets its oldest ids.",
      "", true},
+    {"schema.registry.acl.strict", kBoolean, "false", any(), kMedium, kReadOnly, kWorks,
+     "Millrace only. With true, deleting a subject or a version needs Delete on the topic, and "
+     "changing its compatibility level or mode needs AlterConfigs. With false, Write is enough.",
+     "", true},
     {"schema.registry.basic.auth.user.info", kPassword, kNull, any(), kMedium, kReadOnly, kWorks,
      "Millrace only. USER:PASSWORD for the registry at schema.registry.url.", "", true},
     {"schema.registry.bearer.auth.token", kPassword, kNull, any(), kLow, kReadOnly, kWorks,
@@ -60,7 +64,9 @@ constexpr ConfigKey kPipelineKeys[] = {
      "that responds is used.",
      "", true},
     {"table.threads", kInt, "1", between(1, 64), kLow, kReadOnly, kWorks,
-     "Millrace only. Number of tables that this broker writes at once.", "", true},
+     "Millrace only. Number of tables whose records this broker converts at once. Up to 15 further "
+     "tables wait for the store meanwhile.",
+     "", true},
     {"table.url", kString, kNull, any(), kHigh, kReadOnly, kWorks,
      "Millrace only. Where tables are stored: file:///PATH, s3://BUCKET/PREFIX, gs://BUCKET/PREFIX "
      "or abfss://CONTAINER@ACCOUNT.dfs.core.windows.net/PREFIX. It must be equal on all brokers. "
@@ -74,6 +80,16 @@ constexpr ConfigKey kPipelineKeys[] = {
 const size_t kPipelineKeysCount = std::size(kPipelineKeys);
 
 constexpr ConfigKey kPipelineTopicKeys[] = {
+    {"confluent.key.schema.validation", kBoolean, "false", any(), kMedium, kClusterWide, kWorks,
+     "Millrace only. As in Confluent Server: reject a record whose key does not name a schema of "
+     "the subject "
+     "TOPIC-key. A null key passes.",
+     "", true},
+    {"confluent.value.schema.validation", kBoolean, "false", any(), kMedium, kClusterWide, kWorks,
+     "Millrace only. As in Confluent Server: reject a record whose value does not name a schema of "
+     "the subject "
+     "TOPIC-value. A tombstone passes.",
+     "", true},
     {"dedup.header", kString, kNull, any(), kMedium, kClusterWide, kWorks,
      "Millrace only. Record header that holds the message id, by convention message-id. A record "
      "whose id is in its partition's window is acknowledged and not stored.",

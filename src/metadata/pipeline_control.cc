@@ -6,6 +6,7 @@
 #include <optional>
 
 #include "millrace/base/internal_topics.h"
+#include "millrace/columns/schema.h"
 #include "millrace/metadata/pipeline_features.h"
 #include "millrace/metadata/topic_name.h"
 
@@ -37,16 +38,19 @@ std::optional<NodeId> node_without(const Nodes& nodes, const char* feature) {
     return std::nullopt;
 }
 
-ApiError check_nodes_know(const CommandContext& context, const char* key) {
+std::optional<NodeId> broker_or_voter_without(const CommandContext& context, const char* feature) {
     const auto& cluster = context.image().cluster;
-    std::optional<NodeId> node = node_without(cluster.brokers, kTopicKeysFeature);
+    std::optional<NodeId> node = node_without(cluster.brokers, feature);
     // A controller that has left the quorum stays registered.
     for (const NodeId voter : context.options.voters) {
         const ControllerImage* controller = cluster.controller(voter);
-        if (!node && controller != nullptr && !controller->features.contains(kTopicKeysFeature)) {
-            node = voter;
-        }
+        if (!node && controller != nullptr && !controller->features.contains(feature)) node = voter;
     }
+    return node;
+}
+
+ApiError check_nodes_know(const CommandContext& context, const char* key) {
+    const std::optional<NodeId> node = broker_or_voter_without(context, kTopicKeysFeature);
     if (!node) return {};
     return {ErrorCode::InvalidConfig,
             fmt::format("{} needs a Millrace release that supports it on every node. Node {} is "
@@ -77,6 +81,74 @@ ApiError check_folder_is_free(const CommandContext& context, const std::string& 
                             folder)};
     }
     return {};
+}
+
+/// Older releases do not say whether they have a registry.
+ApiError check_brokers_have_registry(const CommandContext& context, std::string_view setting) {
+    for (const auto& [id, broker] : context.image().cluster.brokers) {
+        const auto& features = broker->features;
+        if (!features.contains(kSchemaKeysFeature) || features.contains(kRegistryFeature)) continue;
+        return {ErrorCode::InvalidConfig,
+                fmt::format("{} needs schema.registry.enable=true or schema.registry.url in the "
+                            "config file of every broker. Broker {} has neither.",
+                            setting, id.value)};
+    }
+    return {};
+}
+
+ApiError check_schema_validation(const CommandContext& context, const std::string& topic,
+                                 const ConfigMap& wanted) {
+    const ConfigMap& stored = context.image().configs.topic(topic);
+    for (const char* key :
+         {"confluent.key.schema.validation", "confluent.value.schema.validation"}) {
+        const std::string value = stored_text(wanted, key);
+        if (value.empty() || value == stored_text(stored, key)) continue;
+        if (const auto node = broker_or_voter_without(context, kSchemaKeysFeature)) {
+            return {ErrorCode::InvalidConfig,
+                    fmt::format("{} needs a Millrace release that supports it on every node. "
+                                "Upgrade or unregister node {}.",
+                                key, node->value)};
+        }
+        if (value != "true") continue;
+        if (internal_topics::is_reserved_name(topic)) {
+            return {ErrorCode::InvalidConfig,
+                    fmt::format("{} cannot be set on the internal topic {}.", key, topic)};
+        }
+        if (ApiError error = check_brokers_have_registry(context, key); error.failed())
+            return error;
+    }
+    return {};
+}
+
+/// Refuses a change that could only pause the table. A stored mistake blocks no other change.
+ApiError check_table_can_run(const CommandContext& context, const std::string& topic,
+                             const ConfigMap& wanted) {
+    const ConfigMap& stored = context.image().configs.topic(topic);
+    const auto changes = [&](const char* key) {
+        return stored_text(wanted, key) != stored_text(stored, key);
+    };
+    const std::string folder = table_folder(topic, wanted);
+    const bool is_new = !folder.empty() && folder != table_folder(topic, stored);
+    const std::string format = stored_text(wanted, "table.format");
+    const auto or_raw = [](const std::string& name) { return name.empty() ? "raw" : name; };
+    if (!folder.empty() && !is_new &&
+        or_raw(format) != or_raw(stored_text(stored, "table.format"))) {
+        return {ErrorCode::InvalidConfig,
+                fmt::format("The table {} keeps its table.format. Set another table.name in the "
+                            "same change, to build a new table.",
+                            folder)};
+    }
+    if (format == "json" && (is_new || changes("table.format") || changes("table.schema"))) {
+        const auto declared = columns::parse_declared(stored_text(wanted, "table.schema"));
+        if (!declared.ok()) {
+            return {ErrorCode::InvalidConfig,
+                    fmt::format("table.schema is invalid: {}. Write columns as in Spark SQL: price "
+                                "double, at timestamp.",
+                                declared.status().message())};
+        }
+    }
+    if (format != "registry" || !is_new) return {};
+    return check_brokers_have_registry(context, "table.format=registry");
 }
 
 /// Only CreateTopics can set the keys of a mount, and it checks the caller's ACLs for them.
@@ -139,7 +211,8 @@ ApiError check_brokers_can_tier(const CommandContext& context, const std::string
 
 ApiError check_pipeline_configs(const CommandContext& context, const std::string& topic,
                                 const ConfigMap& wanted) {
-    for (const auto check : {check_mount, check_brokers_can_tier}) {
+    for (const auto check :
+         {check_mount, check_brokers_can_tier, check_schema_validation, check_table_can_run}) {
         if (ApiError error = check(context, topic, wanted); error.failed()) return error;
     }
     if (const std::string name = stored_text(wanted, "table.name"); !name.empty()) {

@@ -224,6 +224,10 @@ void Registration::send_registration() {
     metadata::announce_feature(request, metadata::kTopicKeysFeature);
     metadata::announce_feature(request, metadata::kLogEndsFeature);
     metadata::announce_feature(request, metadata::kRelayFeature);
+    metadata::announce_feature(request, metadata::kSchemaKeysFeature);
+    if (config_.schema_registry_enable || !config_.schema_registry_url.empty()) {
+        metadata::announce_feature(request, metadata::kRegistryFeature);
+    }
     if (!config_.table_url.empty()) metadata::announce_feature(request, metadata::kTablesFeature);
     if (config_.remote_log_storage_system_enable) metadata::announce_feature(request, metadata::kTieredFeature);
     request.rack = config_.broker_rack;

@@ -165,6 +165,7 @@ void RecordReader::keep(RecordView& record, std::vector<Buffer>& kept) const {
     if (record.key) record.key = copy(*record.key);
     if (record.value) record.value = copy(*record.value);
     record.header_bytes = copy(record.header_bytes);
+    if (s.joined.capacity() > kKeptRecordBytesMax) std::vector<uint8_t>().swap(state_->joined);
 }
 
 bool RecordReader::next_key(RecordView& out) {

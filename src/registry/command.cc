@@ -16,6 +16,12 @@ bool is_setting(const Route& route) {
     return route.resource == Resource::Config || route.resource == Resource::Mode;
 }
 
+/// False for null, and for objects and lists with nothing else in them.
+bool has_content(const Json& value) {
+    return value.is_structured() ? std::any_of(value.begin(), value.end(), has_content)
+                                 : !value.is_null();
+}
+
 std::optional<Response> read_schema(const Json& body, Command& command) {
     Schema& schema = command.schema;
     schema.text = text_member(body, "schema");
@@ -32,7 +38,7 @@ std::optional<Response> read_schema(const Json& body, Command& command) {
     }
     schema.references = *std::move(references);
     // A rule may encrypt fields, so it must not be dropped in silence.
-    if (!member(body, "ruleSet").empty() || !member(body, "metadata").empty()) {
+    if (has_content(member(body, "ruleSet")) || has_content(member(body, "metadata"))) {
         return error_response(42201, "This registry supports neither 'ruleSet' nor 'metadata'.");
     }
     command.id = std::max(0, int_member(body, "id").value_or(0));
@@ -46,7 +52,24 @@ std::optional<Response> read_setting(const Json& body, const char* name, int cod
         if (same_but_case(text_member(body, name), value)) command.setting = value;
     }
     if (!command.setting.empty()) return std::nullopt;
-    return error_response(code, fmt::format("'{}' must be one of {}.", name, joined(values, ", ")));
+    return error_response(code, fmt::format("Invalid {}: '{}' must be one of {}.",
+                                            code == 42203 ? "compatibility level" : "mode", name,
+                                            joined(values, ", ")));
+}
+
+/// Clients send all members of a config, with null or the default for those that are not set.
+std::optional<Response> unsupported_config(const Json& body) {
+    for (const auto& [name, value] : body.items()) {
+        const bool is_default =
+            !has_content(value) || value == "" ||
+            (name == "compatibilityPolicy"                             ? value == "STRICT"
+             : name == "validateNewSchemas" || name == "validateRules" ? value == true
+                                                                       : value == false);
+        if (is_default || name == "compatibility" || name == "compatibilityLevel") continue;
+        return error_response(
+            42203, fmt::format("This registry does not support '{:.100}' in a config.", name));
+    }
+    return std::nullopt;
 }
 
 std::optional<Response> read_body(const std::string& text, Command& command) {
@@ -58,6 +81,7 @@ std::optional<Response> read_body(const std::string& text, Command& command) {
         return read_setting(body, "mode", 42204, {"READWRITE", "READONLY", "IMPORT"}, command);
     }
     if (route.resource != Resource::Config) return read_schema(body, command);
+    if (auto refusal = unsupported_config(body)) return refusal;
     return read_setting(body, "compatibility", 42203,
                         {"NONE", "BACKWARD", "BACKWARD_TRANSITIVE", "FORWARD", "FORWARD_TRANSITIVE",
                          "FULL", "FULL_TRANSITIVE"},
@@ -70,8 +94,12 @@ std::optional<Response> check_rights(const Command& command) {
         // An import chooses ids, which all subjects share.
         const bool is_global =
             route.subject.empty() || command.setting == "IMPORT" || command.id != 0;
-        return denial(command.rights, is_global ? Right::AlterCluster : Right::Write,
-                      route.subject);
+        const Right right = is_global                        ? Right::AlterCluster
+                            : !command.has_strict_acls       ? Right::Write
+                            : is_setting(route)              ? Right::AlterConfigs
+                            : route.method == Method::Delete ? Right::Delete
+                                                             : Right::Write;
+        return denial(command.rights, right, route.subject);
     }
     // decide_read() lets everybody read a referenced version.
     const bool may_be_reference = route.resource == Resource::Version && route.version > 0;

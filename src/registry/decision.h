@@ -18,6 +18,7 @@ namespace millrace::registry {
 struct Command {
     Route route;
     Rights rights;
+    bool has_strict_acls = false;
     Schema schema;        // of a POST
     int32_t id = 0;       // of an import
     int32_t version = 0;  // of an import; 0: the next one

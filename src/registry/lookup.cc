@@ -3,6 +3,7 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <charconv>
 
 #include "millrace/base/encoding.h"
@@ -63,6 +64,17 @@ Result<Response> decode_response(std::string_view body) {
 }
 
 std::string path_segment(std::string_view text) { return percent_encoded(text, "-_."); }
+
+int32_t id_in(const Response& response) {
+    return int_member(parse_object(response.body), "id").value_or(0);
+}
+
+bool lists_subject(const Response& response, std::string_view subject) {
+    const Json body = parse_object(R"({"subjects":)" + response.body + "}");
+    const Json& subjects = member(body, "subjects");
+    return subjects.is_array() &&
+           std::find(subjects.begin(), subjects.end(), Json(subject)) != subjects.end();
+}
 
 std::string error_message(const Response& response) {
     const std::string message = text_member(parse_object(response.body), "message");

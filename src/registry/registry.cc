@@ -57,6 +57,7 @@ struct Call {
 };
 
 struct Registry::Impl {
+    bool has_strict_acls = false;
     State state;
     int64_t next = 0;
     bool loaded = false;  // it has been at the end of the log
@@ -161,13 +162,16 @@ struct Registry::Impl {
     }
 };
 
-Registry::Registry() : impl_(std::make_unique<Impl>()) {}
+Registry::Registry(bool has_strict_acls) : impl_(std::make_unique<Impl>()) {
+    impl_->has_strict_acls = has_strict_acls;
+}
 Registry::~Registry() = default;
 
 void Registry::on_request(Instant now, uint64_t call, const Request& request, Rights rights,
                           Output& out) {
     Call opened;
     opened.command.rights = std::move(rights);
+    opened.command.has_strict_acls = impl_->has_strict_acls;
     std::optional<Response> refusal = read_command(request, opened.command);
     if (!refusal && impl_->calls.size() >= kOpenRequestsMax) {
         refusal = error_response(50301, "The registry has too many open requests.");
@@ -247,7 +251,8 @@ void Registry::on_answer(Instant now, const Result<worker_link::SchemaAnswer>& a
         impl_->questions.clear();
     } else if (!answer.ok()) {
         impl_->questions.clear();
-        impl_->finish(impl_->asker, error_response(50001, answer.status().message()), out);
+        const int code = answer.status().errc() == Errc::LimitExceeded ? 42201 : 50001;
+        impl_->finish(impl_->asker, error_response(code, answer.status().message()), out);
     } else if (!question.fingerprint_of) {
         call->second.answers[question.key] = *answer;
     }

@@ -67,7 +67,10 @@ std::optional<Response> take_variable(char kind, const std::string& text, Route&
     } else if (kind == 'V') {
         route.version = text == "latest" ? kLatestVersion : number.value_or(0);
         if (route.version <= 0 && route.version != kLatestVersion) {
-            return error_response(42202, "A version is a number from 1, -1 or \"latest\".");
+            return error_response(42202,
+                                  fmt::format("The specified version '{:.20}' is not a valid "
+                                              "version id. Use a number from 1, -1 or \"latest\".",
+                                              with_controls_escaped(text)));
         }
     } else if (kind == 'I') {
         if (!number) return error_response(40403, "Schema not found.");
@@ -161,8 +164,12 @@ std::optional<Response> denial(const Rights& rights, Right right, std::string_vi
     if (right == Right::AlterCluster) {
         return error_response(40301, "This needs ALTER on the cluster.");
     }
-    return error_response(40301, fmt::format("Subject '{}' needs {} on topic '{}'.", subject,
-                                             right == Right::Write ? "WRITE" : "DESCRIBE", topic));
+    const char* needed = right == Right::Write          ? "WRITE"
+                         : right == Right::Delete       ? "DELETE"
+                         : right == Right::AlterConfigs ? "ALTER_CONFIGS"
+                                                        : "DESCRIBE";
+    return error_response(
+        40301, fmt::format("Subject '{}' needs {} on topic '{}'.", subject, needed, topic));
 }
 
 std::optional<Response> outside_path(const Request& request, const Rights& rights,
@@ -171,6 +178,8 @@ std::optional<Response> outside_path(const Request& request, const Rights& right
     if (auto refusal = parse_route(request, route)) return refusal;
     if (route.resource == Resource::Id) {
         path = "/schemas/ids/" + std::to_string(route.id);
+    } else if (route.resource == Resource::IdSubjects && rights(Right::Validate, {})) {
+        path = "/schemas/ids/" + std::to_string(route.id) + "/subjects";
     } else if (route.resource == Resource::Guid) {
         path = "/schemas/guids/" + path_segment(route.guid);
     } else if (route.resource == Resource::Version && route.method == Method::Get) {

@@ -112,7 +112,7 @@ class Submission {
     }
 
     /// A schema with a small fault, such as a wrong default, has a canonical form too. It is found
-    /// if another registry has accepted it, but it is not added.
+    /// if another registry has accepted it, but it is only imported.
     bool is_valid() {
         return parsed_->error.empty() || refuse(42201, "Invalid schema: " + parsed_->error);
     }
@@ -271,8 +271,11 @@ class Submission {
     bool choose_id(int32_t& id) {
         if (!compare_as_configured()) return false;
         if (!problems_.empty()) {
-            std::string message = fmt::format("The schema breaks the level {} of subject '{}'",
-                                              level_of(state_, route_.subject), route_.subject);
+            // Clients look for the first words.
+            std::string message = fmt::format(
+                "Schema being registered is incompatible with an earlier schema: it breaks the "
+                "level {} of subject '{}'",
+                level_of(state_, route_.subject), route_.subject);
             for (const std::string& problem : problems_) {
                 message += "; ";
                 message += problem;
@@ -289,8 +292,9 @@ class Submission {
         return true;
     }
 
+    /// Records name the id, so a schema with a small fault is taken too.
     bool check_import() {
-        if (!parse() || !is_valid()) return false;
+        if (!parse()) return false;
         if (state_.version(route_.subject, command_.version) != nullptr) {
             return refuse(42205, fmt::format("Version {} exists already.", command_.version));
         }

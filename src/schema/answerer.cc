@@ -48,14 +48,19 @@ void answer_compare(const Schema& schema, const SchemaQuestion& question, Schema
     }
 }
 
-void answer_decode(Schema& schema, const SchemaQuestion& question, SchemaAnswer& answer) {
-    const auto decoder = schema.decoder(question.message_path);
+void answer_payloads(Schema& schema, const SchemaQuestion& question, SchemaAnswer& answer) {
+    const auto convert = [&](const std::string& payload) -> Result<std::string> {
+        if (question.kind == SchemaQuestion::Kind::Encode)
+            return schema.encode(payload, question.message);
+        MILLRACE_TRY_ASSIGN(Decoder * decoder, schema.decoder(question.message_path));
+        return decoder->json(payload);
+    };
     for (const std::string& payload : question.payloads) {
-        auto json = decoder.ok() ? (*decoder)->json(payload) : decoder.status();
-        if (json.ok()) {
-            answer.decoded.push_back({true, std::move(*json)});
+        auto converted = convert(payload);
+        if (converted.ok()) {
+            answer.decoded.push_back({true, std::move(*converted)});
         } else {
-            answer.decoded.push_back({false, utf8_repaired(json.status().message())});
+            answer.decoded.push_back({false, utf8_repaired(converted.status().message())});
         }
     }
 }
@@ -66,9 +71,9 @@ SchemaAnswer Answerer::answer(const SchemaQuestion& question) {
     MILLRACE_ASSERT(question.slot < slots_.size(), "decode_schema_question checks the slot");
     std::unique_ptr<Schema>& slot = slots_[question.slot];
     SchemaAnswer answer;
-    if (question.kind == SchemaQuestion::Kind::Decode) {
+    if (question.kind >= SchemaQuestion::Kind::Decode) {
         if (slot) {
-            answer_decode(*slot, question, answer);
+            answer_payloads(*slot, question, answer);
         } else {
             answer.error = "no schema is loaded";
         }

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "millrace/columns/logical.h"
 #include "schema/formats.h"
 #include "schema/json_nodes.h"
 
@@ -59,7 +60,8 @@ struct AvroType {
     size_t size = 0;  // of a fixed; of a union, the number of branches other than null
     int precision = 0;
     int scale = 0;
-    int64_t ticks = 0;  // of a timestamp, in a second
+    int64_t ticks = 0;         // of a timestamp, in a second
+    columns::Logical meaning;  // in a table; also by the names of Kafka Connect
 
     bool named() const { return kind >= AvroKind::Record; }
     std::string_view name() const {
@@ -78,6 +80,8 @@ std::string avro_text(const AvroType& root, bool sorted);
 /// What Avro's libraries refuse in this one type: malformed names, and defaults of another type.
 std::string avro_objection(const AvroType& type);
 std::vector<std::string> avro_cannot_read(const AvroType& reader, const AvroType& writer);
+/// `json` is a value as Decoder::json() prints it, or in Avro's JSON encoding.
+Result<std::string> avro_encode(const AvroType& root, const Node& json);
 /// `types` is above the index of every type.
 std::unique_ptr<Decoder> make_avro_decoder(const AvroType& root, size_t types);
 

@@ -11,7 +11,7 @@
 namespace millrace::schema {
 namespace {
 
-bool has_decimal_column(const AvroType& type) {
+bool is_narrow_decimal(const AvroType& type) {
     return type.logical == AvroLogical::Decimal && type.precision <= columns::kDecimalDigitsMax;
 }
 
@@ -29,10 +29,8 @@ class AvroDecoder final : public PayloadDecoder {
     /// Nothing for what can only be null, and beyond the limits.
     std::optional<Type> column_type(const AvroType& type, size_t level, size_t& fields) {
         if (level > columns::kLevelsMax || ++fields > kTypeFieldsMax) return std::nullopt;
-        if (has_decimal_column(type)) return Type::decimal(type.precision, type.scale);
+        if (type.meaning) return type.meaning.column_type();
         if (type.logical == AvroLogical::Uuid) return Type::of(Kind::String);
-        if (type.logical == AvroLogical::Date) return Type::of(Kind::Date);
-        if (type.logical == AvroLogical::Timestamp) return Type::of(Kind::Timestamp);
         switch (type.kind) {
             case AvroKind::Null: return std::nullopt;
             case AvroKind::Boolean: return Type::of(Kind::Boolean);
@@ -59,7 +57,8 @@ class AvroDecoder final : public PayloadDecoder {
                 }
                 return std::nullopt;
             case AvroKind::Record:
-                if (open_[type.index] != 0) return Type::of(Kind::String);
+                if (open_[type.index] != 0) return json_text_type();
+                if (type.fields.empty() && level > 0) return presence_type();
                 break;
         }
         std::vector<columns::Field> members;
@@ -70,7 +69,8 @@ class AvroDecoder final : public PayloadDecoder {
                     columns::Field::wanted(std::string(field.name), std::move(*member)));
         }
         --open_[type.index];
-        return Type::struct_of(std::move(members));
+        Type whole = Type::struct_of(std::move(members));
+        return type.kind == AvroKind::Union ? Type::wrapped(std::move(whole)) : whole;
     }
 
     bool read(std::string_view payload, bool plain) override {
@@ -111,6 +111,14 @@ class AvroDecoder final : public PayloadDecoder {
     }
 
     bool value(const AvroType& type, bool plain, size_t depth) {
+        if (plain || !type.meaning) return as_written(type, plain, depth);
+        sink().begin_converted();
+        if (!as_written(type, plain, depth)) return false;
+        sink().end_converted(type.meaning);
+        return true;
+    }
+
+    bool as_written(const AvroType& type, bool plain, size_t depth) {
         if (!may_read(depth)) return false;
         std::string_view bytes;
         size_t index = 0;
@@ -128,8 +136,8 @@ class AvroDecoder final : public PayloadDecoder {
                 if (!take_bytes(bytes)) return false;
                 sink().text(bytes);
                 return true;
-            case AvroKind::Bytes: return take_bytes(bytes) && put_bytes(type, bytes);
-            case AvroKind::Fixed: return take(type.size, bytes) && put_bytes(type, bytes);
+            case AvroKind::Bytes: return take_bytes(bytes) && put_bytes(type, bytes, plain);
+            case AvroKind::Fixed: return take(type.size, bytes) && put_bytes(type, bytes, plain);
             case AvroKind::Enum:
                 if (!take_index(type.symbols.size(), "enum", index)) return false;
                 sink().text(type.symbols[index]);
@@ -147,9 +155,9 @@ class AvroDecoder final : public PayloadDecoder {
         if (!take_long(number)) return false;
         if (type.kind == AvroKind::Int && number != static_cast<int32_t>(number))
             return fail("an int has more than 32 bits");
-        if (type.logical == AvroLogical::Date) {
+        if (plain && type.logical == AvroLogical::Date) {
             sink().date(static_cast<int32_t>(number));
-        } else if (type.logical == AvroLogical::Timestamp) {
+        } else if (plain && type.logical == AvroLogical::Timestamp) {
             const int64_t borrow = number % type.ticks < 0 ? 1 : 0;
             const int64_t part = number % type.ticks + borrow * type.ticks;
             put_time(number / type.ticks - borrow, part * (1'000'000'000 / type.ticks), plain);
@@ -171,12 +179,12 @@ class AvroDecoder final : public PayloadDecoder {
         return true;
     }
 
-    bool put_bytes(const AvroType& type, std::string_view bytes) {
+    bool put_bytes(const AvroType& type, std::string_view bytes, bool plain) {
         if (type.logical == AvroLogical::Uuid) {
             sink().text(guid_text(ByteView(bytes)));
             return true;
         }
-        if (!has_decimal_column(type)) {
+        if (!plain || !is_narrow_decimal(type)) {
             sink().bytes(bytes);
             return true;
         }
@@ -199,6 +207,8 @@ class AvroDecoder final : public PayloadDecoder {
             int64_t block_bytes = 0;  // follows a negative count
             if (!take_long(count) || (count < 0 && !take_long(block_bytes))) return false;
             if (count == 0) break;
+            const auto bits = static_cast<uint64_t>(count);
+            if (!may_read_list(count < 0 ? 0 - bits : bits)) return false;
             for (; count != 0; count += count < 0 ? 1 : -1, ++index) {
                 std::string_view key;
                 if (is_map && !take_bytes(key)) return failed_in(index);
@@ -217,6 +227,12 @@ class AvroDecoder final : public PayloadDecoder {
         const bool is_null = branch.type->kind == AvroKind::Null;
         const bool is_row = depth == 0 && !is_wrapped();  // which is an object even if it is null
         if (plain || (is_null ? !is_row : type.size == 1)) return value(*branch.type, plain, depth);
+        if (!is_row) {
+            sink().begin_branch(branch.name);
+            if (!value(*branch.type, plain, depth + 1)) return false;
+            sink().end_branch();
+            return true;
+        }
         sink().begin_object();
         if (!is_null) {
             sink().key(branch.name);

@@ -23,6 +23,11 @@ class AvroSchema final : public Schema {
         return decoder_.get();
     }
     Result<Decoder*> decoder_named(std::string_view /*message*/) override { return decoder({}); }
+    Result<std::string> encode(const std::string& json, std::string_view /*message*/) override {
+        JsonDocument document;
+        MILLRACE_TRY(document.parse_record(json));
+        return avro_encode(*root, document.root());
+    }
     std::string objection() const override {
         for (const AvroType& one : types) {
             std::string found = one.referenced ? "" : avro_objection(one);
@@ -74,6 +79,30 @@ void read_avro_logical_type(AvroType& type) {
     }
 }
 
+columns::Logical avro_meaning_of(const AvroType& type) {
+    using columns::Meaning;
+    const columns::Logical of_connect = connect_meaning(type.json, "connect.name");
+    const bool is_binary = type.kind == AvroKind::Bytes || type.kind == AvroKind::Fixed;
+    switch (of_connect.meaning) {
+        case Meaning::None: break;
+        case Meaning::TimeText:
+            if (type.kind == AvroKind::String) return of_connect;
+            break;
+        case Meaning::Decimal:
+        case Meaning::DecimalText:
+            if (is_binary || type.kind == AvroKind::Record) return of_connect;
+            break;
+        default:
+            if (type.kind == AvroKind::Int || type.kind == AvroKind::Long) return of_connect;
+    }
+    if (type.logical == AvroLogical::Decimal)
+        return columns::Logical::decimal(type.precision, type.scale);
+    if (type.logical == AvroLogical::Date) return {Meaning::Days};
+    if (type.logical != AvroLogical::Timestamp) return {};
+    if (type.ticks == 1'000) return {Meaning::Millis};
+    return {type.ticks == 1'000'000 ? Meaning::Micros : Meaning::Nanos};
+}
+
 /// Functions return null or false after the first problem.
 class AvroParser {
   public:
@@ -108,7 +137,7 @@ class AvroParser {
 
     const AvroType* document(const std::string& text, Place place) {
         JsonDocument& json = schema_.documents.emplace_back();
-        const Status status = json.parse(text);
+        const Status status = json.parse(text, columns::JsonDialect::Commented);
         if (!status.ok()) return fail("the schema is not valid JSON: " + status.message());
         return parse(&json.root(), place);
     }
@@ -160,6 +189,7 @@ class AvroParser {
         if (type.named() && !define(type, place)) return nullptr;
         if (!parse_parts(type, place)) return nullptr;
         read_avro_logical_type(type);
+        type.meaning = avro_meaning_of(type);
         return &type;
     }
 

@@ -1,6 +1,8 @@
 // src/schema/json_nodes.cc: members, elements and numbers of a parsed schema text.
 #include "schema/json_nodes.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cmath>
 #include <cstdlib>
@@ -8,9 +10,29 @@
 
 namespace millrace::schema {
 
-Status JsonDocument::parse(const std::string& text) {
+Status JsonDocument::parse(const std::string& text, columns::JsonDialect dialect) {
     text_ = text;
-    return value_.parse_json(text_);
+    const Status status = value_.parse_json(text_, dialect);
+    if (status.ok()) return status;
+    const std::string_view before = std::string_view(text_).substr(0, value_.failed_at());
+    const std::string& message = status.message();
+    return {status.errc(),
+            fmt::format("line {}, column {}: {}", std::ranges::count(before, '\n') + 1,
+                        before.size() - (before.rfind('\n') + 1) + 1,
+                        message.substr(0, message.rfind(" at byte")))};
+}
+
+Status JsonDocument::parse_record(const std::string& text) {
+    text_ = text;
+    const Status status = value_.parse_json(text_, columns::JsonDialect::Produced);
+    return status.ok() ? status : Status(Errc::InvalidInput, "it is not JSON: " + status.message());
+}
+
+columns::Logical connect_meaning(const Node* schema, std::string_view name_member) {
+    const Node* parameters = member_of(schema, "connect.parameters");
+    return columns::Logical::of_connect(text_of(member_of(schema, name_member)),
+                                        text_of(member_of(parameters, columns::kConnectPrecision)),
+                                        text_of(member_of(parameters, "scale")));
 }
 
 std::map<std::string_view, const Node*> members_by_name(const Node* node) {

@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "millrace/columns/logical.h"
 #include "millrace/columns/value.h"
 
 namespace millrace::schema {
@@ -23,7 +24,10 @@ class JsonDocument {
     JsonDocument(const JsonDocument&) = delete;
     JsonDocument& operator=(const JsonDocument&) = delete;
 
-    Status parse(const std::string& text);
+    /// A failure names the line and the column.
+    Status parse(const std::string& text, columns::JsonDialect dialect);
+    /// Of a record that is to be encoded.
+    Status parse_record(const std::string& text);
     const Node& root() const { return value_.root(); }
 
   private:
@@ -54,6 +58,9 @@ std::vector<const Node*> elements_of(const Node* node);
 /// Exact for every 64-bit integer.
 std::optional<long double> number_of(const Node* node);
 bool is_whole_number(const Node* node);
+
+/// The logical type of Kafka Connect, whose name is in this member of `schema`.
+columns::Logical connect_meaning(const Node* schema, std::string_view name_member);
 
 /// Without white space. `sorted` orders the members of every object by name.
 void append_compact(std::string& out, const Node& node, bool sorted);

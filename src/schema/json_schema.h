@@ -4,10 +4,13 @@
 #include <array>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
+#include "millrace/base/re2_pattern.h"
 #include "schema/formats.h"
 #include "schema/json_nodes.h"
 
@@ -34,6 +37,43 @@ JsonKind kind_of_value(const Node* value);
 /// The kinds that the schema's own "type", "enum" and "const" allow, as bits.
 unsigned allowed_kinds(const Node* schema);
 
+/// What a keyword's value is. Either: a schema or a list of them. Named: an object of schemas.
+enum class KeywordShape : uint8_t { Schema, Schemas, Either, Named, Number, Text, List, Other };
+KeywordShape keyword_shape(std::string_view keyword);
+
+/// The schemas of an array's first elements, and last that of all others, which may be null.
+std::vector<const Node*> item_schemas_of(const Node* schema);
+
+/// Regular expressions of `pattern` and `patternProperties`, each compiled once.
+class JsonPatterns {
+  public:
+    /// Nothing if RE2 does not support the pattern, or there are too many.
+    std::optional<bool> is_found(std::string_view pattern, std::string_view text);
+
+  private:
+    std::map<std::string, std::optional<Re2Pattern>, std::less<>> compiled_;
+};
+
+/// Whether two schemas are equal apart from annotations, also behind their $refs.
+class JsonSameness {
+  public:
+    /// `steps` counts the work.
+    JsonSameness(const JsonSchemaGraph& one, const JsonSchemaGraph& other, size_t& steps)
+        : one_(one), other_(other), steps_(steps) {}
+    bool holds(const Node* of_one, const Node* of_other);
+
+  private:
+    using Pair = std::pair<const Node*, const Node*>;
+    /// False if they differ at this level. Otherwise `inner` has the schemas below it.
+    bool split(const Pair& pair, std::vector<Pair>& inner);
+
+    const JsonSchemaGraph& one_;
+    const JsonSchemaGraph& other_;
+    size_t& steps_;
+    std::map<Pair, bool> known_;
+};
+
+Status validate_json(const JsonSchemaGraph& graph, JsonPatterns& patterns, const Node& value);
 std::vector<std::string> json_schema_cannot_read(const JsonSchemaGraph& reader,
                                                  const JsonSchemaGraph& writer);
 std::unique_ptr<Decoder> make_json_schema_decoder(const JsonSchemaGraph& graph);

@@ -18,22 +18,30 @@ namespace {
 /// The first reason why the reader may refuse a value. Empty: there is none.
 using Refusal = std::string;
 
-/// Keywords of the reader that are accepted only if the writer has the same.
-constexpr std::string_view kOpaqueKeywords[] = {"not",
-                                                "if",
-                                                "then",
-                                                "else",
-                                                "contains",
-                                                "minContains",
-                                                "maxContains",
-                                                "propertyNames",
-                                                "dependencies",
-                                                "pattern",
-                                                "dependentRequired",
-                                                "dependentSchemas"};
-/// These depend on all keywords around them, so the whole schema must be the same.
-constexpr std::string_view kContextKeywords[] = {"unevaluatedProperties", "unevaluatedItems",
-                                                 "$dynamicRef", "$recursiveRef"};
+/// Keywords of the reader that are accepted only if the whole schema is the same.
+constexpr std::string_view kContextKeywords[] = {"$dynamicRef", "$recursiveRef"};
+/// Keywords whose schemas apply to the same value, and count for unevaluatedProperties and -Items.
+constexpr std::string_view kInPlaceKeywords[] = {
+    "allOf",        "anyOf",    "oneOf",       "$ref",         "if", "dependentSchemas",
+    "dependencies", "contains", "$dynamicRef", "$recursiveRef"};
+
+/// The schema of the properties or items that `schema` does not list.
+const Node* schema_of_others(const Node* schema, const Node* additional,
+                             std::string_view unevaluated) {
+    const auto has = [&](std::string_view keyword) {
+        return member_of(schema, keyword) != nullptr;
+    };
+    if (additional != nullptr || std::ranges::any_of(kInPlaceKeywords, has)) return additional;
+    return member_of(schema, unevaluated);
+}
+
+bool lists_all_of(const Node* list, const Node* wanted) {
+    std::set<std::string_view> names;
+    for (const Node* name : elements_of(list))
+        names.insert(text_of(name));
+    return std::ranges::all_of(elements_of(wanted),
+                               [&](const Node* name) { return names.contains(text_of(name)); });
+}
 
 /// As a lower bound; an upper one is negated. Of two equal values the exclusive one is higher.
 using JsonBound = std::pair<long double, bool>;
@@ -111,8 +119,13 @@ Refusal json_values_refusal(const Node* reader, const Node* writer, JsonKind kin
 /// A null schema accepts everything.
 class JsonComparison {
   public:
-    JsonComparison(const JsonSchemaGraph& reader, const JsonSchemaGraph& writer)
-        : reader_(reader), writer_(writer) {}
+    JsonComparison(const JsonSchemaGraph& reader, const JsonSchemaGraph& writer, size_t& steps,
+                   JsonPatterns& patterns)
+        : reader_(reader),
+          writer_(writer),
+          steps_(steps),
+          patterns_(patterns),
+          same_(reader, writer, steps) {}
 
     struct Place {
         std::string path;
@@ -129,7 +142,7 @@ class JsonComparison {
 
     Refusal compare(const Node* reader, const Node* writer, const Place& place) {
         Refusal refusal;
-        if (reader == nullptr) return refusal;
+        if (reader == nullptr || same_.holds(reader, writer)) return refusal;
         // From objects down, so that the refusal is about the most telling kind.
         for (size_t kind = kJsonKindNames.size(); kind > 0 && refusal.empty(); --kind)
             refusal = compare_kind(reader, writer, static_cast<JsonKind>(kind - 1), place);
@@ -163,7 +176,7 @@ class JsonComparison {
     }
 
     Refusal compare_kind(const Node* reader, const Node* writer, JsonKind kind, const Place& at) {
-        if ((allowed_kinds(writer) & kind_bit(kind)) == 0) return {};
+        if ((allowed_kinds(writer) & kind_bit(kind)) == 0 || same_.holds(reader, writer)) return {};
         return assuming({reader, writer, kind, true}, at, [&](const Place& place) {
             std::vector<const Node*> parts = elements_of(member_of(reader, "allOf"));
             if (const Node* target = reader_.target(reader)) parts.push_back(target);
@@ -178,7 +191,7 @@ class JsonComparison {
     /// Enough: the writer's own keywords, one of its $ref and allOf, or all branches of a choice.
     Refusal by_writer_parts(const Node* reader, const Node* writer, JsonKind kind,
                             const Place& at) {
-        if ((allowed_kinds(writer) & kind_bit(kind)) == 0) return {};
+        if ((allowed_kinds(writer) & kind_bit(kind)) == 0 || same_.holds(reader, writer)) return {};
         return assuming({reader, writer, kind, false}, at, [&](const Place& place) {
             Refusal refusal = by_own_keywords(reader, writer, kind, place);
             // A writer that only points elsewhere is better explained by what it points to.
@@ -216,14 +229,23 @@ class JsonComparison {
         }
         Refusal refusal = place.says(json_values_refusal(reader, writer, kind));
         if (refusal.empty()) refusal = place.says(json_bounds_refusal(reader, writer, kind));
-        if (refusal.empty()) refusal = place.says(by_sameness(reader, writer, kind));
+        if (refusal.empty()) refusal = place.says(by_conditions(reader, writer, kind, place));
         if (refusal.empty() && kind == JsonKind::Array) refusal = by_items(reader, writer, place);
         if (refusal.empty() && kind == JsonKind::Object)
             refusal = by_properties(reader, writer, place);
         for (const char* keyword : {"anyOf", "oneOf"}) {
             const Node* branches = member_of(reader, keyword);
-            if (refusal.empty() && branches != nullptr)
-                refusal = by_some_branch(branches, writer, kind, place);
+            if (!refusal.empty() || branches == nullptr) continue;
+            refusal = by_some_branch(branches, writer, kind, place);
+            const auto is_read = [&](const Node* written) {
+                return (allowed_kinds(written) & kind_bit(kind)) == 0 ||
+                       by_some_branch(branches, written, kind, place).empty();
+            };
+            const Node* written = member_of(writer, keyword);
+            if (!refusal.empty() && has_tag(written, Tag::Array) &&
+                std::ranges::all_of(elements_of(written), is_read)) {
+                refusal.clear();
+            }
         }
         return refusal;
     }
@@ -241,49 +263,72 @@ class JsonComparison {
         return refusal;
     }
 
-    Refusal by_sameness(const Node* reader, const Node* writer, JsonKind kind) {
+    Refusal by_conditions(const Node* reader, const Node* writer, JsonKind kind, const Place& at) {
         for (const auto& [keyword, value] : members_of(reader)) {
-            if (keyword == "pattern" && kind != JsonKind::String) continue;
-            std::set<std::pair<const Node*, const Node*>> seen;
-            const bool is_unresolved = keyword == "$ref" && reader_.target(reader) == nullptr;
-            bool same = true;
-            if (is_unresolved || std::ranges::count(kOpaqueKeywords, keyword) > 0) {
-                same = is_same(value, member_of(writer, keyword), seen, 0);
-            } else if (std::ranges::count(kContextKeywords, keyword) > 0) {
-                same = is_same(reader, writer, seen, 0);
-            }
-            if (!same) return fmt::format("has a new or changed {} in the reader", keyword);
+            if (!is_implied(keyword, reader, writer, kind, at))
+                return fmt::format("has a new or changed {} in the reader", keyword);
         }
         return {};
     }
 
-    /// Equal as JSON, and so are the targets of the $refs inside.
-    bool is_same(const Node* reader, const Node* writer,
-                 std::set<std::pair<const Node*, const Node*>>& seen, size_t depth) {
-        if (reader == nullptr || writer == nullptr) return reader == writer;
-        if (!may_go_on(++depth) || reader->tag != writer->tag) return false;
-        if (!seen.emplace(reader, writer).second) return true;
-        const auto same = [&](const Node* a, const Node* b) { return is_same(a, b, seen, depth); };
-        if (reader->tag == Tag::Array)
-            return std::ranges::equal(elements_of(reader), elements_of(writer), same);
-        if (reader->tag != Tag::Object) {
-            return text_of(reader) == text_of(writer) && number_of(reader) == number_of(writer) &&
-                   is_true(reader) == is_true(writer);
+    /// Whether the writer's values surely pass this keyword of the reader. True for the keywords
+    /// that other functions compare.
+    bool is_implied(std::string_view keyword, const Node* reader, const Node* writer, JsonKind kind,
+                    const Place& place) {
+        const Node* read = member_of(reader, keyword);
+        const Node* written = member_of(writer, keyword);
+        const auto is_wider = [&] { return compare(read, written, place).empty(); };
+        if (keyword == "pattern")
+            return kind != JsonKind::String || text_of(read) == text_of(written);
+        if (keyword == "$ref")
+            return reader_.target(reader) != nullptr || text_of(read) == text_of(written);
+        if (keyword == "not") {
+            JsonComparison reverse(writer_, reader_, steps_, patterns_);
+            return written != nullptr && reverse.compare(written, read, place).empty();
         }
-        const auto same_member = [&](const auto& a, const auto& b) {
-            return a.first == b.first && same(a.second, b.second);
+        if (keyword == "then" || keyword == "else")
+            return same_.holds(member_of(reader, "if"), member_of(writer, "if")) && is_wider();
+        if (keyword == "propertyNames") return kind != JsonKind::Object || is_wider();
+        if (keyword == "contains")
+            return kind != JsonKind::Array || has_wider_contains(reader, writer, place);
+        if (keyword.starts_with("dependen"))
+            return kind != JsonKind::Object || has_fewer_dependencies(read, written, place);
+        const bool is_unevaluated =
+            (keyword == "unevaluatedProperties" && kind == JsonKind::Object) ||
+            (keyword == "unevaluatedItems" && kind == JsonKind::Array);
+        const bool needs_context = is_unevaluated
+                                       ? schema_of_others(reader, nullptr, keyword) == nullptr
+                                       : std::ranges::count(kContextKeywords, keyword) > 0;
+        return !needs_context || same_.holds(reader, writer);
+    }
+
+    bool has_wider_contains(const Node* reader, const Node* writer, const Place& place) {
+        const Node* read = member_of(reader, "contains");
+        const Node* written = member_of(writer, "contains");
+        const auto least = [](const Node* schema) {
+            return number_of(member_of(schema, "minContains")).value_or(1);
         };
-        return std::ranges::equal(members_by_name(reader), members_by_name(writer), same_member) &&
-               same(reader_.target(reader), writer_.target(writer));
+        if (written == nullptr || least(reader) > least(writer)) return false;
+        const auto most = number_of(member_of(reader, "maxContains"));
+        if (!most) return compare(read, written, place).empty();
+        return same_.holds(read, written) &&
+               number_of(member_of(writer, "maxContains")).value_or(*most + 1) <= *most;
+    }
+
+    bool has_fewer_dependencies(const Node* read, const Node* written, const Place& place) {
+        const auto others = members_by_name(written);
+        return std::ranges::all_of(members_of(read), [&](const JsonMember& one) {
+            const auto found = others.find(one.name);
+            const Node* other = found == others.end() ? nullptr : found->second;
+            if (has_tag(one.value, Tag::Array)) return lists_all_of(other, one.value);
+            return compare(one.value, has_tag(other, Tag::Array) ? nullptr : other, place).empty();
+        });
     }
 
     Refusal by_items(const Node* reader, const Node* writer, const Place& place) {
-        // The schemas of the first elements, and last that of all others.
         const auto items_of = [](const Node* schema) {
-            const Node* items = member_of(schema, "items");
-            const bool is_tuple = has_tag(items, Tag::Array);
-            auto list = elements_of(is_tuple ? items : member_of(schema, "prefixItems"));
-            list.push_back(is_tuple ? member_of(schema, "additionalItems") : items);
+            std::vector<const Node*> list = item_schemas_of(schema);
+            list.back() = schema_of_others(schema, list.back(), "unevaluatedItems");
             return list;
         };
         const std::vector<const Node*> read = items_of(reader);
@@ -298,6 +343,26 @@ class JsonComparison {
         return refusal;
     }
 
+    using Members = std::map<std::string_view, const Node*>;
+    struct Matches {
+        std::vector<const Node*> schemas;  // of the patterns that may match
+        bool is_certain = false;           // that one of them does
+    };
+
+    /// Leaves out the schemas of the patterns that `except` has too.
+    Matches matching(const Members& patterns, std::string_view name,
+                     const Members* except = nullptr) {
+        Matches matches;
+        for (const auto& [pattern, schema] : patterns) {
+            if (!may_go_on(0)) return {};
+            const std::optional<bool> is_found = patterns_.is_found(pattern, name);
+            matches.is_certain |= is_found.value_or(false);
+            if (is_found.value_or(true) && (except == nullptr || !except->contains(pattern)))
+                matches.schemas.push_back(schema);
+        }
+        return matches;
+    }
+
     Refusal by_properties(const Node* reader, const Node* writer, const Place& place) {
         std::set<std::string_view> always_written;
         for (const Node* name : elements_of(member_of(writer, "required")))
@@ -310,32 +375,46 @@ class JsonComparison {
         const auto written = members_by_name(member_of(writer, "properties"));
         const auto read_patterns = members_by_name(member_of(reader, "patternProperties"));
         const auto written_patterns = members_by_name(member_of(writer, "patternProperties"));
-        const Node* read_others = member_of(reader, "additionalProperties");
-        const Node* written_others = member_of(writer, "additionalProperties");
+        const auto others_of = [](const Node* schema) {
+            return schema_of_others(schema, member_of(schema, "additionalProperties"),
+                                    "unevaluatedProperties");
+        };
+        const Node* read_others = others_of(reader);
+        const Node* written_others = others_of(writer);
         Refusal refusal;
         const auto check = [&](const Node* one, const Node* other, std::string_view name) {
             if (!refusal.empty()) return;
             refusal = may_go_on(0) ? compare(one, other, place.inside(name)) : Refusal(kTooComplex);
         };
-        // Patterns are not evaluated: any name may match any of them.
-        const auto check_unlisted = [&](const Node* schema, std::string_view name) {
-            check(schema, written_others, name);
-            for (auto it = written_patterns.begin();
-                 refusal.empty() && it != written_patterns.end(); ++it) {
-                check(schema, it->second, name);
-            }
-        };
         for (const auto& [name, schema] : read) {
             const auto found = written.find(name);
-            found != written.end() ? check(schema, found->second, name)
-                                   : check_unlisted(schema, name);
+            if (found != written.end()) {
+                check(schema, found->second, name);
+                continue;
+            }
+            const Matches matches = matching(written_patterns, name);
+            for (const Node* other : matches.schemas)
+                check(schema, other, name);
+            if (!matches.is_certain) check(schema, written_others, name);
         }
         for (const auto& [pattern, schema] : read_patterns) {
             const auto found = written_patterns.find(pattern);
-            check(schema, found != written_patterns.end() ? found->second : nullptr, pattern);
+            if (found != written_patterns.end()) {
+                check(schema, found->second, pattern);
+                continue;
+            }
+            // Any two patterns may match the same name.
+            for (auto other = written_patterns.begin();
+                 refusal.empty() && other != written_patterns.end(); ++other) {
+                check(schema, other->second, pattern);
+            }
+            check(schema, written_others, pattern);
         }
         for (const auto& [name, schema] : written) {
-            if (!read.contains(name)) check(read_others, schema, name);
+            const Matches matches = matching(read_patterns, name, &written_patterns);
+            for (const Node* one : matches.schemas)
+                check(one, schema, name);
+            if (!matches.is_certain && !read.contains(name)) check(read_others, schema, name);
         }
         for (const auto& [pattern, schema] : written_patterns) {
             if (!read_patterns.contains(pattern)) check(read_others, schema, pattern);
@@ -346,16 +425,20 @@ class JsonComparison {
 
     const JsonSchemaGraph& reader_;
     const JsonSchemaGraph& writer_;
+    size_t& steps_;
+    JsonPatterns& patterns_;
+    JsonSameness same_;
     std::set<Claim> assumed_;
     std::vector<Claim> order_;
-    size_t steps_ = 0;
 };
 
 }  // namespace
 
 std::vector<std::string> json_schema_cannot_read(const JsonSchemaGraph& reader,
                                                  const JsonSchemaGraph& writer) {
-    JsonComparison comparison(reader, writer);
+    size_t steps = 0;
+    JsonPatterns patterns;
+    JsonComparison comparison(reader, writer, steps, patterns);
     Refusal refusal = comparison.compare(reader.root, writer.root, {});
     if (refusal.empty()) return {};
     return {comparison.too_complex() ? Refusal(kTooComplex) : std::move(refusal)};

@@ -10,14 +10,15 @@
 namespace millrace::schema {
 namespace {
 
-/// Where in a value JSON text stands.
+/// Where in a value JSON text and logical types stand.
 struct JsonPlan {
     std::string_view name;  // of a member
     bool as_text = false;
-    std::vector<JsonPlan> members;  // sorted by name; only those with JSON text in them
+    columns::Logical meaning;
+    std::vector<JsonPlan> members;  // sorted by name; only those that are not plain
     std::vector<JsonPlan> element;  // at most one, likewise
 
-    bool has_text() const { return as_text || !members.empty() || !element.empty(); }
+    bool is_plain() const { return !as_text && !meaning && members.empty() && element.empty(); }
 };
 
 class JsonColumns {
@@ -32,6 +33,10 @@ class JsonColumns {
         Parts parts;
         const unsigned kinds = collect(schema, parts, 0) & ~kind_bit(JsonKind::Null);
         if (kinds == 0) return std::nullopt;
+        for (const Node* part : parts) {
+            if (level > 0 && !plan.meaning) plan.meaning = connect_meaning(part, "title");
+        }
+        if (plan.meaning) return plan.meaning.column_type();
         if (kinds == kind_bit(JsonKind::Boolean)) return Type::of(Kind::Boolean);
         if (kinds == kind_bit(JsonKind::Integer)) return Type::of(Kind::Long);
         if ((kinds & ~kind_bit(JsonKind::Integer)) == kind_bit(JsonKind::Fraction))
@@ -43,7 +48,7 @@ class JsonColumns {
         }
         // Many schemas list properties without saying that the value is an object.
         const bool is_struct =
-            keyword_in(parts, "properties") != nullptr &&
+            (level == 0 ? keyword_in(parts, "properties") != nullptr : has_properties(parts)) &&
             (kinds == kind_bit(JsonKind::Object) || keyword_in(parts, "type") == nullptr);
         const Node* items = keyword_in(parts, "items");
         const bool is_array = kinds == kind_bit(JsonKind::Array) && has_tag(items, Tag::Object) &&
@@ -52,7 +57,7 @@ class JsonColumns {
         Parts identity = is_struct ? all_properties(parts) : Parts{items};
         if ((!is_struct && !is_array) || std::ranges::count(open_, identity) > 0) {
             plan.as_text = true;
-            return Type::of(Kind::String);
+            return json_text_type();
         }
         open_.push_back(std::move(identity));
         auto type = is_struct ? struct_of(parts, level, plan) : array_of(items, level, plan);
@@ -69,6 +74,11 @@ class JsonColumns {
             if (const Node* value = member_of(part, keyword)) return value;
         }
         return nullptr;
+    }
+
+    static bool has_properties(const Parts& parts) {
+        return std::ranges::any_of(all_properties(parts),
+                                   [](const Node* properties) { return properties->size > 0; });
     }
 
     /// Different types may have a base in common.
@@ -126,7 +136,7 @@ class JsonColumns {
         }
         for (auto& [name, member] : plans) {
             member.name = name;
-            if (member.has_text()) plan.members.push_back(std::move(member));
+            if (!member.is_plain()) plan.members.push_back(std::move(member));
         }
         return columns::Type::struct_of(std::move(fields));
     }
@@ -134,7 +144,7 @@ class JsonColumns {
     std::optional<columns::Type> array_of(const Node* items, size_t level, JsonPlan& plan) {
         JsonPlan element;
         auto type = type_of(items, level + 1, element);
-        if (element.has_text()) plan.element.push_back(std::move(element));
+        if (!element.is_plain()) plan.element.push_back(std::move(element));
         if (!type) return std::nullopt;
         return columns::Type::array_of(std::move(*type));
     }
@@ -153,7 +163,7 @@ class JsonSchemaDecoder final : public PayloadDecoder {
 
   private:
     bool read(std::string_view payload, bool plain) override {
-        const Status status = parsed_.parse_json(payload);
+        const Status status = parsed_.parse_json(payload, columns::JsonDialect::Produced);
         if (!status.ok()) return fail("the payload is not valid JSON: " + status.message());
         if (!plain && !is_wrapped() && parsed_.root().tag != Tag::Object)
             return fail("the payload is not a JSON object");
@@ -173,7 +183,13 @@ class JsonSchemaDecoder final : public PayloadDecoder {
             put(node, nullptr);
             return sink().end_json_text();
         }
+        if (plan != nullptr && plan->meaning && node.tag != Tag::Null) {
+            sink().begin_converted();
+            put(node, nullptr);
+            return sink().end_converted(plan->meaning);
+        }
         switch (node.tag) {
+            case Tag::Real: return sink().real(node.real);
             case Tag::Boolean: return sink().boolean(node.integer != 0);
             case Tag::Integer: return sink().integer(node.integer);
             case Tag::Number: return sink().number(node.text());

@@ -14,30 +14,6 @@
 namespace millrace::schema {
 namespace {
 
-enum class KeywordShape : uint8_t { Schema, Schemas, Either, Named, Number, Text, List, Other };
-
-KeywordShape keyword_shape(std::string_view keyword) {
-    const auto is_in = [&](std::initializer_list<std::string_view> names) {
-        return std::ranges::find(names, keyword) != names.end();
-    };
-    if (is_in({"additionalProperties", "additionalItems", "contains", "propertyNames", "not", "if",
-               "then", "else", "unevaluatedItems", "unevaluatedProperties"})) {
-        return KeywordShape::Schema;
-    }
-    if (is_in({"allOf", "anyOf", "oneOf", "prefixItems"})) return KeywordShape::Schemas;
-    if (keyword == "items") return KeywordShape::Either;
-    if (is_in({"properties", "patternProperties", "definitions", "$defs", "dependentSchemas",
-               "dependencies"})) {
-        return KeywordShape::Named;
-    }
-    if (is_in({"minimum", "maximum", "multipleOf", "minLength", "maxLength", "minItems", "maxItems",
-               "minProperties", "maxProperties"})) {
-        return KeywordShape::Number;
-    }
-    if (is_in({"$ref", "pattern", "format"})) return KeywordShape::Text;
-    return is_in({"enum", "required"}) ? KeywordShape::List : KeywordShape::Other;
-}
-
 bool is_json_schema(const Node* node) {
     return has_tag(node, Tag::Object) || has_tag(node, Tag::Boolean);
 }
@@ -58,6 +34,21 @@ std::string pointer_step(std::string_view escaped) {
         }
     }
     return step;
+}
+
+/// "#/properties/price". REQUIRES: `inner` lies in `root`.
+std::string pointer_to(const Node* inner, const Node* root) {
+    std::string pointer = "#";
+    while (root < inner) {
+        const bool is_object = root->tag == Tag::Object;
+        const Node* child = root + (is_object ? 2 : 1);
+        size_t index = 0;
+        for (; child->next() <= inner; ++index)
+            child = child->next() + (is_object ? 1 : 0);
+        (pointer += '/') += is_object ? std::string(child[-1].text()) : std::to_string(index);
+        root = child;
+    }
+    return pointer;
 }
 
 class JsonSchema final : public Schema {
@@ -86,6 +77,14 @@ class JsonSchema final : public Schema {
         return decoder_.get();
     }
     Result<Decoder*> decoder_named(std::string_view /*message*/) override { return decoder({}); }
+    Result<std::string> encode(const std::string& json, std::string_view /*message*/) override {
+        JsonDocument document;
+        MILLRACE_TRY(document.parse_record(json));
+        MILLRACE_TRY(validate_json(graph_, patterns_, document.root()));
+        std::string payload;
+        append_compact(payload, document.root(), false);
+        return payload;
+    }
     std::string objection() const override { return objection_; }
     std::string canonical() const override { return printed(false); }
     std::string normalized() const override { return printed(true); }
@@ -100,13 +99,20 @@ class JsonSchema final : public Schema {
         return out;
     }
 
-    void object_to(std::string objection) {
-        if (objection_.empty()) objection_ = std::move(objection);
+    void object_to(const Node* schema, std::string_view objection) {
+        if (!objection_.empty()) return;
+        const Node* root = schema;
+        for (const JsonDocument& document : documents_) {
+            const Node* const first = &document.root();
+            if (!std::less()(schema, first) && std::less()(schema, first->next())) root = first;
+        }
+        objection_ = fmt::format("{}, at {}", objection, quoted_name(pointer_to(schema, root)));
     }
 
     Result<const Node*> add_document(const std::string& text, const std::string& what) {
         JsonDocument& document = documents_.emplace_back();
-        if (const Status status = document.parse(text); !status.ok()) {
+        if (const Status status = document.parse(text, columns::JsonDialect::Strict);
+            !status.ok()) {
             return {Errc::InvalidInput,
                     fmt::format("{} is not valid JSON: {}", what, status.message())};
         }
@@ -125,7 +131,7 @@ class JsonSchema final : public Schema {
         if (schema->tag != Tag::Object || !visited_.insert(schema).second) return;
         for (const auto& [keyword, value] : members_of(schema)) {
             if (!visit_keyword(keyword, value, root))
-                object_to(fmt::format("the value of {} is invalid", quoted_name(keyword)));
+                object_to(schema, "the value of " + quoted_name(keyword) + " is invalid");
             const std::string_view text = text_of(value);
             if (keyword == "$ref") unresolved_.emplace_back(schema, root);
             if (keyword == "$anchor") anchors_[{root, text}] = schema;
@@ -155,7 +161,10 @@ class JsonSchema final : public Schema {
                 return valid && value->tag == Tag::Array;
             case KeywordShape::Named:
                 std::ranges::for_each(members_of(value), inner, &JsonMember::value);
-                return (valid || keyword == "dependencies") && value->tag == Tag::Object;
+                // Lists stand among dependencies, and notes among definitions.
+                return (valid || keyword == "dependencies" || keyword == "$defs" ||
+                        keyword == "definitions") &&
+                       value->tag == Tag::Object;
             case KeywordShape::Number: return number_of(value).has_value();
             case KeywordShape::Text: return value->tag == Tag::Text;
             case KeywordShape::List: return value->tag == Tag::Array;
@@ -198,8 +207,8 @@ class JsonSchema final : public Schema {
         if (hash > 0) root = resource(ref.substr(0, hash));
         const Node* target = follow(root, ref.substr(std::min(hash + 1, ref.size())));
         if (!is_json_schema(target)) {
-            return object_to(fmt::format("$ref {} is neither in the schema nor in a reference",
-                                         quoted_name(ref)));
+            return object_to(schema, "$ref " + quoted_name(ref) +
+                                         " is neither in the schema nor in a reference");
         }
         graph_.targets[schema] = target;
         visit(target, root);
@@ -209,6 +218,7 @@ class JsonSchema final : public Schema {
     JsonSchemaGraph graph_;
     std::string objection_;
     std::unique_ptr<Decoder> decoder_;
+    JsonPatterns patterns_;
 
     std::set<const Node*> visited_;
     std::vector<std::pair<const Node*, const Node*>> unresolved_;  // with their document's root
@@ -218,6 +228,49 @@ class JsonSchema final : public Schema {
 };
 
 }  // namespace
+
+KeywordShape keyword_shape(std::string_view keyword) {
+    const auto is_in = [&](std::initializer_list<std::string_view> names) {
+        return std::ranges::find(names, keyword) != names.end();
+    };
+    if (is_in({"additionalProperties", "additionalItems", "contains", "propertyNames", "not", "if",
+               "then", "else", "unevaluatedItems", "unevaluatedProperties"})) {
+        return KeywordShape::Schema;
+    }
+    if (is_in({"allOf", "anyOf", "oneOf", "prefixItems"})) return KeywordShape::Schemas;
+    if (keyword == "items") return KeywordShape::Either;
+    if (is_in({"properties", "patternProperties", "definitions", "$defs", "dependentSchemas",
+               "dependencies"})) {
+        return KeywordShape::Named;
+    }
+    if (is_in({"minimum", "maximum", "multipleOf", "minLength", "maxLength", "minItems", "maxItems",
+               "minProperties", "maxProperties"})) {
+        return KeywordShape::Number;
+    }
+    if (is_in({"$ref", "pattern", "format"})) return KeywordShape::Text;
+    return is_in({"enum", "required"}) ? KeywordShape::List : KeywordShape::Other;
+}
+
+std::vector<const Node*> item_schemas_of(const Node* schema) {
+    const Node* items = member_of(schema, "items");
+    const bool is_tuple = has_tag(items, Tag::Array);
+    auto list = elements_of(is_tuple ? items : member_of(schema, "prefixItems"));
+    list.push_back(is_tuple ? member_of(schema, "additionalItems") : items);
+    return list;
+}
+
+std::optional<bool> JsonPatterns::is_found(std::string_view pattern, std::string_view text) {
+    constexpr size_t kPatternsMax = 1000;
+    auto found = compiled_.find(pattern);
+    if (found == compiled_.end()) {
+        if (compiled_.size() == kPatternsMax) return std::nullopt;
+        found = compiled_.emplace(pattern, std::nullopt).first;
+        auto compiled = Re2Pattern::compile(fmt::format("(?s:.*)(?:{})(?s:.*)", pattern));
+        if (compiled.ok()) found->second = *std::move(compiled);
+    }
+    const std::optional<Re2Pattern>& known = found->second;
+    return known ? std::optional(known->matches(text)) : std::nullopt;
+}
 
 JsonKind kind_of_value(const Node* value) {
     switch (value->tag) {

@@ -3,16 +3,38 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <cmath>
 
 namespace millrace::schema {
 namespace {
 
 constexpr std::string_view kWrapperField = "value";
+/// A value may take no bytes, as a null in Avro or an absent field in Protobuf does.
+constexpr size_t kValuesPerByteMax = 256;
+constexpr size_t kValuesWithoutBytesMax = 16'384;
+
+void complete_type(columns::Type& type) {
+    using columns::Kind;
+    const bool has_form = type.kind == Kind::String || type.kind == Kind::Struct;
+    if (has_form && type.form == columns::Form::Unknown) type.form = columns::Form::Plain;
+    for (columns::Field& child : type.children) {
+        if (type.kind != Kind::Map || &child != &type.children.front()) complete_type(child.type);
+    }
+}
 
 }  // namespace
 
+columns::Type presence_type() {
+    return columns::Type::wrapped(columns::Type::of(columns::Kind::Boolean));
+}
+
+columns::Type json_text_type() {
+    return columns::Type::wrapped(columns::Type::of(columns::Kind::String));
+}
+
 void PayloadDecoder::set_type(std::optional<columns::Type> type) {
+    if (type) complete_type(*type);
     wrapped_ = !type || type->kind != columns::Kind::Struct;
     type_ = wrapped_ ? columns::Type::struct_of({}) : std::move(*type);
     if (wrapped_ && type)
@@ -22,6 +44,8 @@ void PayloadDecoder::set_type(std::optional<columns::Type> type) {
 Status PayloadDecoder::run(std::string_view payload, columns::ValueSink& sink, bool plain) {
     sink_ = &sink;
     values_ = 0;
+    values_max_ = std::min(columns::kValueNodesMax,
+                           kValuesWithoutBytesMax + kValuesPerByteMax * payload.size());
     place_.clear();
     const bool ok = read(payload, plain);
     sink_ = nullptr;
@@ -67,7 +91,7 @@ bool PayloadDecoder::exceeded(size_t depth) {
         depth > kDepthMax
             ? fmt::format("the payload is nested deeper than {} levels", kDepthMax)
             : fmt::format("the payload has more than {} values, or is too large when decoded",
-                          columns::kValueNodesMax));
+                          values_max_));
 }
 
 void PayloadDecoder::put_float(float value, bool plain) {

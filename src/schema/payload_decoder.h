@@ -20,6 +20,10 @@ inline uint64_t little_endian(std::string_view bytes) {
     return bits;
 }
 
+/// Of a record or message without fields.
+columns::Type presence_type();
+columns::Type json_text_type();
+
 /// `plain`, in all decoders: the value becomes JSON, not columns. A union is then its branch, and
 /// nothing inside is JSON text.
 class PayloadDecoder : public Decoder {
@@ -42,10 +46,11 @@ class PayloadDecoder : public Decoder {
     bool failed_in(size_t index);
     /// Counts a value. Some take no bytes, so the size of the payload does not bound their number.
     bool may_read(size_t depth) {
-        return (++values_ <= columns::kValueNodesMax && depth <= kDepthMax &&
-                !sink_->overflowed()) ||
+        return (++values_ <= values_max_ && depth <= kDepthMax && !sink_->overflowed()) ||
                exceeded(depth);
     }
+    /// For a list that states its length first.
+    bool may_read_list(uint64_t count) { return count <= values_max_ - values_ || exceeded(0); }
 
     void put_float(float value, bool plain);
     /// REQUIRES: nanos is from 0 to 999,999,999. A column keeps whole microseconds.
@@ -59,6 +64,7 @@ class PayloadDecoder : public Decoder {
     bool wrapped_ = false;  // in a struct with the field "value"
     columns::ValueSink* sink_ = nullptr;
     size_t values_ = 0;
+    size_t values_max_ = 0;
     std::string problem_;
     std::string place_;
 };

@@ -6,10 +6,12 @@
 #include <string_view>
 #include <vector>
 
+#include "millrace/columns/logical.h"
 #include "schema/formats.h"
 
 namespace google::protobuf {
 class Descriptor;
+class FieldDescriptor;
 class FileDescriptor;
 }  // namespace google::protobuf
 
@@ -25,6 +27,11 @@ const pb::FileDescriptor* library_proto(std::string_view path);
 /// The text of a file of google/type/ or confluent/, which serializers import without a reference.
 /// Empty for any other path.
 std::string builtin_proto(std::string_view path);
+/// Of the messages that Kafka Connect's converter writes for decimals and dates.
+/// REQUIRES: the field's type is a message.
+columns::Logical proto_meaning_of(const pb::FieldDescriptor& field);
+/// The indexes of the message, and then `json` in the wire format.
+Result<std::string> proto_encode(const pb::Descriptor& message, const std::string& json);
 /// As a .proto file in which every message keeps its index.
 std::string proto_text(const pb::FileDescriptor& file);
 std::vector<std::string> proto_cannot_read(const pb::FileDescriptor& reader,

@@ -5,6 +5,7 @@
 #include <fmt/core.h>
 #include <google/protobuf/any.pb.h>
 #include <google/protobuf/api.pb.h>
+#include <google/protobuf/descriptor.h>
 #include <google/protobuf/descriptor.pb.h>
 #include <google/protobuf/duration.pb.h>
 #include <google/protobuf/empty.pb.h>
@@ -13,6 +14,7 @@
 #include <google/protobuf/struct.pb.h>
 #include <google/protobuf/timestamp.pb.h>
 #include <google/protobuf/type.pb.h>
+#include <google/protobuf/unknown_field_set.h>
 #include <google/protobuf/wrappers.pb.h>
 
 #include "schema/proto.h"
@@ -66,6 +68,9 @@ constexpr BuiltinProto kBuiltinProtos[] = {
     {"google/type/month.proto", R"(enum Month { MONTH_UNSPECIFIED = 0; JANUARY = 1; FEBRUARY = 2;
         MARCH = 3; APRIL = 4; MAY = 5; JUNE = 6; JULY = 7; AUGUST = 8; SEPTEMBER = 9; OCTOBER = 10;
         NOVEMBER = 11; DECEMBER = 12; })"},
+    {"google/type/phone_number.proto", R"(message PhoneNumber {
+        message ShortCode { string region_code = 1; string number = 2; }
+        oneof kind { string e164_number = 1; ShortCode short_code = 2; } string extension = 3; })"},
     {"google/type/postal_address.proto", R"(message PostalAddress { int32 revision = 1;
         string region_code = 2; string language_code = 3; string postal_code = 4;
         string sorting_code = 5; string administrative_area = 6; string locality = 7;
@@ -77,7 +82,55 @@ constexpr BuiltinProto kBuiltinProtos[] = {
         int32 seconds = 3; int32 nanos = 4; })"},
 };
 
+/// The values of a length-delimited field. Options of a schema's own pool stay encoded.
+std::vector<std::string> encoded_values(const pb::UnknownFieldSet& fields, int number) {
+    std::vector<std::string> values;
+    for (int i = 0; i < fields.field_count(); ++i) {
+        const pb::UnknownField& field = fields.field(i);
+        if (field.number() == number && field.type() == pb::UnknownField::TYPE_LENGTH_DELIMITED)
+            values.push_back(field.length_delimited());
+    }
+    return values;
+}
+
+std::vector<std::string> encoded_values(const std::string& message, int number) {
+    pb::UnknownFieldSet fields;
+    return fields.ParseFromString(message) ? encoded_values(fields, number)
+                                           : std::vector<std::string>();
+}
+
+/// From `params` of the option confluent.field_meta. Empty if there is none.
+std::string field_parameter(const pb::FieldDescriptor& field, const std::string& name) {
+    constexpr int kFieldMetaNumber = 1088;
+    for (const std::string& meta :
+         encoded_values(field.options().unknown_fields(), kFieldMetaNumber)) {
+        for (const std::string& entry : encoded_values(meta, 2)) {
+            const std::vector<std::string> value = encoded_values(entry, 2);
+            if (encoded_values(entry, 1) == std::vector{name} && !value.empty()) return value[0];
+        }
+    }
+    return {};
+}
+
 }  // namespace
+
+columns::Logical proto_meaning_of(const pb::FieldDescriptor& field) {
+    const pb::Descriptor& message = *field.message_type();
+    if (message.full_name() == "google.type.Date") return {columns::Meaning::CivilDate};
+    const bool is_decimal = message.full_name() == "confluent.type.Decimal";
+    if (const std::string scale = is_decimal ? field_parameter(field, "scale") : "";
+        !scale.empty()) {
+        std::string precision = field_parameter(field, "precision");
+        if (precision.empty())
+            precision = field_parameter(field, std::string(columns::kConnectPrecision));
+        return columns::Logical::of_connect("org.apache.kafka.connect.data.Decimal", precision,
+                                            scale);
+    }
+    const bool has_own_scale = message.name() == "VariableScaleDecimal" &&
+                               message.FindFieldByName("scale") != nullptr &&
+                               message.FindFieldByName("value") != nullptr;
+    return {is_decimal || has_own_scale ? columns::Meaning::DecimalText : columns::Meaning::None};
+}
 
 const pb::FileDescriptor* library_proto(std::string_view path) {
     // A static link keeps only the files whose messages are named somewhere.

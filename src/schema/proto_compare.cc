@@ -34,6 +34,24 @@ std::string proto_type_name(const ProtoField& field) {
                        message != nullptr ? quoted_name(message->full_name()) : field.type_name());
 }
 
+/// By its name, or by a member.
+bool has_oneof(const pb::Descriptor& reader, const pb::OneofDescriptor& written) {
+    if (reader.FindOneofByName(written.name()) != nullptr) return true;
+    for (int i = 0; i < written.field_count(); ++i) {
+        const ProtoField* read = reader.FindFieldByNumber(written.field(i)->number());
+        if (read != nullptr && read->real_containing_oneof() != nullptr) return true;
+    }
+    return false;
+}
+
+/// An imported message may move to another package, or into the schema.
+bool is_same_message(const ProtoField& reader, const ProtoField& writer) {
+    const pb::Descriptor& read = *reader.message_type();
+    const pb::Descriptor& written = *writer.message_type();
+    return read.full_name() == written.full_name() ||
+           (written.file() != writer.file() && read.name() == written.name());
+}
+
 class ProtoComparison {
   public:
     Findings findings;
@@ -86,7 +104,7 @@ class ProtoComparison {
             if (reader.FindFieldByNumber(field.number()) != nullptr) continue;
             if (field.is_required()) report(field, "is required, and the reader lacks it");
             const pb::OneofDescriptor* oneof = field.real_containing_oneof();
-            if (oneof != nullptr && reader.FindOneofByName(oneof->name()) != nullptr)
+            if (oneof != nullptr && has_oneof(reader, *oneof))
                 report(field, "is missing from the reader's oneof " + quoted_name(oneof->name()));
         }
     }
@@ -95,8 +113,7 @@ class ProtoComparison {
         bool same = proto_type_group(reader) == proto_type_group(writer);
         if (same && reader.message_type() != nullptr) {
             // A map's entry is named after its field, which may be renamed.
-            same = (reader.is_map() && writer.is_map()) ||
-                   reader.message_type()->full_name() == writer.message_type()->full_name();
+            same = (reader.is_map() && writer.is_map()) || is_same_message(reader, writer);
             if (same) want(*reader.message_type(), *writer.message_type());
         }
         if (ProtoField::IsTypePackable(reader.type()))

@@ -8,6 +8,7 @@
 
 #include <algorithm>
 #include <bit>
+#include <map>
 
 #include "millrace/base/varint.h"
 #include "schema/payload_decoder.h"
@@ -87,7 +88,8 @@ class ProtoDecoder final : public PayloadDecoder {
 
     std::optional<Type> message_type(const pb::Descriptor& message, size_t level, size_t& fields) {
         const ProtoShape shape = shape_of(message);
-        if (is_json_text(message, shape)) return Type::of(Kind::String);
+        if (is_json_text(message, shape)) return json_text_type();
+        if (message.field_count() == 0 && level > 0) return presence_type();
         if (shape == ProtoShape::Timestamp) return Type::of(Kind::Timestamp);
         if (shape == ProtoShape::Wrapper) return single_type(*message.field(0), level, fields);
         std::vector<columns::Field> members;
@@ -110,6 +112,10 @@ class ProtoDecoder final : public PayloadDecoder {
         if (level > columns::kLevelsMax || ++fields > kTypeFieldsMax) return std::nullopt;
         switch (field.cpp_type()) {
             case WireField::CPPTYPE_MESSAGE:
+                if (const columns::Logical meaning = proto_meaning_of(field)) {
+                    meanings_[&field] = meaning;
+                    return meaning.column_type();
+                }
                 return message_type(*field.message_type(), level, fields);
             case WireField::CPPTYPE_UINT64: return Type::decimal(20, 0);
             case WireField::CPPTYPE_FLOAT:
@@ -323,8 +329,14 @@ class ProtoDecoder final : public PayloadDecoder {
 
     /// Of several occurrences the last counts, but messages are merged.
     bool single(const WireField& field, Items items, bool plain, size_t depth) {
-        if (const pb::Descriptor* type = field.message_type())
-            return message(*type, items, plain, depth);
+        if (const pb::Descriptor* type = field.message_type()) {
+            const auto meaning = plain ? meanings_.end() : meanings_.find(&field);
+            if (meaning == meanings_.end()) return message(*type, items, plain, depth);
+            sink().begin_converted();
+            if (!message(*type, items, plain, depth)) return false;
+            sink().end_converted(meaning->second);
+            return true;
+        }
         if (items.empty()) {
             put_default(field, plain);
         } else {
@@ -378,6 +390,7 @@ class ProtoDecoder final : public PayloadDecoder {
     }
 
     const pb::Descriptor& root_;
+    std::map<const WireField*, columns::Logical> meanings_;
     std::vector<Item> items_;
     std::vector<const pb::Descriptor*> open_;  // the messages around the current value
     std::vector<int> last_members_;

@@ -22,8 +22,11 @@ namespace {
 /// The library's parser recurses without a limit of its own.
 constexpr size_t kProtoBracketsMax = 40;
 constexpr size_t kProtoMessagesMax = 5000;  // of one file
+/// Of one message or enum. The library compares all pairs, and reports each overlap.
+constexpr size_t kProtoRangesMax = 1000;
 constexpr size_t kProtoProblemBytesMax = 500;
 constexpr const char* kProtoFileName = "default";  // as in other registries
+constexpr const char* kConfluentOptionsPath = "confluent/meta.proto";
 
 /// Keeps the first error.
 class ProtoErrors final : public pb::io::ErrorCollector, public pb::DescriptorPool::ErrorCollector {
@@ -72,10 +75,63 @@ Status check_proto_option(const pb::UninterpretedOption& option) {
             fmt::format("the name of an option has more than {} parts", kProtoBracketsMax)};
 }
 
+/// Each range is from its first number to one behind its last.
+Status check_proto_ranges(std::vector<std::pair<int64_t, int64_t>> ranges, const std::string& of) {
+    if (ranges.size() > kProtoRangesMax) {
+        return {Errc::InvalidInput, fmt::format("{} has more than {} reserved or extension ranges",
+                                                quoted_name(of), kProtoRangesMax)};
+    }
+    std::ranges::sort(ranges);
+    for (size_t i = 1; i < ranges.size(); ++i) {
+        if (ranges[i].first >= ranges[i - 1].second) continue;
+        return {Errc::InvalidInput, fmt::format("{} has the number {} in two ranges",
+                                                quoted_name(of), ranges[i].first)};
+    }
+    return {};
+}
+
+Status check_proto_ranges(const pb::Message& part) {
+    std::vector<std::pair<int64_t, int64_t>> ranges;
+    if (const auto* message = pb::DynamicCastToGenerated<pb::DescriptorProto>(&part)) {
+        for (const auto& range : message->reserved_range())
+            ranges.emplace_back(range.start(), range.end());
+        for (const auto& range : message->extension_range())
+            ranges.emplace_back(range.start(), range.end());
+        return check_proto_ranges(std::move(ranges), message->name());
+    }
+    const auto* listing = pb::DynamicCastToGenerated<pb::EnumDescriptorProto>(&part);
+    if (listing == nullptr) return {};
+    for (const auto& range : listing->reserved_range())
+        ranges.emplace_back(range.start(), int64_t{range.end()} + 1);
+    return check_proto_ranges(std::move(ranges), listing->name());
+}
+
+/// Whether an option of Confluent's is set anywhere in `part`.
+bool uses_confluent_option(const pb::Message& part) {
+    if (const auto* name = pb::DynamicCastToGenerated<pb::UninterpretedOption::NamePart>(&part)) {
+        const std::string& text = name->name_part();
+        return (text.starts_with("confluent.") || text.starts_with(".confluent.")) &&
+               text.ends_with("_meta");
+    }
+    const pb::Reflection& reflection = *part.GetReflection();
+    std::vector<const pb::FieldDescriptor*> fields;
+    reflection.ListFields(part, &fields);
+    for (const pb::FieldDescriptor* field : fields) {
+        if (field->message_type() == nullptr) continue;
+        if (!field->is_repeated() && uses_confluent_option(reflection.GetMessage(part, field)))
+            return true;
+        for (int i = 0; field->is_repeated() && i < reflection.FieldSize(part, field); ++i) {
+            if (uses_confluent_option(reflection.GetRepeatedMessage(part, field, i))) return true;
+        }
+    }
+    return false;
+}
+
 /// Checks a part of a file descriptor for what would exhaust the library's stack or memory.
 Status check_proto_part(const pb::Message& part, size_t name_bytes) {
     if (const auto* option = pb::DynamicCastToGenerated<pb::UninterpretedOption>(&part))
         return check_proto_option(*option);
+    MILLRACE_TRY(check_proto_ranges(part));
     const pb::Reflection& reflection = *part.GetReflection();
     if (const pb::FieldDescriptor* name = part.GetDescriptor()->FindFieldByName("name"))
         name_bytes += reflection.GetString(part, name).size();
@@ -166,11 +222,14 @@ class ProtoSchema final : public Schema {
 
     Result<Decoder*> decoder_named(std::string_view name) override {
         if (name.empty()) return decoder({});
-        const std::string in_package = fmt::format("{}.{}", file_->package(), name);
-        const pb::Descriptor* message = pool_.FindMessageTypeByName(in_package);
-        if (message == nullptr) message = pool_.FindMessageTypeByName(std::string(name));
-        if (message != nullptr) return decoder_of(*message);
-        return {Errc::NotFound, "the schema has no message " + quoted_name(name)};
+        MILLRACE_TRY_ASSIGN(const pb::Descriptor* message, message_named(name));
+        return decoder_of(*message);
+    }
+
+    Result<std::string> encode(const std::string& json, std::string_view name) override {
+        MILLRACE_TRY_ASSIGN(const pb::Descriptor* message, message_named(name));
+        if (message->file() == file_) return proto_encode(*message, json);
+        return {Errc::NotFound, "the schema only imports message " + quoted_name(name)};
     }
 
     std::string canonical() const override { return proto_text(*file_); }
@@ -185,6 +244,16 @@ class ProtoSchema final : public Schema {
     }
 
   private:
+    /// The empty name means the first one.
+    Result<const pb::Descriptor*> message_named(std::string_view name) const {
+        if (name.empty() && file_->message_type_count() > 0) return file_->message_type(0);
+        const std::string in_package = fmt::format("{}.{}", file_->package(), name);
+        const pb::Descriptor* message = pool_.FindMessageTypeByName(in_package);
+        if (message == nullptr) message = pool_.FindMessageTypeByName(std::string(name));
+        if (message != nullptr) return message;
+        return {Errc::NotFound, "the schema has no message " + quoted_name(name)};
+    }
+
     Decoder* decoder_of(const pb::Descriptor& message) {
         std::unique_ptr<Decoder>& found = decoders_[&message];
         if (!found) found = make_proto_decoder(message);
@@ -210,6 +279,13 @@ class ProtoSchema final : public Schema {
 
     Status build(const std::string& path, pb::FileDescriptorProto& file, const SchemaSource& source,
                  std::set<std::string>& begun) {
+        file.clear_source_code_info();
+        // Confluent's converter uses these options without an import.
+        if (path != kConfluentOptionsPath &&
+            std::ranges::count(file.dependency(), kConfluentOptionsPath) == 0 &&
+            uses_confluent_option(file)) {
+            file.add_dependency(kConfluentOptionsPath);
+        }
         for (const std::string& import : file.dependency()) {
             if (pool_.FindFileByName(import) != nullptr) continue;
             pb::FileDescriptorProto imported;
@@ -225,7 +301,6 @@ class ProtoSchema final : public Schema {
             return {Errc::InvalidInput,
                     fmt::format("the schema has more than {} messages", kProtoMessagesMax)};
         }
-        file.clear_source_code_info();
         file.clear_name();
         MILLRACE_TRY(check_proto_part(file, file.package().size()));
         file.set_name(path);

@@ -102,9 +102,9 @@ class ActionFields {
 AddFile read_add_action(const boost::json::value& value, std::string& wrong) {
     ActionFields fields(value, wrong);
     fields.require("path").require("size");
-    AddFile add{fields.text("path"), fields.number("size"),
-                WallMs{fields.number("modificationTime")}, fields.flag("dataChange"),
-                fields.text("stats")};
+    AddFile add{
+        fields.text("path"),       fields.number("size"), WallMs{fields.number("modificationTime")},
+        fields.flag("dataChange"), fields.text("stats"),  fields.find("deletionVector") != nullptr};
     if (add.size < 0) fields.refuse("size");
     return add;
 }
@@ -115,6 +115,8 @@ CommitInfo read_commit_info(const boost::json::value& value, std::string& wrong)
     ActionFields fields(value, ignored);
     CommitInfo info{WallMs{fields.number("timestamp")}, fields.text("txnId"),
                     fields.text("operation"), fields.texts("millraceNotes"), std::nullopt};
+    info.by_delta_rs = fields.text("engineInfo").starts_with("delta-rs") ||
+                       fields.text("clientVersion").starts_with("delta-rs");
     if (const auto* add = fields.find("millraceErrors")) {
         info.dead_letters = read_add_action(*add, wrong);
     }
@@ -129,7 +131,8 @@ void read_action_line(const boost::json::value& line, Actions& actions, std::str
     if (const auto* value = kinds.find("protocol")) {
         ActionFields fields(*value, wrong);
         fields.require("minReaderVersion").require("minWriterVersion");
-        actions.protocol = {fields.number("minReaderVersion"), fields.number("minWriterVersion")};
+        actions.protocol = {fields.number("minReaderVersion"), fields.number("minWriterVersion"),
+                            fields.texts("readerFeatures"), fields.texts("writerFeatures")};
     }
     if (const auto* value = kinds.find("metaData")) {
         ActionFields fields(*value, wrong);
@@ -150,6 +153,7 @@ void read_action_line(const boost::json::value& line, Actions& actions, std::str
         fields.require("path");
         actions.removes.push_back({fields.text("path"), WallMs{fields.number("deletionTimestamp")},
                                    fields.flag("dataChange")});
+        if (fields.find("size") != nullptr) actions.removes.back().size = fields.number("size");
     }
     if (const auto* value = kinds.find("txn")) {
         ActionFields fields(*value, wrong);
@@ -177,6 +181,26 @@ std::string add_action_text(const AddFile& add) {
         R"({{"path":{},"partitionValues":{{}},"size":{},"modificationTime":{},"dataChange":{})",
         action_string(add.path), add.size, add.modified.value, add.data_change);
     if (!add.stats.empty()) out += R"(,"stats":)" + action_string(add.stats);
+    return out + "}";
+}
+
+std::string remove_action_text(const RemoveFile& file) {
+    std::string out = fmt::format(R"({{"path":{},"deletionTimestamp":{},"dataChange":{})",
+                                  action_string(file.path), file.deleted.value, file.data_change);
+    if (file.size) {
+        out += fmt::format(R"(,"extendedFileMetadata":true,"partitionValues":{{}},"size":{})",
+                           *file.size);
+    }
+    return out + "}";
+}
+
+std::string protocol_action_text(const Protocol& protocol) {
+    std::string out = fmt::format(R"({{"minReaderVersion":{},"minWriterVersion":{})",
+                                  protocol.reader, protocol.writer);
+    if (protocol.reader == 3)
+        out += R"(,"readerFeatures":)" + action_strings(protocol.reader_features);
+    if (protocol.writer == 7)
+        out += R"(,"writerFeatures":)" + action_strings(protocol.writer_features);
     return out + "}";
 }
 
@@ -236,15 +260,10 @@ std::string action_lines(const Actions& actions) {
         out += fmt::format("{{\"{}\":{}}}\n", kind, body);
     };
     if (actions.info) line("commitInfo", commit_info_text(*actions.info));
-    if (actions.protocol) {
-        line("protocol", fmt::format(R"({{"minReaderVersion":{},"minWriterVersion":{}}})",
-                                     actions.protocol->reader, actions.protocol->writer));
-    }
+    if (actions.protocol) line("protocol", protocol_action_text(*actions.protocol));
     if (actions.metadata) line("metaData", metadata_action_text(*actions.metadata));
-    for (const RemoveFile& file : actions.removes) {
-        line("remove", fmt::format(R"({{"path":{},"deletionTimestamp":{},"dataChange":{}}})",
-                                   action_string(file.path), file.deleted.value, file.data_change));
-    }
+    for (const RemoveFile& file : actions.removes)
+        line("remove", remove_action_text(file));
     for (const AddFile& file : actions.adds)
         line("add", add_action_text(file));
     for (const Txn& txn : actions.txns) {

@@ -8,34 +8,85 @@
 
 #include "millrace/base/dates.h"
 #include "millrace/base/encoding.h"
+#include "millrace/columns/statistics.h"
 #include "table/json_members.h"
 
 namespace millrace::table {
 namespace {
 
-std::array<std::optional<int64_t>, 3> fixed_statistics(const boost::json::value& values) {
-    auto partition = number_member(values, "kafka_partition");
-    if (partition && (*partition < INT32_MIN || *partition > INT32_MAX)) partition.reset();
-    return {partition, number_member(values, "kafka_offset"),
-            parse_timestamp(text_member(values, "kafka_timestamp"))};
+std::optional<std::string> little_endian(std::optional<int64_t> value, size_t width) {
+    if (!value || (width == sizeof(int32_t) && *value != static_cast<int32_t>(*value))) return {};
+    std::string bytes;
+    for (size_t i = 0; i < width; ++i)
+        bytes += static_cast<char>(static_cast<uint64_t>(*value) >> (8 * i));
+    return bytes;
+}
+
+std::optional<std::string> iceberg_bound(const boost::json::value& values,
+                                         const columns::Field& field) {
+    using columns::Kind;
+    const char* const name = field.name.c_str();
+    const std::string_view text = text_member(values, name);
+    switch (field.type.kind) {
+        case Kind::String:
+            if (!json_member(values, name).is_string()) return {};
+            return std::string(text);
+        case Kind::Date: return little_endian(parse_date(text), sizeof(int32_t));
+        case Kind::Timestamp: {
+            // Spark answers max() from the bounds. Fewer than six decimals may be rounded.
+            const bool is_exact =
+                text.size() == std::string_view("2026-12-26T11:35:16.383000Z").size() &&
+                text.ends_with('Z');
+            if (!is_exact && field.id != columns::kTimestampId) return {};
+            return little_endian(parse_timestamp(text), sizeof(int64_t));
+        }
+        case Kind::Long: return little_endian(number_member(values, name), sizeof(int64_t));
+        default: return little_endian(number_member(values, name), sizeof(int32_t));
+    }
+}
+
+bool has_large_rows(const AddFile& file) {
+    return file.stats.ends_with(std::string("\"") + columns::kLargeRowsStatistic + "\":true}");
 }
 
 }  // namespace
 
-FileFacts file_facts(std::string_view stats) {
+std::vector<ColumnFacts> column_facts(std::string_view stats, const columns::Schema& schema) {
     const boost::json::value parsed = parse_or_null(stats);
-    FileFacts facts;
-    facts.rows = number_member(parsed, "numRecords");
-    if (facts.rows && *facts.rows < 0) facts.rows.reset();
-    const auto min = fixed_statistics(json_member(parsed, "minValues"));
-    const auto max = fixed_statistics(json_member(parsed, "maxValues"));
-    for (size_t i = 0; i < facts.ranges.size(); ++i)
-        facts.ranges[i] = {min[i], max[i]};
-    return facts;
+    const int64_t rows = number_member(parsed, "numRecords").value_or(0);
+    std::vector<ColumnFacts> all;
+    for (const columns::Field& field : schema.fields) {
+        if (!columns::has_bounds(field.type.kind)) continue;
+        ColumnFacts facts{
+            field.id, number_member(json_member(parsed, "nullCount"), field.name.c_str()), {}};
+        if (facts.nulls < 0 || facts.nulls > rows) facts.nulls.reset();
+        auto lower = iceberg_bound(json_member(parsed, "minValues"), field);
+        auto upper = iceberg_bound(json_member(parsed, "maxValues"), field);
+        if (lower && upper) facts.bounds.emplace(*std::move(lower), *std::move(upper));
+        if (facts.nulls || facts.bounds) all.push_back(std::move(facts));
+    }
+    return all;
+}
+
+std::vector<bool> has_statistics_of(std::string_view stats, const std::vector<std::string>& names) {
+    const boost::json::value parsed = parse_or_null(stats);
+    const std::optional<int64_t> rows = number_member(parsed, "numRecords");
+    std::vector<bool> found;
+    if (!rows) return found;
+    for (const std::string& name : names) {
+        const auto has = [&](const char* part) {
+            return !json_member(json_member(parsed, part), name.c_str()).is_null();
+        };
+        const auto nulls = number_member(json_member(parsed, "nullCount"), name.c_str());
+        found.push_back(nulls && (nulls == rows || (has("minValues") && has("maxValues"))));
+    }
+    return found;
 }
 
 WallMs newest_record(const AddFile& file) {
-    const auto micros = file_facts(file.stats).ranges[2].max;
+    const boost::json::value parsed = parse_or_null(file.stats);
+    const auto micros =
+        parse_timestamp(text_member(json_member(parsed, "maxValues"), "kafka_timestamp"));
     return micros ? WallMs{*micros / 1000} : file.modified;
 }
 
@@ -46,13 +97,18 @@ bool is_inside(std::string_view path) {
            parts.find("/../") == std::string::npos && parts.find('\0') == std::string::npos;
 }
 
+bool is_own_file_name(std::string_view path) {
+    constexpr std::string_view kExample = "part-00000000-0000-0000-0000-000000000000.parquet";
+    return path.size() == kExample.size() && path.starts_with("part-");
+}
+
 std::vector<AddFile> choose_merge(const Snapshot& snapshot, const KeeperSettings& settings,
                                   const std::set<std::string>& left_out) {
     const KeeperLimits& limits = settings.limits;
     const int64_t part_ms = std::max<int64_t>(settings.retention_ms / kRetentionParts, 1);
     std::map<std::pair<size_t, int64_t>, std::vector<const AddFile*>> groups;
     for (const auto& [path, file] : snapshot.files) {
-        if (left_out.contains(path) || !is_inside(path)) continue;
+        if (left_out.contains(path) || !is_inside(path) || has_large_rows(file)) continue;
         if (file.stats.find("numRecords") == std::string::npos) return {file};
         const auto size_class = static_cast<size_t>(
             std::upper_bound(limits.class_bytes.begin(), limits.class_bytes.end(), file.size) -

@@ -24,6 +24,9 @@ constexpr size_t kListedPagesMax = 100'000;
 constexpr int64_t kVersionsPerLoadMax = 20'000;
 /// A node that is this far behind the last checkpoint loads that, instead of every version.
 constexpr int64_t kVersionsBehindMax = 32;
+/// Versions whose changes any node keeps, because it may become the keeper, and that a keeper does.
+constexpr size_t kChangesKept = 64;
+constexpr size_t kChangesKeptByKeeper = 1024;
 constexpr const char* kDamagedLogCure =
     "restore the folder _delta_log, or set table.name to build a new table";
 
@@ -90,9 +93,12 @@ Result<Snapshot> read_checkpoint_parts(Io& io, const std::vector<std::string>& k
         const auto lines = io.read_checkpoint(response.bytes);
         if (lines.status().errc() == Errc::Cancelled) return lines.status();
         if (!lines) return unreadable(key, lines.status().message());
-        const auto actions = parse_actions(*lines);
+        auto actions = parse_actions(*lines);
         if (!actions) return unreadable(key, actions.status().message());
         has_protocol = has_protocol || actions->protocol.has_value();
+        // A live file may also be there as removed, with an earlier deletion vector.
+        std::erase_if(actions->removes,
+                      [&](const RemoveFile& file) { return snapshot.files.contains(file.path); });
         snapshot.apply(*actions);
     }
     if (!has_protocol || snapshot.metadata.id.empty()) {
@@ -119,7 +125,30 @@ Result<std::vector<env::ObjectEntry>> list_objects(Io& io, const std::string& pr
                    "raise table.commit.interval.ms, and remove old objects with VACUUM");
 }
 
+std::vector<env::ObjectRequest> DeltaLog::glance() const {
+    if (!anchor_ || !is_writable_ || snapshot_.version - loaded_version_ > kVersionsPerLoadMax)
+        return {};
+    return {anchor_request(), env::ObjectRequest::get(entry_key(snapshot_.version + 1))};
+}
+
+bool DeltaLog::shows_no_change(std::span<const env::ObjectResponse> glanced) const {
+    return glanced.size() == 2 && is_anchor(glanced[0]) &&
+           glanced[1].outcome == env::ObjectOutcome::NotFound;
+}
+
+Status DeltaLog::catch_up(Io& io) {
+    const std::vector<env::ObjectRequest> requests = glance();
+    if (requests.empty()) return refresh(io);
+    const std::vector<env::ObjectResponse> responses = io.store_all(requests);
+    for (const env::ObjectResponse& response : responses) {
+        if (!response.ok() && response.outcome != env::ObjectOutcome::NotFound)
+            return failure(response);
+    }
+    return shows_no_change(responses) ? Status() : refresh(io);
+}
+
 Status DeltaLog::refresh(Io& io) {
+    is_writable_ = false;
     if (snapshot_.version - loaded_version_ > kVersionsPerLoadMax && !own_) anchor_.reset();
     Status damage;
     for (int loads = 0; loads < kLoadsMax;) {
@@ -141,7 +170,9 @@ Status DeltaLog::refresh(Io& io) {
         MILLRACE_TRY_ASSIGN(const bool intact, anchor_stands(io));
         if (intact) {
             anchor_ = tip_;
-            return check_table();
+            MILLRACE_TRY(check_table());
+            is_writable_ = true;
+            return {};
         }
         anchor_.reset();
         if (own_ && own_->read) MILLRACE_TRY(withdraw(io));
@@ -185,6 +216,7 @@ Result<int64_t> DeltaLog::load(Io& io, Status& damage) {
             const auto entry = io.store(env::ObjectRequest::get(entry_key(version)));
             if (!entry.ok() && entry.outcome != env::ObjectOutcome::NotFound) return failure(entry);
             snapshot_ = std::move(*loaded);
+            changes_.clear();
             snapshot_.version = checkpoint_version_ = version;
             anchor_ = tip_ = Anchor{keys.front(), std::nullopt};
             if (entry.ok()) tip_ = Anchor{entry_key(version), crc32c(ByteView(entry.bytes))};
@@ -193,6 +225,7 @@ Result<int64_t> DeltaLog::load(Io& io, Status& damage) {
         if (from <= 0) break;
     }
     snapshot_ = {};
+    changes_.clear();
     checkpoint_version_ = -1;
     return least;
 }
@@ -218,22 +251,73 @@ Status DeltaLog::read_new_versions(Io& io, bool may_skip) {
                            fmt::format("{} cannot be read: {}", name, actions.status().message()),
                            kDamagedLogCure);
         }
-        snapshot_.apply(*actions);
-        snapshot_.version = version;
-        tip_ = Anchor{name, crc32c(ByteView(response.bytes))};
-        if (version == 0) anchor_ = tip_;
+        apply_next(*actions, response.bytes);
         if (own_ && own_->version == version) {
             own_->read = std::ranges::find(own_->texts, response.bytes) != own_->texts.end();
         }
     }
 }
 
+void DeltaLog::apply_next(const Actions& actions, std::string_view text) {
+    FileChanges changes{++snapshot_.version};
+    std::set<std::string_view> removed;
+    for (const RemoveFile& file : actions.removes) {
+        changes.data_change |= file.data_change;
+        const auto live = snapshot_.files.find(file.path);
+        if (live == snapshot_.files.end()) {
+            changes.doubles_rows = true;
+        } else if (removed.insert(file.path).second) {
+            changes.removed.push_back(live->second);
+        }
+    }
+    std::set<std::string_view> added;
+    for (const AddFile& file : actions.adds) {
+        changes.data_change |= file.data_change;
+        const bool is_new = !snapshot_.files.contains(file.path) || removed.contains(file.path);
+        if (is_new && added.insert(file.path).second) changes.added.push_back(file.path);
+    }
+    changes.doubles_rows &= !changes.data_change && !changes.added.empty();
+    changes_.push_back(std::move(changes));
+    while (changes_.size() > (keeps_more_changes_ ? kChangesKeptByKeeper : kChangesKept))
+        changes_.pop_front();
+    if (actions.info && actions.info->by_delta_rs && actions.info->operation == "OPTIMIZE")
+        optimized_by_delta_rs_ = actions.info->timestamp;
+    snapshot_.apply(actions);
+    tip_ = Anchor{entry_key(snapshot_.version), crc32c(ByteView(text))};
+    if (snapshot_.version == 0) anchor_ = tip_;
+}
+
+void DeltaLog::forget_changes(int64_t version) {
+    keeps_more_changes_ = true;
+    while (!changes_.empty() && changes_.front().version <= version)
+        changes_.pop_front();
+}
+
+env::ObjectRequest DeltaLog::anchor_request() const {
+    return env::ObjectRequest::of(anchor_->checksum ? env::ObjectVerb::Get : env::ObjectVerb::Head,
+                                  anchor_->key);
+}
+
+bool DeltaLog::is_anchor(const env::ObjectResponse& response) const {
+    return response.ok() &&
+           (!anchor_->checksum || *anchor_->checksum == crc32c(ByteView(response.bytes)));
+}
+
 Result<bool> DeltaLog::anchor_stands(Io& io) const {
-    const env::ObjectResponse response = io.store(env::ObjectRequest::of(
-        anchor_->checksum ? env::ObjectVerb::Get : env::ObjectVerb::Head, anchor_->key));
-    if (response.outcome == env::ObjectOutcome::NotFound) return false;
-    if (!response.ok()) return failure(response);
-    return !anchor_->checksum || *anchor_->checksum == crc32c(ByteView(response.bytes));
+    const env::ObjectResponse response = io.store(anchor_request());
+    if (!response.ok() && response.outcome != env::ObjectOutcome::NotFound)
+        return failure(response);
+    return is_anchor(response);
+}
+
+bool DeltaLog::follows_anchor(Io& io) const {
+    if (!anchor_ || !is_writable_) return false;
+    const std::vector<env::ObjectResponse> responses =
+        io.store_all({anchor_request(), env::ObjectRequest::get(last_checkpoint_key())});
+    const env::ObjectResponse& last = responses[1];
+    if (!last.ok() && last.outcome != env::ObjectOutcome::NotFound) return false;
+    return is_anchor(responses[0]) &&
+           parse_last_checkpoint(last.bytes).value_or(-1) <= snapshot_.version;
 }
 
 Status DeltaLog::withdraw(Io& io) {

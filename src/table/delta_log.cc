@@ -10,6 +10,8 @@
 #include "millrace/base/assert.h"
 #include "millrace/base/backoff.h"
 #include "millrace/base/crc32c.h"
+#include "table/features.h"
+#include "table/skipping.h"
 
 namespace millrace::table {
 namespace {
@@ -50,7 +52,10 @@ std::string column_types_checksum(const columns::Schema& schema, int32_t last_id
     return fmt::format("{:08x}", crc32c(ByteView(text)));
 }
 
-void put_columns(Metadata& metadata, const columns::Schema& schema) {
+/// In a table with files, the keeper decides which columns readers may skip files by.
+void put_columns(Metadata& metadata, const columns::Schema& schema, bool has_files) {
+    if (!has_files)
+        metadata.configuration[kSkippingColumnsKey] = SkippingColumns().list({}, schema);
     metadata.schema_string = columns::to_schema_string(schema);
     metadata.configuration[kLastColumnIdKey] = std::to_string(schema.last_id);
     metadata.configuration[kColumnTypesKey] = column_types_checksum(schema, schema.last_id);
@@ -77,7 +82,8 @@ Status check_table_owner(const std::string& folder, const Metadata& metadata, co
             Errc::AlreadyExists,
             fmt::format("the table {} has {}={}, not {}", folder, name, found->second, value),
             name == "millrace.format"
-                ? "set table.format back, or set table.name to build a new table"
+                ? "set table.name to build a new table; or set table.enable=false, and then "
+                  "true together with the old table.format"
                 : kAnotherNameCure);
     }
     return {};
@@ -98,23 +104,6 @@ Status check_table_marker(const std::string& folder, const Snapshot& snapshot, c
                                folder, owner.cluster),
                    "set table.name to build a new table; if this cluster replaces one that lost "
                    "its disks, first see `millrace tier restore`");
-}
-
-/// Why the commit protocol is not safe on this table, or "".
-std::string unsupported_table_feature(const Snapshot& snapshot) {
-    const Protocol ours;
-    if (snapshot.protocol.reader > ours.reader || snapshot.protocol.writer > ours.writer) {
-        return fmt::format(
-            "needs Delta reader version {} and writer version {}; Millrace has {} "
-            "and {}",
-            snapshot.protocol.reader, snapshot.protocol.writer, ours.reader, ours.writer);
-    }
-    if (!snapshot.metadata.partition_columns.empty()) return "has partition columns";
-    if (snapshot.metadata.configuration.contains("delta.setTransactionRetentionDuration")) {
-        return "has the property delta.setTransactionRetentionDuration, with which other writers "
-               "drop the captured offsets";
-    }
-    return {};
 }
 
 bool is_own_file_name(std::string_view name) {
@@ -203,7 +192,7 @@ Status DeltaLog::check_table() {
     const auto refuse = [this](const std::string& why) {
         return failure(Errc::Unsupported, fmt::format("the table {} {}", folder_, why), kUndoCure);
     };
-    if (const std::string why = unsupported_table_feature(snapshot_); !why.empty()) {
+    if (const std::string why = unsupported_feature(snapshot_); !why.empty()) {
         return refuse(why);
     }
     if (metadata == schema_source_) return {};
@@ -270,8 +259,9 @@ Status DeltaLog::probe(Io& io) {
     return {};
 }
 
-Result<Outcome> DeltaLog::commit(Io& io, const Proposal& proposal, WallMs written) {
-    MILLRACE_TRY(refresh(io));
+Result<Outcome> DeltaLog::commit(Io& io, const Proposal& proposal, WallMs written,
+                                 bool has_caught_up) {
+    if (!has_caught_up) MILLRACE_TRY(catch_up(io));
     Result<Outcome> outcome = propose(io, proposal, written);
     own_.reset();
     check_invariants();
@@ -305,7 +295,7 @@ Result<Outcome> DeltaLog::propose(Io& io, const Proposal& proposal, WallMs writt
 
 Result<bool> DeltaLog::put_next(Io& io, const std::string& entry, int attempt) {
     // An entry that cannot be read back would end the table for every reader and writer.
-    if (const auto parsed = parse_actions(entry); !parsed) return parsed.status();
+    MILLRACE_TRY_ASSIGN(const Actions actions, parse_actions(entry));
     const int64_t version = snapshot_.version + 1;
     // An earlier put of this version may still arrive, so its text is remembered too.
     if (!own_ || own_->version != version) own_ = OwnEntry{version, {}, false};
@@ -317,9 +307,15 @@ Result<bool> DeltaLog::put_next(Io& io, const std::string& entry, int attempt) {
         io.pause(kCommitPause.jittered(attempt + 1, io.rng()));
     } else if (!response.ok()) {
         return failure(response);
+    } else if (follows_anchor(io)) {
+        apply_next(actions, entry);
+        anchor_ = tip_;
+        const Status checked = check_table();
+        is_writable_ = checked.ok();
+        return checked.ok() ? Result<bool>(true) : checked;
     }
 
-    // Whatever the answer was, the log decides. The refresh also finds out whether the version
+    // Otherwise the log decides. The refresh also finds out whether the version
     // before is still there.
     MILLRACE_TRY(refresh(io));
     if (!own_->read) return false;
@@ -334,7 +330,7 @@ Result<bool> DeltaLog::put_next(Io& io, const std::string& entry, int attempt) {
 }
 
 Status DeltaLog::create(Io& io, const columns::Schema& schema) {
-    MILLRACE_TRY(refresh(io));
+    MILLRACE_TRY(catch_up(io));
     if (snapshot_.version >= 0) return {};
     MILLRACE_TRY(check_folder(io));
     Actions first;
@@ -344,7 +340,7 @@ Status DeltaLog::create(Io& io, const columns::Schema& schema) {
     metadata.id = random_uuid(io.rng());
     metadata.created = io.wall();
     metadata.configuration = owner_properties(owner_);
-    put_columns(metadata, schema);
+    put_columns(metadata, schema, false);
     const auto unless_there = [&](const Snapshot& snapshot) -> std::optional<Actions> {
         if (snapshot.version >= 0) return std::nullopt;
         return first;
@@ -358,7 +354,7 @@ Result<Outcome> DeltaLog::add_columns(Io& io, const std::vector<columns::Field>&
         if (!columns::add_columns(schema, wanted) && ids_committed_) return std::nullopt;
         Actions actions;
         actions.info.emplace().operation = "ADD COLUMNS";
-        put_columns(actions.metadata.emplace(snapshot.metadata), schema);
+        put_columns(actions.metadata.emplace(snapshot.metadata), schema, !snapshot.files.empty());
         return actions;
     };
     return commit(io, missing, io.wall());

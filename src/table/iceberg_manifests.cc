@@ -22,6 +22,12 @@ constexpr std::string_view kManifestAvro = R"({"type":"record","name":"manifest_
 {"name":"partition","type":{"type":"record","name":"r102","fields":[]},"field-id":102},
 {"name":"record_count","type":"long","field-id":103},
 {"name":"file_size_in_bytes","type":"long","field-id":104},
+{"name":"value_counts","default":null,"field-id":109,"type":["null",{"type":"array",
+"logicalType":"map","items":{"type":"record","name":"k119_v120","fields":[
+{"name":"key","type":"int","field-id":119},{"name":"value","type":"long","field-id":120}]}}]},
+{"name":"null_value_counts","default":null,"field-id":110,"type":["null",{"type":"array",
+"logicalType":"map","items":{"type":"record","name":"k121_v122","fields":[
+{"name":"key","type":"int","field-id":121},{"name":"value","type":"long","field-id":122}]}}]},
 {"name":"lower_bounds","default":null,"field-id":125,"type":["null",{"type":"array",
 "logicalType":"map","items":{"type":"record","name":"k126_v127","fields":[
 {"name":"key","type":"int","field-id":126},{"name":"value","type":"bytes","field-id":127}]}}]},
@@ -45,8 +51,6 @@ constexpr std::string_view kManifestListAvro = R"({"type":"record","name":"manif
 {"name":"existing_rows_count","type":"long","field-id":513},
 {"name":"deleted_rows_count","type":"long","field-id":514}]})";
 
-constexpr int64_t kEntryAdded = 1;
-constexpr int64_t kNullBranch = 0;
 constexpr int64_t kValueBranch = 1;
 
 /// Avro's binary encoding. An int, a long, a count and a union's branch are all numbers.
@@ -93,40 +97,51 @@ std::string avro_container(std::string_view schema, AvroHeader header, size_t co
     return std::move(out.bytes);
 }
 
-void write_bounds(AvroBytes& out, const FileFacts& facts,
-                  std::optional<int64_t> FileFacts::Range::*end) {
+/// A map by column id, of the columns that have `part`.
+template <class Part, class Write>
+void write_by_column(AvroBytes& out, const ManifestEntry& entry, Part ColumnFacts::*part,
+                     const Write& write) {
     out.number(kValueBranch);
-    const auto count = std::count_if(facts.ranges.begin(), facts.ranges.end(),
-                                     [](const auto& range) { return range.min && range.max; });
+    const auto count = std::ranges::count_if(
+        entry.columns, [part](const ColumnFacts& facts) { return (facts.*part).has_value(); });
     if (count > 0) out.number(count);
-    int32_t id = 0;
-    for (const FileFacts::Range& range : facts.ranges) {
-        ++id;
-        if (!range.min || !range.max) continue;
-        const size_t width = id == columns::kPartitionId ? 4 : 8;
-        out.number(id);
-        out.number(static_cast<int64_t>(width));
-        out.little_endian(static_cast<uint64_t>(*(range.*end)), width);
+    for (const ColumnFacts& facts : entry.columns) {
+        if (!(facts.*part)) continue;
+        out.number(facts.id);
+        write(*(facts.*part));
     }
     out.number(0);
 }
 
 }  // namespace
 
-std::string manifest_bytes(const std::vector<ManifestEntry>& entries, std::string_view schema,
-                           int64_t schema_id, Rng& rng) {
+void FileCounts::add(const FileCounts& more) {
+    files += std::clamp<int64_t>(more.files, 0, INT64_MAX - files);
+    rows += std::clamp<int64_t>(more.rows, 0, INT64_MAX - rows);
+    bytes += std::clamp<int64_t>(more.bytes, 0, INT64_MAX - bytes);
+}
+
+std::string manifest_bytes(const std::vector<ManifestEntry>& entries, int64_t snapshot,
+                           std::string_view schema, int64_t schema_id, Rng& rng) {
     AvroBytes out;
     for (const ManifestEntry& entry : entries) {
-        out.number(kEntryAdded);
-        for (int inherited = 0; inherited < 3; ++inherited)
-            out.number(kNullBranch);
+        out.number(static_cast<int64_t>(entry.status));
+        const int64_t changed_by = entry.status == EntryStatus::Deleted ? snapshot : entry.added_by;
+        for (const int64_t number : {changed_by, entry.added_by, entry.added_by}) {
+            out.number(kValueBranch);
+            out.number(number);
+        }
         out.number(0);  // content: data
         out.text(entry.location);
         out.text("PARQUET");
-        out.number(*entry.facts.rows);
+        out.number(entry.rows);
         out.number(entry.size);
-        write_bounds(out, entry.facts, &FileFacts::Range::min);
-        write_bounds(out, entry.facts, &FileFacts::Range::max);
+        write_by_column(out, entry, &ColumnFacts::nulls, [&](int64_t) { out.number(entry.rows); });
+        write_by_column(out, entry, &ColumnFacts::nulls, [&](int64_t nulls) { out.number(nulls); });
+        write_by_column(out, entry, &ColumnFacts::bounds,
+                        [&](auto& both) { out.text(both.first); });
+        write_by_column(out, entry, &ColumnFacts::bounds,
+                        [&](auto& both) { out.text(both.second); });
     }
     AvroHeader header = {{"schema", std::string(schema)},
                          {"schema-id", std::to_string(schema_id)},
@@ -142,9 +157,13 @@ std::string manifest_list_bytes(const std::vector<ManifestFile>& manifests, int6
     for (const ManifestFile& manifest : manifests) {
         out.text(manifest.location);
         constexpr int64_t kNone = 0;
+        const FileCounts& added = manifest.of(EntryStatus::Added);
+        const FileCounts& existing = manifest.of(EntryStatus::Existing);
+        const FileCounts& deleted = manifest.of(EntryStatus::Deleted);
         for (const int64_t number :
-             {manifest.size, kNone, kNone, manifest.snapshot, manifest.snapshot, manifest.snapshot,
-              manifest.files, kNone, kNone, manifest.rows, kNone, kNone}) {
+             {manifest.size, kNone, kNone, manifest.snapshot, manifest.lowest_sequence,
+              manifest.snapshot, added.files, existing.files, deleted.files, added.rows,
+              existing.rows, deleted.rows}) {
             out.number(number);
         }
     }

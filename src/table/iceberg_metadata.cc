@@ -3,9 +3,11 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <charconv>
 #include <utility>
 
+#include "millrace/base/dates.h"
 #include "table/json_members.h"
 
 namespace millrace::table {
@@ -14,6 +16,8 @@ namespace {
 constexpr const char* kOldestManifestKey = "millrace.oldest-manifest";
 /// No id or time that is read is higher, so that adding to one cannot overflow.
 constexpr int64_t kIcebergNumberMax = int64_t{1} << 60;
+
+constexpr size_t kHourlySnapshotsMax = 1000;
 
 std::string json_quoted(std::string_view text) {
     return boost::json::serialize(boost::json::string_view(text.data(), text.size()));
@@ -70,17 +74,40 @@ std::string name_mapping(const std::vector<columns::Field>& fields) {
     return "[" + list + "]";
 }
 
+/// The names of a summary's counts.
+struct CountNames {
+    const char* files;
+    const char* rows;
+    const char* bytes;
+};
+constexpr CountNames kTotalNames{"total-data-files", "total-records", "total-files-size"};
+constexpr CountNames kAddedNames{"added-data-files", "added-records", "added-files-size"};
+constexpr CountNames kDeletedNames{"deleted-data-files", "deleted-records", "removed-files-size"};
+
+std::string counts_json(const FileCounts& counts, const CountNames& names) {
+    return fmt::format(R"(,"{}":"{}","{}":"{}","{}":"{}")", names.files, counts.files, names.rows,
+                       counts.rows, names.bytes, counts.bytes);
+}
+
 std::string snapshot_json(const IcebergSnapshot& snapshot) {
     const std::string parent =
         snapshot.parent == 0 ? "" : fmt::format(R"("parent-snapshot-id":{},)", snapshot.parent);
+    std::string counts = counts_json(snapshot.total, kTotalNames);
+    if (snapshot.added.files > 0) counts += counts_json(snapshot.added, kAddedNames);
+    if (snapshot.deleted.files > 0) counts += counts_json(snapshot.deleted, kDeletedNames);
     return fmt::format(
         R"({{"snapshot-id":{0},{1}"sequence-number":{0},"timestamp-ms":{2},"manifest-list":{3},)"
-        R"("schema-id":{4},"summary":{{"operation":"{5}","total-data-files":"{6}",)"
-        R"("total-records":"{7}","total-files-size":"{8}","total-delete-files":"0",)"
-        R"("total-position-deletes":"0","total-equality-deletes":"0","{9}":"{10}"}}}})",
+        R"("schema-id":{4},"summary":{{"operation":{5}{6},"total-delete-files":"0",)"
+        R"("total-position-deletes":"0","total-equality-deletes":"0","{7}":"{8}"}}}})",
         snapshot.id, parent, snapshot.time.value, json_quoted(snapshot.manifest_list),
-        snapshot.schema_id, snapshot.append ? "append" : "overwrite", snapshot.files, snapshot.rows,
-        snapshot.bytes, kOldestManifestKey, snapshot.oldest_manifest);
+        snapshot.schema_id, json_quoted(snapshot.operation), counts, kOldestManifestKey,
+        snapshot.oldest_manifest);
+}
+
+/// "2026-12-26T11".
+std::string hour_of(const IcebergSnapshot& snapshot) {
+    const std::string time = iso_time(snapshot.time);
+    return time.substr(0, time.find(':'));
 }
 
 /// -1 unless it is a number in range.
@@ -96,6 +123,11 @@ int64_t summary_number(const boost::json::value& summary, const char* name) {
     return number;
 }
 
+FileCounts read_counts(const boost::json::value& summary, const CountNames& names) {
+    return {summary_number(summary, names.files), summary_number(summary, names.rows),
+            summary_number(summary, names.bytes)};
+}
+
 IcebergSnapshot read_snapshot(const boost::json::value& json) {
     const boost::json::value& summary = json_member(json, "summary");
     IcebergSnapshot snapshot;
@@ -104,17 +136,20 @@ IcebergSnapshot read_snapshot(const boost::json::value& json) {
     snapshot.time = WallMs{bounded_member(json, "timestamp-ms")};
     snapshot.manifest_list = text_member(json, "manifest-list");
     snapshot.schema_id = bounded_member(json, "schema-id");
-    snapshot.append = text_member(summary, "operation") == "append";
+    snapshot.operation = text_member(summary, "operation");
     snapshot.oldest_manifest = summary_number(summary, kOldestManifestKey);
-    snapshot.files = summary_number(summary, "total-data-files");
-    snapshot.rows = summary_number(summary, "total-records");
-    snapshot.bytes = summary_number(summary, "total-files-size");
+    snapshot.total = read_counts(summary, kTotalNames);
+    if (const FileCounts added = read_counts(summary, kAddedNames); added.files > 0)
+        snapshot.added = added;
+    if (const FileCounts gone = read_counts(summary, kDeletedNames); gone.files > 0)
+        snapshot.deleted = gone;
     return snapshot;
 }
 
 }  // namespace
 
 int64_t IcebergMetadata::use_schema(const columns::Schema& schema) {
+    last_column_id = std::max<int64_t>(last_column_id, schema.last_id);
     std::string fields = iceberg_fields(schema.fields);
     if (!schemas.empty() && schemas.rbegin()->second == fields) return schemas.rbegin()->first;
     const int64_t id = schemas.empty() ? 0 : schemas.rbegin()->first + 1;
@@ -126,11 +161,25 @@ std::string IcebergMetadata::schema_json(int64_t id) const {
     return fmt::format(R"({{"type":"struct","schema-id":{},"fields":{}}})", id, schemas.at(id));
 }
 
-void IcebergMetadata::add(IcebergSnapshot snapshot, size_t kept) {
+void IcebergMetadata::add(IcebergSnapshot snapshot, size_t kept, WallMs oldest) {
     snapshots.push_back(std::move(snapshot));
-    while (snapshots.size() > std::max<size_t>(kept, 1))
-        snapshots.erase(snapshots.begin());
-    schemas.erase(schemas.begin(), schemas.lower_bound(snapshots.front().schema_id));
+    std::vector<IcebergSnapshot> left;
+    for (size_t i = 0; i < snapshots.size(); ++i) {
+        IcebergSnapshot& one = snapshots[i];
+        const size_t later = snapshots.size() - 1 - i;
+        const bool has_child = later > 0 && snapshots[i + 1].parent == one.id;
+        const WallMs current_until = has_child ? snapshots[i + 1].time : one.time;
+        const bool is_thinned = later >= kept && !left.empty() &&
+                                left.back().time.value / kHourMs == one.time.value / kHourMs;
+        if (later == 0 ||
+            (current_until >= oldest && !is_thinned && later < kept + kHourlySnapshotsMax))
+            left.push_back(std::move(one));
+    }
+    snapshots = std::move(left);
+    std::erase_if(schemas, [this](const auto& schema) {
+        return !std::ranges::binary_search(snapshots, schema.first, {},
+                                           &IcebergSnapshot::schema_id);
+    });
 }
 
 std::string iceberg_metadata_text(const IcebergMetadata& metadata, const columns::Schema& schema) {
@@ -139,11 +188,26 @@ std::string iceberg_metadata_text(const IcebergMetadata& metadata, const columns
         add_item(schemas, metadata.schema_json(id));
     std::string snapshots;
     std::string log;
-    for (const IcebergSnapshot& snapshot : metadata.snapshots) {
+    // The log must have no gap. Snapshots before one are reached by a tag.
+    size_t first_logged = metadata.snapshots.size() - 1;
+    while (first_logged > 0 &&
+           metadata.snapshots[first_logged].parent == metadata.snapshots[first_logged - 1].id) {
+        --first_logged;
+    }
+    std::map<std::string, int64_t> hours;
+    for (size_t i = 0; i < metadata.snapshots.size(); ++i) {
+        const IcebergSnapshot& snapshot = metadata.snapshots[i];
         add_item(snapshots, snapshot_json(snapshot));
+        if (i < first_logged) {
+            hours.emplace(hour_of(snapshot), snapshot.id);
+            continue;
+        }
         add_item(log, fmt::format(R"({{"snapshot-id":{},"timestamp-ms":{}}})", snapshot.id,
                                   snapshot.time.value));
     }
+    std::string tags;
+    for (const auto& [hour, id] : hours)
+        tags += fmt::format(R"(,"{}":{{"snapshot-id":{},"type":"tag"}})", hour, id);
     const IcebergSnapshot& current = metadata.snapshots.back();
     return fmt::format(
         R"({{"format-version":2,"table-uuid":{0},"location":{1},"last-sequence-number":{2},)"
@@ -151,11 +215,11 @@ std::string iceberg_metadata_text(const IcebergMetadata& metadata, const columns
         R"("partition-specs":[{{"spec-id":0,"fields":[]}}],"default-spec-id":0,)"
         R"("last-partition-id":999,"sort-orders":[{{"order-id":0,"fields":[]}}],)"
         R"("default-sort-order-id":0,"properties":{{"schema.name-mapping.default":{7}}},)"
-        R"("current-snapshot-id":{2},"refs":{{"main":{{"snapshot-id":{2},"type":"branch"}}}},)"
+        R"("current-snapshot-id":{2},"refs":{{"main":{{"snapshot-id":{2},"type":"branch"}}{10}}},)"
         R"("snapshots":[{8}],"snapshot-log":[{9}],"metadata-log":[]}})",
         json_quoted(metadata.uuid), json_quoted(metadata.location), current.id, current.time.value,
-        schema.last_id, schemas, current.schema_id, json_quoted(name_mapping(schema.fields)),
-        snapshots, log);
+        metadata.last_column_id, schemas, current.schema_id,
+        json_quoted(name_mapping(schema.fields)), snapshots, log, tags);
 }
 
 std::optional<IcebergMetadata> parse_iceberg_metadata(std::string_view text) {
@@ -166,6 +230,7 @@ std::optional<IcebergMetadata> parse_iceberg_metadata(std::string_view text) {
     IcebergMetadata metadata;
     metadata.uuid = text_member(json, "table-uuid");
     metadata.location = text_member(json, "location");
+    metadata.last_column_id = std::max<int64_t>(bounded_member(json, "last-column-id"), 0);
     for (const boost::json::value& schema : *schemas) {
         const int64_t id = bounded_member(schema, "schema-id");
         const boost::json::value& fields = json_member(schema, "fields");

@@ -10,6 +10,7 @@
 
 #include "millrace/base/time.h"
 #include "millrace/columns/schema.h"
+#include "table/iceberg_manifests.h"
 
 namespace millrace::table {
 
@@ -19,12 +20,12 @@ struct IcebergSnapshot {
     WallMs time;
     std::string manifest_list;
     int64_t schema_id = 0;
-    bool append = false;
+    std::string operation;  // append, replace, delete or overwrite
     /// Neither this snapshot nor a later one uses a manifest of an earlier snapshot than this.
     int64_t oldest_manifest = 0;
-    int64_t files = 0;
-    int64_t rows = 0;
-    int64_t bytes = 0;
+    FileCounts total;
+    FileCounts added;
+    FileCounts deleted;
     bool operator==(const IcebergSnapshot&) const = default;
 };
 
@@ -33,13 +34,15 @@ struct IcebergMetadata {
     std::string location;
     std::map<int64_t, std::string> schemas;  // by id: the JSON array of the fields
     std::vector<IcebergSnapshot> snapshots;  // oldest first; the last is the current one
+    int64_t last_column_id = 0;              // it never falls
     bool operator==(const IcebergMetadata&) const = default;
 
     /// The id of the current schema if it has these columns, else that of a new one.
     int64_t use_schema(const columns::Schema& schema);
     std::string schema_json(int64_t id) const;
-    /// Drops the oldest snapshots beyond `kept`, and the schemas that only they had.
-    void add(IcebergSnapshot snapshot, size_t kept);
+    /// Keeps the snapshots that were current since `oldest`: the latest `kept`, and before those
+    /// the first of each hour. Drops the schemas that none of them has.
+    void add(IcebergSnapshot snapshot, size_t kept, WallMs oldest);
 };
 
 /// REQUIRES: a snapshot, whose columns are `schema`.

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "millrace/base/encoding.h"
+#include "table/iceberg_steps.h"
 
 namespace millrace::table {
 namespace {
@@ -53,10 +54,7 @@ Status put_iceberg_object(Io& io, const std::string& key, std::string bytes) {
     return response.ok() ? Status() : failure(response);
 }
 
-/// Stops at the limit, whatever another writer put into the statistics.
-int64_t capped_sum(int64_t sum, int64_t more) {
-    return sum + std::clamp<int64_t>(more, 0, INT64_MAX - sum);
-}
+std::string hint_key(const DeltaLog& log) { return iceberg_key(log, "version-hint.text"); }
 
 }  // namespace
 
@@ -65,13 +63,16 @@ int64_t IcebergView::version() const {
 }
 
 Status IcebergView::publish(Io& io, const DeltaLog& log, const KeeperSettings& settings) {
-    const std::string hint_key = iceberg_key(log, "version-hint.text");
-    const auto hint = io.store(env::ObjectRequest::get(hint_key));
-    if (!hint.ok() && hint.outcome != env::ObjectOutcome::NotFound) return failure(hint);
-    // The hint saves a listing while it names what this object knows.
-    if (hint.bytes != std::to_string(number_) ||
-        (listed_ && io.now() - *listed_ >= milliseconds(settings.limits.expiry_every_ms))) {
+    if (listed_ && io.now() - *listed_ >= milliseconds(settings.limits.expiry_every_ms))
         listed_.reset();
+    // The hint saves a listing while it names what this object knows.
+    std::optional<std::string> hint;
+    if (!listed_ || version() >= log.snapshot().version) {
+        const auto response = io.store(env::ObjectRequest::get(hint_key(log)));
+        if (!response.ok() && response.outcome != env::ObjectOutcome::NotFound)
+            return failure(response);
+        hint = response.bytes;
+        if (hint != std::to_string(number_)) listed_.reset();
     }
     const std::string location = absolute_location(settings, log.key("_iceberg"));
     for (int attempt = 0; attempt < kPublishAttemptsMax; ++attempt) {
@@ -81,11 +82,11 @@ Status IcebergView::publish(Io& io, const DeltaLog& log, const KeeperSettings& s
             manifests_.reset();
         }
         if (version() < log.snapshot().version) {
-            MILLRACE_TRY_ASSIGN(const bool put, put_next(io, log, settings));
+            MILLRACE_TRY_ASSIGN(const bool put, put_next(io, log, settings, hint));
             if (!put) continue;
         }
-        if (hint.bytes == std::to_string(number_)) break;
-        return put_iceberg_object(io, hint_key, std::to_string(number_));
+        if (hint == std::to_string(number_)) break;
+        return put_iceberg_object(io, hint_key(log), std::to_string(number_));
     }
     return {};
 }
@@ -106,93 +107,167 @@ Status IcebergView::find_newest(Io& io, const DeltaLog& log) {
     return {};
 }
 
-std::vector<IcebergView::Manifest> IcebergView::kept_manifests(const Snapshot& snapshot,
-                                                               const KeeperLimits& limits,
-                                                               WallMs now) const {
-    std::vector<Manifest> kept;
-    if (!manifests_ || manifests_->size() >= limits.manifests) return kept;
-    for (const Manifest& manifest : *manifests_) {
-        // An old manifest would keep expire() from deleting any later one.
-        if (now.value - manifest.written.value >= limits.superseded_ms) continue;
-        if (std::all_of(manifest.paths.begin(), manifest.paths.end(),
-                        [&](const std::string& path) { return snapshot.files.contains(path); })) {
-            kept.push_back(manifest);
+/// The next metadata file, snapshot by snapshot.
+class IcebergView::Draft {
+  public:
+    Draft(Io& io, const DeltaLog& log, const KeeperSettings& settings, const IcebergView& view,
+          std::optional<FilesByPath> before)
+        : metadata(view.metadata_), io_(io), log_(log), settings_(settings) {
+        if (!before) return;
+        files_ = *std::move(before);
+        const auto is_live = [this](const auto& file) { return files_.contains(file.first); };
+        size_t listed = 0;
+        if (view.manifests_) manifests = *view.manifests_;
+        for (const Manifest& manifest : manifests)
+            listed += static_cast<size_t>(std::ranges::count_if(manifest.live, is_live));
+        const auto is_current = [&](const Manifest& one) {
+            return std::ranges::all_of(one.live, is_live);
+        };
+        if (listed == files_.size() && std::ranges::all_of(manifests, is_current)) return;
+        // Another keeper wrote the current snapshot. Which one added a file is not known.
+        manifests.clear();
+        for (const auto& [path, file] : files_)
+            unlisted_[path] = metadata.snapshots.back().id;
+    }
+
+    /// Returns the puts of the snapshot's manifest and its list.
+    Result<std::vector<env::ObjectRequest>> add(const IcebergStep& step) {
+        IcebergSnapshot snapshot;
+        snapshot.id = step.version + 1;
+        snapshot.time = io_.wall();
+        snapshot.schema_id = metadata.use_schema(log_.schema());
+        snapshot.operation = step.operation;
+        if (!metadata.snapshots.empty()) {
+            snapshot.parent = metadata.snapshots.back().id;
+            snapshot.time = std::max(snapshot.time, metadata.snapshots.back().time);
         }
+        open_manifests(step);
+        std::vector<env::ObjectRequest> puts;
+        MILLRACE_TRY(add_manifest(step, snapshot, puts));
+        std::vector<ManifestFile> list;
+        for (const Manifest& manifest : manifests) {
+            list.push_back(manifest.file);
+            snapshot.total.add(manifest.file.of(EntryStatus::Existing));
+            snapshot.total.add(manifest.file.of(EntryStatus::Added));
+        }
+        snapshot.oldest_manifest = list.empty() ? snapshot.id : list.front().snapshot;
+        const std::string key = new_avro_key(log_, "snap-", snapshot.id, io_.rng());
+        puts.push_back(
+            env::ObjectRequest::put(key, manifest_list_bytes(list, snapshot.id, io_.rng())));
+        snapshot.manifest_list = absolute_location(settings_, key);
+        const WallMs oldest{std::max<int64_t>(io_.wall().value, 0) - settings_.history_ms};
+        metadata.add(std::move(snapshot), settings_.limits.snapshots, oldest);
+        return puts;
     }
-    return kept;
-}
 
-Result<bool> IcebergView::put_next(Io& io, const DeltaLog& log, const KeeperSettings& settings) {
-    const Snapshot& delta = log.snapshot();
-    IcebergMetadata next = metadata_;
-    IcebergSnapshot snapshot;
-    snapshot.id = delta.version + 1;
-    snapshot.time = io.wall();
-    snapshot.schema_id = next.use_schema(log.schema());
-    std::vector<Manifest> manifests = kept_manifests(delta, settings.limits, snapshot.time);
-    snapshot.append =
-        next.snapshots.empty() || (manifests_ && manifests_->size() == manifests.size());
-    Manifest added{{}, snapshot.time, {}};
-    if (!next.snapshots.empty()) {
-        snapshot.parent = next.snapshots.back().id;
-        snapshot.time = std::max(snapshot.time, next.snapshots.back().time);
+    IcebergMetadata metadata;
+    std::vector<Manifest> manifests;
+
+  private:
+    /// Drops the manifests that the step's manifest replaces. Their files are then unlisted.
+    void open_manifests(const IcebergStep& step) {
+        const bool are_many = manifests.size() >= settings_.limits.manifests;
+        const WallMs now = io_.wall();
+        std::erase_if(manifests, [&](const Manifest& manifest) {
+            const auto is_in_it = [&](const auto& file) {
+                return manifest.live.contains(file.first);
+            };
+            // An old manifest would keep expire() from deleting any later one.
+            const bool is_old =
+                now.value - manifest.written.value >= settings_.limits.superseded_ms;
+            const bool goes = are_many || is_old || manifest.live.empty() ||
+                              std::ranges::any_of(step.removed, is_in_it);
+            if (goes) unlisted_.insert(manifest.live.begin(), manifest.live.end());
+            return goes;
+        });
     }
 
-    std::set<std::string_view> covered;
-    for (const Manifest& manifest : manifests)
-        covered.insert(manifest.paths.begin(), manifest.paths.end());
-    std::vector<ManifestEntry> entries;
-    for (const auto& [path, file] : delta.files) {
-        snapshot.bytes = capped_sum(snapshot.bytes, file.size);
-        if (covered.contains(path)) continue;
-        const FileFacts facts = file_facts(file.stats);
-        if (!facts.rows) {
+    Status add_manifest(const IcebergStep& step, IcebergSnapshot& snapshot,
+                        std::vector<env::ObjectRequest>& puts) {
+        Manifest manifest{{{}, 0, snapshot.id, snapshot.id}, io_.wall(), {}};
+        std::vector<ManifestEntry> entries;
+        for (const auto& [path, added_by] : std::exchange(unlisted_, {})) {
+            const bool goes = step.removed.contains(path);
+            MILLRACE_TRY(add_entry(goes ? EntryStatus::Deleted : EntryStatus::Existing, added_by,
+                                   *files_.at(path), manifest, entries));
+            if (goes) files_.erase(path);
+        }
+        for (const auto& [path, file] : step.added) {
+            files_[path] = file;
+            MILLRACE_TRY(add_entry(EntryStatus::Added, snapshot.id, *file, manifest, entries));
+        }
+        if (entries.empty()) return {};
+        snapshot.added = manifest.file.of(EntryStatus::Added);
+        snapshot.deleted = manifest.file.of(EntryStatus::Deleted);
+        const std::string key = new_avro_key(log_, "m-", snapshot.id, io_.rng());
+        std::string bytes =
+            manifest_bytes(entries, snapshot.id, metadata.schema_json(snapshot.schema_id),
+                           snapshot.schema_id, io_.rng());
+        manifest.file.location = absolute_location(settings_, key);
+        manifest.file.size = static_cast<int64_t>(bytes.size());
+        puts.push_back(env::ObjectRequest::put(key, std::move(bytes)));
+        manifests.push_back(std::move(manifest));
+        return {};
+    }
+
+    Status add_entry(EntryStatus status, int64_t added_by, const AddFile& file, Manifest& manifest,
+                     std::vector<ManifestEntry>& entries) const {
+        const std::optional<int64_t> rows = record_count(file);
+        if (!rows) {
             return failure(Errc::Unsupported,
                            fmt::format("Iceberg needs the row count of {}, which the log lacks",
-                                       log.key(path)),
+                                       log_.key(file.path)),
                            "wait until the file is rewritten, or run OPTIMIZE on the table");
         }
-        const std::string plain = percent_decoded(path);
-        entries.push_back({is_inside(path) ? absolute_location(settings, log.key(plain)) : plain,
-                           file.size, facts});
-        added.paths.push_back(path);
-        added.file.rows = capped_sum(added.file.rows, *facts.rows);
-    }
-    if (!entries.empty()) {
-        const std::string key = new_avro_key(log, "m-", snapshot.id, io.rng());
-        std::string bytes = manifest_bytes(entries, next.schema_json(snapshot.schema_id),
-                                           snapshot.schema_id, io.rng());
-        added.file.location = absolute_location(settings, key);
-        added.file.size = static_cast<int64_t>(bytes.size());
-        added.file.snapshot = snapshot.id;
-        added.file.files = static_cast<int64_t>(entries.size());
-        MILLRACE_TRY(put_iceberg_object(io, key, std::move(bytes)));
-        manifests.push_back(std::move(added));
+        const std::string plain = percent_decoded(file.path);
+        entries.push_back(
+            {status, added_by,
+             is_inside(file.path) ? absolute_location(settings_, log_.key(plain)) : plain,
+             file.size, *rows, column_facts(file.stats, log_.schema())});
+        manifest.file.of(status).add({1, *rows, file.size});
+        if (status == EntryStatus::Deleted) return {};
+        manifest.live[file.path] = added_by;
+        manifest.file.lowest_sequence = std::min(manifest.file.lowest_sequence, added_by);
+        return {};
     }
 
-    std::vector<ManifestFile> list;
-    for (const Manifest& manifest : manifests) {
-        list.push_back(manifest.file);
-        snapshot.files += manifest.file.files;
-        snapshot.rows = capped_sum(snapshot.rows, manifest.file.rows);
-    }
-    snapshot.oldest_manifest = list.empty() ? snapshot.id : list.front().snapshot;
-    const std::string list_key = new_avro_key(log, "snap-", snapshot.id, io.rng());
-    MILLRACE_TRY(
-        put_iceberg_object(io, list_key, manifest_list_bytes(list, snapshot.id, io.rng())));
-    snapshot.manifest_list = absolute_location(settings, list_key);
+    Io& io_;
+    const DeltaLog& log_;
+    const KeeperSettings& settings_;
+    FilesByPath files_;                        // the live ones
+    std::map<std::string, int64_t> unlisted_;  // of those, the ones that are in no manifest
+};
 
-    next.add(std::move(snapshot), settings.limits.snapshots);
+Result<bool> IcebergView::put_next(Io& io, const DeltaLog& log, const KeeperSettings& settings,
+                                   std::optional<std::string>& hint) {
+    IcebergSteps steps = iceberg_steps(log, version());
+    Draft draft(io, log, settings, *this, std::move(steps.before));
+    for (const IcebergStep& step : steps.steps) {
+        MILLRACE_TRY_ASSIGN(std::vector<env::ObjectRequest> requests, draft.add(step));
+        const size_t puts = requests.size();
+        if (!hint) requests.push_back(env::ObjectRequest::get(hint_key(log)));
+        const std::vector<env::ObjectResponse> responses = io.store_all(requests);
+        for (size_t i = 0; i < responses.size(); ++i) {
+            const bool lacks_hint =
+                i == puts && responses[i].outcome == env::ObjectOutcome::NotFound;
+            if (!responses[i].ok() && !lacks_hint) return failure(responses[i]);
+        }
+        if (hint) continue;
+        hint = responses.back().bytes;
+        if (hint == std::to_string(number_)) continue;
+        listed_.reset();
+        return false;
+    }
     const auto response = io.store(env::ObjectRequest::put_if_absent(
-        metadata_file_key(log, number_ + 1), iceberg_metadata_text(next, log.schema())));
+        metadata_file_key(log, number_ + 1), iceberg_metadata_text(draft.metadata, log.schema())));
     if (!response.ok()) {
         listed_.reset();
         if (response.outcome == env::ObjectOutcome::Conflict) return false;
         return failure(response);
     }
     ++number_;
-    metadata_ = std::move(next);
-    manifests_ = std::move(manifests);
+    metadata_ = std::move(draft.metadata);
+    manifests_ = std::move(draft.manifests);
     return true;
 }
 

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -33,14 +34,15 @@ class IcebergView {
     struct Manifest {
         ManifestFile file;
         WallMs written;
-        std::vector<std::string> paths;  // as in the log
+        std::map<std::string, int64_t> live;  // by the path in the log: the snapshot that added it
     };
 
+    class Draft;
+
     Status find_newest(Io& io, const DeltaLog& log);
-    /// False: another keeper came first.
-    Result<bool> put_next(Io& io, const DeltaLog& log, const KeeperSettings& settings);
-    std::vector<Manifest> kept_manifests(const Snapshot& snapshot, const KeeperLimits& limits,
-                                         WallMs now) const;
+    /// False: another keeper came first. It reads `hint` unless that is known.
+    Result<bool> put_next(Io& io, const DeltaLog& log, const KeeperSettings& settings,
+                          std::optional<std::string>& hint);
 
     int64_t number_ = 0;  // of the newest metadata file
     IcebergMetadata metadata_;

@@ -14,15 +14,26 @@
 #include "millrace/base/text.h"
 #include "table/data_files.h"
 #include "table/expiry.h"
+#include "table/features.h"
 #include "table/iceberg_view.h"
+#include "table/skipping.h"
 
 namespace millrace::table {
 namespace {
 
-/// While nothing changes, rounds are at least this far apart, however short the interval.
+/// While nothing changes, rounds are a quarter of that time apart, within these bounds, and at
+/// least one interval. Only other nodes and programs can change the table unnoticed.
 constexpr Duration kIdleRoundMin = seconds(1);
+constexpr Duration kIdleRoundMax = seconds(75);
+/// After so long without a change, most rounds only ask whether there is a next version.
+constexpr Duration kQuietAfter = seconds(60);
+/// The `txn` whose version is the time of deltalake's last OPTIMIZE.
+constexpr const char* kOptimizedTxn = "millrace:optimized-by-deltalake";
+constexpr int64_t kFencedAfterOptimizeMs = 8 * kDayMs;
 /// Before a merge that failed is tried again.
 constexpr Backoff kMergePause{seconds(1), seconds(600)};
+/// No further file of another writer is examined or rewritten in a round that has taken so long.
+constexpr Duration kRewritingTimeMax = seconds(10);
 constexpr size_t kBadSourcesMax = 1000;
 constexpr size_t kExpiredFilesMax = 10'000;  // in one commit
 
@@ -49,6 +60,29 @@ bool all_live(const Snapshot& snapshot, const std::vector<AddFile>& files) {
                        [&](const AddFile& file) { return snapshot.files.contains(file.path); });
 }
 
+/// The latest rewrite whose rows are still there twice, or null.
+const FileChanges* doubling_in(const DeltaLog& log) {
+    const auto is_live = [&](const std::string& path) {
+        return log.snapshot().files.contains(path);
+    };
+    const auto& all = log.latest_changes();
+    const auto found = std::find_if(all.rbegin(), all.rend(), [&](const FileChanges& changes) {
+        return changes.doubles_rows && std::ranges::all_of(changes.added, is_live);
+    });
+    return found == all.rend() ? nullptr : &*found;
+}
+
+/// deltalake 1.6 does not notice that a merge has taken the sources of its OPTIMIZE. It gives up
+/// after any metaData action, but so does every DELETE. Therefore only the merges of a table that
+/// deltalake has lately optimized repeat the metaData.
+void fence_against_optimize(const DeltaLog& log, WallMs now, Actions& actions) {
+    const int64_t noted = log.snapshot().txn(kOptimizedTxn).value_or(INT64_MIN);
+    const int64_t seen = log.optimized_by_delta_rs().value_or(WallMs{INT64_MIN}).value;
+    if (std::max(noted, seen) < now.value - kFencedAfterOptimizeMs) return;
+    actions.metadata = log.snapshot().metadata;
+    if (seen > noted) actions.txns.push_back({kOptimizedTxn, seen, now});
+}
+
 }  // namespace
 
 /// The work on one Delta table, and what is remembered of it between rounds.
@@ -63,12 +97,14 @@ class Keeper::Folder {
         int64_t settled;  // no entry up to this version has pending dead letters
     };
 
-    /// REQUIRES: the log was just refreshed. False: the round should end.
+    /// REQUIRES: the log has just caught up. False: the round should end.
     bool keep(const Round& round, FirstFailure& failures) {
         // Iceberg comes first because readers wait for it, and again for the keeper's own commits.
-        for (const auto step : {&Folder::commit_ids, &Folder::publish, &Folder::apply_retention,
-                                &Folder::merge, &Folder::publish_again, &Folder::checkpoint,
-                                &Folder::delete_old_metadata, &Folder::delete_old_files}) {
+        for (const auto step :
+             {&Folder::commit_ids, &Folder::undo_doubling, &Folder::name_skipping_columns,
+              &Folder::rewrite_views, &Folder::publish, &Folder::apply_retention, &Folder::merge,
+              &Folder::publish_again, &Folder::checkpoint, &Folder::delete_old_metadata,
+              &Folder::delete_old_files}) {
             if (round.log.snapshot().version < 0) return true;
             const Status status = (this->*step)(round);
             check_invariants();
@@ -85,6 +121,14 @@ class Keeper::Folder {
                         "a merge that waits does not end later rounds");
     }
 
+    /// With the history that the table's own properties ask for.
+    static KeeperSettings settings_for(const Round& round,
+                                       int64_t (*history)(const Metadata&, int64_t)) {
+        KeeperSettings settings = round.settings;
+        settings.history_ms = history(round.log.snapshot().metadata, settings.history_ms);
+        return settings;
+    }
+
     Status commit_ids(const Round& round) {
         if (round.log.ids_committed()) return {};
         return round.log.add_columns(round.io, {}).status();
@@ -92,22 +136,30 @@ class Keeper::Folder {
 
     Status publish(const Round& round) {
         publish_tried_ = round.log.snapshot().version;
-        if (!round.log.ids_committed()) return {};
-        return iceberg_.publish(round.io, round.log, round.settings);
+        if (!round.log.ids_committed() || doubling_in(round.log) != nullptr) return {};
+        MILLRACE_TRY(iceberg_.publish(round.io, round.log, settings_for(round, file_history_ms)));
+        round.log.forget_changes(iceberg_.version());
+        return {};
     }
 
     Status publish_again(const Round& round) {
         return round.log.snapshot().version == publish_tried_ ? Status() : publish(round);
     }
 
+    Status undo_doubling(const Round& round);
+    Status name_skipping_columns(const Round& round);
+    Status rewrite_views(const Round& round);
     Status apply_retention(const Round& round);
     Status merge(const Round& round);
+    Status put_merges_off(const Round& round, Status failed);
     Status merge_files(const Round& round, const std::vector<AddFile>& sources);
     Status checkpoint(const Round& round);
     Status delete_old_metadata(const Round& round);
     Status delete_old_files(const Round& round);
 
     IcebergView iceberg_;
+    SkippingColumns skipping_;
+    std::set<std::string> without_views_;  // live files of other writers
     int64_t publish_tried_ = -1;
     std::optional<Instant> retained_;
     std::optional<Instant> expired_;
@@ -118,6 +170,79 @@ class Keeper::Folder {
     Instant merge_after_;
     Backoff merge_pause_ = kMergePause;
 };
+
+/// Takes back an OPTIMIZE that has rewritten the sources of a merge once more.
+// NOLINTNEXTLINE(readability-convert-member-functions-to-static): one of the steps of keep()
+Status Keeper::Folder::undo_doubling(const Round& round) {
+    const Proposal proposal = [&](const Snapshot& snapshot) -> std::optional<Actions> {
+        const FileChanges* const doubling = doubling_in(round.log);
+        if (doubling == nullptr) return std::nullopt;
+        Actions actions;
+        actions.info.emplace().operation = "OPTIMIZE";
+        const WallMs now = round.io.wall();
+        for (const std::string& path : doubling->added)
+            actions.removes.push_back({path, now, false, snapshot.files.at(path).size});
+        for (const AddFile& file : doubling->removed)
+            actions.adds.emplace_back(file).data_change = false;
+        fence_against_optimize(round.log, now, actions);
+        return actions;
+    };
+    if (doubling_in(round.log) == nullptr) return {};
+    return round.log.commit(round.io, proposal, round.io.wall()).status();
+}
+
+Status Keeper::Folder::name_skipping_columns(const Round& round) {
+    const Proposal proposal = [&](const Snapshot& snapshot) -> std::optional<Actions> {
+        std::string list = skipping_.list(snapshot.files, round.log.schema());
+        const auto named = snapshot.metadata.configuration.find(kSkippingColumnsKey);
+        if (named != snapshot.metadata.configuration.end() && named->second == list)
+            return std::nullopt;
+        Actions actions;
+        actions.info.emplace().operation = "SET TBLPROPERTIES";
+        actions.metadata.emplace(snapshot.metadata).configuration[kSkippingColumnsKey] =
+            std::move(list);
+        return actions;
+    };
+    if (!proposal(round.log.snapshot())) return {};
+    return round.log.commit(round.io, proposal, round.io.wall()).status();
+}
+
+/// deltalake's DELETE and UPDATE write Arrow's view types into a file's footer. pyiceberg then
+/// fails to join its rows with those of other files.
+Status Keeper::Folder::rewrite_views(const Round& round) {
+    if (!round.log.ids_committed() || round.io.now() < merge_after_) return {};
+    const auto is_gone = [&](const std::string& path) {
+        return !round.log.snapshot().files.contains(path);
+    };
+    std::erase_if(without_views_, is_gone);
+    std::vector<AddFile> unknown;
+    for (const auto& [path, file] : round.log.snapshot().files) {
+        if (!is_own_file_name(path) && is_inside(path) && !without_views_.contains(path) &&
+            !bad_sources_.contains(path)) {
+            unknown.push_back(file);
+        }
+    }
+    const Instant until = round.io.now() + kRewritingTimeMax;
+    for (const AddFile& file : unknown) {
+        if (round.io.now() >= until || is_gone(file.path)) break;
+        MILLRACE_TRY_ASSIGN(
+            const bool has_views,
+            round.files.has_view_types(round.log.key(percent_decoded(file.path)), file.size));
+        if (!has_views) {
+            without_views_.insert(file.path);
+        } else if (Status status = merge_files(round, {file}); !status.ok()) {
+            return put_merges_off(round, std::move(status));
+        }
+    }
+    return {};
+}
+
+Status Keeper::Folder::put_merges_off(const Round& round, Status failed) {
+    merge_after_ = round.io.now() + merge_pause_.take();
+    // While it waits, its failure must not end later rounds.
+    merge_failure_ = Status(Errc::Busy, failed.message());
+    return failed;
+}
 
 Status Keeper::Folder::apply_retention(const Round& round) {
     const int64_t retention_ms = round.settings.retention_ms;
@@ -133,7 +258,8 @@ Status Keeper::Folder::apply_retention(const Round& round) {
         Actions actions;
         for (const auto& [path, file] : snapshot.files) {
             if (actions.removes.size() == kExpiredFilesMax) break;
-            if (newest_record(file) < before) actions.removes.push_back({path, now, true});
+            if (newest_record(file) < before)
+                actions.removes.push_back({path, now, true, file.size});
         }
         removed = actions.removes.size();
         const auto append_only = snapshot.metadata.configuration.find("delta.appendOnly");
@@ -171,13 +297,7 @@ Status Keeper::Folder::merge(const Round& round) {
     // One merge a round: the next turn waits for it.
     const auto sources = choose_merge(round.log.snapshot(), round.settings, left_out);
     merge_failure_ = sources.empty() ? Status() : merge_files(round, sources);
-    if (!merge_failure_.ok()) {
-        merge_after_ = round.io.now() + merge_pause_.take();
-        Status failed = merge_failure_;
-        // While it waits, its failure must not end later rounds.
-        merge_failure_ = Status(Errc::Busy, failed.message());
-        return failed;
-    }
+    if (!merge_failure_.ok()) return put_merges_off(round, merge_failure_);
     merge_pause_.reset();
     return bad_sources_.empty() ? Status() : bad_sources_.begin()->second;
 }
@@ -187,8 +307,7 @@ Status Keeper::Folder::merge_files(const Round& round, const std::vector<AddFile
     std::vector<MergeSource> inputs;
     inputs.reserve(sources.size());
     for (const AddFile& source : sources)
-        inputs.push_back(
-            {round.log.key(percent_decoded(source.path)), file_facts(source.stats).rows});
+        inputs.push_back({round.log.key(percent_decoded(source.path)), record_count(source)});
     const WallMs began = round.io.wall();
     const std::string name = new_file_name(round.io.rng());
     const Merged merged = round.files.merge(inputs, round.log.schema(), round.log.key(name));
@@ -207,14 +326,12 @@ Status Keeper::Folder::merge_files(const Round& round, const std::vector<AddFile
         return {};
     }
     const Proposal proposal = [&](const Snapshot& snapshot) -> std::optional<Actions> {
-        if (!all_live(snapshot, sources)) return std::nullopt;
+        if (!all_live(snapshot, sources) || doubling_in(round.log) != nullptr) return std::nullopt;
         Actions actions;
         actions.info.emplace().operation = "OPTIMIZE";
-        // deltalake 1.6 does not notice that a merge has taken the sources of its own OPTIMIZE, and
-        // doubles their rows. It does give up after any metaData action, also an unchanged one.
-        actions.metadata = snapshot.metadata;
+        fence_against_optimize(round.log, round.io.wall(), actions);
         for (const AddFile& source : sources)
-            actions.removes.push_back({source.path, round.io.wall(), false});
+            actions.removes.push_back({source.path, round.io.wall(), false, source.size});
         actions.adds.push_back({name, merged.size, began, false, merged.stats});
         return actions;
     };
@@ -236,9 +353,10 @@ Status Keeper::Folder::checkpoint(const Round& round) {
     if (!due()) return {};
     // An earlier step may have failed in the middle of loading the log.
     MILLRACE_TRY(log.refresh(round.io));
-    if (!due()) return {};
+    if (!due() || doubling_in(log) != nullptr) return {};
     const int64_t version = log.snapshot().version;
-    const WallMs since{std::max<int64_t>(round.io.wall().value, 0) - round.settings.history_ms};
+    const WallMs since{std::max<int64_t>(round.io.wall().value, 0) -
+                       settings_for(round, file_history_ms).history_ms};
     const std::string lines = action_lines(log.snapshot().checkpoint(since));
     MILLRACE_TRY_ASSIGN(std::string bytes, round.files.write_checkpoint(lines));
     const std::string key = log.checkpoint_key(version);
@@ -262,8 +380,8 @@ Status Keeper::Folder::checkpoint(const Round& round) {
 Status Keeper::Folder::delete_old_metadata(const Round& round) {
     const Instant began = round.io.now();
     if (!has_passed(expired_, round.settings.limits.expiry_every_ms, began)) return {};
-    MILLRACE_TRY_ASSIGN(const Deleted delta,
-                        expire_log(round.io, round.log, round.settled, round.settings));
+    MILLRACE_TRY_ASSIGN(const Deleted delta, expire_log(round.io, round.log, round.settled,
+                                                        settings_for(round, log_history_ms)));
     MILLRACE_TRY_ASSIGN(const Deleted iceberg,
                         iceberg_.expire(round.io, round.log, round.settings.limits));
     round.progress.objects_deleted += delta.objects + iceberg.objects;
@@ -278,7 +396,8 @@ Status Keeper::Folder::delete_old_files(const Round& round) {
     if (round.settled < 0 || !has_passed(vacuumed_, round.settings.limits.vacuum_every_ms, began)) {
         return {};
     }
-    MILLRACE_TRY_ASSIGN(const Deleted deleted, vacuum(round.io, round.log, round.settings));
+    MILLRACE_TRY_ASSIGN(const Deleted deleted,
+                        vacuum(round.io, round.log, settings_for(round, file_history_ms)));
     round.progress.objects_deleted += deleted.objects;
     if (!deleted.more) vacuumed_ = began;
     return {};
@@ -291,17 +410,39 @@ Keeper::~Keeper() = default;
 
 Instant Keeper::next_round(Table& table, const KeeperSettings& settings) const {
     if (!last_began_) return Instant{};
-    const bool idle = idle_ && table.log().snapshot().version == version_seen_;
-    return *last_began_ + (idle ? std::max(settings.interval, kIdleRoundMin) : settings.interval);
+    Duration pause = settings.interval;
+    if (table.log().snapshot().version == version_seen_ && changed_at_ < last_began_) {
+        const Duration quarter{(*last_began_ - *changed_at_).nanos / 4};
+        pause = std::max(pause, std::clamp(quarter, kIdleRoundMin, kIdleRoundMax));
+    }
+    return *last_began_ + pause;
+}
+
+bool Keeper::only_looks(Table& table, const KeeperSettings& settings) const {
+    int64_t whole_every_ms = settings.limits.expiry_every_ms;
+    if (settings.retention_ms >= 0)
+        whole_every_ms = std::min(whole_every_ms, settings.retention_ms / kRetentionParts);
+    return changed_at_ && *last_began_ - *changed_at_ >= kQuietAfter &&
+           table.log().snapshot().version == version_seen_ &&
+           !has_passed(last_whole_, whole_every_ms, *last_began_);
 }
 
 Status Keeper::round(Io& io, Table& table, KeeperFiles& files, const KeeperSettings& settings) {
     last_began_ = io.now();
+    if (only_looks(table, settings) &&
+        io.store(env::ObjectRequest::get(table.log().entry_key(version_seen_ + 1))).outcome ==
+            env::ObjectOutcome::NotFound) {
+        return {};
+    }
+    last_whole_ = last_began_;
+    const int64_t deleted_before = progress_.objects_deleted;
     Status status = keep_both(io, table, files, settings);
     table.log().check_invariants();
     table.dead_letter_log().check_invariants();
     const int64_t version = table.log().snapshot().version;
-    idle_ = std::exchange(version_seen_, version) == version;
+    if (std::exchange(version_seen_, version) != version || !changed_at_) changed_at_ = last_began_;
+    // Unfinished work goes on in the next round.
+    if (!status.ok() || progress_.objects_deleted > deleted_before) last_whole_.reset();
     progress_.iceberg_version = rows_->iceberg_version();
     progress_.problem = status.ok() ? std::nullopt : std::optional(explain(status));
     return status;
@@ -321,7 +462,7 @@ Status Keeper::keep_both(Io& io, Table& table, KeeperFiles& files, const KeeperS
         return failures.status();
     }
     DeltaLog& errors = table.dead_letter_log();
-    const Status refreshed = errors.refresh(io);
+    const Status refreshed = errors.catch_up(io);
     if (failures.note(refreshed) && refreshed.ok()) {
         dead_letters_->keep({io, errors, files, settings, progress_, errors.snapshot().version},
                             failures);

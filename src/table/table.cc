@@ -20,20 +20,8 @@ constexpr size_t kWaitingNotesMax = 100;
 constexpr Duration kUnreadLookMax = seconds(2);
 /// Longer than a change of leaders takes.
 constexpr Duration kUnknownEpochMax = seconds(60);
-
-Result<AddFile> upload_spooled(Io& io, const DeltaLog& log, SpooledFile file) {
-    const std::string path = new_file_name(io.rng());
-    const auto request = env::ObjectRequest::put_file(log.key(path), file.bytes);
-    for (int attempt = 1;; ++attempt) {
-        const env::ObjectResponse response = io.store(request);
-        if (response.ok()) break;
-        if (response.outcome != env::ObjectOutcome::Unclear || attempt == kUploadAttemptsMax) {
-            return failure(response);
-        }
-    }
-    return AddFile{path, static_cast<int64_t>(file.bytes.size), io.wall(), true,
-                   std::move(file.stats)};
-}
+/// For so long after a commit or a look at the log, nobody looks again.
+constexpr Duration kLookLasts = milliseconds(250);
 
 /// Names the last commit with dead letters, or is empty.
 std::string dead_letters_mark(const Snapshot& snapshot) {
@@ -60,6 +48,7 @@ struct Table::Turn {
     std::optional<AddFile> dead_letters;
     std::map<int32_t, Position> reached;  // only of partitions that moved
     bool more = false;
+    std::optional<Instant> caught_up_at;
     bool table_replaced = false;
     std::vector<std::string> notes;
     int64_t skipped = 0;
@@ -160,7 +149,14 @@ void Table::check_invariants() const {
 }
 
 Status Table::capture(Io& io, const std::vector<LedPartition>& led, Source& source) {
-    MILLRACE_TRY(log_.create(io, settings_.first_columns));
+    // The commit catches up with the log, and is given up if a position has moved.
+    const bool goes_on = std::exchange(has_committed_, false) &&
+                         std::ranges::all_of(led, [this](const LedPartition& partition) {
+                             const Checked* const known = checked(partition);
+                             return known != nullptr && known->from;
+                         });
+    committed_at_.reset();
+    if (!goes_on || log_.glance().empty()) MILLRACE_TRY(log_.create(io, settings_.first_columns));
     MILLRACE_TRY(log_.probe(io));
     MILLRACE_TRY(adopt(io));
     Turn turn;
@@ -250,6 +246,27 @@ Status Table::prepare_columns(Io& io, const std::vector<columns::Field>& wanted,
     return {};
 }
 
+/// With the last file of a turn it looks at the log, which saves the commit a round trip.
+Result<AddFile> Table::upload(Io& io, const DeltaLog& to, SpooledFile file, Turn* last_of) {
+    const std::string path = new_file_name(io.rng());
+    std::vector<env::ObjectRequest> requests;
+    if (last_of != nullptr) requests = log_.glance();
+    requests.push_back(env::ObjectRequest::put_file(to.key(path), file.bytes));
+    const Instant began = io.now();
+    std::vector<env::ObjectResponse> responses = io.store_all(requests);
+    env::ObjectResponse response = std::move(responses.back());
+    responses.pop_back();
+    if (last_of != nullptr && log_.shows_no_change(responses)) last_of->caught_up_at = began;
+    for (int attempt = 1; !response.ok(); ++attempt) {
+        if (response.outcome != env::ObjectOutcome::Unclear || attempt == kUploadAttemptsMax) {
+            return failure(response);
+        }
+        response = io.store(requests.back());
+    }
+    return AddFile{path, static_cast<int64_t>(file.bytes.size), io.wall(), true,
+                   std::move(file.stats)};
+}
+
 Status Table::write_files(Io& io, Source& source, Turn& turn) {
     MILLRACE_TRY(source.begin(turn.ranges));
     Piece piece;
@@ -261,12 +278,13 @@ Status Table::write_files(Io& io, Source& source, Turn& turn) {
         if (turn.table_replaced) return {};
         MILLRACE_TRY_ASSIGN(piece, source.read(turn.schema));
         if (!piece.rows) continue;
-        MILLRACE_TRY_ASSIGN(AddFile file, upload_spooled(io, log_, std::move(*piece.rows)));
+        MILLRACE_TRY_ASSIGN(AddFile file,
+                            upload(io, log_, std::move(*piece.rows), piece.last ? &turn : nullptr));
         turn.files.push_back(std::move(file));
     }
     if (piece.dead_letters) {
         MILLRACE_TRY_ASSIGN(turn.dead_letters,
-                            upload_spooled(io, errors_, std::move(*piece.dead_letters)));
+                            upload(io, errors_, std::move(*piece.dead_letters), nullptr));
     }
     turn.more = piece.more;
     for (const Range& range : turn.ranges) {
@@ -325,7 +343,9 @@ Status Table::commit_turn(Io& io, Turn& turn) {
     Outcome outcome = Outcome::GivenUp;
     for (int attempt = 0; attempt < kCommitAttemptsMax; ++attempt) {
         others_pending = false;
-        MILLRACE_TRY_ASSIGN(outcome, log_.commit(io, proposal, turn.began));
+        const bool has_caught_up =
+            attempt == 0 && turn.caught_up_at && io.now() - *turn.caught_up_at < kLookLasts;
+        MILLRACE_TRY_ASSIGN(outcome, log_.commit(io, proposal, turn.began, has_caught_up));
         if (!others_pending) break;
         MILLRACE_TRY(forward_dead_letters(io));
     }
@@ -340,6 +360,8 @@ Status Table::commit_turn(Io& io, Turn& turn) {
         checked_[partition].from = position.offset;
     }
     if (turn.more) pace_ = Pace::AtOnce;
+    has_committed_ = true;
+    committed_at_ = io.now();
     ++progress_.commits;
     progress_.last_commit = io.wall();
     progress_.offsets_skipped += turn.skipped;
@@ -354,7 +376,8 @@ Status Table::commit_turn(Io& io, Turn& turn) {
 }
 
 Status Table::settle_dead_letters(Io& io) {
-    MILLRACE_TRY(log_.refresh(io));
+    const std::optional<Instant> committed = std::exchange(committed_at_, std::nullopt);
+    if (!committed || io.now() - *committed >= kLookLasts) MILLRACE_TRY(log_.catch_up(io));
     return forward_dead_letters(io);
 }
 

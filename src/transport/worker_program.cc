@@ -126,6 +126,7 @@ std::string end_worker(pid_t pid) {
     if (WEXITSTATUS(status) == kWorkerOutOfMemory) {
         return "millrace-table needs more memory than table.worker.memory.bytes allows";
     }
+    if (WEXITSTATUS(status) == kWorkerOutOfTime) return std::string(worker_link::kOutOfTimeReason);
     return "millrace-table exited with code " + std::to_string(WEXITSTATUS(status));
 }
 

@@ -1,6 +1,6 @@
 millrace_floor(worker
     SOURCES committed_records.cc parquet_files.cc parquet_writer.cc registry_decoder.cc
-    SELDOM node_client.cc node_link.cc partition_watch.cc schema_server.cc table_server.cc table_work.cc
+    SELDOM job_slots.cc node_client.cc node_link.cc partition_watch.cc schema_server.cc table_server.cc table_work.cc
            topic_source.cc turn_reader.cc
     DEPS base env record wire worker_link objects columns registry schema table transport
     LIBRARIES lib::arrow lib::boost-json Threads::Threads)

@@ -67,6 +67,7 @@ Status CommittedRecords::read_open(RecordChunk& chunk) {
         reader_.keep(view, kept_);
         chunk.records.push_back({fetched_.partition, offset, record::record_timestamp(batch, view),
                                  view.key, view.value, view.headers()});
+        chunk.last_record_bytes = view.size_bytes;
         position_ = {offset + 1, epoch};
         if (chunk.full()) return {};
     }

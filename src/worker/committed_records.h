@@ -30,6 +30,7 @@ struct RecordChunk {
 
     std::vector<columns::Record> records;
     size_t bytes = 0;  // uncompressed, and as stored for batches without rows
+    size_t last_record_bytes = 0;
     bool full() const { return records.size() >= kRecordsMax || bytes >= kBytesMax; }
 };
 
@@ -44,6 +45,7 @@ class CommittedRecords {
     /// the batch at position() cannot be read; LimitExceeded: because of its size. The records
     /// before it were appended.
     Status read(RecordChunk& chunk);
+    void drop_records() { kept_.clear(); }
     bool done() const { return done_; }
     int32_t partition() const { return fetched_.partition; }
     /// Every committed record below it was given, and no other.

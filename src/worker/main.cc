@@ -1,5 +1,6 @@
 // src/worker/main.cc: the program millrace-table, which only millrace starts.
 #include <malloc.h>
+#include <pthread.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
@@ -24,6 +25,8 @@ namespace {
 
 constexpr int kExitUsage = 2;
 constexpr int kTablesNiceness = 10;
+constexpr rlim_t kParserBytesMax = rlim_t{512} << 20;
+[[maybe_unused]] constexpr size_t kThreadStackBytes = size_t{1} << 20;
 
 /// sched_attr of sched_setattr(2), which Debian 12's C library lacks.
 struct SchedulingAttributes {
@@ -69,14 +72,20 @@ void be_killed_before_broker() {
 
 /// The worker shares the broker's control group. When that runs out of memory, Kubernetes kills
 /// every process in it, so the worker must end by itself before.
-void limit_memory() {
+void limit_memory([[maybe_unused]] rlim_t bytes_max) {
 #if !defined(__SANITIZE_ADDRESS__) && !defined(__SANITIZE_THREAD__)  // they reserve terabytes
     const char* text = std::getenv(millrace::transport::kWorkerMemoryVariable);
     const rlim_t bytes = text == nullptr ? 0 : std::strtoull(text, nullptr, 10);
     rlimit limit{};
     if (bytes == 0 || ::getrlimit(RLIMIT_DATA, &limit) != 0) return;
-    limit.rlim_cur = std::min(limit.rlim_cur, bytes);
+    limit.rlim_cur = std::min({limit.rlim_cur, bytes, bytes_max});
     ::setrlimit(RLIMIT_DATA, &limit);
+    // Stacks count towards the limit.
+    pthread_attr_t threads;
+    ::pthread_attr_init(&threads);
+    ::pthread_attr_setstacksize(&threads, kThreadStackBytes);
+    ::pthread_setattr_default_np(&threads);
+    ::pthread_attr_destroy(&threads);
     std::set_new_handler([] { std::_Exit(millrace::transport::kWorkerOutOfMemory); });
 #endif
 }
@@ -109,7 +118,7 @@ int main(int argc, char** argv) {
     }
     end_with_parent();
     be_killed_before_broker();
-    limit_memory();
+    limit_memory(mode == worker_link::kSchemasMode ? kParserBytesMax : RLIM_INFINITY);
     if (mode == worker_link::kSchemasMode) {
         transport::FrameSocket link(worker_link::kLinkDescriptor);
         return worker::serve_schemas(link);

@@ -24,6 +24,7 @@
 #include "millrace/columns/rows.h"
 #include "millrace/columns/statistics.h"
 #include "millrace/transport/object_client.h"
+#include "worker/job_slots.h"
 #include "worker/parquet_arrow.h"
 #include "worker/parquet_writer.h"
 
@@ -38,6 +39,9 @@ using ParquetReader = std::unique_ptr<parquet::arrow::FileReader>;
 constexpr int64_t kCheckpointBatchRows = 1024;
 constexpr int64_t kCheckpointGroupRows = 50'000;
 constexpr size_t kCheckpointTextBytesMax = size_t{1} << 30;
+constexpr uint64_t kSmallMergeBytes = uint64_t{256} << 10;
+constexpr int64_t kSmallFooterBytes = int64_t{128} << 10;
+constexpr int64_t kFooterBytesMax = int64_t{8} << 20;
 constexpr int64_t kColumnBufferBytes = int64_t{64} << 10;
 
 /// Arrow's own allocator would keep what a merge has freed.
@@ -66,6 +70,22 @@ arrow::Result<ParquetReader> open_parquet(std::shared_ptr<arrow::io::RandomAcces
     parquet::arrow::FileReaderBuilder builder;
     ARROW_RETURN_NOT_OK(builder.Open(std::move(file), pages));
     return builder.memory_pool(arrow_pool())->properties(arrays)->Build();
+}
+
+bool is_view_type(const arrow::DataType& type) {
+    return arrow::is_binary_view_like(type.id()) || arrow::is_list_view(type.id()) ||
+           std::ranges::any_of(type.fields(),
+                               [](const auto& field) { return is_view_type(*field->type()); });
+}
+
+/// `tail` is the end of a file.
+arrow::Result<bool> names_views(std::string tail) {
+    const auto bytes = arrow::Buffer::FromString(std::move(tail));
+    ARROW_ASSIGN_OR_RAISE(const ParquetReader reader,
+                          open_parquet(std::make_shared<arrow::io::BufferReader>(bytes)));
+    std::shared_ptr<arrow::Schema> schema;
+    ARROW_RETURN_NOT_OK(reader->GetSchema(&schema));
+    return is_view_type(*arrow::struct_(schema->fields()));
 }
 
 arrow::Result<DataPointer> cast_to(const DataPointer& data, const TypePointer& type) {
@@ -140,17 +160,21 @@ TypePointer checkpoint_type(bool to_read) {
                               field("modificationTime", number),
                               field("dataChange", arrow::boolean()),
                               field("stats", text)};
-    if (to_read)
+    if (to_read) {
         add.push_back(field("stats_parsed", arrow::struct_({field("numRecords", number)})));
+        add.push_back(field("deletionVector", arrow::struct_({field("storageType", text)})));
+    }
+    const TypePointer texts = arrow::list(field("element", text));
     return arrow::struct_({
-        field("protocol", arrow::struct_({field("minReaderVersion", arrow::int32()),
-                                          field("minWriterVersion", arrow::int32())})),
+        field("protocol",
+              arrow::struct_({field("minReaderVersion", arrow::int32()),
+                              field("minWriterVersion", arrow::int32()),
+                              field("readerFeatures", texts), field("writerFeatures", texts)})),
         field("metaData",
               arrow::struct_({field("id", text), field("name", text), field("description", text),
                               field("format", arrow::struct_({field("provider", text),
                                                               field("options", map)})),
-                              field("schemaString", text),
-                              field("partitionColumns", arrow::list(field("element", text))),
+                              field("schemaString", text), field("partitionColumns", texts),
                               field("configuration", map), field("createdTime", number)})),
         field("txn", arrow::struct_({field("appId", text), field("version", number),
                                      field("lastUpdated", number)})),
@@ -439,6 +463,13 @@ void observe_batch(const arrow::RecordBatch& batch, columns::Statistics& statist
     for (columns::Bounds& bounds : statistics.bounds) {
         const DataPointer data = batch.column_data(static_cast<int>(bounds.column));
         bounds.nulls += static_cast<uint64_t>(data->GetNullCount());
+        if (bounds.kind == columns::Kind::String) {
+            const arrow::StringArray strings(data);
+            for (int64_t i = 0; i < strings.length(); ++i) {
+                if (strings.IsValid(i)) bounds.observe_text(strings.GetView(i));
+            }
+            continue;
+        }
         switch (data->type->byte_width()) {
             case 1: observe_numbers<int8_t>(*data, bounds); break;
             case 2: observe_numbers<int16_t>(*data, bounds); break;
@@ -450,18 +481,34 @@ void observe_batch(const arrow::RecordBatch& batch, columns::Statistics& statist
 
 class SpooledMerges final : public table::KeeperFiles {
   public:
-    SpooledMerges(env::ObjectStore& store, std::string directory)
-        : store_(store), directory_(std::move(directory)) {}
+    SpooledMerges(env::ObjectStore& store, std::string directory, JobSlot& slot)
+        : store_(store), directory_(std::move(directory)), slot_(slot) {}
 
     Result<std::string> write_checkpoint(std::string_view lines) override {
-        return worker::write_checkpoint(lines);
+        return slot_.with([&](NodeClient&) { return worker::write_checkpoint(lines); });
     }
 
     table::Merged merge(const std::vector<table::MergeSource>& sources,
                         const columns::Schema& schema, const std::string& target) override {
         table::Merged merged;
         merged.status = rewrite(sources, schema, target, merged);
+        slot_.give_back();
         return merged;
+    }
+
+    Result<bool> has_view_types(const std::string& key, int64_t size) override {
+        for (const int64_t bytes : {kSmallFooterBytes, kFooterBytesMax}) {
+            env::ObjectRequest request = env::ObjectRequest::get(key);
+            request.offset = static_cast<uint64_t>(std::max(size, bytes) - bytes);
+            request.length = static_cast<uint64_t>(bytes);
+            env::ObjectResponse tail = store_.perform(request);
+            if (tail.outcome == env::ObjectOutcome::NotFound) return false;
+            if (!tail.ok()) return table::failure(tail);
+            const auto found =
+                without_exceptions([&] { return names_views(std::move(tail.bytes)); });
+            if (found.ok() || size <= bytes) return found.ValueOr(false);
+        }
+        return false;
     }
 
   private:
@@ -469,19 +516,26 @@ class SpooledMerges final : public table::KeeperFiles {
                    const std::string& target, table::Merged& merged) {
         const auto fields = arrow_schema(schema);
         MILLRACE_TRY_ASSIGN(const auto out, transport::make_spool_file(directory_));
-        MILLRACE_TRY_ASSIGN(const auto writer, ParquetWriter::create(schema, out));
+        std::unique_ptr<ParquetWriter> writer;
         columns::Statistics statistics(schema);
+        uint64_t value_bytes = 0;
         for (size_t i = 0; i < sources.size(); ++i) {
             const auto damaged = [&](const std::string& why) {
                 merged.bad_source = i;
                 return Status(Errc::Corrupt, why);
             };
+            // With few rows in memory, it leaves its slot to others while it waits for the store.
+            if (value_bytes <= kSmallMergeBytes) slot_.give_back();
             MILLRACE_TRY_ASSIGN(const auto in, transport::make_spool_file(directory_));
             env::ObjectRequest request = env::ObjectRequest::get(sources[i].key);
             request.sink = in;
             const env::ObjectResponse response = store_.perform(request);
             if (response.outcome == env::ObjectOutcome::NotFound) return damaged("it is missing");
             if (!response.ok()) return table::failure(response);
+            slot_.take();
+            if (!writer) {
+                MILLRACE_TRY_ASSIGN(writer, ParquetWriter::create(schema, out));
+            }
             SourceRows rows(fields);
             const auto opened = without_exceptions([&] { return rows.open(in, sources[i].rows); });
             if (!opened.ok()) return damaged(opened.message());
@@ -491,10 +545,14 @@ class SpooledMerges final : public table::KeeperFiles {
                 if (*batch == nullptr) break;
                 observe_batch(**batch, statistics);
                 const auto bytes = static_cast<uint64_t>(arrow::util::TotalBufferSize(**batch));
+                value_bytes += bytes;
                 MILLRACE_TRY(writer->write_arrow(**batch, bytes));
             }
         }
+        MILLRACE_ASSERT(writer != nullptr, "a merge has a source");
         MILLRACE_TRY(writer->finish().status());
+        writer.reset();
+        slot_.give_back();
         merged.size = static_cast<int64_t>(out->size());
         merged.stats = statistics.to_json();
         const auto put =
@@ -504,6 +562,7 @@ class SpooledMerges final : public table::KeeperFiles {
 
     env::ObjectStore& store_;
     std::string directory_;
+    JobSlot& slot_;
 };
 
 }  // namespace
@@ -521,8 +580,8 @@ Result<std::string> write_checkpoint(std::string_view lines) {
 }
 
 std::unique_ptr<table::KeeperFiles> make_keeper_files(env::ObjectStore& store,
-                                                      std::string spool_directory) {
-    return std::make_unique<SpooledMerges>(store, std::move(spool_directory));
+                                                      std::string spool_directory, JobSlot& slot) {
+    return std::make_unique<SpooledMerges>(store, std::move(spool_directory), slot);
 }
 
 }  // namespace millrace::worker

@@ -11,13 +11,15 @@
 
 namespace millrace::worker {
 
+class JobSlot;
+
 /// A Delta checkpoint of any writer, as the lines of a log entry. Corrupt if it cannot be read.
 Result<std::string> read_checkpoint(std::string_view parquet);
 Result<std::string> write_checkpoint(std::string_view lines);
 
 /// A merge spools one source at a time, and its result, in `spool_directory`. The object holds
-/// nothing between calls. The store must outlive it.
+/// nothing between calls. The store and the slot must outlive it.
 std::unique_ptr<table::KeeperFiles> make_keeper_files(env::ObjectStore& store,
-                                                      std::string spool_directory);
+                                                      std::string spool_directory, JobSlot& slot);
 
 }  // namespace millrace::worker

@@ -131,8 +131,8 @@ int64_t count_arrow_leaves(const ::arrow::FieldVector& fields) {
 }
 
 Result<std::unique_ptr<::parquet::arrow::FileWriter>> open_on_sink(
-    const ::arrow::Schema& schema, std::shared_ptr<ParquetFileSink> sink,
-    ::arrow::MemoryPool* pool) {
+    const ::arrow::Schema& schema, std::shared_ptr<ParquetFileSink> sink, ::arrow::MemoryPool* pool,
+    bool for_large_rows) {
     const int64_t leaves = std::max<int64_t>(1, count_arrow_leaves(schema.fields()));
     ::parquet::WriterProperties::Builder properties;
     properties.memory_pool(pool)
@@ -145,10 +145,14 @@ Result<std::unique_ptr<::parquet::arrow::FileWriter>> open_on_sink(
         ->data_pagesize(std::clamp(kAllPagesBytes / leaves, kOnePageBytesMin, kOnePageBytesMax))
         ->disable_dictionary("kafka_offset")
         ->enable_store_decimal_as_integer();  // as Iceberg's specification asks
+    if (for_large_rows) properties.disable_dictionary()->disable_statistics();
     auto writer = ::parquet::arrow::FileWriter::Open(
         schema, pool, std::move(sink), properties.build(),
         ::parquet::ArrowWriterProperties::Builder().enable_compliant_nested_types()->build());
     if (!writer.ok()) return from_arrow(writer.status(), "begin a Parquet file");
+    // Without this key, Spark 3 does not know the calendar and refuses times before 1582.
+    const auto calendar = ::arrow::key_value_metadata({"org.apache.spark.version"}, {"3.5.0"});
+    MILLRACE_TRY(from_arrow((*writer)->AddKeyValueMetadata(calendar), "begin a Parquet file"));
     return std::move(writer).ValueUnsafe();
 }
 
@@ -159,8 +163,8 @@ class ArrowParquetWriter final : public ParquetWriter {
           statistics_(schema),
           sink_(std::make_shared<ParquetFileSink>(std::move(file))) {}
 
-    Status start() {
-        auto opened = open_on_sink(*schema_, sink_, &pool_);
+    Status start(bool for_large_rows) {
+        auto opened = open_on_sink(*schema_, sink_, &pool_, for_large_rows);
         if (!opened) return sink_->failure().ok() ? opened.status() : sink_->failure();
         writer_ = std::move(*opened);
         return {};
@@ -190,6 +194,12 @@ class ArrowParquetWriter final : public ParquetWriter {
         group_value_bytes_ += value_bytes;
         group_rows_ += batch.num_rows();
         return guarded([&] { return writer_->WriteRecordBatch(batch); });
+    }
+
+    Status end_large_row() override {
+        statistics_.has_large_rows = true;
+        group_value_bytes_ = kRowGroupValueBytesMax;
+        return {};
     }
 
     uint64_t bytes() const override { return sink_->size() + held() / 2; }  // buffers double
@@ -240,10 +250,11 @@ Status from_arrow(const ::arrow::Status& status, const char* doing) {
             std::string(doing) + ": " + status.message()};
 }
 
-Result<std::unique_ptr<ParquetWriter>> ParquetWriter::create(
-    const columns::Schema& schema, std::shared_ptr<env::ObjectSink> file) {
+Result<std::unique_ptr<ParquetWriter>> ParquetWriter::create(const columns::Schema& schema,
+                                                             std::shared_ptr<env::ObjectSink> file,
+                                                             bool for_large_rows) {
     auto writer = std::make_unique<ArrowParquetWriter>(schema, std::move(file));
-    MILLRACE_TRY(writer->start());
+    MILLRACE_TRY(writer->start(for_large_rows));
     return std::unique_ptr<ParquetWriter>(std::move(writer));
 }
 

@@ -29,9 +29,11 @@ struct WrittenParquet {
 
 class ParquetWriter {
   public:
-    /// Writes from the file's start.
+    /// Writes from the file's start. With `for_large_rows` it makes no dictionaries and no bounds
+    /// of pages, each of which would copy a value.
     static Result<std::unique_ptr<ParquetWriter>> create(const columns::Schema& schema,
-                                                         std::shared_ptr<env::ObjectSink> file);
+                                                         std::shared_ptr<env::ObjectSink> file,
+                                                         bool for_large_rows = false);
     virtual ~ParquetWriter() = default;
 
     /// The batch may be cleared afterwards. An empty one is ignored. After a failure the file is
@@ -40,6 +42,8 @@ class ParquetWriter {
     /// The same for rows in arrow_schema(), whose buffers hold about `value_bytes`. They do not
     /// count in rows() and in the statistics.
     virtual Status write_arrow(const ::arrow::RecordBatch& batch, uint64_t value_bytes) = 0;
+    /// Ends the row group, and notes in the statistics that the file must not be merged.
+    virtual Status end_large_row() = 0;
     /// About the size that the file would have if it were finished now.
     virtual uint64_t bytes() const = 0;
     virtual uint64_t rows() const = 0;

@@ -19,20 +19,14 @@ namespace {
 constexpr size_t kHeldSchemasMax = 1024;
 constexpr size_t kHeldSchemaTextBytesMax = size_t{8} << 20;
 
+/// Other binary keys may start with byte 0, so few look-ups for keys may find nothing.
+constexpr int kKeyMissesMax = 64;
+
 struct HeldSchema {
     Status failure;  // final: the registry denies the schema, or it cannot be parsed
     std::unique_ptr<schema::Schema> parsed;
     std::map<const schema::Decoder*, std::shared_ptr<const std::vector<columns::Field>>> fields;
 };
-
-std::optional<std::string_view> value_schema_header(record::HeaderIterator headers) {
-    std::optional<std::string_view> last;
-    for (record::HeaderView header; headers.next(header);) {
-        if (header.key != worker_link::kValueSchemaHeader) continue;
-        last = header.value ? std::optional(header.value->text()) : std::nullopt;
-    }
-    return last;
-}
 
 Result<std::unique_ptr<schema::Schema>> parse_resolved(registry::ResolvedSchema resolved) {
     const auto type = worker_link::schema_type_named(resolved.type);
@@ -58,7 +52,8 @@ class RegistryValueDecoder final : public columns::RecordDecoder {
 
     Decoded decode(const columns::Record& record, columns::ValueSink& sink) override {
         const std::string_view value = record.value->text();
-        const std::optional<std::string_view> header = value_schema_header(record.headers);
+        const std::optional<std::string_view> header =
+            record::last_header(record.headers, worker_link::kValueSchemaHeader);
         if (subject_.empty() || header) return decode_by_id(value, header, sink);
         if (const Status found = find_subject(); !found.ok()) return {found, nullptr};
         // Avro without an id may begin with byte 0 too, so the subject's schema is tried first.
@@ -70,6 +65,22 @@ class RegistryValueDecoder final : public columns::RecordDecoder {
         Decoded decoded = decode_with(subject_schema_, *subject_decoder_, value, sink);
         if (decoded.status.ok()) return decoded;
         return dead_letter("subject " + subject_, decoded.status);
+    }
+
+    Decoded decode_key(const columns::Record& record, columns::ValueSink& sink) override {
+        const std::string_view key = record.key->text();
+        const auto header = record::last_header(record.headers, worker_link::kKeySchemaHeader);
+        const Decoded plain{Status(Errc::Corrupt, {}), nullptr};
+        if (!header && !key.starts_with('\0')) return plain;
+        auto envelope = worker_link::open_schema_envelope(key, header);
+        if (!envelope || envelope->id == 0) return plain;
+        const bool is_held = held_.contains({envelope->id, envelope->guid});
+        if (!is_held && key_misses_ == kKeyMissesMax) return plain;
+        const Result<HeldSchema*> held = find_id(*envelope);
+        if (!held) return {held.status(), nullptr};
+        if (!is_held && !(*held)->parsed) ++key_misses_;
+        Decoded decoded = decode_payload(**held, *envelope, sink);
+        return decoded.status.ok() ? decoded : plain;
     }
 
   private:
@@ -173,6 +184,7 @@ class RegistryValueDecoder final : public columns::RecordDecoder {
     RegistryGet get_;
     std::map<std::pair<int32_t, std::string>, HeldSchema> held_;  // by id or GUID
     size_t held_text_bytes_ = 0;
+    int key_misses_ = 0;
 
     std::string subject_;
     std::string message_;

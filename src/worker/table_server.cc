@@ -1,5 +1,5 @@
 // src/worker/table_server.cc: the main thread takes assignments and watches offsets. Each other
-// thread runs the job that has been due for longest.
+// thread runs the job that has been due for longest. Threads are started when jobs overlap.
 #include "worker/table_server.h"
 
 #include <malloc.h>
@@ -11,9 +11,12 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <numeric>
 #include <random>
+#include <system_error>
 #include <thread>
 #include <utility>
+#include <vector>
 
 #include "millrace/transport/object_client.h"
 #include "millrace/transport/worker_program.h"
@@ -29,9 +32,17 @@ constexpr Duration kWatchPauseMax = milliseconds(500);
 /// Free memory goes back to the system this long after a job, once no job is due.
 constexpr Duration kTrimAfter = seconds(2);
 
+/// Jobs that may wait for the store, beside those that have a slot.
+constexpr size_t kWaitingJobsMax = 15;
+
 class TableScheduler {
   public:
-    explicit TableScheduler(const Lake& lake) : lake_(lake) {}
+    TableScheduler(const Lake& lake, std::vector<int> sockets)
+        : lake_(lake), threads_max_(sockets.size() + kWaitingJobsMax), slots_(std::move(sockets)) {
+        const std::lock_guard lock(mutex_);
+        start_thread();
+        if (threads_ == 0) exit_with("millrace-table cannot start a thread");
+    }
 
     void assign(const worker_link::Assignments& assignments) {
         const std::lock_guard lock(mutex_);
@@ -56,35 +67,7 @@ class TableScheduler {
             work->observe(offsets[topic]);
             report(*work);
         }
-        changed_.notify_all();
-    }
-
-    [[noreturn]] void work(int socket) {
-        NodeClient node(socket);
-        std::random_device entropy;
-        Instant trim_at = Instant::never();
-        std::unique_lock lock(mutex_);
-        for (;;) {
-            const Next next = next_job();
-            const Instant now = steady_now();
-            if (next.due <= now) {
-                Job job = next.work->begin(next.kind);
-                lock.unlock();
-                Rng rng(uint64_t{entropy()} << 32 | entropy());
-                next.work->run(job, node, rng);
-                lock.lock();
-                next.work->end(job);
-                report(*next.work);
-                changed_.notify_all();
-                trim_at = std::min(trim_at, steady_now() + kTrimAfter);
-            } else if (trim_at <= now) {
-                ::malloc_trim(0);
-                trim_at = Instant::never();
-            } else {
-                const Instant until = std::min({next.due, trim_at, now + seconds(60)});
-                changed_.wait_for(lock, std::chrono::nanoseconds((until - now).nanos));
-            }
-        }
+        changed_.notify_one();
     }
 
   private:
@@ -93,6 +76,56 @@ class TableScheduler {
         std::shared_ptr<TableWork> work;
         JobKind kind = JobKind::Turn;
     };
+
+    /// If the system gives no further thread, those that run do the work.
+    void start_thread() {
+        try {
+            std::thread([this] { work(); }).detach();
+            ++threads_;
+        } catch (const std::system_error&) {
+            threads_max_ = threads_;
+        }
+    }
+
+    /// One idle thread looks for the next job. The others wait until it has found one.
+    [[noreturn]] void work() {
+        std::random_device entropy;
+        std::unique_lock lock(mutex_);
+        for (;;) {
+            may_look_.wait(lock, [this] { return !is_looking_; });
+            is_looking_ = true;
+            const Next next = await_job(lock);
+            is_looking_ = false;
+            if (++running_ == threads_ && threads_ < threads_max_) start_thread();
+            may_look_.notify_one();
+            Job job = next.work->begin(next.kind);
+            lock.unlock();
+            Rng rng(uint64_t{entropy()} << 32 | entropy());
+            next.work->run(job, slots_, rng);
+            lock.lock();
+            --running_;
+            next.work->end(job);
+            report(*next.work);
+            trim_at_ = std::min(trim_at_, steady_now() + kTrimAfter);
+            changed_.notify_one();
+        }
+    }
+
+    Next await_job(std::unique_lock<std::mutex>& lock) {
+        for (;;) {
+            Next next = next_job();
+            const Instant now = steady_now();
+            if (next.due <= now) return next;
+            if (trim_at_ <= now) {
+                if (running_ == 0) ::malloc_trim(0);
+                trim_at_ = Instant::never();
+                continue;
+            }
+            const Instant until = std::min({next.due, trim_at_, now + seconds(60)});
+            next.work.reset();
+            changed_.wait_for(lock, std::chrono::nanoseconds((until - now).nanos));
+        }
+    }
 
     Next next_job() const {
         Next next;
@@ -111,8 +144,15 @@ class TableScheduler {
     }
 
     const Lake& lake_;
+    size_t threads_max_;
+    JobSlots slots_;
     std::mutex mutex_;
     std::condition_variable changed_;
+    std::condition_variable may_look_;
+    size_t threads_ = 0;
+    size_t running_ = 0;
+    bool is_looking_ = false;
+    Instant trim_at_ = Instant::never();
     std::map<std::string, std::shared_ptr<TableWork>> tables_;  // by topic
 };
 
@@ -141,11 +181,9 @@ void serve_tables() {
     const auto url = value_or_exit(objects::parse_store_url(setup.url));
     const auto store = transport::open_object_store(url);
     const Lake lake{setup, url, *store};
-    TableScheduler scheduler(lake);
-    for (int i = 1; i <= setup.threads; ++i) {
-        const int socket = worker_link::kFirstKafkaDescriptor + i;
-        std::thread([&scheduler, socket] { scheduler.work(socket); }).detach();
-    }
+    std::vector<int> sockets(static_cast<size_t>(setup.threads));
+    std::iota(sockets.begin(), sockets.end(), worker_link::kFirstKafkaDescriptor + 1);
+    TableScheduler scheduler(lake, std::move(sockets));
 
     NodeClient node(worker_link::kFirstKafkaDescriptor);
     worker_link::Assignments assignments;

@@ -4,9 +4,11 @@
 
 #include <algorithm>
 #include <chrono>
+#include <future>
 #include <thread>
 #include <utility>
 
+#include "millrace/base/utf8.h"
 #include "worker/node_link.h"
 #include "worker/parquet_files.h"
 #include "worker/topic_source.h"
@@ -14,21 +16,42 @@
 namespace millrace::worker {
 namespace {
 
+/// Of the top-level columns in a table's status.
+constexpr size_t kShownColumnsMax = 500;
+constexpr size_t kShownTypeBytesMax = 300;
+
 class WorkerIo final : public table::Io {
   public:
-    WorkerIo(env::ObjectStore& objects, Rng& random, const std::atomic<bool>& cancelled)
-        : objects_(objects), rng_(random), cancelled_(cancelled) {}
+    WorkerIo(env::ObjectStore& objects, JobSlot& slot, Rng& random,
+             const std::atomic<bool>& cancelled)
+        : objects_(objects), slot_(slot), rng_(random), cancelled_(cancelled) {}
 
     env::ObjectResponse store(const env::ObjectRequest& request) override {
         if (!cancelled_) return objects_.perform(request);
         return env::ObjectResponse::failure(env::ObjectOutcome::Cancelled,
                                             "this broker no longer writes the table");
     }
+    std::vector<env::ObjectResponse> store_all(
+        const std::vector<env::ObjectRequest>& requests) override {
+        std::vector<std::future<env::ObjectResponse>> begun;
+        for (const env::ObjectRequest& request : requests) {
+            // One that gets no thread is performed by this one.
+            const bool is_own = begun.empty();
+            begun.push_back(std::async(
+                is_own ? std::launch::deferred : std::launch::async | std::launch::deferred,
+                [this, &request] { return store(request); }));
+        }
+        std::vector<env::ObjectResponse> responses;
+        responses.reserve(begun.size());
+        for (std::future<env::ObjectResponse>& one : begun)
+            responses.push_back(one.get());
+        return responses;
+    }
     void pause(Duration time) override {
         if (!cancelled_) std::this_thread::sleep_for(std::chrono::nanoseconds(time.nanos));
     }
     Result<std::string> read_checkpoint(std::string_view parquet) override {
-        return worker::read_checkpoint(parquet);
+        return slot_.with([&](NodeClient&) { return worker::read_checkpoint(parquet); });
     }
     Instant now() override { return steady_now(); }
     WallMs wall() override { return wall_now(); }
@@ -36,6 +59,7 @@ class WorkerIo final : public table::Io {
 
   private:
     env::ObjectStore& objects_;
+    JobSlot& slot_;
     Rng& rng_;
     const std::atomic<bool>& cancelled_;
 };
@@ -170,28 +194,29 @@ Job TableWork::begin(JobKind kind) {
     return job;
 }
 
-void TableWork::run(Job& job, NodeClient& node, Rng& rng) {
-    WorkerIo io(lake_.store, rng, cancelled_);
+void TableWork::run(Job& job, JobSlots& slots, Rng& rng) {
+    JobSlot slot(slots);
+    WorkerIo io(lake_.store, slot, rng, cancelled_);
     const std::string& spool = lake_.setup.spool_directory;
     // Failures of both jobs are in the progress of the table and the keeper.
     if (job.kind == JobKind::Keep) {
-        const auto files = make_keeper_files(lake_.store, spool);
+        const auto files = make_keeper_files(lake_.store, spool, slot);
         (void)keeper_.round(io, table_, *files, keeper_settings(job.assignment));
         return;
     }
     // The last look at the offsets may be a second old.
-    auto fresh = node.offsets({job.assignment});
+    auto fresh = slot.with([&](NodeClient& node) { return node.offsets({job.assignment}); });
     for (const table::LedPartition& one : fresh[job.assignment.topic]) {
         const auto old =
             std::ranges::lower_bound(job.led, one.partition, {}, &table::LedPartition::partition);
         if (old != job.led.end() && old->partition == one.partition) *old = one;
     }
-    TopicSource source(node, job.assignment, *row_options(job.assignment), spool, cancelled_);
+    TopicSource source(slot, job.assignment, *row_options(job.assignment), spool, cancelled_);
     (void)table_.turn(io, job.led, source);
-    if (source.counts() != nullptr) job.counts = *source.counts();
-    if (source.reader() == nullptr) return;
-    job.bytes = source.reader()->bytes();
-    job.read_problem = source.reader()->problem();
+    TopicSource::Totals totals = source.end();
+    job.counts = std::move(totals.counts);
+    job.bytes = totals.bytes;
+    job.read_problem = std::move(totals.problem);
 }
 
 void TableWork::end(const Job& job) {
@@ -208,6 +233,7 @@ void TableWork::end(const Job& job) {
     status_.rows = progress.rows;
     status_.files = progress.files;
     status_.dead_letters = progress.dead_letters;
+    show_columns();
     if (job.kind == JobKind::Turn) return;
 
     const table::KeeperProgress& kept = keeper_.progress();
@@ -240,9 +266,15 @@ void TableWork::end_turn(const Job& job, const table::Progress& progress) {
     if (progress.commits > status_.commits) {
         if (job.counts.dead_letters > 0 && status_.dead_letters_written == 0) {
             log_warn(kWorkerLog, "table {}: records went to the table {}__errors; the last: {}",
-                     assignment_.name, assignment_.name, job.counts.last_error);
+                     assignment_.name, assignment_.name, job.counts.latest_rejections.back().error);
         }
         status_.dead_letters_written += static_cast<int64_t>(job.counts.dead_letters);
+        auto& rejections = status_.rejections;
+        for (const columns::Rejection& one : job.counts.latest_rejections) {
+            if (rejections.size() == columns::kLatestRejectionsMax)
+                rejections.erase(rejections.begin());
+            rejections.push_back({one.partition, one.offset, one.error});
+        }
         for (const auto& [path, count] : job.counts.misfits) {
             const bool has_place =
                 status_.misfits.size() < columns::kMisfitPathsMax || status_.misfits.contains(path);
@@ -257,6 +289,19 @@ void TableWork::end_turn(const Job& job, const table::Progress& progress) {
     table_problem_ = progress.paused;
     read_problem_ = job.read_problem;
     show_pause();
+}
+
+void TableWork::show_columns() {
+    const columns::Schema& schema = table_.log().schema();
+    if (std::exchange(shown_last_id_, schema.last_id) == schema.last_id) return;
+    status_.columns.clear();
+    for (const columns::Field& field : schema.fields) {
+        if (status_.columns.size() == kShownColumnsMax) break;
+        std::string type = columns::type_name(field.type);
+        if (type.size() > kShownTypeBytesMax)
+            type = utf8_repaired(type.substr(0, kShownTypeBytesMax)) + "...";
+        status_.columns.push_back({field.name, std::move(type)});
+    }
 }
 
 /// Logs only the beginning and the end of a pause, because causes name files that differ each time.

@@ -18,7 +18,7 @@
 #include "millrace/table/keeper.h"
 #include "millrace/table/table.h"
 #include "millrace/worker_link/table_messages.h"
-#include "worker/node_client.h"
+#include "worker/job_slots.h"
 #include "worker/partition_watch.h"
 
 namespace millrace::worker {
@@ -62,7 +62,7 @@ class TableWork {
     /// backlog lets others go first.
     Instant due(JobKind kind);
     Job begin(JobKind kind);
-    void run(Job& job, NodeClient& node, Rng& rng);
+    void run(Job& job, JobSlots& slots, Rng& rng);
     void end(const Job& job);
 
     /// Nothing unless it differs from the last one.
@@ -72,6 +72,7 @@ class TableWork {
     std::vector<table::LedPartition> led() const;
     table::KeeperSettings keeper_settings(const worker_link::TableAssignment& assignment) const;
     void end_turn(const Job& job, const table::Progress& progress);
+    void show_columns();
     void show_pause();
 
     const Lake& lake_;
@@ -83,7 +84,8 @@ class TableWork {
     std::map<int32_t, PartitionWatch> partitions_;
     bool running_ = false;
     std::array<Instant, 2> ended_{};  // by JobKind
-    int64_t bytes_per_offset_ = 0;    // in the last turn
+    int32_t shown_last_id_ = 0;
+    int64_t bytes_per_offset_ = 0;  // in the last turn
     std::optional<table::Paused> config_problem_;
     std::optional<table::Paused> table_problem_;
     std::optional<table::Paused> read_problem_;

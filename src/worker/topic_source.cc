@@ -9,6 +9,13 @@
 namespace millrace::worker {
 namespace {
 
+/// A larger record gets a file of its own, which is written with few copies of it.
+constexpr size_t kLargeRecordBytes = size_t{16} << 20;
+/// A turn ends after this time if another job waits for its slot.
+constexpr std::chrono::seconds kTurnTimeWhileWanted(5);
+/// A turn that has read no more than this leaves its slot to others while columns are committed.
+constexpr int64_t kSmallTurnBytes = 1 << 20;
+
 Result<RegistryAnswer> ask_registry(TopicReads& node, const std::string& path) {
     const Result<wire::ServiceResponse> called = node.call_service(
         {std::string(registry::kRequestCall), registry::encode_request({"GET", path})});
@@ -20,22 +27,22 @@ Result<RegistryAnswer> ask_registry(TopicReads& node, const std::string& path) {
 
 }  // namespace
 
-TopicSource::TopicSource(TopicReads& node, const worker_link::TableAssignment& assignment,
+TopicSource::TopicSource(JobSlot& slot, const worker_link::TableAssignment& assignment,
                          columns::RowOptions options, std::string spool_directory,
                          const std::atomic<bool>& cancelled)
-    : node_(node),
+    : slot_(slot),
       assignment_(assignment),
       options_(std::move(options)),
       spool_directory_(std::move(spool_directory)),
       cancelled_(cancelled) {
     if (options_.format != columns::Format::Registry) return;
     decoder_ = make_registry_decoder(
-        [&node](const std::string& path) { return ask_registry(node, path); }, assignment.schema);
+        [&slot](const std::string& path) { return ask_registry(slot, path); }, assignment.schema);
     options_.decoder = decoder_.get();
 }
 
 Result<int64_t> TopicSource::end_of_epoch(const table::LedPartition& partition, int32_t epoch) {
-    return node_.end_of_epoch(assignment_.topic, partition, epoch);
+    return slot_.end_of_epoch(assignment_.topic, partition, epoch);
 }
 
 Status TopicSource::begin(const std::vector<table::Range>& ranges) {
@@ -44,11 +51,13 @@ Status TopicSource::begin(const std::vector<table::Range>& ranges) {
     data_ = {};
     dead_letters_ = {};
     pieces_ = 0;
-    reader_ = std::make_unique<TurnReader>(node_, assignment_.topic, assignment_.topic_id, ranges);
+    reader_ = std::make_unique<TurnReader>(slot_, assignment_.topic, assignment_.topic_id, ranges);
     return {};
 }
 
 Result<table::Piece> TopicSource::read(const columns::Schema& schema) {
+    slot_.take();
+    if (pieces_ == 0) began_ = std::chrono::steady_clock::now();
     if (rows_) {
         rows_->use_schema(schema);
     } else {
@@ -59,49 +68,69 @@ Result<table::Piece> TopicSource::read(const columns::Schema& schema) {
         if (cancelled_) return Status(Errc::Cancelled, "this broker no longer writes the table");
         if (pending_.empty()) {
             // The other half of the pieces is for the columns that the last chunk may add.
-            if (reader_->bytes() >= table::kTurnBytesMax || pieces_ > table::kTurnPiecesMax / 2) {
+            const bool is_long = std::chrono::steady_clock::now() - began_ > kTurnTimeWhileWanted;
+            if (reader_->bytes() >= table::kTurnBytesMax || pieces_ > table::kTurnPiecesMax / 2 ||
+                (is_long && slot_.is_wanted())) {
                 return end_turn(true);
             }
             const RecordChunk* chunk = reader_->next();
             if (chunk == nullptr) return end_turn(false);
             pending_ = chunk->records;
-            continue;
-        }
-        const columns::Added added = rows_->add(pending_);
-        pending_ = pending_.subspan(added.taken);
-        if (added.stop == columns::Stop::Unavailable) {
-            return table::failure(rows_->failure().errc(), rows_->failure().message(),
-                                  "Check the schema registry, and the brokers' "
-                                  "schema.registry.url or schema.registry.enable.");
-        }
-        if (added.stop == columns::Stop::NeedsColumns) {
-            std::vector<columns::Field> wanted = rows_->wanted();
-            Result<table::Piece> piece = end_piece();
-            if (piece.ok()) piece->wanted = std::move(wanted);
-            return piece;
-        }
-        if (added.stop != columns::Stop::Full) continue;
-        MILLRACE_TRY(write_rows());
-        if (data_.writer && data_.writer->bytes() >= uint64_t{table::kFileBytesMax}) {
-            return end_piece();
+        } else if (std::optional<Result<table::Piece>> piece = add_pending()) {
+            return *std::move(piece);
         }
     }
+}
+
+std::optional<Result<table::Piece>> TopicSource::add_pending() {
+    // A large record fills its chunk, so it is the last one.
+    const bool ends_large = reader_->last_record_bytes() > kLargeRecordBytes;
+    const bool is_large = ends_large && pending_.size() == 1;
+    if (is_large && (data_.writer || rows_->rows().rows > 0)) return end_piece();
+    const columns::Added added =
+        rows_->add(pending_.first(pending_.size() - (ends_large && !is_large ? 1 : 0)));
+    pending_ = pending_.subspan(added.taken);
+    if (added.stop == columns::Stop::Unavailable) {
+        return table::failure(rows_->failure().errc(), rows_->failure().message(),
+                              "Check the schema registry, and the brokers' "
+                              "schema.registry.url or schema.registry.enable.");
+    }
+    if (added.stop == columns::Stop::NeedsColumns) {
+        std::vector<columns::Field> wanted = rows_->wanted();
+        Result<table::Piece> piece = end_piece();
+        if (piece.ok()) piece->wanted = std::move(wanted);
+        if (reader_->bytes() <= kSmallTurnBytes) slot_.give_back();
+        return piece;
+    }
+    if (is_large && pending_.empty()) {
+        reader_->drop_records();
+        has_large_record_ = true;
+        return end_piece();
+    }
+    if (added.stop != columns::Stop::Full) return std::nullopt;
+    if (Status written = write_rows(); !written.ok()) return written;
+    if (data_.writer && data_.writer->bytes() >= uint64_t{table::kFileBytesMax}) return end_piece();
+    return std::nullopt;
 }
 
 Status TopicSource::write(OpenFile& file, const columns::Schema& schema,
                           const columns::Batch& batch) {
     if (batch.rows == 0) return {};
     if (!file.writer) {
+        const bool may_be_large = has_large_record_ || &file == &dead_letters_;
         MILLRACE_TRY_ASSIGN(file.spool, transport::make_spool_file(spool_directory_));
-        MILLRACE_TRY_ASSIGN(file.writer, ParquetWriter::create(schema, file.spool));
+        MILLRACE_TRY_ASSIGN(file.writer, ParquetWriter::create(schema, file.spool, may_be_large));
     }
-    return file.writer->write(batch);
+    MILLRACE_TRY(file.writer->write(batch));
+    return has_large_record_ ? file.writer->end_large_row() : Status();
 }
 
 Status TopicSource::write_rows() {
     Status status = write(data_, rows_->schema(), rows_->rows());
     if (status.ok()) status = write(dead_letters_, dead_letter_schema_, rows_->dead_letters());
     rows_->clear();
+    // Buffers keep their memory while most of it was used.
+    if (std::exchange(has_large_record_, false)) rows_->clear();
     return status.ok() ? status : spool_failure(status);
 }
 
@@ -127,7 +156,21 @@ Result<table::Piece> TopicSource::end_turn(bool more) {
     piece.last = true;
     piece.reached = reader_->reached();
     piece.more = more;
+    end();
     return piece;
+}
+
+TopicSource::Totals TopicSource::end() {
+    if (rows_) totals_.counts = rows_->counts();
+    if (reader_) {
+        totals_.bytes = reader_->bytes();
+        totals_.problem = reader_->problem();
+    }
+    pending_ = {};
+    rows_.reset();
+    reader_.reset();
+    slot_.give_back();
+    return totals_;
 }
 
 Status TopicSource::spool_failure(const Status& cause) const {

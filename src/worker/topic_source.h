@@ -2,6 +2,7 @@
 #pragma once
 
 #include <atomic>
+#include <chrono>
 #include <memory>
 #include <optional>
 #include <span>
@@ -12,6 +13,7 @@
 #include "millrace/table/table.h"
 #include "millrace/transport/object_client.h"
 #include "millrace/worker_link/table_messages.h"
+#include "worker/job_slots.h"
 #include "worker/parquet_writer.h"
 #include "worker/turn_reader.h"
 
@@ -21,7 +23,7 @@ namespace millrace::worker {
 class TopicSource final : public table::Source {
   public:
     /// The references outlive it. Once `cancelled` is set, reading fails.
-    TopicSource(TopicReads& node, const worker_link::TableAssignment& assignment,
+    TopicSource(JobSlot& slot, const worker_link::TableAssignment& assignment,
                 columns::RowOptions options, std::string spool_directory,
                 const std::atomic<bool>& cancelled);
 
@@ -29,9 +31,13 @@ class TopicSource final : public table::Source {
     Status begin(const std::vector<table::Range>& ranges) override;
     Result<table::Piece> read(const columns::Schema& schema) override;
 
-    /// Null if the turn did not get that far.
-    const TurnReader* reader() const { return reader_.get(); }
-    const columns::RowCounts* counts() const { return rows_ ? &rows_->counts() : nullptr; }
+    struct Totals {
+        columns::RowCounts counts;
+        int64_t bytes = 0;
+        std::optional<table::Paused> problem;  // TurnReader's
+    };
+    /// Frees the turn's memory and its slot. It may be called again.
+    Totals end();
 
   private:
     /// A file that is begun with its first row.
@@ -40,6 +46,8 @@ class TopicSource final : public table::Source {
         std::unique_ptr<ParquetWriter> writer;
     };
 
+    /// Nothing: the piece goes on.
+    std::optional<Result<table::Piece>> add_pending();
     Status write(OpenFile& file, const columns::Schema& schema, const columns::Batch& batch);
     Status write_rows();
     Result<std::optional<table::SpooledFile>> finish(OpenFile& file) const;
@@ -47,7 +55,7 @@ class TopicSource final : public table::Source {
     Result<table::Piece> end_turn(bool more);
     Status spool_failure(const Status& cause) const;
 
-    TopicReads& node_;
+    JobSlot& slot_;
     const worker_link::TableAssignment& assignment_;
     columns::RowOptions options_;
     std::string spool_directory_;
@@ -61,6 +69,9 @@ class TopicSource final : public table::Source {
     OpenFile data_;
     OpenFile dead_letters_;
     int pieces_ = 0;
+    bool has_large_record_ = false;  // the rows at hand are one such record
+    std::chrono::steady_clock::time_point began_;
+    Totals totals_;
 };
 
 }  // namespace millrace::worker

@@ -51,6 +51,12 @@ const RecordChunk* TurnReader::next() {
     return &chunk_;
 }
 
+void TurnReader::drop_records() {
+    chunk_.records.clear();
+    for (CommittedRecords& part : parts_)
+        part.drop_records();
+}
+
 table::Position TurnReader::position_of(int32_t partition) const {
     const auto found = reached_.find(partition);
     return found != reached_.end() ? found->second : table::Position{open_.at(partition).from};

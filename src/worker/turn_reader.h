@@ -23,6 +23,10 @@ class TurnReader {
 
     /// Null after the last chunk. A chunk may have no records, and lives until the next call.
     const RecordChunk* next();
+    /// Uncompressed, of the last record of the last chunk.
+    size_t last_record_bytes() const { return chunk_.last_record_bytes; }
+    /// Frees the copies that the last chunk's records point into.
+    void drop_records();
     /// Of the partitions that moved: where the chunks so far end.
     const std::map<int32_t, table::Position>& reached() const { return reached_; }
     /// Of the chunks so far.

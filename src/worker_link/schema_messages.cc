@@ -54,7 +54,7 @@ void schema_source_fields(Io& io, Source& source) {
 
 template <class Io, class Question>
 void schema_question_fields(Io& io, Question& question) {
-    io.number(question.kind, SchemaQuestion::Kind::Decode);
+    io.number(question.kind, SchemaQuestion::Kind::Encode);
     schema_source_fields(io, question.schema);
     io.list(question.earlier, [&](auto& source) { schema_source_fields(io, source); });
     io.number(question.backward, true);
@@ -62,6 +62,7 @@ void schema_question_fields(Io& io, Question& question) {
     io.number(question.slot, kSchemaSlots - 1);
     io.list(question.payloads, [&](auto& payload) { io.text(payload); });
     io.list(question.message_path, [&](auto& index) { io.number(index, INT32_MAX); });
+    io.text(question.message);
 }
 
 template <class Io, class Answer>

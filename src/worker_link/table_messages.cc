@@ -78,7 +78,10 @@ void merge_status(TableStatus& into, const TableStatus& other) {
         into.version = other.version;
         into.rows = other.rows;
         into.files = other.files;
+        if (!other.columns.empty()) into.columns = other.columns;
     }
+    if (into.columns.empty()) into.columns = other.columns;
+    into.rejections.insert(into.rejections.end(), other.rejections.begin(), other.rejections.end());
     into.dead_letters = std::max(into.dead_letters, other.dead_letters);
     into.iceberg_version = std::max(into.iceberg_version, other.iceberg_version);
     add_figure(into.merges, other.merges);
@@ -157,6 +160,12 @@ std::string encode(const TableStatus& table) {
         out.number(partition.index).number(partition.leader_epoch).number(partition.captured);
         out.number(partition.stable).number(partition.waiting_since_ms);
     }
+    out.number(std::ssize(table.columns));
+    for (const ShownColumn& column : table.columns)
+        out.text(column.name).text(column.type);
+    out.number(std::ssize(table.rejections));
+    for (const RejectedRecord& record : table.rejections)
+        out.number(record.partition).number(record.offset).text(record.cause);
     return out.take();
 }
 
@@ -193,6 +202,12 @@ Result<TableStatus> decode_table_status(std::string_view message) {
             *figure = std::clamp<int64_t>(in.number(), -1, kTableFigureMax);
         }
     }
+    table.columns.resize(in.at_end() ? 0 : in.count());
+    for (ShownColumn& column : table.columns)
+        column = {in.text(), in.text()};
+    table.rejections.resize(in.at_end() ? 0 : in.count());
+    for (RejectedRecord& record : table.rejections)
+        record = {in.int32(), in.number(), in.text()};
     MILLRACE_TRY(in.status());
     return table;
 }

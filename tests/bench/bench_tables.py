@@ -1,6 +1,7 @@
 # tests/bench/bench_tables.py: rows of `dev bench` for tables and de-duplication.
 """One broker writes tables into a directory. Progress is read from the Delta log itself, as a reader would see it."""
 
+import contextlib
 import json
 import os
 import pathlib
@@ -9,11 +10,13 @@ import threading
 import time
 
 import harness
+import object_stores
 import spark
 import table_readers
 from bench_report import Figure
 from cluster import Cluster
 from record_fixtures import Record
+from store_proxy import StoreProxy
 
 import wire
 
@@ -27,11 +30,14 @@ ROWS = {
     "table-delay": "from acknowledged to readable, with a commit interval of 1 s",
     "table-failover": "the same for a record whose leader, one of three nodes, is killed after acknowledging it",
     "table-memory": "the worker's resident memory",
+    "table-store-30ms": "300 busy tables in MinIO with 30 ms added to every request, and a commit interval of 10 s",
+    "table-requests": "requests to that store for one table",
+    "table-large-record": "the worker's peak memory with a record of 30 MB that compresses to little",
     "table-backfill": "end to end at 1,000 records/s, beside tables that catch up",
     "dedup": "a full window of 1,000,000 message ids, with 200-byte records",
 }
 EVENTS, PARTITIONS = 1_000_000, 4
-MANY_TABLES, BACKFILLS = 100, 3
+MANY_TABLES, SLOW_TABLES, BACKFILLS = 100, 300, 3
 DELAY_RECORDS, DELAY_RECORDS_PER_SECOND = 1000, 100
 SPARK_WARM_RUNS = 2
 DEDUP_CODECS = {"none": "uncompressed", "lz4": "lz4", "zstd": "zstd"}
@@ -86,6 +92,9 @@ class Rows:
             "table-delay": self.delay,
             "table-failover": self.failover,
             "table-memory": self.memory,
+            "table-store-30ms": self.slow_store,
+            "table-requests": self.requests,
+            "table-large-record": self.large_record,
             "table-backfill": self.backfill,
             "dedup": self.dedup,
         }
@@ -228,6 +237,71 @@ class Rows:
 
         many = Figure("many", f"peak with {MANY_TABLES} tables", "MiB", 1 / 1024)
         return self.rounds(measure, (Figure("idle", "idle", "MiB", 1 / 1024), many))
+
+    @contextlib.contextmanager
+    def behind_a_proxy(self, tables, interval_ms):
+        """A node whose tables have their first row, and the proxy to its store."""
+        self.bench.drop_all()
+        world = self.bench.worlds["millrace"]
+        store = object_stores.minio(world)
+        proxy = StoreProxy(world, store)
+        options = self.bench.cluster_options("millrace")
+        cluster = Cluster(world, 1, store=store, table_url=proxy.url(f"lake-{tables}"), **options)
+        configs = {"table.enable": "true", "table.commit.interval.ms": str(interval_ms)}
+        try:
+            with wire.Connection(cluster.nodes[1].port, 120) as connection:
+
+                def produce():
+                    for number in range(tables):
+                        connection.produce(f"t{number}", wire.batch([b"a record"]))
+
+                for number in range(tables):
+                    connection.create_topic(f"t{number}", configs=configs.items())
+                produce()
+                harness.wait_for(lambda: all(one["rows"] for one in cluster.items("table", "status")), "rows", 300)
+                yield proxy, produce
+        finally:
+            self.bench.drop(cluster.nodes[1])
+            store.stop()
+
+    def slow_store(self):
+        seconds = 40
+        with self.behind_a_proxy(SLOW_TABLES, 10_000) as (proxy, produce):
+            proxy.delay, first, end = 0.030, len(proxy.requests), time.monotonic() + seconds
+            while time.monotonic() < end:
+                produce()
+                time.sleep(1)
+            files = sum(method == "PUT" and "/part-" in target for method, target in proxy.requests[first:])
+        return {"millrace": [{"s": seconds * SLOW_TABLES / files}]}, (Figure("s", "each commits every", "s"),)
+
+    def requests(self):
+        """A commit's requests in sequence are its time beside a long delay."""
+        delay, settling, watched = 0.5, 330 * self.bench.scale, 150 * self.bench.scale
+        with self.behind_a_proxy(1, 1000) as (proxy, produce):
+            time.sleep(settling)
+            first = len(proxy.requests)
+            time.sleep(watched)
+            idle = (len(proxy.requests) - first) * 3600 / watched
+            proxy.delay, first = delay, len(proxy.requests)
+            produce()
+            harness.wait_for(lambda: len(proxy.requests) > first, "the first request")
+            began = time.monotonic()
+            harness.wait_for(lambda: any(m == "PUT" and "_delta_log" in t for m, t in proxy.requests[first:]), "a put")
+            in_sequence = round((time.monotonic() - began) / delay) + 1
+        figures = (Figure("commit", "in sequence until a commit is readable", ""), Figure("idle", "idle", "an hour"))
+        return {"millrace": [{"commit": in_sequence, "idle": idle}]}, figures
+
+    def large_record(self):
+        def measure():
+            broker = self.broker()
+            self.ask(broker, "topic", "create", "large", "-p", 1)
+            value = json.dumps({"text": "x" * 15_000_000, "list": ["y" * 30] * 450_000})
+            harness.command([broker.world.millrace, "produce", "large", "-z", "zstd", "-b", broker.server], stdin=value)
+            table = self.enable(broker, "large", "json")
+            harness.wait_for(table.count, "the row", 120)
+            return {"peak_kib": memory_kib(self.worker(broker), "VmHWM")}
+
+        return self.rounds(measure, (Figure("peak_kib", "", "MiB", 1 / 1024),))
 
     def backfill(self):
         def measure():

@@ -46,6 +46,12 @@ void check_schema(const SchemaSource& source, const std::string& other, std::str
         for (size_t from = 0; from <= std::min<size_t>(payload.size(), 16); ++from)
             check_decoder(**decoder, payload.substr(from));
     }
+    // What was encoded can be decoded.
+    if (const auto bytes = schema.encode(std::string(payload), ""); bytes.ok()) {
+        const auto json =
+            (*schema.decoder({}))->json(bytes->substr(source.type == SchemaType::Protobuf ? 1 : 0));
+        require(json.ok() || json.status().message().find(" than ") != std::string::npos);
+    }
     if (const auto second = parse_schema({source.type, other, {}}); second.ok()) {
         require(schema.cannot_read(**second).size() <= kFindingsMax);
         require((*second)->cannot_read(schema).size() <= kFindingsMax);

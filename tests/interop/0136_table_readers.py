@@ -111,11 +111,14 @@ def test_merges_keep_every_type(world):
         if n < 5:
             event |= {"legs": [{"km": n, "toll": None}, None], "car": {"id": n, "tyres": None}, "note": None}
         stamp = {"kafka_timestamp": moment(start + 1000 * n)}
-        rows += [{**event, **stamp, "kafka_offset": 2 * n}, {**dict.fromkeys(event), **stamp, "kafka_extra": None}]
+        rows += [{**event, **stamp, "kafka_offset": 2 * n}, {**dict.fromkeys(event), **stamp, "kafka_extra": "{}"}]
         del rows[-1]["legs"]  # pyiceberg reads a null list of structs as an empty one
         raws.append({"kafka_offset": n, "value": bytes([n, 0, 255]).decode("latin-1"), "kafka_key": None, **stamp})
     wait_for(lambda: typed.merges() and raw.merges(), "merges", SECONDS)
-    check(not raw.ask("optimize", version=10), "an OPTIMIZE that began before the merge was committed")
+    # deltalake commits an OPTIMIZE that began before the merge. The broker takes it back, and stops the next.
+    check(raw.ask("optimize", version=10), "deltalake has noticed the conflict")
+    wait_for(lambda: raw.count() == len(raws), "each row to be there once", SECONDS)
+    check(not raw.ask("optimize", version=10), "a second OPTIMIZE that began before the merge was committed")
     typed.judge(rows, "merged")
     check_equal(typed.rows("duckdb_iceberg")[1]["legs"], None, "a null list of structs")
     raw.judge(raws, "merged")

@@ -1,15 +1,18 @@
 #!/usr/bin/env python3
 # tests/interop/0137_spark_tables.py: Spark judges the tables, and changes them.
-"""Spark reads Delta and Iceberg after the faults of 0136, and runs DELETE, OPTIMIZE and VACUUM. Hadoop needs Azure's
+"""Spark reads Delta and Iceberg after the faults of 0136, and runs its operations on a table. Hadoop needs Azure's
 Data Lake endpoint, which Azurite lacks, so Spark reads a local copy of that Delta table."""
 
+import os
 import shlex
 
 import object_stores
 import spark
-from harness import HERE, check, main, wait_for
+from cluster import THIS_BUILD, Program
+from harness import HERE, check, check_equal, main, wait_for
 from table_faults import Capture
 from table_readers import SECONDS, Helper, compare, spark_jars
+from table_sharing import COLUMNS, SharedTable
 
 
 def start_spark(world, store):
@@ -106,6 +109,55 @@ def test_directory_and_spark_as_a_writer(world):
     rows = [row for row in capture.expected()[0] if row["n"] != deleted]
     table.judge(rows, "after Spark's checkpoint")
     judge(ask, table, rows, "after Spark's checkpoint")
+
+
+def test_sparks_operations_beside_capture(world):
+    """The last release begins the table, if MILLRACE_RELEASED names it."""
+    shared = SharedTable(world, program=Program(path=os.environ.get("MILLRACE_RELEASED")))
+    shared.send(3)
+    shared.cluster.restart(1, THIS_BUILD)
+    table, rows = shared.table, shared.rows
+    ask, location = start_spark(world, table.store), table.place()["location"]
+
+    def sql(text):
+        ask("sql", text=text.format(f"delta.`{location}`"))
+
+    def run(text, change=lambda: None):
+        sql(text)
+        change()
+        shared.send()
+        shared.judge(f"after {text}")
+
+    run("DELETE FROM {} WHERE n = 1", lambda: rows.pop(1))
+    run("UPDATE {} SET s = 'new' WHERE n = 2", lambda: rows[1].update(s="new"))
+    run("MERGE INTO {} t USING (SELECT 3 AS n) s ON s.n = t.n WHEN MATCHED THEN DELETE", lambda: rows.pop(2))
+    version, count = table.version(), len(rows)
+    shared.send()
+    run(f"RESTORE TABLE {{}} TO VERSION AS OF {version}", lambda: rows.__delitem__(slice(count, None)))
+    run("ALTER TABLE {} ADD COLUMNS (remark string)")
+    run("ALTER TABLE {} ALTER COLUMN s COMMENT 'a name'")
+    run("ALTER TABLE {} ALTER COLUMN s AFTER x")
+    run("ALTER TABLE {} SET TBLPROPERTIES (delta.enableChangeDataFeed = true)")
+    run("OPTIMIZE {} ZORDER BY (n)")
+    sql("ALTER TABLE {} ADD CONSTRAINT positive CHECK (n >= 0)")
+    shared.produce()
+    shared.wait_for_state("paused")
+    run("ALTER TABLE {} DROP CONSTRAINT positive")
+    judge(ask, table, rows, "after Spark's operations")
+    shared.check_filters()
+    for column in COLUMNS:
+        for what, found in ask("filtered_counts", location=location, column=column).items():
+            check_equal(found, found[:1] * len(found), f"a full scan and Spark, for {what}")
+
+    sql("ALTER TABLE {} SET TBLPROPERTIES (delta.enableDeletionVectors = true)")
+    shared.send()
+    sql("DELETE FROM {} WHERE n = 0")
+    rows.pop(0)
+    shared.produce()
+    shared.wait_for_state("paused")
+    sql("REORG TABLE {} APPLY (PURGE)")
+    shared.send()
+    judge(ask, table, rows, "after the deletion vectors have gone")
 
 
 def optimized_by_deltalake(world, store):

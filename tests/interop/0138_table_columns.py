@@ -115,10 +115,11 @@ def inferred_types(topic):
     empty = dict.fromkeys(("n", "unit_price", "kafka_key_2", "s", "N_2", "kafka_extra"))
     old = {"l": [{"a": "é", "b": None}, None], "new": None}
     new = {"l": [{"a": None, "b": [[1], []]}], "new": 1}
+    no_column = {"kafka_extra": '{"e":[]}'}
     rows = [
-        {**empty, "kafka_offset": 0, "n": 1, "unit_price": 1.5, "kafka_key_2": True, "s": old},
+        {**empty, "kafka_offset": 0, "n": 1, "unit_price": 1.5, "kafka_key_2": True, "s": old} | no_column,
         {**empty, "kafka_offset": 2},
-        {**empty, "kafka_offset": 3, "N_2": "x", "s": new, "kafka_extra": '{"n":2.5}'},
+        {**empty, "kafka_offset": 3, "N_2": "x", "s": new, "n_double": 2.5},
     ]
     topic.table.judge(rows, "added columns")
     topic.check_dead_letters((1, b"[1]", "not an object"), (4, b'{"n":', "at byte 5"))
@@ -138,10 +139,10 @@ def declared_types(topic):
     rows = [
         {**same, "t": "2026-12-26T11:35:16.383001Z", "mid": str(10**17), "b": "\xff\x00", "kafka_extra": None},
         {**dict.fromkeys(same), "t": "2026-12-26T11:35:16.382000Z"},
-        {**dict.fromkeys(wrong), "kafka_extra": json.dumps(wrong, separators=(",", ":"))},
+        {**dict.fromkeys(wrong), "m": {"k": None}, "kafka_extra": json.dumps(wrong, separators=(",", ":"))},
     ]
     topic.table.judge(rows, "declared types")
-    for reader in topic.table.readers():  # the file's maximum has only milliseconds
+    for reader in topic.table.readers():
         found = topic.table.rows(reader, ["t", ">", "2026-12-26T11:35:16.383+00:00"])
         compare(found, rows[:1], f"a filter, {reader}")
 
@@ -169,7 +170,7 @@ def registry_values(topic):
     empty = dict.fromkeys(("n", "at", "price", "meters", "any", "kafka_extra"))
     rows = [
         {**empty, "n": 7, "at": MILLIS_TEXT},
-        {**empty, "price": "-1.50", "kafka_extra": '{"n":"seven"}'},
+        {**empty, "price": "-1.50", "n_string": "seven"},
         {**empty, "meters": str(2**64 - 1), "stops": ["a"], "seats": {"7": True}},
         {**empty, "at": MILLIS_TEXT, "any": "[1,{}]", "kafka_extra": '{"more":1}'},
         {**empty, "n": 8},

@@ -146,9 +146,14 @@ class Table:
         return [action[kind] for entry in self.entries[since:] for action in entry if kind in action]
 
     def files(self):
-        removed = {action["path"] for action in self.actions("remove")}
-        added = [action["add"] for entry in self.entries for action in entry if "add" in action]
-        return {add["path"]: add for add in added if add["path"] not in removed}
+        self.version()
+        live = {}
+        for action in (action for entry in self.entries for action in entry):
+            if "add" in action:
+                live[action["add"]["path"]] = action["add"]
+            if "remove" in action:
+                live.pop(action["remove"]["path"], None)
+        return live
 
     def count(self):
         return sum(json.loads(add["stats"])["numRecords"] for add in self.files().values())

@@ -16,7 +16,7 @@ add_library(millrace_cli STATIC
     records/topic_resend.cc
     records/topic_reader.cc
     records/search_cursor.cc
-    records/record_schemas.cc
+    records/record_schemas.cc records/record_encoder.cc schemas/schema_process.cc schemas/doctor_registry.cc
     records/record_search.cc
     records/outage_watch.cc
     profiles/profile_settings.cc

@@ -12,9 +12,10 @@ import { Overview } from "./overview";
 import { add_prefix, follow, here } from "./place";
 import { Quorum } from "./quorum";
 import { Reassign } from "./reassign";
+import { SubjectPage, Subjects } from "./schemas";
 import { Security } from "./security";
 import { session } from "./session";
-import { Tables } from "./tables";
+import { TablePage, Tables } from "./tables";
 import { Tiers } from "./tiers";
 import { Topics } from "./topics";
 import { TopicPage } from "./topic";
@@ -43,7 +44,8 @@ const SECTIONS: Record<string, Page[]> = {
           samples_after: ([topic, tab]) => (topic && !tab ? HEAD_START_MS : undefined) },
         { path: "groups", name: "Groups", show: ([group]) => (group ? <GroupPage group={group} /> : <Groups />),
           samples_after: ([group]) => (group ? undefined : HEAD_START_MS) },
-        { path: "tables", name: "Tables", show: () => <Tables /> },
+        { path: "registry", name: "Schemas", show: ([subject]) => (subject ? <SubjectPage subject={subject} /> : <Subjects />) },
+        { path: "tables", name: "Tables", show: ([topic]) => (topic ? <TablePage topic={topic} /> : <Tables />) },
         { path: "tiers", name: "Tiers", show: () => <Tiers /> },
     ],
     Operations: [

@@ -37,7 +37,7 @@ export class Messages extends Component<{ topic: string }, State> {
     constructor(props: { topic: string }) {
         super(props);
         const from = here().query.get("from") ?? "";
-        const fields = { partition: "", contains: "", committed: false };
+        const fields = { partition: here().query.get("partition") ?? "", contains: "", committed: false };
         this.state = {
             ...fields, place: is_offered(from) ? "" : from, where: "", form: { name: FORMS[0].value, schema: "" },
             query: { ...fields, topic: props.topic, from, where: [] }, searches: 0,

@@ -13,6 +13,8 @@ const FORMATS = [
     { value: "base64", name: "Base64" },
     { value: "null", name: "null" },
 ];
+/// JSON that the node encodes by the subject TOPIC-key or TOPIC-value.
+const WITH_SCHEMA = [...FORMATS, { value: "schema", name: "JSON, by schema" }];
 
 interface Typed { text: string; format: string }
 interface TypedHeader extends Typed { name: string }
@@ -24,7 +26,7 @@ const place_of = ({ topic, partition, offset }: Produced): string => `${topic}-$
 /// The member of a record's JSON for what was typed; the node checks Base64.
 function member(name: "key" | "value", typed: Typed, label: string): Record<string, string | null> {
     if (typed.format === "null") return { [name]: null };
-    if (typed.format === "text") return { [name]: typed.text };
+    if (typed.format === "text" || typed.format === "schema") return { [name]: typed.text };
     const digits = typed.text.replace(/\s/g, "");
     if (typed.format === "base64") return { [name + "Base64"]: digits };
     if (digits.length % 2 !== 0 || /[^0-9a-f]/i.test(digits)) throw new Failure(0, `${label} is not valid hex`, "Write two digits for each byte, such as 00 ff 2a.");
@@ -46,7 +48,7 @@ export class Produce extends Component<ProduceProps, ProduceState> {
                 <h2>Produce a record</h2>
                 <div class="controls">
                     <Text label="Key" hint={key.format === "text" ? "none" : ""} value={key.text} type={(text) => this.setState({ key: { ...key, text } })} />
-                    <Select label="Key format" value={key.format} choices={FORMATS} pick={(format) => this.setState({ key: { ...key, format } })} />
+                    <Select label="Key format" value={key.format} choices={WITH_SCHEMA} pick={(format) => this.setState({ key: { ...key, format } })} />
                     <Text label="To partition" narrow hint="by key" value={partition} type={(text) => this.setState({ partition: text })} />
                 </div>
                 <div class="controls">
@@ -54,7 +56,7 @@ export class Produce extends Component<ProduceProps, ProduceState> {
                         <textarea rows={2} value={value.text} disabled={value.format === "null"} {...AS_TYPED}
                                   onInput={(event: Event) => this.setState({ value: { ...value, text: (event.target as HTMLTextAreaElement).value } })} />
                     </label>
-                    <Select label="Value format" value={value.format} choices={FORMATS} pick={(format) => this.setState({ value: { ...value, format } })} />
+                    <Select label="Value format" value={value.format} choices={WITH_SCHEMA} pick={(format) => this.setState({ value: { ...value, format } })} />
                 </div>
                 <div>{headers.map((header, index) => this.header_row(header, index))}</div>
                 <div class="results">
@@ -89,7 +91,10 @@ export class Produce extends Component<ProduceProps, ProduceState> {
                 return { key: header.name, ...member("value", header, `header ${index + 1}`) };
             }),
         };
-        const path = `${at("topics", this.props.topic, "records")}?${new URLSearchParams({ partition: partition.trim() })}`;
+        const query = new URLSearchParams({ partition: partition.trim() });
+        if (key.format === "schema") query.set("keySchema", `${this.props.topic}-key`);
+        if (value.format === "schema") query.set("schema", `${this.props.topic}-value`);
+        const path = `${at("topics", this.props.topic, "records")}?${query}`;
         const produced = await ask<Items<Produced>>(path, "POST", [record]);
         this.setState({ value: { ...value, text: "" }, sent: `Record produced to ${place_of(produced.items[0])}.` });
         this.props.done();

@@ -6,6 +6,8 @@ import { Long } from "./json_text";
 import { Load } from "./load";
 import { Name, Table } from "./parts";
 
+interface TableColumn { name: string; type: string }
+interface Rejected { partition: number; offset: Long; cause: string }
 interface TableStatus {
     topic: string;
     format: string;
@@ -18,6 +20,8 @@ interface TableStatus {
     lagRecords: Long;
     lagMs: number;
     misfits: { column: string; count: Long }[];
+    columns: TableColumn[];
+    latestRejected: Rejected[];
     pause: { cause: string; fix: string } | null;
     upkeepProblem: string | null;
     unknownPartitions: number[];
@@ -34,11 +38,49 @@ export function Tables(): JSX.Element {
     );
 }
 
+export function TablePage(props: { topic: string }): JSX.Element {
+    return (
+        <div>
+            <h1><a href="/tables">Tables</a> / <Name of={props.topic} /></h1>
+            <Load<Items<TableStatus>> path={at("tables", props.topic)} every={5} show={({ items }) => (
+                <div>
+                    <Listing tables={items} />
+                    {items.map((table) => <Details table={table} />)}
+                </div>
+            )} />
+        </div>
+    );
+}
+
+function Details(props: { table: TableStatus }): JSX.Element {
+    const { topic, location, columns, latestRejected } = props.table;
+    const place = JSON.stringify(location);
+    return (
+        <div>
+            <h2>Read it</h2>
+            <pre tabIndex={0}>{`spark.read.format("delta").load(${place})\ndeltalake.DeltaTable(${place}).to_pandas()`}</pre>
+            <h2>Latest rejected records</h2>
+            <Table<Rejected> label="rejected records" rows={[...latestRejected].reverse()} columns={[
+                { name: "partition", number: true, show: (one) => one.partition },
+                { name: "offset", number: true,
+                  show: (one) => <a href={`${at("topics", topic, "messages")}?partition=${one.partition}&from=${one.offset}`}>{String(one.offset)}</a> },
+                { name: "cause", show: (one) => one.cause },
+            ]} />
+            <p class="quiet">All rejected records are in the table <code>{location}__errors</code>.</p>
+            <h2>Columns</h2>
+            <Table<TableColumn> label="columns" rows={columns} search={(one) => one.name} empty="The table has no commit yet." columns={[
+                { name: "name", show: (one) => <Name of={one.name} /> },
+                { name: "type", show: (one) => <code>{one.type}</code> },
+            ]} />
+        </div>
+    );
+}
+
 /// A part of the page of a topic that has a table.
 export function TopicTable(props: { topic: string }): JSX.Element {
     return (
         <section>
-            <h2><a href="/tables">Table</a></h2>
+            <h2><a href={at("tables", props.topic)}>Table</a></h2>
             <Load<Items<TableStatus>> path={at("tables", props.topic)} every={5} calm={true} show={(answer) => <Listing tables={answer.items} />} />
         </section>
     );
@@ -53,6 +95,7 @@ function Listing(props: { tables: TableStatus[] }): JSX.Element {
         <div>
             <Table<TableStatus> label="tables" rows={tables} columns={[
                 { name: "topic", by: (table) => table.topic, show: (table) => <Name of={table.topic} href={`/topics/${encodeURIComponent(table.topic)}`} /> },
+                { name: "table", show: (table) => <a href={at("tables", table.topic)}>columns</a> },
                 { name: "state", by: (table) => table.state, show: (table) => <span class={`state ${TONES[table.state]}`}>{table.state}</span> },
                 { name: "rows", number: true, by: (table) => Number(table.rows), show: (table) => count(table.rows) },
                 { name: "lag", number: true, by: (table) => Number(table.lagRecords),

@@ -1,7 +1,7 @@
 // include/millrace/broker/append_queue.h: the batches of one partition that wait for their turn.
 //
-// They wait for the device, for the window of message ids, or for the image that makes this broker
-// the leader. Owner: broker/partition.
+// They wait for the device, for the window of message ids, for the schema registry, or for the
+// image that makes this broker the leader. Owner: broker/partition.
 #pragma once
 
 #include <cstddef>

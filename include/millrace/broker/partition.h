@@ -42,6 +42,8 @@ namespace millrace::broker {
 class DedupWindows;
 class Partition;
 class PartitionDedup;
+class PartitionSchemas;
+class SchemaUses;
 class PartitionTier;
 
 /// What a partition needs of its shard.
@@ -71,6 +73,7 @@ struct PartitionHost {
     /// A follower discarded its log, and copies it again.
     MoveFunction<void(Partition&)> on_log_emptied = [](Partition&) {};
     DedupWindows* dedup_windows = nullptr;
+    MoveFunction<SchemaUses&()> schema_uses{};
     MoveFunction<bool(const Uuid& directory)> is_short_of_space = [](const Uuid&) { return false; };
     /// TierPort::on_replica and on_replica_gone.
     MoveFunction<void(ReplicaState)> on_tiered_replica = [](const ReplicaState&) {};
@@ -190,7 +193,8 @@ class Partition {
     bool takes_now(AppendRecords::Part& part);
     /// takes_now(), and produce_once() would do no more than produce().
     bool takes_plainly(AppendRecords::Part& part) {
-        return !dedup_ && ((leader_ && queue_.empty() && log_->deferred_bytes() == 0) || !has_to_wait(part));
+        return !dedup_ && !schemas_ &&
+               ((leader_ && queue_.empty() && log_->deferred_bytes() == 0) || !has_to_wait(part));
     }
     /// Calls `done` once, in the order of these calls: with None it is to produce_once() at once. `part` lives
     /// till then. `timeout` bounds only the wait for the window of message ids.
@@ -352,6 +356,10 @@ class Partition {
     void update_tier();
     void on_tier_change();
     bool must_ask_store(LeaderEpoch epoch) const;
+    // partition_schemas.cc
+    void update_schemas();
+    void apply_schema_verdict(AppendRecords::Part& part);
+
     // partition_dedup.cc
     void update_dedup();
     bool reads_window() const;
@@ -404,6 +412,7 @@ class Partition {
     std::vector<replication::AckWaiterId> free_acks_;  // places of those answered
     std::vector<PendingDeletion> deletions_;
     std::unique_ptr<PartitionDedup> dedup_;    // while it leads a topic with dedup.header
+    std::unique_ptr<PartitionSchemas> schemas_;  // while the topic validates schema ids
     std::shared_ptr<PartitionTier> tier_;      // of a tiered topic
     env::Timer timer_;
     PartitionTraffic traffic_;

@@ -59,6 +59,7 @@ class LogRepair;
 class Partition;
 class PartitionLogs;
 class RemoteReadPort;
+class SchemaUses;
 class ServicePort;
 class Shards;
 class ShareHost;
@@ -149,6 +150,8 @@ class Shard {
     ReplicationQuotas& replication_quotas() { return quotas_; }
     ClientQuotas& client_quotas() { return client_quotas_; }
     DedupWindows& dedup_windows() { return *dedup_windows_; }
+    /// Created by the first call.
+    SchemaUses& schema_uses();
     ProducerIds& producer_ids() { return producer_ids_; }
     CoordinatorHost& coordinators() { return *coordinators_; }
     /// Created by the first call.
@@ -199,6 +202,7 @@ class Shard {
     std::unordered_map<std::string, std::shared_ptr<const TopicSettings>> own_settings_;
     record::ValidateScratch scratch_;
     std::unique_ptr<DedupWindows> dedup_windows_;   // outlives the partitions
+    std::unique_ptr<SchemaUses> schema_uses_;
     std::unique_ptr<PartitionHost> partition_host_;
     std::unordered_map<Uuid, HostedTopic> topics_;  // for lookup only, never iterated
     std::set<Uuid> topic_order_;                    // the same keys, for iteration

@@ -11,6 +11,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <memory>
 #include <optional>
@@ -34,6 +35,11 @@ inline constexpr size_t kBatchBytesMax = size_t{4} << 20;
 inline constexpr size_t kInferenceRecordsMax = 10'000;
 /// Values and nulls of one row. An array or map that would exceed it is a misfit.
 inline constexpr size_t kRowCellsMax = size_t{2} << 20;
+/// A record with more headers, or whose row would have a larger kafka_extra, is a dead letter.
+inline constexpr size_t kHeadersMax = size_t{1} << 20;
+inline constexpr size_t kExtraBytesMax = size_t{40} << 20;
+/// The latest dead letters that RowCounts keeps.
+inline constexpr size_t kLatestRejectionsMax = 10;
 /// Paths whose misfits are counted separately.
 inline constexpr size_t kMisfitPathsMax = 64;
 
@@ -59,6 +65,10 @@ class RecordDecoder {
     virtual ~RecordDecoder() = default;
     /// Hands one object to the sink. REQUIRES: the record has a value.
     virtual Decoded decode(const Record& record, ValueSink& sink) = 0;
+    /// The same for the key. Corrupt: it names no schema, or does not decode by it.
+    virtual Decoded decode_key(const Record& /*record*/, ValueSink& /*sink*/) {
+        return {Status(Errc::Corrupt, {}), nullptr};
+    }
 };
 
 struct RowOptions {
@@ -74,13 +84,19 @@ struct Added {
     Stop stop = Stop::Done;
 };
 
+struct Rejection {
+    int32_t partition = 0;
+    int64_t offset = 0;
+    std::string error;
+};
+
 /// Since the builder was made.
 struct RowCounts {
     uint64_t rows = 0;
     uint64_t dead_letters = 0;
-    uint64_t misfit_rows = 0;                 // rows with a kafka_extra
+    uint64_t misfit_rows = 0;                 // rows with a misfit
     std::map<std::string, uint64_t> misfits;  // by the path in the record, "a.b"
-    std::string last_error;                   // of the last dead letter
+    std::deque<Rejection> latest_rejections;  // the newest last
 };
 
 class RowBuilder {

@@ -14,8 +14,8 @@ namespace millrace::columns {
 
 /// No column is added beyond these. A top-level column is at level 1; a struct's members, an
 /// array's element and a map's value are one level further down. The fixed columns do not count.
-inline constexpr size_t kLeafColumnsMax = 500;
-inline constexpr size_t kLevelsMax = 8;
+inline constexpr size_t kLeafColumnsMax = 2000;
+inline constexpr size_t kLevelsMax = 16;
 inline constexpr size_t kSourceNameBytesMax = 1024;
 inline constexpr int kDecimalDigitsMax = 38;
 
@@ -28,6 +28,9 @@ inline constexpr int32_t kKeyBytesId = 5;
 inline constexpr int32_t kHeadersId = 6;
 inline constexpr int32_t kValueOrExtraId = 10;  // value, or kafka_extra
 inline constexpr int32_t kErrorId = 11;         // dead letters only
+
+/// The source of the column kafka_key_fields. No Avro or Protobuf field can have this name.
+inline constexpr std::string_view kKeySource = "millrace:key";
 
 enum class Format : uint8_t { Raw, Json, Registry };
 /// "raw", "json", "registry".
@@ -52,12 +55,22 @@ enum class Kind : uint8_t {
     Map,
 };
 
+/// What a string, a struct or a boolean of format registry holds.
+enum class Form : uint8_t {
+    Unknown,  // made by an older release, by another writer, or for another format
+    Plain,
+    /// A string has JSON text. A struct has a member for each branch of a union. A boolean is true
+    /// for a record or message, which had no fields when the column was added.
+    Wrapped,
+};
+
 struct Field;
 
 struct Type {
     Kind kind = Kind::String;
     uint8_t precision = 0;  // Decimal
     uint8_t scale = 0;
+    Form form = Form::Unknown;
     /// Struct: its members. Array: "element". Map: "key" and "value". All have ids in a Schema.
     std::vector<Field> children;
 
@@ -66,6 +79,10 @@ struct Type {
     static Type struct_of(std::vector<Field> members);
     static Type array_of(Type element);
     static Type map_of(Type value);  // the keys are strings
+    static Type wrapped(Type type);
+    /// Below all arrays and maps.
+    Type& innermost();
+    const Type& innermost() const;
     bool nested() const { return kind >= Kind::Struct; }
     bool operator==(const Type& other) const;
 };
@@ -95,7 +112,8 @@ Schema initial_schema(Format format);
 Schema dead_letter_schema();
 
 /// Adds those of `wanted` that the schema lacks, also inside structs, and gives them names and ids.
-/// Fields are matched by source. One that exists keeps its type. Fields beyond the limits, and
+/// Fields are matched by source. A column keeps its type, so a field whose columns cannot hold the
+/// wanted type gets another one. Fields beyond the limits, and
 /// structs without members, are left out. Returns whether the schema changed. After a lost race,
 /// call it again on the winner's schema.
 bool add_columns(Schema& schema, const std::vector<Field>& wanted);
@@ -109,7 +127,8 @@ std::string to_schema_string(const Schema& schema);
 
 /// Fields without an id, which other writers added, get the ids after `last_id`. The result's
 /// last_id is then higher than the argument, and the schema must be committed before it is used.
-/// Corrupt: no schema. Unsupported: an unknown type, an invariant or a NOT NULL column.
+/// Corrupt: no schema. Unsupported: an unknown type, or a column that is NOT NULL, generated or
+/// has an invariant.
 Result<Schema> parse_schema_string(std::string_view text, int32_t last_id);
 
 /// table.schema of format json: "price double, at timestamp, tags array<string>". InvalidInput.

@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "millrace/columns/batch.h"
@@ -11,8 +12,14 @@
 
 namespace millrace::columns {
 
-/// Partition, offset, timestamp and twelve more top-level integer, date or timestamp columns.
-inline constexpr size_t kBoundedColumnsMax = 15;
+/// The first top-level integer, date, timestamp and string columns. The fixed ones count.
+inline constexpr size_t kBoundedColumnsMax = 32;
+/// Of a string's bounds.
+inline constexpr size_t kBoundCharactersMax = 64;
+/// A member of the statistics, which is true if a row is too large to be merged.
+inline constexpr const char* kLargeRowsStatistic = "millraceLargeRows";
+
+bool has_bounds(Kind kind);
 
 struct Bounds {
     size_t column = 0;  // index in Schema::fields
@@ -21,11 +28,15 @@ struct Bounds {
     int64_t min = INT64_MAX;  // above max while there is no value; days or microseconds for times
     int64_t max = INT64_MIN;
     uint64_t nulls = 0;
+    bool has_text = false;
+    std::string min_text;  // both cut, but after more than kBoundCharactersMax characters
+    std::string max_text;
 
     void observe(int64_t value) {
         if (value < min) min = value;
         if (value > max) max = value;
     }
+    void observe_text(std::string_view value);
 };
 
 struct Statistics {
@@ -36,6 +47,7 @@ struct Statistics {
     std::string to_json() const;
 
     uint64_t rows = 0;
+    bool has_large_rows = false;
     std::vector<Bounds> bounds;
 };
 

@@ -32,17 +32,42 @@ enum class Tag : uint8_t {
     Date,       // integer
     Object,     // followed by a Text and a value for each member
     Array,      // followed by its elements
+    // Only from decoders:
+    Branch,     // like an Object with one member
+    Converted,  // followed by original() and converted(), which is Null if that failed
+    JsonText,   // the same; converted() is a Text
+};
+
+enum class JsonDialect : uint8_t {
+    Strict,     // RFC 8259
+    Produced,   // also a byte order mark, NaN and Infinity; half a surrogate pair is U+FFFD
+    Commented,  // also comments, as in C++
 };
 
 struct Node {
     Tag tag = Tag::Null;
-    uint32_t size = 0;  // Object, Array: the nodes inside. Otherwise the bytes of text().
+    uint8_t precision = 0;  // both of a converted() Decimal
+    uint8_t scale = 0;
+    uint32_t size = 0;  // from Object on: the nodes inside. Otherwise the bytes of text().
     union {
         const char* data = nullptr;
         int64_t integer;
         double real;
     };
 
+    static constexpr Node empty_object() {
+        Node node;
+        node.tag = Tag::Object;
+        return node;
+    }
+    static constexpr Node true_value() {
+        Node node;
+        node.tag = Tag::Boolean;
+        node.integer = 1;
+        return node;
+    }
+    const Node& original() const { return this[1]; }
+    const Node& converted() const { return this[size]; }
     std::string_view text() const { return {data, size}; }
     /// The node after this value.
     const Node* next() const { return this + 1 + (tag >= Tag::Object ? size : 0); }
@@ -50,16 +75,20 @@ struct Node {
     const Node* member(std::string_view name) const;
 };
 
+/// How append_json() prints a JsonText.
+enum class JsonTexts : uint8_t { AsStrings, AsValues };
 /// Appends the value as JSON. Bytes are Base64, times RFC 3339, NaN and infinities strings.
-void append_json(std::string& out, const Node& node);
+void append_json(std::string& out, const Node& node, JsonTexts texts = JsonTexts::AsStrings);
 /// Appends UTF-8 text in quotes.
 void append_json_string(std::string& out, std::string_view text);
 
 class Value final : public ValueSink {
   public:
-    /// Replaces the value by a document of RFC 8259 in UTF-8, which must outlive the nodes.
+    /// Replaces the value by a document in UTF-8, which must outlive the nodes.
     /// Corrupt or LimitExceeded, with the position and nothing of the text.
-    Status parse_json(std::string_view json);
+    Status parse_json(std::string_view json, JsonDialect dialect = JsonDialect::Strict);
+    /// The index of the byte at which the last parse_json() failed.
+    size_t failed_at() const { return failed_at_; }
     /// Call before a decoder's first event.
     void clear();
     /// One whole value has arrived, within the limits.
@@ -85,6 +114,10 @@ class Value final : public ValueSink {
     void end_array() override;
     void begin_json_text() override;
     void end_json_text() override;
+    void begin_converted() override;
+    void end_converted(const Logical& logical) override;
+    void begin_branch(std::string_view name) override;
+    void end_branch() override;
     bool overflowed() const override { return overflowed_; }
 
   private:
@@ -94,6 +127,8 @@ class Value final : public ValueSink {
     void push_text(Tag tag, std::string_view value);
     void begin_nested(Tag tag);
     void end_nested();
+    /// One node. `original` is invalid afterwards.
+    void push_meaning(const Logical& logical, const Node& original);
     const char* keep(std::string_view value);
 
     std::vector<Node> nodes_;
@@ -101,7 +136,7 @@ class Value final : public ValueSink {
     std::vector<std::vector<char>> blocks_;  // copied text; a block never grows past its capacity
     size_t kept_bytes_ = 0;
     size_t json_text_depth_ = 0;
-    size_t json_text_start_ = 0;
+    size_t failed_at_ = 0;
     bool overflowed_ = false;
 };
 

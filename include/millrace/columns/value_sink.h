@@ -10,6 +10,8 @@
 
 namespace millrace::columns {
 
+struct Logical;
+
 __extension__ using Int128 = __int128;
 
 class ValueSink {
@@ -42,6 +44,14 @@ class ValueSink {
     /// may be nested: only the outermost counts.
     virtual void begin_json_text() = 0;
     virtual void end_json_text() = 0;
+
+    /// The one value between these, which is not null, has a logical type. A column takes it
+    /// converted or as it was written, whichever fits.
+    virtual void begin_converted() = 0;
+    virtual void end_converted(const Logical& logical) = 0;
+    /// The one value between these, which is not null, is that branch of a union.
+    virtual void begin_branch(std::string_view name) = 0;
+    virtual void end_branch() = 0;
 
     /// The value has exceeded the sink's limits and further events are ignored. Ask in loops whose
     /// length the input's size does not bound.

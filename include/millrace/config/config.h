@@ -47,6 +47,8 @@ struct TopicConfig {
     int32_t compression_gzip_level = 0;
     int32_t compression_lz4_level = 0;
     int32_t compression_zstd_level = 0;
+    bool validates_key_schema = false;
+    bool validates_value_schema = false;
     std::string dedup_header;  // empty: no de-duplication
     int32_t dedup_window_ids = 0;
     int64_t dedup_window_ms = 0;
@@ -233,6 +235,7 @@ struct BrokerConfig {
     std::string table_url;  // empty: none
     int32_t table_threads = 0;
     bool schema_registry_enable = false;
+    bool schema_registry_acl_strict = false;
     std::string schema_registry_url;  // empty: none
 
     // Tiered storage.

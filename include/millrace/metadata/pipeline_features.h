@@ -10,6 +10,11 @@ namespace millrace::metadata {
 
 /// The node knows the topic configs table.* and dedup.*.
 inline constexpr const char* kTopicKeysFeature = "millrace.topic.keys";
+/// The node knows the topic configs confluent.*.schema.validation, and a broker announces
+/// kRegistryFeature if it applies.
+inline constexpr const char* kSchemaKeysFeature = "millrace.schema.keys";
+/// The broker has schema.registry.enable or schema.registry.url.
+inline constexpr const char* kRegistryFeature = "millrace.registry";
 /// The broker has a table.url.
 inline constexpr const char* kTablesFeature = "millrace.tables";
 /// The broker runs tiered storage, and knows the topic configs remote.mount.*.

@@ -80,6 +80,15 @@ class HeaderIterator {
     int32_t left_ = 0;
 };
 
+/// The value of the last header of this name. Nothing if there is none, or its value is null.
+inline std::optional<std::string_view> last_header(HeaderIterator headers, std::string_view name) {
+    std::optional<std::string_view> last;
+    for (HeaderView header; headers.next(header);) {
+        if (header.key == name) last = header.value ? std::optional(header.value->text()) : std::nullopt;
+    }
+    return last;
+}
+
 /// One record; views point into the payload. Negative lengths mean null, as in Kafka.
 struct RecordView {
     int64_t timestamp_delta = 0;

@@ -49,6 +49,11 @@ std::string path_segment(std::string_view text);
 /// The `message` of an error response, or else its status.
 std::string error_message(const Response& response);
 
+/// The member `id` of a response, or 0.
+int32_t id_in(const Response& response);
+/// Whether the response is a list with this subject.
+bool lists_subject(const Response& response, std::string_view subject);
+
 struct ReferencedSchema {
     std::string name;  // by which it is imported: a file name, a full name or a URL
     std::string text;

@@ -65,7 +65,8 @@ struct Counts {
 /// Every event takes an empty Output.
 class Registry {
   public:
-    Registry();
+    /// With `has_strict_acls`, Write is not enough to delete a subject or to change its rules.
+    explicit Registry(bool has_strict_acls = false);
     ~Registry();
 
     /// Each `call` is new and above 0, and gets one response.

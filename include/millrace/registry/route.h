@@ -67,7 +67,10 @@ enum class Right : uint8_t {
     Describe,
     See,  // Describe, for filtering a list: a denial is not logged
     Write,
+    Delete,
+    AlterConfigs,
     AlterCluster,
+    Validate,  // only the broker has it, which checks the schema ids of produced records
 };
 /// Whether the caller has the right on this topic.
 using Rights = std::function<bool(Right, std::string_view topic)>;

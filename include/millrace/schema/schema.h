@@ -44,6 +44,10 @@ class Schema {
     virtual Result<Decoder*> decoder(std::span<const int32_t> message_path) = 0;
     virtual Result<Decoder*> decoder_named(std::string_view message) = 0;
 
+    /// The bytes that follow the schema id in a record. `message` is as for decoder_named().
+    /// Errc::InvalidInput says where the value does not match the schema.
+    virtual Result<std::string> encode(const std::string& json, std::string_view message) = 0;
+
     /// Why a registry should not accept the schema, although data can be decoded with it. Or "".
     virtual std::string objection() const { return {}; }
 

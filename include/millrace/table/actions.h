@@ -1,7 +1,7 @@
 // include/millrace/table/actions.h: the actions of a Delta log, their text, and the state they
 // make.
 //
-// Source: the Delta Lake protocol, reader version 1 and writer version 2. A log entry has one JSON
+// Source: the Delta Lake protocol. A log entry has one JSON
 // action a line. A checkpoint has the same actions as rows, and crosses the driver as such lines.
 #pragma once
 
@@ -23,6 +23,8 @@ inline constexpr const char* kAppendOperation = "STREAMING UPDATE";
 struct Protocol {
     int64_t reader = 1;
     int64_t writer = 2;
+    std::vector<std::string> reader_features{};  // of reader version 3
+    std::vector<std::string> writer_features{};  // of writer version 7
     bool operator==(const Protocol&) const = default;
 };
 
@@ -42,7 +44,8 @@ struct AddFile {
     int64_t size = 0;
     WallMs modified;
     bool data_change = true;
-    std::string stats;  // JSON text, or empty
+    std::string stats;                 // JSON text, or empty
+    bool has_deletion_vector = false;  // only read
     bool operator==(const AddFile&) const = default;
 };
 
@@ -50,6 +53,7 @@ struct RemoveFile {
     std::string path;
     WallMs deleted;
     bool data_change = false;
+    std::optional<int64_t> size{};  // which readers of the change data feed need
     bool operator==(const RemoveFile&) const = default;
 };
 
@@ -66,6 +70,7 @@ struct CommitInfo {
     std::string operation;                // "STREAMING UPDATE", "OPTIMIZE", "DELETE"
     std::vector<std::string> notes;       // millraceNotes: records that the topic lost
     std::optional<AddFile> dead_letters;  // millraceErrors
+    bool by_delta_rs = false;             // only read
     bool operator==(const CommitInfo&) const = default;
 };
 

@@ -4,8 +4,10 @@
 // After a failure the object can be used again.
 #pragma once
 
+#include <deque>
 #include <functional>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -53,6 +55,16 @@ enum class Outcome : uint8_t {
     GivenUp,  // after an unclear answer the actions may be in the log all the same
 };
 
+/// What one version did to the live files.
+struct FileChanges {
+    int64_t version = 0;
+    std::vector<std::string> added{};
+    std::vector<AddFile> removed{};
+    bool data_change = false;
+    /// It rewrote a file that an earlier version had rewritten, so those rows are there twice.
+    bool doubles_rows = false;
+};
+
 class DeltaLog {
   public:
     /// `folder` is the table's name: no slash.
@@ -61,10 +73,17 @@ class DeltaLog {
     /// Reads the new versions, or the whole log. Fails if this owner may not write the table.
     /// A table that does not exist is no failure: its version is -1.
     Status refresh(Io& io);
-    /// Refreshes, and puts the proposal as the next version until that succeeds or it gives up.
-    /// `written` is when the oldest added file was begun. The snapshot is fresh afterwards.
-    Result<Outcome> commit(Io& io, const Proposal& proposal, WallMs written);
-    /// Refreshes, and makes version 0 with these columns unless the table exists.
+    /// refresh(), in one round trip if nothing has changed. It can miss versions while the log is
+    /// being cleaned, so nothing may be deleted on its word. A commit finds that out.
+    Status catch_up(Io& io);
+    /// The requests of that round trip, for a caller who sends others with them. May be empty.
+    std::vector<env::ObjectRequest> glance() const;
+    bool shows_no_change(std::span<const env::ObjectResponse> glanced) const;
+    /// Catches up, and puts the proposal as the next version until that succeeds or it gives up.
+    /// `written` is when the oldest added file was begun. The snapshot has the commit afterwards.
+    Result<Outcome> commit(Io& io, const Proposal& proposal, WallMs written,
+                           bool has_caught_up = false);
+    /// Catches up, and makes version 0 with these columns unless the table exists.
     Status create(Io& io, const columns::Schema& schema);
     /// Commits the missing ones of these columns, and ids for those of other writers. Gives up
     /// when nothing is missing.
@@ -77,6 +96,12 @@ class DeltaLog {
     /// Columns that another writer added have ids here. The log has them if ids_committed().
     const columns::Schema& schema() const { return schema_; }
     bool ids_committed() const { return ids_committed_; }
+    /// Of consecutive versions up to the snapshot's. There may be none.
+    const std::deque<FileChanges>& latest_changes() const { return changes_; }
+    /// Forgets those up to `version`, and keeps more of the later ones from now on.
+    void forget_changes(int64_t version);
+    /// When deltalake last ran OPTIMIZE, as far as this object has read the log's entries.
+    std::optional<WallMs> optimized_by_delta_rs() const { return optimized_by_delta_rs_; }
     /// The newest checkpoint that this object has loaded or was told of, or -1.
     int64_t checkpoint_version() const { return checkpoint_version_; }
     /// Also forgets the files that were removed before `removed_since`.
@@ -106,9 +131,14 @@ class DeltaLog {
     Result<int64_t> last_checkpoint(Io& io) const;
     /// With `may_skip` it drops the anchor and stops if a checkpoint is far ahead.
     Status read_new_versions(Io& io, bool may_skip);
+    void apply_next(const Actions& actions, std::string_view text);
+    env::ObjectRequest anchor_request() const;
+    bool is_anchor(const env::ObjectResponse& response) const;
     Result<bool> anchor_stands(Io& io) const;
+    /// After a put that succeeded: whether it went to the end of this log.
+    bool follows_anchor(Io& io) const;
     Result<Outcome> propose(Io& io, const Proposal& proposal, WallMs written);
-    /// Whether the entry has become the next version. The snapshot is fresh afterwards.
+    /// Whether the entry has become the next version.
     Result<bool> put_next(Io& io, const std::string& entry, int attempt);
     /// Removes the own entry, which was put where the log had been cleaned or deleted.
     Status withdraw(Io& io);
@@ -126,6 +156,10 @@ class DeltaLog {
     Metadata schema_source_;  // what schema_ was made from
     bool ids_committed_ = true;
     bool probed_ = false;
+    bool is_writable_ = false;  // the last refresh succeeded
+    std::deque<FileChanges> changes_;
+    bool keeps_more_changes_ = false;
+    std::optional<WallMs> optimized_by_delta_rs_;
     std::optional<OwnEntry> own_;
 };
 

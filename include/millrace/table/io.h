@@ -7,6 +7,7 @@
 
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "millrace/base/result.h"
 #include "millrace/base/rng.h"
@@ -20,6 +21,14 @@ class Io {
     virtual ~Io() = default;
     /// Keys are relative to `table.url`.
     virtual env::ObjectResponse store(const env::ObjectRequest& request) = 0;
+    /// A few requests that may be performed at once, in any order. One response for each.
+    virtual std::vector<env::ObjectResponse> store_all(
+        const std::vector<env::ObjectRequest>& requests) {
+        std::vector<env::ObjectResponse> responses(requests.size());
+        for (size_t i = requests.size(); i-- > 0;)
+            responses[i] = store(requests[i]);
+        return responses;
+    }
     virtual void pause(Duration time) = 0;
     /// The rows of a checkpoint file, as the lines of a log entry.
     virtual Result<std::string> read_checkpoint(std::string_view parquet) = 0;

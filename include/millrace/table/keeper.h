@@ -29,7 +29,7 @@ struct KeeperLimits {
     size_t merged_files = 256;
     int64_t checkpoint_versions = 20;
     size_t manifests = 32;
-    size_t snapshots = 20;
+    size_t snapshots = 250;  // before the latest so many, one of each hour is kept
     size_t deletions = 500;  // about this many objects of one kind in a round
     int64_t expiry_every_ms = kHourMs;
     int64_t vacuum_every_ms = kDayMs;
@@ -67,6 +67,8 @@ class KeeperFiles {
     /// Stores all rows of the sources, in their order, as the object `target`.
     virtual Merged merge(const std::vector<MergeSource>& sources, const columns::Schema& schema,
                          const std::string& target) = 0;
+    /// Whether the file's footer asks Arrow for view types. False for a missing or damaged file.
+    virtual Result<bool> has_view_types(const std::string& key, int64_t size) = 0;
 };
 
 struct KeeperProgress {
@@ -96,13 +98,15 @@ class Keeper {
   private:
     class Folder;
 
+    bool only_looks(Table& table, const KeeperSettings& settings) const;
     Status keep_both(Io& io, Table& table, KeeperFiles& files, const KeeperSettings& settings);
 
     std::unique_ptr<Folder> rows_;
     std::unique_ptr<Folder> dead_letters_;
     std::optional<Instant> last_began_;
     int64_t version_seen_ = -1;
-    bool idle_ = false;
+    std::optional<Instant> changed_at_;  // when a round last saw a new version
+    std::optional<Instant> last_whole_;  // the last round that took all steps
     KeeperProgress progress_;
 };
 

@@ -26,7 +26,7 @@ inline constexpr int64_t kWaitingBytesMax = int64_t{256} << 20;
 inline constexpr int64_t kFileBytesMax = int64_t{128} << 20;
 inline constexpr int64_t kTurnBytesMax = int64_t{1} << 30;
 /// Calls of Source::read in one turn.
-inline constexpr int kTurnPiecesMax = 2000;
+inline constexpr int kTurnPiecesMax = 4400;
 /// A paused table is looked at again after its interval, or after this time if that is shorter.
 inline constexpr Duration kPausedLookMax = seconds(10);
 
@@ -134,8 +134,8 @@ class Table {
     // For the keeper, between turns:
     DeltaLog& log() { return log_; }
     DeltaLog& dead_letter_log() { return errors_; }
-    /// Refreshes log(), and commits pending dead letters to their table. After success none are
-    /// pending up to log()'s version.
+    /// Catches up with log(), and commits pending dead letters to their table. After success none
+    /// are pending up to log()'s version.
     Status settle_dead_letters(Io& io);
 
   private:
@@ -153,6 +153,7 @@ class Table {
     Status capture(Io& io, const std::vector<LedPartition>& led, Source& source);
     Status plan(Io& io, const std::vector<LedPartition>& led, Source& source, Turn& turn);
     Status prepare_columns(Io& io, const std::vector<columns::Field>& wanted, Turn& turn);
+    Result<AddFile> upload(Io& io, const DeltaLog& to, SpooledFile file, Turn* last_of);
     Status write_files(Io& io, Source& source, Turn& turn);
     bool still_follows(const Snapshot& snapshot, const Turn& turn) const;
     Status commit_turn(Io& io, Turn& turn);
@@ -173,6 +174,8 @@ class Table {
     std::string settled_;  // the table id and version of the last dead letters known as forwarded
     Instant last_turn_;    // when it began, or when it failed
     Pace pace_ = Pace::Interval;
+    bool has_committed_ = false;           // in the last turn
+    std::optional<Instant> committed_at_;  // until the keeper has looked
     Progress progress_;
     std::vector<std::string> notes_;
 };

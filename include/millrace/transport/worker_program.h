@@ -21,6 +21,8 @@ namespace millrace::transport {
 inline constexpr const char* kWorkerMemoryVariable = "TABLE_WORKER_MEMORY_BYTES";
 /// The exit code of a worker that has reached it.
 inline constexpr int kWorkerOutOfMemory = 12;
+/// That of a schema parser whose question took too long.
+inline constexpr int kWorkerOutOfTime = 13;
 
 /// The `fix:` line for a program that is not found.
 inline constexpr std::string_view kWorkerProgramFix =

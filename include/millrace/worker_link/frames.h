@@ -31,6 +31,9 @@ inline constexpr int kFirstKafkaDescriptor = 4;
 inline constexpr std::string_view kTablesMode = "--tables";    // kinds 1 to 63
 inline constexpr std::string_view kSchemasMode = "--schemas";  // kinds 64 to 127
 
+/// Why `millrace-table --schemas` has ended, if one question took too long.
+inline constexpr std::string_view kOutOfTimeReason = "the schema takes too long to process";
+
 /// Appends the frame of `message`, which has at most kMessageBytesMax bytes.
 void append_frame(std::string& out, std::string_view message);
 

@@ -2,7 +2,8 @@
 // answers, so that `millrace` links no schema parser.
 //
 // One frame carries one question. Each gets one frame as its answer, in the order of the questions.
-// Only Decode depends on an earlier question, so the others may be asked again of a new process.
+// Only Decode and Encode depend on an earlier question. The others may be asked again of a new
+// process.
 #pragma once
 
 #include <cstddef>
@@ -48,6 +49,7 @@ struct SchemaQuestion {
         Compare,  // may `schema` follow each of `earlier`?
         Load,     // keep `schema` in `slot`
         Decode,   // `payloads` as JSON, by the schema in `slot`
+        Encode,   // `payloads` from JSON, by the schema in `slot`
     };
     Kind kind = Kind::Parse;
     SchemaSource schema;
@@ -57,12 +59,13 @@ struct SchemaQuestion {
     uint32_t slot = 0;                  // below kSchemaSlots
     std::vector<std::string> payloads;  // SchemaEnvelope::payload
     std::vector<int32_t> message_path;  // Decode, Protobuf: SchemaEnvelope::message_path
+    std::string message;                // Encode, Protobuf: its name; empty: the first one
     bool operator==(const SchemaQuestion&) const = default;
 };
 
 struct DecodedPayload {
     bool ok = false;
-    std::string text;  // JSON on one line, or what is wrong with the payload
+    std::string text;  // JSON on one line, or encoded bytes, or what is wrong with the payload
     bool operator==(const DecodedPayload&) const = default;
 };
 
@@ -79,7 +82,7 @@ struct SchemaAnswer {
     std::string serialized;
     /// Compare: one sentence for each incompatibility. Empty: compatible.
     std::vector<std::string> incompatibilities;
-    /// Decode: one for each payload.
+    /// Decode and Encode: one for each payload.
     std::vector<DecodedPayload> decoded;
     bool operator==(const SchemaAnswer&) const = default;
 };

@@ -62,6 +62,19 @@ struct PartitionProgress {
     friend bool operator==(const PartitionProgress&, const PartitionProgress&) = default;
 };
 
+struct ShownColumn {
+    std::string name;
+    std::string type;  // a long one is cut
+    friend bool operator==(const ShownColumn&, const ShownColumn&) = default;
+};
+
+struct RejectedRecord {
+    int32_t partition = 0;
+    int64_t offset = 0;
+    std::string cause;
+    friend bool operator==(const RejectedRecord&, const RejectedRecord&) = default;
+};
+
 /// What one node knows of one table.
 struct TableStatus {
     std::string topic;
@@ -93,6 +106,10 @@ struct TableStatus {
     std::string keeper_problem;  // why merging, checkpoints or Iceberg metadata are behind
 
     std::vector<PartitionProgress> partitions;  // those that the node leads, ascending
+
+    // Only for a caller who names the topic:
+    std::vector<ShownColumn> columns;        // the top-level ones
+    std::vector<RejectedRecord> rejections;  // the latest, of this node's work
     friend bool operator==(const TableStatus&, const TableStatus&) = default;
 };
 

@@ -1,6 +1,8 @@
 // src/services/lake/registry_service.cc: the driver of the built-in registry.
 #include "millrace/services/registry_service.h"
 
+#include <fmt/core.h>
+
 #include <map>
 #include <optional>
 #include <utility>
@@ -25,7 +27,9 @@ constexpr LogChannel kRegistryLog{"registry"};
 class BuiltInRegistry final : public RegistryCalls {
   public:
     explicit BuiltInRegistry(const ServiceContext& context)
-        : context_(context), env_(context.shard.env()) {}
+        : context_(context),
+          env_(context.shard.env()),
+          registry_(context.shard.config().schema_registry_acl_strict) {}
 
     void start() override {
         topic_.emplace(context_);
@@ -145,7 +149,29 @@ class BuiltInRegistry final : public RegistryCalls {
 
 }  // namespace
 
+void RegistryCalls::find_subject(const broker::SchemaUse& use, Respond respond) {
+    const std::string path = use.guid.empty() ? fmt::format("/schemas/ids/{}/subjects", use.id)
+                                              : "/schemas/guids/" + use.guid;
+    const auto may_read = [](registry::Right right, std::string_view) {
+        return right == registry::Right::See || right == registry::Right::Validate;
+    };
+    auto conclude = [this, use, done = std::move(respond)](ServiceResponse carried) mutable {
+        if (carried.error != ErrorCode::None) return done(std::move(carried));
+        const Result<registry::Response> response = registry::decode_response(carried.body);
+        if (!response.ok()) return done({ErrorCode::NetworkException, response.status().message()});
+        if (response->status != 200 && response->status != 404)
+            return done({ErrorCode::NetworkException, registry::error_message(*response)});
+        if (const int32_t id = use.guid.empty() ? 0 : registry::id_in(*response); id > 0)
+            return find_subject({use.subject, id, {}}, std::move(done));
+        const bool is_listed = registry::lists_subject(*response, use.subject);
+        done({is_listed ? ErrorCode::None : ErrorCode::InvalidRecord, {}});
+    };
+    on_request({"GET", path}, may_read, std::move(conclude));
+}
+
 void RegistryCalls::on_call(ServiceCall call, Respond respond) {
+    if (call.name == broker::kSchemaUseCall)
+        return find_subject(broker::SchemaUse::of_text(call.body), std::move(respond));
     const Result<registry::Request> request = registry::decode_request(call.body);
     if (!request.ok()) return respond({ErrorCode::InvalidRequest, request.status().message()});
     call.body = {};
@@ -156,6 +182,10 @@ void RegistryCalls::on_call(ServiceCall call, Respond respond) {
             case registry::Right::See: return caller.may_see(Operation::Describe, kTopic, topic);
             case registry::Right::Describe: return caller.may(Operation::Describe, kTopic, topic);
             case registry::Right::Write: return caller.may(Operation::Write, kTopic, topic);
+            case registry::Right::Delete: return caller.may(Operation::Delete, kTopic, topic);
+            case registry::Right::AlterConfigs:
+                return caller.may(Operation::AlterConfigs, kTopic, topic);
+            case registry::Right::Validate: return false;
             case registry::Right::AlterCluster: return caller.may_on_cluster(Operation::Alter);
         }
         return false;

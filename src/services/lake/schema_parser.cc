@@ -29,7 +29,10 @@ void SchemaParser::end_after(Duration time, std::string reason) {
 }
 
 void SchemaParser::on_end(const std::string& reason) {
-    const Status failure(Errc::Disconnected, "The schema parser failed: " + reason + ".");
+    const Status failure =
+        reason == worker_link::kOutOfTimeReason
+            ? Status(Errc::LimitExceeded, "Invalid schema: " + reason + ".")
+            : Status(Errc::Disconnected, "The schema parser failed: " + reason + ".");
     timer_.cancel();
     worker_.reset();
     if (!answered_) return;

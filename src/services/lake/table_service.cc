@@ -70,7 +70,10 @@ class TableService final : public Service {
         for (const auto& [topic, table] : book_.tables()) {
             if (!call.body.empty() && call.body != topic) continue;
             if (call.may_see(security::Operation::Describe, security::ResourceType::Topic, topic)) {
-                report.tables.push_back(table);
+                worker_link::TableStatus& shown = report.tables.emplace_back(table);
+                if (!call.body.empty()) continue;
+                shown.columns.clear();
+                shown.rejections.clear();
             }
         }
         respond({ErrorCode::None, worker_link::encode(report)});

@@ -1,10 +1,11 @@
 # tests/interop/clients/with_spark_tables.py: Spark reads and changes tables for 0137_spark_tables.py.
 """The protocol is that of with_table_readers.py."""
 
+import operator
 import tempfile
 
 from pyspark.sql import SparkSession
-from with_table_readers import ordered, serve
+from with_table_readers import ordered, plain, serve
 
 session = SparkSession.builder.getOrCreate()
 session.sparkContext.setLogLevel("ERROR")
@@ -13,6 +14,22 @@ session.sparkContext.setLogLevel("ERROR")
 def read(location, kind):
     frame = session.read.format(kind).load(location if kind == "delta" else f"{location}/_iceberg")
     return ordered([row.asDict(recursive=True) for row in frame.collect()])
+
+
+def filtered_counts(location, column):
+    """As in with_table_readers.py."""
+    frames = [session.read.format("delta").load(location), session.read.format("iceberg").load(f"{location}/_iceberg")]
+    values = sorted(row[column] for row in frames[0].collect())
+    middle = values[len(values) // 2]
+    counts = {
+        f"{column} {test.__name__} {middle}": [
+            sum(test(value, middle) for value in values),
+            *(frame.where(test(frame[column], middle)).count() for frame in frames),
+        ]
+        for test in (operator.eq, operator.gt)
+    }
+    found = [frame.selectExpr(f"min(`{column}`)", f"max(`{column}`)").first() for frame in frames]
+    return counts | {f"aggregates of {column}": plain([[values[0], values[-1]], *found])}
 
 
 def stream(location):

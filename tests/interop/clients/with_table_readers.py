@@ -123,6 +123,75 @@ def add_column(place, name):
     delta_table(place).alter.add_columns([Field(name, "string")])
 
 
+def change(place, operation, **arguments):
+    """One of deltalake's operations. It is repeated if it loses to a commit of the broker."""
+    import pyarrow
+    from deltalake.exceptions import CommitFailedError
+
+    for attempts_left in range(20, -1, -1):
+        table = delta_table(place)
+        try:
+            if operation == "merge":
+                merging = table.merge(pyarrow.table(arguments), "s.n = t.n", "s", "t")
+                merging.when_matched_update({name: f"s.{name}" for name in arguments}).execute()
+            else:
+                getattr(table if hasattr(table, operation) else table.alter, operation)(**arguments)
+            return
+        except CommitFailedError:
+            if not attempts_left:
+                raise
+
+
+def filtered_counts(place, column):
+    """For each value of the column and each operator: the rows of a full scan, and those that each reader finds."""
+    import operator
+
+    from pyiceberg import expressions
+
+    tests = {"=": operator.eq, "<": operator.lt, ">=": operator.ge}
+    kinds = {"=": expressions.EqualTo, "<": expressions.LessThan, ">=": expressions.GreaterThanOrEqual}
+    delta, iceberg, location = delta_table(place), iceberg_table(place), place["location"].removeprefix("file://")
+    values = [value for value in delta.to_pyarrow_table()[column].to_pylist() if value is not None]
+    scans = (f"delta_scan('{location}')", f"iceberg_scan('{location}/_iceberg')")
+    counts = {}
+    for value in {min(values), max(values), values[len(values) // 2]}:
+        for sign in ["="] if isinstance(value, bool) else tests:
+            literal = value.isoformat() if isinstance(value, datetime.date) else value
+            counts[f"{column} {sign} {value!r}"] = [
+                sum(tests[sign](other, value) for other in values),
+                delta.to_pyarrow_table(filters=[(column, sign, value)]).num_rows,
+                iceberg.scan(row_filter=kinds[sign](column, literal)).to_arrow().num_rows,
+                *(
+                    database().execute(f'select count(*) from {scan} where "{column}" {sign} ?', [value]).fetchone()[0]
+                    for scan in scans
+                ),
+            ]
+    wanted = plain([len(values), min(values), max(values)])
+    for scan in scans:
+        found = database().execute(f'select count("{column}"), min("{column}"), max("{column}") from {scan}')
+        counts[f"aggregates of {column} in {scan}"] = [
+            wanted,
+            plain([one[0].as_py() for one in found.to_arrow_table()]),
+        ]
+    return counts
+
+
+def snapshot_changes(place):
+    """For each Iceberg snapshot: its operation, and the rows that its manifests add, delete and have."""
+    table = iceberg_table(place)
+    changes = []
+    for snapshot in table.snapshots():
+        rows = [0, 0, 0]
+        for manifest in snapshot.manifests(table.io):
+            for entry in manifest.fetch_manifest_entry(table.io, discard_deleted=False):
+                is_own = entry.snapshot_id == snapshot.snapshot_id
+                rows[0] += entry.data_file.record_count * (is_own and entry.status == 1)
+                rows[1] += entry.data_file.record_count * (is_own and entry.status == 2)
+                rows[2] += entry.data_file.record_count * (entry.status != 2)
+        changes.append([snapshot.summary.operation.value, *rows])
+    return changes
+
+
 class Load(threading.Thread):
     """Transactions of JSON events to all partitions. Every third is aborted; some values are not JSON."""
 

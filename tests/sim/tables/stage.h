@@ -62,6 +62,10 @@ class Process final : public table::Io, public table::KeeperFiles {
     WallMs wall() override { return WallMs{stage_.wall().value + skew_}; }
     Rng& rng() override { return rng_; }
     Result<std::string> write_checkpoint(std::string_view lines) override;
+    /// Some files of other writers have them.
+    Result<bool> has_view_types(const std::string& /*key*/, int64_t size) override {
+        return size % 2 == 0;
+    }
     table::Merged merge(const std::vector<table::MergeSource>& sources,
                         const columns::Schema& schema, const std::string& target) override;
 

@@ -1,133 +1,12 @@
-// tests/unit/columns/rows_test.cc: records in, rows out. Rows are read back from the buffers.
-#include "millrace/columns/rows.h"
+// tests/unit/columns/rows_test.cc: which columns records get, and which values they hold.
+#include <map>
 
-#include <gtest/gtest.h>
-
-#include <nlohmann/json.hpp>
-#include <string>
-#include <utility>
-#include <vector>
-
-#include "columns/column_edits.h"
-#include "columns/scalars.h"
 #include "millrace/base/rng.h"
 #include "millrace/columns/statistics.h"
+#include "unit/columns/capture_kit.h"
 
 namespace millrace::columns {
 namespace {
-
-using Json = nlohmann::json;
-
-/// Nulls are left out of objects.
-Json cell(const Column& column, const Type& type, size_t index) {
-    if (!column.valid(index)) return nullptr;
-    const auto offset = [&](size_t i) {
-        return static_cast<size_t>(column.offsets.at<int32_t>(i));
-    };
-    const auto child = [&](size_t which, size_t i) {
-        return cell(column.children[which], type.children[which].type, i);
-    };
-    Json nested = type.kind == Kind::Array ? Json::array() : Json::object();
-    switch (type.kind) {
-        case Kind::Boolean: return (column.values.data()[index / 8] >> (index % 8) & 1) != 0;
-        case Kind::Float: return column.values.at<float>(index);
-        case Kind::Double: return column.values.at<double>(index);
-        case Kind::Decimal: return decimal_text(column.values.at<Int128>(index), type.scale);
-        case Kind::String:
-        case Kind::Binary:
-            return std::string(column.values.data() + offset(index),
-                               column.values.data() + offset(index + 1));
-        case Kind::Struct:
-            for (size_t i = 0; i < type.children.size(); ++i)
-                if (column.children[i].valid(index))
-                    nested[type.children[i].source] = child(i, index);
-            return nested;
-        case Kind::Array:
-            for (size_t i = offset(index); i < offset(index + 1); ++i)
-                nested.push_back(child(0, i));
-            return nested;
-        case Kind::Map:
-            for (size_t i = offset(index); i < offset(index + 1); ++i)
-                nested[child(0, i).get<std::string>()] = child(1, i);
-            return nested;
-        default: return integer_at(column, type.kind, index);
-    }
-}
-
-Record record_of(std::string_view value, int64_t offset = 0) {
-    Record record;
-    record.offset = offset;
-    record.value = ByteView(value);
-    return record;
-}
-
-/// The caller's loop of rows.h.
-struct Capture {
-    explicit Capture(RowOptions options)
-        : schema(initial_schema(options.format)), builder(std::move(options), schema) {}
-    explicit Capture(const char* declared = "")
-        : Capture({Format::Json, *parse_declared(declared), nullptr}) {}
-
-    void add_records(std::span<const Record> records) {
-        while (!records.empty()) {
-            const Added added = builder.add(records);
-            records = records.subspan(added.taken);
-            read(builder.rows(), schema, rows);
-            read(builder.dead_letters(), dead_letter_schema(), dead_letters);
-            builder.clear();
-            ASSERT_NE(added.stop, Stop::Unavailable);
-            if (added.stop != Stop::NeedsColumns) continue;
-            ASSERT_TRUE(add_columns(schema, builder.wanted()));
-            ++commits;
-            builder.use_schema(schema);
-        }
-    }
-
-    void add(const std::vector<std::string>& values) {
-        std::vector<Record> records;
-        records.reserve(values.size());
-        for (const std::string& value : values)
-            records.push_back(record_of(value));
-        add_records(records);
-    }
-
-    static void read(const Batch& batch, const Schema& of, std::vector<Json>& to) {
-        for (const Column& column : batch.columns)
-            ASSERT_EQ(column.length, batch.rows);
-        for (size_t row = 0; row < batch.rows; ++row) {
-            Json& object = to.emplace_back(Json::object());
-            for (size_t i = 0; i < of.fields.size(); ++i)
-                if (batch.columns[i].valid(row))
-                    object[of.fields[i].source] = cell(batch.columns[i], of.fields[i].type, row);
-        }
-    }
-
-    /// A row's value columns, and kafka_extra parsed.
-    Json fields(size_t row) const {
-        Json object = rows.at(row);
-        for (const char* fixed :
-             {"kafka_partition", "kafka_offset", "kafka_timestamp", "kafka_headers"})
-            object.erase(fixed);
-        if (object.contains("kafka_extra"))
-            object["kafka_extra"] = Json::parse(object["kafka_extra"].get<std::string>());
-        return object;
-    }
-
-    std::string one(const std::string& value) {
-        add({value});
-        return fields(rows.size() - 1).dump();
-    }
-
-    std::string types() const {
-        return type_name(Type::struct_of({schema.fields.begin() + 7, schema.fields.end()}));
-    }
-
-    Schema schema;
-    RowBuilder builder;
-    std::vector<Json> rows;
-    std::vector<Json> dead_letters;
-    int commits = 0;
-};
 
 TEST(Rows, RawKeepsEveryPartOfARecord) {
     const std::string headers = "\x02h\x02v\x02\xff\x01";  // h=v, then a bad name with null
@@ -158,11 +37,11 @@ TEST(Rows, TheMajorityDecidesAType) {
     table.add({R"({"a":"x","n":1,"d":1,"f":10.0,"e":[],"z":null,"r":"x","r":true})",
                R"({"a":1,"n":2.0,"d":1.5,"e":{"k":{}},"s":{"l":[null,{"m":"x"}]}})", R"({"a":2})"});
     EXPECT_EQ(table.types(),
-              "struct<a:long,n:long,d:double,f:double,r:boolean,"
+              "struct<a:long,a_string:string,n:long,d:double,f:double,r:boolean,"
               "s:struct<l:array<struct<m:string>>>>");
     EXPECT_EQ(table.commits, 1);
     EXPECT_EQ(table.fields(0).dump(),
-              R"({"d":1.0,"f":10.0,"kafka_extra":{"a":"x"},"n":1,"r":true})");
+              R"({"a_string":"x","d":1.0,"f":10.0,"kafka_extra":{"e":[]},"n":1,"r":true})");
     EXPECT_EQ(table.one(R"({"s":{"l":[{"m":"x","new":1}]}})"),
               R"({"s":{"l":[{"m":"x","new":1}]}})");
     EXPECT_EQ(table.commits, 2);
@@ -173,16 +52,16 @@ TEST(Rows, OnlyTheFirstRecordsVote) {
     values.emplace_back(R"({"a":1.5})");
     Capture table;
     table.add(values);
-    EXPECT_EQ(table.types(), "struct<a:long>");
+    EXPECT_EQ(table.types(), "struct<a:long,a_double:double>");
     EXPECT_EQ(table.rows.size(), values.size());
-    EXPECT_EQ(table.builder.counts().misfit_rows, 1U);
+    EXPECT_EQ(table.builder.counts().misfit_rows, 0U);
 }
 
 TEST(Rows, MisfitsKeepTheirPathAndText) {
     Capture table("s struct<a:long,t:struct<b:long>,c:long>, l array<long>, d double");
     table.add({R"({"s":{"a":"x","t":{"b":1.50},"c":1},"l":[1,"x"],"d":9007199254740993})"});
     EXPECT_EQ(table.rows[0]["kafka_extra"],
-              R"({"s":{"a":"x","t":{"b":1.50}},"l":[1,"x"],"d":9007199254740993})");
+              R"({"s":{"a":"x","t":{"b":1.50}},"l":[null,"x"],"d":9007199254740993})");
     EXPECT_EQ(table.rows[0]["s"].dump(), R"({"c":1,"t":{}})");
     EXPECT_EQ(table.builder.counts().misfits.at("s.t.b"), 1U);
     EXPECT_EQ(table.one(R"({"l":[2.0,null],"d":9007199254740992})"),
@@ -195,7 +74,7 @@ TEST(Rows, DeclaredTypesConvertWithoutLoss) {
                         R"("m":{"k":"x","k":2}})"),
               R"({"b":"hi","d":2,"i":-128,"m":{"k":2},"p":"1.50","t":1500000})");
     const std::string wrong = R"({"b":"!","d":2,"i":128,"m":{"k":"x"},"p":1.234,"t":"today"})";
-    EXPECT_EQ(table.one(wrong), R"({"kafka_extra":)" + wrong + "}");
+    EXPECT_EQ(table.one(wrong), R"({"kafka_extra":)" + wrong + R"(,"m":{"k":null}})");
 }
 
 TEST(Rows, WhatIsNoObjectIsADeadLetter) {
@@ -210,23 +89,29 @@ TEST(Rows, WhatIsNoObjectIsADeadLetter) {
 
 TEST(Rows, FieldsBeyondTheLimitsAreMisfits) {
     Capture deep;
-    EXPECT_EQ(deep.one(R"({"a":[[[[[[[1]]]]]]],"b":[[[[[[[[1]]]]]]]]})"),
-              R"({"a":[[[[[[[1]]]]]]],"kafka_extra":{"b":[[[[[[[[1]]]]]]]]}})");
+    const auto nested = [](size_t levels) {
+        return std::string(levels - 1, '[') + "1" + std::string(levels - 1, ']');
+    };
+    const std::string fits = R"({"a":)" + nested(kLevelsMax);
+    const std::string too_deep = R"("b":)" + nested(kLevelsMax + 1) + "}";
+    EXPECT_EQ(deep.one(fits + "," + too_deep), fits + R"(,"kafka_extra":{)" + too_deep + "}");
 
     std::vector<std::string> values(600);
     for (size_t i = 0; i < values.size(); ++i)
         values[i] = R"({"by_user":[{"u)" + std::to_string(i) + R"(":1}],"last":1})";
     Capture wide;
     wide.add(values);
-    EXPECT_EQ(wide.commits, 2);
-    EXPECT_EQ(wide.builder.counts().misfit_rows, 101U);
-    EXPECT_EQ(wide.fields(599).dump(), R"({"kafka_extra":{"by_user":[{"u599":1}]},"last":1})");
+    EXPECT_EQ(wide.commits, 1);
+    EXPECT_EQ(wide.builder.counts().misfit_rows, 100U);
+    EXPECT_EQ(wide.fields(599).dump(),
+              R"({"by_user":[{}],"kafka_extra":{"by_user":[{"u599":1}]},"last":1})");
+    EXPECT_EQ(wide.one(R"({"later":1})"), R"({"later":1})");
 
     std::string many = R"({"by_user":[null)";  // each element is 500 nulls
     for (int i = 0; i < 5000; ++i)
         many += ",null";
     wide.add({many + "]}"});
-    EXPECT_EQ(wide.builder.counts().misfit_rows, 102U);
+    EXPECT_EQ(wide.builder.counts().misfit_rows, 101U);
 }
 
 Json random_value(Rng& rng, int levels) {
@@ -247,27 +132,44 @@ Json random_value(Rng& rng, int levels) {
     return nested;
 }
 
-/// The values that are not null, by their paths. A path may be added once.
-void add_leaves(const Json& value, const std::string& path, Json& leaves) {
-    if (value.is_structured()) {
-        for (const auto& item : value.items())
-            add_leaves(item.value(), path + "/" + item.key(), leaves);
-    } else if (!value.is_null()) {
-        EXPECT_FALSE(leaves.contains(path)) << path;
-        leaves[path] = value;
+bool column_holds(const Json& cell, const Type& type, const std::vector<Json>& path, size_t at,
+                  const Json& leaf) {
+    if (at == path.size()) return !type.nested() && (cell == leaf || cell == leaf.dump());
+    if (path[at].is_number()) {
+        return type.kind == Kind::Array && cell.size() > path[at] &&
+               column_holds(cell[path[at].get<size_t>()], type.children[0].type, path, at + 1,
+                            leaf);
     }
+    return type.kind == Kind::Struct && std::ranges::any_of(type.children, [&](const Field& field) {
+               return field.source == path[at] && cell.contains(field.name) &&
+                      column_holds(cell[field.name], field.type, path, at + 1, leaf);
+           });
 }
 
-TEST(Rows, EachValueStandsOnceInItsColumnOrInTheExtra) {
-    for (uint64_t seed = 1; seed <= 30; ++seed) {
+/// The leaves of `value` that no typed column of the row has.
+size_t untyped_leaves(const Json& value, std::vector<Json>& path, const Json& row,
+                      const Type& all) {
+    if (!value.is_structured())
+        return value.is_null() || column_holds(row, all, path, 0, value) ? 0 : 1;
+    size_t count = 0;
+    size_t index = 0;
+    for (const auto& item : value.items()) {
+        path.push_back(value.is_array() ? Json(index++) : Json(item.key()));
+        count += untyped_leaves(item.value(), path, row, all);
+        path.pop_back();
+    }
+    return count;
+}
+
+TEST(Rows, EveryValueOfRandomJsonIsInATypedColumn) {
+    for (uint64_t seed = 1; seed <= 60; ++seed) {
         Rng rng(seed);
         Capture table;
         std::vector<Json> sent;
         for (int fetch = 0; fetch < 6; ++fetch) {
-            std::vector<std::string> values(1 + rng.below(20));
+            std::vector<std::string> values(1 + rng.below(12));
             for (std::string& value : values) {
-                const int levels = rng.chance(1, 8) ? 10 : 3;
-                sent.push_back({{"x", random_value(rng, levels)}, {"y", random_value(rng, 2)}});
+                sent.push_back({{"x", random_value(rng, 3)}, {"y", random_value(rng, 2)}});
                 value = sent.back().dump();
             }
             const Schema before = table.schema;
@@ -276,17 +178,50 @@ TEST(Rows, EachValueStandsOnceInItsColumnOrInTheExtra) {
         }
         ASSERT_EQ(*parse_schema_string(to_schema_string(table.schema), 0), table.schema);
         ASSERT_EQ(table.rows.size(), sent.size());
+        std::map<std::string, Json> by_row;
         for (size_t row = 0; row < sent.size(); ++row) {
-            Json fields = table.fields(row);
-            Json expected = Json::object();
-            Json found = Json::object();
-            add_leaves(sent[row], "", expected);
-            add_leaves(fields["kafka_extra"], "", found);
-            fields.erase("kafka_extra");
-            add_leaves(fields, "", found);
-            ASSERT_EQ(found, expected) << "seed " << seed << ", row " << row;
+            std::vector<Json> path;
+            ASSERT_EQ(untyped_leaves(sent[row], path, table.rows[row],
+                                     Type::struct_of(table.schema.fields)),
+                      0U)
+                << "seed " << seed << ": " << sent[row] << " gave " << table.fields(row);
+            const Json leaves = leaves_of(sent[row]);
+            ASSERT_EQ(by_row.emplace(table.fields(row).dump(), leaves).first->second, leaves);
         }
     }
+}
+
+TEST(Rows, ALaterFractionGetsAColumnBesideTheWholeNumbers) {
+    Capture table;
+    EXPECT_EQ(table.one(R"({"temp":21})"), R"({"temp":21})");
+    EXPECT_EQ(table.one(R"({"temp":21.5})"), R"({"temp_double":21.5})");
+    EXPECT_EQ(table.one(R"({"temp":22})"), R"({"temp":22,"temp_double":22.0})");
+    EXPECT_EQ(table.one(R"({"temp":"n/a"})"), R"({"temp_string":"n/a"})");
+    EXPECT_EQ(table.builder.counts().misfit_rows, 0U);
+}
+
+TEST(Rows, JsonAsProducersWriteIt) {
+    Capture table("at timestamp");
+    for (const char* time : {R"("2026-12-26T11:35:16.5")", R"("2026-12-26 12:35:16.500+0100")",
+                             "1798284916.500000000", "1798284916500"}) {
+        EXPECT_EQ(table.one(std::string(R"({"at":)") + time + "}"), R"({"at":1798284916500000})");
+    }
+    EXPECT_EQ(table.one("\xEF\xBB\xBF"
+                        R"({"温度":1,"cut":"\ud83d","by":{"17":true}})"),
+              "{\"by\":{\"17\":true},\"cut\":\"\xEF\xBF\xBD\",\"温度\":1}");
+    EXPECT_EQ(table.one(R"({"id":18446744073709551615})"), R"({"id":"18446744073709551615"})");
+    EXPECT_EQ(table.one("{}"), R"({"kafka_extra":{}})");
+}
+
+TEST(Rows, ConnectsSchemaGivesLogicalTypes) {
+    Capture table;
+    table.one(R"({"schema":{"type":"struct","fields":[)"
+              R"({"field":"day","type":"int32","name":"io.debezium.time.Date"},)"
+              R"({"field":"sum","type":"bytes","name":"org.apache.kafka.connect.data.Decimal",)"
+              R"("parameters":{"scale":"2","connect.decimal.precision":"9"}}]},)"
+              R"("payload":{"day":2,"sum":"/2o="}})");
+    EXPECT_EQ(table.rows[0]["payload"].dump(), R"({"day":2,"sum":"-1.50"})");
+    EXPECT_EQ(type_name(table.schema.fields.back().type), "struct<day:date,sum:decimal(9,2)>");
 }
 
 /// "1" and "2" are values of two schemas, in which the field a has different types.
@@ -322,9 +257,9 @@ TEST(Rows, SchemasOfARegistryAreMergedByName) {
     TwoSchemas decoder;
     Capture table({Format::Registry, {}, &decoder});
     table.add({"1", "bad", "2", "1"});
-    EXPECT_EQ(table.types(), "struct<a:long,b:decimal(4,2)>");
+    EXPECT_EQ(table.types(), "struct<a:long,a_date:date,b:decimal(4,2)>");
     EXPECT_EQ(table.fields(1).dump(),
-              R"({"b":"1.50","kafka_extra":{"a":"1970-01-02","undeclared":true}})");
+              R"({"a_date":1,"b":"1.50","kafka_extra":{"undeclared":true}})");
     EXPECT_EQ(table.dead_letters.at(0)["error"], "cut off");
     const Added added = table.builder.add(std::vector{record_of("1"), record_of("away")});
     EXPECT_EQ(added.taken, 1U);
@@ -350,10 +285,11 @@ TEST(Statistics, BoundsEncloseTheValues) {
     statistics.add(table.builder.rows());
     const Json stats = Json::parse(statistics.to_json());
     EXPECT_EQ(stats["numRecords"], 2);
-    EXPECT_EQ(stats["minValues"]["t"], "1969-12-31T23:59:59.999Z");
-    EXPECT_EQ(stats["maxValues"].dump(),
-              R"({"d":"2026-12-26","kafka_offset":9,"kafka_partition":0,)"
-              R"("kafka_timestamp":"1970-01-01T00:00:00.000Z","t":"2026-12-26T11:35:16.383Z"})");
+    EXPECT_EQ(stats["minValues"]["t"], "1969-12-31T23:59:59.999500Z");
+    EXPECT_EQ(
+        stats["maxValues"].dump(),
+        R"({"d":"2026-12-26","kafka_offset":9,"kafka_partition":0,)"
+        R"("kafka_timestamp":"1970-01-01T00:00:00.000000Z","t":"2026-12-26T11:35:16.382100Z"})");
     EXPECT_EQ(stats["nullCount"]["d"], 1);
     EXPECT_EQ(stats["nullCount"]["none"], 2);
 }

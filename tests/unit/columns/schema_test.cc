@@ -39,7 +39,7 @@ TEST(Schema, NamesArePlainAndDistinct) {
     std::string names;
     for (size_t i = kFirstValueColumn; i < schema.fields.size(); ++i)
         names.append(schema.fields[i].name).append(" ");
-    EXPECT_EQ(names, "a_b a_b_2 A_B_3 kafka_offset_2 gr__e _ _partition_2 ");
+    EXPECT_EQ(names, "a_b a_b_2 A_B_3 kafka_offset_2 größe _ _partition_2 ");
     EXPECT_EQ(*parse_schema_string(to_schema_string(schema), schema.last_id), schema);
 }
 
@@ -55,14 +55,14 @@ TEST(Schema, ElementsTakeTheIdsAfterTheirField) {
     EXPECT_EQ(*parse_schema_string(to_schema_string(schema), 0), schema);
 }
 
-TEST(Schema, TheLoserOfARaceKeepsTheWinnersType) {
+TEST(Schema, AnotherTypeGetsAnotherColumn) {
     const Schema winner = schema_with("a long, s array<struct<x:long>>");
     Schema schema = winner;
-    EXPECT_FALSE(add_columns(schema, *parse_declared("a string, s long")));
+    EXPECT_FALSE(add_columns(schema, *parse_declared("a int")));
     EXPECT_TRUE(add_columns(schema, *parse_declared("s array<struct<x:date,y:date>>")));
-    EXPECT_EQ(type_name(schema.fields.back().type), "array<struct<x:long,y:date>>");
+    EXPECT_EQ(type_name(schema.fields.back().type), "array<struct<x:long,x_date:date,y:date>>");
     EXPECT_TRUE(check_columns(winner, schema).ok());
-    EXPECT_EQ(check_columns(schema, winner).message(), "column s.element.y is missing");
+    EXPECT_EQ(check_columns(schema, winner).message(), "column s.element.x_date is missing");
     EXPECT_EQ(check_columns(winner, schema_with("a date")).message(),
               "column a has type date instead of long");
 }

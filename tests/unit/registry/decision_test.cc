@@ -88,7 +88,7 @@ TEST_F(DecisionTest, WritesConfluentsRecordsAndGivesEqualSchemasOneId) {
     EXPECT_EQ(enter("t%2Fu", "a "), R"({"id":1})");
     EXPECT_EQ(enter("j", "a", R"("schemaType":"JSON")"), R"({"id":2})");
     EXPECT_EQ(enter("s", "bad"), "42201");
-    EXPECT_EQ(enter("s", "ab", R"("ruleSet":{"domainRules":[]})"), "42201");
+    EXPECT_EQ(enter("s", "ab", R"("ruleSet":{"domainRules":[{"type":"ENCRYPT"}]})"), "42201");
     EXPECT_EQ(ask("GET", "/subjects"), R"(["j","s","t/u"])");
     EXPECT_EQ(ask("GET", "/subjects?offset=1&limit=1"), R"(["s"])");
     EXPECT_EQ(ask("GET", "/schemas/ids/1/subjects"), R"(["s","t/u"])");

@@ -62,7 +62,7 @@ TEST(Avro, LogicalTypesBecomeColumns) {
     const std::string decimal = R"({"type":"bytes","logicalType":"decimal","scale":2,"precision":)";
     for (const auto& [type, payload, column, value] : std::vector<std::array<std::string, 4>>{
              {decimal + "9}", avro_bytes("\xff\x85"), "decimal(9,2)", "-1.23"},
-             {decimal + "39}", avro_bytes("abc"), "binary", R"("YWJj")"},
+             {decimal + "39}", avro_bytes("abc"), "string", R"("63821.79")"},
              {decimal + "1}", avro_bytes("abc"), "binary", R"("YWJj")"},
              {R"({"type":"int","logicalType":"date"})", avro_long(-1), "date", R"("1969-12-31")"},
              {R"({"type":"long","logicalType":"local-timestamp-millis"})", avro_long(-1),
@@ -113,7 +113,7 @@ TEST(Avro, ABadPayloadNamesItsPlace) {
               R"({"f":[null]})");
     EXPECT_TRUE(
         says(row_of(avro(R"({"type":"array","items":"null"})"), avro_long(INT64_MIN) + "\2"),
-             "more than 1048576 values"));
+             "more than 19200 values"));
 }
 
 TEST(Avro, ASmallSchemaCannotMakeUnboundedWork) {

@@ -293,7 +293,8 @@ TEST_F(Commits, ChangesOfOtherWritersPauseANewProcessToo) {
         EXPECT_FALSE(progress(fresh).paused->cure.empty());
         EXPECT_FALSE(fake.has(entry(before.version + 2)));
     };
-    pauses("writer version 7", [](Actions& a) { a.protocol->writer = 7; });
+    pauses("writer version 8", [](Actions& a) { a.protocol->writer = 8; });
+    pauses("feature rowTracking", [](Actions& a) { *a.protocol = {1, 7, {}, {"rowTracking"}}; });
     pauses("partition columns", [](Actions& a) { a.metadata->partition_columns = {"c1"}; });
     pauses("did not make", [](Actions& a) { a.metadata->configuration.clear(); });
     for (const char* key : {"millrace.cluster", "millrace.topic", "millrace.format",

@@ -41,6 +41,9 @@ struct Lake final : Io, KeeperFiles {
     Result<std::string> write_checkpoint(std::string_view lines) override {
         return std::string(lines);
     }
+    Result<bool> has_view_types(const std::string& key, int64_t /*size*/) override {
+        return key.find("view") != std::string::npos;
+    }
     Merged merge(const std::vector<MergeSource>& sources, const columns::Schema&,
                  const std::string& target) override {
         ++merges_begun;
@@ -126,8 +129,12 @@ struct Lake final : Io, KeeperFiles {
         }
         for (const auto& [path, file] : delta.files)
             live.insert("t/" + path);
+        // A manifest also names the files that its snapshot has deleted.
+        std::erase_if(
+            listed, [&](const std::string& key) { return delta.removed.contains(key.substr(2)); });
+        EXPECT_EQ(current.total.files, std::ssize(live));
         EXPECT_EQ(current.id, delta.version + 1);
-        EXPECT_EQ(current.rows, delta.rows);
+        EXPECT_EQ(current.total.rows, delta.rows);
         EXPECT_EQ(listed, live);
     }
     Table new_table() const {
@@ -148,16 +155,18 @@ struct Lake final : Io, KeeperFiles {
 };
 
 TEST(FileFacts, ReadsTheTimesOfAllWriters) {
-    const auto micros = [](const std::string& text) {
-        return file_facts(R"({"maxValues":{"kafka_timestamp":")" + text + "\"}}").ranges[2].max;
+    const auto millis = [](const std::string& text) {
+        return newest_record({"f", 0, WallMs{-1}, true,
+                              R"({"maxValues":{"kafka_timestamp":")" + text + "\"}}"})
+            .value;
     };
-    EXPECT_EQ(micros("1970-01-01T00:00:00Z"), 0);
-    EXPECT_EQ(micros("2027-01-15T08:00:00.383Z"), kStartMs * 1000 + 383'000);
-    EXPECT_EQ(micros("2027-01-15T09:30:00.000001999+01:30"), kStartMs * 1000 + 1);
-    EXPECT_EQ(micros("2024-02-29T23:00:00-01:00"), 1'709'251'200'000'000);
-    EXPECT_EQ(micros("9999-12-31T23:59:59.999Z"), 253'402'300'799'999'000);
+    EXPECT_EQ(millis("1970-01-01T00:00:00Z"), 0);
+    EXPECT_EQ(millis("2027-01-15T08:00:00.383Z"), kStartMs + 383);
+    EXPECT_EQ(millis("2027-01-15T09:30:00.001001999+01:30"), kStartMs + 1);
+    EXPECT_EQ(millis("2024-02-29T23:00:00-01:00"), 1'709'251'200'000);
+    EXPECT_EQ(millis("9999-12-31T23:59:59.999Z"), 253'402'300'799'999);
     for (const char* text : {"", "2027-01-15", "2027-13-15T08:00:00Z", "2027-01-15T08:00:00"})
-        EXPECT_EQ(micros(text), std::nullopt) << text;
+        EXPECT_EQ(millis(text), -1) << text;
 }
 
 TEST(FileFacts, KnowsWhichPathsAreKeysOfTheTable) {
@@ -219,7 +228,7 @@ TEST(Keeper, RewritesAFileWithoutStatisticsForIceberg) {
     lake.append("abc", false);
     EXPECT_EQ(lake.round().errc(), Errc::Unsupported);
     lake.expect_level();
-    EXPECT_EQ(lake.iceberg().snapshots.back().rows, 3);
+    EXPECT_EQ(lake.iceberg().snapshots.back().total.rows, 3);
     EXPECT_TRUE(lake.round().ok());
 }
 
@@ -280,7 +289,8 @@ TEST(Keeper, WritesLargeCheckpointsLessOften) {
     for (int i = 0; i < 1000; ++i)
         many.removes.push_back({new_file_name(lake.random), lake.wall(), false});
     lake.commit(many);
-    for (int version = 2; version < 5; ++version) {
+    // The keeper's first round commits the list of columns for data skipping.
+    for (int version = 3; version < 5; ++version) {
         lake.append("a");
         EXPECT_EQ(checkpoints(), 0) << version;
     }
@@ -313,10 +323,10 @@ TEST(Keeper, IcebergKeepsManifestsAndCorrectsItsHint) {
         ASSERT_TRUE(lake.round().ok());
         lake.expect_level();
         counts.push_back(lake.manifests(lake.iceberg().snapshots.back()).size());
-        appends += lake.iceberg().snapshots.back().append ? 'a' : 'o';
+        appends += lake.iceberg().snapshots.back().operation.front();
     }
     EXPECT_EQ(counts, (std::vector<size_t>{1, 2, 3, 1, 2, 1}));
-    EXPECT_EQ(appends, "aaaoao");
+    EXPECT_EQ(appends, "aaaaaa");
     const std::string hint = fmt::format("{}version-hint.text", kMetadata);
     lake.objects.apply(env::ObjectRequest::put(hint, "2"));
     ASSERT_TRUE(lake.round().ok());
@@ -331,6 +341,22 @@ TEST(Keeper, IcebergKeepsManifestsAndCorrectsItsHint) {
     EXPECT_EQ(lake.iceberg().location, "s3://copy/t/_iceberg");
 }
 
+TEST(Keeper, RewritesAnotherWritersFileWithViewTypes) {
+    Lake lake;
+    lake.append("a");
+    Actions foreign;
+    for (const std::string name : {"view.parquet", "plain.parquet"}) {
+        lake.objects.apply(env::ObjectRequest::put("t/" + name, "b"));
+        foreign.adds.push_back({name, 1, lake.wall(), true, R"({"numRecords":1})"});
+    }
+    lake.commit(foreign);
+    ASSERT_TRUE(lake.round().ok());
+    EXPECT_FALSE(lake.loaded().files.contains("view.parquet"));
+    EXPECT_TRUE(lake.loaded().files.contains("plain.parquet"));
+    EXPECT_EQ(lake.rows(), "abb");
+    lake.expect_level();
+}
+
 TEST(Keeper, AnIdleRoundWritesNothing) {
     Lake lake;
     lake.settings.interval = milliseconds(100);
@@ -343,9 +369,24 @@ TEST(Keeper, AnIdleRoundWritesNothing) {
         ++requests;
         return std::optional<env::ObjectResponse>();
     };
+    lake.pass(100);
     ASSERT_TRUE(lake.round().ok());
     EXPECT_LE(requests, 3);
     EXPECT_EQ(lake.keeper.next_round(lake.table, lake.settings), lake.now() + seconds(1));
+
+    lake.objects.intercept = [&](const env::ObjectRequest&) {
+        ++requests;
+        return std::optional<env::ObjectResponse>();
+    };
+    for (int hour = 0; hour < 3; ++hour) {
+        requests = 0;
+        for (const Instant end = lake.now() + seconds(3600); lake.now() < end;) {
+            lake.pass((lake.keeper.next_round(lake.table, lake.settings) - lake.now()).millis() +
+                      1);
+            ASSERT_TRUE(lake.round().ok());
+        }
+    }
+    EXPECT_LE(requests, 60);
 }
 
 TEST(Keeper, TwoKeepersOnAFailingStoreLoseNothingAndLeaveLittle) {
@@ -396,7 +437,7 @@ TEST(Keeper, TwoKeepersOnAFailingStoreLoseNothingAndLeaveLittle) {
         lake.expect_level();
         EXPECT_LE(lake.objects.keys("t/part-").size(), 8U);
         EXPECT_LE(lake.objects.keys("t/_delta_log/").size(), 16U);
-        EXPECT_LE(lake.objects.keys(kMetadata).size(), 60U);
+        EXPECT_LE(lake.objects.keys(kMetadata).size(), 80U);  // a merge is a snapshot of its own
     }
 }
 

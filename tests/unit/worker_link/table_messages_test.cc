@@ -13,9 +13,31 @@ namespace millrace::worker_link {
 namespace {
 
 TableStatus sample_status() {
-    TableStatus table{"orders", {1, 2}, "o", "json",  "file:///o", 100,       3,  4,
-                      5,        6,      7,   8,       9,           10,        11, 12,
-                      13,       {},     15,  "cause", "fix",       "problem", {}};
+    TableStatus table{"orders",
+                      {1, 2},
+                      "o",
+                      "json",
+                      "file:///o",
+                      100,
+                      3,
+                      4,
+                      5,
+                      6,
+                      7,
+                      8,
+                      9,
+                      10,
+                      11,
+                      12,
+                      13,
+                      {},
+                      15,
+                      "cause",
+                      "fix",
+                      "problem",
+                      {},
+                      {{"price", "double"}},
+                      {{0, 7, "not JSON"}}};
     table.misfits["price"] = 14;
     table.partitions = {{0, 1, 20, 30, 1000}, {2, 1, -1, 9, -1}};
     return table;
@@ -61,7 +83,14 @@ TEST(TableMessages, AreReadAsWritten) {
 TEST(TableMessages, MayGrowButNotShrinkOrChangeTheirVersion) {
     std::string message = encode(sample_status());
     EXPECT_EQ(*decode_table_status(message + "later fields"), sample_status());
-    for (size_t size = 0; size < message.size(); ++size) {
+    // Older releases end the message before the columns.
+    TableStatus older = sample_status();
+    older.columns.clear();
+    older.rejections.clear();
+    const std::string with_counts = encode(older);
+    const size_t older_size = with_counts.size() - 2 * sizeof(int64_t);
+    EXPECT_EQ(*decode_table_status(with_counts.substr(0, older_size)), older);
+    for (size_t size = 0; size < older_size; ++size) {
         ASSERT_EQ(decode_table_status(message.substr(0, size)).status().errc(), Errc::Corrupt);
     }
     EXPECT_EQ(decode_assignments(message).status().errc(), Errc::Corrupt);

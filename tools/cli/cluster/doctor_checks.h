@@ -16,6 +16,7 @@ void check_maintenance(Client& client, const ClusterState& state, Findings& find
 void check_dedup(Client& client, const ClusterState& state, Findings& findings);
 void check_dead_letters(Client& client, const ClusterState& state, Findings& findings);
 void check_tables(Client& client, const ClusterState& state, Findings& findings);
+void check_registry(Client& client, const ClusterState& state, Findings& findings);
 void check_tiered_storage(Client& client, const ClusterState& state, Findings& findings);
 void check_throttles(Client& client, const ClusterState& state, Findings& findings);
 void check_unserved_groups(Client& client, const ClusterState& state, Findings& findings);
@@ -33,6 +34,7 @@ inline constexpr DoctorCheck kDoctorChecks[] = {
     {"de-duplication", check_dedup},
     {"dead letters", check_dead_letters},
     {"tables", check_tables},
+    {"schema registry", check_registry},
     {"tiered storage", check_tiered_storage},
     {"left-over throttles", check_throttles},
     {"unsupported features", check_unserved_features},

@@ -8,8 +8,10 @@
 #include <cstring>
 #include <iostream>
 
+#include "cli/records/record_encoder.h"
 #include "cli/records/record_format.h"
 #include "cli/records/record_input.h"
+#include "cli/schemas/registry_client.h"
 #include "cli/text/line_input.h"
 #include "cli/text/output.h"
 #include "cli/text/progress.h"
@@ -27,6 +29,7 @@ struct Options {
     std::string compression = "none";
     std::string acks = "all";
     std::vector<std::string> headers;
+    EncodeOptions schemas;
     int partition = -1;
     bool json = false;
     bool null_empty = false;
@@ -92,7 +95,7 @@ void check_separator(const Options& options, const RecordInputOptions& input,
 
 /// Everything up to a line that is none of a record's is written.
 void send_lines(const Options& options, const RecordInputOptions& form, int descriptor,
-                RecordSender& sender) {
+                RecordEncoder& encoder, RecordSender& sender) {
     LineInput input(descriptor, LineInput::Returns::WithoutFeeds);
     ProgressLine progress;
     // Offsets on the screen say as much.
@@ -110,11 +113,13 @@ void send_lines(const Options& options, const RecordInputOptions& form, int desc
         if (number == 2 && input.returns_end_lines()) {
             std::cerr << "note: the input has no line feed, so each carriage return ends a record\n";
         }
-        if (form.json && line->find_first_not_of(" \t\r") == std::string_view::npos) continue;
+        const bool is_json = form.json || (!options.schemas.value_subject.empty() && !form.null_empty);
+        if (is_json && line->find_first_not_of(" \t\r") == std::string_view::npos) continue;
         OutgoingRecord record;
         std::string warning;
         try {
             record = record_of_line(form, *line, &warning);
+            encoder.encode(record);
         } catch (Failure& failure) {
             sender.flush();
             failure.error = fmt::format("{}line {} is not a valid record: {}", file, number, failure.error);
@@ -158,6 +163,7 @@ void produce(const Context& context, const Options& options) {
     }
     const RecordInputOptions input = input_options(options);
     const InputFile file(options.file);
+    RecordEncoder encoder(context, options.schemas);
     Client client(context);
     bool created = false;
     auto topic = topic_to_write(client, options.topic, created);
@@ -187,7 +193,7 @@ void produce(const Context& context, const Options& options) {
         }
     });
     if (isatty(file.descriptor()) != 0) std::cerr << "Enter one record per line. Press Ctrl-D to finish.\n";
-    send_lines(options, input, file.descriptor(), sender);
+    send_lines(options, input, file.descriptor(), encoder, sender);
 }
 
 }  // namespace
@@ -203,6 +209,13 @@ void add_produce(Command root, Context& context) {
     command->add_option("--key", options->key, "Key for every record")->excludes(separator);
     command->add_flag("--json", options->json, "Read JSON lines in the format of consume -o json")
         ->excludes(separator);
+    command
+        ->add_option("--schema", options->schemas.value_subject,
+                     "Encode each value from JSON by the latest schema of this subject; MESSAGE is for Protobuf")
+        ->type_name("SUBJECT[:MESSAGE]");
+    command->add_option("--key-schema", options->schemas.key_subject, "The same for each key")
+        ->type_name("SUBJECT[:MESSAGE]");
+    add_registry_option(command, options->schemas.registry);
     command->add_option("-p,--partition", options->partition, "Produce to this partition")->default_str("");
     command->add_option("-H,--header", options->headers, "Header for every record, as key=value; repeatable")
         ->allow_extra_args(false);

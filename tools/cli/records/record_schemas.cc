@@ -13,22 +13,10 @@ namespace millrace::cli {
 namespace {
 
 constexpr int kSchemaLookupMs = 5'000;
-constexpr Duration kSchemaAnswerTime = milliseconds(30'000);
 /// After an outage, and for an id that the registry did not have.
 constexpr std::chrono::seconds kSchemaRetryPause(10);
 constexpr int kSchemaMissesMax = 64;
 constexpr size_t kUnknownSchemasMax = 1024;
-
-std::optional<std::string_view> last_header_named(const record::RecordView& record,
-                                                  std::string_view name) {
-    std::optional<std::string_view> last;
-    record::HeaderView header;
-    for (auto walk = record.headers(); walk.next(header);) {
-        if (header.key == name)
-            last = header.value ? std::optional(header.value->text()) : std::nullopt;
-    }
-    return last;
-}
 
 DecodedPart undecodable(std::string error) { return {std::nullopt, std::move(error), 0, ""}; }
 
@@ -61,7 +49,8 @@ RecordSchemas::RecordSchemas(Context context, const DecodeOptions& options, bool
 bool RecordSchemas::may_have_schema(const record::RecordView& record) {
     const auto is_marked = [&record](const std::optional<ByteView>& bytes,
                                      std::string_view header) {
-        return bytes && (bytes->text().starts_with('\0') || last_header_named(record, header));
+        return bytes &&
+               (bytes->text().starts_with('\0') || record::last_header(record.headers(), header));
     };
     return is_marked(record.key, worker_link::kKeySchemaHeader) ||
            is_marked(record.value, worker_link::kValueSchemaHeader);
@@ -84,8 +73,9 @@ DecodedParts RecordSchemas::decode(const FetchedRecord& found) {
 DecodedPart RecordSchemas::decode_part(const FetchedRecord& found, bool is_key) {
     const std::optional<ByteView>& bytes = is_key ? found.record.key : found.record.value;
     if (!bytes || off_) return {};
-    const auto header = last_header_named(
-        found.record, is_key ? worker_link::kKeySchemaHeader : worker_link::kValueSchemaHeader);
+    const auto header =
+        record::last_header(found.record.headers(), is_key ? worker_link::kKeySchemaHeader
+                                                           : worker_link::kValueSchemaHeader);
     // Keys are often plain text or numbers beside values with a schema.
     const bool is_expected = always_ && (!is_key || header);
     if (!is_expected && !header && !bytes->text().starts_with('\0')) return {};
@@ -191,22 +181,12 @@ DecodedPart RecordSchemas::decode_with(const Loaded& schema, worker_link::Schema
 }
 
 worker_link::SchemaAnswer RecordSchemas::ask(const worker_link::SchemaQuestion& question) {
-    if (!child_) {
-        auto started = transport::WorkerChild::start(worker_link::kSchemasMode);
-        if (!started.ok()) {
-            throw Failure{kFailed, started.status().message(),
-                          fmt::format("To decode records, {}.", transport::kWorkerProgramFix)};
-        }
-        child_ = std::move(*started);
+    try {
+        return process_.ask(question);
+    } catch (const Failure&) {
+        loaded_.clear();
+        throw;
     }
-    const auto reply =
-        child_->call(worker_link::encode_schema_question(question), kSchemaAnswerTime);
-    auto answer = reply.ok() ? worker_link::decode_schema_answer(*reply) : reply.status();
-    if (answer.ok()) return std::move(*answer);
-    child_.reset();
-    loaded_.clear();
-    throw Failure{kFailed, "millrace-table failed: " + answer.status().message(),
-                  "Use --decode never to see the bytes."};
 }
 
 }  // namespace millrace::cli

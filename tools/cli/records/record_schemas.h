@@ -6,7 +6,6 @@
 #include <chrono>
 #include <cstdint>
 #include <map>
-#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -14,7 +13,7 @@
 
 #include "cli/client/fetcher.h"
 #include "cli/schemas/registry_client.h"
-#include "millrace/transport/worker_program.h"
+#include "cli/schemas/schema_process.h"
 #include "millrace/worker_link/schema_envelope.h"
 #include "millrace/worker_link/schema_messages.h"
 
@@ -90,7 +89,7 @@ class RecordSchemas {
     RegistryClient registry_;
     bool always_;
     bool off_;
-    std::unique_ptr<transport::WorkerChild> child_;
+    SchemaProcess process_{"Use --decode never to see the bytes."};
     std::map<SchemaName, Loaded> loaded_;  // one for each slot in use
     std::map<SchemaName, Clock::time_point> unknown_;
     Misses key_misses_;

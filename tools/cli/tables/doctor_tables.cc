@@ -62,10 +62,11 @@ void check_one_table(const SurveyedTable& table, Findings& findings) {
         columns.reserve(status.misfits.size());
         for (const auto& [column, count] : status.misfits)
             columns.push_back(column);
-        findings.push_back({Grade::Warning,
-                            fmt::format("{} has values in kafka_extra that do not fit: {}", topic,
-                                        first_names_text(std::move(columns))),
-                            "Correct the producer, or set table.schema and a new table.name."});
+        findings.push_back(
+            {Grade::Warning,
+             fmt::format("{} has values in kafka_extra that do not fit: {}", topic,
+                         first_names_text(std::move(columns))),
+             "Correct the producer, or declare the field's other type in table.schema."});
     }
     if (!status.keeper_problem.empty()) {
         findings.push_back(

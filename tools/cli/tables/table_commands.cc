@@ -37,6 +37,14 @@ Json table_json(const SurveyedTable& table) {
     for (const auto& [column, count] : status.misfits) {
         item["misfits"].push_back({{"column", column}, {"count", count}});
     }
+    item["columns"] = Json::array();
+    for (const worker_link::ShownColumn& column : status.columns)
+        item["columns"].push_back({{"name", column.name}, {"type", column.type}});
+    item["latestRejected"] = Json::array();
+    for (const worker_link::RejectedRecord& record : status.rejections) {
+        item["latestRejected"].push_back(
+            {{"partition", record.partition}, {"offset", record.offset}, {"cause", record.cause}});
+    }
     item["pause"] = nullptr;
     if (!status.pause_cause.empty()) {
         item["pause"] = {{"cause", status.pause_cause}, {"fix", status.pause_fix}};
@@ -79,6 +87,11 @@ std::string one_table_text(const SurveyedTable& table) {
     text += table_line(
         "rows", fmt::format("{} in {}", grouped(status.rows), counted(status.files, "file")));
     text += table_line("rejected", grouped(status.dead_letters));
+    if (!status.rejections.empty()) {
+        const worker_link::RejectedRecord& last = status.rejections.back();
+        text += table_line("last rejected", fmt::format("partition {}, offset {}: {}",
+                                                        last.partition, last.offset, last.cause));
+    }
     text += table_line("lag",
                        fmt::format("{} records, {}", table_lag_text(table), table_age_text(table)));
     if (status.last_commit_ms >= 0) {

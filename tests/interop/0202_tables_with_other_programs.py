@@ -1,0 +1,68 @@
+#!/usr/bin/env python3
+# tests/interop/0202_tables_with_other_programs.py: filters of the readers, and deltalake's operations beside capture.
+"""0137 runs Spark's operations."""
+
+import os
+
+from cluster import THIS_BUILD, Program
+from harness import check, long_only, main, skip, wait_for
+from table_readers import SECONDS
+from table_sharing import SharedTable
+
+
+def test_deltalake_beside_capture(world):
+    shared = SharedTable(world)
+    table = shared.table
+    shared.send(3)
+    shared.check_filters()
+
+    def run(operation, change=lambda: None, **arguments):
+        table.ask("change", operation=operation, **arguments)
+        change()
+        shared.send()
+        shared.judge(f"after {operation}")
+
+    run("delete", lambda: shared.rows.pop(1), predicate="n = 1")
+    run("update", lambda: shared.rows[1].update(s="new"), predicate="n = 2", new_values={"s": "new"})
+    run("merge", lambda: shared.rows[2].update(x=0.5), n=[3], x=[0.5])
+    version, count = table.version(), len(shared.rows)
+    shared.send()
+    run("restore", lambda: shared.rows.__delitem__(slice(count, None)), target=version)
+    table.ask("add_column", name="remark")
+    shared.rows[:] = [row | {"remark": None} for row in shared.rows]
+    shared.send(remark="written")
+    run("set_table_properties", properties={"delta.enableChangeDataFeed": "true"})
+
+    table.ask("change", operation="add_constraint", constraints={"positive": "n >= 0"})
+    shared.produce()
+    shared.wait_for_state("paused")
+    run("drop_constraint", name="positive")
+    merges = table.merges()
+    shared.send(16)
+    wait_for(lambda: table.merges() > merges, "a merge of deltalake's files", SECONDS)
+    shared.judge("after a merge")
+    shared.check_filters()
+    shared.check_snapshots()
+
+
+@long_only
+def test_a_table_of_the_last_release_is_continued(world):
+    released = Program(path=os.environ.get("MILLRACE_RELEASED") or skip("MILLRACE_RELEASED names no earlier release"))
+    shared = SharedTable(world, 3, program=released)
+    shared.send(3)
+    for number in shared.cluster.nodes:
+        shared.cluster.restart(number, THIS_BUILD)
+        shared.send()
+    shared.judge("after the upgrade")
+    shared.check_filters()
+    shared.send(16)
+    check(wait_for(shared.table.merges, "a merge", SECONDS), "no merge")
+    shared.check_filters()
+    for number in shared.cluster.nodes:
+        shared.cluster.restart(number, released)
+    shared.send(2)
+    shared.judge("after the rollback")
+
+
+if __name__ == "__main__":
+    main()
