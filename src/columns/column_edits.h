@@ -18,12 +18,12 @@ namespace millrace::columns {
 }
 
 /// Ends a value whose contents are in place. A struct needs nothing else.
-inline void end_value(Column& column, bool valid = true) {
+[[gnu::always_inline]] inline void end_value(Column& column, bool valid = true) {
     push_bit(column.validity, column.length++, valid);
 }
 
 template <class T>
-void push_number(Column& column, T value) {
+[[gnu::always_inline]] inline void push_number(Column& column, T value) {
     column.values.push(value);
     end_value(column);
 }

@@ -14,6 +14,39 @@
 namespace millrace::columns {
 namespace {
 
+/// A JSON number of up to 15 characters without an exponent: digits / 10^places.
+struct ShortNumber {
+    int64_t digits = 0;
+    size_t places = 0;
+};
+
+[[gnu::always_inline]] inline std::optional<ShortNumber> short_number(const Node& value) {
+    constexpr size_t kCharactersMax = 15;
+    if (value.tag != Tag::Number || value.size > kCharactersMax) return {};
+    const bool negative = value.data[0] == '-';
+    ShortNumber number;
+    for (size_t i = negative ? 1 : 0; i < value.size; ++i) {
+        const auto digit = static_cast<unsigned>(value.data[i] - '0');
+        if (digit <= 9) [[likely]] {
+            number.digits = number.digits * 10 + digit;
+        } else if (value.data[i] == '.') {
+            number.places = value.size - i - 1;
+        } else {
+            return {};
+        }
+    }
+    if (negative && number.digits == 0) return {};  // a double keeps that sign
+    if (negative) number.digits = -number.digits;
+    return number;
+}
+
+/// Both operands are exact as doubles, so the quotient is the nearest double.
+double nearest_double(ShortNumber number) {
+    constexpr double kPowers[] = {1,   1e1, 1e2, 1e3,  1e4,  1e5,  1e6,
+                                  1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13};
+    return static_cast<double>(number.digits) / kPowers[number.places];
+}
+
 std::optional<int64_t> as_long(const Node& value) {
     if (value.tag == Tag::Number || value.tag == Tag::Decimal) return whole(value.text());
     if (value.tag == Tag::Integer) return value.integer;
@@ -113,9 +146,19 @@ bool push_if_fits(Column& column, const Type& type, const Node& value, Format fo
         case Kind::Byte: return push_within<int8_t>(column, as_long(value), -128, 127);
         case Kind::Short: return push_within<int16_t>(column, as_long(value));
         case Kind::Integer: return push_within<int32_t>(column, as_long(value));
-        case Kind::Long: return push_within<int64_t>(column, as_long(value));
+        case Kind::Long:
+            if (const auto number = short_number(value); number && number->places == 0) {
+                push_number(column, number->digits);
+                return true;
+            }
+            return push_within<int64_t>(column, as_long(value));
         case Kind::Float: return push_floating<float>(column, value);
-        case Kind::Double: return push_floating<double>(column, value);
+        case Kind::Double:
+            if (const auto number = short_number(value)) {
+                push_number(column, nearest_double(*number));
+                return true;
+            }
+            return push_floating<double>(column, value);
         case Kind::Decimal: return push_decimal(column, type, value);
         case Kind::Binary: return push_binary(column, value, format);
         case Kind::Date: return push_within<int32_t>(column, as_days(value), kFirstDay, kLastDay);

@@ -44,7 +44,13 @@ class JsonParser {
     }
 
     /// Passes over white space. Returns the next character, or 0 at the end.
-    char peek() {
+    [[gnu::always_inline]] char peek() {
+        if (at_ != end_ && *at_ > ' ' && *at_ != '/') [[likely]]
+            return *at_;
+        return skip_space();
+    }
+
+    char skip_space() {
         for (; at_ != end_; ++at_) {
             const char c = *at_;
             if (c == '/' && skip_comment()) continue;
@@ -64,7 +70,7 @@ class JsonParser {
         return last != std::string_view::npos;
     }
 
-    bool take(char c) {
+    [[gnu::always_inline]] bool take(char c) {
         if (peek() != c) return false;
         ++at_;
         return true;
@@ -72,14 +78,14 @@ class JsonParser {
 
     std::string_view rest() const { return {at_, static_cast<size_t>(end_ - at_)}; }
 
-    void add(Tag tag, const char* data, size_t size) {
+    [[gnu::always_inline, gnu::flatten]] void add(Tag tag, const char* data, size_t size) {
         Node& node = out_.nodes_.emplace_back();
         node.tag = tag;
         node.size = static_cast<uint32_t>(size);
         node.data = data;
     }
 
-    bool value(size_t depth) {
+    [[gnu::always_inline]] bool value(size_t depth) {
         static_assert(kValueNodesMax == 1'048'576 && kValueDepthMax == 256, "in the messages");
         if (out_.nodes_.size() >= kValueNodesMax)
             return fail("more than 1048576 names and values", Errc::LimitExceeded);
@@ -144,7 +150,7 @@ class JsonParser {
     }
 
     /// Moves to the next quote, backslash, control character or byte above ASCII.
-    void skip_plain() {
+    [[gnu::always_inline]] void skip_plain() {
         const char* at = at_;
         if constexpr (std::endian::native == std::endian::little) {
             constexpr uint64_t kEach = 0x0101010101010101;
@@ -169,7 +175,7 @@ class JsonParser {
     }
 
     /// After the opening quote.
-    bool string() {
+    [[gnu::always_inline]] bool string() {
         const char* const start = at_;
         skip_plain();
         if (at_ == end_ || *at_ != '"') return unusual_string(start);
@@ -178,7 +184,7 @@ class JsonParser {
     }
 
     /// `pending`: the first byte that has not been copied to unescaped_.
-    bool unusual_string(const char* pending) {
+    [[gnu::noinline]] bool unusual_string(const char* pending) {
         unescaped_.clear();
         for (; at_ != end_ && *at_ != '"'; skip_plain()) {
             if (*at_ == '\\') {

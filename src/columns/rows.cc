@@ -65,11 +65,13 @@ void end_row(Batch& batch, const Schema& schema, const Record& record, Bytes val
     const bool text_key = key && is_text(*key);
     const int64_t millis = record.timestamp.value;
     size_t bytes = kFixedBytesPerRow;
-    for (size_t i = 0; i < schema.fields.size(); ++i) {
-        Column& column = batch.columns[i];
-        if (column.length > batch.rows) continue;
-        const Type& type = schema.fields[i].type;
-        switch (schema.fields[i].id) {
+    const size_t row = batch.rows;
+    Column* next = batch.columns.data();
+    for (const Field& field : schema.fields) {
+        Column& column = *next++;
+        if (column.length > row) continue;
+        const Type& type = field.type;
+        switch (field.id) {
             case kPartitionId: push_number(column, record.partition); break;
             case kOffsetId: push_number(column, record.offset); break;
             case kTimestampId:

@@ -12,13 +12,6 @@
 namespace millrace::columns {
 namespace {
 
-const char* skip_digits(const char* at, const char* end) {
-    const char* const start = at;
-    while (at != end && is_digit(*at))
-        ++at;
-    return at == start ? nullptr : at;
-}
-
 /// Saturates far beyond the length of any value.
 int64_t read_exponent(std::string_view text) {
     constexpr int64_t kFar = int64_t{1} << 40;
@@ -29,18 +22,6 @@ int64_t read_exponent(std::string_view text) {
 }
 
 }  // namespace
-
-const char* skip_number(const char* at, const char* end) {
-    if (at != end && *at == '-') ++at;
-    at = at != end && *at == '0' ? at + 1 : skip_digits(at, end);
-    if (at != nullptr && at != end && *at == '.') at = skip_digits(at + 1, end);
-    if (at != nullptr && at != end && (*at == 'e' || *at == 'E')) {
-        ++at;
-        if (at != end && (*at == '+' || *at == '-')) ++at;
-        at = skip_digits(at, end);
-    }
-    return at;
-}
 
 bool is_number(std::string_view text) {
     const char* const end = text.data() + text.size();

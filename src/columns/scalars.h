@@ -18,7 +18,24 @@ inline constexpr int64_t kFirstMicros = kFirstDay * kMicrosPerDay;
 inline constexpr int64_t kLastMicros = (kLastDay + 1) * kMicrosPerDay - 1;
 
 /// The end of the JSON number that begins at `at`, or nullptr.
-const char* skip_number(const char* at, const char* end);
+[[gnu::always_inline]] inline const char* skip_number(const char* at, const char* end) {
+    const auto skip_digits = [end](const char* const start) -> const char* {
+        const char* after = start;
+        while (after != end && *after >= '0' && *after <= '9')
+            ++after;
+        return after == start ? nullptr : after;
+    };
+    if (at != end && *at == '-') ++at;
+    at = at != end && *at == '0' ? at + 1 : skip_digits(at);
+    if (at != nullptr && at != end && *at == '.') at = skip_digits(at + 1);
+    if (at != nullptr && at != end && (*at == 'e' || *at == 'E')) {
+        ++at;
+        if (at != end && (*at == '+' || *at == '-')) ++at;
+        at = skip_digits(at);
+    }
+    return at;
+}
+
 bool is_number(std::string_view text);
 /// Whether a JSON number has neither fraction nor exponent.
 bool is_plain_integer(std::string_view number);

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <array>
 #include <cmath>
+#include <cstring>
 #include <utility>
 
 #include "columns/column_edits.h"
@@ -35,6 +36,21 @@ std::array<std::string_view, 2> branch_names_of(Tag tag) {
 
 bool is_json_column(const Type& type) {
     return type.kind == Kind::String && type.form == Form::Wrapped;
+}
+
+/// Most names are too short for a call of memcmp to pay.
+[[gnu::always_inline]] inline bool is_same_name(std::string_view one, std::string_view other) {
+    const size_t size = one.size();
+    if (size != other.size()) return false;
+    const auto same_at = [&]<class Word>(size_t at, Word) {
+        Word words[2];
+        std::memcpy(&words[0], one.data() + at, sizeof(Word));
+        std::memcpy(&words[1], other.data() + at, sizeof(Word));
+        return words[0] == words[1];
+    };
+    if (size > 16 || size < 4) return one == other;
+    return size >= 8 ? same_at(0, uint64_t{}) && same_at(size - 8, uint64_t{})
+                     : same_at(0, uint32_t{}) && same_at(size - 4, uint32_t{});
 }
 
 const Node& as_written(const Node& value) {
@@ -116,7 +132,7 @@ void ValueColumns::match_members(Struct& record, const Node& object,
     size_t index = 0;  // records mostly have the order of the columns
     const Node* const end = object.next();
     for (const Node* key = &object + 1; key != end; key = key[1].next()) {
-        if (index == members.size() || members[index].source != key->text()) {
+        if (index == members.size() || !is_same_name(members[index].source, key->text())) {
             const auto found = record.by_source.find(key->text());
             if (found == record.by_source.end()) {
                 unknown.push_back(key);

@@ -115,6 +115,7 @@ CommitInfo read_commit_info(const boost::json::value& value, std::string& wrong)
     ActionFields fields(value, ignored);
     CommitInfo info{WallMs{fields.number("timestamp")}, fields.text("txnId"),
                     fields.text("operation"), fields.texts("millraceNotes"), std::nullopt};
+    info.by_other_engine = !fields.text("engineInfo").starts_with("Millrace");
     info.by_delta_rs = fields.text("engineInfo").starts_with("delta-rs") ||
                        fields.text("clientVersion").starts_with("delta-rs");
     if (const auto* add = fields.find("millraceErrors")) {

@@ -282,6 +282,7 @@ void DeltaLog::apply_next(const Actions& actions, std::string_view text) {
         changes_.pop_front();
     if (actions.info && actions.info->by_delta_rs && actions.info->operation == "OPTIMIZE")
         optimized_by_delta_rs_ = actions.info->timestamp;
+    if (actions.info && actions.info->by_other_engine) last_foreign_version_ = snapshot_.version;
     snapshot_.apply(actions);
     tip_ = Anchor{entry_key(snapshot_.version), crc32c(ByteView(text))};
     if (snapshot_.version == 0) anchor_ = tip_;

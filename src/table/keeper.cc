@@ -346,6 +346,8 @@ Status Keeper::Folder::checkpoint(const Round& round) {
         // Checkpoints stay for the whole history, so large ones are written less often.
         constexpr int64_t kRowsPerVersion = 200;
         const Snapshot& snapshot = log.snapshot();
+        // Its writer may checkpoint it too, in parts. DuckDB fails on two kinds for one version.
+        if (log.ends_with_foreign_entry()) return false;
         const int64_t rows = std::ssize(snapshot.files) + std::ssize(snapshot.removed);
         return snapshot.version - std::max<int64_t>(log.checkpoint_version(), 0) >=
                std::max(round.settings.limits.checkpoint_versions, rows / kRowsPerVersion);

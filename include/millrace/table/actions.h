@@ -70,7 +70,8 @@ struct CommitInfo {
     std::string operation;                // "STREAMING UPDATE", "OPTIMIZE", "DELETE"
     std::vector<std::string> notes;       // millraceNotes: records that the topic lost
     std::optional<AddFile> dead_letters;  // millraceErrors
-    bool by_delta_rs = false;             // only read
+    bool by_other_engine = false;         // this and the next are only read
+    bool by_delta_rs = false;
     bool operator==(const CommitInfo&) const = default;
 };
 

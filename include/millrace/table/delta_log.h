@@ -102,6 +102,7 @@ class DeltaLog {
     void forget_changes(int64_t version);
     /// When deltalake last ran OPTIMIZE, as far as this object has read the log's entries.
     std::optional<WallMs> optimized_by_delta_rs() const { return optimized_by_delta_rs_; }
+    bool ends_with_foreign_entry() const { return last_foreign_version_ == snapshot_.version; }
     /// The newest checkpoint that this object has loaded or was told of, or -1.
     int64_t checkpoint_version() const { return checkpoint_version_; }
     /// Also forgets the files that were removed before `removed_since`.
@@ -160,6 +161,7 @@ class DeltaLog {
     std::deque<FileChanges> changes_;
     bool keeps_more_changes_ = false;
     std::optional<WallMs> optimized_by_delta_rs_;
+    int64_t last_foreign_version_ = -1;
     std::optional<OwnEntry> own_;
 };
 

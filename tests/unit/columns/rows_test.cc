@@ -200,6 +200,21 @@ TEST(Rows, ALaterFractionGetsAColumnBesideTheWholeNumbers) {
     EXPECT_EQ(table.builder.counts().misfit_rows, 0U);
 }
 
+TEST(Rows, ADecimalFractionBecomesTheNearestDouble) {
+    Rng rng(1);
+    std::vector<std::string> values;
+    for (int i = 0; i < 20'000; ++i) {
+        const std::string before =
+            std::to_string(rng.between(-9'999'999, 9'999'999) >> rng.below(24));
+        values.push_back(R"({"x":)" + before + "." +
+                         std::to_string(rng.next()).substr(1, 1 + rng.below(14)) + "}");
+    }
+    Capture table("x double");
+    table.add(values);
+    for (size_t i = 0; i < values.size(); ++i)
+        ASSERT_EQ(table.fields(i), Json::parse(values[i]));
+}
+
 TEST(Rows, JsonAsProducersWriteIt) {
     Capture table("at timestamp");
     for (const char* time : {R"("2026-12-26T11:35:16.5")", R"("2026-12-26 12:35:16.500+0100")",
