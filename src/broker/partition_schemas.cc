@@ -12,7 +12,7 @@
 
 namespace millrace::broker {
 
-std::unique_ptr<SchemaUses> make_schema_uses(Shard& shard, Lifetime::Watch alive) {
+std::unique_ptr<SchemaUses> make_schema_uses(Shard& shard, const Lifetime::Watch& alive) {
     using Answer = std::optional<SchemaUses::Verdict>;
     return std::make_unique<SchemaUses>([&shard, alive](const SchemaUse& use) {
         auto work = [body = use.text()](Shard& control, Reply<Answer> reply) {

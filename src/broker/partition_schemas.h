@@ -21,7 +21,7 @@ class Shard;
 struct PartitionHost;
 
 /// A shard's cache, which asks the services of the control shard.
-std::unique_ptr<SchemaUses> make_schema_uses(Shard& shard, Lifetime::Watch alive);
+std::unique_ptr<SchemaUses> make_schema_uses(Shard& shard, const Lifetime::Watch& alive);
 
 class PartitionSchemas {
   public:

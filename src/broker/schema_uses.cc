@@ -43,7 +43,7 @@ const SchemaUses::Verdict* SchemaUses::find(Instant now, const SchemaUse& use,
     return nullptr;
 }
 
-std::vector<std::function<void()>> SchemaUses::on_verdict(Instant now, Verdict verdict) {
+std::vector<std::function<void()>> SchemaUses::on_verdict(Instant now, const Verdict& verdict) {
     MILLRACE_ASSERT(!asked_.empty(), "a verdict follows a question");
     const bool is_silent =
         verdict.error != ErrorCode::None && verdict.error != ErrorCode::InvalidRecord;

@@ -28,7 +28,7 @@ constexpr size_t kCrowdedLeaves = 500;
 
 /// What values vote for. The type with the most votes gets the field's name, and the earlier one
 /// wins a tie.
-enum Vote : uint8_t { kObject, kArray, kText, kNumber, kBoolean, kLogical, kVotes };
+enum Vote : uint8_t { ForObject, ForArray, ForText, ForNumber, ForBoolean, ForLogical, VoteCount };
 
 Content value_content(const Node& value, size_t level) {
     if (value.tag == Tag::Null) return Content::Empty;
@@ -69,7 +69,7 @@ struct Candidate {
     std::unique_ptr<Candidate> element;  // of an array
     std::unique_ptr<Candidate> entry;    // the value of a map
 
-    std::array<uint64_t, kVotes> votes{};
+    std::array<uint64_t, VoteCount> votes{};
     Type logical;
     uint64_t plain_integers = 0;
     bool all_whole = true;
@@ -170,7 +170,7 @@ class Inference {
             case Tag::Converted: return observe_converted(candidate, value, level);
             case Tag::Object: return observe_object(candidate, value, level);
             case Tag::Array:
-                if (!vote(candidate, kArray, value, level) && !candidate.element) return;
+                if (!vote(candidate, ForArray, value, level) && !candidate.element) return;
                 for (const Node* at = &value + 1; at != value.next(); at = at->next())
                     observe(made(candidate.element), *at, level + 1);
                 return;
@@ -179,11 +179,11 @@ class Inference {
         if (has_column_for(candidate, value)) return;
         if (value.tag == Tag::Number || value.tag == Tag::Real)
             return observe_number(candidate, value, level);
-        vote(candidate, value.tag == Tag::Text ? kText : kBoolean, value, level);
+        vote(candidate, value.tag == Tag::Text ? ForText : ForBoolean, value, level);
     }
 
     void observe_object(Candidate& candidate, const Node& value, size_t level) {
-        const bool has_voted = vote(candidate, kObject, value, level);
+        const bool has_voted = vote(candidate, ForObject, value, level);
         if (has_voted && !candidate.takes_members && !candidate.entry) {
             candidate.takes_members = !has_data_as_names(value);
             if (!candidate.takes_members) made(candidate.entry);
@@ -204,7 +204,7 @@ class Inference {
         Type type = converted.tag == Tag::Decimal
                         ? Type::decimal(converted.precision, converted.scale)
                         : Type::of(converted.tag == Tag::Date ? Kind::Date : Kind::Timestamp);
-        if (fits(type, converted) && vote(candidate, kLogical, value, level))
+        if (fits(type, converted) && vote(candidate, ForLogical, value, level))
             candidate.logical = std::move(type);
     }
 
@@ -213,7 +213,7 @@ class Inference {
         const bool fits_double = fits(double_, value);
         const bool is_plain = is_written && is_plain_integer(value.text());
         if (!fits_double && !(is_plain && fits(wide_integer_, value))) return;
-        if (!vote(candidate, kNumber, value, level)) return;
+        if (!vote(candidate, ForNumber, value, level)) return;
         candidate.all_whole = candidate.all_whole && is_written && whole(value.text());
         if (is_plain) ++candidate.plain_integers;
     }
@@ -254,32 +254,33 @@ class Inference {
 
     /// Only those with a new leaf.
     std::vector<Type> decide_types(const Candidate& candidate) {
-        std::array<Vote, kVotes> ranked = {kObject, kArray, kText, kNumber, kBoolean, kLogical};
+        std::array<Vote, VoteCount> ranked = {ForObject, ForArray,   ForText,
+                                              ForNumber, ForBoolean, ForLogical};
         std::ranges::stable_sort(ranked, std::greater<>(),
                                  [&](Vote vote) { return candidate.votes[vote]; });
         std::vector<Type> types;
         for (const Vote vote : ranked) {
-            if (vote == kObject && candidate.takes_members) {
+            if (vote == ForObject && candidate.takes_members) {
                 std::vector<Field> members = decide_members(candidate);
                 if (!members.empty()) types.push_back(Type::struct_of(std::move(members)));
-            } else if (vote == kObject || vote == kArray) {
-                const auto& inner = vote == kObject ? candidate.entry : candidate.element;
+            } else if (vote == ForObject || vote == ForArray) {
+                const auto& inner = vote == ForObject ? candidate.entry : candidate.element;
                 for (Type& type : inner ? decide_types(*inner) : std::vector<Type>())
                     types.push_back(
-                        (vote == kObject ? Type::map_of : Type::array_of)(std::move(type)));
+                        (vote == ForObject ? Type::map_of : Type::array_of)(std::move(type)));
             } else if (candidate.votes[vote] > 0 && candidate.records >= records_min_) {
                 leaf_records_.push_back(candidate.records);
-                types.push_back(vote == kNumber ? number_type(candidate)
-                                : vote == kLogical
+                types.push_back(vote == ForNumber ? number_type(candidate)
+                                : vote == ForLogical
                                     ? candidate.logical
-                                    : Type::of(vote == kText ? Kind::String : Kind::Boolean));
+                                    : Type::of(vote == ForText ? Kind::String : Kind::Boolean));
             }
         }
         return types;
     }
 
     Type number_type(const Candidate& candidate) const {
-        const uint64_t numbers = candidate.votes[kNumber];
+        const uint64_t numbers = candidate.votes[ForNumber];
         // A producer that writes 10.0 has a floating-point field, and will write 10.5 next.
         if (candidate.all_whole && candidate.plain_integers * 2 >= numbers)
             return Type::of(Kind::Long);

@@ -64,8 +64,9 @@ class JsonParser {
         if (dialect_ != JsonDialect::Commented) return false;
         size_t last = std::string_view::npos;
         if (rest().starts_with("//")) last = std::min(rest().find('\n'), rest().size() - 1);
-        if (rest().starts_with("/*") && (last = rest().find("*/", 2)) != std::string_view::npos)
-            ++last;
+        const size_t closing =
+            rest().starts_with("/*") ? rest().find("*/", 2) : std::string_view::npos;
+        if (closing != std::string_view::npos) last = closing + 1;
         if (last != std::string_view::npos) at_ += last;
         return last != std::string_view::npos;
     }

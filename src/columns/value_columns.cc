@@ -54,7 +54,8 @@ bool is_json_column(const Type& type) {
 }
 
 const Node& as_written(const Node& value) {
-    return value.tag == Tag::Converted || value.tag == Tag::JsonText ? value.original() : value;
+    const bool has_two_forms = value.tag == Tag::Converted || value.tag == Tag::JsonText;
+    return *(has_two_forms ? &value.original() : &value);
 }
 
 }  // namespace

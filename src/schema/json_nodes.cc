@@ -13,7 +13,7 @@ namespace millrace::schema {
 Status JsonDocument::parse(const std::string& text, columns::JsonDialect dialect) {
     text_ = text;
     const Status status = value_.parse_json(text_, dialect);
-    if (status.ok()) return status;
+    if (status.ok()) return {};
     const std::string_view before = std::string_view(text_).substr(0, value_.failed_at());
     const std::string& message = status.message();
     return {status.errc(),

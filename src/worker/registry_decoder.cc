@@ -70,7 +70,7 @@ class RegistryValueDecoder final : public columns::RecordDecoder {
     Decoded decode_key(const columns::Record& record, columns::ValueSink& sink) override {
         const std::string_view key = record.key->text();
         const auto header = record::last_header(record.headers, worker_link::kKeySchemaHeader);
-        const Decoded plain{Status(Errc::Corrupt, {}), nullptr};
+        Decoded plain{Status(Errc::Corrupt, {}), nullptr};
         if (!header && !key.starts_with('\0')) return plain;
         auto envelope = worker_link::open_schema_envelope(key, header);
         if (!envelope || envelope->id == 0) return plain;

@@ -50,7 +50,7 @@ class SchemaUses {
     /// Null if the registry is being asked. on_verdict() then returns `wake`.
     const Verdict* find(Instant now, const SchemaUse& use, const std::function<void()>& wake);
     /// Of the open question. The caller calls what is returned.
-    std::vector<std::function<void()>> on_verdict(Instant now, Verdict verdict);
+    std::vector<std::function<void()>> on_verdict(Instant now, const Verdict& verdict);
 
   private:
     struct Entry {

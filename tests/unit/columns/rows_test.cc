@@ -141,7 +141,7 @@ bool column_holds(const Json& cell, const Type& type, const std::vector<Json>& p
                             leaf);
     }
     return type.kind == Kind::Struct && std::ranges::any_of(type.children, [&](const Field& field) {
-               return field.source == path[at] && cell.contains(field.name) &&
+               return field.source == path[at].get<std::string>() && cell.contains(field.name) &&
                       column_holds(cell[field.name], field.type, path, at + 1, leaf);
            });
 }
