@@ -99,9 +99,9 @@ std::optional<int64_t> as_micros(const Node& value) {
     if (value.tag == Tag::Timestamp) return value.integer;
     if (value.tag == Tag::Text) return parse_written_time(value.text());
     if (value.tag != Tag::Number) return {};
-    // As seconds these are the years 1973 to 2286, and as milliseconds the first weeks of 1970.
-    constexpr Int128 kFirstSecond = 100'000'000;
-    constexpr Int128 kLastSecond = 9'999'999'999;
+    // As seconds these are the years 2001 to 2096, and as milliseconds five weeks of 1970.
+    constexpr Int128 kFirstSecond = 1'000'000'000;
+    constexpr Int128 kLastSecond = 3'999'999'999;
     constexpr Int128 kNanosPerSecond = 1'000'000'000;
     if (const Int128 nanos = scaled(value.text(), 19, 9).value_or(0);
         nanos / kNanosPerSecond >= kFirstSecond && nanos / kNanosPerSecond <= kLastSecond) {
@@ -110,6 +110,13 @@ std::optional<int64_t> as_micros(const Node& value) {
     const std::optional<Int128> micros = scaled(value.text(), 18, 3);  // of milliseconds
     if (!micros) return {};
     return static_cast<int64_t>(*micros);
+}
+
+/// Only a declared column reads a time or a decimal from a value of another type. In a schema's
+/// column, JSON Schema's dates and times are text.
+bool may_parse(const Type& type, const Node& value, Format format) {
+    if (format == Format::Json) return type.form != Form::Plain;
+    return value.tag == Tag::Text && type.kind != Kind::Decimal;
 }
 
 std::optional<int64_t> as_days(const Node& value) {
@@ -134,6 +141,7 @@ bool push_binary(Column& column, const Node& value, Format format) {
 bool push_if_fits(Column& column, const Type& type, const Node& value, Format format) {
     switch (type.kind) {
         case Kind::String:
+            if (type.form == Form::Digits) return false;
             if (value.tag != Tag::Text && (value.tag != Tag::Bytes || !is_utf8(value.text())))
                 return false;
             push_bytes(column, value.text());
@@ -159,13 +167,30 @@ bool push_if_fits(Column& column, const Type& type, const Node& value, Format fo
                 return true;
             }
             return push_floating<double>(column, value);
-        case Kind::Decimal: return push_decimal(column, type, value);
+        case Kind::Decimal:
+            return (value.tag != Tag::Text || may_parse(type, value, format)) &&
+                   push_decimal(column, type, value);
         case Kind::Binary: return push_binary(column, value, format);
-        case Kind::Date: return push_within<int32_t>(column, as_days(value), kFirstDay, kLastDay);
+        case Kind::Date:
+            if (value.tag != Tag::Date && !may_parse(type, value, format)) return false;
+            return push_within<int32_t>(column, as_days(value), kFirstDay, kLastDay);
         case Kind::Timestamp:
+            if (value.tag != Tag::Timestamp && !may_parse(type, value, format)) return false;
             return push_within<int64_t>(column, as_micros(value), kFirstMicros, kLastMicros);
         default: return false;
     }
+}
+
+bool push_meaning(Column& column, const Type& type, const Node& converted) {
+    if (converted.tag != Tag::Text) return push_if_fits(column, type, converted, Format::Registry);
+    if (type.form == Form::Digits) push_bytes(column, converted.text());
+    return type.form == Form::Digits;
+}
+
+bool push_original(Column& column, const Type& type, const Node& original, Format format) {
+    const bool is_logical =
+        type.kind == Kind::Date || type.kind == Kind::Timestamp || type.kind == Kind::Decimal;
+    return !is_logical && push_if_fits(column, type, original, format);
 }
 
 }  // namespace millrace::columns

@@ -14,12 +14,14 @@
 #include "columns/json_records.h"
 #include "columns/scalars.h"
 #include "millrace/base/text.h"
+#include "millrace/columns/logical.h"
 
 namespace millrace::columns {
 namespace {
 
 /// New fields that one inference considers. Further ones are left to the next.
 constexpr size_t kCandidatesMax = 16'384;
+constexpr size_t kLogicalTypesMax = 8;  // the same, for one field
 
 /// A struct with so many members and leaf columns is taken to have data as its names. It gets no
 /// further members, so that columns are left for other fields.
@@ -70,12 +72,17 @@ struct Candidate {
     std::unique_ptr<Candidate> entry;    // the value of a map
 
     std::array<uint64_t, VoteCount> votes{};
-    Type logical;
+    std::vector<Type> logical;
     uint64_t plain_integers = 0;
     bool all_whole = true;
     size_t records = 0;
     size_t last_record = 0;
 };
+
+Type strict(Type type) {
+    type.form = Form::Plain;
+    return type;
+}
 
 Candidate& made(std::unique_ptr<Candidate>& candidate) {
     if (!candidate) candidate = std::make_unique<Candidate>();
@@ -136,12 +143,16 @@ class Inference {
     }
 
   private:
-    bool fits(const Type& type, const Node& value) {
-        if (value.tag == Tag::Null || value.tag >= Tag::Object) return false;
+    Column& emptied_scratch() {
         scratch_.length = 0;
         for (ColumnBuffer* buffer : {&scratch_.validity, &scratch_.offsets, &scratch_.values})
             buffer->truncate(0);
-        return push_if_fits(scratch_, type, value, Format::Json);
+        return scratch_;
+    }
+
+    bool fits(const Type& type, const Node& value) {
+        if (value.tag == Tag::Null || value.tag >= Tag::Object) return false;
+        return push_if_fits(emptied_scratch(), type, value, Format::Json);
     }
 
     bool has_column_for(const Candidate& candidate, const Node& value) {
@@ -194,18 +205,23 @@ class Inference {
             observe(*candidate.entry, key[1], level + 1);
     }
 
+    /// A value that could not be converted does not decide its field's type.
     void observe_converted(Candidate& candidate, const Node& value, size_t level) {
         const Node& converted = value.converted();
-        const Node& original = value.original();
-        if (has_column_for(candidate, converted) || has_column_for(candidate, original)) return;
-        if (converted.tag == Tag::Null || (original.tag == Tag::Object && candidate.known_struct))
-            return observe(candidate, original, level);
-        if (converted.tag == Tag::Text) return observe(candidate, converted, level);
-        Type type = converted.tag == Tag::Decimal
-                        ? Type::decimal(converted.precision, converted.scale)
-                        : Type::of(converted.tag == Tag::Date ? Kind::Date : Kind::Timestamp);
-        if (fits(type, converted) && vote(candidate, ForLogical, value, level))
-            candidate.logical = std::move(type);
+        const auto takes_it = [&](const Type* type) {
+            return push_meaning(emptied_scratch(), *type, converted);
+        };
+        if (converted.tag == Tag::Null || std::ranges::any_of(candidate.leaves, takes_it)) return;
+        Type type =
+            converted.tag == Tag::Text ? digits_type()
+            : converted.tag == Tag::Decimal
+                ? strict(Type::decimal(converted.precision, converted.scale))
+                : strict(Type::of(converted.tag == Tag::Date ? Kind::Date : Kind::Timestamp));
+        if (takes_it(&type) && vote(candidate, ForLogical, value, level) &&
+            std::ranges::count(candidate.logical, type) == 0 &&
+            candidate.logical.size() < kLogicalTypesMax) {
+            candidate.logical.push_back(std::move(type));
+        }
     }
 
     void observe_number(Candidate& candidate, const Node& value, size_t level) {
@@ -270,10 +286,13 @@ class Inference {
                         (vote == ForObject ? Type::map_of : Type::array_of)(std::move(type)));
             } else if (candidate.votes[vote] > 0 && candidate.records >= records_min_) {
                 leaf_records_.push_back(candidate.records);
-                types.push_back(vote == ForNumber ? number_type(candidate)
-                                : vote == ForLogical
-                                    ? candidate.logical
-                                    : Type::of(vote == ForText ? Kind::String : Kind::Boolean));
+                if (vote == ForLogical) {
+                    types.insert(types.end(), candidate.logical.begin(), candidate.logical.end());
+                } else {
+                    types.push_back(vote == ForNumber
+                                        ? number_type(candidate)
+                                        : Type::of(vote == ForText ? Kind::String : Kind::Boolean));
+                }
             }
         }
         return types;
@@ -289,7 +308,7 @@ class Inference {
     }
 
     const Type double_ = Type::of(Kind::Double);
-    const Type wide_integer_ = Type::decimal(kDecimalDigitsMax, 0);
+    const Type wide_integer_ = strict(Type::decimal(kDecimalDigitsMax, 0));
     Column scratch_;
     Candidate top_;
     size_t leaves_left_;

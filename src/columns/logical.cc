@@ -127,12 +127,18 @@ Logical Logical::of_connect(std::string_view name, std::string_view precision,
     return {};
 }
 
+Type digits_type() {
+    Type type = Type::of(Kind::String);
+    type.form = Form::Digits;
+    return type;
+}
+
 Type Logical::column_type() const {
     switch (meaning) {
         case Meaning::Days:
         case Meaning::CivilDate: return Type::of(Kind::Date);
         case Meaning::Decimal: return Type::decimal(precision, scale);
-        case Meaning::DecimalText: return Type::of(Kind::String);
+        case Meaning::DecimalText: return digits_type();
         default: return Type::of(Kind::Timestamp);
     }
 }

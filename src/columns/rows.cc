@@ -188,7 +188,7 @@ class RowBuilder::Impl {
             return reject(record, "the value is JSON, but not an object");
         value_columns_->put(&json_.root(), nullptr);
         // One inference sees all records at hand.
-        if (!value_columns_->misfit_paths().empty() && std::exchange(may_infer_, false) &&
+        if (value_columns_->wants_columns() && std::exchange(may_infer_, false) &&
             lacks(infer_columns(schema, options_.declared, records))) {
             value_columns_->undo();
             return Stop::NeedsColumns;

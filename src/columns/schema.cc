@@ -53,6 +53,7 @@ class ColumnAdder {
         const auto takes_objects = [](const Type& one) {
             return one.kind == Kind::Map || (one.kind == Kind::Struct && one.form != Form::Wrapped);
         };
+        if ((type.form == Form::Digits) != (wanted.form == Form::Digits)) return false;
         if (type.form != wanted.form && type.form != Form::Unknown && wanted.form != Form::Unknown)
             return false;
         if (!type.nested() || !wanted.nested()) return covers(type, wanted);

@@ -15,6 +15,7 @@ namespace {
 constexpr std::string_view kIdKey = "millrace.id";
 constexpr std::string_view kSourceKey = "millrace.source";
 constexpr std::string_view kFormKey = "millrace.form";
+constexpr std::string_view kFormNames[] = {"", "plain", "wrapped", "digits"};
 /// Leaves room below Iceberg's reserved ids for every field that a text can hold.
 constexpr int32_t kStoredIdMax = 1 << 30;
 /// Other writers may nest deeper than kLevelsMax.
@@ -51,7 +52,7 @@ void write_struct(std::string& out, const std::vector<Field>& fields) {
         }
         if (const Form form = field.type.innermost().form; form != Form::Unknown) {
             append_json_string(out += ',', kFormKey);
-            out += form == Form::Plain ? R"(:"plain")" : R"(:"wrapped")";
+            append_json_string(out += ':', kFormNames[static_cast<size_t>(form)]);
         }
         if (!field.other_metadata.empty()) out.append(",").append(field.other_metadata);
         out += "}}";
@@ -81,9 +82,9 @@ Status read_metadata(const Node& metadata, Field& field) {
             key->text().starts_with("delta.identity.")) {
             return {Errc::Unsupported, "column " + field.name + " is generated"};
         }
-        if (key->text() == kFormKey &&
-            (text_of(&value) == "plain" || text_of(&value) == "wrapped")) {
-            field.type.innermost().form = value.text() == "plain" ? Form::Plain : Form::Wrapped;
+        const auto* const form = std::ranges::find(kFormNames, text_of(&value));
+        if (key->text() == kFormKey && form != std::end(kFormNames)) {
+            field.type.innermost().form = static_cast<Form>(form - std::begin(kFormNames));
         } else if (key->text() == kIdKey) {
             // deltalake turns the numbers of metadata into strings.
             const bool has_number =

@@ -31,7 +31,8 @@ std::string string_bound(std::string_view value, bool upper) {
         kept += take_character(rest);
     if (!is_utf8(value.substr(0, value.size() - rest.size()))) return "";
     if (upper && !rest.empty()) {
-        kept.erase(kept.find_last_not_of(kLastCharacter) + 1);
+        while (kept.ends_with(kLastCharacter))
+            kept.pop_back();
         if (kept.empty()) return "";
         kept.back() = kept.back() == 0xD7FF ? 0xE000 : kept.back() + 1;  // no surrogate
     }

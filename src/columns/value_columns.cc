@@ -115,6 +115,7 @@ void ValueColumns::put(const Node* object, const Node* key) {
     text_bytes_ = 0;
     extra_.clear();
     misfit_paths_.clear();
+    lacks_logical_column_ = false;
     put_members(top_, object != nullptr ? *object : kNoMembers, {}, key);
     if (object == nullptr || !extra_.empty()) return;
     for (const Node* name = object + 1; name != object->next(); name = name[1].next())
@@ -199,10 +200,18 @@ bool ValueColumns::put_leaf(const Slot& leaf, const Node& value) {
         static constexpr Node kTrue = Node::true_value();
         return push(kTrue) && value.size == 0;
     }
-    const bool takes_converted = value.tag == Tag::JsonText
-                                     ? type.kind == Kind::String && type.form != Form::Plain
-                                     : value.tag == Tag::Converted && type.kind != Kind::Binary;
-    if ((takes_converted && push(value.converted())) || push(as_written(value))) return true;
+    if (value.tag == Tag::Converted) {
+        const Node& converted = value.converted();
+        text_bytes_ += converted.size + value.original().size;
+        const bool has_meaning = push_meaning(*leaf.column, type, converted);
+        meanings_placed_ += has_meaning ? 1 : 0;
+        if (has_meaning || push_original(*leaf.column, type, value.original(), format_))
+            return true;
+    } else if ((value.tag == Tag::JsonText && type.kind == Kind::String &&
+                type.form != Form::Plain && push(value.converted())) ||
+               push(as_written(value))) {
+        return true;
+    }
     put_null(leaf);
     return false;
 }
@@ -212,8 +221,11 @@ void ValueColumns::put_any(Place& place, const Node& value, Step step) {
     const Node& inner = is_branch ? (&value)[2] : value;
     const Node& written = as_written(inner);
     bool is_held = false;
+    meanings_placed_ = 0;
     for (const Slot& leaf : place.leaves)
         is_held |= put_leaf(leaf, inner);
+    lacks_logical_column_ |=
+        inner.tag == Tag::Converted && meanings_placed_ == 0 && inner.converted().tag != Tag::Null;
 
     Struct* record = place.record.get();
     Struct* branches = place.branches.get();

@@ -29,6 +29,8 @@ class ValueColumns {
     const std::string& extra() const { return extra_; }
     /// Of the misfits, at most kMisfitPathsMax. {} and [] without a column do not count.
     const std::vector<std::string>& misfit_paths() const { return misfit_paths_; }
+    /// Whether a new column could take a value better.
+    bool wants_columns() const { return lacks_logical_column_ || !misfit_paths_.empty(); }
     /// An estimate of what the buffers grew by.
     size_t bytes() const { return cells_ * sizeof(int64_t) + text_bytes_; }
 
@@ -97,6 +99,8 @@ class ValueColumns {
     size_t text_bytes_ = 0;
     std::string extra_;
     std::vector<std::string> misfit_paths_;
+    size_t meanings_placed_ = 0;  // of the current value
+    bool lacks_logical_column_ = false;
     std::vector<Frame> frames_;
     size_t opened_ = 0;  // how many of them extra_ has begun
     int held_ = 0;       // above 0: another column has the current value whole

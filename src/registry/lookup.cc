@@ -69,11 +69,11 @@ int32_t id_in(const Response& response) {
     return int_member(parse_object(response.body), "id").value_or(0);
 }
 
-bool lists_subject(const Response& response, std::string_view subject) {
+std::optional<bool> lists_subject(const Response& response, std::string_view subject) {
     const Json body = parse_object(R"({"subjects":)" + response.body + "}");
     const Json& subjects = member(body, "subjects");
-    return subjects.is_array() &&
-           std::find(subjects.begin(), subjects.end(), Json(subject)) != subjects.end();
+    if (!subjects.is_array()) return std::nullopt;
+    return std::find(subjects.begin(), subjects.end(), Json(subject)) != subjects.end();
 }
 
 std::string error_message(const Response& response) {

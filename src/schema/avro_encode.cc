@@ -205,7 +205,9 @@ class AvroEncoder {
         }
         // Decoder::json() prints a decimal of more than 38 digits as bytes.
         const bool may_be_base64 =
-            type.logical == AvroLogical::None || type.precision > columns::kDecimalDigitsMax;
+            type.logical == AvroLogical::None ||
+            (type.precision > columns::kDecimalDigitsMax &&
+             json.text().find_first_not_of("0123456789.+-eE") != std::string_view::npos);
         if (!bytes && may_be_base64 && json.tag == Tag::Text) {
             const auto decoded = decode_base64(json.text());
             if (!decoded) return mismatch_.is("is not Base64");

@@ -265,7 +265,7 @@ void DeltaLog::apply_next(const Actions& actions, std::string_view text) {
         changes.data_change |= file.data_change;
         const auto live = snapshot_.files.find(file.path);
         if (live == snapshot_.files.end()) {
-            changes.doubles_rows = true;
+            changes.removed_again.push_back(file.path);
         } else if (removed.insert(file.path).second) {
             changes.removed.push_back(live->second);
         }
@@ -276,11 +276,13 @@ void DeltaLog::apply_next(const Actions& actions, std::string_view text) {
         const bool is_new = !snapshot_.files.contains(file.path) || removed.contains(file.path);
         if (is_new && added.insert(file.path).second) changes.added.push_back(file.path);
     }
-    changes.doubles_rows &= !changes.data_change && !changes.added.empty();
+    const bool is_of_delta_rs = actions.info && actions.info->by_delta_rs;
+    if (changes.data_change ? !is_of_delta_rs : changes.added.empty())
+        changes.removed_again.clear();
     changes_.push_back(std::move(changes));
     while (changes_.size() > (keeps_more_changes_ ? kChangesKeptByKeeper : kChangesKept))
         changes_.pop_front();
-    if (actions.info && actions.info->by_delta_rs && actions.info->operation == "OPTIMIZE")
+    if (is_of_delta_rs && actions.info->operation == "OPTIMIZE")
         optimized_by_delta_rs_ = actions.info->timestamp;
     if (actions.info && actions.info->by_other_engine) last_foreign_version_ = snapshot_.version;
     snapshot_.apply(actions);

@@ -17,6 +17,7 @@
 #include "table/features.h"
 #include "table/iceberg_view.h"
 #include "table/skipping.h"
+#include "table/stale_commits.h"
 
 namespace millrace::table {
 namespace {
@@ -60,18 +61,6 @@ bool all_live(const Snapshot& snapshot, const std::vector<AddFile>& files) {
                        [&](const AddFile& file) { return snapshot.files.contains(file.path); });
 }
 
-/// The latest rewrite whose rows are still there twice, or null.
-const FileChanges* doubling_in(const DeltaLog& log) {
-    const auto is_live = [&](const std::string& path) {
-        return log.snapshot().files.contains(path);
-    };
-    const auto& all = log.latest_changes();
-    const auto found = std::find_if(all.rbegin(), all.rend(), [&](const FileChanges& changes) {
-        return changes.doubles_rows && std::ranges::all_of(changes.added, is_live);
-    });
-    return found == all.rend() ? nullptr : &*found;
-}
-
 /// deltalake 1.6 does not notice that a merge has taken the sources of its OPTIMIZE. It gives up
 /// after any metaData action, but so does every DELETE. Therefore only the merges of a table that
 /// deltalake has lately optimized repeat the metaData.
@@ -101,7 +90,7 @@ class Keeper::Folder {
     bool keep(const Round& round, FirstFailure& failures) {
         // Iceberg comes first because readers wait for it, and again for the keeper's own commits.
         for (const auto step :
-             {&Folder::commit_ids, &Folder::undo_doubling, &Folder::name_skipping_columns,
+             {&Folder::commit_ids, &Folder::repair, &Folder::name_skipping_columns,
               &Folder::rewrite_views, &Folder::publish, &Folder::apply_retention, &Folder::merge,
               &Folder::publish_again, &Folder::checkpoint, &Folder::delete_old_metadata,
               &Folder::delete_old_files}) {
@@ -136,7 +125,7 @@ class Keeper::Folder {
 
     Status publish(const Round& round) {
         publish_tried_ = round.log.snapshot().version;
-        if (!round.log.ids_committed() || doubling_in(round.log) != nullptr) return {};
+        if (!round.log.ids_committed() || stale_commit(round.log) != nullptr) return {};
         MILLRACE_TRY(iceberg_.publish(round.io, round.log, settings_for(round, file_history_ms)));
         round.log.forget_changes(iceberg_.version());
         return {};
@@ -146,7 +135,7 @@ class Keeper::Folder {
         return round.log.snapshot().version == publish_tried_ ? Status() : publish(round);
     }
 
-    Status undo_doubling(const Round& round);
+    Status repair(const Round& round);
     Status name_skipping_columns(const Round& round);
     Status rewrite_views(const Round& round);
     Status apply_retention(const Round& round);
@@ -159,6 +148,9 @@ class Keeper::Folder {
 
     IcebergView iceberg_;
     SkippingColumns skipping_;
+    OwnMerges merges_;
+    Status unrepaired_;  // is reported until the next time
+    Instant unrepaired_until_;
     std::set<std::string> without_views_;  // live files of other writers
     int64_t publish_tried_ = -1;
     std::optional<Instant> retained_;
@@ -171,24 +163,51 @@ class Keeper::Folder {
     Backoff merge_pause_ = kMergePause;
 };
 
-/// Takes back an OPTIMIZE that has rewritten the sources of a merge once more.
-// NOLINTNEXTLINE(readability-convert-member-functions-to-static): one of the steps of keep()
-Status Keeper::Folder::undo_doubling(const Round& round) {
+Status Keeper::Folder::repair(const Round& round) {
+    const FileChanges* const stale = stale_commit(round.log);
+    if (stale == nullptr) return round.io.now() < unrepaired_until_ ? unrepaired_ : Status();
+    const Repair planned = plan_repair(round.log, *stale, merges_);
+    const WallMs began = round.io.wall();
+    const std::string name = new_file_name(round.io.rng());
+    std::vector<MergeSource> sources;
+    sources.reserve(planned.rewritten.size());
+    for (const std::string& path : planned.rewritten)
+        sources.push_back({round.log.key(percent_decoded(path)), {}, !planned.data_change});
+    const Merged merged = sources.empty()
+                              ? Merged()
+                              : round.files.merge(sources, round.log.schema(), round.log.key(name));
+    if (!merged.status.ok() && !merged.bad_source) return merged.status;
+    const bool is_possible = planned.is_possible && merged.status.ok();
     const Proposal proposal = [&](const Snapshot& snapshot) -> std::optional<Actions> {
-        const FileChanges* const doubling = doubling_in(round.log);
-        if (doubling == nullptr) return std::nullopt;
-        Actions actions;
-        actions.info.emplace().operation = "OPTIMIZE";
+        const FileChanges* const still = stale_commit(round.log);
+        if (still == nullptr || plan_repair(round.log, *still, merges_) != planned)
+            return std::nullopt;
         const WallMs now = round.io.wall();
-        for (const std::string& path : doubling->added)
-            actions.removes.push_back({path, now, false, snapshot.files.at(path).size});
-        for (const AddFile& file : doubling->removed)
-            actions.adds.emplace_back(file).data_change = false;
+        Actions actions;
+        actions.info.emplace().operation = planned.data_change ? "DELETE" : "OPTIMIZE";
+        actions.txns.push_back({kRepairedTxn, planned.version, now});
         fence_against_optimize(round.log, now, actions);
+        if (!is_possible) return actions;
+        for (const std::string& path : planned.removed)
+            actions.removes.push_back(
+                {path, now, planned.data_change, snapshot.files.at(path).size});
+        for (const AddFile& file : planned.restored)
+            actions.adds.emplace_back(file).data_change = false;
+        if (!sources.empty())
+            actions.adds.push_back({name, merged.size, began, planned.data_change, merged.stats});
         return actions;
     };
-    if (doubling_in(round.log) == nullptr) return {};
-    return round.log.commit(round.io, proposal, round.io.wall()).status();
+    MILLRACE_TRY(round.log.commit(round.io, proposal, began).status());
+    if (is_possible) return {};
+    unrepaired_until_ = round.io.now() + milliseconds(round.settings.history_ms);
+    unrepaired_ = failure(
+        Errc::Corrupt,
+        fmt::format("version {} of {} removed files that a merge had replaced, so it has doubled "
+                    "rows or failed to delete them",
+                    planned.version, round.log.folder()),
+        fmt::format("RESTORE the table to version {}, or set table.name to build a new table",
+                    planned.version - 1));
+    return unrepaired_;
 }
 
 Status Keeper::Folder::name_skipping_columns(const Round& round) {
@@ -326,7 +345,7 @@ Status Keeper::Folder::merge_files(const Round& round, const std::vector<AddFile
         return {};
     }
     const Proposal proposal = [&](const Snapshot& snapshot) -> std::optional<Actions> {
-        if (!all_live(snapshot, sources) || doubling_in(round.log) != nullptr) return std::nullopt;
+        if (!all_live(snapshot, sources) || stale_commit(round.log) != nullptr) return std::nullopt;
         Actions actions;
         actions.info.emplace().operation = "OPTIMIZE";
         fence_against_optimize(round.log, round.io.wall(), actions);
@@ -336,7 +355,12 @@ Status Keeper::Folder::merge_files(const Round& round, const std::vector<AddFile
         return actions;
     };
     MILLRACE_TRY(round.log.commit(round.io, proposal, began).status());
-    if (round.log.snapshot().files.contains(name)) ++round.progress.merges;
+    if (!round.log.snapshot().files.contains(name)) return {};
+    ++round.progress.merges;
+    if (merges_.size() == kRememberedMergesMax) merges_.pop_front();
+    OwnMerge& remembered = merges_.emplace_back(OwnMerge{{}, name});
+    for (const AddFile& source : sources)
+        remembered.sources.push_back(source.path);
     return {};
 }
 
@@ -355,7 +379,7 @@ Status Keeper::Folder::checkpoint(const Round& round) {
     if (!due()) return {};
     // An earlier step may have failed in the middle of loading the log.
     MILLRACE_TRY(log.refresh(round.io));
-    if (!due() || doubling_in(log) != nullptr) return {};
+    if (!due() || stale_commit(log) != nullptr) return {};
     const int64_t version = log.snapshot().version;
     const WallMs since{std::max<int64_t>(round.io.wall().value, 0) -
                        settings_for(round, file_history_ms).history_ms};

@@ -15,7 +15,9 @@
 #include <parquet/arrow/writer.h>
 
 #include <algorithm>
+#include <array>
 #include <boost/json.hpp>
+#include <boost/unordered/unordered_flat_set.hpp>
 #include <exception>
 #include <utility>
 #include <vector>
@@ -479,6 +481,35 @@ void observe_batch(const arrow::RecordBatch& batch, columns::Statistics& statist
     }
 }
 
+/// The records that a merge has written.
+class SeenRecords {
+  public:
+    static constexpr size_t kRecordsMax = 3'000'000;  // about 100 MiB
+
+    /// The runs of rows that are new. A row without an offset is another writer's, and always new.
+    arrow::Result<arrow::RecordBatchVector> unseen_in(const arrow::RecordBatch& batch) {
+        const arrow::Int32Array partitions(batch.GetColumnByName("kafka_partition")->data());
+        const arrow::Int64Array offsets(batch.GetColumnByName("kafka_offset")->data());
+        const arrow::TimestampArray times(batch.GetColumnByName("kafka_timestamp")->data());
+        const auto is_new = [&](int64_t row) {
+            if (offsets.IsNull(row) || partitions.IsNull(row)) return true;
+            const int64_t time = times.IsNull(row) ? -1 : times.Value(row);
+            return seen_.insert({partitions.Value(row), offsets.Value(row), time}).second;
+        };
+        arrow::RecordBatchVector runs;
+        for (int64_t row = 0, first = 0; row <= batch.num_rows(); ++row) {
+            if (row < batch.num_rows() && is_new(row)) continue;
+            if (row > first) runs.push_back(batch.Slice(first, row - first));
+            first = row + 1;
+        }
+        if (seen_.size() <= kRecordsMax) return runs;
+        return arrow::Status::CapacityError("it has too many rows to find the repeated ones");
+    }
+
+  private:
+    boost::unordered_flat_set<std::array<int64_t, 3>> seen_;
+};
+
 class SpooledMerges final : public table::KeeperFiles {
   public:
     SpooledMerges(env::ObjectStore& store, std::string directory, JobSlot& slot)
@@ -518,6 +549,7 @@ class SpooledMerges final : public table::KeeperFiles {
         MILLRACE_TRY_ASSIGN(const auto out, transport::make_spool_file(directory_));
         std::unique_ptr<ParquetWriter> writer;
         columns::Statistics statistics(schema);
+        SeenRecords seen;
         uint64_t value_bytes = 0;
         for (size_t i = 0; i < sources.size(); ++i) {
             const auto damaged = [&](const std::string& why) {
@@ -543,10 +575,15 @@ class SpooledMerges final : public table::KeeperFiles {
                 const auto batch = without_exceptions([&] { return rows.next(); });
                 if (!batch.ok()) return damaged(batch.status().message());
                 if (*batch == nullptr) break;
-                observe_batch(**batch, statistics);
-                const auto bytes = static_cast<uint64_t>(arrow::util::TotalBufferSize(**batch));
+                auto bytes = static_cast<uint64_t>(arrow::util::TotalBufferSize(**batch));
                 value_bytes += bytes;
-                MILLRACE_TRY(writer->write_arrow(**batch, bytes));
+                const auto runs = sources[i].may_repeat ? seen.unseen_in(**batch)
+                                                        : arrow::RecordBatchVector{*batch};
+                if (!runs.ok()) return damaged(runs.status().message());
+                for (const auto& run : *runs) {
+                    observe_batch(*run, statistics);
+                    MILLRACE_TRY(writer->write_arrow(*run, std::exchange(bytes, 0)));
+                }
             }
         }
         MILLRACE_ASSERT(writer != nullptr, "a merge has a source");

@@ -8,6 +8,7 @@
 #include <arrow/record_batch.h>
 #include <arrow/type.h>
 #include <arrow/util/key_value_metadata.h>
+#include <parquet/arrow/schema.h>
 #include <parquet/arrow/writer.h>
 #include <parquet/properties.h>
 
@@ -130,6 +131,19 @@ int64_t count_arrow_leaves(const ::arrow::FieldVector& fields) {
     return count;
 }
 
+/// Parquet's bounds leave NaN out, so readers would skip rows that have it.
+::arrow::Status omit_bounds_of_floats(const ::arrow::Schema& schema,
+                                      ::parquet::WriterProperties::Builder& properties) {
+    std::shared_ptr<::parquet::SchemaDescriptor> leaves;
+    ARROW_RETURN_NOT_OK(::parquet::arrow::ToParquetSchema(&schema, *properties.build(), &leaves));
+    for (int i = 0; i < leaves->num_columns(); ++i) {
+        const ::parquet::Type::type type = leaves->Column(i)->physical_type();
+        if (type == ::parquet::Type::FLOAT || type == ::parquet::Type::DOUBLE)
+            properties.disable_statistics(leaves->Column(i)->path());
+    }
+    return ::arrow::Status::OK();
+}
+
 Result<std::unique_ptr<::parquet::arrow::FileWriter>> open_on_sink(
     const ::arrow::Schema& schema, std::shared_ptr<ParquetFileSink> sink, ::arrow::MemoryPool* pool,
     bool for_large_rows) {
@@ -145,6 +159,7 @@ Result<std::unique_ptr<::parquet::arrow::FileWriter>> open_on_sink(
         ->data_pagesize(std::clamp(kAllPagesBytes / leaves, kOnePageBytesMin, kOnePageBytesMax))
         ->disable_dictionary("kafka_offset")
         ->enable_store_decimal_as_integer();  // as Iceberg's specification asks
+    MILLRACE_TRY(from_arrow(omit_bounds_of_floats(schema, properties), "begin a Parquet file"));
     if (for_large_rows) properties.disable_dictionary()->disable_statistics();
     auto writer = ::parquet::arrow::FileWriter::Open(
         schema, pool, std::move(sink), properties.build(),

@@ -11,8 +11,12 @@ using namespace millrace::table;  // NOLINT(google-build-using-namespace)
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     const std::string_view text(reinterpret_cast<const char*>(data), size);
     MILLRACE_ASSERT(parse_last_checkpoint(text).value_or(0) >= 0, "a version is not negative");
-    const auto actions = parse_actions(text);
+    auto actions = parse_actions(text);
     if (!actions) return 0;
+    // These are only read.
+    if (actions->info) actions->info->by_other_engine = actions->info->by_delta_rs = false;
+    for (AddFile& file : actions->adds)
+        file.has_deletion_vector = false;
     const auto again = parse_actions(action_lines(*actions));
     MILLRACE_ASSERT(again && *again == *actions, "actions survive their text");
 

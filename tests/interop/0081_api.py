@@ -363,7 +363,7 @@ def test_the_list_is_what_is_served(world: World) -> None:
             body = operation.get("requestBody", {}).get("content", {}).get("application/json", {}).get("schema", {})
             for name in [*names, *body.get("properties", {})]:
                 option = "--" + re.sub("([A-Z])", lambda letter: "-" + letter[1].lower(), name)
-                operand = name.upper() in shown or name == "plan"
+                operand = name.upper() in shown or name in ("plan", "schema")  # these are files
                 check(option in shown or operand, f"{words[0]} has no {option}")
     node.stop()
 

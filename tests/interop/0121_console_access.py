@@ -138,7 +138,8 @@ def test_read_only_mode(world: World) -> None:
             status, response, _ = api.ask(method.upper(), re.sub(r"{\w+}", "orders", path))
             if status != 403 or "read-only" not in response["error"]:
                 allowed.add(path)
-    check_equal(allowed, {"/session", "/reassignments/plan", "/topics/{topic}/search"}, "routes that are not rejected")
+    only_read = {"/session", "/reassignments/plan", "/schemas/{subject}/check", "/topics/{topic}/search"}
+    check_equal(allowed, only_read, "routes that are not rejected")
     api.get("/topics/missing/stream?count=1", 404)
     check_equal([one["name"] for one in api.get("/topics?excludeInternal=true")["items"]], ["orders"], "topics")
 

@@ -151,7 +151,7 @@ def test_pages_link_what_belongs_together(world):
         page.get_by_role("link", name="orders", exact=True).click()
         view.shows(r"[1-9]\S* KiB\s+remote size")
         view.shows(re.escape(store.location("tables/orders")))
-        for name, target in (("Table", "/tables"), ("Tiered storage", "/tiers"), ("readers", "/groups/readers")):
+        for name, target in (("Table", "/tables/orders"), ("Tiered storage", "/tiers"), ("readers", "/groups/readers")):
             link = page.locator("main a", has_text=re.compile(f"^{name}$"))
             check_equal(link.get_attribute("href"), target, f"the link {name}")
         page.get_by_role("link", name="Schemas").click()

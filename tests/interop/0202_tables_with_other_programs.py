@@ -45,6 +45,40 @@ def test_deltalake_beside_capture(world):
     shared.check_snapshots()
 
 
+def after_a_merge(world):
+    """Returns the table and the version before its merge. The keeper does not look until produce_again()."""
+    shared = SharedTable(world)
+    shared.send(15)
+    version = shared.table.version()
+    shared.send()
+    wait_for(shared.table.merges, "a merge", SECONDS)
+    shared.table.wait_for_iceberg()
+    shared.cluster.run("topic", "alter", "t", "-c", "table.commit.interval.ms=3600000")
+    return shared, version
+
+
+def produce_again(shared):
+    shared.cluster.run("topic", "alter", "t", "-c", "table.commit.interval.ms=100")
+    shared.send()
+    wait_for(lambda: shared.table.count() == len(shared.rows), "the repair", SECONDS)
+    shared.judge("after the repair")
+
+
+def test_rows_that_a_stale_optimize_has_doubled_go_also_after_a_delete(world):
+    shared, version = after_a_merge(world)
+    check(shared.table.ask("optimize", version=version), "deltalake has noticed the conflict")
+    shared.table.ask("change", operation="delete", predicate="n = 0")
+    shared.rows.pop(0)
+    produce_again(shared)
+
+
+def test_a_stale_delete_of_all_rows_takes_effect(world):
+    shared, version = after_a_merge(world)
+    shared.table.ask("change", operation="delete", version=version)
+    del shared.rows[:30]
+    produce_again(shared)
+
+
 @long_only
 def test_a_table_of_the_last_release_is_continued(world):
     released = Program(path=os.environ.get("MILLRACE_RELEASED") or skip("MILLRACE_RELEASED names no earlier release"))

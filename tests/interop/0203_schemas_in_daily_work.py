@@ -160,6 +160,11 @@ def test_console(world):
         press(console, "Produce")
         console.shows("Record produced")
         node.run("produce", "orders", stdin="no schema\n")
+        node.create("checked", 1, (("confluent.value.schema.validation", "true"),))
+        rest = Rest(int(node.address.rsplit(":", 1)[1]))
+        rest.headers["Content-Type"] = "application/json"
+        refused = rest.ask("POST", "/api/v1/topics/checked/records", {"value": "no schema"})
+        check_equal(refused[0], 400, f"the status of a record that is rejected: {refused}")
         wait_for(lambda: node.json("table", "status")["items"][0]["deadLetters"], "the dead letter", SECONDS)
         console.open("/tables/orders")
         console.shows(r"(?s)DeltaTable\(.*do not start with byte 0.*note\s+string")

@@ -60,6 +60,7 @@ constexpr Row kRows[] = {
     {ErrorCode::DelegationTokenAuthorizationFailed,
      "Grant CREATE_TOKENS on the token's owner: millrace acl add USER create-tokens user:OWNER"},
     {ErrorCode::DelegationTokenExpired, "Create a new token: millrace token create"},
+    {ErrorCode::InvalidRecord, "Correct the record, or the topic config that rejects it."},
     {ErrorCode::MessageTooLarge, "Send smaller records, or raise the topic's max.message.bytes."},
 };
 

@@ -28,7 +28,7 @@ FLOORS = {
     "storage": (3, "ports", ("base", "env", "record")),
     "plans": (4, "pure", ("base", "wire", "placement")),
     "balancer": (5, "pure", ("base", "placement", "plans")),
-    "metadata": (4, "pure", ("base", "wire", "placement")),
+    "metadata": (4, "pure", ("base", "wire", "columns", "placement")),
     "quorum": (4, "ports", ("base", "env", "record", "wire", "raft", "storage")),
     "tiering": (5, "pure", ("base", "env", "record", "wire", "security", "storage", "metadata")),
     "config": (5, "pure", ("base", "record", "security", "objects", "metadata")),
@@ -40,7 +40,7 @@ FLOORS = {
     "control": (6, "ports", ("base", "env", "record", "wire", "raft", "metadata", "quorum", "config")),
     "broker": (7, "ports", ("base", "env", "record", "wire", "raft", "storage", "placement",
                             "metadata", "quorum", "config", "replication", "coordinator", "telemetry", "format",
-                            "security", "control", "dedup", "share")),
+                            "security", "control", "dedup", "share", "worker_link")),
     # env: handlers read the shard's clock, arm the deadline of a request, and ask a disk for its room.
     "api": (8, "ports", ("base", "env", "record", "wire", "security", "metadata", "quorum", "config",
                          "coordinator", "telemetry", "control", "broker", "share")),

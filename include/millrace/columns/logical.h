@@ -37,6 +37,9 @@ struct Logical {
     Type column_type() const;
 };
 
+/// The column of Meaning::DecimalText.
+Type digits_type();
+
 inline constexpr std::string_view kConnectPrecision = "connect.decimal.precision";
 
 }  // namespace millrace::columns

@@ -55,13 +55,14 @@ enum class Kind : uint8_t {
     Map,
 };
 
-/// What a string, a struct or a boolean of format registry holds.
+/// What a column holds, beyond its type.
 enum class Form : uint8_t {
-    Unknown,  // made by an older release, by another writer, or for another format
-    Plain,
+    Unknown,  // declared, or made by an older release or another writer
+    Plain,    // a date, timestamp or decimal is not parsed from text or counted from a number
     /// A string has JSON text. A struct has a member for each branch of a union. A boolean is true
     /// for a record or message, which had no fields when the column was added.
     Wrapped,
+    Digits,  // a string has a decimal that no decimal column can hold
 };
 
 struct Field;

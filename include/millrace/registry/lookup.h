@@ -9,6 +9,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -51,8 +52,8 @@ std::string error_message(const Response& response);
 
 /// The member `id` of a response, or 0.
 int32_t id_in(const Response& response);
-/// Whether the response is a list with this subject.
-bool lists_subject(const Response& response, std::string_view subject);
+/// Whether the response's list has this subject. Nothing if it is no list.
+std::optional<bool> lists_subject(const Response& response, std::string_view subject);
 
 struct ReferencedSchema {
     std::string name;  // by which it is imported: a file name, a full name or a URL

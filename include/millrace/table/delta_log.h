@@ -61,8 +61,8 @@ struct FileChanges {
     std::vector<std::string> added{};
     std::vector<AddFile> removed{};
     bool data_change = false;
-    /// It rewrote a file that an earlier version had rewritten, so those rows are there twice.
-    bool doubles_rows = false;
+    /// Files that it rewrote or deleted although an earlier version had replaced them.
+    std::vector<std::string> removed_again{};
 };
 
 class DeltaLog {

@@ -48,6 +48,8 @@ struct KeeperSettings {
 struct MergeSource {
     std::string key;
     std::optional<int64_t> rows;  // by the log's statistics
+    /// Leave out the records that such a source has given already: by partition, offset and time.
+    bool may_repeat = false;
 };
 
 struct Merged {

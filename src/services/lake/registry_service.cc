@@ -163,8 +163,13 @@ void RegistryCalls::find_subject(const broker::SchemaUse& use, Respond respond) 
             return done({ErrorCode::NetworkException, registry::error_message(*response)});
         if (const int32_t id = use.guid.empty() ? 0 : registry::id_in(*response); id > 0)
             return find_subject({use.subject, id, {}}, std::move(done));
-        const bool is_listed = registry::lists_subject(*response, use.subject);
-        done({is_listed ? ErrorCode::None : ErrorCode::InvalidRecord, {}});
+        // An outside registry need not tell the id of a GUID.
+        const bool is_denied =
+            response->status == 404 || (!use.guid.empty() && response->body.starts_with('{'));
+        const auto is_listed = is_denied ? false : registry::lists_subject(*response, use.subject);
+        if (!is_listed)
+            return done({ErrorCode::NetworkException, "its response is no list of subjects"});
+        done({*is_listed ? ErrorCode::None : ErrorCode::InvalidRecord, {}});
     };
     on_request({"GET", path}, may_read, std::move(conclude));
 }

@@ -123,13 +123,13 @@ def add_column(place, name):
     delta_table(place).alter.add_columns([Field(name, "string")])
 
 
-def change(place, operation, **arguments):
+def change(place, operation, version=None, **arguments):
     """One of deltalake's operations. It is repeated if it loses to a commit of the broker."""
     import pyarrow
     from deltalake.exceptions import CommitFailedError
 
     for attempts_left in range(20, -1, -1):
-        table = delta_table(place)
+        table = delta_table(place, version)
         try:
             if operation == "merge":
                 merging = table.merge(pyarrow.table(arguments), "s.n = t.n", "s", "t")

@@ -121,6 +121,10 @@ TEST(Encoding, AMismatchNamesItsPlace) {
             one_avro_field(R"({"type":"bytes","logicalType":"decimal","precision":4,"scale":2})"),
             R"({"a":1.005})"),
         "'decimal'"));
+    EXPECT_TRUE(
+        says(encoded(one_avro_field(R"({"type":"bytes","logicalType":"decimal","precision":50})"),
+                     R"({"a":"1e99"})"),
+             "'decimal'"));
     const SchemaSource order = any_json_schema(
         R"({"required":["n"],"properties":{"n":{"minimum":1},"s":{"pattern":"^x"}}})");
     EXPECT_EQ(encoded(order, R"({ "n": 1 })"), R"({"n":1})");

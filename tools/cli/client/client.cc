@@ -448,6 +448,7 @@ int exit_code_of(ErrorCode code) {
         {ErrorCode::TopicAlreadyExists, kConflict},
         {ErrorCode::NonEmptyGroup, kConflict},
         {ErrorCode::GroupSubscribedToTopic, kConflict},
+        {ErrorCode::InvalidRecord, kUsage},
         {ErrorCode::RequestTimedOut, kNoConnection},
     };
     for (const Row& row : kRows) {
