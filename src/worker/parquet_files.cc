@@ -17,8 +17,8 @@
 #include <algorithm>
 #include <array>
 #include <boost/json.hpp>
-#include <boost/unordered/unordered_flat_set.hpp>
 #include <exception>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -484,7 +484,7 @@ void observe_batch(const arrow::RecordBatch& batch, columns::Statistics& statist
 /// The records that a merge has written.
 class SeenRecords {
   public:
-    static constexpr size_t kRecordsMax = 3'000'000;  // about 100 MiB
+    static constexpr size_t kRecordsMax = 3'000'000;  // about 190 MiB
 
     /// The runs of rows that are new. A row without an offset is another writer's, and always new.
     arrow::Result<arrow::RecordBatchVector> unseen_in(const arrow::RecordBatch& batch) {
@@ -507,7 +507,7 @@ class SeenRecords {
     }
 
   private:
-    boost::unordered_flat_set<std::array<int64_t, 3>> seen_;
+    std::set<std::array<int64_t, 3>> seen_;
 };
 
 class SpooledMerges final : public table::KeeperFiles {
