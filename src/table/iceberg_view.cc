@@ -62,7 +62,8 @@ int64_t IcebergView::version() const {
     return metadata_.snapshots.empty() ? -1 : metadata_.snapshots.back().id - 1;
 }
 
-Status IcebergView::publish(Io& io, const DeltaLog& log, const KeeperSettings& settings) {
+Status IcebergView::publish(Io& io, const DeltaLog& log, KeeperFiles& files,
+                            const KeeperSettings& settings) {
     if (listed_ && io.now() - *listed_ >= milliseconds(settings.limits.expiry_every_ms))
         listed_.reset();
     // The hint saves a listing while it names what this object knows.
@@ -82,6 +83,7 @@ Status IcebergView::publish(Io& io, const DeltaLog& log, const KeeperSettings& s
             manifests_.reset();
         }
         if (version() < log.snapshot().version) {
+            MILLRACE_TRY(copies_.update(io, log, files));
             MILLRACE_TRY_ASSIGN(const bool put, put_next(io, log, settings, hint));
             if (!put) continue;
         }
@@ -112,7 +114,7 @@ class IcebergView::Draft {
   public:
     Draft(Io& io, const DeltaLog& log, const KeeperSettings& settings, const IcebergView& view,
           std::optional<FilesByPath> before)
-        : metadata(view.metadata_), io_(io), log_(log), settings_(settings) {
+        : metadata(view.metadata_), io_(io), log_(log), settings_(settings), copies_(view.copies_) {
         if (!before) return;
         files_ = *std::move(before);
         const auto is_live = [this](const auto& file) { return files_.contains(file.first); };
@@ -220,11 +222,13 @@ class IcebergView::Draft {
                            "wait until the file is rewritten, or run OPTIMIZE on the table");
         }
         const std::string plain = percent_decoded(file.path);
-        entries.push_back(
-            {status, added_by,
-             is_inside(file.path) ? absolute_location(settings_, log_.key(plain)) : plain,
-             file.size, *rows, column_facts(file.stats, log_.schema())});
-        manifest.file.of(status).add({1, *rows, file.size});
+        const env::ObjectEntry* const copy = copies_.find(file.path);
+        const std::string key = copy != nullptr ? copy->key : log_.key(plain);
+        const int64_t size = copy != nullptr ? static_cast<int64_t>(copy->size) : file.size;
+        entries.push_back({status, added_by,
+                           is_inside(file.path) ? absolute_location(settings_, key) : plain, size,
+                           *rows, column_facts(file.stats, log_.schema())});
+        manifest.file.of(status).add({1, *rows, size});
         if (status == EntryStatus::Deleted) return {};
         manifest.live[file.path] = added_by;
         manifest.file.lowest_sequence = std::min(manifest.file.lowest_sequence, added_by);
@@ -234,6 +238,7 @@ class IcebergView::Draft {
     Io& io_;
     const DeltaLog& log_;
     const KeeperSettings& settings_;
+    const IcebergCopies& copies_;
     FilesByPath files_;                        // the live ones
     std::map<std::string, int64_t> unlisted_;  // of those, the ones that are in no manifest
 };

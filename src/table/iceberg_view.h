@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "table/expiry.h"
+#include "table/iceberg_copies.h"
 #include "table/iceberg_manifests.h"
 #include "table/iceberg_metadata.h"
 
@@ -24,7 +25,7 @@ inline constexpr int kPublishAttemptsMax = 3;
 class IcebergView {
   public:
     /// REQUIRES: the table exists, and its column ids are committed.
-    Status publish(Io& io, const DeltaLog& log, const KeeperSettings& settings);
+    Status publish(Io& io, const DeltaLog& log, KeeperFiles& files, const KeeperSettings& settings);
     /// Deletes what no reader has been directed to for limits.superseded_ms.
     Result<Deleted> expire(Io& io, const DeltaLog& log, const KeeperLimits& limits) const;
     /// The Delta version that was last seen published, or -1.
@@ -46,6 +47,7 @@ class IcebergView {
 
     int64_t number_ = 0;  // of the newest metadata file
     IcebergMetadata metadata_;
+    IcebergCopies copies_;
     /// Those of metadata_'s current snapshot, if this object wrote it.
     std::optional<std::vector<Manifest>> manifests_;
     std::optional<Instant> listed_;  // none: number_ is not to be trusted

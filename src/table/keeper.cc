@@ -33,8 +33,6 @@ constexpr const char* kOptimizedTxn = "millrace:optimized-by-deltalake";
 constexpr int64_t kFencedAfterOptimizeMs = 8 * kDayMs;
 /// Before a merge that failed is tried again.
 constexpr Backoff kMergePause{seconds(1), seconds(600)};
-/// No further file of another writer is examined or rewritten in a round that has taken so long.
-constexpr Duration kRewritingTimeMax = seconds(10);
 constexpr size_t kBadSourcesMax = 1000;
 constexpr size_t kExpiredFilesMax = 10'000;  // in one commit
 
@@ -91,9 +89,8 @@ class Keeper::Folder {
         // Iceberg comes first because readers wait for it, and again for the keeper's own commits.
         for (const auto step :
              {&Folder::commit_ids, &Folder::repair, &Folder::name_skipping_columns,
-              &Folder::rewrite_views, &Folder::publish, &Folder::apply_retention, &Folder::merge,
-              &Folder::publish_again, &Folder::checkpoint, &Folder::delete_old_metadata,
-              &Folder::delete_old_files}) {
+              &Folder::publish, &Folder::apply_retention, &Folder::merge, &Folder::publish_again,
+              &Folder::checkpoint, &Folder::delete_old_metadata, &Folder::delete_old_files}) {
             if (round.log.snapshot().version < 0) return true;
             const Status status = (this->*step)(round);
             check_invariants();
@@ -126,7 +123,8 @@ class Keeper::Folder {
     Status publish(const Round& round) {
         publish_tried_ = round.log.snapshot().version;
         if (!round.log.ids_committed() || stale_commit(round.log) != nullptr) return {};
-        MILLRACE_TRY(iceberg_.publish(round.io, round.log, settings_for(round, file_history_ms)));
+        MILLRACE_TRY(iceberg_.publish(round.io, round.log, round.files,
+                                      settings_for(round, file_history_ms)));
         round.log.forget_changes(iceberg_.version());
         return {};
     }
@@ -137,10 +135,8 @@ class Keeper::Folder {
 
     Status repair(const Round& round);
     Status name_skipping_columns(const Round& round);
-    Status rewrite_views(const Round& round);
     Status apply_retention(const Round& round);
     Status merge(const Round& round);
-    Status put_merges_off(const Round& round, Status failed);
     Status merge_files(const Round& round, const std::vector<AddFile>& sources);
     Status checkpoint(const Round& round);
     Status delete_old_metadata(const Round& round);
@@ -151,7 +147,6 @@ class Keeper::Folder {
     OwnMerges merges_;
     Status unrepaired_;  // is reported until the next time
     Instant unrepaired_until_;
-    std::set<std::string> without_views_;  // live files of other writers
     int64_t publish_tried_ = -1;
     std::optional<Instant> retained_;
     std::optional<Instant> expired_;
@@ -226,43 +221,6 @@ Status Keeper::Folder::name_skipping_columns(const Round& round) {
     return round.log.commit(round.io, proposal, round.io.wall()).status();
 }
 
-/// deltalake's DELETE and UPDATE write Arrow's view types into a file's footer. pyiceberg then
-/// fails to join its rows with those of other files.
-Status Keeper::Folder::rewrite_views(const Round& round) {
-    if (!round.log.ids_committed() || round.io.now() < merge_after_) return {};
-    const auto is_gone = [&](const std::string& path) {
-        return !round.log.snapshot().files.contains(path);
-    };
-    std::erase_if(without_views_, is_gone);
-    std::vector<AddFile> unknown;
-    for (const auto& [path, file] : round.log.snapshot().files) {
-        if (!is_own_file_name(path) && is_inside(path) && !without_views_.contains(path) &&
-            !bad_sources_.contains(path)) {
-            unknown.push_back(file);
-        }
-    }
-    const Instant until = round.io.now() + kRewritingTimeMax;
-    for (const AddFile& file : unknown) {
-        if (round.io.now() >= until || is_gone(file.path)) break;
-        MILLRACE_TRY_ASSIGN(
-            const bool has_views,
-            round.files.has_view_types(round.log.key(percent_decoded(file.path)), file.size));
-        if (!has_views) {
-            without_views_.insert(file.path);
-        } else if (Status status = merge_files(round, {file}); !status.ok()) {
-            return put_merges_off(round, std::move(status));
-        }
-    }
-    return {};
-}
-
-Status Keeper::Folder::put_merges_off(const Round& round, Status failed) {
-    merge_after_ = round.io.now() + merge_pause_.take();
-    // While it waits, its failure must not end later rounds.
-    merge_failure_ = Status(Errc::Busy, failed.message());
-    return failed;
-}
-
 Status Keeper::Folder::apply_retention(const Round& round) {
     const int64_t retention_ms = round.settings.retention_ms;
     const Instant began = round.io.now();
@@ -316,7 +274,13 @@ Status Keeper::Folder::merge(const Round& round) {
     // One merge a round: the next turn waits for it.
     const auto sources = choose_merge(round.log.snapshot(), round.settings, left_out);
     merge_failure_ = sources.empty() ? Status() : merge_files(round, sources);
-    if (!merge_failure_.ok()) return put_merges_off(round, merge_failure_);
+    if (!merge_failure_.ok()) {
+        merge_after_ = round.io.now() + merge_pause_.take();
+        Status failed = merge_failure_;
+        // While it waits, its failure must not end later rounds.
+        merge_failure_ = Status(Errc::Busy, failed.message());
+        return failed;
+    }
     merge_pause_.reset();
     return bad_sources_.empty() ? Status() : bad_sources_.begin()->second;
 }
@@ -424,8 +388,11 @@ Status Keeper::Folder::delete_old_files(const Round& round) {
     }
     MILLRACE_TRY_ASSIGN(const Deleted deleted,
                         vacuum(round.io, round.log, settings_for(round, file_history_ms)));
-    round.progress.objects_deleted += deleted.objects;
-    if (!deleted.more) vacuumed_ = began;
+    MILLRACE_TRY_ASSIGN(
+        const Deleted copies,
+        IcebergCopies::expire(round.io, round.log, settings_for(round, file_history_ms)));
+    round.progress.objects_deleted += deleted.objects + copies.objects;
+    if (!deleted.more && !copies.more) vacuumed_ = began;
     return {};
 }
 

@@ -5,7 +5,7 @@
 import os
 
 from cluster import THIS_BUILD, Program
-from harness import check, long_only, main, skip, wait_for
+from harness import check, check_equal, long_only, main, skip, wait_for
 from table_readers import SECONDS
 from table_sharing import SharedTable
 
@@ -23,6 +23,7 @@ def test_deltalake_beside_capture(world):
         shared.judge(f"after {operation}")
 
     run("delete", lambda: shared.rows.pop(1), predicate="n = 1")
+    check_equal(table.merges(), 0, "rewrites, to which deltalake's next DELETE would lose")
     run("update", lambda: shared.rows[1].update(s="new"), predicate="n = 2", new_values={"s": "new"})
     run("merge", lambda: shared.rows[2].update(x=0.5), n=[3], x=[0.5])
     version, count = table.version(), len(shared.rows)

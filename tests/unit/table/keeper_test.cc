@@ -341,7 +341,7 @@ TEST(Keeper, IcebergKeepsManifestsAndCorrectsItsHint) {
     EXPECT_EQ(lake.iceberg().location, "s3://copy/t/_iceberg");
 }
 
-TEST(Keeper, RewritesAnotherWritersFileWithViewTypes) {
+TEST(Keeper, IcebergListsACopyOfAFileWithViewTypes) {
     Lake lake;
     lake.append("a");
     Actions foreign;
@@ -351,10 +351,30 @@ TEST(Keeper, RewritesAnotherWritersFileWithViewTypes) {
     }
     lake.commit(foreign);
     ASSERT_TRUE(lake.round().ok());
-    EXPECT_FALSE(lake.loaded().files.contains("view.parquet"));
-    EXPECT_TRUE(lake.loaded().files.contains("plain.parquet"));
-    EXPECT_EQ(lake.rows(), "abb");
-    lake.expect_level();
+    const auto copies = [&] { return lake.objects.keys("t/_iceberg/data/"); };
+    const auto listed = [&] {
+        return lake.named(lake.manifests(lake.iceberg().snapshots.back()).at(0), ".parquet");
+    };
+    ASSERT_EQ(copies().size(), 1U);
+    EXPECT_TRUE(lake.loaded().files.contains("view.parquet"));
+    EXPECT_EQ(std::ranges::count(listed(), copies()[0]), 1);
+    EXPECT_EQ(std::ranges::count(listed(), "t/view.parquet"), 0);
+
+    lake.keeper = Keeper();
+    lake.pass(8 * kDayMs);
+    lake.append("c");
+    ASSERT_TRUE(lake.round().ok());
+    ASSERT_EQ(copies().size(), 1U);
+    EXPECT_EQ(std::ranges::count(listed(), copies()[0]), 1);
+
+    Actions deletion;
+    deletion.removes.push_back({"view.parquet", lake.wall(), true});
+    lake.commit(deletion);
+    for (const size_t left : {1U, 0U}) {
+        lake.pass(4 * kDayMs);
+        ASSERT_TRUE(lake.round().ok());
+        EXPECT_EQ(copies().size(), left);
+    }
 }
 
 TEST(Keeper, AnIdleRoundWritesNothing) {
