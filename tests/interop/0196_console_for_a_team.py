@@ -154,7 +154,7 @@ def test_pages_link_what_belongs_together(world):
         for name, target in (("Table", "/tables/orders"), ("Tiered storage", "/tiers"), ("readers", "/groups/readers")):
             link = page.locator("main a", has_text=re.compile(f"^{name}$"))
             check_equal(link.get_attribute("href"), target, f"the link {name}")
-        page.get_by_role("link", name="Schemas").click()
+        page.get_by_role("navigation", name="topic pages").get_by_role("link", name="Schemas").click()
         view.shows(r'(?s)AVRO, version 1, id 1.*"string"')
         view.open("/groups/workers")
         page.get_by_role("link", name="dlq.orders").click()
