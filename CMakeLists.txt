@@ -12,7 +12,7 @@ add_subdirectory(tools/cli)
 # Floors bottom up (docs/architecture.md). A floor may link only what its own CMakeLists.txt names.
 set(MILLRACE_FLOORS base env record wire worker_link dedup share columns security objects transport raft placement
                     plans balancer registry table storage metadata tiering quorum config replication coordinator
-                    telemetry format control broker api services admin node net app)
+                    mirroring telemetry format control broker api services admin node net app)
 if(MILLRACE_WITH_WORKER)
     list(APPEND MILLRACE_FLOORS schema worker)
 endif()

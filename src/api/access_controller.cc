@@ -10,6 +10,7 @@
 #include <variant>
 
 #include "api/access.h"
+#include "api/controller_call.h"
 #include "api/lookup.h"
 #include "api/served_apis.h"
 #include "millrace/metadata/config_def.h"
@@ -270,7 +271,7 @@ bool admit(const Context& context, wire::AlterConfigsRequest& request,
 
 bool admit(const Context& context, wire::IncrementalAlterConfigsRequest& request,
            Reply<wire::IncrementalAlterConfigsResponse>& reply) {
-    return check_altered(context, request, reply);
+    return is_mirror_change_of_node(context, request) || check_altered(context, request, reply);
 }
 
 bool admit(const Context& context, wire::DescribeConfigsRequest& request,

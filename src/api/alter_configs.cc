@@ -429,6 +429,11 @@ void handle(RequestContext&& context, wire::AlterConfigsRequest request,
 }
 void handle(RequestContext&& context, wire::IncrementalAlterConfigsRequest request,
             Reply<wire::IncrementalAlterConfigsResponse> reply) {
+    if (is_mirror_change_of_node(context, request)) {
+        metadata::Requester node = requester_of(context);
+        node.principal.clear();
+        return call_controller(context.shard(), std::move(request), std::move(node), std::move(reply));
+    }
     alter(std::move(context), std::move(request), std::move(reply));
 }
 

@@ -7,6 +7,7 @@
 #include "millrace/base/reply.h"
 #include "millrace/broker/shard.h"
 #include "millrace/control/controller_link.h"
+#include "millrace/metadata/mirror_change.h"
 
 namespace millrace::api {
 
@@ -14,6 +15,14 @@ namespace millrace::api {
 inline bool is_own_request_of_node(const RequestContext& context) {
     return context.connection->kind == ListenerKind::Controller && !context.connection->forwarded &&
            context.client_id().starts_with("broker-");
+}
+
+/// From anybody else, the field is ignored.
+inline bool is_mirror_change_of_node(const RequestContext& context,
+                                     const wire::IncrementalAlterConfigsRequest& request) {
+    return metadata::has_mirror_change(request) && is_own_request_of_node(context) &&
+           context.may_see(security::Operation::ClusterAction, security::ResourceType::Cluster,
+                           security::kClusterResource);
 }
 
 inline metadata::Requester requester_of(const RequestContext& context) {

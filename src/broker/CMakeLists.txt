@@ -11,6 +11,8 @@ millrace_floor(broker
            client/relay.cc client/topic_appends.cc client/topic_follower.cc
            captured_offsets.cc client/group_offsets.cc client/conditional_append.cc remote_reads.cc
            partition_tier.cc tier_requests.cc tiered_starts.cc
+           mirror/mirror_fetcher.cc mirror/mirror_host.cc mirror/mirror_reports.cc mirror/partition_mirror.cc
+           mirror/source_client.cc mirror/source_lane.cc
            partition_schemas.cc schema_uses.cc
            dedup_windows.cc window_rebuild.cc share/share_dead_letters.cc share/share_settings.cc
            share/share_state_client.cc
@@ -22,4 +24,4 @@ millrace_floor(broker
            repair/eligibility.cc repair/log_repair.cc repair/log_scrubber.cc repair/patch_search.cc
            repair/replica_reads.cc
     DEPS base env record wire raft storage placement metadata quorum config replication coordinator
-         telemetry format control dedup share worker_link)
+         telemetry format control dedup share worker_link security mirroring)

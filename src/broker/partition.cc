@@ -56,6 +56,7 @@ Partition::~Partition() {
 
 void Partition::set_settings(std::shared_ptr<const TopicSettings> settings) {
     settings_ = std::move(settings);
+    is_mirrored_ = settings_->is_mirrored;
     log_->set_config(settings_->log);
     hold_uncaptured();
     const NodeId self = host_.node_id;
@@ -96,7 +97,7 @@ Status Partition::apply(const metadata::PartitionImage& image) {
     const bool leads = image.leader == host_.node_id && !must_ask_store(image.leader_epoch);
     if (!leads || !leader_ || image.leader_epoch != leader_epoch_) {
         // An image may skip epochs, and another broker may have led in those.
-        const bool stays = leads && leader_ && image.leader_epoch.value - 1 == leader_epoch_.value;
+        const bool stays = leads && leader_ && image.leader_epoch.value - 1 == leader_epoch_.value && !pending_cut();
         const Status status = stays ? lead_next_epoch(image) : leads ? become_leader(image) : become_follower(image);
         if (queue_.awaits_election() && leader_epoch_ >= queue_.expected_epoch()) end_election_wait();
         return status;
@@ -120,6 +121,7 @@ Status Partition::become_leader(const metadata::PartitionImage& image) {
     partition_epoch_ = image.partition_epoch;
     leader_id_ = image.leader;
     hold_uncaptured();
+    if (const std::optional<Offset> cut = pending_cut()) MILLRACE_TRY(cut_mirrored(*cut));
     if (Status status = log_->assign_leader_epoch(leader_epoch_, log_->log_end_offset());
         !status.ok()) {
         fail(status);
@@ -272,6 +274,7 @@ void Partition::append_of_client(AppendRecords::Part& part, int16_t acks) {
     ProduceOutcome& outcome = part.outcome;
     ErrorCode closed = check_epoch(-1, true);
     const bool leads = closed == ErrorCode::None;
+    if (is_mirrored_ && leads) [[unlikely]] return refuse_mirrored(outcome);
     if (leads && acks == -1) closed = leader_->check_acks_all();
     if (closed != ErrorCode::None) {
         outcome = {};  // what was found in the contents elsewhere does not matter
@@ -387,7 +390,7 @@ ProduceOutcome Partition::append_marker(const MarkerAppend& marker) {
     outcome.error = check_epoch(-1, true);
     if (outcome.error == ErrorCode::None) outcome.error = leader_->check_acks_all();
     if (outcome.error != ErrorCode::None) return outcome;
-    if (!settings_->topic.remote_mount_url.empty()) {
+    if (!settings_->topic.remote_mount_url.empty() || is_mirrored_) {
         // The transaction has no records here, and the next offset belongs to the other cluster.
         outcome.required = Offset(0);
         return outcome;

@@ -24,7 +24,7 @@ dedup::Rules dedup_rules_of(const config::TopicConfig& topic) {
 }  // namespace
 
 void Partition::update_dedup() {
-    const bool wanted = leader_ && !settings_->topic.dedup_header.empty();
+    const bool wanted = leader_ && !is_mirrored_ && !settings_->topic.dedup_header.empty();
     if (wanted ? dedup_ && dedup_->rules() == dedup_rules_of(settings_->topic) : !dedup_) return;
     const auto go_on = [this] { reads_window() ? end_late_turns() : give_turns(); };
     dedup_.reset();

@@ -29,10 +29,15 @@ DeletionOutcome Partition::delete_records(int64_t offset) {
     outcome.error = check_epoch(-1, true);
     if (outcome.error != ErrorCode::None) return outcome;
     const config::TopicConfig& topic = settings_->topic;
-    if (topic.cleanup_compact && !topic.cleanup_delete) {
+    if (is_mirrored_ || (topic.cleanup_compact && !topic.cleanup_delete)) {
         outcome.error = ErrorCode::PolicyViolation;
         return outcome;
     }
+    return raise_start(offset);
+}
+
+DeletionOutcome Partition::raise_start(int64_t offset) {
+    DeletionOutcome outcome;
     if (log_->is_out_of_space()) {
         // A segment cannot go before its last batches are in it: that is worth the reserve.
         if (const Status status = log_->write_out_again(); !status.ok()) fail(status);

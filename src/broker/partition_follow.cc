@@ -186,7 +186,11 @@ storage::SpaceUse Partition::copied_use() const {
 FollowResult Partition::append_fetched(const FetchedRecords& fetched, bool defers) {
     const Result<Buffer> bytes = fetched.records.flatten();
     if (!bytes.ok()) return FollowResult::Pause;
-    if (settings_->log->cleanup_compact && may_miss_tombstones(bytes->view())) return FollowResult::Stale;
+    // The leader compacts only below its high watermark. A gap above it is a mirror's, or a duplicate's.
+    if (settings_->log->cleanup_compact && log_->log_end_offset() < fetched.high_watermark &&
+        may_miss_tombstones(bytes->view())) {
+        return FollowResult::Stale;
+    }
     if (offline_) return FollowResult::Failed;
     const Offset start = std::max(log_->log_start_offset(), fetched.log_start);
     if (const auto base = begins_within(bytes->view(), start, log_->log_end_offset())) {

@@ -11,6 +11,7 @@
 #include "broker/full_disks.h"
 #include "broker/isr_changes.h"
 #include "broker/log_dir_moves.h"
+#include "broker/mirror/mirror_host.h"
 #include "broker/partition_logs.h"
 #include "broker/partition_schemas.h"
 #include "broker/repair/eligibility.h"
@@ -314,7 +315,9 @@ void Shard::apply_configs(const metadata::Changes& changes) {
         refresh_settings();
         for_each_partition([this](Partition& partition) {
             partition.set_settings(settings_for(partition.name().topic));
+            tell_mirrors(partition);
         });
+        if (mirrors_) mirrors_->on_links();
         return;
     }
     for (const metadata::ConfigTarget& resource : changes.configs) {
@@ -325,9 +328,16 @@ void Shard::apply_configs(const metadata::Changes& changes) {
         if (hosted == topics_.end()) continue;
         const auto settings = settings_for(resource.name);
         for (const auto& partition : hosted->second.by_index) {
-            if (partition) partition->set_settings(settings);
+            if (!partition) continue;
+            partition->set_settings(settings);
+            tell_mirrors(*partition);
         }
     }
+}
+
+void Shard::tell_mirrors(const Partition& partition) {
+    if (!mirrors_ && partition.settings().mirror) mirrors_ = std::make_unique<MirrorHost>(*this);
+    if (mirrors_) mirrors_->on_partition(partition);
 }
 
 void Shard::take_over_logs() {
@@ -361,6 +371,7 @@ void Shard::silence(Partition& partition) {
     const bool exists = image_->topics.partition(topic_id, index) != nullptr;
     partition.stop(exists ? ErrorCode::NotLeaderOrFollower : ErrorCode::UnknownTopicOrPartition);
     fetch_driver_->forget(topic_id, index);
+    tell_mirrors(partition);
     log_dir_moves_->forget(topic_id, index);
 }
 
@@ -394,6 +405,7 @@ void Shard::take_role(Partition& partition, const metadata::PartitionImage& stat
     if (!registered) return;
     const Status status = partition.apply(state);
     fetch_driver_->update(partition);
+    tell_mirrors(partition);
     full_disks_->on_image(partition);
     if (!status.ok()) {
         log_error(kLog, "{}: {}", partition.name().to_string(), status.to_string());
@@ -446,6 +458,7 @@ void Shard::on_directory_offline(const LogDir& dir) {
         if (partition.directory_id() != dir.id) return;
         partition.go_offline();
         fetch_driver_->update(partition);
+        tell_mirrors(partition);
     });
     log_dir_moves_->on_directory_offline(dir);
     coordinators_->on_image();
@@ -461,6 +474,7 @@ void Shard::stop_partitions() {
     coordinators_->stop();
     taken_over_ = false;
     logs_->stop();
+    mirrors_.reset();
     topics_.clear();
     topic_order_.clear();
     partition_count_ = 0;

@@ -7,6 +7,7 @@
 
 #include "millrace/base/internal_topics.h"
 #include "millrace/broker/unserved_features.h"
+#include "millrace/metadata/mirror_state.h"
 
 namespace millrace::broker {
 
@@ -128,6 +129,10 @@ std::shared_ptr<const TopicSettings> make_topic_settings(const metadata::ConfigM
     settings->follower_throttled =
         throttled(settings->topic.follower_replication_throttled_replicas);
     settings->produce = make_produce_rules(settings->topic, broker);
+    if (auto mirror = metadata::mirror_of(own)) {
+        settings->is_mirrored = !mirror->is_writable();
+        settings->mirror = std::make_shared<const metadata::MirrorTopic>(*std::move(mirror));
+    }
     // No batch fits a mounted topic. Partition::append_of_client names the reason.
     if (!settings->topic.remote_mount_url.empty()) settings->produce.max_message_bytes = 0;
     return settings;

@@ -24,9 +24,12 @@ BufferChain ServedVersions::request(int32_t correlation_id, const std::string& c
 }
 
 Result<ServedVersions> ServedVersions::parse(const Result<Buffer>& frame) {
+    return parse(frame, kServedVersionsQuery);
+}
+
+Result<ServedVersions> ServedVersions::parse(const Result<Buffer>& frame, int16_t version) {
     if (!frame.ok()) return frame.status();
-    const auto answer =
-        quorum::decode_answer<wire::ApiVersionsResponse>(*frame, kServedVersionsQuery);
+    const auto answer = quorum::decode_answer<wire::ApiVersionsResponse>(*frame, version);
     if (!answer.ok()) return answer.status();
     if (answer->api_keys.empty())
         return Status(Errc::Corrupt, "the ApiVersions response lists no APIs");

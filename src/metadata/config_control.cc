@@ -11,6 +11,7 @@
 #include "metadata/maintenance_control.h"
 #include "metadata/make_records.h"
 #include "metadata/marker_control.h"
+#include "metadata/mirror_control.h"
 #include "metadata/pipeline_control.h"
 #include "metadata/tiered_control.h"
 #include "millrace/metadata/cluster_marker.h"
@@ -57,9 +58,13 @@ bool widens_cordon(const CommandContext& context, const ConfigTarget& target,
     });
 }
 
-/// Rules of single broker keys that do not depend on the other keys.
+/// Rules of single keys, mostly of brokers, that do not depend on the other keys.
 ApiError check_broker_key(const CommandContext& context, const ConfigTarget& target,
                           const wire::ConfigRecord& record) {
+    if (is_mirror_key(target.type, record.name)) {
+        return {ErrorCode::InvalidRequest,
+                record.name + " is written by the cluster and cannot be altered by clients; use `millrace mirror`"};
+    }
     if (target.type != ConfigResource::Broker) return {};
     // Nodes recognize a controller that protects the key by its refusal for a single broker.
     if (record.name == kPlanAuthorizationKey && (!context.who.principal.empty() || !target.name.empty())) {
@@ -251,8 +256,9 @@ ApiError replace_configs(const CommandContext& context, const ConfigTarget& targ
     const ConfigMap& stored = context.image().configs.of(target);
     std::vector<Record> altered;
     std::vector<Record> deleted;
-    // A client that replaces all keys may repeat the plan's authorization and the marker, or omit them. They stay.
+    // A client that replaces all keys may repeat those that the cluster writes, or omit them. They stay.
     const auto is_protected = [&](const std::string& name) {
+        if (is_mirror_key(target.type, name)) return true;
         return target.type == ConfigResource::Broker && (name == kPlanAuthorizationKey || name == kClusterMarkerKey);
     };
     for (const auto& [name, value] : wanted) {
@@ -357,6 +363,7 @@ ApiError alter_config(const CommandContext& context, const ConfigTarget& target,
 
 CommandResult run_command(const CommandContext& context,
                           const wire::IncrementalAlterConfigsRequest& request) {
+    if (context.who.principal.empty() && has_mirror_change(request)) return run_mirror_change(context, request);
     CommandResult result;
     wire::IncrementalAlterConfigsResponse response;
     const auto twice = named_twice(request.resources);

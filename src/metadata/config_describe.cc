@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "metadata/config_layers.h"
+#include "millrace/metadata/mirror_state.h"
 
 namespace millrace::metadata {
 namespace {
@@ -106,7 +107,9 @@ ConfigEntry unknown_entry(const std::string& name, const std::string& value, Con
     entry.value = value;
     entry.source = source;
     entry.synonyms.push_back({name, value, source});
-    entry.documentation = "This release does not know the key and ignores it. You can delete it.";
+    entry.documentation = is_mirror_key(ConfigResource::Topic, name)
+                              ? "Millrace only. A part of a mirror topic's state."
+                              : "This release does not know the key and ignores it. You can delete it.";
     return entry;
 }
 

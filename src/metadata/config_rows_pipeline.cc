@@ -1,4 +1,4 @@
-// src/metadata/config_rows_pipeline.cc: keys of de-duplication, tables and the schema registry.
+// src/metadata/config_rows_pipeline.cc: keys of de-duplication, tables, schemas and mirrors.
 //
 // They are internal keys: DescribeConfigs lists them only when they are set, so that tools that
 // copy a topic's configs to Apache Kafka do not see them.
@@ -12,6 +12,14 @@ constexpr ConfigKey kPipelineKeys[] = {
     {"dedup.memory.bytes", kLong, "268435456", at_least(1'048'576), kMedium, kReadOnly, kWorks,
      "Millrace only. Memory for the de-duplication windows of all partitions that this broker "
      "leads. At the limit, the largest window forgets its oldest ids.",
+     "", true},
+    {"mirror.allowed.hosts", kString, ".*", any(), kMedium, kReadOnly, kWorks,
+     "Millrace only. A Java regular expression for the hosts that mirrors may connect to: "
+     "bootstrap servers, advertised brokers and token endpoints. It must match the whole host.",
+     "", true},
+    {"mirror.fetch.memory.bytes", kLong, "67108864", at_least(1'048'576), kLow, kReadOnly, kWorks,
+     "Millrace only. The most bytes that this broker requests from the sources of mirrors at "
+     "once. A larger batch is still copied.",
      "", true},
     {"schema.registry.acl.strict", kBoolean, "false", any(), kMedium, kReadOnly, kWorks,
      "Millrace only. With true, deleting a subject or a version needs Delete on the topic, and "
@@ -99,6 +107,14 @@ constexpr ConfigKey kPipelineTopicKeys[] = {
     {"dedup.window.ms", kLong, "3600000", at_least(1), kMedium, kClusterWide, kWorks,
      "Millrace only. How long a partition remembers a message id, by the broker's clock.", "",
      true},
+    {"mirror.link", kString, kNull, any(), kLow, kClusterWide, kWorks,
+     "Millrace only. The mirror that copies this topic. Only `millrace mirror` changes the configs "
+     "mirror.*.",
+     "", true},
+    {"mirror.origin", kString, kNull, any(), kLow, kClusterWide, kWorks,
+     "Millrace only. The source of a mirror topic: CLUSTERID:TOPICID.", "", true},
+    {"mirror.state", kString, kNull, any(), kLow, kClusterWide, kWorks,
+     "Millrace only. The state of a mirror topic. Only a stopped topic is writable.", "", true},
     {"remote.mount.topic", kString, kNull, any(), kLow, kClusterWide, kWorks,
      "Millrace only. The folder of a mounted topic below remote.mount.url: NAME-TOPICID. `millrace "
      "tier mount` sets it. It cannot be altered.",

@@ -38,17 +38,6 @@ std::optional<NodeId> node_without(const Nodes& nodes, const char* feature) {
     return std::nullopt;
 }
 
-std::optional<NodeId> broker_or_voter_without(const CommandContext& context, const char* feature) {
-    const auto& cluster = context.image().cluster;
-    std::optional<NodeId> node = node_without(cluster.brokers, feature);
-    // A controller that has left the quorum stays registered.
-    for (const NodeId voter : context.options.voters) {
-        const ControllerImage* controller = cluster.controller(voter);
-        if (!node && controller != nullptr && !controller->features.contains(feature)) node = voter;
-    }
-    return node;
-}
-
 ApiError check_nodes_know(const CommandContext& context, const char* key) {
     const std::optional<NodeId> node = broker_or_voter_without(context, kTopicKeysFeature);
     if (!node) return {};
@@ -208,6 +197,17 @@ ApiError check_brokers_can_tier(const CommandContext& context, const std::string
 }
 
 }  // namespace
+
+std::optional<NodeId> broker_or_voter_without(const CommandContext& context, const char* feature) {
+    const auto& cluster = context.image().cluster;
+    std::optional<NodeId> node = node_without(cluster.brokers, feature);
+    // A controller that has left the quorum stays registered.
+    for (const NodeId voter : context.options.voters) {
+        const ControllerImage* controller = cluster.controller(voter);
+        if (!node && controller != nullptr && !controller->features.contains(feature)) node = voter;
+    }
+    return node;
+}
 
 ApiError check_pipeline_configs(const CommandContext& context, const std::string& topic,
                                 const ConfigMap& wanted) {

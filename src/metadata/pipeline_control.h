@@ -12,4 +12,7 @@ namespace millrace::metadata {
 ApiError check_pipeline_configs(const CommandContext& context, const std::string& topic,
                                 const ConfigMap& wanted);
 
+/// One whose registration lacks the feature.
+std::optional<NodeId> broker_or_voter_without(const CommandContext& context, const char* feature);
+
 }  // namespace millrace::metadata

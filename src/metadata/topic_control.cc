@@ -13,6 +13,7 @@
 #include "metadata/wire_nodes.h"
 #include "millrace/base/internal_topics.h"
 #include "millrace/metadata/maintenance.h"
+#include "millrace/metadata/mirror_state.h"
 #include "millrace/metadata/topic_name.h"
 
 namespace millrace::metadata {
@@ -482,6 +483,12 @@ ApiError grow_topic(const CommandContext& context, ReplicaPlacer& placer, Mutati
                     std::vector<Record>& records) {
     const TopicImage* image = context.image().topics.find(std::string_view(topic.name));
     if (image == nullptr) return ApiError{ErrorCode::UnknownTopicOrPartition, std::nullopt};
+    const auto mirror = mirror_of(context.image().configs.topic(topic.name));
+    if (mirror && !mirror->is_writable() && !context.who.principal.empty()) {
+        return {ErrorCode::PolicyViolation,
+                fmt::format("The topic is read-only: the mirror {} copies it. Add partitions in the source cluster.",
+                            mirror->link)};
+    }
     const auto present = static_cast<int32_t>(image->partitions.size());
     if (topic.count == present) {
         return {ErrorCode::InvalidPartitions,

@@ -12,6 +12,7 @@
 #include "millrace/base/endian.h"
 #include "millrace/base/log.h"
 #include "millrace/transport/kerberos.h"
+#include "millrace/wire/api_key.h"
 #include "net/outbound_socket.h"
 
 namespace millrace::net {
@@ -72,6 +73,8 @@ void PeerLink::abandon() {
     loop_.cancel(back_off_timer_);
     loop_.forget_socket(stream_.descriptor());
     stream_.close();
+    state_ = State::Abandoned;
+    login_.reset();
     requests_.clear();
 }
 
@@ -88,6 +91,10 @@ void PeerLink::send(BufferChain frame, Duration timeout, MoveFunction<void(Resul
     store_big(bytes.mutable_data(), static_cast<int32_t>(frame.size()));
     const Result<Buffer> flat = frame.flatten();
     if (!flat.ok()) return fail_later(flat.status().errc(), flat.status().message());
+    if (address_.purpose == env::PeerPurpose::MirrorSource && state_ != State::Open &&
+        load_big<int16_t>(flat->data()) != static_cast<int16_t>(wire::ApiKey::ApiVersions)) {
+        return fail_later(Errc::Disconnected, env::kNotConnected);
+    }
     std::memcpy(bytes.mutable_data() + kPrefixBytes, flat->data(), flat->size());
     Request request;
     request.correlation_id = correlation_id_of(bytes.view());
@@ -121,6 +128,7 @@ void PeerLink::start() {
 }
 
 void PeerLink::connect_to(std::vector<HostNumber> addresses) {
+    if (state_ == State::Abandoned) return;
     addresses_.begin(std::move(addresses));
     connect_to_next();
 }
@@ -402,6 +410,7 @@ void PeerLink::close_stream() {
 
 // Ends the connection, fails all its requests, and waits a little before the next try.
 void PeerLink::lose(Errc errc, const std::string& why) {
+    if (state_ == State::Abandoned) return;
     const std::shared_ptr<PeerLink> alive = shared_from_this();
     // With TLS 1.3 a refused certificate shows only at the first read or write.
     if (stream_.is_open() && stream_.problem().starts_with("TLS handshake: ")) say_problem(why);

@@ -29,11 +29,11 @@ class PeerLink final : public SocketHandler, public std::enable_shared_from_this
     /// See env::Peers::disconnect.
     void disconnect();
     void on_socket(uint32_t events) override;
-    /// Drops everything without callbacks; for the end of the process.
+    /// Drops everything without callbacks, for good.
     void abandon();
 
   private:
-    enum class State { Idle, Resolving, Connecting, Securing, Open, BackingOff };
+    enum class State { Idle, Resolving, Connecting, Securing, Open, BackingOff, Abandoned };
     struct Request {
         Buffer bytes;  // with the size in front
         size_t sent = 0;

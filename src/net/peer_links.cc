@@ -16,6 +16,10 @@ PeerLinks::~PeerLinks() {
 
 /// A look at a broker asks without a login, which ApiVersions does not need.
 PeerSecurity PeerLinks::security_for(const env::PeerAddress& to) const {
+    if (to.purpose == env::PeerPurpose::MirrorSource) {
+        const transport::SourceCredentials& source = sources_.at(to.login);
+        return {source.tls, source.sasl};
+    }
     switch (env::listener_of(to.purpose)) {
         case env::PeerListener::Controller: return logins_.controllers;
         case env::PeerListener::InterBroker: return logins_.brokers;
@@ -34,6 +38,26 @@ void PeerLinks::send(const env::PeerAddress& to, BufferChain frame, Duration tim
 
 void PeerLinks::disconnect(const env::PeerAddress& to) {
     if (const auto link = links_.find(to); link != links_.end()) link->second->disconnect();
+}
+
+Result<uint32_t> PeerLinks::add_login(const std::string& packed) {
+    MILLRACE_TRY_ASSIGN(sources_[next_login_], transport::open_source_credentials(packed));
+    return next_login_++;
+}
+
+/// In a later turn, because a link may be calling back. The events of that turn may still name a link, so it is
+/// destroyed later again.
+void PeerLinks::forget_login(uint32_t login) {
+    loop_.post([this, alive = alive_.watch(), login] {
+        if (!alive) return;
+        sources_.erase(login);
+        std::erase_if(links_, [&](const auto& entry) {
+            if (entry.first.login != login) return false;
+            entry.second->abandon();
+            loop_.arm(loop_.now() + seconds(1), [kept = entry.second] {});
+            return true;
+        });
+    });
 }
 
 }  // namespace millrace::net

@@ -4,9 +4,11 @@
 #include <map>
 #include <memory>
 
+#include "millrace/base/lifetime.h"
 #include "millrace/env/background.h"
 #include "millrace/env/peers.h"
 #include "millrace/net/runtime.h"
+#include "millrace/transport/source_credentials.h"
 #include "net/event_loop.h"
 
 namespace millrace::net {
@@ -23,6 +25,8 @@ class PeerLinks final : public env::Peers {
     void send(const env::PeerAddress& to, BufferChain frame, Duration timeout,
               MoveFunction<void(Result<Buffer>)> done) override;
     void disconnect(const env::PeerAddress& to) override;
+    Result<uint32_t> add_login(const std::string& packed) override;
+    void forget_login(uint32_t login) override;
 
   private:
     PeerSecurity security_for(const env::PeerAddress& to) const;
@@ -30,7 +34,9 @@ class PeerLinks final : public env::Peers {
     EventLoop& loop_;
     env::Background& background_;
     PeerLogins logins_;
+    std::map<uint32_t, transport::SourceCredentials> sources_;
     std::map<env::PeerAddress, std::shared_ptr<PeerLink>> links_;
+    Lifetime alive_;
 };
 
 }  // namespace millrace::net

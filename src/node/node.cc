@@ -19,6 +19,7 @@
 #include "millrace/services/balancer_service.h"
 #include "millrace/services/dedup_status.h"
 #include "millrace/services/log_health_service.h"
+#include "millrace/services/mirror_service.h"
 #include "millrace/services/plan_runner.h"
 #include "millrace/services/registry_service.h"
 #include "millrace/services/service_host.h"
@@ -259,6 +260,7 @@ void Node::Impl::add_services() {
     service_host->add(services::make_share_status(context));
     service_host->add(services::make_registry_service(context, http_get));
     service_host->add(services::make_table_service(context));
+    service_host->add(services::make_mirror_service(context));
     if (config.remote_log_storage_system_enable) service_host->add(services::make_tier_service(context));
 }
 

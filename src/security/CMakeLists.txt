@@ -5,6 +5,6 @@ millrace_floor(security
     SELDOM assumed_principal.cc http_caller.cc
            certificate_names.cc certificate_status.cc client_login.cc connection_string.cc issuer_keys.cc jaas.cc
            java_regex.cc java_regex_syntax.cc json_web_token.cc kerberos_names.cc letter_case.cc public_key.cc
-           tls_settings.cc
+           source_login.cc tls_settings.cc
     DEPS base wire
     LIBRARIES OpenSSL::Crypto nlohmann_json::nlohmann_json lib::pcre2-8 lib::unistring)

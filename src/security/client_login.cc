@@ -3,6 +3,8 @@
 
 #include "millrace/base/error_code.h"
 #include "millrace/base/text.h"
+#include "millrace/wire/gen/api_versions_request.h"
+#include "millrace/wire/gen/api_versions_response.h"
 #include "millrace/wire/gen/sasl_authenticate_request.h"
 #include "millrace/wire/gen/sasl_authenticate_response.h"
 #include "millrace/wire/gen/sasl_handshake_request.h"
@@ -13,7 +15,6 @@ namespace millrace::security {
 namespace {
 
 constexpr int16_t kHandshakeVersion = 1;     // tokens in requests of their own
-constexpr int16_t kAuthenticateVersion = 1;  // the first that says how long the login lasts
 
 template <class Response>
 Result<Response> decode(const Buffer& frame, int16_t version, int32_t correlation_id) {
@@ -30,9 +31,8 @@ Result<Response> decode(const Buffer& frame, int16_t version, int32_t correlatio
 }  // namespace
 
 template <class Request>
-Buffer ClientLogin::request(const Request& body) {
+Buffer ClientLogin::request(const Request& body, int16_t version) {
     const auto key = static_cast<wire::ApiKey>(Request::kApiKey);
-    const int16_t version = shook_hands_ ? kAuthenticateVersion : kHandshakeVersion;
     wire::Writer writer;
     wire::encode_request_head(writer, {key, version, ++correlation_id_, client_id_});
     body.encode(writer, version);
@@ -41,12 +41,20 @@ Buffer ClientLogin::request(const Request& body) {
 }
 
 Buffer ClientLogin::begin() {
+    if (asks_versions_) return request(wire::ApiVersionsRequest(), 0);
     wire::SaslHandshakeRequest handshake;
     handshake.mechanism = mechanism_name(mechanism_);
-    return request(handshake);
+    return request(handshake, kHandshakeVersion);
 }
 
 Result<std::optional<Buffer>> ClientLogin::on_answer(const Buffer& frame) {
+    if (std::exchange(asks_versions_, false)) {
+        MILLRACE_TRY_ASSIGN(const auto served, decode<wire::ApiVersionsResponse>(frame, 0, correlation_id_));
+        for (const auto& api : served.api_keys) {
+            if (api.api_key == wire::SaslAuthenticateRequest::kApiKey && api.max_version == 0) authenticate_version_ = 0;
+        }
+        return std::optional(begin());
+    }
     std::optional<std::string> token;
     if (!shook_hands_) {
         MILLRACE_TRY_ASSIGN(const auto answer, decode<wire::SaslHandshakeResponse>(
@@ -65,7 +73,7 @@ Result<std::optional<Buffer>> ClientLogin::on_answer(const Buffer& frame) {
         }
     } else {
         MILLRACE_TRY_ASSIGN(const auto answer, decode<wire::SaslAuthenticateResponse>(
-                                                   frame, kAuthenticateVersion, correlation_id_));
+                                                   frame, authenticate_version_, correlation_id_));
         if (answer.error_code != 0) {
             return Status(Errc::Permission,
                           answer.error_message.value_or(std::string(
@@ -77,7 +85,7 @@ Result<std::optional<Buffer>> ClientLogin::on_answer(const Buffer& frame) {
     if (!token) return std::optional<Buffer>();
     wire::SaslAuthenticateRequest next;
     next.auth_bytes = Buffer::copy_of(*token);
-    return std::optional(request(next));
+    return std::optional(request(next, authenticate_version_));
 }
 
 }  // namespace millrace::security

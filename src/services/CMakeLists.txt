@@ -15,7 +15,10 @@ millrace_floor(services
            tier/tier_deletions.cc tier/tier_expiry.cc tier/tier_leading.cc tier/tier_status.cc tier/tier_sweep.cc
            tier/tier_uploads.cc tier/tier_backups.cc
            tier/tier_continuations.cc tier/tier_ownership.cc tier/tier_presence.cc tier/tier_switch_off.cc
+           mirror/mirror_actions.cc mirror/mirror_context.cc mirror/mirror_groups.cc mirror/mirror_runner.cc
+           mirror/mirror_service.cc mirror/mirror_setup.cc mirror/mirror_status.cc mirror/mirror_survey.cc
+           mirror/mirror_watch.cc mirror/source_reads.cc
            internal_topic.cc
     DEPS base env worker_link record wire security placement plans balancer metadata config control broker registry
-         tiering
+         tiering mirroring
     LIBRARIES nlohmann_json::nlohmann_json)

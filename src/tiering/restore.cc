@@ -36,7 +36,8 @@ constexpr int kRestoreMarkAttempts = 3;
 /// The old cluster's marker, and keys of work that was in progress there.
 bool is_transient_config(std::string_view name) {
     return name == metadata::kPlanAuthorizationKey || name == metadata::kClusterMarkerKey ||
-           name.starts_with("maintenance.") || name.ends_with(".replication.throttled.replicas");
+           name.starts_with("maintenance.") || name.starts_with("mirror.") ||
+           name.ends_with(".replication.throttled.replicas");
 }
 
 /// It finds all its records in the other cluster's store again.

@@ -5,6 +5,6 @@ millrace_floor(transport
            store/directory_store.cc distinguished_name.cc documents.cc host_name.cc http_client.cc jks.cc kerberos.cc
            key_store.cc store/local_file.cc store/object_client.cc peer_trust.cc pkcs12.cc store/plugin_cipher.cc
            pem_text.cc store/process_identity.cc tls_context.cc
-           tls_problem.cc token_signature.cc worker_program.cc
+           source_credentials.cc tls_problem.cc token_signature.cc worker_program.cc
     DEPS base env worker_link security objects
     LIBRARIES OpenSSL::SSL OpenSSL::Crypto ${CMAKE_DL_LIBS})

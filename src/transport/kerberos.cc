@@ -281,7 +281,7 @@ class GssClient final : public security::KerberosClient {
             MILLRACE_TRY_ASSIGN(self, make_name(user_.principal, &g_principal_name));
         }
         const bool has_keytab = !user_.keytab.empty();
-        const std::string tickets = has_keytab ? "MEMORY:" + user_.principal : user_.cache;
+        const std::string tickets = has_keytab && user_.cache.empty() ? "MEMORY:" + user_.principal : user_.cache;
         std::vector<gss_key_value_element_desc> places;
         if (!tickets.empty()) places.push_back({"ccache", tickets.c_str()});
         if (has_keytab) places.push_back({"client_keytab", user_.keytab.c_str()});

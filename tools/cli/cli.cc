@@ -311,6 +311,7 @@ void add_commands(Command root, Context& context) {
     add_balancer_commands(root, context);
     add_table_commands(root, context);
     add_tier_commands(root, context);
+    add_mirror_commands(root, context);
     add_health(root, context);
     add_doctor(root, context);
     add_top(root, context);

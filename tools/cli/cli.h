@@ -89,6 +89,7 @@ void add_broker_drain(Command broker, Context& context);
 void add_rack_commands(Command root, Context& context);
 void add_balancer_commands(Command root, Context& context);
 void add_table_commands(Command root, Context& context);
+void add_mirror_commands(Command root, Context& context);
 void add_leader_elect(Command root, Context& context);
 void add_quorum_commands(Command root, Context& context);
 void add_config_commands(Command root, Context& context);

@@ -269,6 +269,33 @@ constexpr Row kRows[] = {
     {"table status",
      "millrace table status\n"
      "millrace table status orders -o json"},
+    {"mirror create",
+     "millrace mirror create old --source kafka1:9092 --dry-run\n"
+     "millrace mirror create old --source kafka1:9093 --source-config old.properties --set 'topics=orders.*'"},
+    {"mirror alter",
+     "millrace mirror alter old --set throttle.bytes=50000000\n"
+     "millrace mirror alter old --source-config old.properties"},
+    {"mirror failback",
+     "millrace mirror failback back --source second1:9092 --dry-run"},
+    {"mirror list",
+     "millrace mirror list"},
+    {"mirror status",
+     "millrace mirror status old\n"
+     "millrace mirror status old -o json"},
+    {"mirror pause",
+     "millrace mirror pause old\n"
+     "millrace mirror pause old orders"},
+    {"mirror resume",
+     "millrace mirror resume old"},
+    {"mirror promote",
+     "millrace mirror promote old --dry-run\n"
+     "millrace mirror promote old orders --yes"},
+    {"mirror failover",
+     "millrace mirror failover old --offset-gap 1000000"},
+    {"mirror resync",
+     "millrace mirror resync old orders"},
+    {"mirror delete",
+     "millrace mirror delete old"},
     {"tier status",
      "millrace tier status\n"
      "millrace tier status orders -o json"},

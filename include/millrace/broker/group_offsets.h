@@ -9,9 +9,11 @@
 #include <string>
 #include <vector>
 
+#include "millrace/base/error_code.h"
 #include "millrace/base/ids.h"
 #include "millrace/base/move_function.h"
 #include "millrace/base/uuid.h"
+#include "millrace/wire/gen/offset_commit_request.h"
 #include "millrace/wire/gen/offset_fetch_response.h"
 
 namespace millrace::broker {
@@ -25,5 +27,13 @@ void list_partition_groups(Shard& here, const Uuid& topic_id, PartitionIndex par
 void fetch_partition_offsets(Shard& here, const Uuid& topic_id, PartitionIndex partition,
                              std::vector<std::string> groups,
                              MoveFunction<void(std::optional<wire::OffsetFetchResponse>)> done);
+
+/// As an administrator does. `done` gets the first error; UNKNOWN_MEMBER_ID if the group has
+/// members.
+void commit_group_offsets(Shard& here, wire::OffsetCommitRequest request,
+                          MoveFunction<void(ErrorCode)> done);
+
+/// Asks for __consumer_offsets to be created, if it does not exist.
+void create_offsets_topic(Shard& here);
 
 }  // namespace millrace::broker

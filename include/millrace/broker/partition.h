@@ -314,6 +314,15 @@ class Partition {
     /// After the present event.
     void apply_local_retention();
 
+    // --- a leader of a mirror topic (mirror/partition_mirror.cc)
+    /// Whole batches with their offsets and this leader's epoch. It may take only the first ones.
+    /// REQUIRES: not is_writing().
+    Status append_mirrored(const Buffer& batches);
+    /// Raises the log start as far as the high watermark and a table allow. True: it is at `start`.
+    bool follow_source_start(Offset start);
+    /// Records below it may be uploaded, or in a table.
+    Offset kept_end() const;
+
   private:
     friend class PartitionTier;
     struct PendingDeletion {
@@ -356,6 +365,11 @@ class Partition {
     void update_tier();
     void on_tier_change();
     bool must_ask_store(LeaderEpoch epoch) const;
+    DeletionOutcome raise_start(int64_t offset);
+    // mirror/partition_mirror.cc
+    void refuse_mirrored(ProduceOutcome& outcome) const;
+    std::optional<Offset> pending_cut() const;
+    Status cut_mirrored(Offset offset);
     // partition_schemas.cc
     void update_schemas();
     void apply_schema_verdict(AppendRecords::Part& part);
@@ -396,6 +410,7 @@ class Partition {
     int32_t partition_epoch_ = -1;
     NodeId leader_id_ = kNoNode;       // of leader_epoch_, as the metadata says
     bool offline_ = false;
+    bool is_mirrored_ = false;         // settings_->is_mirrored, for the produce path
     bool leader_throttled_ = false;
     bool follower_throttled_ = false;
     bool retention_waits_ = false;     // for the device

@@ -56,6 +56,7 @@ class IsrChanges;
 class LogDirMoves;
 class LogDirs;
 class LogRepair;
+class MirrorHost;
 class Partition;
 class PartitionLogs;
 class RemoteReadPort;
@@ -157,6 +158,8 @@ class Shard {
     /// Created by the first call.
     ShareHost& shares();
     bool has_shares() const { return shares_ != nullptr; }
+    /// Null until the shard has a partition of a mirror topic.
+    MirrorHost* mirrors() { return mirrors_.get(); }
     RequestTimes& request_times() { return request_times_; }
     /// Metrics that clients of this shard's connections push. Keeps none where no page could show them.
     telemetry::ClientTelemetry& client_telemetry() { return *client_telemetry_; }
@@ -192,6 +195,7 @@ class Shard {
     void call_followers();
     void end_follower_fetches();
     void refresh_settings();
+    void tell_mirrors(const Partition& partition);
     void tell_broker_changes(const metadata::Changes& changes);
 
     ShardParts parts_;
@@ -233,6 +237,7 @@ class Shard {
     std::unique_ptr<CoordinatorHost> coordinators_;
     std::unique_ptr<telemetry::ClientTelemetry> client_telemetry_;
     std::unique_ptr<ShareHost> shares_;
+    std::unique_ptr<MirrorHost> mirrors_;
 };
 
 }  // namespace millrace::broker

@@ -13,6 +13,10 @@
 #include "millrace/record/batch_validate.h"
 #include "millrace/storage/log_config.h"
 
+namespace millrace::metadata {
+struct MirrorTopic;
+}
+
 namespace millrace::broker {
 
 /// leader. or follower.replication.throttled.replicas.
@@ -28,6 +32,8 @@ struct TopicSettings {
     record::ProduceRules produce;                       // what validation needs of it
     ThrottledReplicas leader_throttled;
     ThrottledReplicas follower_throttled;
+    std::shared_ptr<const metadata::MirrorTopic> mirror;  // null for an ordinary topic
+    bool is_mirrored = false;                             // and therefore read-only
 };
 
 std::shared_ptr<const TopicSettings> make_topic_settings(const metadata::ConfigMap& own,

@@ -24,6 +24,8 @@ class ServedVersions {
     static BufferChain request(int32_t correlation_id, const std::string& client_id);
     /// Reads the response to request(). A failure of the connection is passed on.
     static Result<ServedVersions> parse(const Result<Buffer>& frame);
+    /// The same for a request of another version.
+    static Result<ServedVersions> parse(const Result<Buffer>& frame, int16_t version);
 
     /// The newest version in `span` that the node serves, or Errc::Unsupported.
     Result<int16_t> choose(wire::ApiKey api, VersionSpan span) const;

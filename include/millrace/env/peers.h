@@ -38,6 +38,10 @@ enum class PeerPurpose : uint8_t {
     HttpReads,       // offsets and older records for its streams
     HttpPolls,       // new records for them
     HttpCommittedPolls,  // the same with read_committed
+    MirrorCalls,         // reports of leaders, and copied group offsets
+    /// A broker of a mirror's source. Only an ApiVersions request opens the connection; others fail with
+    /// kNotConnected. The caller therefore sees every new connection, and can check whose it is.
+    MirrorSource,
 };
 
 /// Which of the peer's listeners a connection goes to: each has its own rules for who may speak.
@@ -63,7 +67,9 @@ constexpr PeerListener listener_of(PeerPurpose purpose) {
         case PeerPurpose::HttpReads:
         case PeerPurpose::HttpPolls:
         case PeerPurpose::HttpCommittedPolls:
+        case PeerPurpose::MirrorCalls:
         case PeerPurpose::Survey: return PeerListener::InterBroker;
+        case PeerPurpose::MirrorSource:
         case PeerPurpose::BrokerLook: break;
     }
     return PeerListener::Any;
@@ -75,12 +81,14 @@ struct PeerAddress {
     PeerPurpose purpose = PeerPurpose::Quorum;
     bool has_tls = false;  // for BrokerLook; the config says it of the others
     uint8_t lane = 0;  // each has a connection of its own
+    uint32_t login = 0;  // for MirrorSource, from Peers::add_login
     friend auto operator<=>(const PeerAddress&, const PeerAddress&) = default;
 };
 
 /// The text of the Disconnected that says: nobody listens there. Other ends of a connection may be
 /// the network's, or a busy listener's.
 inline constexpr const char* kConnectionRefused = "connection refused";
+inline constexpr const char* kNotConnected = "the connection was closed";
 
 class Peers {
   public:
@@ -93,6 +101,14 @@ class Peers {
     /// is delivered later, and calls their `done` with Cancelled before it returns. Does nothing
     /// without open requests or connections. REQUIRES: not called from a `done`.
     virtual void disconnect(const PeerAddress& /*to*/) {}
+
+    /// Credentials for another cluster (security/source_login.h). Each call gives a new number.
+    virtual Result<uint32_t> add_login(const std::string& /*packed*/) { return next_login_++; }
+    /// Closes its connections. Their open requests may get no callback. May be called from a `done`.
+    virtual void forget_login(uint32_t /*login*/) {}
+
+  protected:
+    uint32_t next_login_ = 1;
 };
 
 }  // namespace millrace::env

@@ -19,6 +19,8 @@ inline constexpr const char* kRegistryFeature = "millrace.registry";
 inline constexpr const char* kTablesFeature = "millrace.tables";
 /// The broker runs tiered storage, and knows the topic configs remote.mount.*.
 inline constexpr const char* kTieredFeature = "millrace.tiered";
+/// The node knows mirrors, and the configs mirror.*.
+inline constexpr const char* kMirrorsFeature = "millrace.mirrors";
 /// The broker knows wire/relayed_for.h.
 inline constexpr const char* kRelayFeature = "millrace.relay";
 

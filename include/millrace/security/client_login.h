@@ -17,7 +17,7 @@ namespace millrace::security {
 class ClientLogin {
   public:
     ClientLogin(SaslClient::Options sasl, std::string client_id)
-        : mechanism_(sasl.mechanism), sasl_(std::move(sasl)), client_id_(std::move(client_id)) {}
+        : mechanism_(sasl.mechanism), asks_versions_(sasl.asks_versions), sasl_(std::move(sasl)), client_id_(std::move(client_id)) {}
 
     /// Whether on_answer() may take long: others are asked for tickets and tokens.
     bool blocks() const { return sasl_.blocks(); }
@@ -31,9 +31,11 @@ class ClientLogin {
 
   private:
     template <class Request>
-    Buffer request(const Request& body);
+    Buffer request(const Request& body, int16_t version);
 
     Mechanism mechanism_;
+    bool asks_versions_;
+    int16_t authenticate_version_ = 1;  // the first that says how long the login lasts
     SaslClient sasl_;
     std::string client_id_;
     int32_t correlation_id_ = 0;

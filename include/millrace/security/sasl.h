@@ -148,7 +148,7 @@ struct BearerSource;
 /// As whom a node or a tool logs in by Kerberos.
 struct KerberosUser {
     std::string keytab;     // empty: by tickets that somebody got already (kinit)
-    std::string cache;      // of these tickets; empty: the host's usual one
+    std::string cache;      // of the tickets; empty: the host's usual one, or with a keytab one in memory
     std::string principal;  // "kafka/host@REALM"; may be empty where the tickets say it
     std::string service;    // of the peers: "kafka"
 };
@@ -167,6 +167,7 @@ class SaslClient {
         std::shared_ptr<KerberosClient> kerberos{};   // GSSAPI: for this one login
         std::shared_ptr<const BearerSource> bearer_source{};  // OAUTHBEARER: in place of a password
         std::shared_ptr<BearerTokens> bearer{};               // OAUTHBEARER: gets them from there
+        bool asks_versions = false;  // the server may be older than Kafka 2.2
     };
     explicit SaslClient(Options options) : options_(std::move(options)) {}
 

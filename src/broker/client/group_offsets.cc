@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "millrace/broker/coordinator_host.h"
+#include "millrace/broker/coordinator_requests.h"
 #include "millrace/broker/shard.h"
 #include "millrace/broker/shards.h"
 #include "millrace/coordinator/group_request.h"
@@ -109,5 +110,23 @@ void fetch_partition_offsets(Shard& here, const Uuid& topic_id, PartitionIndex p
                             then(std::move(all));
                         });
 }
+
+void commit_group_offsets(Shard& here, wire::OffsetCommitRequest request,
+                          MoveFunction<void(ErrorCode)> done) {
+    constexpr int16_t kVersionWithNames = 9;
+    const std::string group = request.group_id;
+    ask_group(here, group, {{kVersionWithNames, "", ""}, std::move(request)},
+              [then = std::move(done)](const coordinator::GroupResponse& answer) mutable {
+                  for (const auto& topic : std::get<wire::OffsetCommitResponse>(answer).topics) {
+                      for (const auto& partition : topic.partitions) {
+                          if (partition.error_code == 0) continue;
+                          return then(static_cast<ErrorCode>(partition.error_code));
+                      }
+                  }
+                  then(ErrorCode::None);
+              });
+}
+
+void create_offsets_topic(Shard& here) { here.coordinators().find(CoordinatorKind::Group, ""); }
 
 }  // namespace millrace::broker

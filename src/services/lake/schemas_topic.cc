@@ -172,6 +172,9 @@ Status SchemasTopic::check_topic() const {
     if (topic->partitions.size() != 1) {
         return {Errc::InvalidInput, "_schemas must have exactly one partition"};
     }
+    if (context_.shard.settings_for(topic->name)->is_mirrored) {
+        return {Errc::InvalidInput, "the registry is read-only while a mirror copies _schemas"};
+    }
     if (context_.shard.settings_for(topic->name)->topic.cleanup_delete) {
         return {Errc::InvalidInput,
                 "retention would delete schemas; run `millrace topic alter _schemas -c "

@@ -49,19 +49,12 @@ std::optional<std::string> tls_default(std::string_view key) {
     return std::nullopt;
 }
 
+Failure tls_failure(const Status& status) {
+    return {kUsage, status.message(), "Correct the ssl.* settings or the files that they name."};
+}
+
 void take_tls(const std::map<std::string, std::string>& properties) {
-    const auto settings = security::read_tls_settings([&](std::string_view key) -> std::optional<std::string> {
-        const auto found = properties.find(std::string(key));
-        return found == properties.end() ? tls_default(key) : found->second;
-    });
-    const bool with_system = properties.contains(security::kTrustsSystemKey);
-    const auto context = settings.ok()
-                             ? transport::TlsContext::make(*settings, transport::TlsSide::Client, "", with_system)
-                             : Result<std::shared_ptr<const transport::TlsContext>>(settings.status());
-    if (!context.ok()) {
-        throw Failure{kUsage, context.status().message(), "Correct the ssl.* settings or the files that they name."};
-    }
-    tls() = *context;
+    tls() = make_tls_context(properties);
     for (const char* key : {"ssl.keystore.location", "ssl.keystore.key"}) {
         const auto found = properties.find(key);
         if (found != properties.end() && !found->second.empty()) key_store_is_set() = true;
@@ -134,15 +127,36 @@ void take_login(const std::map<std::string, std::string>& properties) {
     user().reset();
     tls().reset();
     key_store_is_set() = false;
+    const SecurityProtocol protocol = read_protocol(properties);
+    if (protocol.has_tls) take_tls(properties);
+    if (protocol.has_sasl) user() = read_user(properties);
+}
+
+SecurityProtocol read_protocol(const std::map<std::string, std::string>& properties) {
     const auto found = properties.find(kProtocol);
     const std::string protocol = found == properties.end() ? "PLAINTEXT" : upper_case(found->second);
-    if (protocol == "PLAINTEXT") return;
+    if (protocol == "PLAINTEXT") return {};
     if (protocol != "SSL" && protocol != "SASL_PLAINTEXT" && protocol != "SASL_SSL") {
         throw Failure{kUsage, fmt::format("{}={} is not a valid security protocol", kProtocol, found->second),
                       "Use the listener's protocol: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL."};
     }
-    if (protocol != "SASL_PLAINTEXT") take_tls(properties);
-    if (protocol != "SSL") user() = read_user(properties);
+    return {protocol != "SASL_PLAINTEXT", protocol != "SSL"};
+}
+
+security::TlsSettings read_tls(const std::map<std::string, std::string>& properties) {
+    auto settings = security::read_tls_settings([&](std::string_view key) -> std::optional<std::string> {
+        const auto found = properties.find(std::string(key));
+        return found == properties.end() ? tls_default(key) : found->second;
+    });
+    if (!settings.ok()) throw tls_failure(settings.status());
+    return *std::move(settings);
+}
+
+std::shared_ptr<const transport::TlsContext> make_tls_context(const std::map<std::string, std::string>& properties) {
+    const auto context = transport::TlsContext::make(read_tls(properties), transport::TlsSide::Client, "",
+                                                     properties.contains(security::kTrustsSystemKey));
+    if (!context.ok()) throw tls_failure(context.status());
+    return *context;
 }
 
 std::shared_ptr<const transport::TlsContext> tls_of_connections() { return tls(); }

@@ -7,6 +7,7 @@
 #include <string>
 
 #include "millrace/base/bytes.h"
+#include "millrace/security/tls_settings.h"
 #include "millrace/transport/tls_context.h"
 
 namespace millrace::cli {
@@ -14,6 +15,16 @@ namespace millrace::cli {
 /// Takes security.protocol, sasl.mechanism, sasl.jaas.config and ssl.* as Kafka's clients read them, and
 /// leaves the others. From then on every connection of this process is made so. Throws Failure.
 void take_login(const std::map<std::string, std::string>& properties);
+
+struct SecurityProtocol {
+    bool has_tls = false;
+    bool has_sasl = false;
+};
+/// Parts of take_login that leave this process's login as it is. They throw Failure.
+SecurityProtocol read_protocol(const std::map<std::string, std::string>& properties);
+security::TlsSettings read_tls(const std::map<std::string, std::string>& properties);
+std::shared_ptr<const transport::TlsContext> make_tls_context(const std::map<std::string, std::string>& properties);
+
 /// Replaces the placeholders of config.providers, and leaves the keys of the providers out. Throws Failure.
 std::map<std::string, std::string> with_provided_values(const std::map<std::string, std::string>& properties);
 /// True for the keys that take_login reads.

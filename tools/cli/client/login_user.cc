@@ -193,6 +193,13 @@ security::SaslClient::Options read_user(const Properties& properties) {
     return user;
 }
 
+security::SaslClient::Options read_other_user(const Properties& properties) {
+    const std::shared_ptr<transport::BearerKeeper> own = tokens();
+    security::SaslClient::Options user = read_user(properties);
+    tokens() = own;
+    return user;
+}
+
 bool is_user_key(const std::string& key) {
     constexpr std::string_view kOwnPrefix = "oauthbearer.";
     const std::string_view name = std::string_view(key).substr(key.starts_with(kOwnPrefix) ? kOwnPrefix.size() : 0);

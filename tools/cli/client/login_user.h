@@ -13,6 +13,8 @@ namespace millrace::cli {
 
 /// Reads sasl.* for the mechanism that they name. Throws Failure.
 security::SaslClient::Options read_user(const std::map<std::string, std::string>& properties);
+/// The same for a login that another process makes.
+security::SaslClient::Options read_other_user(const std::map<std::string, std::string>& properties);
 /// True for the sasl.* keys that read_user knows.
 bool is_user_key(const std::string& key);
 

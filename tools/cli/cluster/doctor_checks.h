@@ -15,6 +15,7 @@ void check_balancer(Client& client, const ClusterState& state, Findings& finding
 void check_maintenance(Client& client, const ClusterState& state, Findings& findings);
 void check_dedup(Client& client, const ClusterState& state, Findings& findings);
 void check_dead_letters(Client& client, const ClusterState& state, Findings& findings);
+void check_mirrors(Client& client, const ClusterState& state, Findings& findings);
 void check_tables(Client& client, const ClusterState& state, Findings& findings);
 void check_registry(Client& client, const ClusterState& state, Findings& findings);
 void check_tiered_storage(Client& client, const ClusterState& state, Findings& findings);
@@ -34,6 +35,7 @@ inline constexpr DoctorCheck kDoctorChecks[] = {
     {"de-duplication", check_dedup},
     {"dead letters", check_dead_letters},
     {"tables", check_tables},
+    {"mirrors", check_mirrors},
     {"schema registry", check_registry},
     {"tiered storage", check_tiered_storage},
     {"left-over throttles", check_throttles},

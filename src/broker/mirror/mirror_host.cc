@@ -1,0 +1,289 @@
+// src/broker/mirror/mirror_host.cc: from the states of mirror topics to the work of their leaders.
+#include "broker/mirror/mirror_host.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "millrace/base/log.h"
+#include "millrace/broker/shard.h"
+#include "millrace/broker/shards.h"
+#include "millrace/control/controller_link.h"
+#include "millrace/env/clock.h"
+#include "millrace/env/disk.h"
+#include "millrace/wire/gen/incremental_alter_configs_response.h"
+
+namespace millrace::broker {
+namespace {
+
+using metadata::MirrorState;
+
+constexpr LogChannel kMirrorHostLog{"mirror"};
+constexpr Duration kMirrorUpkeepPause = milliseconds(20);
+constexpr Duration kMirrorSlowUpkeepPause = seconds(1);
+constexpr size_t kMirrorFailuresPerChange = 500;
+/// The largest response that links accept is twice this.
+constexpr size_t kMirrorLaneBytesMax = size_t{128} << 20;
+
+/// Records carry the source's times, which may be of any age.
+WallMs last_written(Shard& shard, Partition& partition) {
+    const storage::Log& log = partition.log();
+    if (!log.config().cleanup_compact) return shard.env().clock.wall();
+    const auto info = shard.env().files.stat(
+        fmt::format("{}/{:020}.log", log.directory(), log.active_segment_base().value));
+    const std::optional<env::FileInfo> file = info.ok() ? *info : std::nullopt;
+    return file ? file->modified : shard.env().clock.wall();
+}
+
+}  // namespace
+
+Partition* MirroredPartition::find(Shard& shard) const {
+    Partition* partition = shard.partition(key.first, key.second);
+    const bool is_same =
+        partition != nullptr && partition->is_leader() && partition->leader_epoch() == epoch;
+    if (!is_same) return nullptr;
+    const auto& present = partition->settings().mirror;
+    return present == mirror || (present && *present == *mirror) ? partition : nullptr;
+}
+
+bool MirroredPartition::is_to_fetch() const {
+    if (mirror->state == MirrorState::Mirroring) return true;
+    const std::vector<int64_t>& failed = mirror->failure.partitions;
+    return mirror->state == MirrorState::Failed && mirror->failure.reason == "diverged" &&
+           std::ranges::count(failed, key.second.value) == 0;
+}
+
+mirroring::TargetLog target_log_of(Partition& partition) {
+    const storage::Log& log = partition.log();
+    return {log.local_start_offset(),        log.log_end_offset(),
+            partition.high_watermark(),      partition.leader_epoch(),
+            log.first_unstable_offset(),     log.config().cleanup_compact,
+            log.config().delete_retention_ms};
+}
+
+std::vector<mirroring::OpenTransaction> open_transactions_of(Partition& partition) {
+    std::vector<mirroring::OpenTransaction> open;
+    if (!partition.log().first_unstable_offset()) return open;
+    for (const storage::ActiveProducer& one : partition.log().active_producers()) {
+        if (one.current_txn_first_offset == kNoOffset) continue;
+        open.push_back({one.producer_id, one.producer_epoch, one.coordinator_epoch,
+                        one.current_txn_first_offset});
+    }
+    std::ranges::sort(open, {}, &mirroring::OpenTransaction::first_offset);
+    return open;
+}
+
+MirrorHost::MirrorHost(Shard& shard)
+    : shard_(shard),
+      memory_bytes_(static_cast<size_t>(shard.config().number("mirror.fetch.memory.bytes")) /
+                    shard.shards().count()) {}
+
+MirrorHost::~MirrorHost() { alive_.end(); }
+
+void MirrorHost::on_partition(const Partition& partition) {
+    const MirroredKey key(partition.topic_id(), partition.name().partition);
+    if (!partition.settings().mirror && !partitions_.contains(key)) return;
+    noted_.insert(key);
+    update_soon();
+}
+
+void MirrorHost::on_links() {
+    links_changed_ = true;
+    update_soon();
+}
+
+void MirrorHost::update_soon() {
+    update_timer_.arm_if_earlier(shard_.env().timers, shard_.env().clock.now(), [this] {
+        if (std::exchange(links_changed_, false)) update_links();
+        for (const MirroredKey& key : std::exchange(noted_, {}))
+            update(key);
+    });
+}
+
+void MirrorHost::update_links() {
+    for (auto at = fetchers_.begin(); at != fetchers_.end();) {
+        const auto link = metadata::find_mirror(shard_.image(), at->first);
+        if (link && link->connects_like(at->second->link())) {
+            (at++)->second->set_link(*link);
+            continue;
+        }
+        for (auto& [key, partition] : partitions_) {
+            if (partition.mirror->link != at->first) continue;
+            at->second->stop(partition);
+            partition.epoch = kNoLeaderEpoch;
+            noted_.insert(key);
+        }
+        at = fetchers_.erase(at);
+    }
+}
+
+void MirrorHost::stop_fetching(MirroredPartition& partition) {
+    const auto fetcher = fetchers_.find(partition.mirror->link);
+    if (fetcher != fetchers_.end()) fetcher->second->stop(partition);
+    partition.upkeep.cancel();
+}
+
+void MirrorHost::update(const MirroredKey& key) {
+    Partition* partition = shard_.partition(key.first, key.second);
+    const auto mirror =
+        partition != nullptr && partition->is_leader() ? partition->settings().mirror : nullptr;
+    auto known = partitions_.find(key);
+    if (known != partitions_.end()) {
+        MirroredPartition& old = known->second;
+        if (mirror && old.epoch == partition->leader_epoch() && *old.mirror == *mirror) {
+            old.mirror = mirror;
+            return;
+        }
+        stop_fetching(old);
+        // A cut makes all that is known about the copy void.
+        if (!mirror || mirror->state == MirrorState::Truncating ||
+            mirror->origin != old.mirror->origin) {
+            partitions_.erase(std::exchange(known, partitions_.end()));
+        }
+    }
+    if (!mirror || mirror->state == MirrorState::Truncating) return;
+    if (known == partitions_.end()) {
+        if (mirror->is_writable()) return;
+        known = partitions_
+                    .try_emplace(key, *partition, shard_.env().clock.now(),
+                                 last_written(shard_, *partition))
+                    .first;
+    }
+    MirroredPartition& mirrored = known->second;
+    mirrored.mirror = mirror;
+    mirrored.epoch = partition->leader_epoch();
+    mirrored.failure.reset();
+    mirrored.problem.clear();
+    mirrored.failures = 0;
+    if (mirror->state == MirrorState::Stopping) return end_log(mirrored);
+    if (!mirrored.is_to_fetch()) return;
+    if (!fetchers_.contains(mirror->link)) {
+        const auto link = metadata::find_mirror(shard_.image(), mirror->link);
+        if (!link) return;
+        fetchers_[mirror->link] = std::make_unique<MirrorFetcher>(*this, shard_, *link);
+    }
+    fetchers_.at(mirror->link)->start(mirrored);
+}
+
+/// Aborts the open transactions and adds the gap. It can be repeated, also by the next leader.
+void MirrorHost::end_log(MirroredPartition& mirrored) {
+    Partition* partition = mirrored.find(shard_);
+    const std::optional<Offset> stop = mirrored.mirror->stop_offset(mirrored.key.second);
+    if (partition == nullptr || !stop) return;
+    const std::vector<mirroring::OpenTransaction> open = open_transactions_of(*partition);
+    const Offset end = partition->log().log_end_offset();
+    BufferChain batches =
+        mirroring::abort_markers(open, end, mirrored.epoch, shard_.env().clock.wall());
+    const Offset next = end + std::ssize(open);
+    const Offset wanted = *stop + mirrored.mirror->offset_gap;
+    if (next < wanted) batches.append(mirroring::empty_batch(next, wanted, mirrored.epoch));
+    if (batches.empty()) return;
+    for (const mirroring::OpenTransaction& one : open) {
+        if (std::ranges::count(mirrored.aborted, one.first_offset.value) > 0) continue;
+        mirrored.aborted.push_back(one.first_offset.value);
+        log_warn(kMirrorHostLog, "mirror {}: {}: aborting the transaction that began at offset {}",
+                 mirrored.mirror->link, mirrored.name.to_string(), one.first_offset.value);
+    }
+    const Status status =
+        partition->is_writing() ? Status() : partition->append_mirrored(*batches.flatten());
+    mirrored.problem = status.message();
+    mirrored.upkeep.arm(
+        shard_.env().timers,
+        shard_.env().clock.now() + (status.ok() ? kMirrorUpkeepPause : kMirrorSlowUpkeepPause),
+        [this, &mirrored] { end_log(mirrored); });
+}
+
+void MirrorHost::follow_start(MirroredPartition& mirrored) {
+    Partition* partition = mirrored.find(shard_);
+    const Offset start = mirrored.copy.source_start();
+    if (partition == nullptr || start <= partition->log().log_start_offset()) return;
+    if (partition->follow_source_start(start)) return;
+    const bool is_near =
+        partition->high_watermark() < start && partition->log().log_end_offset() >= start &&
+        partition->leader() != nullptr && partition->leader()->check_acks_all() == ErrorCode::None;
+    mirrored.upkeep.arm_if_earlier(
+        shard_.env().timers,
+        shard_.env().clock.now() + (is_near ? kMirrorUpkeepPause : kMirrorSlowUpkeepPause),
+        [this, &mirrored] { follow_start(mirrored); });
+}
+
+size_t MirrorHost::bytes_per_lane() const {
+    size_t lanes = 0;
+    for (const auto& [name, fetcher] : fetchers_)
+        lanes += fetcher->lane_count();
+    return std::clamp<size_t>(memory_bytes_ / std::max<size_t>(lanes, 1), 1, kMirrorLaneBytesMax);
+}
+
+void MirrorHost::charge(const std::string& link, size_t bytes) {
+    for (uint32_t i = 0; i < shard_.shards().count(); ++i) {
+        shard_.shards().tell(ShardId{i}, [link, bytes](Shard& shard) {
+            const MirrorHost* host = shard.mirrors();
+            if (host != nullptr && host->fetchers_.contains(link))
+                host->fetchers_.at(link)->pay(bytes);
+        });
+    }
+}
+
+void MirrorHost::fail(MirroredPartition& partition, metadata::MirrorFailure failure) {
+    log_error(kMirrorHostLog, "mirror {}: the topic {} has failed ({}): {}", partition.mirror->link,
+              partition.name.topic, failure.reason, failure.cause);
+    partition.problem = failure.cause;
+    partition.failure = std::move(failure);
+    failed_.insert(partition.key);
+    report_timer_.arm_if_earlier(shard_.env().timers, shard_.env().clock.now(),
+                                 [this] { report_failures(); });
+}
+
+/// Until an image changes the topic's state. A change has one step for each topic.
+void MirrorHost::report_failures() {
+    std::erase_if(failed_, [this](const MirroredKey& key) {
+        const auto found = partitions_.find(key);
+        return found == partitions_.end() || !found->second.failure;
+    });
+    if (failed_.empty() || is_reporting_) return;
+    metadata::MirrorChange change{partitions_.at(*failed_.begin()).mirror->link, {}};
+    for (const MirroredKey& key : failed_) {
+        const MirroredPartition& partition = partitions_.at(key);
+        if (partition.mirror->link != change.link ||
+            change.steps.size() == kMirrorFailuresPerChange ||
+            (!change.steps.empty() && change.steps.back().topic_id == key.first)) {
+            continue;
+        }
+        auto& step = change.steps.emplace_back(metadata::MirrorStep{
+            metadata::MirrorStep::Kind::Fail, partition.name.topic, key.first});
+        step.failure = partition.failure.value_or(metadata::MirrorFailure());
+        step.epochs = {partition.epoch.value};
+    }
+    is_reporting_ = true;
+    using Response = wire::IncrementalAlterConfigsResponse;
+    control::call_controller(shard_.controller(), metadata::mirror_request(change), {},
+                             Reply<Response>([this, alive = alive_.watch()](const Response&) {
+                                 if (!alive) return;
+                                 is_reporting_ = false;
+                                 report_timer_.arm(
+                                     shard_.env().timers,
+                                     shard_.env().clock.now() + kMirrorSlowUpkeepPause,
+                                     [this] { report_failures(); });
+                             }));
+}
+
+void MirrorHost::add_to_report(const Partition& partition,
+                               mirroring::PartitionReport& report) const {
+    const auto found = partitions_.find({partition.topic_id(), partition.name().partition});
+    if (found == partitions_.end()) return;
+    const MirroredPartition& mirrored = found->second;
+    const Instant now = shard_.env().clock.now();
+    const SourceLane* lane = mirrored.lane;
+    const auto contact = lane != nullptr ? lane->last_contact(mirrored) : std::nullopt;
+    report.is_fetching = contact && mirrored.copy.is_checked() && !lane->is_overdue(now);
+    Instant caught_up = mirrored.copy.caught_up_at();
+    if (contact && mirrored.copy.is_caught_up()) caught_up = report.is_fetching ? now : contact->at;
+    report.lag_ms = (now - caught_up).millis();
+    report.source_end = mirrored.copy.source_end().value;
+    report.skipped = mirrored.copy.skipped();
+    report.problem = mirrored.problem;
+    if (report.transactions.empty()) report.transactions = mirrored.aborted;
+}
+
+}  // namespace millrace::broker

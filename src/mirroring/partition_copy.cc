@@ -1,0 +1,197 @@
+// src/mirroring/partition_copy.cc: the overlap check, and the findings that fail a topic.
+#include "millrace/mirroring/partition_copy.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "millrace/record/batch_iterator.h"
+
+namespace millrace::mirroring {
+namespace {
+
+/// How far the check goes back if compaction left no common record in the last batch.
+constexpr int64_t kWideCheckOffsets = 1'000;
+constexpr Duration kSourceBehindPause = milliseconds(500);
+constexpr Duration kUnreadablePause = milliseconds(300);
+
+}  // namespace
+
+Offset PartitionCopy::on_fetch(const TargetLog& log) {
+    const int64_t back = check_ == Check::Passed ? 0
+                         : check_ == Check::Wide ? kWideCheckOffsets
+                                                 : 1;
+    asked_at_end_ = log.end;
+    asked_ = std::max({log.end - back, log.local_start, source_start_});
+    return asked_;
+}
+
+std::optional<Offset> PartitionCopy::overlap_start(const TargetLog& log, ByteView records) const {
+    record::BatchIterator walk(records);
+    if (is_checked() || asked_ >= log.end || !walk.next()) return std::nullopt;
+    return std::max(log.local_start, std::min(asked_, walk.header().base_offset()));
+}
+
+void PartitionCopy::on_interrupted(std::optional<Moment> last) {
+    if (last && is_checked()) contact_ = std::max(contact_, last->wall);
+    if (last && is_caught_up_) caught_up_at_ = std::max(caught_up_at_, last->at);
+    check_ = Check::LastBatch;
+    is_caught_up_ = false;
+    decided_below_ = decided_by_ = kNoOffset;
+    source_start_ = kNoOffset;
+}
+
+void PartitionCopy::on_unreadable(const std::string& cause, CopyOutput& out) {
+    out.pause = kUnreadablePause;
+    if (++unreadable_ >= kUnreadableAttempts) out.failure = {"unreadable", cause, {}};
+}
+
+void PartitionCopy::on_source_start(Instant now, const TargetLog& log, Offset start,
+                                    CopyOutput& out) {
+    if (start > kSourceOffsetMax) return on_unreadable("the source's offsets are invalid", out);
+    source_start_ = start;
+    if (start > asked_) return;
+    if (skips()) {
+        out.pause = kSourceBehindPause;
+        return;
+    }
+    on_source_behind(now, log, out);
+}
+
+void PartitionCopy::on_source_behind(Instant now, const TargetLog& log, CopyOutput& out) {
+    check_ = Check::LastBatch;
+    is_caught_up_ = false;
+    behind_since_ = std::min(behind_since_, now);
+    out.pause = kSourceBehindPause;
+    if (now - behind_since_ < kSourceBehindTimeMax) return;
+    out.failure = {
+        "diverged",
+        fmt::format("the source's log ends below offset {}, the end of the copy", log.end.value),
+        {}};
+}
+
+void PartitionCopy::on_answer(Moment now, const TargetLog& log, const SourceAnswer& answer,
+                              const ProducerIdMap& producer_ids, CopyOutput& out) {
+    // A jump over offsets needs proof that the source has deleted them.
+    if (log.end != asked_at_end_ ||
+        (skips() && answer.log_start != kNoOffset && answer.log_start < asked_)) {
+        out.pause = kUnreadablePause;
+        return on_interrupted(std::nullopt);
+    }
+    if (answer.high_watermark > kSourceOffsetMax) {
+        return on_unreadable("the source's offsets are invalid", out);
+    }
+    source_end_ = std::max(answer.high_watermark, kNoOffset);
+    if (answer.high_watermark >= log.end) behind_since_ = Instant::never();
+    const bool was_checked = is_checked();
+    const bool agrees = was_checked || passes_check(log, answer, out);
+    if (out.failure) return;
+    if (answer.high_watermark < log.end) return on_source_behind(now.at, log, out);
+    if (!agrees) return;
+    check_ = Check::Passed;
+    if (!was_checked && log.is_compacted && log.local_start < log.end &&
+        now.wall.value - contact_.value > log.delete_retention_ms) {
+        stale_below_ = answer.high_watermark;
+    }
+    take(now, log, answer, producer_ids, out);
+}
+
+bool PartitionCopy::passes_check(const TargetLog& log, const SourceAnswer& answer,
+                                 CopyOutput& out) {
+    if (asked_ >= log.end) return true;
+    const std::optional<Offset> from = overlap_start(log, answer.records.view());
+    if (!from) {
+        // An empty response proves nothing.
+        record::BatchIterator walk(answer.records.view());
+        if (!walk.next() && walk.end() == record::WalkEnd::Corrupt) {
+            on_unreadable("the last copied batch cannot be read again", out);
+        }
+        return false;
+    }
+    const Result<Overlap> overlap = compare_overlap(answer.local_records.view(),
+                                                    answer.records.view(), *from, log.is_compacted);
+    if (!overlap.ok()) {
+        on_unreadable(overlap.status().message(), out);
+        return false;
+    }
+    if (overlap->differs_at) {
+        out.failure = {
+            "diverged",
+            fmt::format("the source has another record at offset {}", overlap->differs_at->value),
+            {}};
+        return false;
+    }
+    if (overlap->equal_records > 0 || check_ == Check::Wide) return true;
+    check_ = Check::Wide;
+    source_start_ = std::min(answer.log_start, asked_);
+    return false;
+}
+
+/// The source has decided a transaction, and the copy has passed the place of its marker.
+bool PartitionCopy::lacks_markers(const TargetLog& log, const SourceAnswer& answer) {
+    if (decided_by_ != kNoOffset && log.high_watermark >= decided_by_) {
+        const Offset open = log.first_unstable.value_or(decided_below_);
+        // An old source forgets a transaction whose beginning it has deleted.
+        if (open < decided_below_ && (confirmed_start_ <= Offset(0) || open > confirmed_start_)) {
+            return true;
+        }
+        decided_below_ = decided_by_ = kNoOffset;
+    }
+    if (decided_below_ == kNoOffset) {
+        decided_below_ = answer.last_stable;
+    } else if (decided_by_ == kNoOffset) {
+        decided_by_ = answer.high_watermark;
+    }
+    return false;
+}
+
+void PartitionCopy::take(Moment now, const TargetLog& log, const SourceAnswer& answer,
+                         const ProducerIdMap& producer_ids, CopyOutput& out) {
+    const Offset start = std::min(std::max(answer.log_start, source_start_), answer.high_watermark);
+    const BatchRules rules{producer_ids,      log.epoch,
+                           log.end,           answer.high_watermark,
+                           !log.is_compacted, answer.open_transactions,
+                           now.wall};
+    PreparedBatches prepared = prepare_batches(answer.records, rules);
+    if (prepared.batches.empty() && !prepared.fault.ok()) {
+        return on_unreadable(prepared.fault.message(), out);
+    }
+    if (!skips() && prepared.first_missing && *prepared.first_missing < stale_below_) {
+        out.failure = {"stale",
+                       fmt::format("the copy was interrupted for longer than delete.retention.ms, "
+                                   "and the source has compacted records from offset {} on",
+                                   prepared.first_missing->value),
+                       {}};
+        return;
+    }
+    if (lacks_markers(log, answer)) {
+        out.failure = {"unreadable",
+                       fmt::format("the source sends no marker for the transaction at offset {}",
+                                   log.first_unstable.value_or(kNoOffset).value),
+                       {}};
+        return;
+    }
+    if (skips() && prepared.batches.empty() && answer.high_watermark == asked_) {
+        prepared.batches = skip_to(asked_, rules);
+    }
+    if (skips() && (log.end > Offset(0) || counted_to_ != kNoOffset)) {
+        out.skipped = std::max<int64_t>(0, asked_ - std::max(log.end, counted_to_));
+        skipped_ += out.skipped;
+    }
+    counted_to_ = std::max(counted_to_, asked_);
+    if (!prepared.batches.empty() || answer.high_watermark == log.end) unreadable_ = 0;
+    contact_ = now.wall;
+    source_start_ = confirmed_start_ = start;
+    out.append = std::move(prepared.batches);
+    on_appended(now.at, log.end);
+}
+
+void PartitionCopy::on_appended(Instant now, Offset log_end) {
+    // An idle partition gets no answers. It was caught up until this one.
+    if (is_caught_up_) caught_up_at_ = now;
+    is_caught_up_ = is_checked() && log_end >= source_end_;
+    if (is_caught_up_) caught_up_at_ = now;
+}
+
+}  // namespace millrace::mirroring

@@ -1,0 +1,207 @@
+// src/mirroring/refresh.cc: compares the source's topics with the target's.
+#include "millrace/mirroring/refresh.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <array>
+
+#include "millrace/base/internal_topics.h"
+#include "millrace/base/text.h"
+#include "millrace/metadata/config_def.h"
+#include "millrace/metadata/topic_name.h"
+
+namespace millrace::mirroring {
+namespace {
+
+using metadata::MirrorState;
+using metadata::MirrorStep;
+
+/// The target's defaults for these could delete history.
+constexpr std::array<std::string_view, 6> kEffectiveKeys = {
+    "cleanup.policy",      "retention.ms",      "retention.bytes",
+    "delete.retention.ms", "max.message.bytes", "message.timestamp.type"};
+constexpr std::array<std::string_view, 10> kTargetKeyPrefixes = {"flush.",
+                                                                 "remote.",
+                                                                 "local.",
+                                                                 "table.",
+                                                                 "mirror.",
+                                                                 "placement.",
+                                                                 "min.insync.replicas",
+                                                                 "unclean.leader.election.enable",
+                                                                 "leader.replication.throttled.",
+                                                                 "follower.replication.throttled."};
+
+bool is_copied_key(std::string_view key, const Settings& settings) {
+    const auto begins = [key](std::string_view prefix) { return key.starts_with(prefix); };
+    return std::ranges::none_of(kTargetKeyPrefixes, begins) &&
+           !settings.excluded_configs.matches(key);
+}
+
+const metadata::ConfigKey* topic_key(std::string_view key) {
+    return metadata::find_config_key(metadata::ConfigResource::Topic, key);
+}
+
+bool is_running(MirrorState state) {
+    return state == MirrorState::Mirroring || state == MirrorState::Paused;
+}
+
+void fail_topic(const metadata::TopicImage& topic, const char* reason, std::string cause,
+                RefreshOutput& out) {
+    MirrorStep& step = out.steps.emplace_back(MirrorStep::of(MirrorStep::Kind::Fail, topic));
+    step.failure = {reason, std::move(cause), {}};
+}
+
+void note_configs(const std::string& name, const SourceTopic& source, const Settings& settings,
+                  RefreshOutput& out) {
+    if (source.configs_state == SourceTopic::Configs::NotRead) out.is_complete = false;
+    if (source.configs_state == SourceTopic::Configs::Denied) {
+        out.warnings.push_back(
+            name + ": the source does not show its configs, so its retention is unlimited");
+    }
+    const std::vector<std::string> skipped = copied_configs(name, source, settings).skipped;
+    if (skipped.empty()) return;
+    out.warnings.push_back(fmt::format("{}: unknown or invalid configs are not copied: {}", name,
+                                       joined(skipped, ", ")));
+}
+
+void compare_configs(const metadata::Image& image, const metadata::TopicImage& topic,
+                     const SourceTopic& source, const Settings& settings, RefreshOutput& out) {
+    if (source.configs_state == SourceTopic::Configs::NotRead) return;
+    const metadata::ConfigMap& stored = image.configs.topic(topic.name);
+    const CopiedConfigs wanted = copied_configs(topic.name, source, settings);
+    MirrorStep step = MirrorStep::of(MirrorStep::Kind::Configure, topic);
+    for (const auto& [key, value] : wanted.values) {
+        const auto present = stored.find(key);
+        if (present == stored.end() || present->second != value) step.values[key] = value;
+    }
+    const bool deletes = source.configs_state == SourceTopic::Configs::Read &&
+                         topic.name != internal_topics::kSchemas;
+    for (const auto& [key, value] : stored) {
+        if (deletes && is_copied_key(key, settings) && !wanted.values.contains(key) &&
+            std::ranges::count(wanted.skipped, key) == 0) {
+            step.names.push_back(key);
+        }
+    }
+    if (!step.values.empty() || !step.names.empty()) out.steps.push_back(std::move(step));
+}
+
+/// False: the topic was created again.
+bool is_same_topic(const metadata::MirroredTopic& target, const SourceTopic& source,
+                   RefreshOutput& out) {
+    const Uuid& origin = target.mirror.origin.topic_id;
+    std::string cause;
+    if (!origin.is_zero() && !source.id.is_zero() && origin != source.id) {
+        cause = "the source's topic has another id: it was deleted and created again";
+    } else if (origin.is_zero() && source.leaders.size() < target.topic->partitions.size()) {
+        cause = fmt::format("the source's topic has {} partitions, and the copy has {}",
+                            source.leaders.size(), target.topic->partitions.size());
+    }
+    if (cause.empty()) return true;
+    if (target.mirror.failure.reason != "recreated") {
+        fail_topic(*target.topic, "recreated", std::move(cause), out);
+    }
+    return false;
+}
+
+void find_new_topic(const metadata::Image& image, const metadata::MirrorLink& link,
+                    const Settings& settings, const SourceTopics::value_type& source,
+                    bool is_schemas_empty, RefreshOutput& out) {
+    const auto& [name, topic] = source;
+    if (const metadata::TopicImage* here = image.topics.find(std::string_view(name))) {
+        if (name != internal_topics::kSchemas || !is_schemas_empty ||
+            metadata::mirror_of(image.configs.topic(name))) {
+            return;
+        }
+        out.steps.push_back(MirrorStep::of(MirrorStep::Kind::AdoptTopic, *here));
+        out.steps.back().origin = {link.source_cluster_id, topic.id};
+    } else if (auto step = add_topic_step(link, settings, name, topic)) {
+        note_configs(name, topic, settings, out);
+        out.steps.push_back(*std::move(step));
+    } else {
+        out.is_complete = false;
+    }
+}
+
+}  // namespace
+
+bool concerns(const metadata::Image& image, const metadata::MirrorLink& link,
+              const Settings& settings, const std::string& name, const SourceTopic& topic) {
+    if (topic.is_denied) return false;
+    const auto mirror = metadata::mirror_of(image.configs.topic(name));
+    if (mirror && mirror->link == link.name) return !mirror->is_writable();
+    return link.finds_topics && settings.why_not_copied(name, topic.is_internal).empty() &&
+           !metadata::topic_name_fault(name);
+}
+
+CopiedConfigs copied_configs(const std::string& name, const SourceTopic& topic,
+                             const Settings& settings) {
+    CopiedConfigs copied;
+    if (name == internal_topics::kSchemas) return copied;  // its configs are fixed
+    for (const auto& [key, config] : topic.configs) {
+        if (!config.is_own && std::ranges::count(kEffectiveKeys, key) == 0) continue;
+        if (!is_copied_key(key, settings)) continue;
+        const metadata::ConfigKey* known = topic_key(key);
+        if (known != nullptr && metadata::parse_config_value(*known, config.value).ok()) {
+            copied.values[key] = config.value;
+        } else {
+            copied.skipped.push_back(key);
+        }
+    }
+    for (const char* key : {"retention.ms", "retention.bytes"}) {
+        if (is_copied_key(key, settings)) copied.values.try_emplace(key, "-1");
+    }
+    return copied;
+}
+
+std::optional<MirrorStep> add_topic_step(const metadata::MirrorLink& link, const Settings& settings,
+                                         const std::string& name, const SourceTopic& topic) {
+    if (topic.leaders.empty() || topic.configs_state == SourceTopic::Configs::NotRead) {
+        return std::nullopt;
+    }
+    MirrorStep step{MirrorStep::Kind::AddTopic, name};
+    step.number = std::min<int64_t>(std::ssize(topic.leaders), metadata::kMirrorChangeRecordsMax);
+    step.origin = {link.source_cluster_id, topic.id};
+    step.values = copied_configs(name, topic, settings).values;
+    if (name == internal_topics::kSchemas) {
+        step.values = {{"unclean.leader.election.enable", "false"},
+                       {"max.message.bytes", "4194304"}};
+    } else if (is_copied_key("cleanup.policy", settings)) {
+        step.values.try_emplace("cleanup.policy", "delete");
+    }
+    return step;
+}
+
+void TopicRefresh::on_source(const metadata::Image& image, const metadata::MirrorLink& link,
+                             const Settings& settings, const SourceTopics& source,
+                             bool is_schemas_empty, RefreshOutput& out) {
+    std::map<Uuid, int> before = std::exchange(absences_, {});
+    for (const metadata::MirroredTopic& target : metadata::topics_of_mirror(image, link.name)) {
+        const metadata::TopicImage& topic = *target.topic;
+        const bool runs = is_running(target.mirror.state);
+        if (!runs && target.mirror.state != MirrorState::Failed) continue;
+        const auto found = source.find(topic.name);
+        if (found == source.end()) {
+            const int absences = absences_[topic.id] = before[topic.id] + 1;
+            if (runs && absences >= kAbsencesOfDeletedTopic) {
+                fail_topic(topic, "deleted", "the source no longer has the topic", out);
+            }
+            continue;
+        }
+        const SourceTopic& there = found->second;
+        if (there.is_denied || there.leaders.empty()) continue;
+        if (!is_same_topic(target, there, out) || !runs) continue;
+        if (there.leaders.size() > topic.partitions.size()) {
+            out.steps.push_back(MirrorStep::of(MirrorStep::Kind::Grow, topic));
+            out.steps.back().number = std::ssize(there.leaders);
+        }
+        note_configs(topic.name, there, settings, out);
+        compare_configs(image, topic, there, settings, out);
+    }
+    for (const auto& entry : source) {
+        if (!concerns(image, link, settings, entry.first, entry.second)) continue;
+        find_new_topic(image, link, settings, entry, is_schemas_empty, out);
+    }
+}
+
+}  // namespace millrace::mirroring

@@ -1,0 +1,155 @@
+// src/services/mirror/mirror_actions.cc: from an operator's command to the controller's steps.
+#include "services/mirror/mirror_actions.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+
+#include "services/mirror/mirror_setup.h"
+#include "services/mirror/mirror_survey.h"
+
+namespace millrace::services {
+namespace {
+
+using metadata::MirrorState;
+using metadata::MirrorStep;
+
+constexpr int64_t kOffsetGapMax = int64_t{1} << 50;
+
+/// `later` follows when `steps` have succeeded.
+void commit_action(broker::Shard& shard, const std::string& link, std::vector<MirrorStep> steps,
+                   std::vector<MirrorStep> later, Respond respond) {
+    submit_mirror_steps(shard, link, std::move(steps),
+                        [&shard, link, next = std::move(later), then = std::move(respond)](
+                            const std::vector<StepOutcome>& outcomes) mutable {
+                            for (const StepOutcome& outcome : outcomes) {
+                                if (outcome.error != ErrorCode::None)
+                                    return then(step_refusal(outcome));
+                            }
+                            if (next.empty()) return then({ErrorCode::None, mirror_body({})});
+                            commit_action(shard, link, std::move(next), {}, std::move(then));
+                        });
+}
+
+struct ResyncPlan {
+    std::vector<MirrorStep> steps;
+    std::vector<MirrorStep> creations;
+};
+
+/// The copy may be the last one, so the source must have the topic.
+std::optional<ServiceResponse> plan_resync(const MirrorRunner& runner,
+                                           const metadata::MirroredTopic& target,
+                                           const mirroring::SourceTopics& source,
+                                           const mirroring::Reports& reports, ResyncPlan& plan) {
+    const metadata::TopicImage& topic = *target.topic;
+    const auto there = source.find(topic.name);
+    auto creation = there == source.end()
+                        ? std::nullopt
+                        : mirroring::add_topic_step(runner.link(), runner.settings(), topic.name,
+                                                    there->second);
+    if (!creation) {
+        return mirror_refusal(
+            ErrorCode::PolicyViolation,
+            fmt::format("the source does not have {}, so this copy may be the last one",
+                        topic.name),
+            fmt::format("To keep it: millrace mirror failover {} {}. Otherwise delete the topic.",
+                        runner.link().name, topic.name));
+    }
+    const metadata::MirrorFailure& failure = target.mirror.failure;
+    if (failure.reason == "recreated" || failure.reason == "deleted") {
+        plan.steps.push_back(MirrorStep::of(MirrorStep::Kind::RemoveTopic, topic));
+        creation->names = {topic.name};
+        plan.creations.push_back(*std::move(creation));
+        return std::nullopt;
+    }
+    std::vector<int64_t> cuts;
+    for (const auto& [index, state] : topic.partitions)
+        cuts.push_back(failure.partitions.empty() ||
+                               std::ranges::count(failure.partitions, index.value) > 0
+                           ? 0
+                           : -1);
+    if (const std::string why = why_not_cut(topic, cuts, reports); !why.empty()) {
+        return mirror_refusal(
+            ErrorCode::PolicyViolation, why,
+            "If it has a leader, delete the topic here. The mirror then copies it whole.");
+    }
+    plan.steps.push_back(MirrorStep::of(MirrorStep::Kind::Resync, topic));
+    return std::nullopt;
+}
+
+void resync_topics(const MirrorContext& context, const std::weak_ptr<MirrorRunner>& owner,
+                   const std::vector<Uuid>& ids, const std::set<std::string>& names,
+                   bool is_dry_run, Respond respond) {
+    auto with_reports = [context, owner, names, is_dry_run,
+                         then = std::move(respond)](mirroring::Reports reports) mutable {
+        const std::shared_ptr<MirrorRunner> alive = owner.lock();
+        if (!alive) return;
+        auto with_source =
+            [context, &runner = *alive, names, is_dry_run, known = std::move(reports),
+             last = std::move(then)](const Result<mirroring::SourceTopics>& source) mutable {
+                if (!source.ok()) return last(source_refusal(source.status()));
+                ResyncPlan plan;
+                for (const auto& target :
+                     metadata::topics_of_mirror(context.shard.image(), runner.link().name)) {
+                    if (!names.contains(target.topic->name) ||
+                        target.mirror.state != MirrorState::Failed)
+                        continue;
+                    if (auto refusal = plan_resync(runner, target, *source, known, plan))
+                        return last(*std::move(refusal));
+                }
+                if (is_dry_run) plan = {};
+                commit_action(context.shard, runner.link().name, std::move(plan.steps),
+                              std::move(plan.creations), std::move(last));
+            };
+        read_source_topics(
+            alive->client(), {},
+            [names](const std::string& name, const mirroring::SourceTopic&) {
+                return names.contains(name);
+            },
+            std::move(with_source));
+    };
+    survey_mirror_topics(context, ids, std::move(with_reports));
+}
+
+}  // namespace
+
+void serve_mirror_change(const MirrorContext& context, const std::shared_ptr<MirrorRunner>& runner,
+                         const MirrorJson& body, Respond respond) {
+    const std::string action = text_in(body, "action");
+    const std::string link = runner->link().name;
+    if (action == "delete") {
+        return commit_action(context.shard, link, {{MirrorStep::Kind::DeleteLink}}, {},
+                             std::move(respond));
+    }
+    const int64_t gap = number_in(field_in(body, "offsetGap"));
+    const std::map<std::string, MirrorStep::Kind> kinds = {{"pause", MirrorStep::Kind::Pause},
+                                                           {"resume", MirrorStep::Kind::Resume},
+                                                           {"stop", MirrorStep::Kind::Stop},
+                                                           {"resync", MirrorStep::Kind::Resync}};
+    if (!kinds.contains(action) || gap < 0 || gap > kOffsetGapMax) {
+        return respond(mirror_refusal(ErrorCode::InvalidRequest,
+                                      "the action or the offset gap is invalid",
+                                      fmt::format("Use a gap from 0 to {}.", kOffsetGapMax)));
+    }
+    std::set<std::string> names;
+    for (const MirrorJson& name : array_in(body, "topics")) {
+        if (name.is_string()) names.insert(name.get<std::string>());
+    }
+    std::vector<MirrorStep> steps;
+    std::vector<Uuid> ids;
+    // First, so that no topic is added after the command has looked for the last time.
+    if (field_in(body, "closes") == true) steps.push_back({MirrorStep::Kind::CloseLink});
+    for (const auto& [topic, mirror] : metadata::topics_of_mirror(context.shard.image(), link)) {
+        if (!names.contains(topic->name)) continue;
+        steps.push_back(MirrorStep::of(kinds.at(action), *topic));
+        steps.back().number = gap;
+        ids.push_back(topic->id);
+    }
+    if (action == "resync") {
+        return resync_topics(context, runner, ids, names, field_in(body, "dryRun") == true,
+                             std::move(respond));
+    }
+    commit_action(context.shard, link, std::move(steps), {}, std::move(respond));
+}
+
+}  // namespace millrace::services
