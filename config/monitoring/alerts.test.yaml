@@ -173,6 +173,29 @@ tests:
               summary: "a: the root certificate of listener TLS is due for renewal"
               fix: "Replace the key store or trust store file. No restart is needed. See the subject and expiry date: millrace doctor"
 
+  - name: a mirror that is behind, and one with a failed topic
+    interval: 5m
+    input_series:
+      - {series: 'millrace_mirror_topics{job="millrace", instance="a", mirror="m", state="failed"}', values: "0x5 2x5"}
+      - {series: 'millrace_mirror_lag_seconds{job="millrace", instance="a", mirror="m", topic="t"}', values: "900x5 0x5"}
+    alert_rule_test:
+      - {eval_time: 20m, alertname: MirrorTopicFailed}
+      - eval_time: 20m
+        alertname: MirrorBehind
+        exp_alerts:
+          - exp_labels: {severity: warning, mirror: m}
+            exp_annotations:
+              summary: "A failover of the mirror m would lose more than five minutes of records"
+              fix: "Check the source and the network: millrace mirror status m"
+      - {eval_time: 45m, alertname: MirrorBehind}
+      - eval_time: 45m
+        alertname: MirrorTopicFailed
+        exp_alerts:
+          - exp_labels: {severity: critical, mirror: m}
+            exp_annotations:
+              summary: "The mirror m no longer copies 2 of its topics"
+              fix: "See the cause: millrace mirror status m"
+
   - name: a paused table and a table that is behind are one alert each
     interval: 5m
     input_series:

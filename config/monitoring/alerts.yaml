@@ -89,6 +89,22 @@ groups:
           summary: "The table of {{ $labels.topic }} is more than ten commit intervals behind"
           fix: "Check the store's speed and table.threads: millrace table status {{ $labels.topic }}"
 
+      - alert: MirrorTopicFailed
+        expr: max by (mirror) (millrace_mirror_topics{job="millrace", state="failed"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The mirror {{ $labels.mirror }} no longer copies {{ $value }} of its topics"
+          fix: "See the cause: millrace mirror status {{ $labels.mirror }}"
+
+      - alert: MirrorBehind
+        expr: max by (mirror) (millrace_mirror_lag_seconds{job="millrace"}) > 300
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A failover of the mirror {{ $labels.mirror }} would lose more than five minutes of records"
+          fix: "Check the source and the network: millrace mirror status {{ $labels.mirror }}"
+
       - alert: TierUploadsStalled
         expr: >-
           max by (topic) (millrace_tier_upload_wait_seconds{job="millrace", reason!~"none|copy-lag|copy-disabled"}) > 600

@@ -429,6 +429,7 @@ class Run {
         tokens.provide(logins);
         const config::LinkListeners links = config::link_listeners(config);
         options.logins.controllers = {tls.link(links.controllers.name), std::move(logins.controllers)};
+        options.logins.open_source = transport::open_source_credentials;
         options.logins.brokers = {tls.link(links.brokers.name), std::move(logins.brokers)};
         return options;
     }

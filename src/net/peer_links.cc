@@ -41,7 +41,8 @@ void PeerLinks::disconnect(const env::PeerAddress& to) {
 }
 
 Result<uint32_t> PeerLinks::add_login(const std::string& packed) {
-    MILLRACE_TRY_ASSIGN(sources_[next_login_], transport::open_source_credentials(packed));
+    if (logins_.open_source == nullptr) return {Errc::Unsupported, "this node has no logins for mirrors"};
+    MILLRACE_TRY_ASSIGN(sources_[next_login_], logins_.open_source(packed));
     return next_login_++;
 }
 

@@ -23,7 +23,7 @@ import struct
 import urllib.request
 
 from coordinators import Client
-from harness import Failure, check, command, free_ports, wait_for
+from harness import CLUSTER_ID, Failure, check, command, free_ports, wait_for
 from record_fixtures import BATCH_HEADER_BYTES, batch_of, records_of
 
 import wire
@@ -129,6 +129,7 @@ class Cluster:
     program         a Program, or a dict from id to Program; by default what --broker selects
     format_options  more options of `storage format`
     by_node         id to settings of that node
+    cluster_id      for a test with several clusters
     started         False leaves the nodes with configs, and not formatted
     settings        of all nodes, with _ for a dot; None leaves a key unset
     """
@@ -148,9 +149,11 @@ class Cluster:
         format_options=(),
         by_node=None,
         name="node",
+        cluster_id=CLUSTER_ID,
         started=True,
         **settings,
     ):
+        self.cluster_id = cluster_id
         self.world, self.name, self.acls, self.racks = world, name, acls, racks or {}
         self.store = store and store.export()
         self.settings, self.by_node = dotted(settings), by_node or {}
@@ -170,6 +173,7 @@ class Cluster:
     def _new_node(self, number):
         self.admin_ports[number], self.user_ports[number] = free_ports(2)
         node = self.world.broker(name=f"{self.name}{number}", started=False)
+        node.cluster_id = self.cluster_id
         program = self._program.get(number) if isinstance(self._program, dict) else self._program
         return set_program(node, program) if program else node
 

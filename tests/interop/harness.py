@@ -188,6 +188,7 @@ class Broker:
         self.config = self.directory / "server.properties"
         self.log = self.directory / "broker.log"
         self.process = None
+        self.cluster_id = CLUSTER_ID
         self.release = None  # of Kafka, where it is not the oracle's
         self.millrace = None  # the program's path, where it is not the one under test
         self.settings = {
@@ -231,10 +232,10 @@ class Broker:
         if not static:
             arguments = arguments or ("--standalone",)
         if self.kind == "kafka":
-            command([KAFKA, "format", self.config, CLUSTER_ID, *arguments], env=self.environment)
+            command([KAFKA, "format", self.config, self.cluster_id, *arguments], env=self.environment)
         else:
-            command([self.millrace or self.world.millrace, "storage", "format", "-t", CLUSTER_ID, "-c", self.config,
-                     *arguments])
+            command([self.millrace or self.world.millrace, "storage", "format", "-t", self.cluster_id,
+                     "-c", self.config, *arguments])
         return self
 
     def start(self, wait=True, limits=None):

@@ -31,8 +31,14 @@ millrace_unity(millrace_damage_sim)
 target_compile_options(millrace_damage_sim PRIVATE -Og)
 target_link_libraries(millrace_damage_sim PUBLIC millrace_tiered_sim millrace_api millrace_node millrace_test_support)
 
-# And those of --balancer, --steady and --repair.
+# And those of --mirror.
 find_package(nlohmann_json REQUIRED)
+add_library(millrace_mirror_sim STATIC mirror/run.cc mirror/side_client.cc mirror/side_faults.cc mirror/zoo.cc)
+millrace_unity(millrace_mirror_sim)
+target_compile_options(millrace_mirror_sim PRIVATE -Og)
+target_link_libraries(millrace_mirror_sim PUBLIC millrace_damage_sim nlohmann_json::nlohmann_json)
+
+# And those of --balancer, --steady and --repair.
 add_library(millrace_balancer_sim STATIC balancer_episodes.cc balancer_run.cc balancer_steady.cc balancer_watch.cc ballast.cc
             disk_faults.cc domains.cc progress_watch.cc repair_hindrances.cc repair_run.cc steady_load.cc step_watch.cc
             zoo_plans.cc)
@@ -60,7 +66,7 @@ target_compile_options(millrace_sim PRIVATE -O1)
 # net's connections and links run unchanged, on the event loop of stand_in/.
 target_include_directories(millrace_sim PRIVATE stand_in "${CMAKE_SOURCE_DIR}/tests" "${CMAKE_SOURCE_DIR}/src")
 target_link_libraries(millrace_sim PRIVATE millrace_table_sim millrace_tiered_sim millrace_share_sim millrace_damage_sim
-                      millrace_balancer_sim millrace_api millrace_node millrace_services millrace_plans millrace_broker
+                      millrace_mirror_sim millrace_balancer_sim millrace_api millrace_node millrace_services millrace_plans millrace_broker
                       millrace_record millrace_wire millrace_test_support)
 
 # Labelled so that `ctest -L sim` runs them and the quick run leaves them out.
@@ -90,6 +96,9 @@ add_test(NAME sim_tiered_determinism
 add_test(NAME sim_share COMMAND millrace_sim --share --shards any --seeds 1 48 --quiet)
 add_test(NAME sim_share_determinism
          COMMAND millrace_sim --share --shards any --seeds 49 2 --quiet --check-determinism)
+add_test(NAME sim_mirror COMMAND millrace_sim --mirror --shards any --seeds 1 40 --quiet)
+add_test(NAME sim_mirror_determinism
+         COMMAND millrace_sim --mirror --shards any --seeds 41 3 --quiet --check-determinism)
 add_test(NAME sim_damage COMMAND millrace_sim --damage --shards any --seeds 1 40 --quiet)
 add_test(NAME sim_damage_determinism
          COMMAND millrace_sim --damage --shards any --seeds 41 3 --quiet --check-determinism)
@@ -105,10 +114,11 @@ add_test(NAME sim_zoo COMMAND millrace_sim --zoo acks-one votes-for-all isr-earl
                               hang-unnoticed offsets-unseen waits-for-moves waits-for-replicas
                               deleted-early empty-leader-deletes swept-late put-lost local-for-all aborts-unlisted snapshot-unread
                               remove-forgotten listing-short
+                              mirror-alters mirror-skips gap-forgotten offsets-unlimited failback-uncut
                               release-archives renewal-unlocks accept-unstored revocation-assumed)
 set_tests_properties(sim_seeds sim_cluster sim_secure sim_cluster_of_five sim_zoo sim_share sim_share_determinism
                      sim_dedup sim_tables sim_tiered sim_tiered_determinism sim_plans sim_balancer sim_balancer_determinism
-                     sim_repair sim_repair_determinism
+                     sim_repair sim_repair_determinism sim_mirror sim_mirror_determinism
                      sim_damage sim_damage_determinism sim_cluster_determinism sim_smoke sim_determinism sim_crash_steps PROPERTIES
                      LABELS "sim" TIMEOUT 600)
 set_tests_properties(sim_smoke_long sim_plans_long sim_crash_steps_long PROPERTIES LABELS "sim;long" TIMEOUT 1800)

@@ -34,13 +34,13 @@ void lock_doors(metadata::ConfigMap& config, bool broker, const Certificates::Op
 
 metadata::ConfigMap config_of(int number, const ClusterOptions& options) {
     metadata::ConfigMap config = options.config;
-    const std::string host = host_of(number);
+    const std::string host = host_of(options.sites_from + number);
     std::string voters;
     std::string servers;
     const int first = options.nodes - options.controllers + 1;
     for (int n = first; n <= options.nodes; ++n) {
-        voters += (n > first ? "," : "") + std::to_string(n) + "@" + host_of(n) + ":9093";
-        servers += (n > first ? "," : "") + host_of(n) + ":9093";
+        voters += (n > first ? "," : "") + std::to_string(n) + "@" + host_of(options.sites_from + n) + ":9093";
+        servers += (n > first ? "," : "") + host_of(options.sites_from + n) + ":9093";
     }
     const bool broker = number <= options.brokers;
     const bool controller = number >= first;
@@ -63,7 +63,7 @@ metadata::ConfigMap config_of(int number, const ClusterOptions& options) {
         config["listener.security.protocol.map"] =
             "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,EXTERNAL:PLAINTEXT";
         config["advertised.listeners"] =
-            "EXTERNAL://" + host_of(number - 1) + ":9092," + config["advertised.listeners"];
+            "EXTERNAL://" + host_of(options.sites_from + number - 1) + ":9092," + config["advertised.listeners"];
         config["listeners"] = "EXTERNAL://" + host + ":9094," + config["listeners"];
     }
     if (options.tls) lock_doors(config, broker, *options.tls, options.nodes);
@@ -92,7 +92,7 @@ Cluster::Cluster(World& world, const ClusterOptions& options, uint64_t seed)
       brokers_(options.brokers),
       controllers_(options.controllers) {
     for (int n = 1; n <= options.nodes; ++n) {
-        Site site{n, &world.add_disk(), &links, this};
+        Site site{options.sites_from + n, &world.add_disk(), &links, this};
         nodes_.push_back(std::make_unique<Process>(
             world, config_of(n, options), seed * 16 + static_cast<uint64_t>(n), site));
         nodes_.back()->quorum = Process::Quorum::Static;
@@ -133,8 +133,10 @@ Cluster::~Cluster() {
 }
 
 Process* Cluster::find(const std::string& host) {
-    for (auto& process : nodes_) {
-        if (host == host_of(process->site().number)) return process.get();
+    for (const Cluster* cluster : {this, neighbour}) {
+        for (size_t i = 0; cluster != nullptr && i < cluster->nodes_.size(); ++i) {
+            if (host == host_of(cluster->nodes_[i]->site().number)) return cluster->nodes_[i].get();
+        }
     }
     return nullptr;
 }

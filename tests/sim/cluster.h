@@ -33,6 +33,8 @@ struct ClusterOptions {
     std::vector<std::string> racks;  // by broker; empty: none
     /// Of a dynamic quorum (KIP-853): so many nodes vote from the start. 0: static voters.
     int first_voters = 0;
+    /// Of a second cluster in the world: its sites are its node ids plus this.
+    int sites_from = 0;
     /// Not nothing: TLS on these listeners, and an authorizer.
     std::optional<Certificates::Options> tls;
 };
@@ -59,6 +61,8 @@ class Cluster final : public Hosts, public Servers {
     std::vector<Process*> all_servers() override;
 
     Network links;
+    /// Its hosts can be reached from here.
+    Cluster* neighbour = nullptr;
     /// Chance that a client turns to a node that does not lead.
     uint64_t wrong_percent = 0;
     /// Brokers that are not in the clients' bootstrap list: they have not joined, or are lost.

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "millrace/base/endian.h"
+#include "millrace/wire/api_key.h"
 
 namespace millrace::sim {
 
@@ -37,6 +38,11 @@ class PeerLink final : public Peer, public std::enable_shared_from_this<PeerLink
             later(Duration{}, [done = std::move(done)]() mutable {
                 done(Status(Errc::LimitExceeded, "too many requests wait"));
             });
+            return;
+        }
+        if (address_.purpose == env::PeerPurpose::MirrorSource && state_ != State::Open &&
+            frame[1] != static_cast<char>(wire::ApiKey::ApiVersions)) {
+            later(Duration{}, [done = std::move(done)]() mutable { done(Status(Errc::Disconnected, env::kNotConnected)); });
             return;
         }
         const int32_t correlation = correlation_id_of(frame);

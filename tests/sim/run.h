@@ -64,6 +64,10 @@ RunReport run_share_seed(uint64_t seed, bool trace, const std::string& commit, i
 RunReport run_damage_seed(uint64_t seed, bool trace, const std::string& commit, int shards = 1,
                           const PlantedFault* fault = nullptr);
 
+/// Two clusters with a mirror, which is promoted or fails over, and may fail back.
+RunReport run_mirror_seed(uint64_t seed, bool trace, const std::string& commit, int shards = 1,
+                          const PlantedFault* fault = nullptr);
+
 /// The fixed scenario with a crash after disk step `step` (0: none). Returns the number of steps
 /// that it made.
 uint64_t run_crash_step(uint64_t step, bool machine, bool trace, const std::string& commit);

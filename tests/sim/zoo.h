@@ -39,6 +39,7 @@ struct PlantedFault {
     bool damage = false;            // of the runs of --damage
     bool syncs_late = false;        // support::SimDisk::sync_after_reporting
     bool repair = false;            // of the runs of --repair
+    bool mirror = false;            // of the runs of --mirror
     const char* invariant = "";     // that must find it; empty: any
 };
 
@@ -55,6 +56,8 @@ std::vector<PlantedFault> tier_faults();
 std::vector<PlantedFault> share_faults();
 /// Those in elections by log ends, and in the repair of logs.
 std::vector<PlantedFault> damage_faults();
+/// Those in mirrors.
+std::vector<PlantedFault> mirror_faults();
 /// Null for a name that is none of them.
 const PlantedFault* find_fault(const std::string& name);
 

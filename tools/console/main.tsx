@@ -8,6 +8,7 @@ import { HeatMap } from "./heat_map";
 import { live } from "./live";
 import { Trouble } from "./load";
 import { Maintenance } from "./maintenance";
+import { MirrorPage, Mirrors } from "./mirrors";
 import { Overview } from "./overview";
 import { add_prefix, follow, here } from "./place";
 import { Quorum } from "./quorum";
@@ -52,6 +53,7 @@ const SECTIONS: Record<string, Page[]> = {
         { path: "reassign", name: "Reassign", show: () => <Reassign /> },
         { path: "balancer", name: "Balancer", show: () => <Balancer /> },
         { path: "maintenance", name: "Maintenance", show: () => <Maintenance /> },
+        { path: "mirrors", name: "Mirrors", show: ([name]) => (name ? <MirrorPage name={name} /> : <Mirrors />) },
     ],
     Settings: [
         { path: "configs", name: "Configs", show: () => <Configs /> },

@@ -122,6 +122,11 @@ def damage_runs(first: int, count: int) -> list[tuple[str, ...]]:
     return [("--damage", *run[1:]) for run in tiered_runs(first, count)]
 
 
+def mirror_runs(first: int, count: int) -> list[tuple[str, ...]]:
+    """The same seeds with --mirror."""
+    return [("--mirror", *run[1:]) for run in tiered_runs(first, count)]
+
+
 def repair_runs(first: int, count: int) -> list[tuple[str, ...]]:
     """The same seeds with --repair."""
     return [("--repair", *run[1:]) for run in balancer_runs(first, count)]
@@ -132,7 +137,7 @@ def seeds_pass(simulator: pathlib.Path, first: int, count: int) -> bool:
     steady = ("--steady", str(STEADY_HOURS), "--seed", str(first))
     tables = ("--tables", "--seeds", str(first), str(count), "--quiet")
     runs: list[tuple[str, ...]] = [steady, tables]
-    for make_runs in (balancer_runs, repair_runs, tiered_runs, share_runs, damage_runs, seed_runs):
+    for make_runs in (balancer_runs, repair_runs, tiered_runs, share_runs, damage_runs, mirror_runs, seed_runs):
         runs += make_runs(first, count)
     with concurrent.futures.ThreadPoolExecutor(resources.machine().jobs(resources.TEST_BYTES)) as pool:
         return all(list(pool.map(lambda run: succeeds(str(simulator), *run), runs)))

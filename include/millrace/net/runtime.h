@@ -15,6 +15,7 @@
 #include "millrace/base/time.h"
 #include "millrace/env/env.h"
 #include "millrace/security/sasl.h"
+#include "millrace/transport/source_credentials.h"
 #include "millrace/transport/tls_context.h"
 
 namespace millrace::net {
@@ -29,6 +30,7 @@ struct PeerSecurity {
 struct PeerLogins {
     PeerSecurity controllers;
     PeerSecurity brokers;
+    Result<transport::SourceCredentials> (*open_source)(std::string_view packed) = nullptr;  // of mirrors
 };
 
 struct RuntimeOptions {
