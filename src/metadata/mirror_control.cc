@@ -58,6 +58,9 @@ class MirrorCommand {
     ApiError run_step(const MirrorStep& step, size_t place) {
         if (step.kind == StepKind::CreateLink) return create_link(step);
         if (!link_) return {ErrorCode::ResourceNotFound, "the mirror does not exist"};
+        if (!step.origin.cluster_id.empty() && step.origin.cluster_id != link_->source_cluster_id) {
+            return {ErrorCode::PolicyViolation, "the mirror has another source cluster"};
+        }
         switch (step.kind) {
             case StepKind::AlterLink: return alter_link(step);
             case StepKind::CloseLink: link_->finds_topics = false; return {};

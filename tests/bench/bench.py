@@ -7,6 +7,7 @@ dev bench 16k small        some rows; dev bench --list names them
 dev bench --save           also rewrites the tables in docs/performance.md and README.md
 dev bench --earlier FILE   with a third broker: the binary of another build
 dev bench guard FILE       this build against that binary, without Kafka; exit 1 on a loss
+dev bench mirror [PART]    mirrors; the parts are copy, lag, failover and idle
 dev bench damage FILE      the cost of the checks for damage, beside a binary without them"""
 
 import argparse
@@ -26,6 +27,7 @@ import bench_damage  # noqa: E402
 import bench_disk  # noqa: E402
 import bench_groups  # noqa: E402
 import bench_guard  # noqa: E402
+import bench_mirror  # noqa: E402
 import bench_node  # noqa: E402
 import bench_page  # noqa: E402
 import bench_production  # noqa: E402
@@ -314,13 +316,15 @@ def parse_options():
     parser.add_argument("--list", action="store_true")
     options = parser.parse_intermixed_args()
     options.guard = options.names[:1] in (["guard"], ["damage"])
+    options.mirror = options.names[:1] == ["mirror"]
+    known = ("mirror", *bench_mirror.PARTS) if options.mirror else TEXTS
     if options.guard:
         if len(options.names) != 2:
             name = options.names[0]
             sys.exit(f"error: {name} needs one binary to compare with\nfix: dev bench {name} PATH/millrace")
         options.earlier = path(options.names[1])
-    elif unknown := [name for name in options.names if name not in TEXTS]:
-        sys.exit(f"error: there is no row '{unknown[0]}'\nfix: use one of: {' '.join(TEXTS)}")
+    elif unknown := [name for name in options.names if name not in known]:
+        sys.exit(f"error: there is no row '{unknown[0]}'\nfix: use one of: {' '.join(known)}")
     if options.earlier and not (options.earlier.is_file() and os.access(options.earlier, os.X_OK)):
         sys.exit(f"error: {options.earlier} is not an executable file\nfix: name the millrace binary of another build")
     options.rounds = options.rounds or (3 if options.quick or options.guard else 5)
@@ -346,8 +350,12 @@ def main():
     if options.list:
         print("\n".join(f"{name:15} {text}" for name, text in TEXTS.items()))
         return
-    bench = Bench(options, ["kafka"] * (not options.guard) + ["millrace"] + ["earlier"] * bool(options.earlier))
+    with_kafka = not options.guard and not options.mirror
+    bench = Bench(options, ["kafka"] * with_kafka + ["millrace"] + ["earlier"] * bool(options.earlier))
     try:
+        if options.mirror:
+            bench_mirror.run(bench, options.names[1:])
+            return
         if options.names[:1] == ["damage"]:
             bench_damage.run(bench)
             return

@@ -370,9 +370,10 @@ def command_cluster(options):
 
 
 def command_demo(options):
-    if options.arguments[:1] == ["pipeline"]:
+    if options.arguments[:1] in (["pipeline"], ["migrate"]):
         packages.ensure("build", "test", say=say)
-        run([sys.executable, ROOT / "tests/demo/pipeline.py", "--millrace", build("release", ["programs"]) / "millrace",
+        script = ROOT / f"tests/demo/{options.arguments[0]}.py"
+        run([sys.executable, script, "--millrace", build("release", ["programs"]) / "millrace",
              *options.arguments[1:]], "demo")
         return
     folder = build("release", ["millrace"])
@@ -569,7 +570,7 @@ def parser():
     cluster.add_argument("brokers", type=int, help="Number of brokers")
     cluster.add_argument("words", nargs=argparse.REMAINDER, help=argparse.SUPPRESS)
     add("demo", command_demo, "Show reassignment, the loss of a fault domain and the balancer on nine local brokers; "
-        "`dev demo pipeline` shows Spark, de-duplication and a table")
+        "`dev demo pipeline` shows Spark, de-duplication and a table; `dev demo migrate` shows a move from Kafka 2.4")
     add("golden", command_golden, "Compare test output with the golden files").add_argument(
         "--update", action="store_true", help="Rewrite the golden files")
     return top

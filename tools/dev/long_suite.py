@@ -150,7 +150,9 @@ def run(parts: Sequence[str], seeds: Callable[[], bool]) -> bool:
         "pins": lambda: succeeds(sys.executable, "tools/dev/pinned_arrow.py", "--check"),
         "races": lambda: succeeds(DEV, "races"),
         "asan": lambda: succeeds("env", "MILLRACE_LONG=1", DEV, "test", "--preset", "asan", "--only", ASAN_TESTS),
-        "spark": lambda: all([succeeds(DEV, "interop", "spark"), succeeds(DEV, "demo", "pipeline")]),
+        "spark": lambda: all(
+            [succeeds(DEV, "interop", "spark"), *(succeeds(DEV, "demo", name) for name in ("pipeline", "migrate"))]
+        ),
         "chaos": lambda: all([succeeds(DEV, "chaos"), succeeds(DEV, "chaos", "--damage", "100")]),
         "variants": variants_pass,
         "releases": mixed_clusters_pass,

@@ -27,6 +27,24 @@ std::optional<metadata::MirrorTopic> mirror_at_source(const mirroring::SourceTop
     return metadata::mirror_of(configs);
 }
 
+/// The cleaner may have removed a key's last surviving record in favour of one that is cut. A
+/// compacted partition that loses records is therefore copied whole.
+MirrorJson describe_cut(MirrorStep& step, const mirroring::Reports& reports, bool is_compacted) {
+    MirrorJson cut = {
+        {"topic", step.topic}, {"stopOffsets", step.offsets}, {"copiedWhole", MirrorJson::array()}};
+    int64_t lost = 0;
+    for (size_t i = 0; i < step.offsets.size(); ++i) {
+        const auto report = reports.find({step.topic_id, static_cast<int32_t>(i)});
+        if (report == reports.end() || report->second.log_end <= step.offsets[i]) continue;
+        lost += report->second.log_end - step.offsets[i];
+        if (!is_compacted) continue;
+        step.offsets[i] = 0;
+        cut["copiedWhole"].push_back(i);
+    }
+    cut["lostOffsets"] = lost;
+    return cut;
+}
+
 }  // namespace
 
 ServiceResponse source_refusal(const Status& status) {
@@ -246,25 +264,22 @@ void MirrorSetup::check_cuts() {
         context_, ids, [this, alive = alive_.watch()](const mirroring::Reports& reports) {
             if (!alive) return;
             if (mode_ == "failback") result_["cuts"] = MirrorJson::array();
-            for (const MirrorStep& step : cuts_) {
+            for (MirrorStep& step : cuts_) {
                 const metadata::TopicImage* topic =
                     context_.shard.image().topics.find(step.topic_id);
-                const std::string why = topic == nullptr
-                                            ? step.topic + " was deleted"
-                                            : why_not_cut(*topic, step.offsets, reports);
-                if (!why.empty()) {
-                    return respond_(mirror_conflict(
-                        why,
-                        "If it has a leader, delete the topic here, so that it is "
-                        "copied whole, or leave it out with --set topics.exclude."));
+                std::string why = topic == nullptr ? step.topic + " was deleted"
+                                                   : why_not_cut(*topic, step.offsets, reports);
+                if (why.empty()) {
+                    result_["cuts"].push_back(describe_cut(
+                        step, reports,
+                        context_.shard.settings_for(step.topic)->topic.cleanup_compact));
+                    why = why_not_cut(*topic, step.offsets, reports);
                 }
-                int64_t lost = 0;
-                for (int32_t i = 0; i < std::ssize(step.offsets); ++i) {
-                    lost += std::max<int64_t>(0, reports.at({step.topic_id, i}).log_end -
-                                                     step.offsets[static_cast<size_t>(i)]);
-                }
-                result_["cuts"].push_back(
-                    {{"topic", step.topic}, {"lostOffsets", lost}, {"stopOffsets", step.offsets}});
+                if (why.empty()) continue;
+                return respond_(
+                    mirror_conflict(why,
+                                    "If it has a leader, delete the topic here, so that it is "
+                                    "copied whole, or leave it out with --set topics.exclude."));
             }
             settings_.acls ? list_principals() : store();
         });
@@ -293,19 +308,16 @@ void MirrorSetup::store() {
     link_.acls.clear();
     step.values = link_.to_configs();
     step.number = cuts_.empty() ? 0 : 1;
-    const auto finish = [this, alive = alive_.watch()](const std::vector<StepOutcome>& outcomes) {
-        if (!alive) return;
-        const auto refused = std::ranges::find_if(
-            outcomes, [](const auto& one) { return one.error != ErrorCode::None; });
-        respond_(refused == outcomes.end() ? ServiceResponse{ErrorCode::None, mirror_body(result_)}
-                                           : step_refusal(*refused));
-    };
-    submit_mirror_steps(
-        context_.shard, link_.name, {std::move(step)},
-        [this, alive = alive_.watch(), finish](const std::vector<StepOutcome>& outcomes) {
-            if (!alive || outcomes.front().error != ErrorCode::None) return finish(outcomes);
-            submit_mirror_steps(context_.shard, link_.name, cuts_, finish);
-        });
+    cuts_.insert(cuts_.begin(), std::move(step));
+    submit_mirror_steps(context_.shard, link_.name, std::move(cuts_),
+                        [this, alive = alive_.watch()](const std::vector<StepOutcome>& outcomes) {
+                            if (!alive) return;
+                            for (const StepOutcome& outcome : outcomes) {
+                                if (outcome.error != ErrorCode::None)
+                                    return respond_(step_refusal(outcome));
+                            }
+                            respond_({ErrorCode::None, mirror_body(result_)});
+                        });
 }
 
 }  // namespace millrace::services

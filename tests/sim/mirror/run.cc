@@ -295,6 +295,10 @@ void MirrorRun::take_over(int64_t gap, bool is_complete) {
         world.check(!is_complete || committed >= history.committed, "M2",
                     partition.to_string() + ": the group's offset is behind");
         history.acked.erase(history.acked.lower_bound(stop), history.acked.end());
+        // The source may have compacted a record in favour of one that was not copied.
+        std::erase_if(history.acked, [&](const auto& one) {
+            return partition.topic == kCompacted && !log.records.contains(one.first);
+        });
         history.deleted_below = std::min(history.deleted_below, stop);
         history.committed.reset();
         const std::optional<int64_t> next = write(plain_, partition);

@@ -47,6 +47,9 @@ std::string setup_text(const Json& plan) {
         text += fmt::format("{} loses {} that the other cluster does not have\n",
                             printable(cut["topic"].get<std::string>()),
                             counted(cut["lostOffsets"], "offset"));
+        if (cut["copiedWhole"].empty()) continue;
+        text += fmt::format("  It is compacted, so it is copied whole in {}.\n",
+                            counted(std::ssize(cut["copiedWhole"]), "partition"));
     }
     if (const auto principals = plan.value("principals", std::vector<std::string>());
         !principals.empty()) {
