@@ -115,6 +115,7 @@ class Rewrite final : public SegmentRewrite {
     Status copy_intact(FileSource& file, uint64_t size);
     Status keep_batch(FileSource& file, CheckedBatches& walk);
     Result<bool> has_wrong_epoch(CheckedBatches& walk);
+    Result<std::optional<LeaderEpoch>> epoch_between_neighbours(CheckedBatches& walk) const;
     Status put_aside(FileSource& file, uint64_t from, uint64_t to);
     Status write_patch();
     Status write_out();
@@ -140,6 +141,7 @@ class Rewrite final : public SegmentRewrite {
     std::shared_ptr<env::File> aside_;
     std::vector<uint8_t> out_;
     bool previous_contradicts_ = false;
+    LeaderEpoch previous_epoch_ = kNoLeaderEpoch;
 
     Status status_;
     OffsetRanges lost_;
@@ -212,6 +214,27 @@ Result<bool> Rewrite::has_wrong_epoch(CheckedBatches& walk) {
            header.leader_epoch() < *epochs_.epoch_at(base);
 }
 
+/// The stored epochs begin at the log start, and after a crash they may lack the latest ones. The
+/// neighbours then show which bit has flipped.
+Result<std::optional<LeaderEpoch>> Rewrite::epoch_between_neighbours(CheckedBatches& walk) const {
+    std::optional<LeaderEpoch> found;
+    const record::BatchView header = walk.batch().header();
+    const LeaderEpoch epoch = header.leader_epoch();
+    const auto first = epochs_.earliest();
+    const bool is_suspect = epoch > bounds_.epoch_max || epoch < kNoLeaderEpoch ||
+                            (first && header.base_offset() < first->start_offset);
+    if (!is_suspect || record::is_legacy(header)) return found;
+    MILLRACE_TRY_ASSIGN(const auto next, walk.successor());
+    if (!next || (epoch >= previous_epoch_ && epoch <= next->epoch)) return found;
+    for (int bit = 0; bit < 32; ++bit) {
+        const LeaderEpoch other(
+            static_cast<int32_t>(static_cast<uint32_t>(epoch.value) ^ (1U << bit)));
+        if (other.value >= 0 && other >= previous_epoch_ && other <= next->epoch)
+            found = std::max(found.value_or(other), other);
+    }
+    return found;
+}
+
 Status Rewrite::keep_batch(FileSource& file, CheckedBatches& walk) {
     BatchScanner& batch = walk.batch();
     const OffsetRange span{batch.header().base_offset(), batch.header().next_offset()};
@@ -228,14 +251,17 @@ Status Rewrite::keep_batch(FileSource& file, CheckedBatches& walk) {
         }
     }
     MILLRACE_TRY_ASSIGN(const bool wrong_epoch, has_wrong_epoch(walk));
+    MILLRACE_TRY_ASSIGN(std::optional<LeaderEpoch> right_epoch, epoch_between_neighbours(walk));
+    if (wrong_epoch) right_epoch = epochs_.epoch_at(span.begin);
+    previous_epoch_ = right_epoch.value_or(batch.header().leader_epoch());
     const size_t size = batch.size_bytes();
     out_.resize(out_.size() + size);
     const MutableByteView copy{&out_[out_.size() - size], size};
     MILLRACE_TRY_ASSIGN(const ByteView buffered, batch.bytes());
     std::copy(buffered.begin(), buffered.end(), copy.data);
     if (buffered.empty()) MILLRACE_TRY(file.read_at(batch.position(), copy).status());
-    if (wrong_epoch) {
-        record::stamp_leader_epoch(copy, *epochs_.epoch_at(span.begin));
+    if (right_epoch) {
+        record::stamp_leader_epoch(copy, *right_epoch);
         restamped_.add(span);
     }
     if (noted_.overlaps(span)) present_.add(span);

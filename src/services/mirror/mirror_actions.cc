@@ -145,6 +145,12 @@ void serve_mirror_change(const MirrorContext& context, const std::shared_ptr<Mir
         steps.back().number = gap;
         ids.push_back(topic->id);
     }
+    if (ids.size() < names.size()) {
+        return respond(
+            mirror_refusal(ErrorCode::RequestTimedOut,
+                           "this broker does not know all of these topics as part of the mirror",
+                           "Repeat the command."));
+    }
     if (action == "resync") {
         return resync_topics(context, runner, ids, names, field_in(body, "dryRun") == true,
                              std::move(respond));
