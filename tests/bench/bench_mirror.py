@@ -12,15 +12,17 @@ import harness
 from bench_damage import show
 from bench_node import BATCHES_16K
 from cluster import Cluster, batches_of
-from harness import command, free_ports, wait_for
+from harness import free_ports, wait_for
 from mirrors import SOURCE_ID
+from zookeeper_kafka import fetch_jars
 
 import wire
 
 MEBIBYTES = 1024
 PARTITIONS = 16
 ROUND_TRIP = 0.05
-SECONDS = 600
+SECONDS = 180
+MIRROR_MAKER = "4.3.0"
 PARTS = ("copy", "lag", "failover", "idle")
 
 
@@ -57,16 +59,11 @@ def relay(port, to, delay):
 
 
 def mirror_maker_libs():
-    folder = harness.CACHE / "mirror-maker"
-    if not (folder / "libs").exists():
+    folder = harness.CACHE / f"mirror-maker-{MIRROR_MAKER}"
+    if not (folder / "complete").exists():
         folder.mkdir(parents=True, exist_ok=True)
-        version = command([harness.KAFKA, "libs"]).strip().split("/")[-2]
-        for name in ("connect-mirror", "connect-mirror-client"):
-            artifact = f"-Dartifact=org.apache.kafka:{name}:{version}"
-            command(
-                ["mvn", "-q", "-B", "dependency:copy", artifact, "-DoutputDirectory=part"], timeout=SECONDS, cwd=folder
-            )
-        (folder / "part").rename(folder / "libs")
+        fetch_jars(folder, [f"org.apache.kafka:connect-mirror:{MIRROR_MAKER}"])
+        (folder / "complete").touch()
     return f"{folder}/libs/*"
 
 
@@ -143,8 +140,8 @@ class Rows:
             f"a->b.enabled=true\na->b.topics={self.topic}\nb->a.emit.heartbeats.enabled=false\ntasks.max=2\n"
             "b.producer.batch.size=262144\nb.producer.linger.ms=10\n" + "".join(f"{key}=1\n" for key in keys)
         )
-        words = harness.jvm("org.apache.kafka.connect.mirror.MirrorMaker", config, more=[mirror_maker_libs()])
-        words[1:4] = ["-Xmx1g", "-XX:+UseG1GC"]
+        words = ["java", "-Xmx1g", "-XX:+UseG1GC", "-cp", mirror_maker_libs()]
+        words += ["org.apache.kafka.connect.mirror.MirrorMaker", config]
         with (self.world.folder / "mm2.log").open("ab") as log:
             process = subprocess.Popen(words, stdout=log, stderr=log)
         try:

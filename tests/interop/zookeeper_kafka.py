@@ -19,6 +19,19 @@ log4j.appender.out.layout.ConversionPattern=[%d] %p %m (%c)%n
 """
 
 
+def fetch_jars(folder, artifacts):
+    """Puts the artifacts and their dependencies into the folder's `libs`."""
+    entry = "<dependency><groupId>{}</groupId><artifactId>{}</artifactId><version>{}</version></dependency>"
+    (folder / "pom.xml").write_text(
+        '<project xmlns="http://maven.apache.org/POM/4.0.0"><modelVersion>4.0.0</modelVersion>'
+        "<groupId>millrace</groupId><artifactId>source</artifactId><version>1</version><dependencies>"
+        + "".join(entry.format(*artifact.split(":")) for artifact in artifacts)
+        + "</dependencies></project>"
+    )
+    options = ["-DoutputDirectory=libs", "-DexcludeArtifactIds=slf4j-log4j12,log4j"]
+    command(["mvn", "-q", "-B", "dependency:copy-dependencies", *options], timeout=FETCH_SECONDS, cwd=folder)
+
+
 def fetched(version):
     folder = CACHE / f"kafka-zookeeper/{version}"
     folder.mkdir(parents=True, exist_ok=True)
@@ -29,15 +42,7 @@ def fetched(version):
         artifacts = [f"org.apache.kafka:kafka_2.12:{version}", "org.slf4j:slf4j-reload4j:1.7.36"]
         if version < "2.4":  # its own ZooKeeper client resolves no address on Java 17
             artifacts.append("org.apache.zookeeper:zookeeper:3.5.9")
-        entry = "<dependency><groupId>{}</groupId><artifactId>{}</artifactId><version>{}</version></dependency>"
-        (folder / "pom.xml").write_text(
-            '<project xmlns="http://maven.apache.org/POM/4.0.0"><modelVersion>4.0.0</modelVersion>'
-            "<groupId>millrace</groupId><artifactId>source</artifactId><version>1</version><dependencies>"
-            + "".join(entry.format(*artifact.split(":")) for artifact in artifacts)
-            + "</dependencies></project>"
-        )
-        options = ["-DoutputDirectory=libs", "-DexcludeArtifactIds=slf4j-log4j12,log4j"]
-        command(["mvn", "-q", "-B", "dependency:copy-dependencies", *options], timeout=FETCH_SECONDS, cwd=folder)
+        fetch_jars(folder, artifacts)
         (folder / "log4j.properties").write_text(LOG4J)
     return folder
 

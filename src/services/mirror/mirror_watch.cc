@@ -10,6 +10,8 @@ namespace millrace::services {
 namespace {
 
 constexpr Duration kMirrorLookPause = seconds(5);
+/// A look visits every partition, so a larger mirror gets fewer of them.
+constexpr int64_t kMirrorLookPartitionsPerSecond = 700;
 /// A status does not wait longer for the source.
 constexpr Duration kMirrorSourceWait = seconds(4);
 constexpr Backoff kMirrorTransitionBackoff{milliseconds(10), milliseconds(500)};
@@ -92,13 +94,19 @@ void MirrorRunner::end_look(Look& look, const SourceEnds& ends) {
 void MirrorRunner::look_periodically() {
     if (!leads_ || std::exchange(is_looking_, true)) return;
     const bool goes_on = has_work();
-    look(goes_on ? Source::ForIdleFetchers : Source::NotAsked, [this, goes_on](const MirrorView&) {
-        is_looking_ = false;
-        if (!goes_on) return;
-        const env::Env& env = context_.shard.env();
-        look_timer_.arm_if_earlier(env.timers, env.clock.now() + kMirrorLookPause,
-                                   [this] { look_periodically(); });
-    });
+    look(goes_on ? Source::ForIdleFetchers : Source::NotAsked,
+         [this, goes_on](const MirrorView& view) {
+             is_looking_ = false;
+             if (!goes_on) return;
+             const env::Env& env = context_.shard.env();
+             int64_t partitions = 0;
+             for (const MirrorView::Topic& topic : view.topics)
+                 partitions += std::ssize(topic.partitions);
+             const Duration pause =
+                 std::max(kMirrorLookPause, seconds(partitions / kMirrorLookPartitionsPerSecond));
+             look_timer_.arm_if_earlier(env.timers, env.clock.now() + pause,
+                                        [this] { look_periodically(); });
+         });
 }
 
 void MirrorRunner::advance_transitions() {
