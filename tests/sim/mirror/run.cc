@@ -80,6 +80,7 @@ class MirrorRun {
   private:
     struct History {
         Records acked;
+        std::set<int64_t> cleaned;  // before a stop; other replicas may still have them
         int64_t deleted_below = 0;
         std::optional<int64_t> committed;
         int64_t end() const { return acked.empty() ? 0 : acked.rbegin()->first + 1; }
@@ -296,9 +297,10 @@ void MirrorRun::take_over(int64_t gap, bool is_complete) {
                     partition.to_string() + ": the group's offset is behind");
         history.acked.erase(history.acked.lower_bound(stop), history.acked.end());
         // The source may have compacted a record in favour of one that was not copied.
-        std::erase_if(history.acked, [&](const auto& one) {
-            return partition.topic == kCompacted && !log.records.contains(one.first);
-        });
+        for (const auto& [offset, stored] : history.acked) {
+            if (partition.topic == kCompacted && !log.records.contains(offset))
+                history.cleaned.insert(offset);
+        }
         history.deleted_below = std::min(history.deleted_below, stop);
         history.committed.reset();
         const std::optional<int64_t> next = write(plain_, partition);
@@ -325,6 +327,7 @@ void MirrorRun::check_copy(const TopicPartition& partition, const LogView& log,
     for (auto at = history.acked.rbegin();
          at != history.acked.rend() && at->first >= history.deleted_below; ++at) {
         const auto& [offset, stored] = *at;
+        if (history.cleaned.contains(offset)) continue;
         // The cleaner also removes aborted records.
         const bool may_be_cleaned =
             partition.topic == kCompacted &&
