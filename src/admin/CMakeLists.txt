@@ -8,6 +8,7 @@ millrace_floor(admin
             records/record_routes.cc records/record_stream.cc records/record_write.cc records/stream_opening.cc
     SELDOM "${console_source}" admin_pages.cc api.cc api_command.cc api_document.cc api_guard.cc api_json.cc
            api_login.cc api_routes.cc api_table.cc certificate_user.cc client_metrics.cc command_answer.cc
+           catalog/catalog_api.cc catalog/catalog_reads.cc catalog/catalog_routes.cc
            console_files.cc console_sessions.cc dedup_metrics.cc event_answer.cc health.cc history.cc host_acls.cc
            meter_rates.cc node_answer.cc node_metrics.cc read_only.cc registry_api.cc roll_call.cc sampler.cc
            openid.cc service_metrics.cc session_route.cc single_sign_on.cc

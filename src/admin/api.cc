@@ -11,6 +11,7 @@
 #include "admin/api_login.h"
 #include "admin/api_routes.h"
 #include "admin/asker.h"
+#include "admin/catalog/catalog_api.h"
 #include "admin/command_answer.h"
 #include "admin/console_sessions.h"
 #include "admin/host_acls.h"
@@ -94,6 +95,13 @@ void after_login(std::unique_ptr<RunningCommand> command, Reply<HttpResponse> re
                 }));
 }
 
+Reply<HttpResponse> without_basic_challenge(Reply<HttpResponse> reply) {
+    return Reply<HttpResponse>([asker = Asker(std::move(reply))](HttpResponse response) mutable {
+        replace_basic_challenge(response);
+        asker.send(std::move(response));
+    });
+}
+
 }  // namespace
 
 Api::Api(CommandRunner& runner, std::string secret)
@@ -107,6 +115,7 @@ Api::~Api() = default;
 
 void Api::attach(broker::Shard& control) {
     control_ = &control;
+    if (table_objects_ != nullptr) catalog_ = std::make_unique<CatalogApi>(control, *table_objects_, *logins_, *authorizer_);
     sign_on_ = std::make_unique<SingleSignOn>(
         control, *sessions_, issuer_, sign_on_secret_,
         [this](const HttpRequest& request, const std::string& token, MoveFunction<void(Result<ClientAccess>)> done) {
@@ -117,6 +126,7 @@ void Api::attach(broker::Shard& control) {
 void Api::detach() {
     control_ = nullptr;
     sign_on_.reset();
+    if (const auto catalog = std::move(catalog_)) catalog->stop();
 }
 
 bool Api::serves(std::string_view target) { return target.starts_with(kApiRoot); }
@@ -139,18 +149,29 @@ bool Api::serves_registry(const config::BrokerConfig& config, std::string_view t
 }
 
 void Api::serve_registry(const HttpRequest& request, Reply<HttpResponse> reply) {
-    if (keeps_passwords(request)) {
-        reply = Reply<HttpResponse>([asker = Asker(std::move(reply))](HttpResponse response) mutable {
-            replace_basic_challenge(response);
-            asker.send(std::move(response));
-        });
-    }
+    if (keeps_passwords(request)) reply = without_basic_challenge(std::move(reply));
     const auto refuse = [&reply](HttpResponse refusal) { reply.send(as_registry_error(std::move(refusal))); };
     if (control_ == nullptr) return refuse(later("the node is starting or stopping"));
     if (auto refusal = refusal_of(request, guard_rules(control_->config()))) return refuse(*std::move(refusal));
     const auto access = access_of(request);
     if (auto refusal = access_refusal(request, access)) return refuse(*std::move(refusal));
     registry_->serve(request, *access, std::move(reply));
+}
+
+bool Api::serves_catalog(std::string_view target) { return is_catalog_path(target); }
+
+void Api::serve_catalog(const HttpRequest& request, Reply<HttpResponse> reply) {
+    if (keeps_passwords(request)) reply = without_basic_challenge(std::move(reply));
+    const auto refuse = [&reply](const HttpResponse& refusal) { reply.send(as_catalog_error(refusal)); };
+    if (control_ == nullptr) return refuse(later("the node is starting or stopping"));
+    if (auto refusal = refusal_of(request, guard_rules(control_->config()))) return refuse(*refusal);
+    if (catalog_ == nullptr) {
+        return reply.send(catalog_error(404, "This node has no catalog. Use a broker that has table.url."));
+    }
+    HttpRequest head = catalog_request_of(request);
+    const auto access = access_of(head);
+    if (auto refusal = access_refusal(head, access)) return refuse(*refusal);
+    catalog_->serve(std::move(head), *access, std::move(reply));
 }
 
 GrantAnswer Api::grant_of(ClientAccess access) {

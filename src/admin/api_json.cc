@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "millrace/base/json_limits.h"
+#include "millrace/base/text.h"
 
 namespace millrace::admin {
 namespace {
@@ -124,6 +125,11 @@ std::string usual_error(const std::string& printed, int exit_code) {
                        {"exitCode", exit_code},
                        {"rule", refusal.value("rule", "")}};
     return form.dump(-1, ' ', false, Json::error_handler_t::replace) + "\n";
+}
+
+bool is_json_object(std::string_view text) {
+    // The library takes a zero byte for the end of the text.
+    return trimmed(text).starts_with('{') && text.find('\0') == std::string_view::npos && Json::accept(text);
 }
 
 std::string error_and_fix(const std::string& body) {

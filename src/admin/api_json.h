@@ -23,6 +23,9 @@ std::string usual_error(const std::string& printed, int exit_code);
 /// An error of that form as one text.
 std::string error_and_fix(const std::string& body);
 
+/// Whether the text is one JSON object, which may become a part of another document as it is.
+bool is_json_object(std::string_view text);
+
 /// Of answers with status 401: a browser asks its user for a name and a password.
 std::pair<std::string, std::string> log_in_header();
 

@@ -446,6 +446,16 @@ class Run {
         return true;
     }
 
+    /// The catalog's threads start with its first request. The config's check has refused an invalid URL.
+    void open_table_store() {
+        const auto url = objects::parse_store_url(config_.table_url);
+        if (!config_.broker_role || !url.ok()) return;
+        objects::StoreSettings settings;
+        settings.url = *url;
+        table_objects_ = net::make_object_threads(runtime_, std::move(settings), nullptr, core_count());
+        api_.use_table_store(*table_objects_);
+    }
+
     int format_when_empty() {
         if (!options_.format_if_empty) return kExitOk;
         // A directory with data but without meta.properties lost it: formatting would orphan the
@@ -644,6 +654,7 @@ class Run {
                              return transport::post_token_request(url, trust, request, {});
                          }});
         api_.set_node_certificates([this] { return tls_->node_certificates(); });
+        open_table_store();
         api_.attach(node_->shard());
         tls_->follow(control_, [this] { return node_->shard().config_layers(); });
         tokens_.follow(control_);
@@ -743,9 +754,13 @@ class Run {
     net::Server server_;
     admin::AdminPages pages_{{product_version, [this] { return facts(); }}};
     std::unique_ptr<admin::CommandRunner> commands_ = net::make_command_runner(runtime_);
+    std::unique_ptr<env::AsyncObjects> table_objects_;  // for the catalog; null without table.url
     admin::Api api_{*commands_, random_secret()};
     net::HttpServer http_{runtime_, [this](const admin::HttpRequest& request, Reply<admin::HttpResponse> reply) {
                               if (admin::Api::serves(request.target)) return api_.serve(request, std::move(reply));
+                              if (admin::Api::serves_catalog(request.target)) {
+                                  return api_.serve_catalog(request, std::move(reply));
+                              }
                               if (admin::Api::serves_registry(config_, request.target)) {
                                   return api_.serve_registry(request, std::move(reply));
                               }

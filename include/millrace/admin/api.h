@@ -18,11 +18,16 @@
 #include "millrace/base/move_function.h"
 #include "millrace/broker/shard.h"
 
+namespace millrace::env {
+class AsyncObjects;
+}
+
 namespace millrace::admin {
 
 /// Longer answers are refused; the command itself has no such limit.
 inline constexpr size_t kApiAnswerBytesMax = size_t{32} << 20;
 
+class CatalogApi;
 class ConsoleSessions;
 class ImageAuthorizer;
 class RegistryApi;
@@ -48,12 +53,17 @@ class Api {
     /// Both before attach(). The certificates are PEM, for commands without a trust store.
     void use_issuer(IssuerCalls calls) { issuer_ = calls; }
     void set_node_certificates(std::function<std::string()> read) { node_certificates_ = std::move(read); }
+    /// Before attach(), on a broker with table.url. The own store of `objects` is that URL's. It outlives this object.
+    void use_table_store(env::AsyncObjects& objects) { table_objects_ = &objects; }
 
     static bool serves(std::string_view target);
     void serve(const HttpRequest& request, Reply<HttpResponse> reply);
     /// The built-in schema registry answers at the root, under the same rules for TLS and logins.
     static bool serves_registry(const config::BrokerConfig& config, std::string_view target);
     void serve_registry(const HttpRequest& request, Reply<HttpResponse> reply);
+    /// So does the Iceberg REST catalog, at /iceberg.
+    static bool serves_catalog(std::string_view target);
+    void serve_catalog(const HttpRequest& request, Reply<HttpResponse> reply);
 
     /// For the record routes: the user that the request's credentials name, once they are verified.
     void grant(const HttpRequest& request, Reply<GrantAnswer> reply);
@@ -81,6 +91,8 @@ class Api {
     std::unique_ptr<VerifiedLogins> logins_;
     std::unique_ptr<ImageAuthorizer> authorizer_;
     std::unique_ptr<RegistryApi> registry_;
+    env::AsyncObjects* table_objects_ = nullptr;
+    std::unique_ptr<CatalogApi> catalog_;  // while attached, with table_objects_
     std::unique_ptr<ConsoleSessions> sessions_;
     std::string sign_on_secret_;
     std::unique_ptr<SingleSignOn> sign_on_;  // while attached
