@@ -3,19 +3,21 @@
 """Spark reads Delta and Iceberg after the faults of 0136, and runs its operations on a table. Hadoop needs Azure's
 Data Lake endpoint, which Azurite lacks, so Spark reads a local copy of that Delta table."""
 
+import importlib
 import os
 import shlex
 
 import object_stores
 import spark
-from cluster import THIS_BUILD, Program
-from harness import HERE, check, check_equal, main, wait_for
+from cluster import PASSWORD, THIS_BUILD, Program
+from harness import HERE, check, check_equal, check_in, main, wait_for
+from table_catalog import Catalog
 from table_faults import Capture
 from table_readers import SECONDS, Helper, compare, spark_jars
 from table_sharing import COLUMNS, SharedTable
 
 
-def start_spark(world, store):
+def start_spark(world, store, **catalogs):
     settings = {
         "ui.enabled": "false",
         "local.dir": world.folder / "spark",
@@ -35,6 +37,10 @@ def start_spark(world, store):
         "sql.sources.parallelPartitionDiscovery.parallelism": 1,
         "driver.extraJavaOptions": "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC",
     }
+    for name, catalog in catalogs.items():
+        own = {"": "org.apache.iceberg.spark.SparkCatalog", ".type": "rest", ".uri": catalog.uri}
+        own |= {".token": catalog.token} if catalog.token else {}
+        settings |= {f"sql.catalog.{name}{key}": value for key, value in own.items()}
     if store.kind == "minio":
         settings |= {
             "hadoop.fs.s3.impl": "org.apache.hadoop.fs.s3a.S3AFileSystem",
@@ -158,6 +164,36 @@ def test_sparks_operations_beside_capture(world):
     sql("REORG TABLE {} APPLY (PURGE)")
     shared.send()
     judge(ask, table, rows, "after the deletion vectors have gone")
+
+
+def test_the_catalog(world):
+    catalogs = importlib.import_module("0207_iceberg_catalog")
+    store, rows = object_stores.directory(world), catalogs.ROWS
+    cluster = catalogs.start(world, 1, store, acls=True)
+    for topic in ("orders", "shop.eu", "listed", "hidden"):
+        catalogs.fill(cluster, topic)
+    for operation, topic in (("read", "orders"), ("read", "shop.eu"), ("describe", "listed")):
+        cluster.run("acl", "add", "alice", operation, f"topic:{topic}")
+    trial = catalogs.start(world, 1, store, store.url("trial"), name="trial")
+    catalogs.fill(trial, "orders")
+    lake, without_login = Catalog(cluster.admin_ports[1], "alice", PASSWORD), Catalog(trial.admin_ports[1])
+    ask = start_spark(world, store, lake=lake, trial=without_login)
+    for catalog, table in ((lake, "orders"), (lake, "shop.eu"), (without_login, "orders")):
+        catalog.wait_for_rows(table, len(rows))
+
+    check_equal(ask("query", text="SHOW NAMESPACES IN lake"), [{"namespace": "kafka"}], "the namespaces")
+    names = [row["tableName"] for row in ask("query", text="SHOW TABLES IN lake.kafka")]
+    check_equal(names, ["listed", "orders", "shop.eu"], "the tables")
+    check(ask("query", text="SELECT snapshot_id FROM lake.kafka.orders.snapshots"), "no snapshots")
+    for text, error in (
+        ("SELECT * FROM lake.kafka.listed", "ForbiddenException"),
+        ("SELECT * FROM lake.kafka.hidden", "TABLE_OR_VIEW_NOT_FOUND"),
+        ("INSERT INTO lake.kafka.orders SELECT * FROM lake.kafka.orders", "does not support endpoint"),
+        ("DROP TABLE lake.kafka.orders", "does not support endpoint"),
+    ):
+        check_in(error, ask("failure_of", text=text), text)
+    for table in ("lake.kafka.orders", "lake.kafka.`shop.eu`", "trial.kafka.orders"):
+        compare(ask("query", text=f"SELECT * FROM {table} ORDER BY n"), rows, table)
 
 
 def optimized_by_deltalake(world, store):

@@ -45,6 +45,19 @@ def sql(text):
     session.sql(text).collect()
 
 
+def query(text):
+    return plain([row.asDict(recursive=True) for row in session.sql(text).collect()])
+
+
+def failure_of(text):
+    """The start of the error, or nothing if the statement succeeds."""
+    try:
+        sql(text)
+    except Exception as error:
+        return str(error)[:2000]
+    return ""
+
+
 def checkpoint(location):
     log = session._jvm.org.apache.spark.sql.delta.DeltaLog.forTable(session._jsparkSession, location)
     log.checkpoint()

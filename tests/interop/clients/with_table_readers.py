@@ -57,14 +57,18 @@ def database():
     return connection
 
 
-def with_duckdb(place, kind, where):
-    location, options = place["location"].removeprefix("file://"), place["delta"]
-    if location.startswith("s3://"):
+def give_duckdb_credentials(options):
+    if "AWS_ACCESS_KEY_ID" in options:
         database().execute(
             f"create or replace secret store (type s3, key_id '{options['AWS_ACCESS_KEY_ID']}', "
             f"secret '{options['AWS_SECRET_ACCESS_KEY']}', region '{options['AWS_REGION']}', "
             f"endpoint '{options['AWS_ENDPOINT_URL'].removeprefix('http://')}', url_style 'path', use_ssl false)"
         )
+
+
+def with_duckdb(place, kind, where):
+    location = place["location"].removeprefix("file://")
+    give_duckdb_credentials(place["delta"])
     source = f"delta_scan('{location}')" if kind == "delta" else f"iceberg_scan('{location}/_iceberg')"
     return database().execute(f"select * from {source} where {where or 'true'}").to_arrow_table()
 
@@ -80,6 +84,37 @@ def read(place, reader, where=None):
         found = iceberg_table(place).scan(row_filter=text or "true").to_arrow()
     else:
         found = with_duckdb(place, reader.removeprefix("duckdb_"), text)
+    return ordered(found.to_pylist(maps_as_pydicts="strict"))
+
+
+def rest_catalog(catalog):
+    from pyiceberg.catalog import load_catalog
+
+    login = {"token": catalog["token"]} if catalog["token"] else {}
+    return load_catalog("lake", type="rest", uri=catalog["uri"], **login, **catalog["iceberg"])
+
+
+def catalog_query(catalog, sql):
+    give_duckdb_credentials(catalog["delta"])
+    login = f"token '{catalog['token']}'" if catalog["token"] else "authorization_type 'none'"
+    database().execute(f"attach '' as lake (type iceberg, endpoint '{catalog['uri']}', {login})")
+    try:
+        return plain(database().execute(sql).to_arrow_table().to_pylist(maps_as_pydicts="strict"))
+    finally:
+        database().execute("detach lake")
+
+
+def catalog_tables(catalog, client):
+    if client == "duckdb":
+        return sorted(row["name"] for row in catalog_query(catalog, "show all tables") if row["database"] == "lake")
+    rest = rest_catalog(catalog)
+    return [name for space in rest.list_namespaces() for _, name in rest.list_tables(space)]
+
+
+def catalog_rows(catalog, client, table):
+    if client == "duckdb":
+        return ordered(catalog_query(catalog, f'select * from lake.kafka."{table}"'))
+    found = rest_catalog(catalog).load_table(("kafka", table)).scan().to_arrow()
     return ordered(found.to_pylist(maps_as_pydicts="strict"))
 
 
