@@ -88,6 +88,7 @@ std::string column_name(const Field& field, const std::vector<Field>& siblings, 
     const auto taken = [&](std::string_view name) {
         const auto is_it = [name](std::string_view other) { return same_name(other, name); };
         return (level == 1 && std::ranges::any_of(kReservedNames, is_it)) ||
+               (level == 1 && is_it(kKeyTimestampColumn) && std::ranges::any_of(siblings, is_op)) ||
                std::ranges::any_of(siblings, is_it, &Field::name);
     };
     std::string plain =

@@ -4,12 +4,19 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "millrace/columns/keyed.h"
 #include "millrace/columns/schema.h"
 
 namespace millrace::columns {
 
-/// For a top-level field of a table of records.
-inline bool is_fixed(const Field& field) { return field.id > 0 && field.id <= kValueOrExtraId; }
+/// Both for a top-level field of a table of records. A record's field with the source of kafka_op
+/// gets another name.
+inline bool is_op(const Field& field) {
+    return field.id == kOpId && field.source == kOpSource && field.name == kOpColumn;
+}
+inline bool is_fixed(const Field& field) {
+    return (field.id > 0 && field.id <= kValueOrExtraId) || is_op(field);
+}
 
 /// Gives the field this id, and the following ones to its elements, keys and values. Delta's schema
 /// has no place for those. Members of structs are left alone. Returns the last id used.

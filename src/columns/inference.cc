@@ -9,6 +9,7 @@
 #include <string>
 #include <utility>
 
+#include "columns/change_events.h"
 #include "columns/field_ids.h"
 #include "columns/fit.h"
 #include "columns/json_records.h"
@@ -348,12 +349,17 @@ Content member_content(const Node& key, size_t level) {
 }
 
 std::vector<Field> infer_columns(const Schema& schema, const std::vector<Field>& declared,
-                                 std::span<const Record> records) {
+                                 std::span<const Record> records, Mode mode) {
     Inference inference(schema, declared);
     JsonRecord value;
     for (const Record& record : records) {
         if (!record.value || !value.parse(record.value->text()).ok()) continue;
-        if (value.root().tag == Tag::Object) inference.observe_record(value.root());
+        const Node* object = &value.root();
+        if (mode == Mode::Debezium) {
+            const Result<ChangeEvent> event = read_change_event(connect_payload(*object));
+            object = event.ok() ? event->after : nullptr;
+        }
+        if (object != nullptr && object->tag == Tag::Object) inference.observe_record(*object);
     }
     return inference.decide();
 }

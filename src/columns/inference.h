@@ -28,6 +28,6 @@ Content member_content(const Node& key, size_t level);
 /// The fields to add to the schema for these records. Values that are not JSON objects are skipped.
 /// A declared field gets no column of another type.
 std::vector<Field> infer_columns(const Schema& schema, const std::vector<Field>& declared,
-                                 std::span<const Record> records);
+                                 std::span<const Record> records, Mode mode);
 
 }  // namespace millrace::columns

@@ -15,6 +15,8 @@ class JsonRecord {
     Status parse(std::string_view json);
     /// REQUIRES: the last parse() succeeded.
     const Node& root() const { return is_typed_ ? typed_.root() : parsed_.root(); }
+    /// Kafka Connect's schema of the payload, or null.
+    const Node* schema() const { return is_typed_ ? &parsed_.root() + 2 : nullptr; }
 
   private:
     void copy(const Node& node, const Node* schema);

@@ -89,8 +89,9 @@ void Bounds::observe_text(std::string_view value) {
 }
 
 Statistics::Statistics(const Schema& schema) {
-    for (size_t i = 0; i < schema.fields.size() && bounds.size() < kBoundedColumnsMax; ++i) {
+    for (size_t i = 0; i < schema.fields.size(); ++i) {
         const Field& field = schema.fields[i];
+        if (bounds.size() >= kBoundedColumnsMax && field.id != schema.bounded_id) continue;
         if (!has_bounds(field.type.kind) || (is_fixed(field) && field.id == kValueOrExtraId))
             continue;
         Bounds& added = bounds.emplace_back();

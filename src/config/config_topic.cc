@@ -82,6 +82,9 @@ void read_pipeline_keys(const TopicValues& v, TopicConfig& c) {
     c.table_enable = v.flag("table.enable");
     c.table_format = v.text("table.format");
     c.table_history_ms = v.number("table.history.ms");
+    c.table_mode = v.text("table.mode");
+    c.table_partition_by = v.text_or_empty("table.partition.by");
+    c.table_rewrite_bytes_per_second = v.number("table.rewrite.bytes.per.second");
     c.table_name = v.text_or_empty("table.name");
     c.table_retention_ms = v.number("table.retention.ms");
     c.table_schema = v.text_or_empty("table.schema");

@@ -77,6 +77,7 @@ wire::ControllerRegistrationRequest ControllerRegistration::make_request() const
     }
     metadata::announce_feature(request, metadata::kTopicKeysFeature);
     metadata::announce_feature(request, metadata::kSchemaKeysFeature);
+    metadata::announce_feature(request, metadata::kKeyedTablesFeature);
     metadata::announce_feature(request, metadata::kMirrorsFeature);
     return request;
 }

@@ -135,14 +135,28 @@ constexpr ConfigKey kPipelineTopicKeys[] = {
      "of each field. registry decodes Avro, Protobuf and JSON Schema values by their schema id.",
      "", true},
     {"table.history.ms", kLong, "604800000", at_least(86'400'000), kLow, kClusterWide, kWorks,
-     "Millrace only. How long old versions of the table stay readable.", "", true},
+     "Millrace only. How long old versions of the table stay readable. Unless it is set, the "
+     "current rows of a keyed table keep one day.",
+     "", true},
+    {"table.mode", kString, "append", one_of("append, upsert, debezium"), kMedium, kClusterWide,
+     kWorks,
+     "Millrace only. append keeps a row for each record. upsert keeps the current row of each key, "
+     "and debezium that of each row of a source table. Both keep the history in NAME__changes.",
+     "", true},
     {"table.name", kString, kNull, any(), kLow, kClusterWide, kWorks,
      "Millrace only. Folder of the table; the default is the topic's name. A new name builds a new "
      "table from the records that the log still has.",
      "", true},
+    {"table.partition.by", kString, kNull, any(), kMedium, kClusterWide, kWorks,
+     "Millrace only. COLUMN, day(COLUMN) or hour(COLUMN). Each value gets its own files, so that a "
+     "query for it skips the others.",
+     "", true},
     {"table.retention.ms", kLong, "-1", at_least(-1), kMedium, kClusterWide, kWorks,
      "Millrace only. Files whose newest record is older are removed from the table. -1 keeps all.",
      "", true},
+    {"table.rewrite.bytes.per.second", kLong, "4194304", at_least(1), kLow, kClusterWide, kWorks,
+     "Millrace only. The average rate at which the files of a keyed table are rewritten.", "",
+     true},
     {"table.schema", kString, kNull, any(), kMedium, kClusterWide, kWorks,
      "Millrace only. With json, the types of some or all columns as Spark spells them: price "
      "double, at timestamp. With registry, SUBJECT[:Message] for values without a schema id.",

@@ -6,6 +6,8 @@
 #include <optional>
 
 #include "millrace/base/internal_topics.h"
+#include "millrace/columns/grouping.h"
+#include "millrace/columns/keyed.h"
 #include "millrace/columns/schema.h"
 #include "millrace/metadata/pipeline_features.h"
 #include "millrace/metadata/topic_name.h"
@@ -30,6 +32,19 @@ std::string table_folder(const std::string& topic, const ConfigMap& configs) {
     return name.empty() ? topic : name;
 }
 
+std::string table_mode(const ConfigMap& configs) {
+    const std::string mode = stored_text(configs, "table.mode");
+    return mode.empty() ? "append" : mode;
+}
+
+/// Empty if the topic has no keyed table.
+std::string changes_folder(const std::string& topic, const ConfigMap& configs) {
+    const std::string folder = table_folder(topic, configs);
+    return folder.empty() || table_mode(configs) == "append"
+               ? ""
+               : folder + std::string(columns::kChangesSuffix);
+}
+
 template <class Nodes>
 std::optional<NodeId> node_without(const Nodes& nodes, const char* feature) {
     for (const auto& [id, node] : nodes) {
@@ -48,12 +63,15 @@ ApiError check_nodes_know(const CommandContext& context, const char* key) {
 }
 
 ApiError check_folder_is_free(const CommandContext& context, const std::string& topic,
-                              const std::string& folder) {
+                              const ConfigMap& wanted) {
     constexpr size_t kFolderNameBytesMax = 255;
-    if (folder.size() + kErrorsSuffix.size() > kFolderNameBytesMax) {
+    const std::string folder = table_folder(topic, wanted);
+    const std::string changes = changes_folder(topic, wanted);
+    const size_t suffix = changes.empty() ? kErrorsSuffix.size() : columns::kChangesSuffix.size();
+    if (folder.size() + suffix > kFolderNameBytesMax) {
         return {ErrorCode::InvalidConfig,
                 fmt::format("A table's name may have {} characters. Set a shorter table.name.",
-                            kFolderNameBytesMax - kErrorsSuffix.size())};
+                            kFolderNameBytesMax - suffix)};
     }
     if (folder.ends_with(kErrorsSuffix)) {
         return {
@@ -64,10 +82,13 @@ ApiError check_folder_is_free(const CommandContext& context, const std::string& 
     }
     for (const auto& [target, configs] : context.image().configs.by_target) {
         if (target.type != ConfigResource::Topic || target.name == topic) continue;
-        if (table_folder(target.name, *configs) != folder) continue;
+        const std::string other = table_folder(target.name, *configs);
+        const bool has_changes = !changes.empty() && other == changes;
+        if (other != folder && !has_changes && changes_folder(target.name, *configs) != folder)
+            continue;
         return {ErrorCode::InvalidConfig,
                 fmt::format("Another topic already writes the table {}. Set another table.name.",
-                            folder)};
+                            has_changes ? changes : folder)};
     }
     return {};
 }
@@ -138,6 +159,66 @@ ApiError check_table_can_run(const CommandContext& context, const std::string& t
     }
     if (format != "registry" || !is_new) return {};
     return check_brokers_have_registry(context, "table.format=registry");
+}
+
+/// Columns that records add later are not known here. With a wrong one, all rows form one group.
+ApiError check_partition_by(const ConfigMap& wanted, columns::Layout layout) {
+    const auto refuse = [](const std::string& why) {
+        return ApiError{
+            ErrorCode::InvalidConfig,
+            fmt::format(
+                "table.partition.by is invalid: {}. Write COLUMN for a string, an integer or a "
+                "date, and day(COLUMN) or hour(COLUMN) for a timestamp.",
+                why)};
+    };
+    const auto grouping = columns::parse_grouping(stored_text(wanted, "table.partition.by"));
+    if (!grouping.ok()) return refuse(grouping.status().message());
+    if (!*grouping) return {};
+    columns::Schema schema = columns::initial_schema(layout);
+    if (layout.format == columns::Format::Json) {
+        const auto declared = columns::parse_declared(stored_text(wanted, "table.schema"));
+        if (declared.ok()) columns::add_columns(schema, *declared);
+    }
+    const columns::Field* const field = grouping->field_in(schema);
+    if (field == nullptr && layout.format == columns::Format::Raw)
+        return refuse("table.format=raw has no column " + grouping->column);
+    if (field == nullptr || grouping->suits(field->type.kind)) return {};
+    return refuse(fmt::format("{} has type {}", field->name, columns::type_name(field->type)));
+}
+
+ApiError check_keyed_table(const CommandContext& context, const std::string& topic,
+                           const ConfigMap& wanted) {
+    const ConfigMap& stored = context.image().configs.topic(topic);
+    const auto changes = [&](const char* key) {
+        return stored_text(wanted, key) != stored_text(stored, key);
+    };
+    const std::string folder = table_folder(topic, wanted);
+    const bool is_new = !folder.empty() && folder != table_folder(topic, stored);
+    for (const char* key : {"table.mode", "table.partition.by", "table.rewrite.bytes.per.second"}) {
+        if (!wanted.contains(key) || (!changes(key) && stored.contains(key) && !is_new)) continue;
+        if (const auto node = broker_or_voter_without(context, kKeyedTablesFeature)) {
+            return {ErrorCode::InvalidConfig,
+                    fmt::format("{} needs a Millrace release that supports it on every node. "
+                                "Upgrade or unregister node {}.",
+                                key, node->value)};
+        }
+    }
+    if (!folder.empty() && !is_new && table_mode(wanted) != table_mode(stored)) {
+        return {ErrorCode::InvalidConfig,
+                fmt::format("The table {} keeps its table.mode. Set another table.name in the same "
+                            "change, to build a new table.",
+                            folder)};
+    }
+    const std::string format = stored_text(wanted, "table.format");
+    const auto layout = columns::parse_layout(
+        columns::format_with_mode(format.empty() ? "raw" : format, table_mode(wanted)));
+    if (!layout) {
+        return {ErrorCode::InvalidConfig,
+                "table.mode=debezium needs table.format=json or table.format=registry."};
+    }
+    const bool matters =
+        changes("table.partition.by") || changes("table.schema") || changes("table.format");
+    return matters ? check_partition_by(wanted, *layout) : ApiError();
 }
 
 /// Only CreateTopics can set the keys of a mount, and it checks the caller's ACLs for them.
@@ -211,8 +292,8 @@ std::optional<NodeId> broker_or_voter_without(const CommandContext& context, con
 
 ApiError check_pipeline_configs(const CommandContext& context, const std::string& topic,
                                 const ConfigMap& wanted) {
-    for (const auto check :
-         {check_mount, check_brokers_can_tier, check_schema_validation, check_table_can_run}) {
+    for (const auto check : {check_mount, check_brokers_can_tier, check_schema_validation,
+                             check_table_can_run, check_keyed_table}) {
         if (ApiError error = check(context, topic, wanted); error.failed()) return error;
     }
     if (const std::string name = stored_text(wanted, "table.name"); !name.empty()) {
@@ -249,7 +330,7 @@ ApiError check_pipeline_configs(const CommandContext& context, const std::string
                             "Broker {} has none.",
                             broker->value)};
     }
-    return check_folder_is_free(context, topic, folder);
+    return check_folder_is_free(context, topic, wanted);
 }
 
 }  // namespace millrace::metadata

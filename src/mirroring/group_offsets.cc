@@ -8,6 +8,7 @@
 namespace millrace::mirroring {
 
 void SourceOffsets::on_listing_complete(bool has_all_topics) {
+    knows_all_ = has_all_topics;
     std::set<Uuid> listed;
     for (const auto& [key, seen] : seen_) {
         if (seen.is_recent) listed.insert(std::get<1>(key));
@@ -21,16 +22,18 @@ void SourceOffsets::on_listing_complete(bool has_all_topics) {
 
 void SourceOffsets::on_offset(const std::string& group, int64_t high_watermark,
                               GroupOffset& offset) {
-    Seen& seen = seen_[{group, offset.topic_id, offset.partition}];
-    seen = {offset.offset, seen.has_fallen || offset.offset < seen.offset, true};
-    offset.may_lower = seen.has_fallen;
+    const auto [place, is_new] = seen_.try_emplace({group, offset.topic_id, offset.partition});
+    Seen& seen = place->second;
+    seen = {offset.offset, is_new ? knows_all_ : seen.has_changed || offset.offset != seen.offset,
+            true};
+    offset.may_lower = seen.has_changed;
     offset.offset = std::min(offset.offset, high_watermark);
 }
 
 void SourceOffsets::on_delivered(const std::string& group) {
     for (auto at = seen_.lower_bound({group, Uuid(), 0});
          at != seen_.end() && std::get<0>(at->first) == group; ++at) {
-        at->second.has_fallen = false;
+        at->second.has_changed = false;
     }
 }
 

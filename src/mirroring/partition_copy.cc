@@ -36,6 +36,7 @@ std::optional<Offset> PartitionCopy::overlap_start(const TargetLog& log, ByteVie
 void PartitionCopy::on_interrupted(std::optional<Moment> last) {
     if (last && is_checked()) contact_ = std::max(contact_, last->wall);
     if (last && is_caught_up_) caught_up_at_ = std::max(caught_up_at_, last->at);
+    if (last && is_caught_up_) current_at_ = std::max(current_at_, last->wall);
     check_ = Check::LastBatch;
     is_caught_up_ = false;
     decided_below_ = decided_by_ = kNoOffset;
@@ -90,11 +91,22 @@ void PartitionCopy::on_answer(Moment now, const TargetLog& log, const SourceAnsw
     if (answer.high_watermark < log.end) return on_source_behind(now.at, log, out);
     if (!agrees) return;
     check_ = Check::Passed;
-    if (!was_checked && log.is_compacted && log.local_start < log.end &&
-        now.wall.value - contact_.value > log.delete_retention_ms) {
+    const bool was_away = !was_checked && now.wall.value - contact_.value > log.delete_retention_ms;
+    const bool lags = lags_beyond_tombstones(now.wall, log, answer.high_watermark);
+    if (log.is_compacted && log.local_start < log.end && (was_away || lags)) {
         stale_below_ = answer.high_watermark;
     }
     take(now, log, answer, producer_ids, out);
+}
+
+bool PartitionCopy::lags_beyond_tombstones(WallMs now, const TargetLog& log, Offset source_end) {
+    if (is_caught_up_ || log.local_start >= log.end) current_at_ = now;
+    if (mark_ && log.end >= mark_->second) {
+        current_at_ = std::max(current_at_, mark_->first);
+        mark_.reset();
+    }
+    if (!mark_) mark_.emplace(now, source_end);
+    return now.value - current_at_.value > std::max(log.delete_retention_ms, kStaleLagMsMin);
 }
 
 bool PartitionCopy::passes_check(const TargetLog& log, const SourceAnswer& answer,
@@ -159,7 +171,7 @@ void PartitionCopy::take(Moment now, const TargetLog& log, const SourceAnswer& a
     }
     if (!skips() && prepared.first_missing && *prepared.first_missing < stale_below_) {
         out.failure = {"stale",
-                       fmt::format("the copy was interrupted for longer than delete.retention.ms, "
+                       fmt::format("the copy was behind for longer than delete.retention.ms, "
                                    "and the source has compacted records from offset {} on",
                                    prepared.first_missing->value),
                        {}};

@@ -115,6 +115,8 @@ void find_new_topic(const metadata::Image& image, const metadata::MirrorLink& li
         }
         out.steps.push_back(MirrorStep::of(MirrorStep::Kind::AdoptTopic, *here));
         out.steps.back().origin = {link.source_cluster_id, topic.id};
+    } else if (topic_in_the_way(image, name) != nullptr) {
+        return;
     } else if (auto step = add_topic_step(link, settings, name, topic)) {
         note_configs(name, topic, settings, out);
         out.steps.push_back(*std::move(step));
@@ -170,6 +172,47 @@ std::optional<MirrorStep> add_topic_step(const metadata::MirrorLink& link, const
         step.values.try_emplace("cleanup.policy", "delete");
     }
     return step;
+}
+
+const metadata::TopicImage* topic_in_the_way(const metadata::Image& image,
+                                             const std::string& name) {
+    const metadata::TopicImage* const own = image.topics.find(std::string_view(name));
+    if (own != nullptr || name.find_first_of("._") == std::string::npos) return own;
+    const auto plain = [](char c) { return c == '.' ? '_' : c; };
+    for (const auto& [id, topic] : image.topics.by_id) {
+        if (std::ranges::equal(topic->name, name, {}, plain, plain)) return &*topic;
+    }
+    return nullptr;
+}
+
+std::vector<Uuid> topics_to_confirm(const metadata::Image& image, const RefreshOutput& out) {
+    std::vector<Uuid> ids;
+    for (const MirrorStep& step : out.steps) {
+        if (step.kind != MirrorStep::Kind::Configure) continue;
+        const auto mirror = metadata::mirror_of(image.configs.topic(step.topic));
+        if (!mirror || mirror->origin.topic_id.is_zero()) ids.push_back(step.topic_id);
+    }
+    return ids;
+}
+
+void hold_back_unconfirmed(const metadata::Image& image, const Reports& reports,
+                           RefreshOutput& out) {
+    const std::vector<Uuid> ids = topics_to_confirm(image, out);
+    const std::set<Uuid> doubted(ids.begin(), ids.end());
+    std::erase_if(out.steps, [&](const MirrorStep& step) {
+        if (step.kind != MirrorStep::Kind::Configure || !doubted.contains(step.topic_id))
+            return false;
+        const metadata::TopicImage* const topic = image.topics.find(step.topic_id);
+        if (topic == nullptr) return true;
+        for (const auto& [index, state] : topic->partitions) {
+            const PartitionReport* const report = report_of(reports, *topic, index);
+            if (report != nullptr && report->is_fetching) continue;
+            out.is_complete =
+                out.is_complete && report != nullptr && report->state == MirrorState::Paused;
+            return true;
+        }
+        return false;
+    });
 }
 
 void TopicRefresh::on_source(const metadata::Image& image, const metadata::MirrorLink& link,

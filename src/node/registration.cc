@@ -225,6 +225,7 @@ void Registration::send_registration() {
     metadata::announce_feature(request, metadata::kLogEndsFeature);
     metadata::announce_feature(request, metadata::kRelayFeature);
     metadata::announce_feature(request, metadata::kSchemaKeysFeature);
+    metadata::announce_feature(request, metadata::kKeyedTablesFeature);
     metadata::announce_feature(request, metadata::kMirrorsFeature);
     if (config_.schema_registry_enable || !config_.schema_registry_url.empty()) {
         metadata::announce_feature(request, metadata::kRegistryFeature);

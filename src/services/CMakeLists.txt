@@ -20,5 +20,5 @@ millrace_floor(services
            mirror/mirror_watch.cc mirror/source_reads.cc
            internal_topic.cc
     DEPS base env worker_link record wire security placement plans balancer metadata config control broker registry
-         tiering mirroring
+         tiering mirroring columns
     LIBRARIES nlohmann_json::nlohmann_json)

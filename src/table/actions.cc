@@ -106,6 +106,10 @@ AddFile read_add_action(const boost::json::value& value, std::string& wrong) {
         fields.text("path"),       fields.number("size"), WallMs{fields.number("modificationTime")},
         fields.flag("dataChange"), fields.text("stats"),  fields.find("deletionVector") != nullptr};
     if (add.size < 0) fields.refuse("size");
+    // Those of other writers are dropped, whatever they are.
+    std::string ignored;
+    add.tags = ActionFields(value, ignored).text_map("tags");
+    std::erase_if(add.tags, [](const auto& tag) { return !tag.first.starts_with("millrace."); });
     return add;
 }
 
@@ -177,11 +181,21 @@ std::string action_strings(const std::vector<std::string>& texts) {
     return out + "]";
 }
 
+std::string action_map(const std::map<std::string, std::string>& texts) {
+    std::string out = "{";
+    for (const auto& [key, value] : texts) {
+        if (out.size() > 1) out += ',';
+        out += fmt::format("{}:{}", action_string(key), action_string(value));
+    }
+    return out + "}";
+}
+
 std::string add_action_text(const AddFile& add) {
     std::string out = fmt::format(
         R"({{"path":{},"partitionValues":{{}},"size":{},"modificationTime":{},"dataChange":{})",
         action_string(add.path), add.size, add.modified.value, add.data_change);
     if (!add.stats.empty()) out += R"(,"stats":)" + action_string(add.stats);
+    if (!add.tags.empty()) out += R"(,"tags":)" + action_map(add.tags);
     return out + "}";
 }
 
@@ -223,17 +237,12 @@ std::string metadata_action_text(const Metadata& metadata) {
     if (!metadata.description.empty()) {
         out += R"(,"description":)" + action_string(metadata.description);
     }
-    std::string configuration;
-    for (const auto& [key, value] : metadata.configuration) {
-        if (!configuration.empty()) configuration += ',';
-        configuration += fmt::format("{}:{}", action_string(key), action_string(value));
-    }
     return out + fmt::format(R"(,"format":{{"provider":"parquet","options":{{}}}},)"
                              R"("schemaString":{},"partitionColumns":{},"createdTime":{},)"
-                             R"("configuration":{{{}}}}})",
+                             R"("configuration":{}}})",
                              action_string(metadata.schema_string),
                              action_strings(metadata.partition_columns), metadata.created.value,
-                             configuration);
+                             action_map(metadata.configuration));
 }
 
 }  // namespace

@@ -49,6 +49,48 @@ bool has_large_rows(const AddFile& file) {
     return file.stats.ends_with(std::string("\"") + columns::kLargeRowsStatistic + "\":true}");
 }
 
+/// The group of table.partition.by that all rows of the file have. Empty: there is no such group.
+std::string group_of_file(const AddFile& file, const columns::Grouping& grouping,
+                          const columns::Field* field) {
+    if (field == nullptr || !grouping.suits(field->type.kind)) return {};
+    const boost::json::value parsed = parse_or_null(file.stats);
+    const char* const name = field->name.c_str();
+    const auto nulls = number_member(json_member(parsed, "nullCount"), name);
+    if (nulls != 0) return nulls == number_member(parsed, "numRecords") ? "null" : "";
+    const auto group_at = [&](const char* part) -> std::string {
+        const boost::json::value& values = json_member(parsed, part);
+        const columns::Kind kind = field->type.kind;
+        const auto number = kind == columns::Kind::Timestamp
+                                ? parse_timestamp(text_member(values, name))
+                                : number_member(values, name);
+        if (number) return std::to_string(grouping.group_of(kind, *number));
+        return json_member(values, name).is_string() ? "=" + std::string(text_member(values, name))
+                                                     : "";
+    };
+    std::string lowest = group_at("minValues");
+    return lowest == group_at("maxValues") ? lowest : "";
+}
+
+using MergeGroups = std::map<std::tuple<size_t, int64_t, std::string>, std::vector<const AddFile*>>;
+
+/// The fullest one goes first, so that none waits for ever. A group of table.partition.by may never
+/// fill, so it is also merged when it has been idle for an hour.
+std::vector<const AddFile*> due_group(MergeGroups& groups, const KeeperLimits& limits, WallMs now) {
+    std::map<std::string, WallMs> written;
+    for (const auto& [key, group] : groups) {
+        for (const AddFile* file : group)
+            written[std::get<2>(key)] = std::max(written[std::get<2>(key)], file->modified);
+    }
+    std::vector<const AddFile*> fullest;
+    for (auto& [key, group] : groups) {
+        const std::string& value = std::get<2>(key);
+        const bool is_idle = !value.empty() && written[value].value <= now.value - kHourMs;
+        if (group.size() >= (is_idle ? 2 : limits.class_files) && group.size() > fullest.size())
+            fullest.swap(group);
+    }
+    return fullest;
+}
+
 }  // namespace
 
 std::vector<ColumnFacts> column_facts(std::string_view stats, const columns::Schema& schema) {
@@ -102,12 +144,13 @@ bool is_own_file_name(std::string_view path) {
     return path.size() == kExample.size() && path.starts_with("part-");
 }
 
-std::vector<AddFile> choose_merge(const Snapshot& snapshot, const KeeperSettings& settings,
-                                  const std::set<std::string>& left_out) {
+std::vector<AddFile> choose_merge(const DeltaLog& log, const KeeperSettings& settings,
+                                  const std::set<std::string>& left_out, WallMs now) {
+    const columns::Field* const grouped = settings.grouping.field_in(log.schema());
     const KeeperLimits& limits = settings.limits;
     const int64_t part_ms = std::max<int64_t>(settings.retention_ms / kRetentionParts, 1);
-    std::map<std::pair<size_t, int64_t>, std::vector<const AddFile*>> groups;
-    for (const auto& [path, file] : snapshot.files) {
+    MergeGroups groups;
+    for (const auto& [path, file] : log.snapshot().files) {
         if (left_out.contains(path) || !is_inside(path) || has_large_rows(file)) continue;
         if (file.stats.find("numRecords") == std::string::npos) return {file};
         const auto size_class = static_cast<size_t>(
@@ -115,14 +158,10 @@ std::vector<AddFile> choose_merge(const Snapshot& snapshot, const KeeperSettings
             limits.class_bytes.begin());
         if (size_class == limits.class_bytes.size()) continue;
         const int64_t part = settings.retention_ms < 0 ? 0 : newest_record(file).value / part_ms;
-        groups[{size_class, part}].push_back(&file);
+        groups[{size_class, part, group_of_file(file, settings.grouping, grouped)}].push_back(
+            &file);
     }
-    // The fullest group goes first, so that none waits for ever.
-    std::vector<const AddFile*> fullest;
-    for (auto& [key, group] : groups) {
-        if (group.size() > fullest.size()) fullest.swap(group);
-    }
-    if (fullest.size() < limits.class_files) return {};
+    std::vector<const AddFile*> fullest = due_group(groups, limits, now);
     std::sort(fullest.begin(), fullest.end(), [](const AddFile* a, const AddFile* b) {
         return std::tie(a->modified, a->path) < std::tie(b->modified, b->path);
     });

@@ -40,7 +40,7 @@ bool is_own_file_name(std::string_view path);
 
 /// The sources of the next merge, oldest first, or none. A file without a row count is rewritten
 /// alone, because Iceberg needs that count.
-std::vector<AddFile> choose_merge(const Snapshot& snapshot, const KeeperSettings& settings,
-                                  const std::set<std::string>& left_out);
+std::vector<AddFile> choose_merge(const DeltaLog& log, const KeeperSettings& settings,
+                                  const std::set<std::string>& left_out, WallMs now);
 
 }  // namespace millrace::table

@@ -52,15 +52,6 @@ std::string column_types_checksum(const columns::Schema& schema, int32_t last_id
     return fmt::format("{:08x}", crc32c(ByteView(text)));
 }
 
-/// In a table with files, the keeper decides which columns readers may skip files by.
-void put_columns(Metadata& metadata, const columns::Schema& schema, bool has_files) {
-    if (!has_files)
-        metadata.configuration[kSkippingColumnsKey] = SkippingColumns().list({}, schema);
-    metadata.schema_string = columns::to_schema_string(schema);
-    metadata.configuration[kLastColumnIdKey] = std::to_string(schema.last_id);
-    metadata.configuration[kColumnTypesKey] = column_types_checksum(schema, schema.last_id);
-}
-
 std::map<std::string, std::string> owner_properties(const Owner& owner) {
     return {{"millrace.cluster", owner.cluster},
             {"millrace.topic", owner.topic},
@@ -113,6 +104,14 @@ bool is_own_file_name(std::string_view name) {
 }
 
 }  // namespace
+
+void put_columns(Metadata& metadata, const columns::Schema& schema, bool has_files) {
+    if (!has_files)
+        metadata.configuration[kSkippingColumnsKey] = SkippingColumns().list({}, schema);
+    metadata.schema_string = columns::to_schema_string(schema);
+    metadata.configuration[kLastColumnIdKey] = std::to_string(schema.last_id);
+    metadata.configuration[kColumnTypesKey] = column_types_checksum(schema, schema.last_id);
+}
 
 Status failure(Errc errc, const std::string& cause, const std::string& cure) {
     return {errc, cure.empty() ? cause : fmt::format("{}{}{}", cause, kCureSeparator, cure)};

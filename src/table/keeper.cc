@@ -82,6 +82,7 @@ class Keeper::Folder {
         const KeeperSettings& settings;
         KeeperProgress& progress;
         int64_t settled;  // no entry up to this version has pending dead letters
+        bool merges = true;
     };
 
     /// REQUIRES: the log has just caught up. False: the round should end.
@@ -112,7 +113,14 @@ class Keeper::Folder {
                                        int64_t (*history)(const Metadata&, int64_t)) {
         KeeperSettings settings = round.settings;
         settings.history_ms = history(round.log.snapshot().metadata, settings.history_ms);
+        if (settings.unfolded_since)
+            settings.history_ms +=
+                std::max<int64_t>(0, round.io.wall().value - settings.unfolded_since->value);
         return settings;
+    }
+
+    static bool may_delete(const Round& round) {
+        return round.settings.unfolded_since != kNoTimestamp;
     }
 
     Status commit_ids(const Round& round) {
@@ -207,7 +215,8 @@ Status Keeper::Folder::repair(const Round& round) {
 
 Status Keeper::Folder::name_skipping_columns(const Round& round) {
     const Proposal proposal = [&](const Snapshot& snapshot) -> std::optional<Actions> {
-        std::string list = skipping_.list(snapshot.files, round.log.schema());
+        std::string list =
+            skipping_.list(snapshot.files, round.settings.grouping.bounded(round.log.schema()));
         const auto named = snapshot.metadata.configuration.find(kSkippingColumnsKey);
         if (named != snapshot.metadata.configuration.end() && named->second == list)
             return std::nullopt;
@@ -264,7 +273,7 @@ Status Keeper::Folder::apply_retention(const Round& round) {
 }
 
 Status Keeper::Folder::merge(const Round& round) {
-    if (!round.log.ids_committed()) return {};
+    if (!round.log.ids_committed() || !round.merges) return {};
     if (round.io.now() < merge_after_) return merge_failure_;
     std::erase_if(bad_sources_,
                   [&](const auto& bad) { return !round.log.snapshot().files.contains(bad.first); });
@@ -272,7 +281,7 @@ Status Keeper::Folder::merge(const Round& round) {
     for (const auto& [path, status] : bad_sources_)
         left_out.insert(path);
     // One merge a round: the next turn waits for it.
-    const auto sources = choose_merge(round.log.snapshot(), round.settings, left_out);
+    const auto sources = choose_merge(round.log, round.settings, left_out, round.io.wall());
     merge_failure_ = sources.empty() ? Status() : merge_files(round, sources);
     if (!merge_failure_.ok()) {
         merge_after_ = round.io.now() + merge_pause_.take();
@@ -293,7 +302,8 @@ Status Keeper::Folder::merge_files(const Round& round, const std::vector<AddFile
         inputs.push_back({round.log.key(percent_decoded(source.path)), record_count(source)});
     const WallMs began = round.io.wall();
     const std::string name = new_file_name(round.io.rng());
-    const Merged merged = round.files.merge(inputs, round.log.schema(), round.log.key(name));
+    const Merged merged = round.files.merge(
+        inputs, round.settings.grouping.bounded(round.log.schema()), round.log.key(name));
     if (!merged.status.ok()) {
         if (!merged.bad_source || bad_sources_.size() >= kBadSourcesMax) return merged.status;
         // It is forgotten at once if another writer has replaced it.
@@ -369,7 +379,8 @@ Status Keeper::Folder::checkpoint(const Round& round) {
 
 Status Keeper::Folder::delete_old_metadata(const Round& round) {
     const Instant began = round.io.now();
-    if (!has_passed(expired_, round.settings.limits.expiry_every_ms, began)) return {};
+    if (!may_delete(round) || !has_passed(expired_, round.settings.limits.expiry_every_ms, began))
+        return {};
     MILLRACE_TRY_ASSIGN(const Deleted delta, expire_log(round.io, round.log, round.settled,
                                                         settings_for(round, log_history_ms)));
     MILLRACE_TRY_ASSIGN(const Deleted iceberg,
@@ -383,7 +394,8 @@ Status Keeper::Folder::delete_old_metadata(const Round& round) {
 
 Status Keeper::Folder::delete_old_files(const Round& round) {
     const Instant began = round.io.now();
-    if (round.settled < 0 || !has_passed(vacuumed_, round.settings.limits.vacuum_every_ms, began)) {
+    if (round.settled < 0 || !may_delete(round) ||
+        !has_passed(vacuumed_, round.settings.limits.vacuum_every_ms, began)) {
         return {};
     }
     MILLRACE_TRY_ASSIGN(const Deleted deleted,
@@ -441,6 +453,15 @@ Status Keeper::round(Io& io, Table& table, KeeperFiles& files, const KeeperSetti
     return status;
 }
 
+Status Keeper::keep_current_rows(Io& io, DeltaLog& log, KeeperFiles& files,
+                                 const KeeperSettings& settings) {
+    FirstFailure failures;
+    rows_->keep({io, log, files, settings, progress_, log.snapshot().version, false}, failures);
+    log.check_invariants();
+    progress_.iceberg_version = rows_->iceberg_version();
+    return failures.status();
+}
+
 Status Keeper::keep_both(Io& io, Table& table, KeeperFiles& files, const KeeperSettings& settings) {
     FirstFailure failures;
     DeltaLog& log = table.log();
@@ -457,7 +478,10 @@ Status Keeper::keep_both(Io& io, Table& table, KeeperFiles& files, const KeeperS
     DeltaLog& errors = table.dead_letter_log();
     const Status refreshed = errors.catch_up(io);
     if (failures.note(refreshed) && refreshed.ok()) {
-        dead_letters_->keep({io, errors, files, settings, progress_, errors.snapshot().version},
+        KeeperSettings plain = settings;
+        plain.grouping = {};
+        plain.unfolded_since.reset();
+        dead_letters_->keep({io, errors, files, plain, progress_, errors.snapshot().version},
                             failures);
     }
     return failures.status();

@@ -23,7 +23,7 @@ class SkippingColumns {
     std::string list(const std::map<std::string, AddFile>& files, const columns::Schema& schema);
 
   private:
-    using Covered = std::bitset<columns::kBoundedColumnsMax>;
+    using Covered = std::bitset<columns::kBoundedColumnsMax + 1>;
 
     std::vector<std::string> names_;  // that `covered_` is about
     std::map<std::string, Covered> covered_;

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "millrace/base/assert.h"
+#include "millrace/columns/keyed.h"
 
 namespace millrace::table {
 namespace {
@@ -37,7 +38,28 @@ TableSettings with_txn_ids(TableSettings settings) {
     return settings;
 }
 
+/// Whether it is the id of an offset, as in millrace:TOPICID:PARTITION.
+bool is_offset_txn(const std::string& id, const Owner& owner) {
+    const size_t colon = owner.topic_txns.size() - 1;
+    return id.starts_with("millrace:") && id.size() > colon && id[colon] == ':';
+}
+
 }  // namespace
+
+DeltaLog captured_log(const TableSettings& settings) {
+    return {settings.name + std::string(settings.is_keyed ? columns::kChangesSuffix : ""),
+            with_txn_ids(settings).owner};
+}
+
+DeltaLog current_rows_log(const TableSettings& settings) {
+    return {settings.name, {settings.owner.cluster, settings.owner.topic, settings.owner.format}};
+}
+
+Status create_current_rows(Io& io, DeltaLog& log, const TableSettings& settings) {
+    columns::Schema schema;
+    MILLRACE_TRY(columns::add_current_columns(schema, settings.first_columns));
+    return log.create(io, schema);
+}
 
 struct Table::Turn {
     std::string table_id;
@@ -47,6 +69,7 @@ struct Table::Turn {
     std::vector<AddFile> files;
     std::optional<AddFile> dead_letters;
     std::map<int32_t, Position> reached;  // only of partitions that moved
+    std::map<int32_t, int64_t> gap_ends;
     bool more = false;
     std::optional<Instant> caught_up_at;
     bool table_replaced = false;
@@ -57,7 +80,7 @@ struct Table::Turn {
 
 Table::Table(TableSettings settings)
     : settings_(with_txn_ids(std::move(settings))),
-      log_(settings_.name, settings_.owner),
+      log_(captured_log(settings_)),
       errors_(settings_.name + "__errors",
               {settings_.owner.cluster, settings_.owner.topic, "errors"}) {}
 
@@ -92,7 +115,8 @@ Instant Table::next_turn(const std::vector<LedPartition>& led, Duration interval
         if (known == nullptr) return last_turn_;
         if (!known->from) {
             due = std::min(due, soon);
-        } else if (partition.stable > std::max(*known->from, partition.log_start)) {
+        } else if (known->clears ||
+                   partition.stable > std::max(*known->from, partition.log_start)) {
             bytes += partition.waiting_bytes;
             const bool at_once = pace_ == Pace::AtOnce || bytes >= kWaitingBytesMax;
             due = std::min(due, pace_ == Pace::Soon ? soon
@@ -141,7 +165,7 @@ void Table::check_invariants() const {
     MILLRACE_ASSERT(notes_.size() <= kWaitingNotesMax, "the waiting notes are limited");
     for (const auto& [partition, known] : checked_) {
         MILLRACE_ASSERT(known.stored || known.from, "a new partition is read from its log start");
-        MILLRACE_ASSERT(!known.stored || known.from <= known.stored->offset,
+        MILLRACE_ASSERT(!known.stored || known.clears || known.from <= known.stored->offset,
                         "capture goes on at or before the stored offset");
     }
     log_.check_invariants();
@@ -156,7 +180,13 @@ Status Table::capture(Io& io, const std::vector<LedPartition>& led, Source& sour
                              return known != nullptr && known->from;
                          });
     committed_at_.reset();
+    // A release without modes must find NAME taken before there is any change.
+    if (settings_.is_keyed && prepared_id_.empty()) {
+        DeltaLog current = current_rows_log(settings_);
+        MILLRACE_TRY(create_current_rows(io, current, settings_));
+    }
     if (!goes_on || log_.glance().empty()) MILLRACE_TRY(log_.create(io, settings_.first_columns));
+    if (settings_.is_keyed) MILLRACE_TRY(check_topic_id());
     MILLRACE_TRY(log_.probe(io));
     MILLRACE_TRY(adopt(io));
     Turn turn;
@@ -164,7 +194,9 @@ Status Table::capture(Io& io, const std::vector<LedPartition>& led, Source& sour
     MILLRACE_TRY(forward_dead_letters(io));
     if (!turn.ranges.empty()) {
         MILLRACE_TRY(write_files(io, source, turn));
-        if (turn.reached.empty()) {
+        if (restarts_at_gaps(led, turn)) {
+            pace_ = Pace::AtOnce;
+        } else if (turn.reached.empty()) {
             pace_ = Pace::Soon;
         } else {
             MILLRACE_TRY(commit_turn(io, turn));
@@ -180,6 +212,60 @@ Status Table::capture(Io& io, const std::vector<LedPartition>& led, Source& sour
                        "from a backup, set table.name to build a new table");
     }
     return {};
+}
+
+/// The rows of an earlier topic of this name would never be deleted.
+Status Table::check_topic_id() {
+    if (prepared_id_ == log_.snapshot().metadata.id) return {};
+    for (const auto& [id, txn] : log_.snapshot().txns) {
+        if (!is_offset_txn(id, settings_.owner) || id.starts_with(settings_.owner.topic_txns))
+            continue;
+        return failure(Errc::Unsupported,
+                       fmt::format("the table {} has the rows of an earlier topic of this name",
+                                   settings_.name),
+                       "set table.name to build a new table");
+    }
+    prepared_id_ = log_.snapshot().metadata.id;
+    return {};
+}
+
+Status Table::plan_keyed(const LedPartition& partition, Checked& next) {
+    if (!next.from) return {};
+    const bool has_skipped = next.stored && *next.from < partition.log_start;
+    if (has_skipped && !next.clears && !partition.is_compacted) {
+        return failure(Errc::Unsupported,
+                       fmt::format("offsets {} to {} of partition {} were deleted before they were "
+                                   "captured, so the current rows would be wrong",
+                                   *next.from, partition.log_start - 1, partition.partition),
+                       "set table.name to build a new table");
+    }
+    if (has_skipped && !next.clears) {
+        note(fmt::format("partition {} starts above its captured offset, so it is captured again",
+                         partition.partition));
+        next.clears = true;
+    }
+    if (next.stored && !next.clears) return {};
+    next.from = partition.log_start;
+    next.gaps_below = partition.stable;
+    return {};
+}
+
+bool Table::restarts_at_gaps(const std::vector<LedPartition>& led, const Turn& turn) {
+    bool restarts = false;
+    for (const LedPartition& partition : led) {
+        const auto gap = turn.gap_ends.find(partition.partition);
+        Checked& known = checked_.at(partition.partition);
+        if (!settings_.is_keyed || !partition.is_compacted || gap == turn.gap_ends.end() ||
+            gap->second <= known.gaps_below) {
+            continue;
+        }
+        note(fmt::format(
+            "partition {} was compacted above its captured offset, so it is captured again",
+            partition.partition));
+        known.from = partition.log_start;
+        known.clears = restarts = true;
+    }
+    return restarts;
 }
 
 bool Table::lacks_marker(const Snapshot& snapshot) const {
@@ -217,12 +303,13 @@ Status Table::plan(Io& io, const std::vector<LedPartition>& led, Source& source,
             }
             if (end >= 0) next.from = std::min(end, next.stored->offset);
         }
+        if (settings_.is_keyed) MILLRACE_TRY(plan_keyed(partition, next));
         all[partition.partition] = next;
         if (!next.from) continue;
         const int64_t from = std::max(*next.from, partition.log_start);
-        if (from >= partition.stable) continue;
+        if (from >= partition.stable && !next.clears) continue;
         turn.ranges.push_back(
-            {partition.partition, partition.leader_epoch, from, partition.stable});
+            {partition.partition, partition.leader_epoch, from, partition.stable, next.clears});
     }
     checked_ = std::move(all);
     return {};
@@ -277,6 +364,11 @@ Status Table::write_files(Io& io, Source& source, Turn& turn) {
         MILLRACE_TRY(prepare_columns(io, piece.wanted, turn));
         if (turn.table_replaced) return {};
         MILLRACE_TRY_ASSIGN(piece, source.read(turn.schema));
+        for (SpooledFile& grouped : piece.grouped_rows) {
+            MILLRACE_TRY_ASSIGN(turn.files.emplace_back(),
+                                upload(io, log_, std::move(grouped), nullptr));
+        }
+        piece.grouped_rows.clear();
         if (!piece.rows) continue;
         MILLRACE_TRY_ASSIGN(AddFile file,
                             upload(io, log_, std::move(*piece.rows), piece.last ? &turn : nullptr));
@@ -287,8 +379,15 @@ Status Table::write_files(Io& io, Source& source, Turn& turn) {
                             upload(io, errors_, std::move(*piece.dead_letters), nullptr));
     }
     turn.more = piece.more;
+    turn.gap_ends = std::move(piece.gap_ends);
     for (const Range& range : turn.ranges) {
         const auto found = piece.reached.find(range.partition);
+        if (range.clears) {
+            // The `clear` row counts only together with the position that it resets.
+            turn.reached[range.partition] =
+                found == piece.reached.end() ? Position{range.from} : found->second;
+            continue;
+        }
         if (found == piece.reached.end() || found->second.offset <= range.from) continue;
         Position& reached = turn.reached[range.partition] = found->second;
         const Checked& known = checked_[range.partition];
@@ -358,6 +457,7 @@ Status Table::commit_turn(Io& io, Turn& turn) {
     for (const auto& [partition, position] : turn.reached) {
         checked_[partition].stored = position;
         checked_[partition].from = position.offset;
+        checked_[partition].clears = false;
     }
     if (turn.more) pace_ = Pace::AtOnce;
     has_committed_ = true;

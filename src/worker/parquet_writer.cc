@@ -187,15 +187,8 @@ class ArrowParquetWriter final : public ParquetWriter {
 
     Status write(const columns::Batch& batch) override {
         if (batch.rows == 0) return {};
-        ::arrow::ArrayDataVector arrays;
-        arrays.reserve(batch.columns.size());
-        for (size_t i = 0; i < batch.columns.size(); ++i)
-            arrays.push_back(
-                borrow_column(batch.columns[i], schema_->field(static_cast<int>(i))->type()));
-        const auto borrowed = ::arrow::RecordBatch::Make(schema_, static_cast<int64_t>(batch.rows),
-                                                         std::move(arrays));
         statistics_.add(batch);
-        return write_arrow(*borrowed, batch.bytes);
+        return write_arrow(*borrow_batch(batch, schema_), batch.bytes);
     }
 
     Status write_arrow(const ::arrow::RecordBatch& batch, uint64_t value_bytes) override {
@@ -254,6 +247,20 @@ class ArrowParquetWriter final : public ParquetWriter {
 
 std::shared_ptr<::arrow::Schema> arrow_schema(const columns::Schema& schema) {
     return ::arrow::schema(to_arrow_fields(schema.fields));
+}
+
+std::shared_ptr<::arrow::RecordBatch> borrow_batch(const columns::Batch& batch,
+                                                   const std::shared_ptr<::arrow::Schema>& schema) {
+    ::arrow::ArrayDataVector arrays;
+    arrays.reserve(batch.columns.size());
+    for (size_t i = 0; i < batch.columns.size(); ++i)
+        arrays.push_back(
+            borrow_column(batch.columns[i], schema->field(static_cast<int>(i))->type()));
+    return ::arrow::RecordBatch::Make(schema, static_cast<int64_t>(batch.rows), std::move(arrays));
+}
+
+std::shared_ptr<::arrow::io::OutputStream> spool_output(std::shared_ptr<env::ObjectSink> file) {
+    return std::make_shared<ParquetFileSink>(std::move(file));
 }
 
 Status from_arrow(const ::arrow::Status& status, const char* doing) {

@@ -32,13 +32,15 @@ constexpr Duration kWatchPauseMax = milliseconds(500);
 /// Free memory goes back to the system this long after a job, once no job is due.
 constexpr Duration kTrimAfter = seconds(2);
 
-/// Jobs that may wait for the store, beside those that have a slot.
+/// Jobs that may wait for the store, beside those that have a slot and the one fold.
 constexpr size_t kWaitingJobsMax = 15;
 
 class TableScheduler {
   public:
     TableScheduler(const Lake& lake, std::vector<int> sockets)
-        : lake_(lake), threads_max_(sockets.size() + kWaitingJobsMax), slots_(std::move(sockets)) {
+        : lake_(lake),
+          threads_max_(sockets.size() + kWaitingJobsMax + 1),
+          slots_(std::move(sockets)) {
         const std::lock_guard lock(mutex_);
         start_thread();
         if (threads_ == 0) exit_with("millrace-table cannot start a thread");
@@ -99,11 +101,13 @@ class TableScheduler {
             if (++running_ == threads_ && threads_ < threads_max_) start_thread();
             may_look_.notify_one();
             Job job = next.work->begin(next.kind);
+            if (job.kind == JobKind::Fold) is_folding_ = true;
             lock.unlock();
             Rng rng(uint64_t{entropy()} << 32 | entropy());
             next.work->run(job, slots_, rng);
             lock.lock();
             --running_;
+            if (job.kind == JobKind::Fold) is_folding_ = false;
             next.work->end(job);
             report(*next.work);
             trim_at_ = std::min(trim_at_, steady_now() + kTrimAfter);
@@ -130,7 +134,8 @@ class TableScheduler {
     Next next_job() const {
         Next next;
         for (const auto& [topic, work] : tables_) {
-            for (const JobKind kind : {JobKind::Turn, JobKind::Keep}) {
+            for (const JobKind kind : {JobKind::Turn, JobKind::Keep, JobKind::Fold}) {
+                if (kind == JobKind::Fold && is_folding_) continue;
                 const Instant due = work->due(kind);
                 if (due < next.due) next = {due, work, kind};
             }
@@ -152,6 +157,7 @@ class TableScheduler {
     size_t threads_ = 0;
     size_t running_ = 0;
     bool is_looking_ = false;
+    bool is_folding_ = false;
     Instant trim_at_ = Instant::never();
     std::map<std::string, std::shared_ptr<TableWork>> tables_;  // by topic
 };

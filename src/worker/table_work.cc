@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <climits>
 #include <future>
 #include <thread>
 #include <utility>
@@ -11,6 +12,7 @@
 #include "millrace/base/utf8.h"
 #include "worker/node_link.h"
 #include "worker/parquet_files.h"
+#include "worker/parquet_fold.h"
 #include "worker/topic_source.h"
 
 namespace millrace::worker {
@@ -65,15 +67,17 @@ class WorkerIo final : public table::Io {
 };
 
 Result<columns::RowOptions> row_options(const worker_link::TableAssignment& assignment) {
-    const std::optional<columns::Format> format = columns::parse_format(assignment.format);
-    if (!format) {
+    const std::optional<columns::Layout> layout = columns::parse_layout(assignment.format);
+    if (!layout) {
         return table::failure(Errc::Unsupported,
                               "millrace-table does not know table.format=" + assignment.format,
                               "Install the millrace-table of this broker's release.");
     }
     columns::RowOptions options;
-    options.format = *format;
-    if (*format != columns::Format::Json || assignment.schema.empty()) return options;
+    options.format = layout->format;
+    options.mode = layout->mode;
+    options.has_one_partition = assignment.topic_partitions == 1;
+    if (options.format != columns::Format::Json || assignment.schema.empty()) return options;
     Result<std::vector<columns::Field>> declared = columns::parse_declared(assignment.schema);
     if (!declared.ok()) {
         return table::failure(Errc::InvalidInput, "table.schema: " + declared.status().message(),
@@ -87,13 +91,14 @@ Result<columns::RowOptions> row_options(const worker_link::TableAssignment& assi
 table::TableSettings table_settings(const Lake& lake,
                                     const worker_link::TableAssignment& assignment) {
     // With an unknown format no turn begins.
-    const auto format = columns::parse_format(assignment.format).value_or(columns::Format::Raw);
+    const auto layout = columns::parse_layout(assignment.format).value_or(columns::Layout());
     return {assignment.name,
             {lake.setup.cluster_id, assignment.topic, assignment.format},
             assignment.topic_id,
-            columns::initial_schema(format),
+            columns::initial_schema(layout),
             columns::dead_letter_schema(),
-            assignment.cluster_marker};
+            assignment.cluster_marker,
+            layout.mode != columns::Mode::Append};
 }
 
 }  // namespace
@@ -110,6 +115,8 @@ WallMs wall_now() {
 TableWork::TableWork(const Lake& lake, const worker_link::TableAssignment& assignment)
     : lake_(lake), table_(table_settings(lake, assignment)) {
     ended_.fill(steady_now());
+    if (table::TableSettings settings = table_settings(lake, assignment); settings.is_keyed)
+        fold_.emplace(std::move(settings));
     status_.topic = assignment.topic;
     status_.topic_id = assignment.topic_id;
     status_.name = assignment.name;
@@ -135,7 +142,11 @@ void TableWork::assign(const worker_link::TableAssignment& assignment) {
     }
     partitions_ = std::move(partitions);
     status_.commit_interval_ms = assignment.commit_interval_ms;
-    if (!partitions_.contains(0)) status_.keeper_problem.clear();
+    if (!partitions_.contains(0)) {
+        status_.keeper_problem.clear();
+        status_.current = {};
+        folded_ = {};
+    }
     const Result<columns::RowOptions> options = row_options(assignment);
     config_problem_.reset();
     if (!options.ok()) config_problem_ = table::explain(options.status());
@@ -158,17 +169,33 @@ std::vector<table::LedPartition> TableWork::led() const {
     return all;
 }
 
-table::KeeperSettings TableWork::keeper_settings(
-    const worker_link::TableAssignment& assignment) const {
+table::KeeperSettings TableWork::keeper_settings() const {
     table::KeeperSettings settings;
     settings.store_location = lake_.url.location();
-    settings.interval = milliseconds(assignment.commit_interval_ms);
-    settings.retention_ms = assignment.retention_ms;
-    settings.history_ms = assignment.history_ms;
+    settings.interval = milliseconds(assignment_.commit_interval_ms);
+    settings.retention_ms = assignment_.retention_ms;
+    settings.history_ms = assignment_.history_ms;
+    settings.grouping = columns::stored_grouping(assignment_.partition_by);
+    if (fold_) settings.unfolded_since = folded_.unfolded_since;
+    return settings;
+}
+
+table::FoldSettings TableWork::fold_settings(const worker_link::TableAssignment& assignment) const {
+    table::FoldSettings settings;
+    settings.keeper.store_location = lake_.url.location();
+    settings.keeper.interval = milliseconds(assignment.commit_interval_ms);
+    settings.keeper.history_ms = assignment.current_history_ms;
+    settings.bytes_per_second = assignment.rewrite_bytes_per_second;
     return settings;
 }
 
 Instant TableWork::due(JobKind kind) {
+    if (kind == JobKind::Fold) {
+        if (!fold_ || folding_ || !partitions_.contains(0) || status_.version < 0)
+            return Instant::never();
+        return std::max(fold_->next_round(fold_settings(assignment_), status_.version),
+                        ended_.at(static_cast<size_t>(kind)));
+    }
     if (running_ || config_problem_) return Instant::never();
     Instant wanted = Instant::never();
     if (kind == JobKind::Turn) {
@@ -180,28 +207,42 @@ Instant TableWork::due(JobKind kind) {
             wanted = std::min(wanted, ended_.at(static_cast<size_t>(kind)) + table::kPausedLookMax);
         }
     } else if (partitions_.contains(0) && status_.version >= 0) {
-        wanted = keeper_.next_round(table_, keeper_settings(assignment_));
+        wanted = keeper_.next_round(table_, keeper_settings());
     }
     return std::max(wanted, ended_.at(static_cast<size_t>(kind)));
 }
 
 Job TableWork::begin(JobKind kind) {
-    running_ = true;
+    (kind == JobKind::Fold ? folding_ : running_) = true;
     Job job;
     job.kind = kind;
     job.assignment = assignment_;
     job.led = led();
+    job.keeper_settings = keeper_settings();
     return job;
 }
 
+/// A fold has a slot of its own, so capture never waits for it. It asks the node nothing.
+void TableWork::run_fold(const Job& job, Rng& rng) {
+    constexpr int kNoConnection = INT_MAX;
+    JobSlots own({kNoConnection});
+    JobSlot slot(own);
+    WorkerIo io(lake_.store, slot, rng, cancelled_);
+    const columns::Mode mode =
+        columns::parse_layout(job.assignment.format).value_or(columns::Layout()).mode;
+    const auto rows = make_fold_files(io, spool(), mode);
+    const auto files = make_keeper_files(lake_.store, lake_.setup.spool_directory, slot);
+    if (fold_) (void)fold_->round(io, *rows, *files, fold_settings(job.assignment));
+}
+
 void TableWork::run(Job& job, JobSlots& slots, Rng& rng) {
+    if (job.kind == JobKind::Fold) return run_fold(job, rng);
     JobSlot slot(slots);
     WorkerIo io(lake_.store, slot, rng, cancelled_);
-    const std::string& spool = lake_.setup.spool_directory;
     // Failures of both jobs are in the progress of the table and the keeper.
     if (job.kind == JobKind::Keep) {
-        const auto files = make_keeper_files(lake_.store, spool, slot);
-        (void)keeper_.round(io, table_, *files, keeper_settings(job.assignment));
+        const auto files = make_keeper_files(lake_.store, lake_.setup.spool_directory, slot);
+        (void)keeper_.round(io, table_, *files, job.keeper_settings);
         return;
     }
     // The last look at the offsets may be a second old.
@@ -211,7 +252,9 @@ void TableWork::run(Job& job, JobSlots& slots, Rng& rng) {
             std::ranges::lower_bound(job.led, one.partition, {}, &table::LedPartition::partition);
         if (old != job.led.end() && old->partition == one.partition) *old = one;
     }
-    TopicSource source(slot, job.assignment, *row_options(job.assignment), spool, cancelled_);
+    for (table::LedPartition& one : job.led)
+        one.is_compacted = job.assignment.is_compacted;
+    TopicSource source(slot, job.assignment, *row_options(job.assignment), spool(), cancelled_);
     (void)table_.turn(io, job.led, source);
     TopicSource::Totals totals = source.end();
     job.counts = std::move(totals.counts);
@@ -220,8 +263,9 @@ void TableWork::run(Job& job, JobSlots& slots, Rng& rng) {
 }
 
 void TableWork::end(const Job& job) {
-    running_ = false;
     ended_.at(static_cast<size_t>(job.kind)) = steady_now();
+    if (job.kind == JobKind::Fold) return end_fold();
+    running_ = false;
     for (const std::string& note : table_.take_notes()) {
         log_warn(kWorkerLog, "table {}: {}", assignment_.name, note);
     }
@@ -239,11 +283,28 @@ void TableWork::end(const Job& job) {
     const table::KeeperProgress& kept = keeper_.progress();
     status_.iceberg_version = kept.iceberg_version;
     status_.merges = kept.merges;
+    keeper_problem_ = kept.problem;
+    show_keeper_problem();
+}
+
+void TableWork::end_fold() {
+    folding_ = false;
+    if (cancelled_ || !fold_ || !partitions_.contains(0)) return;
+    folded_ = fold_->progress();
+    status_.current = {folded_.version, folded_.rows, folded_.files,
+                       folded_.waiting_since.value_or(kNoTimestamp).value, folded_.rows_rewritten};
+    show_pause();
+    show_keeper_problem();
+}
+
+void TableWork::show_keeper_problem() {
+    const std::optional<table::Paused>& shown =
+        keeper_problem_ ? keeper_problem_ : folded_.keeper_problem;
     std::string problem;
     // The cause of a pause mostly stops the keeper too.
-    if (kept.problem && partitions_.contains(0) && !table_problem_) {
-        problem = kept.problem->cause;
-        if (!kept.problem->cure.empty()) problem += "; fix: " + kept.problem->cure;
+    if (shown && partitions_.contains(0) && !table_problem_) {
+        problem = shown->cause;
+        if (!shown->cure.empty()) problem += "; fix: " + shown->cure;
     }
     if (!problem.empty() && status_.keeper_problem.empty()) {
         log_warn(kWorkerLog, "table {}: maintenance failed: {}", assignment_.name, problem);
@@ -308,7 +369,8 @@ void TableWork::show_columns() {
 void TableWork::show_pause() {
     const std::optional<table::Paused>& shown = config_problem_  ? config_problem_
                                                 : table_problem_ ? table_problem_
-                                                                 : read_problem_;
+                                                : read_problem_  ? read_problem_
+                                                                 : folded_.paused;
     if (shown && status_.pause_cause.empty()) {
         log_warn(kWorkerLog, "table {} is paused: {}{}{}", assignment_.name, shown->cause,
                  shown->cure.empty() ? "" : "; fix: ", shown->cure);

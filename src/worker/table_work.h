@@ -1,7 +1,7 @@
 // src/worker/table_work.h: one table in this process: its turns, its keeper and its status.
 //
 // The scheduler holds its lock for every call except run(). While a job runs, only that thread
-// touches the table and the keeper.
+// touches the table and the keeper. A fold runs beside them, and touches only the Fold.
 #pragma once
 
 #include <array>
@@ -15,11 +15,13 @@
 #include "millrace/columns/rows.h"
 #include "millrace/env/object_store.h"
 #include "millrace/objects/store_url.h"
+#include "millrace/table/fold.h"
 #include "millrace/table/keeper.h"
 #include "millrace/table/table.h"
 #include "millrace/worker_link/table_messages.h"
 #include "worker/job_slots.h"
 #include "worker/partition_watch.h"
+#include "worker/spool.h"
 
 namespace millrace::worker {
 
@@ -33,12 +35,13 @@ struct Lake {
     env::ObjectStore& store;
 };
 
-enum class JobKind : uint8_t { Turn, Keep };
+enum class JobKind : uint8_t { Turn, Keep, Fold };
 
 struct Job {
     JobKind kind = JobKind::Turn;
     worker_link::TableAssignment assignment;
     std::vector<table::LedPartition> led;
+    table::KeeperSettings keeper_settings;
 
     // Of a turn that has run:
     columns::RowCounts counts;
@@ -70,7 +73,12 @@ class TableWork {
 
   private:
     std::vector<table::LedPartition> led() const;
-    table::KeeperSettings keeper_settings(const worker_link::TableAssignment& assignment) const;
+    table::KeeperSettings keeper_settings() const;
+    table::FoldSettings fold_settings(const worker_link::TableAssignment& assignment) const;
+    Spool spool() const { return {lake_.setup.spool_directory, lake_.setup.min_free_bytes}; }
+    void run_fold(const Job& job, Rng& rng);
+    void end_fold();
+    void show_keeper_problem();
     void end_turn(const Job& job, const table::Progress& progress);
     void show_columns();
     void show_pause();
@@ -78,12 +86,16 @@ class TableWork {
     const Lake& lake_;
     table::Table table_;
     table::Keeper keeper_;
+    std::optional<table::Fold> fold_;  // of a keyed table
     std::atomic<bool> cancelled_ = false;
 
     worker_link::TableAssignment assignment_;
     std::map<int32_t, PartitionWatch> partitions_;
     bool running_ = false;
-    std::array<Instant, 2> ended_{};  // by JobKind
+    bool folding_ = false;
+    table::FoldProgress folded_;                   // after the last fold
+    std::optional<table::Paused> keeper_problem_;  // after the last round
+    std::array<Instant, 3> ended_{};               // by JobKind
     int32_t shown_last_id_ = 0;
     int64_t bytes_per_offset_ = 0;  // in the last turn
     std::optional<table::Paused> config_problem_;

@@ -5,6 +5,7 @@
 
 #include "millrace/registry/lookup.h"
 #include "worker/registry_decoder.h"
+#include "worker/table_work.h"
 
 namespace millrace::worker {
 namespace {
@@ -28,12 +29,13 @@ Result<RegistryAnswer> ask_registry(TopicReads& node, const std::string& path) {
 }  // namespace
 
 TopicSource::TopicSource(JobSlot& slot, const worker_link::TableAssignment& assignment,
-                         columns::RowOptions options, std::string spool_directory,
+                         columns::RowOptions options, Spool spool,
                          const std::atomic<bool>& cancelled)
     : slot_(slot),
       assignment_(assignment),
       options_(std::move(options)),
-      spool_directory_(std::move(spool_directory)),
+      spool_(std::move(spool)),
+      grouping_(columns::stored_grouping(assignment.partition_by)),
       cancelled_(cancelled) {
     if (options_.format != columns::Format::Registry) return;
     decoder_ = make_registry_decoder(
@@ -50,6 +52,9 @@ Status TopicSource::begin(const std::vector<table::Range>& ranges) {
     rows_.reset();
     data_ = {};
     dead_letters_ = {};
+    groups_.reset();
+    clearing_ = ranges;
+    std::erase_if(clearing_, [](const table::Range& range) { return !range.clears; });
     pieces_ = 0;
     reader_ = std::make_unique<TurnReader>(slot_, assignment_.topic, assignment_.topic_id, ranges);
     return {};
@@ -64,6 +69,8 @@ Result<table::Piece> TopicSource::read(const columns::Schema& schema) {
         rows_ = std::make_unique<columns::RowBuilder>(options_, schema);
     }
     pieces_ += 1;
+    for (const table::Range& range : std::exchange(clearing_, {}))
+        rows_->add_clear(range.partition, range.from - 1, wall_now());
     for (;;) {
         if (cancelled_) return Status(Errc::Cancelled, "this broker no longer writes the table");
         if (pending_.empty()) {
@@ -86,7 +93,7 @@ std::optional<Result<table::Piece>> TopicSource::add_pending() {
     // A large record fills its chunk, so it is the last one.
     const bool ends_large = reader_->last_record_bytes() > kLargeRecordBytes;
     const bool is_large = ends_large && pending_.size() == 1;
-    if (is_large && (data_.writer || rows_->rows().rows > 0)) return end_piece();
+    if (is_large && (data_.writer || groups_ || rows_->rows().rows > 0)) return end_piece();
     const columns::Added added =
         rows_->add(pending_.first(pending_.size() - (ends_large && !is_large ? 1 : 0)));
     pending_ = pending_.subspan(added.taken);
@@ -118,27 +125,35 @@ Status TopicSource::write(OpenFile& file, const columns::Schema& schema,
     if (batch.rows == 0) return {};
     if (!file.writer) {
         const bool may_be_large = has_large_record_ || &file == &dead_letters_;
-        MILLRACE_TRY_ASSIGN(file.spool, transport::make_spool_file(spool_directory_));
+        MILLRACE_TRY_ASSIGN(file.spool, transport::make_spool_file(spool_.directory));
         MILLRACE_TRY_ASSIGN(file.writer, ParquetWriter::create(schema, file.spool, may_be_large));
     }
     MILLRACE_TRY(file.writer->write(batch));
     return has_large_record_ ? file.writer->end_large_row() : Status();
 }
 
+Status TopicSource::write_data() {
+    if (!grouping_ || rows_->rows().rows == 0) return write(data_, rows_->schema(), rows_->rows());
+    if (!groups_ && !has_large_record_)
+        groups_ = GroupedWriter::create(rows_->schema(), grouping_, spool_);
+    return groups_ ? groups_->write(rows_->rows())
+                   : write(data_, grouping_.bounded(rows_->schema()), rows_->rows());
+}
+
 Status TopicSource::write_rows() {
-    Status status = write(data_, rows_->schema(), rows_->rows());
+    Status status = write_data();
     if (status.ok()) status = write(dead_letters_, dead_letter_schema_, rows_->dead_letters());
     rows_->clear();
     // Buffers keep their memory while most of it was used.
     if (std::exchange(has_large_record_, false)) rows_->clear();
-    return status.ok() ? status : spool_failure(status);
+    return status.ok() ? status : spool_.explained(status);
 }
 
 Result<std::optional<table::SpooledFile>> TopicSource::finish(OpenFile& file) const {
     const OpenFile last = std::exchange(file, {});
     if (!last.writer) return std::optional<table::SpooledFile>();
     Result<WrittenParquet> written = last.writer->finish();
-    if (!written.ok()) return spool_failure(written.status());
+    if (!written.ok()) return spool_.explained(written.status());
     return std::optional(
         table::SpooledFile{{last.spool, 0, written->bytes}, std::move(written->stats)});
 }
@@ -147,6 +162,10 @@ Result<table::Piece> TopicSource::end_piece() {
     MILLRACE_TRY(write_rows());
     table::Piece piece;
     MILLRACE_TRY_ASSIGN(piece.rows, finish(data_));
+    if (!groups_) return piece;
+    auto grouped = std::exchange(groups_, nullptr)->finish();
+    if (!grouped.ok()) return spool_.explained(grouped.status());
+    piece.grouped_rows = *std::move(grouped);
     return piece;
 }
 
@@ -155,6 +174,7 @@ Result<table::Piece> TopicSource::end_turn(bool more) {
     MILLRACE_TRY_ASSIGN(piece.dead_letters, finish(dead_letters_));
     piece.last = true;
     piece.reached = reader_->reached();
+    piece.gap_ends = reader_->gap_ends();
     piece.more = more;
     end();
     return piece;
@@ -168,15 +188,10 @@ TopicSource::Totals TopicSource::end() {
     }
     pending_ = {};
     rows_.reset();
+    groups_.reset();
     reader_.reset();
     slot_.give_back();
     return totals_;
-}
-
-Status TopicSource::spool_failure(const Status& cause) const {
-    return table::failure(cause.errc(), cause.message(),
-                          "Check the free space and the permissions of " + spool_directory_ +
-                              ", where Parquet files are written before their upload.");
 }
 
 }  // namespace millrace::worker

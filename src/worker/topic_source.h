@@ -14,6 +14,7 @@
 #include "millrace/transport/object_client.h"
 #include "millrace/worker_link/table_messages.h"
 #include "worker/job_slots.h"
+#include "worker/parquet_groups.h"
 #include "worker/parquet_writer.h"
 #include "worker/turn_reader.h"
 
@@ -24,8 +25,7 @@ class TopicSource final : public table::Source {
   public:
     /// The references outlive it. Once `cancelled` is set, reading fails.
     TopicSource(JobSlot& slot, const worker_link::TableAssignment& assignment,
-                columns::RowOptions options, std::string spool_directory,
-                const std::atomic<bool>& cancelled);
+                columns::RowOptions options, Spool spool, const std::atomic<bool>& cancelled);
 
     Result<int64_t> end_of_epoch(const table::LedPartition& partition, int32_t epoch) override;
     Status begin(const std::vector<table::Range>& ranges) override;
@@ -49,16 +49,17 @@ class TopicSource final : public table::Source {
     /// Nothing: the piece goes on.
     std::optional<Result<table::Piece>> add_pending();
     Status write(OpenFile& file, const columns::Schema& schema, const columns::Batch& batch);
+    Status write_data();
     Status write_rows();
     Result<std::optional<table::SpooledFile>> finish(OpenFile& file) const;
     Result<table::Piece> end_piece();
     Result<table::Piece> end_turn(bool more);
-    Status spool_failure(const Status& cause) const;
 
     JobSlot& slot_;
     const worker_link::TableAssignment& assignment_;
     columns::RowOptions options_;
-    std::string spool_directory_;
+    Spool spool_;
+    columns::Grouping grouping_;
     const std::atomic<bool>& cancelled_;
     const columns::Schema dead_letter_schema_ = columns::dead_letter_schema();
 
@@ -67,7 +68,9 @@ class TopicSource final : public table::Source {
     std::unique_ptr<columns::RowBuilder> rows_;
     std::span<const columns::Record> pending_;  // of the reader's chunk
     OpenFile data_;
+    std::unique_ptr<GroupedWriter> groups_;
     OpenFile dead_letters_;
+    std::vector<table::Range> clearing_;  // whose `clear` rows are not added yet
     int pieces_ = 0;
     bool has_large_record_ = false;  // the rows at hand are one such record
     std::chrono::steady_clock::time_point began_;

@@ -31,7 +31,9 @@ std::string encode_assignment(const TableAssignment& table) {
     out.number(table.history_ms).number(std::ssize(table.partitions));
     for (const LedPartition& led : table.partitions)
         out.number(led.index).number(led.leader_epoch);
-    return out.text(table.cluster_marker).take();
+    out.text(table.cluster_marker).text(table.partition_by).number(table.rewrite_bytes_per_second);
+    out.number(table.current_history_ms).number(table.topic_partitions);
+    return out.number(table.is_compacted ? 1 : 0).take();
 }
 
 Status decode_assignment(std::string_view message, TableAssignment& table) {
@@ -50,6 +52,12 @@ Status decode_assignment(std::string_view message, TableAssignment& table) {
         led.leader_epoch = in.int32();
     }
     if (!in.at_end()) table.cluster_marker = in.text();
+    if (in.at_end()) return in.status();
+    table.partition_by = in.text();
+    table.rewrite_bytes_per_second = in.number(1, std::numeric_limits<int64_t>::max());
+    table.current_history_ms = in.number();
+    table.topic_partitions = in.int32();
+    table.is_compacted = in.flag();
     return in.status();
 }
 
@@ -80,6 +88,7 @@ void merge_status(TableStatus& into, const TableStatus& other) {
         into.files = other.files;
         if (!other.columns.empty()) into.columns = other.columns;
     }
+    if (other.current.version > into.current.version) into.current = other.current;
     if (into.columns.empty()) into.columns = other.columns;
     into.rejections.insert(into.rejections.end(), other.rejections.begin(), other.rejections.end());
     into.dead_letters = std::max(into.dead_letters, other.dead_letters);
@@ -112,7 +121,10 @@ void merge_status(TableStatus& into, const TableStatus& other) {
 std::string encode(const WorkerSetup& setup) {
     MessageWriter out = table_writer(TableMessage::Setup);
     out.text(setup.cluster_id).text(setup.url);
-    return out.text(setup.spool_directory).number(setup.threads).take();
+    return out.text(setup.spool_directory)
+        .number(setup.threads)
+        .number(setup.min_free_bytes)
+        .take();
 }
 
 Result<WorkerSetup> decode_worker_setup(std::string_view message) {
@@ -122,6 +134,7 @@ Result<WorkerSetup> decode_worker_setup(std::string_view message) {
     setup.url = in.text();
     setup.spool_directory = in.text();
     setup.threads = in.int32();
+    if (!in.at_end()) setup.min_free_bytes = in.number();
     MILLRACE_TRY(in.status());
     return setup;
 }
@@ -166,6 +179,8 @@ std::string encode(const TableStatus& table) {
     out.number(std::ssize(table.rejections));
     for (const RejectedRecord& record : table.rejections)
         out.number(record.partition).number(record.offset).text(record.cause);
+    out.number(table.current.version).number(table.current.rows).number(table.current.files);
+    out.number(table.current.waiting_since_ms).number(table.current.rows_rewritten);
     return out.take();
 }
 
@@ -208,6 +223,11 @@ Result<TableStatus> decode_table_status(std::string_view message) {
     table.rejections.resize(in.at_end() ? 0 : in.count());
     for (RejectedRecord& record : table.rejections)
         record = {in.int32(), in.number(), in.text()};
+    CurrentRows& current = table.current;
+    for (int64_t* figure : {&current.version, &current.rows, &current.files,
+                            &current.waiting_since_ms, &current.rows_rewritten}) {
+        if (!in.at_end()) *figure = std::clamp<int64_t>(in.number(), -1, kTableFigureMax);
+    }
     MILLRACE_TRY(in.status());
     return table;
 }

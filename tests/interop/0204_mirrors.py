@@ -6,6 +6,7 @@ import json
 import os
 import shutil
 import struct
+import subprocess
 
 import object_stores
 import tiered
@@ -367,6 +368,41 @@ def test_console(world):
         source.append("orders", records(2, 3))
         console.shows(r"2 records")
         console.end()
+
+
+def test_groups_with_members_and_colliding_names(world):
+    world.only_millrace()
+    first, second = source_cluster(world), target_cluster(world)
+    mirror, back = Mirror(first, second), Mirror(second, first, "back")
+    second.create("a_b")
+    for name in ("t", "a.b"):
+        first.create(name)
+    first.append("t", records(1, 2))
+    commit(first, "g", "t", 1)
+    mirror.create()
+    mirror.wait_for_state("a.b", "failed", "exists")
+    wait_for_value(lambda: committed(second, "g", "t")[0], 1, "the copied offset")
+
+    def join(cluster, topic):
+        member = subprocess.Popen(["kcat", "-b", cluster.servers, "-G", "g", topic, "-q"], stderr=subprocess.DEVNULL)
+        world.at_end(lambda: (member.kill(), member.wait()))
+        wait_for(lambda: "Stable" in cluster.run("group", "list"), "a member", SECONDS)
+        return member
+
+    member = join(second, "a_b")
+    commit(first, "g", "t", 2)
+    check_in("the group g keeps other offsets for t", mirror.run("promote", "t", "--yes", code=None)[2])
+    mirror.refuses("failover", "t", "--offset-gap", 5, "--yes", code=6, text="offset gap of 0")
+    member.terminate()
+
+    first.append("t", records("lost"))
+    commit(first, "g", "t", 3)
+    member = join(first, "a.b")
+    back.create("--yes", "--timeout", "1s", action="failback", code=None, topics="t")
+    wait_for(lambda: "until its members stop" in (back.topic("t").get("cause") or ""), "the cause", SECONDS)
+    member.terminate()
+    back.wait_for_state("t", "mirroring")
+    check(committed(first, "g", "t")[0] <= 2, "the group is beyond the cut")
 
 
 @long_only

@@ -3,7 +3,7 @@
 """Kafka 2.4.1 runs in CI, with the commands of docs/hdinsight.md."""
 
 from cluster import APACHE_KAFKA, PASSWORD, PLAIN, SECONDS, wait_for_value
-from harness import check_equal, check_in, command, free_ports, jvm, long_only, main, wait_for
+from harness import check, check_equal, check_in, command, free_ports, jvm, long_only, main, wait_for
 from mirrors import Mirror, commit, committed, manual_commands, own_configs, shown, source_cluster, target_cluster
 from record_fixtures import Record
 from zookeeper_kafka import ZooKeeperKafka
@@ -72,8 +72,11 @@ def move(world, source, servers, old_formats, has_topic_ids):
     mirror.run("alter", "--set", "refresh.interval.ms=3600000")
     source.tool("topics", "--delete", "--topic", "again")
     wait_for(lambda: "again" not in source.topics() and not list(source.nodes[1].data.glob("again-0")), "the deletion")
-    source.create("again")
-    source.append("again", [Record(b"k", b"second"), Record(b"k", b"third")])
+    source.create("again", retention_ms=3_600_000)
+    source.append("again", [Record(b"k", b"second")])
+    mirror.run("alter", "--set", "refresh.interval.ms=3600001")
+    mirror.refuses("promote", "again", "--yes", "--timeout", "2s", code=3 if has_topic_ids else 6, text="again-0")
+    check(own_configs(target, "again")["retention.ms"] != "3600000", "the copy has the new topic's retention")
     mirror.run("resume", code=None)
     mirror.wait_for_state("again", "failed", "recreated" if has_topic_ids else "diverged")
     mirror.run("resync", "again", "--yes")

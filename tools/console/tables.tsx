@@ -11,6 +11,8 @@ interface Rejected { partition: number; offset: Long; cause: string }
 interface TableStatus {
     topic: string;
     format: string;
+    mode: string;
+    current: { version: number | null; rows: Long; files: number; lagMs: number } | null;
     location: string;
     state: "ok" | "behind" | "paused" | "unknown";
     version: number | null;
@@ -59,6 +61,7 @@ function Details(props: { table: TableStatus }): JSX.Element {
         <div>
             <h2>Read it</h2>
             <pre tabIndex={0}>{`spark.read.format("delta").load(${place})\ndeltalake.DeltaTable(${place}).to_pandas()`}</pre>
+            {props.table.current && <p class="quiet">The table has the current row of each key. Every change is in the table <code>{location}__changes</code>, whose columns are below.</p>}
             <h2>Latest rejected records</h2>
             <Table<Rejected> label="rejected records" rows={[...latestRejected].reverse()} columns={[
                 { name: "partition", number: true, show: (one) => one.partition },
@@ -97,14 +100,16 @@ function Listing(props: { tables: TableStatus[] }): JSX.Element {
                 { name: "topic", by: (table) => table.topic, show: (table) => <Name of={table.topic} href={`/topics/${encodeURIComponent(table.topic)}`} /> },
                 { name: "table", show: (table) => <a href={at("tables", table.topic)}>columns</a> },
                 { name: "state", by: (table) => table.state, show: (table) => <span class={`state ${TONES[table.state]}`}>{table.state}</span> },
-                { name: "rows", number: true, by: (table) => Number(table.rows), show: (table) => count(table.rows) },
+                { name: "rows", number: true, by: (table) => Number((table.current ?? table).rows), show: (table) => count((table.current ?? table).rows) },
                 { name: "lag", number: true, by: (table) => Number(table.lagRecords),
                   show: (table) => (table.unknownPartitions.length > 0 ? "≥ " : "") + count(table.lagRecords) },
                 { name: "lag time", number: true, wide: true, by: (table) => table.lagMs, show: (table) => duration(table.lagMs) },
+                ...tables.some((table) => table.current)
+                    ? [{ name: "fold lag", number: true, show: (table: TableStatus) => table.current ? duration(table.current.lagMs) : "" }] : [],
                 { name: "rejected records", number: true, by: (table) => Number(table.deadLetters), show: (table) => count(table.deadLetters) },
-                { name: "files", number: true, wide: true, by: (table) => table.files, show: (table) => count(table.files) },
-                { name: "version", number: true, wide: true, show: (table) => count(table.version) },
-                { name: "format", wide: true, show: (table) => table.format },
+                { name: "files", number: true, wide: true, by: (table) => (table.current ?? table).files, show: (table) => count((table.current ?? table).files) },
+                { name: "version", number: true, wide: true, show: (table) => count((table.current ?? table).version) },
+                { name: "format", wide: true, show: (table) => table.current ? `${table.format}, ${table.mode}` : table.format },
                 { name: "location", wide: true, show: (table) => <Name of={table.location} /> },
             ]} />
             {tables.filter((table) => table.pause || table.upkeepProblem || table.misfits.length > 0).map((table) => (

@@ -46,7 +46,8 @@ FLOORS = {
     "api": (8, "ports", ("base", "env", "record", "wire", "security", "metadata", "quorum", "config",
                          "coordinator", "telemetry", "control", "broker", "share")),
     "services": (8, "ports", ("base", "env", "record", "wire", "security", "placement", "plans", "balancer", "metadata",
-                              "config", "control", "broker", "worker_link", "registry", "tiering", "mirroring")),
+                              "config", "control", "broker", "worker_link", "registry", "tiering", "mirroring",
+                              "columns")),
     "admin": (9, "ports", ("base", "env", "record", "security", "storage", "metadata", "quorum", "config",
                            "telemetry", "broker", "services", "registry")),
     "node": (9, "ports", ("base", "env", "wire", "raft", "storage", "metadata", "quorum", "config", "format",
@@ -75,7 +76,7 @@ ROOMS_OPEN = {"tests/sim/": "net"}
 # Other trees, which are no floors but obey the doors too.
 TREES = {
     "tools/cli": ("base", "record", "wire", "security", "transport", "placement", "plans", "balancer", "env",
-                  "objects", "worker_link", "registry", "tiering"),
+                  "objects", "worker_link", "registry", "tiering", "columns"),
 }
 # The libraries that may include the headers of a tree, by the prefix of those headers.
 TREE_USERS = {"cli": ("app", "tools/cli")}

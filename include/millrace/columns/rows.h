@@ -23,6 +23,7 @@
 #include "millrace/base/result.h"
 #include "millrace/base/time.h"
 #include "millrace/columns/batch.h"
+#include "millrace/columns/keyed.h"
 #include "millrace/columns/schema.h"
 #include "millrace/columns/value_sink.h"
 #include "millrace/record/batch_iterator.h"
@@ -75,6 +76,8 @@ struct RowOptions {
     Format format = Format::Raw;
     std::vector<Field> declared;       // Json: parse_declared(table.schema)
     RecordDecoder* decoder = nullptr;  // Registry; outlives the builder
+    Mode mode = Mode::Append;
+    bool has_one_partition = false;  // only then a truncation can be applied
 };
 
 enum class Stop : uint8_t { Done, Full, NeedsColumns, Unavailable };
@@ -109,6 +112,8 @@ class RowBuilder {
 
     /// Types are inferred from these records, so pass many at once: a whole fetch.
     Added add(std::span<const Record> records);
+    /// A row that ends the rows of this partition with lower offsets. REQUIRES: a keyed mode.
+    void add_clear(int32_t partition, int64_t offset, WallMs now);
     const std::vector<Field>& wanted() const;
     const Status& failure() const;
 

@@ -105,6 +105,8 @@ struct Field {
 struct Schema {
     std::vector<Field> fields;
     int32_t last_id = 0;  // millrace.lastColumnId
+    /// A column that has statistics even if it is not among the first. It is not stored.
+    int32_t bounded_id = 0;
     bool operator==(const Schema& other) const = default;
 };
 

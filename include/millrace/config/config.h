@@ -88,6 +88,9 @@ struct TopicConfig {
     bool table_enable = false;
     std::string table_format;  // raw, json or registry
     int64_t table_history_ms = 0;
+    std::string table_mode;  // append, upsert or debezium
+    std::string table_partition_by;
+    int64_t table_rewrite_bytes_per_second = 0;
     std::string table_name;  // empty: the topic's name
     int64_t table_retention_ms = 0;
     std::string table_schema;

@@ -17,6 +17,8 @@ inline constexpr const char* kSchemaKeysFeature = "millrace.schema.keys";
 inline constexpr const char* kRegistryFeature = "millrace.registry";
 /// The broker has a table.url.
 inline constexpr const char* kTablesFeature = "millrace.tables";
+/// The node knows the topic configs table.mode, table.partition.by and table.rewrite.*.
+inline constexpr const char* kKeyedTablesFeature = "millrace.tables.keyed";
 /// The broker runs tiered storage, and knows the topic configs remote.mount.*.
 inline constexpr const char* kTieredFeature = "millrace.tiered";
 /// The node knows mirrors, and the configs mirror.*.

@@ -22,8 +22,8 @@ struct GroupOffset {
     bool may_lower = false;
 };
 
-/// Remembers the source's offsets. The target's offset falls only after the source's has, so that
-/// consumers can move to the target before the mirror ends.
+/// Remembers the source's offsets. The target's offset falls only after the source's has changed,
+/// so that consumers can move to the target before the mirror ends.
 class SourceOffsets {
   public:
     /// Forgets the offsets that were not seen since the last call. Without `has_all_topics`, only
@@ -37,10 +37,11 @@ class SourceOffsets {
   private:
     struct Seen {
         int64_t offset = 0;
-        bool has_fallen = false;
+        bool has_changed = false;
         bool is_recent = true;
     };
     std::map<std::tuple<std::string, Uuid, int32_t>, Seen> seen_;
+    bool knows_all_ = false;  // an offset that is not in seen_ is new in the source
 };
 
 struct CommittedOffset {

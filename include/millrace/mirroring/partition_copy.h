@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "millrace/metadata/mirror_state.h"
@@ -16,6 +17,8 @@ namespace millrace::mirroring {
 
 /// So long the source's log may end below the target's. A new leader's high watermark lags.
 inline constexpr Duration kSourceBehindTimeMax = seconds(30);
+/// A copy that runs may lag so long, however short delete.retention.ms is.
+inline constexpr int64_t kStaleLagMsMin = 60'000;
 inline constexpr int kUnreadableAttempts = 3;
 
 struct Moment {
@@ -53,7 +56,8 @@ struct CopyOutput {
 class PartitionCopy {
   public:
     /// `written`: when the log was last appended to.
-    PartitionCopy(Instant now, WallMs written) : caught_up_at_(now), contact_(written) {}
+    PartitionCopy(Instant now, WallMs written)
+        : caught_up_at_(now), contact_(written), current_at_(written) {}
 
     /// The offset of the next fetch. Answers belong to the last one.
     Offset on_fetch(const TargetLog& log);
@@ -82,6 +86,7 @@ class PartitionCopy {
 
     void on_source_behind(Instant now, const TargetLog& log, CopyOutput& out);
     bool passes_check(const TargetLog& log, const SourceAnswer& answer, CopyOutput& out);
+    bool lags_beyond_tombstones(WallMs now, const TargetLog& log, Offset source_end);
     bool lacks_markers(const TargetLog& log, const SourceAnswer& answer);
     void take(Moment now, const TargetLog& log, const SourceAnswer& answer,
               const ProducerIdMap& producer_ids, CopyOutput& out);
@@ -99,6 +104,8 @@ class PartitionCopy {
     Instant behind_since_ = Instant::never();
     Instant caught_up_at_;
     WallMs contact_;
+    WallMs current_at_;                              // the copy has all that the source had then
+    std::optional<std::pair<WallMs, Offset>> mark_;  // a later end of the source, not copied yet
     int64_t skipped_ = 0;
     int unreadable_ = 0;
     bool is_caught_up_ = false;

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "millrace/metadata/mirror_change.h"
+#include "millrace/mirroring/progress.h"
 #include "millrace/mirroring/settings.h"
 
 namespace millrace::mirroring {
@@ -58,6 +59,17 @@ struct RefreshOutput {
     std::vector<std::string> warnings;
     bool is_complete = true;  // false: the source could not describe all topics yet
 };
+
+/// The topics whose configs the steps change, although the source has no topic ids.
+std::vector<Uuid> topics_to_confirm(const metadata::Image& image, const RefreshOutput& out);
+/// Such configs may belong to a topic that was created again, and its retention would delete the
+/// copy. They are taken only if all partitions have passed their check. `reports` are later than
+/// the configs.
+void hold_back_unconfirmed(const metadata::Image& image, const Reports& reports,
+                           RefreshOutput& out);
+/// The target's topic that keeps one of this name from being created: its own, or one that differs
+/// only in '.' and '_'.
+const metadata::TopicImage* topic_in_the_way(const metadata::Image& image, const std::string& name);
 
 /// Counts the refreshes in which a topic was unknown.
 class TopicRefresh {

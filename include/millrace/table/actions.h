@@ -46,6 +46,7 @@ struct AddFile {
     bool data_change = true;
     std::string stats;                 // JSON text, or empty
     bool has_deletion_vector = false;  // only read
+    std::map<std::string, std::string> tags{};
     bool operator==(const AddFile&) const = default;
 };
 

@@ -165,6 +165,10 @@ class DeltaLog {
     std::optional<OwnEntry> own_;
 };
 
+/// Sets the schema and the properties that describe it. In a table with files, the keeper decides
+/// which columns readers may skip files by.
+void put_columns(Metadata& metadata, const columns::Schema& schema, bool has_files);
+
 /// A random id in the form 8-4-4-4-12.
 std::string random_uuid(Rng& rng);
 /// "part-UUID.parquet".

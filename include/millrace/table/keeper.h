@@ -13,6 +13,7 @@
 #include <string>
 #include <vector>
 
+#include "millrace/columns/grouping.h"
 #include "millrace/table/table.h"
 
 namespace millrace::table {
@@ -43,6 +44,10 @@ struct KeeperSettings {
     int64_t retention_ms = -1;
     int64_t history_ms = 7 * kDayMs;  // far above kUncommittedAgeMaxMs
     KeeperLimits limits;
+    columns::Grouping grouping{};
+    /// For a table of changes: no change that is not folded yet was committed earlier. Its history
+    /// is longer by that lag. kNoTimestamp: unknown, so nothing is deleted.
+    std::optional<WallMs> unfolded_since{};
 };
 
 struct MergeSource {
@@ -95,6 +100,10 @@ class Keeper {
     Instant next_round(Table& table, const KeeperSettings& settings) const;
     /// Returns the first failure. Steps that do not depend on the failed one are still taken.
     Status round(Io& io, Table& table, KeeperFiles& files, const KeeperSettings& settings);
+    /// The steps for a table of current rows, whose files only its Fold replaces.
+    /// REQUIRES: the log has just caught up, and round() is never called.
+    Status keep_current_rows(Io& io, DeltaLog& log, KeeperFiles& files,
+                             const KeeperSettings& settings);
     const KeeperProgress& progress() const { return progress_; }
 
   private:

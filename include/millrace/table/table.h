@@ -38,7 +38,15 @@ struct TableSettings {
     columns::Schema first_columns;  // of version 0
     columns::Schema dead_letter_columns;
     std::string cluster_marker{};  // empty: the cluster has none
+    /// Records go to NAME__changes, and a Fold writes NAME.
+    bool is_keyed = false;
 };
+
+/// Both with the owner's ids of `txn` actions.
+DeltaLog captured_log(const TableSettings& settings);
+DeltaLog current_rows_log(const TableSettings& settings);
+/// Catches up with the table of current rows, and makes it unless it exists.
+Status create_current_rows(Io& io, DeltaLog& log, const TableSettings& settings);
 
 /// A partition that this node leads, as last seen.
 struct LedPartition {
@@ -47,6 +55,7 @@ struct LedPartition {
     int64_t log_start = 0;
     int64_t stable = 0;         // the last stable offset
     int64_t waiting_bytes = 0;  // above the captured offset; 0 if unknown
+    bool is_compacted = false;
 };
 
 /// How far a partition has been read.
@@ -61,6 +70,8 @@ struct Range {
     int32_t leader_epoch = 0;  // for Fetch: a read under another epoch must fail
     int64_t from = 0;
     int64_t to = 0;  // exclusive
+    /// A `clear` row comes first. Such a range may be empty.
+    bool clears = false;
 };
 
 /// A finished Parquet file that is not uploaded yet.
@@ -72,6 +83,7 @@ struct SpooledFile {
 /// What one call of Source::read made.
 struct Piece {
     std::optional<SpooledFile> rows;
+    std::vector<SpooledFile> grouped_rows;  // further files, with table.partition.by
     /// Columns that the next rows need. They are committed before the next call; another writer
     /// may have given them other types.
     std::vector<columns::Field> wanted;
@@ -82,6 +94,8 @@ struct Piece {
     /// Every record of a range below this position is in a file of the turn, and no other record.
     /// A partition that could not be read, or only in part, is absent or ends early.
     std::map<int32_t, Position> reached;
+    /// By partition: the end of the last offsets that were passed because the log lacks them.
+    std::map<int32_t, int64_t> gap_ends;
     bool more = false;  // ended at a limit: the next turn begins at once
 };
 
@@ -145,6 +159,10 @@ class Table {
         std::optional<Position> stored;
         std::optional<int64_t> from;  // where to go on; none: the log does not know the epoch
         Instant since;
+        /// Of a keyed table. Compaction above this offset may have removed a tombstone that the
+        /// table needs, and the partition is then captured again, after a `clear` row.
+        int64_t gaps_below = 0;
+        bool clears = false;
     };
     /// When records that wait after a turn get the next one.
     enum class Pace : uint8_t { Interval, Soon, AtOnce };
@@ -152,6 +170,10 @@ class Table {
 
     Status capture(Io& io, const std::vector<LedPartition>& led, Source& source);
     Status plan(Io& io, const std::vector<LedPartition>& led, Source& source, Turn& turn);
+    Status check_topic_id();
+    Status plan_keyed(const LedPartition& partition, Checked& next);
+    /// True: the turn is given up.
+    bool restarts_at_gaps(const std::vector<LedPartition>& led, const Turn& turn);
     Status prepare_columns(Io& io, const std::vector<columns::Field>& wanted, Turn& turn);
     Result<AddFile> upload(Io& io, const DeltaLog& to, SpooledFile file, Turn* last_of);
     Status write_files(Io& io, Source& source, Turn& turn);
@@ -174,6 +196,7 @@ class Table {
     std::string settled_;  // the table id and version of the last dead letters known as forwarded
     Instant last_turn_;    // when it began, or when it failed
     Pace pace_ = Pace::Interval;
+    std::string prepared_id_;              // of the change table that check_topic_id() has passed
     bool has_committed_ = false;           // in the last turn
     std::optional<Instant> committed_at_;  // until the keeper has looked
     Progress progress_;

@@ -22,7 +22,8 @@ struct WorkerSetup {
     std::string cluster_id;
     std::string url;  // table.url; credentials come from the environment
     std::string spool_directory;
-    int32_t threads = 1;  // the worker has one Kafka connection more than this
+    int32_t threads = 1;          // the worker has one Kafka connection more than this
+    int64_t min_free_bytes = -1;  // log.dir.min.free.bytes
     friend bool operator==(const WorkerSetup&, const WorkerSetup&) = default;
 };
 
@@ -37,13 +38,18 @@ struct TableAssignment {
     std::string topic;
     Uuid topic_id;
     std::string name;    // table.name, or the topic's
-    std::string format;  // raw, json or registry
+    std::string format;  // columns::format_with_mode()
     std::string schema;  // table.schema
     int64_t commit_interval_ms = 0;
     int64_t retention_ms = -1;
     int64_t history_ms = 0;
     std::vector<LedPartition> partitions;  // ascending
     std::string cluster_marker{};          // empty: the cluster has none
+    std::string partition_by{};
+    int64_t rewrite_bytes_per_second = 1;
+    int64_t current_history_ms = 0;  // of the current rows
+    int32_t topic_partitions = 0;
+    bool is_compacted = false;
     friend bool operator==(const TableAssignment&, const TableAssignment&) = default;
 };
 
@@ -75,7 +81,20 @@ struct RejectedRecord {
     friend bool operator==(const RejectedRecord&, const RejectedRecord&) = default;
 };
 
-/// What one node knows of one table.
+/// The current rows of a keyed table. Only the leader of partition 0 knows them.
+struct CurrentRows {
+    int64_t version = -1;
+    int64_t rows = 0;
+    int64_t files = 0;
+    int64_t waiting_since_ms = -1;  // when the oldest change that is not folded was committed
+    int64_t rows_rewritten = 0;     // since the worker began with the table
+    int64_t lag_ms(int64_t now_ms) const {
+        return waiting_since_ms < 0 || waiting_since_ms > now_ms ? 0 : now_ms - waiting_since_ms;
+    }
+    friend bool operator==(const CurrentRows&, const CurrentRows&) = default;
+};
+
+/// What one node knows of one table. For a keyed one, that is the table of changes.
 struct TableStatus {
     std::string topic;
     Uuid topic_id;
@@ -110,6 +129,8 @@ struct TableStatus {
     // Only for a caller who names the topic:
     std::vector<ShownColumn> columns;        // the top-level ones
     std::vector<RejectedRecord> rejections;  // the latest, of this node's work
+
+    CurrentRows current;
     friend bool operator==(const TableStatus&, const TableStatus&) = default;
 };
 

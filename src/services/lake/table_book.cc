@@ -120,6 +120,15 @@ void TableBook::add_metrics(int64_t now_ms, std::vector<broker::ServiceMetric>& 
             gauge("millrace_table_dead_letter_rows", "Rows of the whole table of rejected records.",
                   table.dead_letters);
         }
+        if (table.current.version >= 0) {
+            gauge("millrace_table_fold_lag_seconds",
+                  "How long the oldest captured change has waited for the current rows.",
+                  static_cast<double>(table.current.lag_ms(now_ms)) / kMsPerSecond);
+            gauge("millrace_table_current_rows", "Rows of the table of current rows.",
+                  table.current.rows);
+            counter("millrace_table_rows_rewritten_total",
+                    "Current rows that this broker's folds wrote.", table.current.rows_rewritten);
+        }
         counter("millrace_table_commits_total", "Commits of records by this broker.",
                 table.commits);
         counter("millrace_table_rows_written_total", "Rows that this broker committed.",

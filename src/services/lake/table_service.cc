@@ -10,6 +10,7 @@
 #include "millrace/base/log.h"
 #include "millrace/broker/captured_offsets.h"
 #include "millrace/broker/shard.h"
+#include "millrace/columns/keyed.h"
 #include "millrace/env/clock.h"
 #include "millrace/env/timer.h"
 #include "millrace/env/workers.h"
@@ -29,6 +30,8 @@ constexpr Duration kTableWorkerSteadyTime = seconds(60);
 /// A partition forgets its captured offset when its table is turned off and on. This service may
 /// see both changes in one image, which is no change.
 constexpr Duration kCapturedRepeatTime = seconds(10);
+/// Unless the topic sets table.history.ms. Every fold leaves replaced files for this time.
+constexpr int64_t kCurrentRowsHistoryMs = 86'400'000;
 
 class CapturedOffsetsNotice final : public broker::PartitionRequest<broker::SetCapturedOffsets> {
     void on_answered() override {}
@@ -116,11 +119,19 @@ class TableService final : public Service {
             table.topic = name;
             table.topic_id = topic->id;
             table.name = config.table_name.empty() ? name : config.table_name;
-            table.format = config.table_format;
+            table.format = columns::format_with_mode(config.table_format, config.table_mode);
             table.schema = config.table_schema;
             table.commit_interval_ms = config.table_commit_interval_ms;
             table.retention_ms = config.table_retention_ms;
             table.history_ms = config.table_history_ms;
+            table.partition_by = config.table_partition_by;
+            table.rewrite_bytes_per_second = config.table_rewrite_bytes_per_second;
+            const bool has_history =
+                shard_.image().configs.topic(name).contains("table.history.ms");
+            table.current_history_ms =
+                has_history ? config.table_history_ms : kCurrentRowsHistoryMs;
+            table.topic_partitions = static_cast<int32_t>(topic->partitions.size());
+            table.is_compacted = config.cleanup_compact;
             table.cluster_marker = metadata::cluster_marker(shard_.image());
             wanted.tables.push_back(std::move(table));
         }
@@ -156,7 +167,8 @@ class TableService final : public Service {
         worker_ = workers_->start(std::move(start));
         started_ = shard_.env().clock.now();
         worker_->send(worker_link::encode(worker_link::WorkerSetup{
-            shard_.cluster_id(), config.table_url, config.log_dirs.front(), config.table_threads}));
+            shard_.cluster_id(), config.table_url, config.log_dirs.front(), config.table_threads,
+            config.number("log.dir.min.free.bytes")}));
         worker_->send(worker_link::encode(book_.assignments()));
         repeat_captured();
     }

@@ -18,9 +18,18 @@ namespace {
 using mirroring::CommittedOffset;
 using mirroring::GroupOffset;
 using PresentOffsets = std::map<std::pair<std::string, int32_t>, CommittedOffset>;
-/// The offsets to commit for a group, from those that it has.
-using OffsetChoice =
-    std::function<std::vector<GroupOffset>(const std::string&, const PresentOffsets&)>;
+struct OffsetChoice {
+    /// The offsets to commit for a group, from those that it has. It may note what stays different.
+    std::function<std::vector<GroupOffset>(const std::string&, const PresentOffsets&,
+                                           DifferingOffsets&)>
+        choose;
+    bool skips_members = false;  // otherwise a group with members is a failure
+};
+
+struct Commits {
+    ServiceResponse failure;
+    DifferingOffsets differing;
+};
 
 constexpr Duration kOffsetsCallTime = seconds(10);
 constexpr size_t kOffsetsCallBytesMax = size_t{128} << 10;  // JSON's escapes may multiply it by six
@@ -53,9 +62,30 @@ wire::OffsetCommitRequest commit_request(const std::string& group,
     return request;
 }
 
+void note_commit(Commits& commits, const OffsetChoice& choice, const std::string& group,
+                 const DifferingOffsets& changed, ErrorCode error) {
+    // The second says that the id belongs to a kind of group without offsets.
+    if (error == ErrorCode::None || error == ErrorCode::GroupIdNotFound) return;
+    if (error != ErrorCode::UnknownMemberId) {
+        commits.failure = {error, fmt::format("cannot commit the offsets of the group {}: {}",
+                                              group, error_code_name(error))};
+    } else if (choice.skips_members) {
+        commits.differing.insert(changed.begin(), changed.end());
+    } else {
+        commits.failure = {error, fmt::format("the offsets of the group {} are above the cut, and "
+                                              "cannot be lowered until its members stop",
+                                              group)};
+    }
+}
+
 void commit_chosen(broker::Shard& shard, const wire::OffsetFetchResponse& fetched,
-                   const OffsetChoice& choose, Respond respond) {
-    const auto all = Gathering<ServiceResponse>::begin(std::move(respond));
+                   const OffsetChoice& choice, Respond respond) {
+    const auto all =
+        Gathering<Commits>::begin([then = std::move(respond)](Commits commits) mutable {
+            if (commits.failure.error != ErrorCode::None) return then(std::move(commits.failure));
+            then({ErrorCode::None, mirror_body({{"differing", commits.differing}})});
+        });
+    const auto shared = std::make_shared<const OffsetChoice>(choice);
     for (const auto& group : fetched.groups) {
         PresentOffsets present;
         for (const auto& topic : group.topics) {
@@ -63,19 +93,20 @@ void commit_chosen(broker::Shard& shard, const wire::OffsetFetchResponse& fetche
                 present[{topic.name, one.partition_index}] = {one.committed_offset,
                                                               one.metadata.value_or("")};
         }
-        const std::vector<GroupOffset> chosen = choose(group.group_id, present);
+        const std::vector<GroupOffset> chosen =
+            choice.choose(group.group_id, present, all->state.differing);
         if (chosen.empty()) continue;
+        DifferingOffsets changed;
+        for (const GroupOffset& one : chosen) {
+            const auto found = present.find({one.topic, one.partition});
+            if (found == present.end() || found->second.offset != one.offset)
+                changed.emplace(group.group_id, one.topic);
+        }
         all->add_part();
         broker::commit_group_offsets(
             shard, commit_request(group.group_id, chosen),
-            [all, name = group.group_id](ErrorCode error) {
-                // These say that the group is in use here.
-                if (error != ErrorCode::None && error != ErrorCode::UnknownMemberId &&
-                    error != ErrorCode::GroupIdNotFound) {
-                    all->state = {error,
-                                  fmt::format("cannot commit the offsets of the group {}: {}", name,
-                                              error_code_name(error))};
-                }
+            [all, shared, name = group.group_id, changed](ErrorCode error) {
+                note_commit(all->state, *shared, name, changed, error);
                 all->end_part();
             });
     }
@@ -113,7 +144,17 @@ struct OffsetCalls {
 struct OffsetFailures {
     std::set<std::string> groups;
     std::string problem;
+    DifferingOffsets differing;
 };
+
+void note_differing(const std::string& body, DifferingOffsets& differing) {
+    const MirrorJson response = parse_mirror_body(body);
+    for (const MirrorJson& pair : array_in(response, "differing")) {
+        if (differing.size() < kDifferingOffsetsMax && pair.is_array() && pair.size() == 2 &&
+            pair[0].is_string() && pair[1].is_string())
+            differing.emplace(pair[0].get<std::string>(), pair[1].get<std::string>());
+    }
+}
 
 void make_next_call(const std::shared_ptr<OffsetCalls>& calls,
                     const std::shared_ptr<Gathering<OffsetFailures>>& all) {
@@ -129,6 +170,8 @@ void make_next_call(const std::shared_ptr<OffsetCalls>& calls,
             if (!response.ok() || response->error != ErrorCode::None) {
                 all->state.problem = response.ok() ? response->body : coordinator_is_away().body;
                 all->state.groups.insert(groups.begin(), groups.end());
+            } else {
+                note_differing(response->body, all->state.differing);
             }
             make_next_call(calls, all);
         });
@@ -175,24 +218,23 @@ void deliver_group_offsets(const MirrorContext& context, const CopiedOffsets& gr
                                    one.metadata, one.may_lower}));
         }
     }
-    make_calls(std::move(calls),
-               [all = std::move(names), then = std::move(done)](OffsetFailures failures) mutable {
-                   std::erase_if(all, [&](const std::string& group) {
-                       return failures.groups.contains(group);
-                   });
-                   then({std::move(all), std::move(failures.problem)});
-               });
+    make_calls(std::move(calls), [all = std::move(names),
+                                  then = std::move(done)](OffsetFailures failures) mutable {
+        std::erase_if(all,
+                      [&](const std::string& group) { return failures.groups.contains(group); });
+        then({std::move(all), std::move(failures.problem), std::move(failures.differing)});
+    });
 }
 
 void lower_group_offsets(const MirrorContext& context, const std::vector<std::string>& topics,
-                         MoveFunction<void(bool)> done) {
+                         MoveFunction<void(const std::string&)> done) {
     OffsetCalls calls{context, "mirror.lower"};
     const metadata::TopicImage* offsets = offsets_topic(context);
     for (int32_t i = 0;
          offsets != nullptr && !topics.empty() && i < std::ssize(offsets->partitions); ++i)
         calls.left.push_back({i, {{"topics", topics}}});
     make_calls(std::move(calls), [then = std::move(done)](const OffsetFailures& failures) mutable {
-        then(failures.problem.empty());
+        then(failures.problem);
     });
 }
 
@@ -221,16 +263,19 @@ void serve_mirror_offsets(const MirrorContext& context, const MirrorJson& body, 
     for (const auto& [group, offsets] : wanted)
         groups.push_back(group);
     auto choose = [all = std::move(wanted), renews = field_in(body, "renews") == true](
-                      const std::string& group, const PresentOffsets& present) {
+                      const std::string& group, const PresentOffsets& present,
+                      DifferingOffsets& differing) {
         std::vector<GroupOffset> chosen = all.at(group);
         std::erase_if(chosen, [&](const GroupOffset& one) {
             const auto found = present.find({one.topic, one.partition});
-            return !mirroring::is_to_commit(
-                one, found == present.end() ? std::nullopt : std::optional(found->second), renews);
+            if (found == present.end() || mirroring::is_to_commit(one, found->second, renews))
+                return false;
+            if (found->second.offset != one.offset) differing.emplace(group, one.topic);
+            return true;
         });
         return chosen;
     };
-    change_offsets(context, partition_in(body), std::move(groups), std::move(choose),
+    change_offsets(context, partition_in(body), std::move(groups), {std::move(choose), true},
                    std::move(respond));
 }
 
@@ -247,8 +292,8 @@ void serve_mirror_lower(const MirrorContext& context, const MirrorJson& body, Re
             return respond(coordinator_is_away());
         cuts[topic->name] = {topic->id, *std::move(mirror)};
     }
-    OffsetChoice choose = [all = std::move(cuts)](const std::string&,
-                                                  const PresentOffsets& present) {
+    auto choose = [all = std::move(cuts)](const std::string&, const PresentOffsets& present,
+                                          DifferingOffsets&) {
         std::vector<GroupOffset> chosen;
         for (const auto& [key, committed] : present) {
             const auto topic = all.find(key.first);
@@ -267,7 +312,7 @@ void serve_mirror_lower(const MirrorContext& context, const MirrorJson& body, Re
         return respond(coordinator_is_away());
     broker::list_partition_groups(
         context.shard, topic->id, partition,
-        [context, partition, choice = std::move(choose),
+        [context, partition, choice = OffsetChoice{std::move(choose)},
          then = std::move(respond)](std::optional<std::vector<std::string>> groups) mutable {
             if (!groups) return then(coordinator_is_away());
             change_offsets(context, partition, *std::move(groups), std::move(choice),

@@ -167,7 +167,7 @@ void MirrorRunner::note_existing(const mirroring::SourceTopics& topics) {
     existing_.clear();
     for (const auto& [name, topic] : topics) {
         if (mirroring::concerns(image, link_, settings_, name, topic) &&
-            image.topics.find(std::string_view(name)) != nullptr) {
+            mirroring::topic_in_the_way(image, name) != nullptr) {
             existing_.insert(name);
         }
     }
@@ -189,7 +189,19 @@ void MirrorRunner::refresh_topics(mirroring::SourceTopics topics, RoundResult re
                              mirroring::RefreshOutput out;
                              topic_refresh_.on_source(context_.shard.image(), link_, settings_,
                                                       source, is_empty, out);
-                             submit_refresh(std::move(out), std::move(so_far));
+                             confirm_refresh(std::move(out), std::move(so_far));
+                         });
+}
+
+void MirrorRunner::confirm_refresh(mirroring::RefreshOutput out, RoundResult result) {
+    const std::vector<Uuid> ids = mirroring::topics_to_confirm(context_.shard.image(), out);
+    survey_mirror_topics(context_, ids,
+                         [this, alive = alive_.watch(), planned = std::move(out),
+                          so_far = std::move(result)](const mirroring::Reports& reports) mutable {
+                             if (!alive) return;
+                             mirroring::hold_back_unconfirmed(context_.shard.image(), reports,
+                                                              planned);
+                             submit_refresh(std::move(planned), std::move(so_far));
                          });
 }
 
@@ -289,7 +301,11 @@ void MirrorRunner::deliver_groups(SourceGroups groups) {
                         context_.shard.config().number("offsets.retention.minutes");
                     renews_offsets_at_ = now + seconds(minutes * kSecondsOfAQuarterMinute);
                 }
-                end(group_copies_, {{}, false, problem.empty() ? delivery.problem : problem});
+                end(group_copies_, {{},
+                                    false,
+                                    problem.empty() ? delivery.problem : problem,
+                                    {},
+                                    delivery.differing});
             });
     };
     survey_mirror_topics(context_, {used.begin(), used.end()}, std::move(with_ends));

@@ -22,6 +22,7 @@ struct RoundResult {
     bool has_new_partitions = false;
     std::string obstacle{};  // something was not copied
     std::vector<std::string> warnings{};
+    DifferingOffsets differing{};
 };
 
 class MirrorRunner {
@@ -68,6 +69,7 @@ class MirrorRunner {
     void run_refresh();
     void refresh_acls(mirroring::SourceTopics topics);
     void refresh_topics(mirroring::SourceTopics topics, RoundResult result);
+    void confirm_refresh(mirroring::RefreshOutput out, RoundResult result);
     void submit_refresh(mirroring::RefreshOutput out, RoundResult result);
     void run_group_copy();
     void deliver_groups(SourceGroups groups);
@@ -97,6 +99,7 @@ class MirrorRunner {
     std::optional<MirrorView> view_;
     bool is_looking_ = false;
     bool is_advancing_ = false;
+    std::string cut_obstacle_;  // why the offsets of groups are not lowered yet
     int64_t idle_advances_ = 0;
     env::Timer look_timer_;
     env::Timer transition_timer_;

@@ -49,8 +49,9 @@ MirrorJson mirror_list_json(const metadata::Image& image) {
 
 ServiceResponse round_response(const RoundResult& result) {
     if (!result.connection.ok()) return source_refusal(result.connection);
-    return {ErrorCode::None,
-            mirror_body({{"changed", result.has_new_partitions}, {"obstacle", result.obstacle}})};
+    return {ErrorCode::None, mirror_body({{"changed", result.has_new_partitions},
+                                          {"obstacle", result.obstacle},
+                                          {"differing", result.differing}})};
 }
 
 class MirrorService final : public Service {

@@ -239,7 +239,7 @@ void MirrorSetup::list_topics() {
         if (mirror && mirror->link == link_.name && !cut.contains(name)) {
             note = mirror->is_writable() ? "is stopped" : "";
         } else if (note.empty() && !cut.contains(name) && name != internal_topics::kSchemas &&
-                   image.topics.find(std::string_view(name)) != nullptr) {
+                   mirroring::topic_in_the_way(image, name) != nullptr) {
             note = "exists in this cluster";
         }
         const bool is_copied = note.empty();

@@ -5,6 +5,8 @@
 
 #include <algorithm>
 
+#include "millrace/mirroring/refresh.h"
+
 namespace millrace::services {
 namespace {
 
@@ -52,6 +54,7 @@ MirrorView::Partition partition_view(const MirrorView::Topic& topic, const Topic
     view.start = report->log_start;
     view.end = report->high_watermark;
     view.skipped = report->skipped;
+    view.is_checked = report->is_fetching;
     view.transactions = report->transactions;
     const bool is_stopped = topic.mirror.is_writable();
     const int64_t copied =
@@ -118,12 +121,16 @@ MirrorView make_mirror_view(const metadata::Image& image, const metadata::Mirror
     }
     for (const std::string& name : existing) {
         const auto mirror = metadata::mirror_of(image.configs.topic(name));
-        if (image.topics.find(std::string_view(name)) == nullptr ||
-            (mirror && mirror->link == link.name))
-            continue;
+        const metadata::TopicImage* const other = mirroring::topic_in_the_way(image, name);
+        if (other == nullptr || (mirror && mirror->link == link.name)) continue;
         MirrorView::Topic& shown = view.topics.emplace_back(MirrorView::Topic{name});
         shown.mirror.state = MirrorState::Failed;
-        shown.mirror.failure = {"exists", "this cluster already has a topic of that name", {}};
+        shown.mirror.failure = {
+            "exists",
+            other->name == name
+                ? "this cluster already has a topic of that name"
+                : "its name collides with that of this cluster's topic " + other->name,
+            {}};
     }
     std::ranges::sort(view.topics, {}, &MirrorView::Topic::name);
     return view;
@@ -135,9 +142,10 @@ MirrorJson mirror_json(const MirrorView& view) {
     for (const MirrorView::Topic& topic : view.topics) {
         MirrorJson partitions = MirrorJson::array();
         MirrorJson detail = {
-            {"id", topic.id.to_string()},     {"epochs", topic.epochs},
-            {"inEffect", topic.is_in_effect}, {"stopOffsets", topic.mirror.stop_offsets},
-            {"unread", MirrorJson::array()},  {"transactions", MirrorJson::array()}};
+            {"id", topic.id.to_string()},       {"epochs", topic.epochs},
+            {"inEffect", topic.is_in_effect},   {"stopOffsets", topic.mirror.stop_offsets},
+            {"unread", MirrorJson::array()},    {"transactions", MirrorJson::array()},
+            {"unchecked", MirrorJson::array()}, {"offsetGap", topic.mirror.offset_gap}};
         for (const MirrorView::Partition& one : topic.partitions) {
             const size_t index = partitions.size();
             partitions.push_back({{"partition", index},
@@ -147,6 +155,7 @@ MirrorJson mirror_json(const MirrorView& view) {
                                   {"lagMs", one.lag_ms},
                                   {"skipped", one.skipped}});
             if (!one.is_source_end_fresh) detail["unread"].push_back(index);
+            if (!one.is_checked) detail["unchecked"].push_back(index);
             for (const int64_t offset : one.transactions)
                 detail["transactions"].push_back({{"partition", index}, {"firstOffset", offset}});
         }

@@ -19,6 +19,7 @@ struct MirrorView {
     struct Partition {
         int64_t source_end = -1;
         bool is_source_end_fresh = false;
+        bool is_checked = false;  // its last records equal the source's
         int64_t start = 0;
         int64_t end = -1;
         int64_t lag = -1;

@@ -82,6 +82,10 @@ void MirrorRunner::end_look(Look& look, const SourceEnds& ends) {
     MirrorView view =
         make_mirror_view(context_.shard.image(), link_, look.reports, ends, known_ends_, existing_);
     view.connection = connection_;
+    for (MirrorView::Topic& topic : view.topics) {
+        if (topic.mirror.state == metadata::MirrorState::Truncating && topic.problem.empty())
+            topic.problem = cut_obstacle_;
+    }
     for (const Rounds* rounds : {&refreshes_, &group_copies_})
         view.warnings.insert(view.warnings.end(), rounds->last.warnings.begin(),
                              rounds->last.warnings.end());
@@ -138,8 +142,11 @@ void MirrorRunner::advance_transitions() {
             }
             lower_group_offsets(
                 context_, cut,
-                [this, alive, again, ready = std::move(steps)](bool is_lowered) mutable {
+                [this, alive, again,
+                 ready = std::move(steps)](const std::string& obstacle) mutable {
                     if (!alive) return;
+                    cut_obstacle_ = obstacle;
+                    const bool is_lowered = obstacle.empty();
                     std::erase_if(ready, [is_lowered](const metadata::MirrorStep& step) {
                         return !is_lowered && step.kind == metadata::MirrorStep::Kind::FinishCut;
                     });

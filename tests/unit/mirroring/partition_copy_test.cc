@@ -1,6 +1,7 @@
 // tests/unit/mirroring/partition_copy_test.cc: a copy against sources that batch, lose and change
 // records.
 #include "millrace/mirroring/partition_copy.h"
+#include "millrace/mirroring/group_offsets.h"
 
 #include <gtest/gtest.h>
 
@@ -165,6 +166,35 @@ TEST_F(CopyTest, ACompactedCopyIsStaleOnlyAfterALongInterruptionWithMissingOffse
     copy.on_interrupted(now);
     now.wall = WallMs{9000};
     EXPECT_EQ(reason_after(3, [&] { return fetch({{6, "c"}, {8, "d"}}); }), "stale");
+}
+
+TEST_F(CopyTest, ACompactedCopyIsStaleIfItLagsLongWithoutAnInterruption) {
+    log.is_compacted = true;
+    const auto slowly = [&](int64_t offset, int64_t end, int64_t ms) {
+        now.wall = WallMs{ms};
+        copy.on_fetch(log);
+        return answer(batched({{offset, "v"}}, offset, rng), end).failure.has_value();
+    };
+    EXPECT_FALSE(slowly(0, 1, 0));
+    EXPECT_FALSE(slowly(2, 10, 500'000)) << "it was caught up until this response";
+    EXPECT_FALSE(slowly(4, 10, 500'000 + kStaleLagMsMin));
+    EXPECT_TRUE(slowly(6, 10, 500'001 + kStaleLagMsMin));
+}
+
+TEST(SourceOffsets, MayLowerOnlyWhatHasChangedInTheSource) {
+    SourceOffsets seen;
+    const auto may_lower = [&](int64_t offset) {
+        GroupOffset one{"t", Uuid(), 0, offset};
+        seen.on_offset("g", 100, one);
+        seen.on_listing_complete(true);
+        seen.on_delivered("g");
+        return one.may_lower;
+    };
+    EXPECT_FALSE(may_lower(20)) << "after a restart";
+    EXPECT_FALSE(may_lower(20));
+    EXPECT_TRUE(may_lower(30));
+    seen.on_listing_complete(true);
+    EXPECT_TRUE(may_lower(30)) << "the group was deleted, and has run again";
 }
 
 TEST_F(CopyTest, JumpsOnlyOverOffsetsThatTheSourceHasDeleted) {

@@ -15,6 +15,8 @@ namespace millrace::cli {
 namespace {
 
 constexpr std::chrono::milliseconds kMirrorPollPause(100);
+/// No further poll begins with less time left.
+constexpr auto kMirrorLastPollTime = kMirrorPollPause + kMirrorPollPause;
 /// A broker responds to a service call within 20 s.
 constexpr std::chrono::seconds kMirrorCallTime(22);
 constexpr std::chrono::seconds kMirrorListTime(3);
@@ -98,7 +100,7 @@ Json MirrorClient::call(const std::string& name, Json body) {
                 (name == "mirror.setup" &&
                  failure.kafka_error == wire_error(ErrorCode::RequestTimedOut));
             if (failure.exit_code != kNoConnection || is_of_source || !was_connected ||
-                std::chrono::steady_clock::now() + 2 * kMirrorPollPause >= client_.deadline()) {
+                std::chrono::steady_clock::now() + kMirrorLastPollTime >= client_.deadline()) {
                 throw;
             }
             coordinator_.reset();
@@ -119,7 +121,7 @@ Json MirrorClient::status(const std::string& mirror, bool asks_source) {
 void MirrorClient::wait(const std::function<std::optional<Failure>()>& obstacle) {
     std::optional<Failure> last;
     const auto is_late = [this] {
-        return std::chrono::steady_clock::now() + 2 * kMirrorPollPause >= client_.deadline();
+        return std::chrono::steady_clock::now() + kMirrorLastPollTime >= client_.deadline();
     };
     while (!last || !is_late()) {
         if (last) std::this_thread::sleep_for(kMirrorPollPause);

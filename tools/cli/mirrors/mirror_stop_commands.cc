@@ -57,6 +57,14 @@ std::optional<Failure> topic_obstacle(const std::string& mirror, const Json& top
                 ? "Resume the topic first: millrace mirror resume " + mirror
                 : "Stop the source's producers, and repeat the command when the lag is 0."};
     }
+    if (!detail["unchecked"].empty()) {
+        return Failure{kConflict,
+                       partition_name(topic, detail["unchecked"][0]) +
+                           " is not compared with the source yet" + cause,
+                       topic["state"] == "paused"
+                           ? "Resume the topic first: millrace mirror resume " + mirror
+                           : "See: millrace mirror status " + mirror};
+    }
     if (detail["transactions"].empty()) return std::nullopt;
     const Json& open = detail["transactions"][0];
     return Failure{
@@ -73,6 +81,8 @@ class Promotion {
         : client_(client), options_(options) {}
 
     const Json& status() const { return status_; }
+    /// Pairs of a group and a topic, whose offsets here are not the source's.
+    const Json& differing() const { return differing_; }
 
     std::optional<Failure> look() {
         status_ = client_.status(options_.name, true);
@@ -110,6 +120,7 @@ class Promotion {
         try {
             const Json round =
                 client_.call("mirror.sync", {{"name", options_.name}, {"groups", true}});
+            differing_ = round["differing"];
             const std::string obstacle = round["changed"] == true
                                              ? "the source has new partitions"
                                              : round["obstacle"].get<std::string>();
@@ -126,6 +137,7 @@ class Promotion {
     const StopOptions& options_;
     Json status_;
     Json ends_;
+    Json differing_;
     TimePoint still_since_;
 };
 
@@ -213,6 +225,15 @@ void promote_mirror(Context& context, const StopOptions& options) {
         print_mirror(context, status,
                      fmt::format("promoted {}; clients can write here now\n",
                                  counted(std::ssize(names), "topic")));
+        for (const Json& one : promotion.differing()) {
+            if (std::ranges::count(names, one[1].get<std::string>()) == 0) continue;
+            std::cerr << printable(fmt::format("warning: the group {} keeps other offsets for {} "
+                                               "than it has in the source, "
+                                               "because it has members or higher offsets here",
+                                               one[0].get<std::string>(),
+                                               one[1].get<std::string>()))
+                      << "\n";
+        }
         if (const std::string late = late_records(status, names); !late.empty()) {
             std::cerr << "warning: " << printable(late) << "\n";
             context.exit_code = kUnhealthy;
@@ -245,16 +266,30 @@ std::string last_lag_text(const Json& status, const std::vector<std::string>& na
             lag_ms = std::max<int64_t>(lag_ms, partition["lagMs"]);
         }
     }
-    return fmt::format("last known lag: {}{}; last caught up {:.1f} s ago\n",
+    return fmt::format("last known lag: {}{}; last caught up {}{:.1f} s ago\n",
                        counted(lag, "record"),
                        unknown == 0 ? "" : ", and unknown for " + counted(unknown, "partition"),
-                       static_cast<double>(lag_ms) / 1e3);
+                       unknown == 0 ? "" : "at least ", static_cast<double>(lag_ms) / 1e3);
+}
+
+/// A topic that an earlier command has stopped keeps that command's gap.
+void check_gaps(const Json& status, const StopOptions& options,
+                const std::vector<std::string>& names) {
+    for (const Json& topic : names.empty() ? std::vector<Json>() : chosen_topics(status, names)) {
+        const Json& gap = topic["detail"]["offsetGap"];
+        if (!is_ending(topic) || gap >= options.offset_gap) continue;
+        throw Failure{kConflict,
+                      fmt::format("the topic {} was already stopped with an offset gap of {}",
+                                  topic["topic"].get<std::string>(), gap.dump()),
+                      "A gap cannot be changed. Give that gap, or name the other topics."};
+    }
 }
 
 void fail_over(const Context& context, const StopOptions& options) {
     with_mirror_client(context, [&](MirrorClient& client) {
         Json status = client.status(options.name, false);
         std::vector<std::string> names = stoppable_names(status, options);
+        check_gaps(status, options, names);
         Json aborted = transactions_in(status, names);
         if (!context.json() && context.output != "name")
             std::cout << last_lag_text(status, names) << std::flush;

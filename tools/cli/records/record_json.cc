@@ -291,6 +291,15 @@ std::string enum_name(std::string_view name) {
     return text;
 }
 
+/// The credentials for a mirror's source.
+void hide_mirror_login(JacksonValue& record) {
+    const JacksonValue* const name = record.get("name");
+    if (name == nullptr || !name->text.starts_with("mirror.link.") || name->text.find(".login.") == std::string::npos) return;
+    for (auto& [key, value] : record.members) {
+        if (key == "value" && value.kind == JacksonValue::Kind::Text) value.text = "[hidden]";
+    }
+}
+
 DecodedRecord decode_metadata(int64_t offset, const std::optional<ByteView>& value) {
     const auto skip = [&](const std::string& why) {
         return DecodedRecord{std::nullopt, fmt::format("Error at {}, skipping. {}", offset, why)};
@@ -311,6 +320,7 @@ DecodedRecord decode_metadata(int64_t offset, const std::optional<ByteView>& val
     }
     auto json = read_layout(*layout, static_cast<int>(version), reader);
     if (!json) return skip(reader.error_text());
+    hide_mirror_login(*json);
     JacksonValue object = object_value();
     object.members.emplace_back("type", text_value(enum_name(layout->name)));
     object.members.emplace_back("version", number_value(std::to_string(version)));

@@ -50,12 +50,27 @@ void check_one_table(const SurveyedTable& table, Findings& findings) {
                                         plans::duration_text(table.lag_ms / 1'000),
                                         counted(worker_link::lag_records(status), "record")),
                             "Check the store's speed and table.threads: " + look});
+    } else if (table.is_fold_behind()) {
+        findings.push_back(
+            {Grade::Warning,
+             fmt::format("the current rows of {} are {} behind", topic,
+                         plans::duration_text(table.fold_lag_ms / 1'000)),
+             "Raise the topic's table.rewrite.bytes.per.second or table.commit.interval.ms."});
     } else if (!table.unknown.empty()) {
         findings.push_back(
             {Grade::Warning,
              fmt::format("no leader has reported {} of {}",
                          counted(static_cast<int64_t>(table.unknown.size()), "partition"), topic),
              look});
+    }
+    if (table.is_keyed() && status.dead_letters > 0) {
+        findings.push_back(
+            {Grade::Warning,
+             fmt::format("{} has {}, so some keys may have an old row", topic,
+                         counted(status.dead_letters, "rejected record")),
+             fmt::format(
+                 "Produce them again correctly, and delete their rows from the table {}__errors.",
+                 status.name)});
     }
     if (!status.misfits.empty()) {
         std::vector<std::string> columns;

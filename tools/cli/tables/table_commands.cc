@@ -2,6 +2,7 @@
 #include <fmt/core.h>
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <iostream>
 #include <memory>
 
@@ -20,13 +21,21 @@ Json table_json(const SurveyedTable& table) {
     Json item;
     item["topic"] = status.topic;
     item["name"] = status.name;
-    item["format"] = status.format;
+    item["format"] = table.format();
+    item["mode"] = table.mode();
     item["location"] = status.location;
     item["state"] = table.state();
     item["version"] = unless_negative(status.version);
     item["rows"] = status.rows;
     item["files"] = status.files;
     item["icebergVersion"] = unless_negative(status.iceberg_version);
+    item["current"] = nullptr;
+    if (table.is_keyed()) {
+        item["current"] = {{"version", unless_negative(status.current.version)},
+                           {"rows", status.current.rows},
+                           {"files", status.current.files},
+                           {"lagMs", table.fold_lag_ms}};
+    }
     item["deadLetters"] = status.dead_letters;
     item["lagRecords"] = worker_link::lag_records(status);
     item["lagMs"] = table.lag_ms;
@@ -69,11 +78,12 @@ std::string table_lag_text(const SurveyedTable& table) {
 }
 
 std::string table_age_text(const SurveyedTable& table) {
-    return plans::duration_text(table.lag_ms / 1'000);
+    return plans::duration_text(std::max(table.lag_ms, table.fold_lag_ms) / 1'000);
 }
 
 std::string table_version_text(const SurveyedTable& table) {
-    return table.status.version < 0 ? "-" : std::to_string(table.status.version);
+    const int64_t version = table.is_keyed() ? table.status.current.version : table.status.version;
+    return version < 0 ? "-" : std::to_string(version);
 }
 
 std::string one_table_text(const SurveyedTable& table) {
@@ -82,10 +92,17 @@ std::string one_table_text(const SurveyedTable& table) {
     if (!status.pause_cause.empty()) text += table_line("cause", status.pause_cause);
     if (!status.pause_fix.empty()) text += table_line("fix", status.pause_fix);
     text += table_line("location", status.location.empty() ? "-" : status.location);
-    text += table_line("format", status.format);
+    text += table_line("format", table.format());
+    if (table.is_keyed()) text += table_line("mode", table.mode());
     text += table_line("version", table_version_text(table));
-    text += table_line(
-        "rows", fmt::format("{} in {}", grouped(status.rows), counted(status.files, "file")));
+    const auto rows_line = [](const char* name, int64_t rows, int64_t files) {
+        return table_line(name, fmt::format("{} in {}", grouped(rows), counted(files, "file")));
+    };
+    if (table.is_keyed()) {
+        text += rows_line("rows", status.current.rows, status.current.files);
+        text += table_line("fold lag", plans::duration_text(table.fold_lag_ms / 1'000));
+    }
+    text += rows_line(table.is_keyed() ? "changes" : "rows", status.rows, status.files);
     text += table_line("rejected", grouped(status.dead_letters));
     if (!status.rejections.empty()) {
         const worker_link::RejectedRecord& last = status.rejections.back();
@@ -126,7 +143,8 @@ std::string all_tables_text(const std::vector<SurveyedTable>& tables) {
         int64_t misfits = 0;
         for (const auto& [column, count] : status.misfits)
             misfits += count;
-        listing.add({status.topic, table.state(), table_version_text(table), grouped(status.rows),
+        listing.add({status.topic, table.state(), table_version_text(table),
+                     grouped(table.is_keyed() ? status.current.rows : status.rows),
                      grouped(status.dead_letters), grouped(misfits), table_lag_text(table),
                      table_age_text(table), status.location});
         if (status.pause_cause.empty()) continue;

@@ -8,6 +8,7 @@
 
 #include "cli/client/config_request.h"
 #include "cli/client/service_call.h"
+#include "millrace/columns/keyed.h"
 #include "millrace/wire/gen/describe_configs_response.h"
 
 namespace millrace::cli {
@@ -33,6 +34,7 @@ void add_table_report(const wire::ServiceResponse& response, TablesByTopic& tabl
         SurveyedTable& table = place->second;
         if (!is_new) worker_link::merge_status(table.status, status);
         table.lag_ms = std::max(table.lag_ms, worker_link::lag_ms(status, report->now_ms));
+        table.fold_lag_ms = std::max(table.fold_lag_ms, status.current.lag_ms(report->now_ms));
     }
 }
 
@@ -70,8 +72,9 @@ std::optional<int32_t> ask_brokers_for_tables(Client& client, const wire::Metada
 void add_configured_tables(Client& client, int32_t broker, std::vector<std::string> topics,
                            TablesByTopic& tables, TableSurvey& survey) {
     const auto response = client.ask_node<wire::DescribeConfigsResponse>(
-        broker, configs_request(kTopicResource, std::move(topics),
-                                {"dedup.header", "table.enable", "table.format", "table.name"}));
+        broker, configs_request(
+                    kTopicResource, std::move(topics),
+                    {"dedup.header", "table.enable", "table.format", "table.mode", "table.name"}));
     for (const auto& result : response.results) {
         std::map<std::string, std::string> set;
         for (const auto& entry : result.configs)
@@ -82,7 +85,8 @@ void add_configured_tables(Client& client, int32_t broker, std::vector<std::stri
         worker_link::TableStatus& status = tables[topic].status;
         status.topic = topic;
         status.name = set["table.name"].empty() ? topic : set["table.name"];
-        status.format = set["table.format"].empty() ? "raw" : set["table.format"];
+        status.format = columns::format_with_mode(
+            set["table.format"].empty() ? "raw" : set["table.format"], set["table.mode"]);
     }
 }
 
@@ -102,9 +106,22 @@ bool SurveyedTable::is_behind() const {
     return lag_ms > kBehindMsMin && lag_ms / kBehindIntervals > status.commit_interval_ms;
 }
 
+std::string SurveyedTable::format() const {
+    return status.format.substr(0, status.format.find('+'));
+}
+
+std::string SurveyedTable::mode() const {
+    const size_t plus = status.format.find('+');
+    return plus == std::string::npos ? "append" : status.format.substr(plus + 1);
+}
+
+bool SurveyedTable::is_fold_behind() const {
+    return fold_lag_ms > kBehindMsMin && fold_lag_ms / kBehindIntervals > status.commit_interval_ms;
+}
+
 const char* SurveyedTable::state() const {
     if (!status.pause_cause.empty()) return "paused";
-    if (is_behind()) return "behind";
+    if (is_behind() || is_fold_behind()) return "behind";
     return unknown.empty() ? "ok" : "unknown";
 }
 

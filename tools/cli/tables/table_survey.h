@@ -14,12 +14,18 @@ namespace millrace::cli {
 struct SurveyedTable {
     worker_link::TableStatus status;
     int64_t lag_ms = 0;  // the largest of any broker, by that broker's clock
+    int64_t fold_lag_ms = 0;
     int64_t partitions = 0;
     /// Partitions whose captured offset no broker reported. The lag does not include them.
     std::vector<int32_t> unknown{};
 
     /// Its oldest waiting record is older than kBehindIntervals commit intervals.
     bool is_behind() const;
+    /// table.format and table.mode.
+    std::string format() const;
+    std::string mode() const;
+    bool is_keyed() const { return mode() != "append"; }
+    bool is_fold_behind() const;
     /// "paused", "behind", "unknown" or "ok".
     const char* state() const;
 };
