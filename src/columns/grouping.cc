@@ -9,9 +9,14 @@
 namespace millrace::columns {
 
 const Field* Grouping::field_in(const Schema& schema) const {
-    const auto found = std::ranges::find_if(
+    const auto named = std::ranges::find_if(
         schema.fields, [this](const Field& one) { return same_but_case(one.name, column); });
-    return found == schema.fields.end() ? nullptr : &*found;
+    if (named == schema.fields.end()) return nullptr;
+    if (suits(named->type.kind)) return &*named;
+    const auto further = std::ranges::find_if(schema.fields, [&](const Field& one) {
+        return one.source == named->source && suits(one.type.kind);
+    });
+    return further == schema.fields.end() ? &*named : &*further;
 }
 
 bool Grouping::suits(Kind kind) const {

@@ -182,6 +182,13 @@ ApiError check_partition_by(const ConfigMap& wanted, columns::Layout layout) {
     const columns::Field* const field = grouping->field_in(schema);
     if (field == nullptr && layout.format == columns::Format::Raw)
         return refuse("table.format=raw has no column " + grouping->column);
+    if (field == nullptr && layout.format == columns::Format::Json &&
+        layout.mode != columns::Mode::Debezium &&
+        grouping->unit != columns::Grouping::Unit::Value) {
+        return refuse(
+            fmt::format("JSON has no timestamps, so table.schema must declare `{} timestamp`",
+                        grouping->column));
+    }
     if (field == nullptr || grouping->suits(field->type.kind)) return {};
     return refuse(fmt::format("{} has type {}", field->name, columns::type_name(field->type)));
 }

@@ -2,7 +2,9 @@
 #include "worker/parquet_groups.h"
 
 #include <arrow/array/builder_binary.h>
-#include <arrow/array/concatenate.h>
+#include <arrow/array/builder_primitive.h>
+#include <arrow/compute/api_vector.h>
+#include <arrow/compute/exec.h>
 
 #include <algorithm>
 #include <functional>
@@ -74,19 +76,33 @@ class SortingGroupedWriter final : public GroupedWriter {
             group += static_cast<char>(number >> shift);
     }
 
+    /// The copy of the batch has the rows of a group together, so that they move together later.
     arrow::Status add(const columns::Batch& batch) {
         const BatchPointer borrowed = borrow_batch(batch, fields_);
         const RowChunk chunk(borrowed, {});
-        arrow::BinaryBuilder groups(arrow_pool());
-        std::string group;
+        std::map<std::string, std::vector<int64_t>> rows_of;
+        std::string name;
         for (int64_t row = 0; row < chunk.rows(); ++row) {
-            name_group(chunk, row, group);
-            ARROW_RETURN_NOT_OK(groups.Append(group));
-            if (counts_.size() < kCountedGroupsMax || counts_.contains(group)) ++counts_[group];
+            name_group(chunk, row, name);
+            rows_of[name].push_back(row);
         }
+        arrow::BinaryBuilder groups(arrow_pool());
+        arrow::Int64Builder order(arrow_pool());
+        for (const auto& [group, rows] : rows_of) {
+            if (counts_.size() < kCountedGroupsMax || counts_.contains(group))
+                counts_[group] += std::ssize(rows);
+            ARROW_RETURN_NOT_OK(order.AppendValues(rows));
+            for (size_t i = 0; i < rows.size(); ++i)
+                ARROW_RETURN_NOT_OK(groups.Append(group));
+        }
+        ARROW_ASSIGN_OR_RAISE(const ArrayPointer indexes, order.Finish());
+        arrow::compute::ExecContext context(arrow_pool());
         arrow::ArrayVector copies;
         for (const ArrayPointer& array : borrowed->columns()) {
-            ARROW_ASSIGN_OR_RAISE(copies.emplace_back(), arrow::Concatenate({array}, arrow_pool()));
+            ARROW_ASSIGN_OR_RAISE(
+                copies.emplace_back(),
+                arrow::compute::Take(*array, *indexes, arrow::compute::TakeOptions::Defaults(),
+                                     &context));
         }
         ARROW_ASSIGN_OR_RAISE(copies.emplace_back(), groups.Finish());
         return sorter_.add(

@@ -8,6 +8,7 @@ dev bench --save           also rewrites the tables in docs/performance.md and R
 dev bench --earlier FILE   with a third broker: the binary of another build
 dev bench guard FILE       this build against that binary, without Kafka; exit 1 on a loss
 dev bench mirror [PART]    mirrors; the parts are copy, lag, failover and idle
+dev bench keyed [PART]     tables with current rows; the parts are stream, size, huge and days
 dev bench damage FILE      the cost of the checks for damage, beside a binary without them"""
 
 import argparse
@@ -27,6 +28,7 @@ import bench_damage  # noqa: E402
 import bench_disk  # noqa: E402
 import bench_groups  # noqa: E402
 import bench_guard  # noqa: E402
+import bench_keyed  # noqa: E402
 import bench_mirror  # noqa: E402
 import bench_node  # noqa: E402
 import bench_page  # noqa: E402
@@ -316,8 +318,8 @@ def parse_options():
     parser.add_argument("--list", action="store_true")
     options = parser.parse_intermixed_args()
     options.guard = options.names[:1] in (["guard"], ["damage"])
-    options.mirror = options.names[:1] == ["mirror"]
-    known = ("mirror", *bench_mirror.PARTS) if options.mirror else TEXTS
+    options.suite = {"mirror": bench_mirror, "keyed": bench_keyed}.get("".join(options.names[:1]))
+    known = (options.names[0], *options.suite.PARTS) if options.suite else TEXTS
     if options.guard:
         if len(options.names) != 2:
             name = options.names[0]
@@ -350,11 +352,11 @@ def main():
     if options.list:
         print("\n".join(f"{name:15} {text}" for name, text in TEXTS.items()))
         return
-    with_kafka = not options.guard and not options.mirror
+    with_kafka = not options.guard and not options.suite
     bench = Bench(options, ["kafka"] * with_kafka + ["millrace"] + ["earlier"] * bool(options.earlier))
     try:
-        if options.mirror:
-            bench_mirror.run(bench, options.names[1:])
+        if options.suite:
+            options.suite.run(bench, options.names[1:])
             return
         if options.names[:1] == ["damage"]:
             bench_damage.run(bench)

@@ -84,7 +84,7 @@ def test_upsert(world):
     check(
         any(name.startswith("millrace_table_fold_lag_seconds") for name in cluster.metrics(1)), "the metric is missing"
     )
-    catalog = Catalog(cluster.nodes[1].admin_port)
+    catalog = Catalog(cluster.admin_ports[1])
     catalog.wait_for_rows("t", 3)
     check_equal(sorted(catalog.tables("pyiceberg")), ["t", "t__changes", "t__errors"], "the catalog")
     check_equal(catalog.query("select sum(n)::int n from lake.kafka.t"), [{"n": 14}], "a query by name")
@@ -104,7 +104,7 @@ def test_upsert(world):
     lake.refuses("keeps its table.mode", "alter", "t", "-c", "table.mode=append")
     lake.refuses("already writes the table t__changes", "create", "t__changes", "-c", "table.enable=true")
     lake.refuses("needs table.format", "create", "raw", "-c", "table.mode=debezium")
-    for text in ("month(at)", "a,b", "day(kafka_key)", "kafka_timestamp"):
+    for text in ("month(at)", "a,b", "day(kafka_key)", "day(undeclared)", "kafka_timestamp"):
         lake.refuses("table.partition.by is invalid", "alter", "t", "-c", f"table.partition.by={text}")
 
     cluster.run("topic", "delete", "t", "--yes")
@@ -212,7 +212,7 @@ def test_each_value_of_partition_by_gets_its_files(world):
         ("days", "day(at)", 6, "at >= '2024-02-02T00:00:00+00:00' and at < '2024-02-03T00:00:00+00:00'", 1),
         ("regions", "region", 65, "region == 'r40'", 1),
     ):
-        lake.create(name, table_mode="append", table_partition_by=by, table_enable="false")
+        lake.create(name, table_mode="append", table_partition_by=by, table_schema="at timestamp", table_enable="false")
         lake.cluster.append(name, [record(None, one) for one in (*events, wide)])
         lake.cluster.run("topic", "alter", name, "-c", "table.enable=true")
         table = lake.table(name)

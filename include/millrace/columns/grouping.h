@@ -16,7 +16,8 @@ struct Grouping {
     Unit unit = Unit::Value;
 
     explicit operator bool() const { return !column.empty(); }
-    /// Null if the schema has no such column.
+    /// Null if the schema has no such column. If it does not suit, a further column of its field
+    /// may.
     const Field* field_in(const Schema& schema) const;
     bool suits(Kind kind) const;
     /// The group of an integer, a date or a timestamp. REQUIRES: its kind suits.

@@ -131,6 +131,24 @@ def planned_files(place, where):
     return len(list(iceberg_table(place).scan(row_filter=where).plan_files()))
 
 
+def opened_bytes(place, column, lowest, highest):
+    """The part of the table's bytes in the files that deltalake and pyiceberg open for a range of text or time."""
+    import pyarrow.dataset
+
+    sizes = {
+        task.file.file_path.rpartition("/")[2]: task.file.file_size_in_bytes
+        for task in iceberg_table(place).scan().plan_files()
+    }
+    tasks = iceberg_table(place).scan(row_filter=f"{column} >= '{lowest}' and {column} <= '{highest}'").plan_files()
+    dataset = delta_table(place).to_pyarrow_dataset()
+    low, high = (pyarrow.scalar(one).cast(dataset.schema.field(column).type) for one in (lowest, highest))
+    fragments = dataset.get_fragments((pyarrow.dataset.field(column) >= low) & (pyarrow.dataset.field(column) <= high))
+    paths = {"deltalake": [one.path for one in fragments], "pyiceberg": [task.file.file_path for task in tasks]}
+    return {
+        name: sum(sizes[one.rpartition("/")[2]] for one in found) / sum(sizes.values()) for name, found in paths.items()
+    }
+
+
 def optimize(place, version=None):
     """False if it lost to a merge of the same files, or found nothing to do."""
     from deltalake.exceptions import CommitFailedError
