@@ -2,7 +2,8 @@
 # tests/demo/pipeline.py: `dev demo pipeline`.
 """Generated fleet events go through three brokers and a Spark job into a de-duplicated topic, which the brokers
 write as a table into Azurite. A broker and the Spark driver are killed on the way. A query of the table must give
-exactly the totals of the generated events. The first run downloads Spark, Azurite and the table readers."""
+exactly the totals of the generated events. A second table keeps the last event of each vehicle, and is queried
+through the brokers' Iceberg catalog. The first run downloads Spark, Azurite and the table readers."""
 
 import argparse
 import collections
@@ -21,11 +22,13 @@ import http_api  # noqa: E402
 import object_stores  # noqa: E402
 import spark  # noqa: E402
 import table_readers  # noqa: E402
-from cluster import Cluster
+from cluster import Cluster, wait_for_value
+from table_catalog import Catalog
 
 ROUNDS = 4
 STEP_SECONDS = 180
 PARTITIONS = 6
+SHOWN_VEHICLES = 5
 QUERY = (
     "select depot, count(*), count(distinct event), sum(metres), count_if(speeding)\n"
     "from trips group by depot order by depot"
@@ -36,6 +39,7 @@ class Pipeline:
     def __init__(self, world, events):
         self.world, self.round_events, self.sent = world, events // ROUNDS, 0
         self.totals = collections.defaultdict(lambda: [0, 0, 0, 0])
+        self.last_events = {}
         self.checkpoint = world.folder / "checkpoint"
         self.started = time.monotonic()
         self.store = self.cluster = self.job = None
@@ -67,15 +71,12 @@ class Pipeline:
             min_insync_replicas=2,
         )
         print(f"table.url={self.store.url('kafka')}")
-        self.show("topic", "create", "fleet-events", "-p", PARTITIONS)
-        configs = (
-            "dedup.header=message-id",
-            "table.enable=true",
-            "table.format=json",
-            "table.schema=at timestamp",
-            "table.commit.interval.ms=1000",
-        )
-        self.show("topic", "create", "trips", "-p", PARTITIONS, *(w for config in configs for w in ("-c", config)))
+        self.create("fleet-events", "table.name=vehicles", "table.mode=upsert")
+        self.create("trips", "dedup.header=message-id", "table.schema=at timestamp")
+
+    def create(self, topic, *own):
+        configs = ("table.enable=true", "table.format=json", "table.commit.interval.ms=1000", *own)
+        self.show("topic", "create", topic, "-p", PARTITIONS, *(w for config in configs for w in ("-c", config)))
 
     def start_job(self):
         self.job = spark.Job(self.world, HERE / "enrich_job.py", self.cluster.servers, self.checkpoint)
@@ -85,6 +86,7 @@ class Pipeline:
         self.ask("produce", "fleet-events", "-q", "-k", "\\t", stdin=fleet.lines(events))
         self.sent += len(events)
         for event in events:
+            self.last_events[event["vehicle"]] = event
             for place, amount in enumerate((1, 1, event["metres"], event["speed_kmh"] > 90)):
                 self.totals[event["depot"]][place] += amount
         print(f"{self.sent:,} events are produced.", flush=True)
@@ -139,6 +141,24 @@ class Pipeline:
         print(f"\nSpark wrote {written:,} records, and the brokers dropped {written - self.sent:,} duplicates.")
         print(f"The totals are exactly those of the {self.sent:,} generated events.", flush=True)
 
+    def check_vehicles(self):
+        """With pyiceberg: DuckDB needs Azure's Data Lake endpoint, which Azurite lacks."""
+        catalog = Catalog(self.cluster.admin_ports[1], store=self.store)
+        wanted = [event for _, event in sorted(self.last_events.items())]
+
+        def current_rows():
+            rows = sorted(catalog.rows("pyiceberg", "vehicles"), key=lambda row: row["vehicle"])
+            return [{name: row[name] for name in wanted[0]} for row in rows]
+
+        catalog.wait_for_rows("vehicles", len(wanted))
+        wait_for_value(current_rows, wanted, "the last event of each vehicle")
+        print(f"The catalog {catalog.uri} has the tables {', '.join(catalog.tables('pyiceberg'))}.\n")
+        print(f'load_catalog(type="rest", uri="{catalog.uri}").load_table("kafka.vehicles").scan()\n')
+        line = "{vehicle:12}{depot:10}{event:>8}{latitude:>12}{longitude:>12}{fuel_percent:>14}"
+        for row in ({name: name for name in wanted[0]}, *current_rows()[:SHOWN_VEHICLES]):
+            print(line.format(**row))
+        print(f"\nThe table has {len(wanted):,} rows: exactly the last event of each vehicle.", flush=True)
+
     def play(self):
         self.title("Three brokers, Azurite and two topics")
         self.start()
@@ -165,6 +185,8 @@ class Pipeline:
         self.show("table", "status")
         self.title("A query of the table in Azurite")
         self.check_totals()
+        self.title("The last position of each vehicle, through the catalog")
+        self.check_vehicles()
 
     def stay(self):
         self.title("Events keep coming; press Ctrl-C to stop")
