@@ -4,6 +4,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <charconv>
 #include <utility>
 
 #include "millrace/base/assert.h"
@@ -21,6 +22,8 @@ constexpr const char* kFirstKeyTag = "millrace.firstKey";
 constexpr const char* kLastKeyTag = "millrace.lastKey";
 constexpr const char* kDeletedKeysProperty = "millrace.deleted";
 constexpr const char* kFoldVersionProperty = "millrace.fold.version";
+/// RESTORE takes this back with the files, and leaves the `txn` as it is.
+constexpr const char* kFoldedProperty = "millrace.folded";
 constexpr const char* kFoldVersion = "1";
 constexpr const char* kNewTableCure = "set table.name to build a new table";
 /// Commits of other nodes are noticed within this time, or the interval if that is longer.
@@ -135,6 +138,7 @@ Status Fold::round(Io& io, FoldFiles& rows, KeeperFiles& files, const FoldSettin
         status = failure_;
     }
     if (status.errc() == Errc::Cancelled) return status;
+    if (!status.ok() && !progress_.waiting_since) progress_.waiting_since = io.wall();
     progress_.paused = status.ok() ? std::nullopt : std::optional(explain(status));
     if (!current_.glance().empty()) {
         const Status kept = keep(io, files, settings);
@@ -161,7 +165,10 @@ Result<int64_t> Fold::folded_version() const {
     if (folded == snapshot.txns.end() || !folded->first.starts_with(kFoldTxnPrefix)) return -1;
     if (folded->first.substr(kFoldTxnPrefix.size()) == changes_.snapshot().metadata.id &&
         folded->second.version <= changes_.snapshot().version) {
-        return folded->second.version;
+        const std::string text = table_property(snapshot, kFoldedProperty);
+        int64_t restored = -1;
+        std::from_chars(text.data(), text.data() + text.size(), restored);
+        return std::clamp<int64_t>(restored, -1, std::max<int64_t>(folded->second.version, -1));
     }
     return failure(Errc::Unsupported,
                    fmt::format("the table {} was made from another table {}", current_.folder(),
@@ -264,6 +271,7 @@ Status Fold::fold(Io& io, FoldFiles& rows, const FoldSettings& settings) {
     Metadata& metadata = actions.metadata.emplace(before.metadata);
     put_columns(metadata, planned.schema, !before.files.empty());
     metadata.configuration[kFoldVersionProperty] = kFoldVersion;
+    metadata.configuration[kFoldedProperty] = std::to_string(unfolded.last_version);
     metadata.configuration[kDeletedKeysProperty] = folded.deleted;
     if (folded.deleted.empty()) metadata.configuration.erase(kDeletedKeysProperty);
     const std::string txn = std::string(kFoldTxnPrefix) + changes_.snapshot().metadata.id;
@@ -282,6 +290,7 @@ Status Fold::fold(Io& io, FoldFiles& rows, const FoldSettings& settings) {
         return actions;
     };
     MILLRACE_TRY(current_.commit(io, proposal, planned.now).status());
+    progress_.unavailable_values += folded.unavailable_values;
     progress_.rows_rewritten += folded.rows_written;
     removed_bytes_ += folded.deleted_bytes;
     for (const RemoveFile& file : actions.removes)

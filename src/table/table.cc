@@ -69,7 +69,7 @@ struct Table::Turn {
     std::vector<AddFile> files;
     std::optional<AddFile> dead_letters;
     std::map<int32_t, Position> reached;  // only of partitions that moved
-    std::map<int32_t, int64_t> gap_ends;
+    std::map<int32_t, int64_t> first_gaps;
     bool more = false;
     std::optional<Instant> caught_up_at;
     bool table_replaced = false;
@@ -244,19 +244,19 @@ Status Table::plan_keyed(const LedPartition& partition, Checked& next) {
                          partition.partition));
         next.clears = true;
     }
-    if (next.stored && !next.clears) return {};
+    if (!next.clears) return {};
     next.from = partition.log_start;
-    next.gaps_below = partition.stable;
+    next.unheld_below = 0;
     return {};
 }
 
 bool Table::restarts_at_gaps(const std::vector<LedPartition>& led, const Turn& turn) {
     bool restarts = false;
     for (const LedPartition& partition : led) {
-        const auto gap = turn.gap_ends.find(partition.partition);
+        const auto gap = turn.first_gaps.find(partition.partition);
         Checked& known = checked_.at(partition.partition);
-        if (!settings_.is_keyed || !partition.is_compacted || gap == turn.gap_ends.end() ||
-            gap->second <= known.gaps_below) {
+        if (!settings_.is_keyed || !partition.is_compacted || gap == turn.first_gaps.end() ||
+            gap->second >= known.unheld_below) {
             continue;
         }
         note(fmt::format(
@@ -291,6 +291,7 @@ Status Table::plan(Io& io, const std::vector<LedPartition>& led, Source& source,
     for (const LedPartition& partition : led) {
         Checked next{partition.leader_epoch, stored(log_.snapshot(), partition.partition),
                      std::nullopt, io.now()};
+        next.unheld_below = next.stored ? partition.stable : 0;
         // A deposed leader can commit at any time, so every new position is compared with the log.
         const Checked* known = checked(partition);
         if (known != nullptr && known->stored == next.stored) next = *known;
@@ -379,7 +380,7 @@ Status Table::write_files(Io& io, Source& source, Turn& turn) {
                             upload(io, errors_, std::move(*piece.dead_letters), nullptr));
     }
     turn.more = piece.more;
-    turn.gap_ends = std::move(piece.gap_ends);
+    turn.first_gaps = std::move(piece.first_gaps);
     for (const Range& range : turn.ranges) {
         const auto found = piece.reached.find(range.partition);
         if (range.clears) {

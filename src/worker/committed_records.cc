@@ -39,10 +39,13 @@ Status CommittedRecords::open_next(RecordChunk& chunk) {
     if (base < 0 || base > INT64_MAX - INT32_MAX - 1 || batch.last_offset_delta() < 0) {
         return {Errc::Corrupt, "its offsets are impossible"};
     }
+    // De-duplication also thins batches. One that the cleaner has taken a tombstone from is empty,
+    // or has a delete horizon.
     const int64_t next = batch.next_offset().value;
-    if (base > position_.offset) gap_end_ = std::min(base, to_);
-    if (batch.record_count() < next - base && base < to_ && next > position_.offset)
-        gap_end_ = std::min(next, to_);
+    const bool is_cleaned = batch.record_count() == 0 ||
+                            (batch.record_count() < next - base && batch.has_delete_horizon());
+    if (!first_gap_ && (base > position_.offset || (is_cleaned && next > position_.offset)))
+        first_gap_ = position_.offset;
     const bool has_rows =
         !aborts_.is_aborted(batch) && !batch.is_control() && batch.record_count() != 0;
     if (!has_rows || base >= to_ || batch.next_offset().value <= position_.offset) {

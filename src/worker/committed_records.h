@@ -50,8 +50,8 @@ class CommittedRecords {
     int32_t partition() const { return fetched_.partition; }
     /// Every committed record below it was given, and no other.
     table::Position position() const { return position_; }
-    /// The end of the last offsets that the log lacks, of the batches so far; or 0.
-    int64_t gap_end() const { return gap_end_; }
+    /// Of the batches so far: where compaction may first have removed a tombstone.
+    std::optional<int64_t> first_gap() const { return first_gap_; }
 
   private:
     Status open_next(RecordChunk& chunk);
@@ -61,7 +61,7 @@ class CommittedRecords {
     Fetched fetched_;
     table::Position position_;
     int64_t to_;
-    int64_t gap_end_ = 0;
+    std::optional<int64_t> first_gap_;
     record::BatchIterator batches_;
     record::AbortFilter aborts_;
     record::RecordReader reader_;

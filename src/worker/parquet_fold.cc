@@ -26,6 +26,15 @@ bool is_unavailable_value(std::string_view value) {
            value == "X19kZWJleml1bV91bmF2YWlsYWJsZV92YWx1ZQ==";
 }
 
+/// An array has the mark as its only element.
+bool is_unavailable_cell(const RowChunk& chunk, int column, int64_t row) {
+    const arrow::ArraySpan& cells = chunk.column(column);
+    if (cells.child_data.empty()) return is_unavailable_value(chunk.text(column, row));
+    const auto* const offsets = cells.GetValues<int32_t>(1) + row;
+    return cells.IsValid(row) && offsets[1] - offsets[0] == 1 &&
+           is_unavailable_value(text_in(cells.child_data[0], offsets[0]));
+}
+
 /// The columns of the current rows come first in the sorted rows, then `op` and `version`.
 struct FoldColumns {
     FoldColumns(const columns::Schema& schema, columns::Mode mode)
@@ -42,8 +51,10 @@ struct FoldColumns {
           by_change{by_key.key, by_key.other_key, version, named("kafka_offset")} {
         for (int i = 0; mode == columns::Mode::Debezium && i < op; ++i) {
             const columns::Field& field = schema.fields[static_cast<size_t>(i)];
-            const bool has_bytes = field.type.kind == columns::Kind::String ||
-                                   field.type.kind == columns::Kind::Binary;
+            const columns::Kind kind = field.type.kind == columns::Kind::Array
+                                           ? field.type.children[0].type.kind
+                                           : field.type.kind;
+            const bool has_bytes = kind == columns::Kind::String || kind == columns::Kind::Binary;
             if (has_bytes && field.id > columns::kOpId) may_be_unavailable.push_back(i);
         }
     }
@@ -95,6 +106,7 @@ class OneFold {
         }
         ARROW_RETURN_NOT_OK(out_.end_file());
         folded.added = std::move(out_.files);
+        folded.unavailable_values = unavailable_values_;
         folded.rows_written = out_.rows;
         return deleted_.finish(folded);
     }
@@ -247,7 +259,7 @@ class OneFold {
         return {};
     }
 
-    void take_change(KeyState& state, const RowRef& row) const {
+    void take_change(KeyState& state, const RowRef& row) {
         const RowChunk& chunk = *row.chunk;
         const table::KeyOwner owner{
             partition_of(chunk, row.row),
@@ -260,8 +272,11 @@ class OneFold {
         const bool deletes = chunk.text(at_.op, row.row) == columns::kDeleteOp;
         std::vector<std::pair<int, RowRef>> kept;
         for (const int column : at_.may_be_unavailable) {
-            if (deletes || !state.row || !is_unavailable_value(chunk.text(column, row.row)))
+            if (deletes || !is_unavailable_cell(chunk, column, row.row)) continue;
+            if (!state.row) {
+                ++unavailable_values_;
                 continue;
+            }
             const auto earlier =
                 std::ranges::find(state.kept, column, &std::pair<int, RowRef>::first);
             kept.emplace_back(column, earlier == state.kept.end() ? state.row : earlier->second);
@@ -288,6 +303,7 @@ class OneFold {
     RowCursor stored_;  // of the file that is being replaced
     DeletedKeys deleted_;
     KeyedOutput out_;
+    int64_t unavailable_values_ = 0;
 };
 
 class SpooledFolds final : public table::FoldFiles {

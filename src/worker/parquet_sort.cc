@@ -128,7 +128,7 @@ arrow::Status RowGatherer::append_mixed(const RowRef& row,
         if (i == own_column_) continue;
         const auto other = std::ranges::find(cells, i, &std::pair<int, RowRef>::first);
         const RowRef& from = other == cells.end() ? row : other->second;
-        if (other != cells.end()) bytes_ += std::ssize(from.chunk->text(i, from.row));
+        if (other != cells.end()) bytes_ += from.chunk->row_bytes();
         ARROW_RETURN_NOT_OK(builders_[static_cast<size_t>(i)]->AppendArraySlice(
             from.chunk->column(i), from.row, 1));
     }

@@ -30,6 +30,14 @@ struct RowOrder {
     int minor = -1;
 };
 
+/// Of strings or bytes. Empty for a null.
+inline std::string_view text_in(const arrow::ArraySpan& cells, int64_t row) {
+    if (!cells.IsValid(row)) return {};
+    const auto* const offsets = cells.GetValues<int32_t>(1) + row;
+    return {reinterpret_cast<const char*>(cells.buffers[2].data) + offsets[0],
+            static_cast<size_t>(offsets[1] - offsets[0])};
+}
+
 /// A batch whose cells are cheap to reach.
 class RowChunk {
   public:
@@ -45,10 +53,7 @@ class RowChunk {
     }
     /// Empty for a null.
     std::string_view text(int index, int64_t row) const {
-        if (!has(index, row)) return {};
-        const auto* const offsets = column(index).GetValues<int32_t>(1) + row;
-        return {reinterpret_cast<const char*>(column(index).buffers[2].data) + offsets[0],
-                static_cast<size_t>(offsets[1] - offsets[0])};
+        return index < 0 ? std::string_view() : text_in(column(index), row);
     }
     bool has_key(int64_t row) const { return has(order_.key, row) || has(order_.other_key, row); }
     std::string_view key(int64_t row) const {

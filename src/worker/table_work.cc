@@ -291,8 +291,9 @@ void TableWork::end_fold() {
     folding_ = false;
     if (cancelled_ || !fold_ || !partitions_.contains(0)) return;
     folded_ = fold_->progress();
-    status_.current = {folded_.version, folded_.rows, folded_.files,
-                       folded_.waiting_since.value_or(kNoTimestamp).value, folded_.rows_rewritten};
+    status_.current = {folded_.version,        folded_.rows,
+                       folded_.files,          folded_.waiting_since.value_or(kNoTimestamp).value,
+                       folded_.rows_rewritten, folded_.unavailable_values};
     show_pause();
     show_keeper_problem();
 }

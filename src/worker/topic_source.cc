@@ -174,7 +174,7 @@ Result<table::Piece> TopicSource::end_turn(bool more) {
     MILLRACE_TRY_ASSIGN(piece.dead_letters, finish(dead_letters_));
     piece.last = true;
     piece.reached = reader_->reached();
-    piece.gap_ends = reader_->gap_ends();
+    piece.first_gaps = reader_->first_gaps();
     piece.more = more;
     end();
     return piece;

@@ -43,7 +43,7 @@ const RecordChunk* TurnReader::next() {
         if (part.position().offset > open_.at(part.partition()).from) {
             reached_[part.partition()] = part.position();
         }
-        if (part.gap_end() > 0) gap_ends_[part.partition()] = part.gap_end();
+        if (const auto gap = part.first_gap()) first_gaps_.try_emplace(part.partition(), *gap);
         if (!read.ok()) note_damage(part.partition(), read);
         if (!part.done()) break;
         parts_done_ += 1;

@@ -29,7 +29,7 @@ class TurnReader {
     void drop_records();
     /// Of the partitions that moved: where the chunks so far end.
     const std::map<int32_t, table::Position>& reached() const { return reached_; }
-    const std::map<int32_t, int64_t>& gap_ends() const { return gap_ends_; }
+    const std::map<int32_t, int64_t>& first_gaps() const { return first_gaps_; }
     /// Of the chunks so far.
     int64_t bytes() const { return bytes_; }
     /// Why a partition was left out, unless that passes by itself.
@@ -50,7 +50,7 @@ class TurnReader {
     size_t parts_done_ = 0;
     RecordChunk chunk_;
     std::map<int32_t, table::Position> reached_;
-    std::map<int32_t, int64_t> gap_ends_;
+    std::map<int32_t, int64_t> first_gaps_;
     std::optional<std::pair<int32_t, int64_t>> first_asked_;  // partition and offset
     int64_t bytes_ = 0;
     std::optional<table::Paused> problem_;

@@ -181,6 +181,7 @@ std::string encode(const TableStatus& table) {
         out.number(record.partition).number(record.offset).text(record.cause);
     out.number(table.current.version).number(table.current.rows).number(table.current.files);
     out.number(table.current.waiting_since_ms).number(table.current.rows_rewritten);
+    out.number(table.current.unavailable_values);
     return out.take();
 }
 
@@ -224,8 +225,9 @@ Result<TableStatus> decode_table_status(std::string_view message) {
     for (RejectedRecord& record : table.rejections)
         record = {in.int32(), in.number(), in.text()};
     CurrentRows& current = table.current;
-    for (int64_t* figure : {&current.version, &current.rows, &current.files,
-                            &current.waiting_since_ms, &current.rows_rewritten}) {
+    for (int64_t* figure :
+         {&current.version, &current.rows, &current.files, &current.waiting_since_ms,
+          &current.rows_rewritten, &current.unavailable_values}) {
         if (!in.at_end()) *figure = std::clamp<int64_t>(in.number(), -1, kTableFigureMax);
     }
     MILLRACE_TRY(in.status());

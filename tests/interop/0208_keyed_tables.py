@@ -65,6 +65,7 @@ def test_upsert(world):
     lake.create(cleanup_policy="delete")
     cluster.append("t", [record(b"a", {"n": 1}), record(b"b", {"n": 2}), record(b"", {"n": 3}), record(b"a", {"n": 4})])
     lake.judge({"a": [4], "b": [2], "": [3]}, "n")
+    early = lake.table().version()
     bad = [record(None, {"n": 5}), record(b"a", b"no JSON"), record(b"k" * 1025, {"n": 6})]
     cluster.append("t", [*bad, record(b"b", None), record(b"c", {"n": 7, "kafka_op": "x", "kafka_key_timestamp": 1})])
     rows = {"a": [4], "c": [7], "": [3]}
@@ -77,7 +78,7 @@ def test_upsert(world):
     lake.table("t__errors").wait_for_rows(3)
     wait_for_value(
         lambda: lake.status()["current"] | {"version": 0},
-        {"version": 0, "rows": 3, "files": 1, "lagMs": 0},
+        {"version": 0, "rows": 3, "files": 1, "lagMs": 0, "unavailableValues": 0},
         "the status",
     )
     check_in("may have an old row", cluster.run("doctor", code=None)[1])
@@ -95,6 +96,9 @@ def test_upsert(world):
     lake.judge(rows := rows | {"a": [8]}, "n")
 
     table = lake.table()
+    table.ask("change", operation="restore", target=early)
+    wait_for(lambda: table.actions("commitInfo")[-1]["operation"] != "RESTORE", "a fold after the restore", SECONDS)
+    lake.judge(rows, "n")
     table.ask("add_column", name="remark")
     table.ask("change", operation="delete", predicate="n = 7")
     cluster.append("t", [record(b"d", {"n": 9, "later": True})])
@@ -123,7 +127,7 @@ def test_deletes_that_were_missed_while_capture_was_off(world):
         cluster.append(name, [record(b"gone", {"n": 1}), record(b"stays", {"n": 2})])
         lake.judge({"gone": [1], "stays": [2]}, "n", name=name)
         cluster.run("topic", "alter", name, "-c", "table.enable=false")
-        cluster.append(name, [record(b"gone", None)])
+        cluster.append(name, [record(b"gone", None), record(b"stays", {"n": 2})])
 
     def is_cleaned():
         cluster.kcat("-P", "-t", "t", "-K:", stdin='new:{"n":3}\n')
@@ -136,6 +140,24 @@ def test_deletes_that_were_missed_while_capture_was_off(world):
         cluster.run("topic", "alter", name, "-c", "table.enable=true")
     lake.judge({"stays": [2], "new": [3]}, "n")
     wait_for(lambda: "were deleted before" in str(lake.status("plain")["pause"]), "the pause", SECONDS)
+
+
+def test_duplicates_are_no_compaction(world):
+    lake = Lake(world)
+    lake.create(cleanup_policy="compact", dedup_header="id")
+
+    def send(*ids):
+        lake.cluster.append("t", [Record(b"%d" % n, b'{"n":1}', ((b"id", b"%d" % n),)) for n in ids])
+
+    send(1)
+    lake.judge({"1": [1]}, "n")
+    send(1, 2)
+    lake.judge({"1": [1], "2": [1]}, "n")
+    lake.cluster.run("topic", "alter", "t", "-c", "table.enable=false")
+    send(2, 3)
+    lake.cluster.run("topic", "alter", "t", "-c", "table.enable=true")
+    lake.judge({"1": [1], "2": [1], "3": [1]}, "n")
+    check_equal(lake.table("t__changes").appended(), 3, "the changes")
 
 
 def test_debezium_in_json_and_avro(world):
@@ -151,12 +173,13 @@ def test_debezium_in_json_and_avro(world):
         {"field": "body", "type": "string"},
         {"field": "price", "type": "bytes", **decimal},
         {"field": "day", "type": "int32", "name": "io.debezium.time.Date"},
+        {"field": "tags", "type": "array", "items": {"type": "string"}},
         {"field": "never", "type": "double"},
     ]
     schema = {"type": "struct", "fields": [{"field": "after", "type": "struct", "fields": columns}]}
 
     def change(op, number, body=None):
-        after = body and {"id": number, "body": body, "price": "BNI=", "day": 1, "never": None}
+        after = body and {"id": number, "body": body, "price": "BNI=", "day": 1, "tags": [body], "never": None}
         key = {"schema": {"type": "struct"}, "payload": {"z": 0, "id": number}} if op == "c" else {"id": number, "z": 0}
         return record(None if op == "t" else key, {"schema": schema, "payload": {"op": op, "after": after}})
 
@@ -170,7 +193,9 @@ def test_debezium_in_json_and_avro(world):
     types = {one["name"]: one["type"] for one in lake.status()["columns"]}
     check_equal([types[name] for name in ("id", "price", "never")], ["integer", "decimal(9,2)", "double"], "the types")
     cluster.append("t", [change("u", 1, UNAVAILABLE), change("d", 2), record({"id": 2, "z": 0}, None)])
-    lake.judge({'{"id":1,"z":0}': ["large"]}, "body")
+    lake.judge({'{"id":1,"z":0}': ["large", ["large"]]}, "body", "tags")
+    cluster.append("t", [change("c", 3, UNAVAILABLE)])
+    wait_for(lambda: "2 unavailable values" in cluster.run("doctor", code=None)[1], "the warning", SECONDS)
     cluster.append("t", [change("c", 4, "before"), change("t", 0), change("c", 5, "after")])
     lake.judge({'{"id":5,"z":0}': ["after"]}, "body")
     check_equal(lake.status()["deadLetters"], 1, "rejected records")

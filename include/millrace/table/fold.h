@@ -62,6 +62,7 @@ struct Folded {
     std::string deleted;        // as in the plan, unless the keys have changed
     int64_t deleted_bytes = 0;  // that were written
     int64_t rows_written = 0;
+    int64_t unavailable_values = 0;  // of Debezium, for which the key had no previous row
 };
 
 /// The fold's Parquet work. The call is an effect and may block. It stores its files.
@@ -81,7 +82,8 @@ struct FoldProgress {
     WallMs unfolded_since = kNoTimestamp;  // for KeeperSettings
     std::optional<Paused> paused;
     std::optional<Paused> keeper_problem;
-    int64_t rows_rewritten = 0;  // since this Fold was made
+    int64_t rows_rewritten = 0;  // both since this Fold was made
+    int64_t unavailable_values = 0;
 };
 
 /// The folder of the files of deleted keys, below that of the table.

@@ -94,8 +94,8 @@ struct Piece {
     /// Every record of a range below this position is in a file of the turn, and no other record.
     /// A partition that could not be read, or only in part, is absent or ends early.
     std::map<int32_t, Position> reached;
-    /// By partition: the end of the last offsets that were passed because the log lacks them.
-    std::map<int32_t, int64_t> gap_ends;
+    /// By partition: the first offset at which compaction may have removed a tombstone.
+    std::map<int32_t, int64_t> first_gaps;
     bool more = false;  // ended at a limit: the next turn begins at once
 };
 
@@ -159,9 +159,9 @@ class Table {
         std::optional<Position> stored;
         std::optional<int64_t> from;  // where to go on; none: the log does not know the epoch
         Instant since;
-        /// Of a keyed table. Compaction above this offset may have removed a tombstone that the
-        /// table needs, and the partition is then captured again, after a `clear` row.
-        int64_t gaps_below = 0;
+        /// Of a keyed table: the records below it were not held back from compaction. At a gap in
+        /// them the partition is captured again, after a `clear` row.
+        int64_t unheld_below = 0;
         bool clears = false;
     };
     /// When records that wait after a turn get the next one.

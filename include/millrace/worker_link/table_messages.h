@@ -87,7 +87,8 @@ struct CurrentRows {
     int64_t rows = 0;
     int64_t files = 0;
     int64_t waiting_since_ms = -1;  // when the oldest change that is not folded was committed
-    int64_t rows_rewritten = 0;     // since the worker began with the table
+    int64_t rows_rewritten = 0;     // both since the worker began with the table
+    int64_t unavailable_values = 0;
     int64_t lag_ms(int64_t now_ms) const {
         return waiting_since_ms < 0 || waiting_since_ms > now_ms ? 0 : now_ms - waiting_since_ms;
     }
@@ -130,7 +131,7 @@ struct TableStatus {
     std::vector<ShownColumn> columns;        // the top-level ones
     std::vector<RejectedRecord> rejections;  // the latest, of this node's work
 
-    CurrentRows current;
+    CurrentRows current{};
     friend bool operator==(const TableStatus&, const TableStatus&) = default;
 };
 

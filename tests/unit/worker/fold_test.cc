@@ -94,7 +94,7 @@ class KeyedSource final : public table::Source {
                 const KeyedRecord& one =
                     topic_[static_cast<size_t>(range.partition)][static_cast<size_t>(offset)];
                 if (one.is_compacted_away && !hides_gaps_)
-                    last_.gap_ends[range.partition] = offset + 1;
+                    last_.first_gaps.try_emplace(range.partition, offset);
                 if (one.is_compacted_away) continue;
                 records_.push_back({range.partition,
                                     offset,

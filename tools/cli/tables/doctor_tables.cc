@@ -42,7 +42,8 @@ void check_one_table(const SurveyedTable& table, Findings& findings) {
     if (!status.pause_cause.empty()) {
         findings.push_back(
             {Grade::Problem,
-             fmt::format("{} is paused, and retention waits for it: {}", topic, status.pause_cause),
+             fmt::format("{} is paused, and retention {} for it: {}", topic,
+                         table.is_keyed() ? "may wait" : "waits", status.pause_cause),
              status.pause_fix});
     } else if (table.is_behind()) {
         findings.push_back({Grade::Warning,
@@ -71,6 +72,14 @@ void check_one_table(const SurveyedTable& table, Findings& findings) {
              fmt::format(
                  "Produce them again correctly, and delete their rows from the table {}__errors.",
                  status.name)});
+    }
+    if (status.current.unavailable_values > 0) {
+        findings.push_back(
+            {Grade::Warning,
+             fmt::format("{} got {} without a previous row", topic,
+                         counted(status.current.unavailable_values, "unavailable value")),
+             "Give the source table REPLICA IDENTITY FULL, and update the rows that have "
+             "__debezium_unavailable_value."});
     }
     if (!status.misfits.empty()) {
         std::vector<std::string> columns;

@@ -34,7 +34,8 @@ Json table_json(const SurveyedTable& table) {
         item["current"] = {{"version", unless_negative(status.current.version)},
                            {"rows", status.current.rows},
                            {"files", status.current.files},
-                           {"lagMs", table.fold_lag_ms}};
+                           {"lagMs", table.fold_lag_ms},
+                           {"unavailableValues", status.current.unavailable_values}};
     }
     item["deadLetters"] = status.dead_letters;
     item["lagRecords"] = worker_link::lag_records(status);
