@@ -19,9 +19,10 @@ constexpr std::pair<std::string_view, Kind> kConnectKinds[] = {
 
 /// Without the name of a union's branch, and before a logical type is applied.
 const Node& as_produced(const Node& value) {
-    if (value.tag == Tag::Branch) return as_produced((&value)[2]);
-    const bool has_two_forms = value.tag == Tag::Converted || value.tag == Tag::JsonText;
-    return has_two_forms ? as_produced(value.original()) : value;
+    const Node* at = &value;
+    while (at->tag == Tag::Branch || at->tag == Tag::Converted || at->tag == Tag::JsonText)
+        at = at->tag == Tag::Branch ? at + 2 : &at->original();
+    return *at;
 }
 
 const Node* event_member(const Node* object, std::string_view name) {
@@ -79,7 +80,7 @@ const Node& connect_payload(const Node& value) {
     const Node* const schema = payload == nullptr ? nullptr : event_member(&value, "schema");
     const bool is_wrapped = schema != nullptr && last_keys(value).size() == 2 &&
                             (schema->tag == Tag::Null || !event_text(schema, "type").empty());
-    return is_wrapped ? *payload : value;
+    return *(is_wrapped ? payload : &value);
 }
 
 Result<ChangeEvent> read_change_event(const Node& event) {

@@ -162,7 +162,8 @@ class Keyed:
         check_equal(current["rows"], keys, "the rows")
         print(
             f"{keys:,} keys in {current['files']} files: {written:,} rows rewritten in {folds[-1][0] - began:.1f} s, "
-            f"{written / (cpu_seconds(worker) - cpu):,.0f} per CPU-second; peak {memory_kib(worker, 'VmHWM') // 1024} MiB; "
+            f"{written / (cpu_seconds(worker) - cpu):,.0f} per CPU-second; "
+            f"peak {memory_kib(worker, 'VmHWM') // 1024} MiB; "
             f"p99 {busy[0]['p99_us'] / 1000:.2f} ms beside it, {calm / 1000:.2f} ms before",
             flush=True,
         )

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "millrace/base/assert.h"
+#include "millrace/columns/grouping.h"
 #include "millrace/columns/rows.h"
 #include "millrace/columns/statistics.h"
 #include "millrace/columns/value.h"
@@ -54,18 +55,22 @@ void check_rows(const Batch& batch, const Schema& schema) {
     MILLRACE_ASSERT(json.parse_json(statistics.to_json()).ok(), "stats are JSON");
 }
 
-void capture(std::string_view text) {
+void capture(std::string_view text, Mode mode) {
     std::vector<Record> records;
     while (!text.empty()) {
         const std::string_view line = text.substr(0, text.find('\n'));
         records.emplace_back().value = ByteView(line);
+        if (mode != Mode::Append)
+            records.back().key = ByteView(records.size() % 2 == 0 ? line : std::string_view("7"));
         text.remove_prefix(std::min(text.size(), line.size() + 1));
     }
     if (records.empty()) return;
     RowOptions options;
     options.format = Format::Json;
+    options.mode = mode;
+    options.has_one_partition = true;
     if (auto declared = parse_declared(records[0].value->text())) options.declared = *declared;
-    Schema schema = initial_schema(Format::Json);
+    Schema schema = initial_schema({Format::Json, mode});
     RowBuilder builder(options, schema);
     for (std::span<const Record> left = records; !left.empty();) {
         const Added added = builder.add(left.first(std::min<size_t>(left.size(), 3)));
@@ -87,6 +92,8 @@ void capture(std::string_view text) {
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     const std::string_view text = ByteView(data, size).text();
     if (const Result<Schema> schema = parse_schema_string(text, 0)) check_stored(*schema);
-    capture(text);
+    for (const Mode mode : {Mode::Append, Mode::Upsert, Mode::Debezium})
+        capture(text, mode);
+    (void)parse_grouping(text);
     return 0;
 }

@@ -25,7 +25,7 @@ void Partition::refuse_mirrored(ProduceOutcome& outcome) const {
 }
 
 Status Partition::append_mirrored(const Buffer& batches) {
-    const Status full(Errc::NoSpace, "the target's disk is full");
+    Status full(Errc::NoSpace, "the target's disk is full");
     const storage::Room room =
         host_.room_for(directory_id_, storage::SpaceUse::Records, batches.size());
     if (room == storage::Room::None || log_->is_out_of_space()) {

@@ -258,6 +258,7 @@ void MirrorSetup::list_topics() {
 
 void MirrorSetup::check_cuts() {
     std::vector<Uuid> ids;
+    ids.reserve(cuts_.size());
     for (const MirrorStep& step : cuts_)
         ids.push_back(step.topic_id);
     survey_mirror_topics(
