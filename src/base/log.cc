@@ -21,9 +21,10 @@ std::atomic<LogLevel> root_level{LogLevel::Info};
 std::atomic<LogLevel> lowest_level{LogLevel::Info};
 
 /// Every channel of the program (tests/unit/dev/tidy_test.py compares with the sources).
-constexpr std::array<std::string_view, 29> kChannels = {
+constexpr std::array<std::string_view, 30> kChannels = {
     "admin",
     "api",      "app",     "authorizer", "balancer", "cleaner",   "controller", "coordinator", "dedup",    "log_dirs",
+    "mirror",
     "move",     "net",     "node",       "partition", "plans",    "quorum",     "registry",    "repair", "replica", "scrubber", "services",
     "shard",    "storage", "table",      "telemetry", "throttles", "tier", "tls",       "transactions"};
 constexpr int kFollowsRoot = 0;

@@ -271,14 +271,16 @@ constexpr Row kRows[] = {
      "millrace table status orders -o json"},
     {"mirror create",
      "millrace mirror create old --source kafka1:9092 --dry-run\n"
-     "millrace mirror create old --source kafka1:9093 --source-config old.properties --set 'topics=orders.*'"},
+     "millrace mirror create old --source k1:9093 --source-config old.properties"},
     {"mirror alter",
      "millrace mirror alter old --set throttle.bytes=50000000\n"
      "millrace mirror alter old --source-config old.properties"},
     {"mirror failback",
-     "millrace mirror failback back --source second1:9092 --dry-run"},
+     "millrace mirror failback back --source second1:9092 --dry-run\n"
+     "millrace mirror failback back --source second1:9092 --yes"},
     {"mirror list",
-     "millrace mirror list"},
+     "millrace mirror list\n"
+     "millrace mirror list -o json"},
     {"mirror status",
      "millrace mirror status old\n"
      "millrace mirror status old -o json"},
@@ -286,16 +288,20 @@ constexpr Row kRows[] = {
      "millrace mirror pause old\n"
      "millrace mirror pause old orders"},
     {"mirror resume",
-     "millrace mirror resume old"},
+     "millrace mirror resume old\n"
+     "millrace mirror resume old orders"},
     {"mirror promote",
      "millrace mirror promote old --dry-run\n"
      "millrace mirror promote old orders --yes"},
     {"mirror failover",
-     "millrace mirror failover old --offset-gap 1000000"},
+     "millrace mirror failover old --offset-gap 1000000\n"
+     "millrace mirror failover old --dry-run"},
     {"mirror resync",
-     "millrace mirror resync old orders"},
+     "millrace mirror resync old orders\n"
+     "millrace mirror resync old orders payments --yes"},
     {"mirror delete",
-     "millrace mirror delete old"},
+     "millrace mirror delete old\n"
+     "millrace mirror delete old --yes"},
     {"tier status",
      "millrace tier status\n"
      "millrace tier status orders -o json"},

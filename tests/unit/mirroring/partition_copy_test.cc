@@ -173,7 +173,9 @@ TEST_F(CopyTest, ACompactedCopyIsStaleIfItLagsLongWithoutAnInterruption) {
     const auto slowly = [&](int64_t offset, int64_t end, int64_t ms) {
         now.wall = WallMs{ms};
         copy.on_fetch(log);
-        return answer(batched({{offset, "v"}}, offset, rng), end).failure.has_value();
+        const CopyOutput out = answer(batched({{offset, "v"}}, offset, rng), end);
+        copy.on_appended(now.at, log.end);
+        return out.failure.has_value();
     };
     EXPECT_FALSE(slowly(0, 1, 0));
     EXPECT_FALSE(slowly(2, 10, 500'000)) << "it was caught up until this response";

@@ -88,7 +88,7 @@ TEST(TableMessages, MayGrowButNotShrinkOrChangeTheirVersion) {
     older.columns.clear();
     older.rejections.clear();
     const std::string with_counts = encode(older);
-    const size_t older_size = with_counts.size() - 2 * sizeof(int64_t);
+    const size_t older_size = with_counts.size() - 2 * sizeof(int64_t) - sizeof(CurrentRows);
     EXPECT_EQ(*decode_table_status(with_counts.substr(0, older_size)), older);
     for (size_t size = 0; size < older_size; ++size) {
         ASSERT_EQ(decode_table_status(message.substr(0, size)).status().errc(), Errc::Corrupt);
