@@ -188,7 +188,7 @@ def test_every_command_speaks_json(world):
 
 
 # Commands with test files of their own.
-OTHERS = {"schema", "rebalance-rackaware", "reassign-partitions", "acl", "user", "quota", "token", "profile"}
+OTHERS = {"mirror", "schema", "rebalance-rackaware", "reassign-partitions", "acl", "user", "quota", "token", "profile"}
 
 
 def test_features_are_raised_after_an_upgrade(world):
