@@ -108,7 +108,8 @@ constexpr ConfigKey kPipelineTopicKeys[] = {
      "Millrace only. How long a partition remembers a message id, by the broker's clock.", "",
      true},
     {"mirror.link", kString, kNull, any(), kLow, kClusterWide, kWorks,
-     "Millrace only. The mirror that copies this topic. Only `millrace mirror` changes the configs "
+     "Millrace only. The mirror to which this topic belongs. Only `millrace mirror` changes the "
+     "configs "
      "mirror.*.",
      "", true},
     {"mirror.origin", kString, kNull, any(), kLow, kClusterWide, kWorks,
