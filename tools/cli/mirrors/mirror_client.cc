@@ -93,13 +93,16 @@ Json MirrorClient::call(const std::string& name, Json body) {
             was_connected = was_connected || coordinator_.has_value();
             client_.any();
             was_connected = true;
-            return call_once(name, body);
+            Json result = call_once(name, body);
+            has_stored_ = has_stored_ || (name == "mirror.setup" && !body.value("dryRun", false));
+            return result;
         } catch (const Failure& failure) {
             const bool is_of_source =
                 failure.kafka_error == wire_error(ErrorCode::NetworkException) ||
                 (name == "mirror.setup" &&
                  failure.kafka_error == wire_error(ErrorCode::RequestTimedOut));
-            if (failure.exit_code != kNoConnection || is_of_source || !was_connected ||
+            const bool lags = has_stored_ && failure.exit_code == kNotFound;
+            if ((failure.exit_code != kNoConnection && !lags) || is_of_source || !was_connected ||
                 std::chrono::steady_clock::now() + kMirrorLastPollTime >= client_.deadline()) {
                 throw;
             }

@@ -36,6 +36,7 @@ class MirrorClient {
 
     Client& client_;
     std::optional<int32_t> coordinator_;
+    bool has_stored_ = false;  // a broker that does not know the mirror only lags
 };
 
 /// Runs `work` with the long time limit.
