@@ -21,9 +21,9 @@ std::atomic<LogLevel> root_level{LogLevel::Info};
 std::atomic<LogLevel> lowest_level{LogLevel::Info};
 
 /// Every channel of the program (tests/unit/dev/tidy_test.py compares with the sources).
-constexpr std::array<std::string_view, 30> kChannels = {
+constexpr std::array<std::string_view, 31> kChannels = {
     "admin",
-    "api",      "app",     "authorizer", "balancer", "cleaner",   "controller", "coordinator", "dedup",    "log_dirs",
+    "api",      "app",     "authorizer", "balancer", "catalog", "cleaner",   "controller", "coordinator", "dedup",    "log_dirs",
     "mirror",
     "move",     "net",     "node",       "partition", "plans",    "quorum",     "registry",    "repair", "replica", "scrubber", "services",
     "shard",    "storage", "table",      "telemetry", "throttles", "tier", "tls",       "transactions"};

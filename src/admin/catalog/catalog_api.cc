@@ -40,7 +40,7 @@ void CatalogApi::serve_user(const HttpRequest& request, const std::string& princ
     };
     CatalogStep step = catalog_step(request.method, request.target, *tables_, may);
     if (!step.denial.empty()) {
-        log_info(LogChannel{"catalog"}, "{} at {} is denied {}", with_controls_escaped(principal),
+        log_info(kCatalogLog, "{} at {} is denied {}", with_controls_escaped(principal),
                  request.client_address, step.denial);
     }
     switch (step.kind) {

@@ -188,8 +188,8 @@ void CatalogReads::read_metadata(const JobPtr& job, const std::string& key, Inst
 HttpResponse CatalogReads::store_failure(const env::ObjectResponse& response) {
     if (!warned_ || clock_.now() - *warned_ >= kStoreWarningPause) {
         warned_ = clock_.now();
-        log_warn(LogChannel{"catalog"}, "cannot read the store of the tables: {}{}{}",
-                 response.problem, response.fix.empty() ? "" : "; ", response.fix);
+        log_warn(kCatalogLog, "cannot read the store of the tables: {}{}{}", response.problem,
+                 response.fix.empty() ? "" : "; ", response.fix);
     }
     return catalog_error(503, "The broker cannot read the store of the tables. See its log.");
 }

@@ -14,11 +14,14 @@
 
 #include "admin/asker.h"
 #include "millrace/base/lifetime.h"
+#include "millrace/base/log.h"
 #include "millrace/env/async_objects.h"
 #include "millrace/env/clock.h"
 #include "millrace/env/timer.h"
 
 namespace millrace::admin {
+
+inline constexpr LogChannel kCatalogLog{"catalog"};
 
 class CatalogReads {
   public:
