@@ -184,7 +184,7 @@ void Partition::begin_epoch() {
 /// of this epoch after the call, so the call is repeated while records or deletions wait for it.
 void Partition::call_absent_followers() {
     if (!leader_ || !leader_->awaits_first_fetch()) return;
-    if (leader_->high_watermark() >= order_.published_end() && deletions_.empty()) return;
+    if (leader_->high_watermark() >= order_.offered_end() && deletions_.empty()) return;
     host_.call_followers();
     const Instant now = host_.clock.now();
     arm_timer(now + std::clamp(Duration{(now - led_.epoch_began).nanos / kCallsPerEpochAge}, kCallPauseMin, kCallPauseMax));

@@ -202,7 +202,7 @@ uint64_t Partition::state_for_reader(NodeId replica) const {
     add(high_watermark().value);
     add(log_->log_start_offset().value);
     if (replica.value < 0 || leader_ == nullptr) return state;
-    add(order_.published_end().value);
+    add(order_.offered_end().value);
     add(leader_->in_isr(replica));
     add(captured_.offset);
     return state;

@@ -150,7 +150,7 @@ void Partition::carry_out(WriteOutput& out) {
     if (out.sync && !offline_) begin_sync();
     // From here on clients are answered, and an answer may end this partition.
     const auto alive = out.give_turns && !queue_.empty() ? std::optional(alive_.watch()) : std::nullopt;
-    if (out.publish && leader_) publish();
+    if ((out.publish || out.offer) && leader_) publish(out);
     if (out.first_waiter) out.first_waiter(ErrorCode::None);
     for (replication::WriteWaiter& waiter : out.waiters)
         waiter.done(ErrorCode::None);
@@ -184,9 +184,10 @@ void Partition::begin_sync() {
 }
 
 /// Asks the machine for the end: a sync with nothing to do has ended already, and may have raised it.
-void Partition::publish() {
-    const Offset end = order_.published_end();
-    leader_->on_appended(host_.clock.now(), end, output_);
+void Partition::publish(const WriteOutput& out) {
+    const Offset end = order_.offered_end();
+    if (out.offer) leader_->on_offered(host_.clock.now(), end, output_);
+    if (out.publish) leader_->on_appended(host_.clock.now(), order_.published_end(), output_);
     if (leader_->awaits_first_fetch()) call_absent_followers();
     carry_out(output_);
     // At least one byte per record: followers ask for one byte, not for so many.

@@ -27,6 +27,7 @@ Leader::Leader(LeaderStart start)
       isr_(std::move(start.isr)),
       min_insync_replicas_(start.min_insync_replicas),
       log_end_(start.log_end),
+      published_end_(start.log_end),
       epoch_start_(std::max(start.log_end, start.unsynced_end)),
       high_watermark_(start.high_watermark),
       replica_lag_time_max_(start.replica_lag_time_max) {
@@ -93,9 +94,15 @@ bool Leader::caught_up(Instant now, const Follower& follower) const {
 }
 
 void Leader::on_appended(Instant now, Offset log_end, LeaderOutput& output) {
-    MILLRACE_ASSERT(log_end >= log_end_, "a leader's log only grows");
-    log_end_ = log_end;
+    MILLRACE_ASSERT(log_end >= published_end_, "a leader's log only grows");
+    published_end_ = log_end;
+    log_end_ = std::max(log_end_, log_end);
     maybe_advance(now, output);
+    set_wake(now, output);
+}
+
+void Leader::on_offered(Instant now, Offset log_end, LeaderOutput& output) {
+    log_end_ = std::max(log_end_, log_end);
     set_wake(now, output);
 }
 
@@ -286,7 +293,7 @@ void Leader::maybe_advance(Instant now, LeaderOutput& output) {
     join_wait_ends_ = Instant::never();
     // Below the minimum nothing is committed, whatever the acks (KIP-966).
     if (static_cast<int32_t>(isr_.size()) < effective_min_isr()) return;
-    Offset committed = log_end_;
+    Offset committed = published_end_;
     for (const Follower& follower : followers_) {
         if (follower.log_end >= committed) continue;
         if (!in_maximal_isr(follower.id)) {
@@ -308,7 +315,7 @@ void Leader::maybe_advance(Instant now, LeaderOutput& output) {
                    output);
         }
     }
-    MILLRACE_ASSERT(high_watermark_ <= log_end_, "HW <= LEO");
+    MILLRACE_ASSERT(high_watermark_ <= published_end_, "HW <= LEO");
 }
 
 void Leader::answer(ErrorCode error, LeaderOutput& output) {

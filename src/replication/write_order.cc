@@ -121,15 +121,15 @@ void WriteOrder::on_tick(const LogProgress& log, WriteOutput& out) {
 }
 
 inline void WriteOrder::check(const LogProgress& log) const {
-    MILLRACE_ASSERT(published_end_ <= log.written_end && log.written_end <= log.end,
-                    "published end <= written end <= log end");
+    MILLRACE_ASSERT(offered_end() <= log.written_end && log.written_end <= log.end,
+                    "published end <= offered end <= written end <= log end");
     MILLRACE_ASSERT(leads() ? !holds_fetch() : waiters_.empty(),
                     "a replica has the state of one role");
 }
 
 void WriteOrder::change_role(Offset published_end) {
     published_end_ = published_end;
-    sync_target_ = kNoOffset;
+    offered_end_ = sync_target_ = kNoOffset;
     repeats_sync_ = false;
     if (sync_ != Sync::None) sync_ = Sync::OfEarlierRole;
 }
@@ -153,10 +153,13 @@ void WriteOrder::begin_sync(const LogProgress& log, WriteOutput& out) {
 }
 
 void WriteOrder::publish_or_sync(const LogProgress& log, WriteOutput& out) {
-    if (sync_ != Sync::None) return;  // its end goes on
-    if (!log.sync_due && !repeats_sync_) return publish(log.written_end, out);
-    publish(sync_target_, out);
-    begin_sync(log, out);
+    if (sync_ == Sync::None) {  // else its end goes on
+        if (!log.sync_due && !repeats_sync_) return publish(log.written_end, out);
+        publish(sync_target_, out);
+        begin_sync(log, out);
+    }
+    out.offer = log.written_end > offered_end();
+    offered_end_ = log.written_end;
 }
 
 void WriteOrder::publish(Offset end, WriteOutput& out) {

@@ -391,7 +391,7 @@ class Partition {
     void carry_out(replication::WriteOutput& out);
     void write_deferred();
     void begin_sync();
-    void publish();
+    void publish(const replication::WriteOutput& out);
 
     void fail(const Status& status);
     void apply_retention(size_t loads);

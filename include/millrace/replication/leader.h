@@ -122,8 +122,10 @@ class Leader {
 
     /// NOT_ENOUGH_REPLICAS when acks=all must be refused before the append.
     ErrorCode check_acks_all() const;
-    /// The leader's own log now ends at `log_end`.
+    /// The leader's own log reaches `log_end`, and may be committed up to there.
     void on_appended(Instant now, Offset log_end, LeaderOutput& output);
+    /// Followers may copy up to `log_end`, but the leader has yet to sync it. on_appended follows.
+    void on_offered(Instant now, Offset log_end, LeaderOutput& output);
     /// A follower was given what lies behind `fetch_offset`. An error is what it gets instead:
     /// UNKNOWN_LEADER_EPOCH when it is not (yet) a replica, NOT_LEADER_OR_FOLLOWER when it speaks
     /// for an earlier registration of its broker.
@@ -189,7 +191,8 @@ class Leader {
     std::vector<NodeId> isr_;
     std::vector<NodeId> proposed_isr_;  // in flight; empty: nothing is
     int32_t min_insync_replicas_;
-    Offset log_end_;
+    Offset log_end_;        // as followers see it
+    Offset published_end_;  // the leader's own part in the high watermark
     Offset epoch_start_;
     Offset high_watermark_;
     Duration replica_lag_time_max_;

@@ -2,18 +2,20 @@
 // replica, as a pure machine.
 //
 // An append is written at once, or deferred: small batches share a write, and all wait while a
-// write would wait for the device. A leader *publishes* an offset when replication, and so every
-// client, may hear of the records below it.
+// write would wait for the device. A leader *offers* written records to its followers at once, so
+// that all replicas sync at the same time. It *publishes* an offset when the records below it may
+// be acknowledged and committed.
 //
 // Owner: broker/partition_write.cc.
 // Promises:
-//   - published end <= written end <= log end.
+//   - published end <= offered end <= written end <= log end.
 //   - One sync runs at a time.
 //   - While a sync is due or runs, a leader publishes only what an earlier sync covered, and a
 //     follower's position stays before the unsynced records.
 //   - A sync that began before the replica took its role publishes nothing.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <vector>
@@ -51,7 +53,8 @@ struct WriteOutput {
     bool write = false;
     bool follow_marks = false;  // a follower's high watermark and log start may rise
     bool sync = false;          // on_sync_ended follows
-    bool publish = false;       // published_end() has risen
+    bool offer = false;         // offered_end() has risen above published_end()
+    bool publish = false;       // published_end() has risen, and offered_end() is no lower
     bool give_turns = false;    // batches that wait for the device may go on
     /// Their offsets are published. Mostly there is one, which then needs no memory.
     MoveFunction<void(ErrorCode)> first_waiter;
@@ -68,6 +71,7 @@ class WriteOrder {
 
     /// kNoOffset unless it leads.
     Offset published_end() const { return published_end_; }
+    Offset offered_end() const { return std::max(offered_end_, published_end_); }
     /// Where a follower's next fetch begins. That fetch acknowledges the records before it.
     Offset fetch_offset(Offset written_end) const;
     /// A follower's next fetch waits for a sync.
@@ -122,6 +126,7 @@ class WriteOrder {
     void release_waiters(WriteOutput& out);
 
     Offset published_end_ = kNoOffset;
+    Offset offered_end_ = kNoOffset;    // counts only above the published end
     Offset sync_target_ = kNoOffset;    // of the running sync, or else of the last one that counts
     Offset unsynced_from_ = kNoOffset;  // while a follower's next fetch waits for a sync
     Sync sync_ = Sync::None;

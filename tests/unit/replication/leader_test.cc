@@ -43,6 +43,23 @@ TEST(Leader, AcksWaitForTheSlowestInSyncReplica) {
     EXPECT_EQ(output.acks[0].error, ErrorCode::None);
 }
 
+TEST(Leader, FollowersMayConfirmRecordsBeforeTheLeaderHasSyncedThem) {
+    const std::vector<NodeId> all{NodeId(1), NodeId(2), NodeId(3)};
+    Leader leader(start_with(all, all, 2));
+    LeaderOutput output;
+    leader.on_offered(Instant{0}, Offset(10), output);
+    EXPECT_FALSE(leader.is_idle(NodeId(2), Offset(0)));
+    leader.park_ack(7, Offset(10), Instant{1000}, Instant{0}, output);
+    leader.on_follower_fetch(Instant{0}, {NodeId(2), Offset(10)}, output);
+    leader.on_follower_fetch(Instant{0}, {NodeId(3), Offset(10)}, output);
+    EXPECT_EQ(leader.high_watermark(), Offset(0));
+    leader.on_appended(Instant{0}, Offset(4), output);
+    EXPECT_EQ(leader.high_watermark(), Offset(4));
+    EXPECT_TRUE(output.acks.empty());
+    leader.on_appended(Instant{0}, Offset(10), output);
+    EXPECT_EQ(output.acks.size(), 1U) << "no further fetch is needed";
+}
+
 TEST(Leader, AnIdlePartitionNeedsNoTimerAndItsFollowersCountFromTheirLastFetch) {
     const std::vector<NodeId> all{NodeId(1), NodeId(2), NodeId(3)};
     const auto after = [](int64_t count) { return Instant{} + seconds(count); };

@@ -98,6 +98,7 @@ class Replica {
     }
 
     WriteOrder order;
+    Offset offered{0};  // what followers were told
     int syncs = 0;
     int acknowledged = 0;
 
@@ -142,6 +143,7 @@ class Replica {
         for (MoveFunction<void()>& done : out.after_write)
             done();
         EXPECT_LE(order.published_end().value, promised_end());
+        if (out.offer || out.publish) offered = order.offered_end();
         // A follower fetches only while it is not busy, and its fetch acknowledges.
         EXPECT_TRUE(leads_ || is_busy() || !log().sync_due);
     }
@@ -229,6 +231,20 @@ TEST(WriteOrder, BatchesThatComeDuringASyncShareTheNext) {
     replica.end_sync();
     EXPECT_EQ(replica.acknowledged, 11);
     EXPECT_EQ(replica.syncs, 2);
+}
+
+TEST(WriteOrder, FollowersHearOfABatchBeforeItIsSynced) {
+    Replica replica(1, 1);
+    replica.lead();
+    replica.append(100, false);
+    const Offset first = replica.offered;
+    EXPECT_GT(first, Offset(0));
+    replica.append(100, false);
+    EXPECT_GT(replica.offered, first);
+    EXPECT_EQ(replica.order.published_end(), Offset(0));
+    replica.end_sync();
+    EXPECT_EQ(replica.order.published_end(), first);
+    EXPECT_EQ(replica.acknowledged, 1);
 }
 
 TEST(WriteOrder, ASyncOfAnEarlierEpochPublishesNothing) {
