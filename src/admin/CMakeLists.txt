@@ -10,6 +10,7 @@ millrace_floor(admin
            api_login.cc api_routes.cc api_table.cc certificate_user.cc client_metrics.cc command_answer.cc
            catalog/catalog_api.cc catalog/catalog_reads.cc catalog/catalog_routes.cc
            console_files.cc console_sessions.cc dedup_metrics.cc event_answer.cc health.cc history.cc host_acls.cc
+           journal_metrics.cc
            meter_rates.cc node_answer.cc node_metrics.cc read_only.cc registry_api.cc roll_call.cc sampler.cc
            openid.cc service_metrics.cc session_route.cc single_sign_on.cc
            share_metrics.cc verified_logins.cc viewer.cc watched_command.cc

@@ -47,7 +47,8 @@ struct DialectPage {
 const std::vector<DialectPage>& dialects() {
     using Rooms = std::vector<void (*)(MetricPage&, const MetricSource&)>;
     static const Rooms all{add_node_metrics, add_cluster_metrics, add_service_metrics, add_group_metrics,
-                           add_partition_metrics, add_dedup_metrics, add_share_metrics, add_client_metrics};
+                           add_partition_metrics, add_dedup_metrics, add_journal_metrics, add_share_metrics,
+                           add_client_metrics};
     static const std::vector<DialectPage> pages{
         {"", Dialect::Strimzi, all},
         {"msk", Dialect::Msk, all},

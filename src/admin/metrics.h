@@ -21,6 +21,9 @@ struct MetricSource {
     const std::string& version;
 };
 
+/// Kafka's quantiles, in milliseconds.
+std::vector<Quantile> quantiles_of(const TimeHistogram& times);
+
 /// Topics and partitions: what clients bring and take, logs, replicas.
 void add_partition_metrics(MetricPage& page, const MetricSource& source);
 /// Controller, metadata quorum, cluster.
@@ -31,6 +34,8 @@ void add_node_metrics(MetricPage& page, const MetricSource& source);
 void add_service_metrics(MetricPage& page, const MetricSource& source);
 /// De-duplication by message id.
 void add_dedup_metrics(MetricPage& page, const MetricSource& source);
+/// The journals of each log directory.
+void add_journal_metrics(MetricPage& page, const MetricSource& source);
 /// Share sessions, and deliveries of the share partitions that this node leads.
 void add_share_metrics(MetricPage& page, const MetricSource& source);
 /// What clients push of themselves.

@@ -67,13 +67,6 @@ constexpr Metric kReloadFailed{"", "", "millrace_tls_reload_failed", false,
                                "1 if a listener could not load its new key store or trust store."};
 constexpr Metric kBuild{"", "", "millrace_build_info", false, "Always 1. The labels are the version and commit."};
 
-std::vector<Quantile> quantiles_of(const TimeHistogram& times) {
-    return {{"0.50", "50thPercentile", times.quantile_ms(0.5)},   {"0.75", "75thPercentile", times.quantile_ms(0.75)},
-            {"0.95", "95thPercentile", times.quantile_ms(0.95)},  {"0.98", "98thPercentile", times.quantile_ms(0.98)},
-            {"0.99", "99thPercentile", times.quantile_ms(0.99)},
-            {"0.999", "999thPercentile", times.quantile_ms(0.999)}};
-}
-
 void add_requests(MetricPage& page, const std::vector<ShardFacts>& shards) {
     std::map<std::string_view, broker::RequestTimes::Kind> kinds;
     for (const ShardFacts& shard : shards) {
@@ -171,6 +164,13 @@ void add_disks(MetricPage& page, broker::Shard& control) {
 }
 
 }  // namespace
+
+std::vector<Quantile> quantiles_of(const TimeHistogram& times) {
+    return {{"0.50", "50thPercentile", times.quantile_ms(0.5)},   {"0.75", "75thPercentile", times.quantile_ms(0.75)},
+            {"0.95", "95thPercentile", times.quantile_ms(0.95)},  {"0.98", "98thPercentile", times.quantile_ms(0.98)},
+            {"0.99", "99thPercentile", times.quantile_ms(0.99)},
+            {"0.999", "999thPercentile", times.quantile_ms(0.999)}};
+}
 
 void add_node_metrics(MetricPage& page, const MetricSource& source) {
     add_process(page, source.process, source.version);

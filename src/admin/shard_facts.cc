@@ -1,6 +1,7 @@
 // src/admin/shard_facts.cc: what one shard tells for metrics, as values that may travel.
 #include "admin/shard_facts.h"
 
+#include "millrace/broker/log_dirs.h"
 #include "millrace/broker/shards.h"
 #include "millrace/env/clock.h"
 
@@ -24,6 +25,9 @@ ShardFacts facts_of(broker::Shard& shard) {
     facts.parts_at_home = shard.shards().part_counts().at_home;
     facts.parts_away = shard.shards().part_counts().away;
     facts.dedup = shard.dedup_windows().figures();
+    for (const auto& dir : shard.log_dirs().dirs()) {
+        if (dir->online) facts.journals[dir->path] = dir->store->journal_figures();
+    }
     facts.shares = broker::share_figures(shard);
     facts.client_reports = shard.client_telemetry().reports(shard.env().clock.now());
     facts.telemetry = shard.client_telemetry().counts();

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
@@ -11,6 +12,7 @@
 #include "millrace/broker/request_times.h"
 #include "millrace/broker/shard.h"
 #include "millrace/broker/share_figures.h"
+#include "millrace/storage/journal.h"
 #include "millrace/telemetry/client_telemetry.h"
 
 namespace millrace::admin {
@@ -37,6 +39,7 @@ struct ShardFacts {
     uint64_t parts_at_home = 0;
     uint64_t parts_away = 0;
     broker::DedupFiguresByTopic dedup;
+    std::map<std::string, storage::JournalFigures> journals;  // by log directory
     broker::ShareFigures shares;
     telemetry::TelemetryCounts telemetry;
     std::vector<std::shared_ptr<const telemetry::ClientReport>> client_reports;

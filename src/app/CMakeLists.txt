@@ -19,7 +19,7 @@ if(TARGET millrace_app_test)
 endif()
 
 # The program. tools/cli is a library of commands; what runs a node is here.
-add_library(millrace_main OBJECT main.cc dev_cluster.cc dev_signals.cc node_commands.cc node_tls.cc node_tokens.cc
+add_library(millrace_main OBJECT main.cc dev_cluster.cc dev_signals.cc journal_command.cc node_commands.cc node_tls.cc node_tokens.cc
             command_forms.cc process_facts.cc outside_registry.cc run.cc start_checks.cc tier_check.cc)
 millrace_unity(millrace_main)
 target_compile_options(millrace_main PRIVATE -Og)

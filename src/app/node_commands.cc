@@ -22,6 +22,7 @@
 #include "app/dev_features.h"
 #include "app/environment.h"
 #include "app/format.h"
+#include "app/journal_command.h"
 #include "app/node_tls.h"
 #include "app/node_tokens.h"
 #include "app/ready_probe.h"
@@ -563,6 +564,7 @@ void add_node_commands(cli::Command root, Context& context) {
     });
 
     add_storage_commands(root, context);
+    add_journal_commands(root, context);
     add_tier_restore(root.subcommand("tier"), context);
     cli::add_feature_commands(root, context, {release_levels, format::metadata_version_name});
     add_config_file_commands(root, context);

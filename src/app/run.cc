@@ -25,6 +25,7 @@
 #include "app/first_start.h"
 #include "app/format.h"
 #include "app/host_name.h"
+#include "app/journal_command.h"
 #include "app/node_size.h"
 #include "app/node_tls.h"
 #include "app/node_tokens.h"
@@ -144,6 +145,7 @@ std::string fix_for(const Status& status, const config::BrokerConfig& node_confi
     const std::string config = options.config_path.empty() ? "FILE" : options.config_path;
     // An offline metadata log directory is an IoError whose message starts with its cause.
     if (status.message().starts_with("Permission: ")) return fix_for_denied_access(node_config);
+    if (auto fix = fix_for_journal(status, config)) return *std::move(fix);
     switch (status.errc()) {
         case Errc::Busy:
             return "Stop the other process that uses this directory, or give this node its own log.dirs.";

@@ -10,6 +10,7 @@
 
 #include "app/data_directories.h"
 #include "app/first_start.h"
+#include "app/journal_command.h"
 #include "app/outside_registry.h"
 #include "app/tier_store.h"
 #include "millrace/broker/unserved_features.h"
@@ -17,6 +18,7 @@
 #include "millrace/config/logins.h"
 #include "millrace/format/node_identity.h"
 #include "millrace/net/posix_disk.h"
+#include "millrace/storage/journal.h"
 #include "millrace/storage/log_directory.h"
 #include "millrace/transport/kerberos.h"
 #include "millrace/transport/object_transfer.h"
@@ -229,10 +231,14 @@ DirectoryVerdict check_directories(const config::BrokerConfig& config,
         // A directory that cannot be read only goes offline.
         const Status names = storage::check_folder_names(*files, directory);
         if (refusal.ok() && names.errc() == Errc::InvalidInput) refusal = names;
+        const Status guard = storage::check_journal_guard(*files, directory);
+        if (refusal.ok() && guard.errc() == Errc::InvalidInput) refusal = guard;
     }
     return {
         .refusal = refusal,
-        .fix = "Compare the config with what is on disk: millrace storage info -c " + config_path};
+        .fix = fix_for_journal(refusal, config_path)
+                   .value_or("Compare the config with what is on disk: millrace storage info -c " +
+                             config_path)};
 }
 
 }  // namespace millrace::app

@@ -47,7 +47,7 @@ Status DirectoryKeeper::open() {
             // The controller hears of an offline directory by its id.
             dir.id = made.ok() ? *made
                                : ensemble.log_dirs.at(path).directory_id.value_or(kZeroUuid);
-            status = made.status();
+            status = made.ok() ? replay_journals(dir, kept) : made.status();
             kept.online = status.ok();
             if (status.errc() == Errc::Busy || status.errc() == Errc::InvalidInput) return status;
             if (!status.ok()) kept.failure = status.to_string();
@@ -75,6 +75,19 @@ Status DirectoryKeeper::open_one(OpenedDirs::Dir& dir, Kept& kept) {
     // First of all: on a full device the start itself needs it.
     dir.reserve = env_.files.reserve(dir.path);
     MILLRACE_TRY_ASSIGN(kept.directory, storage::LogDirectory::open(env_.files, dir.path));
+    return {};
+}
+
+Status DirectoryKeeper::replay_journals(const OpenedDirs::Dir& dir, Kept& kept) {
+    MILLRACE_TRY_ASSIGN(storage::JournalReplay replay, storage::replay_journals(env_.files, dir.path, dir.id));
+    for (const std::string& damage : replay.damage) {
+        log_error(kLog, "{}; its intact entries were replayed, and other replicas restore what is missing", damage);
+    }
+    if (replay.journals > 0) {
+        log_info(kLog, "{}: replayed {} bytes of {} partitions from the journal", dir.path, replay.bytes,
+                 replay.durable_ends.size());
+    }
+    kept.durable_ends = std::move(replay.durable_ends);
     return {};
 }
 
@@ -367,6 +380,7 @@ void DirectoryKeeper::end_close(size_t dir, int64_t broker_epoch,
     write(CheckpointKind::LogStart, &ClosedDir::log_starts);
     write(CheckpointKind::HighWatermark, &ClosedDir::high_watermarks);
     const std::string& path = opened_.dirs[dir].path;
+    if (status.ok()) status = storage::remove_journals(env_.files, path);
     if (status.ok() && any_damaged) {
         log_warn(kLog, "{}: closed; it has corrupt logs and will be checked again at the next start", path);
         return;

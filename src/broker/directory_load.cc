@@ -113,6 +113,7 @@ Status DirectoryKeeper::begin_load(Loading& loading, size_t dir) {
     MILLRACE_TRY_ASSIGN(DirCheckpoints checkpoints, read_checkpoints(directory));
     MILLRACE_TRY(directory.remove_clean_marker());
     const bool clean = directory.was_clean();
+    const std::map<TopicPartition, Offset> durable_ends = std::exchange(kept_[dir].durable_ends, {});
     std::vector<storage::PartitionFolder> folders = directory.folders();
     // Synced and committed records, of a log that should be here and is in no directory, also not as a deleted one.
     const bool sees_all = topics_.image && std::ranges::all_of(kept_, &Kept::online);
@@ -144,6 +145,7 @@ Status DirectoryKeeper::begin_load(Loading& loading, size_t dir) {
         input.config = topics_.config_for(folder.partition.topic);
         input.clean = clean;
         input.recovery_point = at_or_zero(checkpoints.recovery_points, folder.partition);
+        if (!future) input.durable_below = at_or_zero(durable_ends, folder.partition);
         input.log_start = at_or_zero(checkpoints.log_starts, folder.partition);
         input.high_watermark = at_or_zero(checkpoints.high_watermarks, folder.partition);
         // A log that is compacted no more still has gaps, also above its line: a cleaning may

@@ -53,8 +53,22 @@ void LogDirs::open_store(LogDir& dir) {
         kOpenFilesMin, config_.log_open_files_max / config_.log_dirs.size() / shards_.count());
     options.default_config = std::make_shared<storage::LogConfig>();
     options.on_failure = [this, path = dir.path](const Status& status) { fail(path, status); };
+    if (config_.text("log.journal.enable") == "true") options.journal = journal_options(dir);
     dir.store = std::make_unique<storage::LogStore>(env_, std::move(options));
     measure(dir);
+}
+
+storage::JournalOptions LogDirs::journal_options(const LogDir& dir) const {
+    storage::JournalOptions options;
+    options.shard = here_.value;
+    options.directory_id = dir.id;
+    options.file_bytes =
+        storage::journal_file_bytes(static_cast<uint64_t>(config_.number("log.journal.bytes")), shards_.count());
+    options.bypass_bytes = static_cast<uint64_t>(config_.number("log.journal.bypass.bytes"));
+    options.checkpoint_interval = milliseconds(config_.number("log.journal.checkpoint.ms"));
+    // Other shards may create theirs at the same time.
+    options.has_space = [&dir, bytes = options.file_bytes * shards_.count()] { return dir.space.takes_journals(bytes); };
+    return options;
 }
 
 size_t LogDirs::place_of(const LogDir& dir) const {
@@ -113,6 +127,7 @@ void LogDirs::take_offline(size_t dir, const std::string& reason) {
     LogDir& at = *dirs_[dir];
     if (!std::exchange(at.online, false)) return;
     at.failure = reason;
+    at.store->abandon_journal();
     events_.on_offline(at);
 }
 

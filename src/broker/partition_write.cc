@@ -25,7 +25,7 @@ constexpr Duration kElectionWaitMax = seconds(1);
 // It runs twice for each produce request.
 [[gnu::always_inline]] inline replication::LogProgress progress_of(const storage::Log& log, env::Clock& clock) {
     const storage::WriteState state = log.write_state(clock.wall());
-    return {state.end, state.written_end, state.recovery_point, state.deferred_bytes, state.is_writing, state.flush_due};
+    return {state.end, state.written_end, state.durable_end, state.deferred_bytes, state.is_writing, state.flush_due};
 }
 }  // namespace
 
@@ -177,7 +177,7 @@ void Partition::write_deferred() {
 
 void Partition::begin_sync() {
     log_->restart_flush_interval(host_.clock.wall());
-    log_->flush_async([this, alive = alive_.watch()](const Status& status) {
+    log_->make_durable([this, alive = alive_.watch()](const Status& status) {
         if (!alive) return;
         status.ok() ? tell_order(&WriteOrder::on_sync_ended) : fail(status);
     });

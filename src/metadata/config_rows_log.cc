@@ -110,6 +110,16 @@ const ConfigKey kLogKeys[] = {
      "Maximum size of a segment's index file. Default for the topic config segment.index.bytes."},
     {"log.initial.task.delay.ms", kLong, "30000", at_least(0), kLow, kReadOnly, kWorks,
      "Delay after start-up before the first retention, flush and checkpoint tasks run.", "", true},
+    {"log.journal.bypass.bytes", kInt, "32768", between(0, 524288), kLow, kReadOnly, kWorks,
+     "Millrace only. A partition with more bytes to sync flushes its own file instead of using the journal.", "", true},
+    {"log.journal.bytes", kLong, "268435456", between(65536, 17179869184.0), kLow, kReadOnly, kWorks,
+     "Millrace only. Size of the journals in each log directory. The shards divide it, and each gets at least 8 MiB of "
+     "it. A larger value means fewer flushes, and a longer start after a crash.", "", true},
+    {"log.journal.checkpoint.ms", kInt, "30000", at_least(1), kLow, kReadOnly, kWorks,
+     "Millrace only. Time after which records in the journal are also flushed in their segments.", "", true},
+    {"log.journal.enable", kBoolean, "true", any(), kMedium, kReadOnly, kWorks,
+     "Millrace only. Whether the syncs of flush.messages and flush.ms use a journal, which syncs the small appends of "
+     "many partitions in one write. It is created only when a topic asks for syncs.", "", true},
     {"log.local.retention.bytes", kLong, "-2", at_least(-2), kMedium, kClusterWide, kWorks,
      "Size to which a tiered partition's local log is cut. Only uploaded segments are deleted. "
      "-2 uses the total retention size."},

@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <sys/statvfs.h>
 #include <sys/uio.h>
 #include <unistd.h>
@@ -34,6 +35,9 @@ constexpr time_t kWriterSeconds = 60;
 constexpr size_t kPartsMax = 64;  // iovecs of one pwritev
 /// Times that one write takes from the reserve: neighbours may be quicker.
 constexpr int kReserveTriesMax = 8;
+/// statfs types of Btrfs, ZFS, bcachefs, F2FS and NILFS, which write elsewhere, and of tmpfs and ramfs.
+constexpr std::array<uint32_t, 7> kNeverOverwritingTypes{0x9123683E, 0x2FC12FC1, 0xCA451A4E, 0xF2F52010,
+                                                         0x3434,     0x01021994, 0x858458F6};
 
 Errc errc_of(int error) {
     switch (error) {
@@ -234,6 +238,42 @@ class PosixFile final : public env::File {
         return write;
     }
 
+    Status write_durably(uint64_t offset, ByteView bytes) override {
+        if (direct_ == Direct::Untried) {
+            direct_ = ::fcntl(fd_.get(), F_SETFL, O_DIRECT) == 0 ? Direct::On : Direct::Refused;
+        }
+        while (direct_ == Direct::On && !bytes.empty()) {
+            const iovec vector{const_cast<uint8_t*>(bytes.data), bytes.size};
+            const ssize_t n = ::pwritev2(fd_.get(), &vector, 1, static_cast<off_t>(offset), RWF_DSYNC);
+            if (n >= 0) {
+                offset += static_cast<uint64_t>(n);
+                bytes = bytes.from(static_cast<size_t>(n));
+            } else if (errno == EINVAL || errno == EOPNOTSUPP || errno == ENOSYS) {  // nothing was tried
+                direct_ = Direct::Refused;
+                if (::fcntl(fd_.get(), F_SETFL, 0) != 0) return failure("write", path_, errno);
+            } else if (errno != EINTR) {
+                return failure("write", path_, errno);
+            }
+        }
+        if (bytes.empty()) return {};
+        MILLRACE_TRY(write_with(offset, {&bytes, 1}, 0));
+        // Only a write that finds no space may be taken for harmless.
+        const Status synced = sync();
+        return synced.ok() ? synced : Status(Errc::IoError, synced.message());
+    }
+
+    std::shared_ptr<env::PendingWrite> write_durably_async(uint64_t offset, Buffer bytes,
+                                                           MoveFunction<void()> done) override {
+        MILLRACE_ASSERT(syncs_ != nullptr, "a thread to write");
+        auto write = std::make_shared<PosixWrite>([file = weak_self_.lock(), offset, kept = std::move(bytes)] {
+            return file->write_durably(offset, kept);
+        });
+        // It makes no page dirty, so the kernel does not hold it back.
+        syncs_->write(device_->number, 0, [write] { return write->finish(); },
+                      [after = std::move(done)](const Status&) mutable { after(); });
+        return write;
+    }
+
     Status truncate(uint64_t size) override {
         int result = 0;
         do {
@@ -349,7 +389,10 @@ class PosixFile final : public env::File {
         if (full.size() > 0) keeper_->on_written({path_, pages_, full});
     }
 
+    enum class Direct : uint8_t { Untried, On, Refused };
+
     Descriptor fd_;
+    Direct direct_ = Direct::Untried;  // of write_durably
     std::string path_;
     SyncPool* syncs_;
     std::shared_ptr<SpaceReserves> reserves_;
@@ -499,9 +542,13 @@ class PosixFileSystem final : public env::FileSystem {
 
     Result<env::SpaceInfo> space(const std::string& path) override {
         struct statvfs info {};
-        if (::statvfs(path.c_str(), &info) != 0) return failure("get the free space of", path, errno);
+        struct statfs kind {};
+        if (::statvfs(path.c_str(), &info) != 0 || ::statfs(path.c_str(), &kind) != 0) {
+            return failure("get the free space of", path, errno);
+        }
         return env::SpaceInfo{uint64_t{info.f_blocks} * info.f_frsize,
-                              uint64_t{info.f_bavail} * info.f_frsize, info.f_files, info.f_favail};
+                              uint64_t{info.f_bavail} * info.f_frsize, info.f_files, info.f_favail,
+                              std::ranges::count(kNeverOverwritingTypes, static_cast<uint32_t>(kind.f_type)) == 0};
     }
 
     std::unique_ptr<env::SpaceReserve> reserve(const std::string& directory) override {

@@ -149,6 +149,7 @@ Status LogCompaction::Inner::swap_files(Log::State& log, size_t at) {
     const SegmentGroup& run = groups[group];
     const size_t count = run.last - run.first;
     const Offset base = cleaned->base();
+    MILLRACE_TRY(log.leave_journal_before_replacing(log.segments[at + count]->base()));
     const auto path = [&](SegmentFile file, FileStage stage) {
         return join_path(log.home.directory, segment_file_name(base, file, stage));
     };

@@ -122,6 +122,7 @@ const LogConfig& Log::config() const { return *state_->config; }
 Offset Log::log_start_offset() const { return state_->log_start; }
 Offset Log::log_end_offset() const { return state_->log_end; }
 Offset Log::recovery_point() const { return state_->recovery_point; }
+Offset Log::durable_end() const { return state_->durable_end(); }
 Offset Log::high_watermark() const { return state_->high_watermark; }
 void Log::set_high_watermark(Offset offset) { state_->update_high_watermark(offset); }
 Offset Log::last_stable_offset() const { return state_->stable_offset(); }

@@ -3,6 +3,7 @@
 
 #include <fmt/core.h>
 
+#include "millrace/storage/journal.h"
 #include "storage/checkpoint_file.h"
 #include "storage/file_names.h"
 
@@ -37,7 +38,7 @@ Result<std::vector<PartitionFolder>> partition_folders(env::FileSystem& files, c
     std::vector<PartitionFolder> folders;
     for (const env::DirectoryEntry& entry : entries) {
         if (!entry.is_directory || entry.name == kMetadataFolder ||
-            entry.name == kRemoteIndexFolder) {
+            entry.name == kRemoteIndexFolder || entry.name == kJournalGuard) {
             continue;
         }
         auto folder = parse_partition_folder(entry.name);

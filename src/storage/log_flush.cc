@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "storage/file_names.h"
+#include "storage/journal_writer.h"
 #include "storage/log_state.h"
 
 namespace millrace::storage {
@@ -37,6 +38,8 @@ Result<FlushWork> Log::State::plan_flush(bool closing) {
     FlushWork work;
     work.files = home.files;
     work.target = written_end();
+    work.target_base = active().base();
+    work.target_position = written_position();
     work.generation = generation;
     work.dirty_serial = dirty_serial;
     size_t first = segments.size() - 1;
@@ -94,6 +97,12 @@ Status Log::State::flushed(const FlushWork& work) {
     MILLRACE_ASSERT(work.target <= log_end, "without truncation the log only grows");
     if (work.target == log_end) active().note_log_synced();
     recovery_point = std::max(recovery_point, work.target);
+    if (work.target_base == active().base() &&
+        (journaled.covered_base != work.target_base || journaled.covered_position < work.target_position)) {
+        journaled.covered_base = work.target_base;
+        journaled.covered_position = work.target_position;
+    }
+    if (journaled.chain != 0) journal->on_flushed(*this);
     return recovery_point >= stale_recovery_point ? forget_lowered_point() : Status{};
 }
 
@@ -106,8 +115,26 @@ Status Log::State::sync_last_snapshot() const {
     return work.run();
 }
 
-void Log::flush_async(MoveFunction<void(Status)> done) {
+void Log::make_durable(MoveFunction<void(Status)> done) {
     State& s = *state_;
+    if (s.failed || s.journal == nullptr || !s.journal->add(s, done)) s.flush_async(std::move(done));
+}
+
+Status Log::State::leave_journal_before_cut(Offset from) {
+    if (from >= journaled.end) return {};
+    MILLRACE_TRY(journal->release(*this, kOffsetMax));
+    journaled = {};
+    return {};
+}
+
+Status Log::State::leave_journal_before_replacing(Offset bases_below) {
+    return journaled.end == Offset(0) ? Status{} : journal->release(*this, bases_below);
+}
+
+void Log::flush_async(MoveFunction<void(Status)> done) { state_->flush_async(std::move(done)); }
+
+void Log::State::flush_async(MoveFunction<void(Status)> done) {
+    State& s = *this;
     if (s.failed) return done(s.dead());
     Result<FlushWork> plan = s.plan_flush(false);
     if (!plan.ok()) return done(s.fail(plan.status()));
@@ -149,19 +176,24 @@ void Log::State::flush_in_background() {
 Status Log::flush_blocking() {
     State& s = *state_;
     MILLRACE_TRY(s.ready());
-    Result<FlushWork> work = s.plan_flush(false);
+    return s.flush_now();
+}
+
+Status Log::State::flush_now() {
+    MILLRACE_TRY(alive());
+    Result<FlushWork> work = plan_flush(false);
     Status status = work.ok() ? work->run() : work.status();
-    if (status.ok()) status = s.flushed(*work);
-    return status.ok() ? status : s.fail(std::move(status));
+    if (status.ok()) status = flushed(*work);
+    return status.ok() ? status : fail(std::move(status));
 }
 
 WriteState Log::write_state(WallMs now) const {
     const State& s = *state_;
-    const int64_t unflushed = s.written_end() - s.recovery_point;
+    const int64_t unflushed = s.written_end() - s.durable_end();
     const bool due = unflushed >= s.config->flush_messages ||
                      (s.config->flush_ms < LogConfig::kForever &&
                       now.value - s.last_flush.value >= s.config->flush_ms);
-    return {s.log_end, s.written_end(), s.recovery_point, s.home.unwritten.bytes(),
+    return {s.log_end, s.written_end(), s.durable_end(), s.home.unwritten.bytes(),
             s.home.unwritten.is_being_written(), due && unflushed > 0};
 }
 

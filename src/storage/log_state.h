@@ -1,6 +1,7 @@
 // src/storage/log_state.h: what a Log is made of; shared by the files that implement it.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <memory>
 #include <optional>
@@ -16,6 +17,8 @@
 #include "storage/tier_mark.h"
 
 namespace millrace::storage {
+
+class JournalWriter;
 
 /// What a log needs from its store. Absent while a load job works on it.
 class LogKeeper {
@@ -34,6 +37,8 @@ struct FlushWork {
     std::vector<std::string> paths;        // opened, synced, closed
     std::vector<std::string> directories;  // after the files
     Offset target;                         // the recovery point when it succeeded
+    Offset target_base;                    // of the segment that was active
+    uint64_t target_position = 0;          // in that segment
     uint32_t generation = 0;
     uint32_t dirty_serial = 0;
     std::vector<Offset> sealed;            // bases of sealed segments it covers
@@ -62,6 +67,7 @@ struct Log::State {
     FileHome home;
     env::Background* background = nullptr;
     LogKeeper* keeper = nullptr;
+    JournalWriter* journal = nullptr;  // null: its store has none
     Rng rng;
 
     std::vector<std::unique_ptr<Segment>> segments;  // by base; the last is the active one
@@ -125,6 +131,16 @@ struct Log::State {
     std::vector<CleanedSegment> cleaned_segments;  // from the same file, while the log is loaded
     /// Lowest log end that a truncation left since the cleaner asked last.
     std::optional<Offset> lowest_truncation;
+    /// What the store's journal has of this log (journal_writer.h).
+    struct Journaled {
+        int64_t chain = 0;      // 0: none that is live
+        Offset end{0};          // of its entries
+        Offset durable_end{0};  // of those in completed groups
+        /// The bytes of that segment before this position are synced, or in entries.
+        Offset covered_base = kNoOffset;
+        uint64_t covered_position = 0;
+    };
+    Journaled journaled;
     std::shared_ptr<State*> token;  // what a flush under way holds; emptied by the destructor
 
     Segment& active() { return *segments.back(); }
@@ -138,6 +154,10 @@ struct Log::State {
     /// Fails when the log is dead; else what was deferred is in the file afterwards. May wait for the device.
     Status ready();
     Offset written_end() const { return home.unwritten.empty() ? log_end : home.unwritten.begin().offset; }
+    uint64_t written_position() const {
+        return home.unwritten.empty() ? active().size_bytes() : home.unwritten.begin().position;
+    }
+    Offset durable_end() const { return std::max(recovery_point, journaled.durable_end); }
     template <class T>
     Result<T> settle(Result<T> result) {
         if (!result.ok()) return fail(result.status());
@@ -258,6 +278,12 @@ struct Log::State {
     // log_flush.cc
     Result<FlushWork> plan_flush(bool closing);
     Status flushed(const FlushWork& work);
+    void flush_async(MoveFunction<void(Status)> done);
+    /// Of what is written. Waits for the device.
+    Status flush_now();
+    /// Both keep a replay from writing to bytes that are about to change, and may wait for the device.
+    Status leave_journal_before_cut(Offset from);
+    Status leave_journal_before_replacing(Offset bases_below);
     /// Clean stop: writes what is in memory only; what must be synced then, if anything.
     Result<std::optional<FlushWork>> begin_close(WallMs now);
     Status end_close(const std::optional<FlushWork>& work, Status synced);

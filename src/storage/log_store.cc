@@ -8,6 +8,7 @@
 #include "millrace/base/log.h"
 #include "millrace/env/background.h"
 #include "millrace/env/clock.h"
+#include "storage/journal_writer.h"
 #include "storage/log_load.h"
 
 namespace millrace::storage {
@@ -59,7 +60,11 @@ struct LogStore::Inner final : LogKeeper {
     Inner(const env::Env& env_in, Options options_in)
         : env(env_in), options(std::move(options_in)),
           cache(options.open_files_max, [this](const Status& lost) { fail_later(lost); }),
-          rng(env_in.seed) {}
+          rng(env_in.seed) {
+        if (!options.journal) return;
+        journal = std::make_unique<JournalWriter>(env, options.path, *std::exchange(options.journal, std::nullopt),
+                                                  [this](const Status& failure) { fail_later(failure); });
+    }
 
     void remove_later(std::vector<std::string> paths, int64_t delay_ms) override {
         if (paths.empty()) return;
@@ -126,6 +131,7 @@ struct LogStore::Inner final : LogKeeper {
     Options options;
     FileCache cache;
     Rng rng;
+    std::unique_ptr<JournalWriter> journal;  // may be null
     Logs logs;
     Logs futures;  // of partitions whose logs are in other directories
     std::multimap<Instant, Removal> pending;
@@ -154,6 +160,7 @@ Log* LogStore::Inner::take_in(Logs& where, std::unique_ptr<Log> log) {
     state.home.cache = &cache;
     state.background = &env.background;
     state.keeper = this;
+    state.journal = journal.get();
     const auto [at, added] = where.emplace(log->partition(), std::move(log));
     MILLRACE_ASSERT(added, "one log per partition");
     return at->second.get();
@@ -171,7 +178,11 @@ Status LogStore::Inner::move_away(Logs& from, const TopicPartition& partition,
     MILLRACE_ASSERT(at != from.end(), "only a log of this store is moved away");
     const std::string folder = at->second->directory();
     moved = join_path(options.path, new_folder_name(partition, kind));
-    for (const auto& segment : at->second->state().segments) segment->close_files();
+    Log::State& state = at->second->state();
+    // A stray folder is kept, so it needs the records that only the journal has synced.
+    if (kind == PartitionFolderKind::Stray && state.recovery_point < state.journaled.end) MILLRACE_TRY(state.flush_now());
+    if (journal) journal->on_departure(state);
+    for (const auto& segment : state.segments) segment->close_files();
     from.erase(at);
     return env.files.rename(folder, moved);
 }
@@ -193,6 +204,7 @@ Result<Log*> LogStore::Inner::make(Logs& where, const TopicPartition& partition,
     if (there || logs.contains(partition) || futures.contains(partition)) {
         return Status(Errc::AlreadyExists, folder + ": already exists");
     }
+    if (journal && &where == &logs) MILLRACE_TRY(journal->on_arrival(partition, topic_id));
     Result<std::unique_ptr<Log>> log = make_folder(partition, folder, topic_id, std::move(config), now);
     if (log.ok()) return take_in(where, std::move(log).value());
     if (log.status().errc() == Errc::NoSpace) MILLRACE_TRY(remove_folder(env.files, folder));
@@ -292,6 +304,11 @@ Result<Log*> LogStore::promote_future(const TopicPartition& partition) {
     inner.logs.insert(std::move(node));
     const std::string folder = join_path(inner.options.path, partition.to_string());
     MILLRACE_TRY(log->state().ready());
+    if (inner.journal) {
+        if (Status status = inner.journal->on_arrival(partition, state.topic_id); !status.ok()) {
+            return state.fail(std::move(status));
+        }
+    }
     // Its open files go with the folder: they may hold bytes that no sync has answered for yet.
     ++state.generation;  // a flush under way looks for its files under the old name
     state.folder_new = true;
@@ -373,6 +390,14 @@ uint64_t LogStore::size_bytes() const {
     return total;
 }
 
+JournalFigures LogStore::journal_figures() const {
+    return inner_->journal ? inner_->journal->figures() : JournalFigures{};
+}
+
+void LogStore::abandon_journal() {
+    if (inner_->journal) inner_->journal->abandon({Errc::IoError, inner_->options.path + " is offline"});
+}
+
 Instant LogStore::wake_at() const {
     return inner_->pending.empty() ? Instant::never() : inner_->pending.begin()->first;
 }
@@ -442,7 +467,11 @@ void LogStore::close_all_async(WallMs now, size_t parallel, MoveFunction<void(St
     closing->parallel = parallel;
     closing->now = now;
     closing->done = std::move(done);
-    inner_->close_more(closing);
+    if (!inner_->journal) return inner_->close_more(closing);
+    inner_->journal->finish([inner = inner_.get(), closing](Status status) {
+        closing->note(std::move(status));
+        inner->close_more(closing);
+    });
 }
 
 }  // namespace millrace::storage

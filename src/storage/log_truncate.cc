@@ -30,6 +30,7 @@ Result<bool> Log::State::truncate(Offset offset, WallMs now) {
         MILLRACE_TRY(truncate_fully(config->tiered ? std::min(offset, log_start) : offset, now));
         return true;
     }
+    MILLRACE_TRY(leave_journal_before_cut(offset));
     const size_t index = segment_index(offset);
     MILLRACE_TRY_ASSIGN(const auto cut, segments[index]->find(offset));
     const Offset end = cut ? std::min(offset, cut->base_offset) : offset;
@@ -60,6 +61,7 @@ Result<bool> Log::State::truncate(Offset offset, WallMs now) {
 Status Log::State::truncate_fully(Offset offset, WallMs now) {
     log_info(kChannel, "{}: deleting all records; the log now starts at offset {}", partition.to_string(),
              offset.value);
+    MILLRACE_TRY(leave_journal_before_cut(Offset(0)));
     MILLRACE_TRY(lower_recovery_point(Offset(0)));
     MILLRACE_TRY(lower_gaps_below(Offset(0)));
     note_truncation(offset);
@@ -88,6 +90,7 @@ Status Log::State::truncate_fully(Offset offset, WallMs now) {
 
 void Log::State::note_truncation(Offset end) {
     ++generation;
+    journaled.covered_base = kNoOffset;
     forget_positions();
     lowest_truncation = std::min(lowest_truncation.value_or(end), end);
     epochs_kept_below = Offset(0);

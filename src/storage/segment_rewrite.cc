@@ -327,6 +327,7 @@ Status Rewrite::install() {
 }
 
 Status Rewrite::replace(Log::State& log, size_t index) {
+    MILLRACE_TRY(log.leave_journal_before_replacing(offsets_.begin + 1));
     LogDamage damage = log.known_damage();
     lost_.remove(patch_.range);
     for (const OffsetRange& range : lost_.all())
@@ -392,6 +393,7 @@ Result<size_t> make_room(Log& log, const OffsetRange& range, WallMs now) {
     Log::State& s = log.state();
     if (range.begin < s.segments.front()->base()) {
         // The batch that contains the log start begins before the empty segment that stood for it.
+        MILLRACE_TRY(s.leave_journal_before_replacing(s.active().base()));
         MILLRACE_TRY(insert_segment(s, 0, range.begin, now));
         MILLRACE_TRY(s.delete_segments(1, 1, true));
     }

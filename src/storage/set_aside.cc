@@ -81,6 +81,7 @@ Status truncate_and_set_aside(Log& log, Offset offset, uint64_t copy_bytes_max, 
     Log::State& s = log.state();
     const auto run = [&]() -> Status {
         MILLRACE_TRY(s.write_or_drop(now));
+        MILLRACE_TRY(s.leave_journal_before_cut(offset));
         MILLRACE_TRY(copy_tail_aside(s, offset, copy_bytes_max, now));
         // First, or a crash would leave a log that ends below its recovery point.
         MILLRACE_TRY(s.lower_recovery_point(offset));

@@ -9,6 +9,7 @@ dev bench --earlier FILE   with a third broker: the binary of another build
 dev bench guard FILE       this build against that binary, without Kafka; exit 1 on a loss
 dev bench mirror [PART]    mirrors; the parts are copy, lag, failover and idle
 dev bench keyed [PART]     tables with current rows; the parts are stream, size, huge and days
+dev bench sync [PART]      topics with flush.messages=1; takes --earlier
 dev bench damage FILE      the cost of the checks for damage, beside a binary without them"""
 
 import argparse
@@ -38,6 +39,7 @@ import bench_scale  # noqa: E402
 import bench_security  # noqa: E402
 import bench_setup  # noqa: E402
 import bench_share  # noqa: E402
+import bench_sync  # noqa: E402
 import bench_tables  # noqa: E402
 import bench_tiered  # noqa: E402
 import bench_yield  # noqa: E402
@@ -80,7 +82,7 @@ MODULES = {
 SECTIONS = {name: section for section, module in MODULES.items() for name in module.ROWS}
 TEXTS = {name: text for module in MODULES.values() for name, text in module.ROWS.items()}
 # An earlier build takes part in these.
-COMPARED = (*bench_guard.ROWS, "sustained", "cold-paced", "pipeline", "damage", "lz4", "zstd", "tls-16k")
+COMPARED = (*bench_guard.ROWS, "sustained", "cold-paced", "pipeline", "damage", "lz4", "zstd", "tls-16k", "sync")
 
 
 def cpu_seconds(pid):
@@ -318,7 +320,7 @@ def parse_options():
     parser.add_argument("--list", action="store_true")
     options = parser.parse_intermixed_args()
     options.guard = options.names[:1] in (["guard"], ["damage"])
-    options.suite = {"mirror": bench_mirror, "keyed": bench_keyed}.get("".join(options.names[:1]))
+    options.suite = {"mirror": bench_mirror, "keyed": bench_keyed, "sync": bench_sync}.get("".join(options.names[:1]))
     known = (options.names[0], *options.suite.PARTS) if options.suite else TEXTS
     if options.guard:
         if len(options.names) != 2:
@@ -352,7 +354,7 @@ def main():
     if options.list:
         print("\n".join(f"{name:15} {text}" for name, text in TEXTS.items()))
         return
-    with_kafka = not options.guard and not options.suite
+    with_kafka = not options.guard and options.suite in (None, bench_sync)
     bench = Bench(options, ["kafka"] * with_kafka + ["millrace"] + ["earlier"] * bool(options.earlier))
     try:
         if options.suite:

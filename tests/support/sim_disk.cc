@@ -167,6 +167,25 @@ class SimFile final : public env::File, public std::enable_shared_from_this<SimF
     bool write_may_wait() override { return disk_.slow_ && disk_.slow_(path_); }
     std::shared_ptr<env::PendingWrite> write_async(uint64_t offset, std::vector<Buffer> parts,
                                                    MoveFunction<void()> done) override;
+    Status write_durably(uint64_t offset, ByteView bytes) override {
+        MILLRACE_TRY(begin_durable_write(offset, bytes));
+        return sync();
+    }
+    /// Until the sync that follows, a crash may tear it.
+    Status begin_durable_write(uint64_t offset, ByteView bytes) {
+        MILLRACE_ASSERT(offset % env::kDurableWriteAlignment == 0 && bytes.size % env::kDurableWriteAlignment == 0 &&
+                            reinterpret_cast<uintptr_t>(bytes.data) % env::kDurableWriteAlignment == 0,
+                        "a direct write is aligned");
+        const bool is_filling = offset == node_->size && !bytes.empty() && bytes[0] == 0 &&
+                                bytes.sub(0, bytes.size - 1) == bytes.from(1);
+        if (is_filling) return append_zeros(bytes.size / SimDisk::kPageBytes);
+        if (!disk_.durable_write_filter_) return write_now(offset, bytes, false);
+        std::string changed(bytes.text());
+        disk_.durable_write_filter_(changed);
+        return write_now(offset, ByteView(changed), false);
+    }
+    std::shared_ptr<env::PendingWrite> write_durably_async(uint64_t offset, Buffer bytes,
+                                                           MoveFunction<void()> done) override;
     Status truncate(uint64_t size) override {
         if (auto status = trouble(DiskOp::Truncate, true)) return *status;
         cut(size);
@@ -203,6 +222,20 @@ class SimFile final : public env::File, public std::enable_shared_from_this<SimF
     }
 
   private:
+    /// They count as used, and share their memory.
+    Status append_zeros(size_t pages) {
+        static const auto* const zeros = new PagePtr(std::make_shared<Page>());
+        if (auto status = trouble(DiskOp::Write, true)) return *status;
+        for (size_t i = 0; i < pages; ++i) {
+            if (disk_.pages_left() == 0) return failure(Errc::NoSpace, "write", path_);
+            ++disk_.used_pages_;
+            const auto index = static_cast<size_t>(node_->size / SimDisk::kPageBytes);
+            set_page(node_->pages, index, *zeros);
+            node_->dirty.insert(index);
+            node_->size += SimDisk::kPageBytes;
+        }
+        return {};
+    }
     void sync_late(MoveFunction<void(Status)> done) {
         disk_.post([node = node_, image = image_of(*node_), disk = &disk_, incarnation = incarnation_,
                     done = std::move(done)]() mutable {
@@ -336,6 +369,31 @@ std::shared_ptr<env::PendingWrite> SimFile::write_async(uint64_t offset, std::ve
     disk_.post([write, disk = &disk_, incarnation = incarnation_, done = std::move(done)]() mutable {
         if (disk->incarnation_ != incarnation) return;
         write->end(*disk, write);
+        done();
+    });
+    return write;
+}
+
+/// The bytes are written at its beginning, and synced at its end.
+class SimDurableWrite final : public env::PendingWrite {
+  public:
+    SimDurableWrite(std::shared_ptr<SimFile> file, Status written) : file_(std::move(file)), outcome_(std::move(written)) {}
+    Status finish() override {
+        if (const auto file = std::exchange(file_, nullptr); file && outcome_.ok()) outcome_ = file->sync();
+        return outcome_;
+    }
+
+  private:
+    std::shared_ptr<SimFile> file_;
+    Status outcome_;
+};
+
+std::shared_ptr<env::PendingWrite> SimFile::write_durably_async(uint64_t offset, Buffer bytes,
+                                                                MoveFunction<void()> done) {
+    auto write = std::make_shared<SimDurableWrite>(shared_from_this(), begin_durable_write(offset, bytes));
+    disk_.post([write, disk = &disk_, incarnation = incarnation_, done = std::move(done)]() mutable {
+        if (disk->incarnation_ != incarnation) return;
+        static_cast<void>(write->finish());  // its owner asks again
         done();
     });
     return write;

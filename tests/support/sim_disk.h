@@ -126,6 +126,8 @@ class SimDisk final : public env::FileSystem {
     void lie_about_writes() { write_lie_ = true; }
     /// Likewise: sync_async of a log says that it is done, and takes effect a little later.
     void sync_after_reporting() { syncs_late_ = true; }
+    /// Likewise: `filter` may change the bytes of each write_durably.
+    void filter_durable_writes(MoveFunction<void(std::string&)> filter) { durable_write_filter_ = std::move(filter); }
     /// Changes one bit of the file, in both images.
     void flip_bit(const std::string& path, uint64_t byte, int bit);
     /// The file is not in memory until it has been loaded so often.
@@ -181,6 +183,7 @@ class SimDisk final : public env::FileSystem {
     std::optional<std::pair<uint64_t, Errc>> fail_at_;
     Hook hook_;
     std::string sync_lie_;
+    MoveFunction<void(std::string&)> durable_write_filter_;
     MoveFunction<void(MoveFunction<void()>)> post_;
     MoveFunction<WallMs()> wall_;
     MoveFunction<bool()> cold_;

@@ -410,6 +410,9 @@ constexpr Row kRows[] = {
     {"feature upgrade",
      "millrace feature upgrade --dry-run\n"
      "millrace feature upgrade -r 4.4"},
+    {"journal replay",
+     "millrace journal replay -c server.properties\n"
+     "millrace journal replay -c server.properties --discard --yes"},
     {"storage format",
      "millrace storage format -t MkU3OEVBNTcwNTJENDM2Qg -s -c server.properties\n"
      "millrace storage format -t MkU3OEVBNTcwNTJENDM2Qg -N -c server.properties"},

@@ -35,7 +35,7 @@ class DirectoryKeeper {
     DirectoryKeeper(const DirectoryKeeper&) = delete;
     DirectoryKeeper& operator=(const DirectoryKeeper&) = delete;
 
-    /// Locks and scans every directory and reads its meta.properties. Blocking.
+    /// Locks and scans every directory, reads its meta.properties and replays its journals. Blocking.
     Status open();
     const OpenedDirs& opened() const { return opened_; }
     const std::string& cluster_id() const { return opened_.cluster_id; }
@@ -84,6 +84,7 @@ class DirectoryKeeper {
         std::unique_ptr<storage::LogDirectory> directory;  // null when it could not be opened
         bool online = false;
         std::string failure;
+        std::map<TopicPartition, Offset> durable_ends;  // by its journals, until the load
     };
     struct Loading;
     using Lines = std::vector<storage::CheckpointEntry>;
@@ -95,6 +96,7 @@ class DirectoryKeeper {
     };
 
     Status open_one(OpenedDirs::Dir& dir, Kept& kept);
+    Status replay_journals(const OpenedDirs::Dir& dir, Kept& kept);
     std::vector<Uuid> ids(bool online) const;
     void end_without(size_t dir, const Status& cause);
     Status begin_load(Loading& loading, size_t dir);

@@ -145,6 +145,7 @@ class LogDirs {
 
   private:
     void open_store(LogDir& dir);
+    storage::JournalOptions journal_options(const LogDir& dir) const;
     void request_line_removal();
     void keep_reserve(LogDir& dir);
     void tell_space(size_t dir);

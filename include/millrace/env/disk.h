@@ -32,6 +32,9 @@ enum class OpenMode {
     CreateNew,      // AlreadyExists when present; read and write
 };
 
+/// Of the position, size and memory of File::write_durably.
+inline constexpr size_t kDurableWriteAlignment = 4096;
+
 /// A write beside the shard. It goes on when nobody holds this.
 class PendingWrite {
   public:
@@ -58,6 +61,12 @@ class File : public FileSource {
     /// nothing else may change the file. It takes nothing of a SpaceReserve: many may be under way.
     virtual std::shared_ptr<PendingWrite> write_async(uint64_t offset, std::vector<Buffer> parts,
                                                       MoveFunction<void()> done) = 0;
+    /// write_at and sync in one step, past the page cache where that is possible. It takes nothing of a
+    /// SpaceReserve. Blocking. REQUIRES: kDurableWriteAlignment, and the file is used for nothing else.
+    virtual Status write_durably(uint64_t offset, ByteView bytes) = 0;
+    /// The same without blocking, as write_async.
+    virtual std::shared_ptr<PendingWrite> write_durably_async(uint64_t offset, Buffer bytes,
+                                                              MoveFunction<void()> done) = 0;
     virtual Status truncate(uint64_t size) = 0;
     /// Makes the contents durable (fdatasync). Blocking.
     virtual Status sync() = 0;
@@ -87,6 +96,8 @@ struct SpaceInfo {
     uint64_t usable_bytes = 0;
     uint64_t total_files = 0;  // inodes; 0 where the file system has no fixed number
     uint64_t usable_files = 0;
+    /// Overwriting a file's bytes reaches a device and needs no space: no copy-on-write, and not only memory.
+    bool overwrites_on_device = true;
 };
 
 /// What a SpaceReserve gave to operations and could not get back. It shows limits that SpaceInfo does not.

@@ -58,6 +58,10 @@ class FreeSpace {
     bool runs_short() const {
         return state_ != State::Open || space_.usable_bytes < limits_.resume_bytes + limits_.records_bytes;
     }
+    /// Journals of this size would leave as much again above the thresholds, and are of use on this file system.
+    bool takes_journals(uint64_t bytes) const {
+        return !runs_short() && space_.overwrites_on_device && space_.usable_bytes - limits_.resume_bytes >= 2 * bytes;
+    }
     State state() const { return state_; }
     const SpaceLimits& limits() const { return limits_; }
     const env::SpaceInfo& measured() const { return space_; }

@@ -25,7 +25,7 @@ namespace millrace::storage {
 struct WriteState {
     Offset end;
     Offset written_end;
-    Offset recovery_point;
+    Offset durable_end;
     size_t deferred_bytes = 0;
     bool is_writing = false;
     bool flush_due = false;  // flush.messages or flush.ms ask for a flush of what is written
@@ -77,7 +77,9 @@ class Log {
     Offset log_start_offset() const;
     Offset log_end_offset() const;  // exclusive: offset of the next record
     Offset written_end_offset() const;  // the same without what is deferred
-    Offset recovery_point() const;  // everything below is on stable storage
+    Offset recovery_point() const;  // everything below is synced in the log's own files
+    /// Everything below survives a crash, perhaps only in a journal. Recovery point <= durable end <= written end.
+    Offset durable_end() const;
     Offset high_watermark() const;
     /// The partition's replication machine tells its watermark; it bounds LSO, retention and
     /// DeleteRecords. Values outside [log start, log end] are clamped.
@@ -207,7 +209,9 @@ class Log {
     /// Syncs up to the present written end; `done` runs on this shard with the recovery point moved,
     /// inside this call when nothing is to be done. Cancelled: the log was closed meanwhile.
     void flush_async(MoveFunction<void(Status)> done);
-    /// The same, waiting for the device. For stop and tools.
+    /// Raises the durable end to the present written end: through the store's journal, or else as flush_async.
+    void make_durable(MoveFunction<void(Status)> done);
+    /// flush_async, waiting for the device. For stop and tools.
     Status flush_blocking();
     WriteState write_state(WallMs now) const;
     /// flush.ms counts from now.

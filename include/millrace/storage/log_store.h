@@ -11,6 +11,7 @@
 #include "millrace/base/rng.h"
 #include "millrace/base/time.h"
 #include "millrace/env/env.h"
+#include "millrace/storage/journal.h"
 #include "millrace/storage/log.h"
 #include "millrace/storage/log_directory.h"
 
@@ -96,6 +97,7 @@ class LogStore {
         size_t open_files_max = 4'000;  // of this store; the least recently used are closed
         std::shared_ptr<const LogConfig> default_config;
         MoveFunction<void(Status)> on_failure;
+        std::optional<JournalOptions> journal{};  // nothing: Log::make_durable always flushes
     };
     LogStore(const env::Env& env, Options options);
     ~LogStore();
@@ -145,6 +147,9 @@ class LogStore {
     /// Tiered partitions, and those whose log start lies inside a segment (Kafka leaves the others out).
     std::vector<CheckpointEntry> log_starts() const;
     uint64_t size_bytes() const;
+    JournalFigures journal_figures() const;
+    /// The directory has failed. Its journal stays as it is, for the next start.
+    void abandon_journal();
 
     /// When tick has something to do: removal of files whose delay is over.
     Instant wake_at() const;
@@ -153,6 +158,7 @@ class LogStore {
     Status close_all(WallMs now);
     /// The same with the syncs in the background, up to `parallel` tasks of them side by side;
     /// `done` when every log is closed. REQUIRES: nothing else is asked of the store meanwhile.
+    /// If all stores of the directory succeed, remove_journals() may follow.
     void close_all_async(WallMs now, size_t parallel, MoveFunction<void(Status)> done);
 
     struct Inner;  // src/storage/log_store.cc

@@ -531,6 +531,11 @@ class FileToLoad final : public env::File {
                                                    MoveFunction<void()> done) override {
         return file_->write_async(offset, std::move(parts), std::move(done));
     }
+    Status write_durably(uint64_t offset, ByteView bytes) override { return file_->write_durably(offset, bytes); }
+    std::shared_ptr<env::PendingWrite> write_durably_async(uint64_t offset, Buffer bytes,
+                                                           MoveFunction<void()> done) override {
+        return file_->write_durably_async(offset, std::move(bytes), std::move(done));
+    }
     Status truncate(uint64_t size) override { return file_->truncate(size); }
     Status sync() override { return file_->sync(); }
     void sync_async(MoveFunction<void(Status)> done) override { file_->sync_async(std::move(done)); }

@@ -1,0 +1,34 @@
+// src/storage/journal_files.h: names, creation and removal of the journals in a log directory.
+//
+// The guard is durable before the first journal, and goes after the last. All of it is blocking.
+#pragma once
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "millrace/env/disk.h"
+#include "storage/journal_format.h"
+
+namespace millrace::storage {
+
+/// A damaged journal keeps its bytes under its name with this suffix, until the next one.
+inline constexpr std::string_view kDamagedJournalSuffix = ".damaged";
+
+struct JournalFiles {
+    std::vector<std::string> journals;    // paths
+    std::vector<std::string> unfinished;  // their creation was interrupted
+    bool has_guard = false;
+};
+Result<JournalFiles> find_journals(env::FileSystem& files, const std::string& directory);
+
+/// Memory for env::File::write_durably.
+Buffer allocate_journal_blocks(size_t bytes);
+
+/// Writes every block, so that no later write has to change the file's metadata.
+/// NoSpace is no failure of the directory: no journal was left behind.
+Result<std::shared_ptr<env::File>> create_journal(env::FileSystem& files,
+                                                  const std::string& directory, uint32_t shard,
+                                                  const JournalHead& head);
+
+}  // namespace millrace::storage

@@ -1,0 +1,280 @@
+// src/storage/journal_replay.cc: puts the live entries of journals into their segments.
+//
+// A log gets entries only while its folder, its partition.metadata and its segment's name are
+// durable. So a replay creates nothing: what is missing was deleted, or the load reports it.
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <set>
+
+#include "millrace/base/log.h"
+#include "millrace/storage/journal.h"
+#include "millrace/storage/log_damage.h"
+#include "millrace/storage/topic_id_file.h"
+#include "storage/checkpoint_file.h"
+#include "storage/file_names.h"
+#include "storage/journal_files.h"
+#include "storage/journal_reader.h"
+
+namespace millrace::storage {
+namespace {
+
+constexpr LogChannel kReplayLog{"storage"};
+
+Result<std::vector<PartitionFolder>> list_partition_folders(env::FileSystem& files,
+                                                            const std::string& directory) {
+    MILLRACE_TRY_ASSIGN(const auto entries, files.list(directory));
+    std::vector<PartitionFolder> folders;
+    for (const env::DirectoryEntry& entry : entries) {
+        auto folder = entry.is_directory ? parse_partition_folder(entry.name) : std::nullopt;
+        if (folder && folder->partition.topic != "__cluster_metadata")
+            folders.push_back(*std::move(folder));
+    }
+    return folders;
+}
+
+/// Any log may have had entries in what is lost. Elections then prefer the other replicas.
+Status note_lost_ends(env::FileSystem& files, const std::string& directory) {
+    MILLRACE_TRY_ASSIGN(const auto folders, list_partition_folders(files, directory));
+    for (const PartitionFolder& folder : folders) {
+        if (folder.kind != PartitionFolderKind::Live) continue;
+        const std::string path = join_path(directory, folder.name);
+        MILLRACE_TRY_ASSIGN(const auto text, read_small_file(files, join_path(path, kDamageFile)));
+        std::optional<LogDamage> damage = text ? LogDamage::from_text(*text) : LogDamage{};
+        if (!damage) continue;  // the load assumes the worst
+        damage->lost_end = true;
+        MILLRACE_TRY(replace_file(files, path, kDamageFile, ByteView(damage->to_text()),
+                                  Durability::Synced));
+    }
+    return {};
+}
+
+/// Segments and folders that were waiting for file.delete.delay.ms.
+Status remove_deleted_files(env::FileSystem& files, const std::string& directory) {
+    MILLRACE_TRY_ASSIGN(const auto folders, list_partition_folders(files, directory));
+    for (const PartitionFolder& folder : folders) {
+        const std::string path = join_path(directory, folder.name);
+        MILLRACE_TRY_ASSIGN(const auto entries, files.list(path));
+        for (const env::DirectoryEntry& entry : entries) {
+            const auto name = parse_segment_file_name(entry.name);
+            if (name &&
+                (folder.kind == PartitionFolderKind::Delete || name->stage == FileStage::Deleted)) {
+                MILLRACE_TRY(files.remove(join_path(path, entry.name)));
+            }
+        }
+    }
+    return {};
+}
+
+class Replayer {
+  public:
+    Replayer(env::FileSystem& files, const std::string& directory)
+        : files_(files), directory_(directory) {}
+
+    /// Reads all journals before anything is changed.
+    Status read(const std::vector<std::string>& paths, const Uuid& directory_id) {
+        for (const std::string& path : paths) {
+            MILLRACE_TRY_ASSIGN(auto file, files_.open(path, env::OpenMode::ReadOnly));
+            Result<JournalContents> contents = read_journal(*file);
+            const auto refusal = [&](const std::string& reason) {
+                return Status(Errc::InvalidInput,
+                              fmt::format("the journal {} cannot be replayed: {}", path, reason));
+            };
+            if (contents.status().errc() == Errc::Unsupported)
+                return refusal(contents.status().message());
+            MILLRACE_TRY(contents.status());
+            if (contents->head && contents->head->directory_id != directory_id) {
+                return refusal("it belongs to the log directory with the id " +
+                               contents->head->directory_id.to_string());
+            }
+            journals_.push_back({path, std::move(file), *std::move(contents)});
+        }
+        MILLRACE_TRY_ASSIGN(const auto folders, list_partition_folders(files_, directory_));
+        for (const PartitionFolder& folder : folders) {
+            if (folder.kind == PartitionFolderKind::Live) present_.insert(folder.partition);
+        }
+        return {};
+    }
+
+    Result<JournalReplay> apply() {
+        JournalReplay done;
+        done.journals = journals_.size();
+        for (const Journal& journal : journals_) {
+            for (const auto& [id, chain] : journal.contents.chains)
+                MILLRACE_TRY(apply_chain(*journal.file, chain, done));
+            if (journal.contents.damage.empty()) continue;
+            done.damage.push_back(fmt::format("the journal {} is damaged: {}", journal.path,
+                                              journal.contents.damage));
+        }
+        if (!done.damage.empty()) MILLRACE_TRY(note_lost_ends(files_, directory_));
+        return done;
+    }
+
+    /// What the segments still lack, in whole blocks.
+    uint64_t missing_bytes() {
+        uint64_t bytes = 0;
+        for (const Journal& journal : journals_) {
+            for (const auto& [id, chain] : journal.contents.chains) {
+                const auto info = present_.contains(chain.partition)
+                                      ? files_.stat(segment_path(chain))
+                                      : Status(Errc::NotFound, "");
+                if (!info.ok() || !*info) continue;
+                const uint64_t end =
+                    chain.entries.back().segment_position + chain.entries.back().size;
+                bytes += whole_journal_blocks(end - std::min(end, (*info)->size_bytes));
+            }
+        }
+        return bytes;
+    }
+
+    Status keep_damaged() {
+        for (const Journal& journal : journals_) {
+            if (journal.contents.damage.empty()) continue;
+            MILLRACE_TRY(
+                files_.rename(journal.path, journal.path + std::string(kDamagedJournalSuffix)));
+        }
+        return {};
+    }
+
+  private:
+    struct Journal {
+        std::string path;
+        std::shared_ptr<env::File> file;
+        JournalContents contents;
+    };
+
+    std::string folder_of(const LiveChain& chain) const {
+        return join_path(directory_, chain.partition.to_string());
+    }
+    std::string segment_path(const LiveChain& chain) const {
+        return join_path(folder_of(chain), segment_file_name(chain.segment_base, SegmentFile::Log));
+    }
+
+    Result<bool> has_folder(const LiveChain& chain) {
+        if (!present_.contains(chain.partition)) return false;
+        MILLRACE_TRY(correct_topic_id(files_, folder_of(chain), chain.topic_id).status());
+        MILLRACE_TRY_ASSIGN(
+            const auto text,
+            read_small_file(files_, join_path(folder_of(chain), kPartitionMetadataFile)));
+        return text && text->find(chain.topic_id.to_string()) != std::string::npos;
+    }
+
+    Status apply_chain(env::File& journal, const LiveChain& chain, JournalReplay& done) {
+        MILLRACE_TRY_ASSIGN(const bool is_here, has_folder(chain));
+        if (!is_here) {
+            log_info(kReplayLog,
+                     "{}: skipping journal entries; {} has no such replica with the topic id {}",
+                     chain.partition.to_string(), directory_, chain.topic_id.to_string());
+            return {};
+        }
+        if (!chain.is_doubtful) {
+            Offset& end = done.durable_ends[chain.partition];
+            end = std::max(end, chain.next_offset);
+        }
+        const auto segment = files_.open(segment_path(chain), env::OpenMode::ReadWrite);
+        if (!segment.ok())
+            return segment.status().errc() == Errc::NotFound ? Status{} : segment.status();
+        if (chain.is_doubtful) {
+            MILLRACE_TRY_ASSIGN(const bool is_safe, only_fills_gaps(journal, chain, **segment));
+            if (!is_safe) return {};
+        }
+        // Also where the bytes look equal: after a failed sync the page cache has what the disk
+        // lacks.
+        MILLRACE_TRY(for_each_run(journal, chain, [&](uint64_t position, ByteView bytes) {
+            done.bytes += bytes.size;
+            return (*segment)->write_at(position, bytes);
+        }));
+        return (*segment)->sync();
+    }
+
+    /// Entries that may be void replace nothing: neither other bytes, nor a segment that the
+    /// cleaner made.
+    Result<bool> only_fills_gaps(env::File& journal, const LiveChain& chain, env::File& segment) {
+        MILLRACE_TRY_ASSIGN(const auto entries, files_.list(folder_of(chain)));
+        bool is_safe = std::ranges::none_of(entries, [&](const env::DirectoryEntry& entry) {
+            const auto name = parse_segment_file_name(entry.name);
+            return name && name->file == SegmentFile::Log && name->base > chain.segment_base;
+        });
+        std::vector<uint8_t> stored;
+        const auto compare = [&](uint64_t position, ByteView bytes) -> Status {
+            stored.assign(bytes.size, 0);
+            MILLRACE_TRY(segment.read_at(position, {stored.data(), stored.size()}).status());
+            is_safe = is_safe &&
+                      std::ranges::equal(stored, bytes, [](uint8_t old_byte, uint8_t new_byte) {
+                          return old_byte == 0 || old_byte == new_byte;
+                      });
+            return {};
+        };
+        MILLRACE_TRY(for_each_run(journal, chain, compare));
+        return is_safe;
+    }
+
+    /// Joins entries that are neighbours in the segment.
+    Status for_each_run(env::File& journal, const LiveChain& chain,
+                        MoveFunction<Status(uint64_t, ByteView)> visit) {
+        for (auto entry = chain.entries.begin(); entry != chain.entries.end();) {
+            const uint64_t position = entry->segment_position;
+            size_t size = 0;
+            for (; entry != chain.entries.end() && entry->segment_position == position + size &&
+                   size + entry->size <= run_.size();
+                 size += entry++->size) {
+                MILLRACE_TRY_ASSIGN(
+                    const size_t got,
+                    journal.read_at(entry->journal_position, {run_.data() + size, entry->size}));
+                if (got != entry->size)
+                    return {Errc::IoError, "a journal changed during its replay"};
+            }
+            MILLRACE_TRY(visit(position, {run_.data(), size}));
+        }
+        return {};
+    }
+
+    env::FileSystem& files_;
+    const std::string& directory_;
+    std::vector<Journal> journals_;
+    std::set<TopicPartition> present_;
+    std::vector<uint8_t> run_ = std::vector<uint8_t>(kGroupBytesMax);
+};
+
+Result<JournalReplay> apply_journals(env::FileSystem& files, const std::string& directory,
+                                     const Uuid& directory_id,
+                                     const std::vector<std::string>& paths) {
+    Replayer replayer(files, directory);
+    MILLRACE_TRY(replayer.read(paths, directory_id));
+    Result<JournalReplay> done = replayer.apply();
+    if (done.status().errc() == Errc::NoSpace) {
+        MILLRACE_TRY(remove_deleted_files(files, directory));
+        done = replayer.apply();
+    }
+    if (done.status().errc() == Errc::NoSpace) {
+        return Status(Errc::NoSpace,
+                      fmt::format("{}: the journal replay needs at least {} more free bytes ({})",
+                                  directory, replayer.missing_bytes(), done.status().message()));
+    }
+    if (done.ok()) MILLRACE_TRY(replayer.keep_damaged());
+    return done;
+}
+
+}  // namespace
+
+Result<JournalReplay> replay_journals(env::FileSystem& files, const std::string& directory,
+                                      const Uuid& directory_id) {
+    MILLRACE_TRY_ASSIGN(const JournalFiles found, find_journals(files, directory));
+    JournalReplay done;
+    if (!found.journals.empty()) {
+        MILLRACE_TRY(check_journal_guard(files, directory));
+        MILLRACE_TRY_ASSIGN(done, apply_journals(files, directory, directory_id, found.journals));
+    }
+    if (found.has_guard || !found.unfinished.empty())
+        MILLRACE_TRY(remove_journals(files, directory));
+    return done;
+}
+
+Result<size_t> discard_journals(env::FileSystem& files, const std::string& directory) {
+    MILLRACE_TRY_ASSIGN(const JournalFiles found, find_journals(files, directory));
+    if (!found.journals.empty()) MILLRACE_TRY(note_lost_ends(files, directory));
+    MILLRACE_TRY(remove_journals(files, directory));
+    return found.journals.size();
+}
+
+}  // namespace millrace::storage
