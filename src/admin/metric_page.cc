@@ -189,7 +189,8 @@ void MetricPage::add(const Metric& metric, const Labels& labels, double value) {
 void MetricPage::add(const Metric& metric, const Labels& labels, uint64_t count,
                      const std::vector<Quantile>& quantiles) {
     if (!take_room(metric, labels, quantiles.size() + 1)) return;
-    if (dialect_ == Dialect::Msk) {
+    const bool is_kafkas = *metric.domain != '\0';
+    if (dialect_ == Dialect::Msk && is_kafkas) {
         const std::string text = label_text(metric, dialect_, labels);
         for (const Quantile& quantile : quantiles) {
             const std::string name = msk_name(metric, quantile.percentile);
@@ -198,7 +199,7 @@ void MetricPage::add(const Metric& metric, const Labels& labels, uint64_t count,
         const std::string name = msk_name(metric, "Count");
         return add_line(name, metric, "untyped", name + text, static_cast<double>(count));
     }
-    const std::string name = strimzi_name(metric);
+    const std::string name = is_kafkas ? strimzi_name(metric) : metric.name;
     for (const Quantile& quantile : quantiles) {
         Labels with_part = labels;
         with_part.emplace_back("quantile", quantile.part);

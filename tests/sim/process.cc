@@ -29,7 +29,15 @@ constexpr std::array<uint64_t, 4> kSlowPercents = {0, 10, 50, 100};
 constexpr uint64_t kSlowDisk = 0x5104;
 const std::string kDirectoryKey = "directory.id=";
 
-config::BrokerConfig made_config(const metadata::ConfigMap& map) {
+constexpr uint64_t kJournals = 0x3041;
+
+config::BrokerConfig made_config(metadata::ConfigMap map, uint64_t seed) {
+    // Tiny journals go around often, and are often full.
+    Rng rng(seed ^ kJournals);
+    map.insert({{"log.journal.enable", rng.chance(7, 8) ? "true" : "false"},
+                {"log.journal.bytes", std::to_string(65536 << rng.below(3))},
+                {"log.journal.bypass.bytes", rng.chance(1, 4) ? "400" : "32768"},
+                {"log.journal.checkpoint.ms", rng.chance(1, 2) ? "700" : "30000"}});
     Result<config::BrokerConfig> config = config::make_broker_config(map);
     MILLRACE_ASSERT(config.ok(), config.status().message().c_str());
     return *std::move(config);
@@ -56,7 +64,7 @@ Process::Process(World& world, metadata::ConfigMap config, uint64_t seed, Site s
       seed_(seed),
       site_(site),
       disk_(site.disk != nullptr ? *site.disk : world.disk()),
-      config_(made_config(config)),
+      config_(made_config(std::move(config), seed)),
       incarnation_(first_owner(site.number)),
       cold_rng_(seed ^ kColdDisk),
       slow_rng_(seed ^ kSlowDisk),

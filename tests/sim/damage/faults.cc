@@ -90,6 +90,23 @@ void Faults::flip_in_batch(Process& node, const std::string& folder, int64_t off
     flip(node, batch->path, batch->position + byte, bit);
 }
 
+void Faults::damage_journals(Process& node) {
+    constexpr size_t kBlockBytes = 4096;
+    for (const std::string& directory : node.log_dirs()) {
+        for (auto& [path, bytes] : files_below(node, directory)) {
+            if (!path.ends_with(".wal")) continue;
+            const size_t block = rng_.below(bytes.size() / kBlockBytes) * kBlockBytes;
+            if (rng_.chance(1, 2)) {
+                flip(node, path, block + rng_.below(200), static_cast<int>(rng_.below(8)));
+                continue;
+            }
+            const size_t size = std::min(bytes.size() - block, (1 + rng_.below(4)) * kBlockBytes);
+            say(node, fmt::format("{} bytes at {} of {} are zeros", size, block, path));
+            node.disk().put(path, bytes.replace(block, size, size, '\0'));
+        }
+    }
+}
+
 void Faults::damage_log(Process& node, const std::string& folder) {
     const std::vector<StoredBatch> batches = stored_batches(node, folder);
     if (batches.empty()) return;

@@ -26,6 +26,8 @@ class Faults {
 
     /// Any fault of one log or of a checkpoint file. REQUIRES: the node is down.
     void damage_log(Process& node, const std::string& folder);
+    /// A flipped bit or some blocks of zeros in each journal. REQUIRES: the node is down.
+    void damage_journals(Process& node);
     /// Flips a bit in the batch at or after `offset`.
     void flip_in_batch(Process& node, const std::string& folder, int64_t offset);
 

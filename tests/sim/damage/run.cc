@@ -9,6 +9,7 @@
 
 #include "millrace/broker/log_health.h"
 #include "millrace/broker/partition.h"
+#include "millrace/storage/journal.h"
 #include "millrace/wire/gen/alter_partition_reassignments_request.h"
 #include "millrace/wire/gen/alter_partition_reassignments_response.h"
 #include "millrace/wire/gen/broker_heartbeat_request.h"
@@ -227,7 +228,8 @@ void DamageRun::harm(Process& node, const Files& old_copy, bool with_metadata) {
     const auto say = [&](const std::string& what) {
         world.say(fmt::format("damage: node {}: {}", node.site().number, what));
     };
-    const uint64_t kind = rng_.below(12);
+    const uint64_t kind = rng_.below(15);
+    if (kind >= 12) return faults_.damage_journals(node);
     if (kind < 2) {
         say("a disk is replaced");
         return node.config().controller_role ? node.disk().erase_folder(kDataDirectory)
@@ -245,6 +247,11 @@ void DamageRun::harm(Process& node, const Files& old_copy, bool with_metadata) {
             for (const auto& [path, bytes] : old_copy) {
                 if ((path.find("offset-checkpoint") != std::string::npos) == last)
                     node.disk().put(path, bytes);
+                if (last || !path.ends_with(".wal")) continue;
+                // The copy has only files.
+                const Status made = node.disk().make_directories(
+                    fmt::format("{}/{}", kDataDirectory, storage::kJournalGuard));
+                world.check(made.ok(), "D4", made.to_string());
             }
         }
         return;

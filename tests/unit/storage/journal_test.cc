@@ -1,0 +1,301 @@
+// tests/unit/storage/journal_test.cc: single cases of the journal: bypasses, space, failures,
+// damage and refusals.
+#include "millrace/base/encoding.h"
+#include "millrace/storage/log_damage.h"
+#include "storage/journal_ring.h"
+#include "unit/storage/journal_world.h"
+
+namespace millrace::storage {
+namespace {
+
+using support::CrashStyle;
+using support::DiskOp;
+
+const std::string kFirstJournal = "/data/journal-0.wal";
+const std::string kGuardPath = "/data/run_millrace_journal_replay_first";
+
+/// One shard, whose logs have one flushed batch each and may use the journal.
+class Journal : public testing::Test, public JournalWorld {
+  protected:
+    static TopicPartition name(size_t index) {
+        return {"t", PartitionIndex(static_cast<int32_t>(index))};
+    }
+    void begin(size_t count) {
+        make_stores(1);
+        for (size_t i = 0; i < count; ++i) {
+            logs.push_back(stores[0]->create(name(i), kTopicId, nullptr, clock.wall()).value());
+            commit(i);
+        }
+        commit(0);  // it creates the journal
+    }
+    void append(size_t index, size_t bytes = 100) {
+        AppendInput input;
+        input.batch = make_batch({.timestamp = ++appends, .value_bytes = bytes});
+        input.leader_epoch = LeaderEpoch(0);
+        ASSERT_TRUE(logs[index]->append(std::move(input)).ok());
+        logs[index]->make_durable([this](Status status) { answers.push_back(std::move(status)); });
+    }
+    void commit(size_t index, size_t bytes = 100) {
+        append(index, bytes);
+        settle();
+    }
+    JournalFigures figures() { return stores[0]->journal_figures(); }
+    void destroy(const StoredGroup& group) { disk.flip_bit(group.journal, group.position, 0); }
+    /// Replays, and loads the logs as a broker does.
+    JournalReplay restart() {
+        JournalReplay replayed = replay().value();
+        make_stores(1);
+        for (size_t i = 0; i < logs.size(); ++i)
+            logs[i] = load(name(i), kTopicId, replayed, true).value();
+        return replayed;
+    }
+
+    std::vector<Log*> logs;
+    std::vector<Status> answers;
+    int64_t appends = 0;
+};
+
+TEST_F(Journal, AppendsOfOneEventShareOneWrite) {
+    begin(5);
+    size_t syncs = 0;
+    disk.set_hook([&](DiskOp op, const std::string&) {
+        syncs += op == DiskOp::Sync || op == DiskOp::SyncAsync ? 1 : 0;
+        return std::optional<Status>();
+    });
+    answers.clear();
+    for (size_t i = 0; i < 5; ++i)
+        append(i);
+    EXPECT_TRUE(answers.empty());
+    settle();
+    EXPECT_EQ(answers.size(), 5U);
+    EXPECT_EQ(syncs, 1U);
+    EXPECT_EQ(logs[1]->recovery_point(), Offset(1));
+    EXPECT_EQ(logs[1]->durable_end(), Offset(2));
+    EXPECT_FALSE(logs[1]->write_state(clock.wall()).flush_due);
+    crash(CrashStyle::DropUnsynced);
+    EXPECT_EQ(restart().durable_ends.size(), 5U);
+    EXPECT_EQ(logs[1]->log_end_offset(), Offset(2));
+    EXPECT_FALSE(journals().has_guard);
+}
+
+TEST_F(Journal, LogsThatAskForNoSyncCreateNone) {
+    make_stores(1);
+    Log* log = stores[0]->create(name(0), kTopicId, nullptr, clock.wall()).value();
+    AppendInput input;
+    input.batch = make_batch({});
+    ASSERT_TRUE(log->append(std::move(input)).ok());
+    ASSERT_TRUE(log->roll(clock.wall()).ok());
+    settle();
+    EXPECT_FALSE(journals().has_guard);
+    EXPECT_EQ(pool.timer_count(), 0U);
+}
+
+TEST_F(Journal, ALargeAppendFlushesItsOwnFile) {
+    begin(1);
+    const uint64_t before = figures().bypasses;
+    commit(0, 5000);
+    EXPECT_EQ(figures().bypasses, before + 1);
+    EXPECT_EQ(logs[0]->recovery_point(), logs[0]->log_end_offset());
+}
+
+TEST_F(Journal, AnIdleJournalEndsWithAnEmptyGroupAndThenACheckpoint) {
+    begin(1);
+    commit(0);
+    clock.advance(JournalRing::kIdleGroupDelay);
+    settle();
+    EXPECT_EQ(live_groups(kFirstJournal).back().header.entries_bytes, 0U);
+    clock.advance(checkpoint_interval);
+    settle();
+    EXPECT_EQ(logs[0]->recovery_point(), logs[0]->log_end_offset());
+    EXPECT_EQ(figures().used_bytes, 0U);
+    EXPECT_EQ(pool.timer_count(), 0U);
+}
+
+TEST_F(Journal, TruncationsGoOnWhenTheirReleasesFillTheRing) {
+    journal_bytes = JournalRing::kFileBytesMin;
+    begin(20);
+    for (size_t i = 0; i < logs.size(); ++i)
+        append(i);
+    settle();
+    for (size_t i = 0; i + 1 < logs.size(); ++i)
+        ASSERT_TRUE(logs[i]->truncate_to(Offset(1), clock.wall()).ok());
+    EXPECT_GT(figures().checkpoints, 0U);
+    crash(CrashStyle::DropUnsynced);
+    restart();
+    EXPECT_EQ(logs.front()->log_end_offset(), Offset(1));
+    EXPECT_EQ(logs.back()->log_end_offset(), Offset(2));
+}
+
+TEST_F(Journal, WithoutSpaceForItEachLogFlushes) {
+    disk.set_capacity_bytes(128 << 10);
+    begin(2);
+    commit(1);
+    EXPECT_TRUE(journals().journals.empty() && journals().unfinished.empty());
+    EXPECT_TRUE(failures.empty());
+    EXPECT_EQ(logs[1]->recovery_point(), Offset(2));
+    disk.set_capacity_bytes(support::SimDisk::kEndless);
+    clock.advance(seconds(10));
+    commit(1);
+    EXPECT_EQ(journals().journals.size(), 1U);
+}
+
+TEST_F(Journal, AFailedWriteFailsTheDirectoryAndIsNotRepeated) {
+    begin(2);
+    commit(0);
+    size_t writes = 0;
+    disk.set_hook([&](DiskOp op, const std::string& path) {
+        const bool fails = op == DiskOp::Write && path == kFirstJournal;
+        writes += fails ? 1 : 0;
+        return fails ? std::optional(Status(Errc::IoError, "broken")) : std::nullopt;
+    });
+    commit(1);
+    EXPECT_FALSE(answers.back().ok());
+    EXPECT_EQ(failures.size(), 1U);
+    EXPECT_FALSE(logs[0]->truncate_to(Offset(0), clock.wall()).ok());
+    EXPECT_FALSE(stop_cleanly().ok());
+    EXPECT_EQ(writes, 1U);
+    disk.set_hook(nullptr);
+    crash(CrashStyle::DropUnsynced);
+    restart();
+    EXPECT_EQ(logs[0]->log_end_offset(), Offset(3));
+}
+
+TEST_F(Journal, AFailedCheckpointKeepsTheEntries) {
+    begin(1);
+    commit(0);
+    disk.set_hook([](DiskOp op, const std::string&) {
+        return op == DiskOp::SyncAsync ? std::optional(Status(Errc::IoError, "broken"))
+                                       : std::nullopt;
+    });
+    clock.advance(checkpoint_interval);
+    settle();
+    EXPECT_EQ(failures.size(), 1U);
+    disk.set_hook(nullptr);
+    crash(CrashStyle::DropUnsynced);
+    restart();
+    EXPECT_EQ(logs[0]->log_end_offset(), Offset(3));
+}
+
+TEST_F(Journal, AReplayOnAFullDiskRemovesDeletedLogsOrNamesTheBytes) {
+    begin(2);
+    commit(1, 50'000);
+    for (int i = 0; i < 8; ++i)
+        commit(0, 3000);
+    crash(CrashStyle::DropUnsynced);
+    disk.set_capacity_bytes(disk.used_bytes());
+    const Status full = replay().status();
+    EXPECT_EQ(full.errc(), Errc::NoSpace);
+    EXPECT_NE(full.message().find("needs at least 24576 more free bytes"), std::string::npos)
+        << full.message();
+    EXPECT_EQ(journals().journals.size(), 1U);
+    ASSERT_TRUE(disk.rename("/data/t-1", "/data/t-1." + std::string(32, 'a') + "-delete").ok());
+    logs.pop_back();
+    ASSERT_TRUE(replay().ok());
+    restart();
+    EXPECT_EQ(logs[0]->log_end_offset(), Offset(10));
+}
+
+TEST_F(Journal, OneLostGroupCostsOnlyItsOwnRecords) {
+    begin(2);
+    for (const size_t index : {0U, 0U, 1U, 0U, 1U})
+        commit(index);
+    crash(CrashStyle::DropUnsynced);
+    destroy(live_groups(kFirstJournal)[1]);
+    EXPECT_EQ(restart().damage.size(), 1U);
+    EXPECT_EQ(logs[0]->log_end_offset(), Offset(5));
+    EXPECT_EQ(damage_of(*logs[0]).missing.to_string(), "3-3");
+    EXPECT_EQ(logs[1]->log_end_offset(), Offset(3));
+    EXPECT_TRUE(damage_of(*logs[1]).lost_end);
+    EXPECT_FALSE(disk.contents(kFirstJournal + ".damaged").empty());
+}
+
+TEST_F(Journal, EntriesWhoseReleaseMayBeLostOverwriteNothing) {
+    begin(3);
+    commit(0);
+    commit(1);
+    ASSERT_TRUE(logs[0]->truncate_to(Offset(2), clock.wall()).ok());
+    commit(0, 200);
+    commit(2);
+    const auto expected = segments_in("/data/t-0");
+    crash(CrashStyle::DropUnsynced);
+    const std::vector<StoredGroup> groups = live_groups(kFirstJournal);
+    ASSERT_EQ(groups.size(), 5U);
+    destroy(groups[2]);
+    destroy(groups[3]);
+    restart();
+    EXPECT_EQ(segments_in("/data/t-0"), expected);
+    EXPECT_EQ(logs[1]->log_end_offset(), Offset(2)) << "what only fills a gap is still replayed";
+}
+
+TEST_F(Journal, OneHeadIsEnough) {
+    begin(1);
+    commit(0);
+    crash(CrashStyle::DropUnsynced);
+    const std::string whole = disk.contents(kFirstJournal);
+    disk.flip_bit(kFirstJournal, 5, 1);  // the version
+    EXPECT_TRUE(restart().damage.empty());
+    EXPECT_EQ(logs[0]->log_end_offset(), Offset(3));
+    crash(CrashStyle::DropUnsynced);
+    for (const std::string& damaged :
+         {std::string(8192, '\0') + whole.substr(8192), whole.substr(0, 20'000)}) {
+        ASSERT_TRUE(disk.make_directories(kGuardPath).ok());
+        disk.put(kFirstJournal, damaged);
+        EXPECT_EQ(replay().value().damage.size(), 1U);
+    }
+}
+
+TEST_F(Journal, ALogThatEndsBelowItsEntriesIsDamaged) {
+    begin(1);
+    commit(0);
+    crash(CrashStyle::DropUnsynced);
+    disk.erase_folder("/data/t-0/00000000000000000000.log");
+    restart();
+    EXPECT_TRUE(damage_of(*logs[0]).lost_end);
+}
+
+TEST_F(Journal, ForeignJournalsStopTheStartAndChangeNothing) {
+    begin(1);
+    commit(0);
+    crash(CrashStyle::DropUnsynced);
+    const auto before = segments_in("/data/t-0");
+    EXPECT_EQ(replay_journals(disk, "/data", Uuid{5, 6}).status().errc(), Errc::InvalidInput);
+    disk.erase_folder(kGuardPath);
+    EXPECT_NE(replay().status().message().find("another broker"), std::string::npos);
+    ASSERT_TRUE(disk.make_directories(kGuardPath).ok());
+    for (const uint64_t head : {0U, 4096U})
+        disk.flip_bit(kFirstJournal, head + 5, 1);
+    EXPECT_NE(replay().status().message().find("format version 3"), std::string::npos);
+    EXPECT_EQ(discard_journals(disk, "/data").value(), 1U);
+    EXPECT_EQ(segments_in("/data/t-0"), before);
+    EXPECT_FALSE(journals().has_guard);
+    restart();
+    EXPECT_TRUE(damage_of(*logs[0]).lost_end);
+}
+
+TEST(JournalFormat, Version1HasTheseBytes) {
+    std::vector<uint8_t> block(kJournalBlockBytes);
+    const auto hex = [&](size_t size) { return hex_text(ByteView(block.data(), size)); };
+    write_journal_head(block.data(), {Uuid{1, 2}, Uuid{3, 4}, 65536, 5});
+    EXPECT_EQ(hex(58),
+              "4d524a4800010000000000000001000000000000000200000000000000030000000000000004"
+              "00000000000100000000000000000005d1d5878e");
+    uint8_t* const entry = block.data() + kGroupHeaderBytes;
+    write_append_header(
+        entry, {6, Uuid{7, 8}, PartitionIndex(9), "t", Offset(10), 11, Offset(12), ByteView("b")});
+    entry[append_header_bytes("t")] = 'b';
+    write_release(entry + append_header_bytes("t") + 1, 13);
+    EXPECT_EQ(seal_group(block.data(), Uuid{1, 2}, 5, 70), kJournalBlockBytes);
+    EXPECT_EQ(hex(110),
+              "4d524a470000000000000001000000000000000200000000000000050000004685e7c132352f"
+              "87a2010000000000000006000000000000000700000000000000080000000900017400000000"
+              "0000000a000000000000000b000000000000000c000000016202000000000000000d");
+}
+
+TEST(JournalFormat, ShardsDivideTheBytesOfADirectory) {
+    EXPECT_EQ(journal_file_bytes(256 << 20, 2), 128U << 20);
+    EXPECT_EQ(journal_file_bytes(256 << 20, 64), 8U << 20);
+    EXPECT_EQ(journal_file_bytes(70'000, 4), 69'632U);
+}
+
+}  // namespace
+}  // namespace millrace::storage
