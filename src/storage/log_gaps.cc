@@ -20,7 +20,13 @@ namespace {
 const LogChannel kChannel{"storage"};
 
 /// The offset stands there twice: with a flipped bit in it, good segments would be cut off.
-std::string text_of(Offset below) { return fmt::format("0\n{0}\n{0}\n", below.value); }
+std::string text_of(Offset below, const std::vector<CleanedSegment>& cleaned) {
+    std::string text = fmt::format("0\n{0}\n{0}\n", below.value);
+    for (const CleanedSegment& segment : cleaned) {
+        text += fmt::format("{} {} {}\n", segment.base.value, segment.size_bytes, segment.next_base.value);
+    }
+    return text;
+}
 
 /// Lines of "base size next-base" follow the offset. Earlier releases ignore them.
 std::vector<CleanedSegment> parse_cleaned(std::string_view text) {
@@ -87,8 +93,10 @@ Status Log::State::give_up_gaps(Offset below) {
 Status Log::State::lower_gaps_below(Offset end) {
     if (!gaps_below || end >= *gaps_below) return {};
     gaps_below = end;
-    return replace_file(*home.files, home.directory, kGapsBelowFile, ByteView(text_of(end)),
-                        Durability::Synced);
+    // Without the sizes of the cleaned segments, a load could not tell that one has lost its end.
+    MILLRACE_TRY_ASSIGN(const auto before, read_small_file(*home.files, join_path(home.directory, kGapsBelowFile)));
+    const std::string text = text_of(end, parse_cleaned(before.value_or("")));
+    return replace_file(*home.files, home.directory, kGapsBelowFile, ByteView(text), Durability::Synced);
 }
 
 std::optional<Offset> Log::State::gaps_below_for(Offset end) const {
@@ -100,10 +108,7 @@ std::optional<Offset> Log::State::gaps_below_for(Offset end) const {
 
 Status Log::State::prepare_gaps_below(env::FileSystem& files, const std::string& directory,
                                       Offset below, const std::vector<CleanedSegment>& cleaned) {
-    std::string text = text_of(below);
-    for (const CleanedSegment& segment : cleaned) {
-        text += fmt::format("{} {} {}\n", segment.base.value, segment.size_bytes, segment.next_base.value);
-    }
+    const std::string text = text_of(below, cleaned);
     MILLRACE_TRY_ASSIGN(auto file, files.open(join_path(directory, kNextGapsBelowFile),
                                               env::OpenMode::CreateOrOpen));
     MILLRACE_TRY(file->truncate(0));

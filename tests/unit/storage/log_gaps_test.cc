@@ -116,6 +116,17 @@ TEST(LogGaps, ATruncationBelowTheCleanersGapsLowersTheMark) {
     EXPECT_EQ(w.log->log_end_offset(), Offset(24));
 }
 
+TEST(LogGaps, AfterATruncationACleanedSegmentThatLostItsBatchesIsStillNoticed) {
+    GapsWorld w;
+    w.fill(40, 40);
+    w.clean();
+    ASSERT_TRUE(w.log->truncate_to(Offset(38), w.world.clock.wall()).value());
+    w.stop();
+    w.world.disk.put("/data/t-0/00000000000000000000.log", "");
+    ASSERT_TRUE(w.load({.recovery_point = 38, .heals = true}).ok());
+    EXPECT_TRUE(damage_of(*w.log).missing.contains({Offset(0), Offset(5)}));
+}
+
 TEST(LogGaps, AnUnreadableMarkCutsNothing) {
     GapsWorld w;
     w.leave_gap();
