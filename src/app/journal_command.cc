@@ -41,8 +41,8 @@ Result<storage::JournalReplay> settle_journals(env::FileSystem& files, const std
     }
     if (!ensemble.log_dirs.contains(path))
         return Status(Errc::NotFound, path + " is not a formatted log directory");
-    const auto reserve = files.reserve(path);
     MILLRACE_TRY_ASSIGN(const auto locked, storage::LogDirectory::open(files, path));
+    const auto reserve = files.reserve(path);
     if (!discard)
         return storage::replay_journals(
             files, path, ensemble.log_dirs.at(path).directory_id.value_or(kZeroUuid));

@@ -1,4 +1,4 @@
-// src/storage/journal_format.h: the bytes of a journal's heads, groups and entries (FORMATS.md).
+// src/storage/journal_format.h: the bytes of a journal's heads, groups and entries (JOURNAL.md).
 #pragma once
 
 #include <cstdint>

@@ -2,7 +2,7 @@
 // them.
 //
 // A journal copies small appends of many logs into one synced write (Log::make_durable). Each shard
-// has its own in each log directory. Only a replay reads it. Format: src/storage/FORMATS.md.
+// has its own in each log directory. Only a replay reads it. See src/storage/JOURNAL.md.
 // All functions are blocking, and need the directory's lock unless they only read.
 #pragma once
 
