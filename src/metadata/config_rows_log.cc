@@ -110,7 +110,7 @@ const ConfigKey kLogKeys[] = {
      "Maximum size of a segment's index file. Default for the topic config segment.index.bytes."},
     {"log.initial.task.delay.ms", kLong, "30000", at_least(0), kLow, kReadOnly, kWorks,
      "Delay after start-up before the first retention, flush and checkpoint tasks run.", "", true},
-    {"log.journal.bypass.bytes", kInt, "32768", between(0, 524288), kLow, kReadOnly, kWorks,
+    {"log.journal.bypass.bytes", kInt, "20480", between(0, 524288), kLow, kReadOnly, kWorks,
      "Millrace only. A partition with more bytes to sync flushes its own file instead of using the journal.", "", true},
     {"log.journal.bytes", kLong, "268435456", between(65536, 17179869184.0), kLow, kReadOnly, kWorks,
      "Millrace only. Size of the journals in each log directory. The shards divide it, and each gets at least 8 MiB of "

@@ -10,6 +10,7 @@ namespace {
 
 /// More would delay the journal's own writes.
 constexpr size_t kCheckpointFlushesMax = 4;
+constexpr uint64_t kCheckpointFlushBytesMax = uint64_t{512} << 10U;
 
 }  // namespace
 
@@ -37,11 +38,14 @@ void JournalWriter::flush_more() {
             if (alive) on_checkpoint_step(checkpoint, status);
         });
     };
-    while (flushing_ < kCheckpointFlushesMax && !to_flush_.empty()) {
-        Log::State* const log = log_to_flush(to_flush_.back());
+    while (flushing_ < kCheckpointFlushesMax && flushing_bytes_ < kCheckpointFlushBytesMax &&
+           !to_flush_.empty()) {
+        const ChainId id = to_flush_.back();
         to_flush_.pop_back();
+        Log::State* const log = log_to_flush(id);
         if (log == nullptr) continue;
         ++flushing_;
+        flushing_bytes_ += std::exchange(chains_.at(id).unflushed_bytes, 0);
         log->flush_async(step_ended);
     }
     if (flushing_ > 0) return;
@@ -57,7 +61,7 @@ void JournalWriter::flush_more() {
 void JournalWriter::on_checkpoint_step(uint64_t checkpoint, const Status& status) {
     if (!status.ok() && status.errc() != Errc::Cancelled) fail(status);
     if (failure_.ok() && checkpoint == checkpoints_begun_) {
-        --flushing_;
+        if (--flushing_ == 0) flushing_bytes_ = 0;
         flush_more();
     }
     work();
@@ -67,7 +71,7 @@ void JournalWriter::on_checkpoint_step(uint64_t checkpoint, const Status& status
 Status JournalWriter::checkpoint_now() {
     ring_.on_checkpoint_began(env_.clock.now());
     ++checkpoints_begun_;
-    flushing_ = 0;
+    flushing_ = flushing_bytes_ = 0;
     to_flush_.clear();
     for (const auto& [id, chain] : chains_)
         to_flush_.push_back(id);

@@ -108,6 +108,7 @@ void JournalWriter::note_entry(Log::State& log, size_t entry_bytes) {
     MILLRACE_ASSERT(chain.segment_base == log.active().base(),
                     "the flush after a roll ends a chain");
     chain.last_sequence = ring_.open_sequence();
+    chain.unflushed_bytes += entry_bytes;
     journaled.covered_position = log.written_position();
     journaled.end = log.written_end();
     ring_.on_entry(env_.clock.now(), entry_bytes);

@@ -60,6 +60,7 @@ class JournalWriter {
         Uuid topic_id;
         Offset segment_base;
         int64_t last_sequence = 0;
+        uint64_t unflushed_bytes = 0;  // of its entries
     };
     struct Waiter {
         int64_t sequence = 0;
@@ -116,6 +117,7 @@ class JournalWriter {
     uint64_t checkpoints_begun_ = 0;
     std::vector<ChainId> to_flush_;
     size_t flushing_ = 0;
+    uint64_t flushing_bytes_ = 0;  // since no flush was under way
 
     bool is_work_posted_ = false;
     bool is_finishing_ = false;

@@ -116,7 +116,8 @@ def start_after_crash(bench: Any) -> Measured:
 
     bench.drop_all()
     results = bench.alternate({kind: kind for kind in bench.kinds}, measure)
-    return results, (Figure("seconds", "", "s"), Figure("used", "journals", "% full"))
+    bench.say(f"start: the journals were {results['millrace'][0]['used']:.0f}% full")
+    return results, (Figure("seconds", "", "s"),)
 
 
 def run(bench: Any, names: list[str]) -> None:

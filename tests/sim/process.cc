@@ -36,7 +36,7 @@ config::BrokerConfig made_config(metadata::ConfigMap map, uint64_t seed) {
     Rng rng(seed ^ kJournals);
     map.insert({{"log.journal.enable", rng.chance(7, 8) ? "true" : "false"},
                 {"log.journal.bytes", std::to_string(65536 << rng.below(3))},
-                {"log.journal.bypass.bytes", rng.chance(1, 4) ? "400" : "32768"},
+                {"log.journal.bypass.bytes", rng.chance(1, 4) ? "400" : "20480"},
                 {"log.journal.checkpoint.ms", rng.chance(1, 2) ? "700" : "30000"}});
     Result<config::BrokerConfig> config = config::make_broker_config(map);
     MILLRACE_ASSERT(config.ok(), config.status().message().c_str());
