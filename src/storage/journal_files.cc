@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cstring>
+#include <utility>
 
 #include "millrace/storage/journal.h"
 #include "storage/checkpoint_file.h"
@@ -26,17 +27,10 @@ bool is_journal_name(std::string_view name) {
     return parse_number(name, shard);
 }
 
-Status fill_journal(env::FileSystem& files, const std::string& path, const JournalHead& head) {
-    MILLRACE_TRY_ASSIGN(const auto file, files.open(path, env::OpenMode::CreateNew));
-    const Buffer chunk = allocate_journal_blocks(kGroupBytesMax);
-    std::memset(chunk.mutable_data(), 0, chunk.size());
-    for (uint64_t at = 0; at < head.file_bytes; at += chunk.size()) {
-        const size_t size = std::min<uint64_t>(chunk.size(), head.file_bytes - at);
-        MILLRACE_TRY(file->write_durably(at, chunk.view().sub(0, size)));
-    }
-    for (size_t i = 0; i < kJournalHeads; ++i)
-        write_journal_head(chunk.mutable_data() + i * kJournalBlockBytes, head);
-    return file->write_durably(0, chunk.view().sub(0, kJournalHeadsBytes));
+/// A sync that found no space has failed like any other.
+Status sync_names(env::FileSystem& files, const std::string& directory) {
+    const Status synced = files.sync_directory(directory);
+    return synced.ok() ? synced : Status(Errc::IoError, synced.message());
 }
 
 }  // namespace
@@ -69,27 +63,45 @@ Buffer allocate_journal_blocks(size_t bytes) {
     return memory.slice(memory.size() - space, bytes);
 }
 
-Result<std::shared_ptr<env::File>> create_journal(env::FileSystem& files,
-                                                  const std::string& directory, uint32_t shard,
-                                                  const JournalHead& head) {
-    const std::string path =
-        join_path(directory, fmt::format("{}{}{}", kJournalPrefix, shard, kJournalSuffix));
-    const std::string unfinished = path + std::string(kTemporarySuffix);
-    const auto prepare = [&]() -> Status {
-        MILLRACE_TRY(fill_journal(files, unfinished, head));
-        MILLRACE_TRY(files.make_directories(join_path(directory, kJournalGuard)));
-        MILLRACE_TRY(files.sync_directory(directory));
-        return files.rename(unfinished, path);
-    };
-    if (Status prepared = prepare(); !prepared.ok()) {
-        if (prepared.errc() != Errc::NoSpace) return prepared;
-        Status removed = files.remove(unfinished);
-        return removed.ok() || removed.errc() == Errc::NotFound ? prepared : removed;
+JournalCreation::JournalCreation(env::FileSystem& files, std::string directory, uint32_t shard,
+                                 const JournalHead& head)
+    : files_(files),
+      directory_(std::move(directory)),
+      path_(join_path(directory_, fmt::format("{}{}{}", kJournalPrefix, shard, kJournalSuffix))),
+      unfinished_path_(path_ + std::string(kTemporarySuffix)),
+      head_(head),
+      chunk_(allocate_journal_blocks(std::min<uint64_t>(kGroupBytesMax, head.file_bytes))) {
+    std::memset(chunk_.mutable_data(), 0, chunk_.size());
+}
+
+Result<std::shared_ptr<env::File>> JournalCreation::step() {
+    const bool is_last = filled_ == head_.file_bytes;
+    if (Status status = is_last ? publish() : fill_more(); !status.ok()) {
+        file_.reset();
+        if (status.errc() != Errc::NoSpace) return status;
+        Status removed = files_.remove(unfinished_path_);
+        return removed.ok() || removed.errc() == Errc::NotFound ? status : removed;
     }
-    if (const Status synced = files.sync_directory(directory); !synced.ok()) {
-        return Status(Errc::IoError, synced.message());
+    if (!is_last) return std::shared_ptr<env::File>();
+    return files_.open(path_, env::OpenMode::ReadWrite);
+}
+
+Status JournalCreation::fill_more() {
+    if (file_ == nullptr) {
+        MILLRACE_TRY_ASSIGN(file_, files_.open(unfinished_path_, env::OpenMode::CreateNew));
     }
-    return files.open(path, env::OpenMode::ReadWrite);
+    const size_t size = std::min<uint64_t>(chunk_.size(), head_.file_bytes - filled_);
+    return file_->write_durably(std::exchange(filled_, filled_ + size), chunk_.view().sub(0, size));
+}
+
+Status JournalCreation::publish() {
+    for (size_t i = 0; i < kJournalHeads; ++i)
+        write_journal_head(chunk_.mutable_data() + i * kJournalBlockBytes, head_);
+    MILLRACE_TRY(file_->write_durably(0, chunk_.view().sub(0, kJournalHeadsBytes)));
+    MILLRACE_TRY(files_.make_directories(join_path(directory_, kJournalGuard)));
+    MILLRACE_TRY(sync_names(files_, directory_));
+    MILLRACE_TRY(files_.rename(unfinished_path_, path_));
+    return sync_names(files_, directory_);
 }
 
 Status check_journal_guard(env::FileSystem& files, const std::string& directory) {

@@ -25,10 +25,27 @@ Result<JournalFiles> find_journals(env::FileSystem& files, const std::string& di
 /// Memory for env::File::write_durably.
 Buffer allocate_journal_blocks(size_t bytes);
 
-/// Writes every block, so that no later write has to change the file's metadata.
-/// NoSpace is no failure of the directory: no journal was left behind.
-Result<std::shared_ptr<env::File>> create_journal(env::FileSystem& files,
-                                                  const std::string& directory, uint32_t shard,
-                                                  const JournalHead& head);
+/// Writes every block, so that no later write has to change the file's metadata. It takes steps, so
+/// that the flushes of logs need not wait for a background thread meanwhile.
+class JournalCreation {
+  public:
+    JournalCreation(env::FileSystem& files, std::string directory, uint32_t shard,
+                    const JournalHead& head);
+    /// Null: more steps are needed. NoSpace is no failure of the directory: no journal was left.
+    Result<std::shared_ptr<env::File>> step();
+
+  private:
+    Status fill_more();
+    Status publish();
+
+    env::FileSystem& files_;
+    std::string directory_;
+    std::string path_;
+    std::string unfinished_path_;
+    JournalHead head_;
+    std::shared_ptr<env::File> file_;
+    Buffer chunk_;
+    uint64_t filled_ = 0;
+};
 
 }  // namespace millrace::storage

@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <set>
 
+#include "millrace/base/internal_topics.h"
 #include "millrace/base/log.h"
 #include "millrace/storage/journal.h"
 #include "millrace/storage/log_damage.h"
@@ -27,7 +28,7 @@ Result<std::vector<PartitionFolder>> list_partition_folders(env::FileSystem& fil
     std::vector<PartitionFolder> folders;
     for (const env::DirectoryEntry& entry : entries) {
         auto folder = entry.is_directory ? parse_partition_folder(entry.name) : std::nullopt;
-        if (folder && folder->partition.topic != "__cluster_metadata")
+        if (folder && folder->partition.topic != internal_topics::kClusterMetadata)
             folders.push_back(*std::move(folder));
     }
     return folders;

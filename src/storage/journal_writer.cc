@@ -10,14 +10,15 @@
 #include "millrace/base/sha2.h"
 #include "millrace/env/clock.h"
 #include "millrace/record/batch_iterator.h"
-#include "storage/journal_files.h"
 
 namespace millrace::storage {
 namespace {
 
 constexpr LogChannel kJournalLog{"storage"};
-/// Between attempts to create a journal on a disk that has no space for it.
+/// Between looks at the free space.
 constexpr Duration kCreationPause = seconds(10);
+/// After an attempt has filled the disk, or a quota that the free space does not show.
+constexpr Duration kFailedCreationPause = seconds(3600);
 
 /// Hashed, because clients see other numbers from the same seed.
 Uuid new_run_id(const env::Env& env, const JournalOptions& options) {
@@ -178,21 +179,27 @@ Status JournalWriter::on_arrival(const TopicPartition& partition, const Uuid& to
 // --- the file
 
 void JournalWriter::create_file() {
-    if (is_creating_ || env_.clock.now() < next_creation_) return;
+    if (creation_ != nullptr || env_.clock.now() < next_creation_) return;
     next_creation_ = env_.clock.now() + kCreationPause;
     if (!options_.has_space()) return;
-    is_creating_ = true;
     head_ = {new_run_id(env_, options_), options_.directory_id, options_.file_bytes};
+    creation_ = std::make_shared<JournalCreation>(env_.files, directory_, options_.shard, head_);
+    continue_creation();
+}
+
+void JournalWriter::continue_creation() {
     auto made = std::make_shared<Result<std::shared_ptr<env::File>>>(nullptr);
-    env_.background.run([made, &files = env_.files, directory = directory_, shard = options_.shard,
-                         head = head_] { *made = create_journal(files, directory, shard, head); },
+    env_.background.run([made, creation = creation_] { *made = creation->step(); },
                         [this, alive = alive_.watch(), made] {
                             if (alive) on_created(std::move(*made));
                         });
 }
 
 void JournalWriter::on_created(Result<std::shared_ptr<env::File>> file) {
-    is_creating_ = false;
+    const bool is_unfinished = file.ok() && *file == nullptr;
+    if (is_unfinished && !is_finishing_ && failure_.ok()) return continue_creation();
+    creation_.reset();
+    if (is_unfinished) return work();  // the stop, or the next start, removes its file
     if (file.ok()) {
         file_ = *std::move(file);
         open_group_ = allocate_journal_blocks(ring_.group_bytes_max());
@@ -200,6 +207,7 @@ void JournalWriter::on_created(Result<std::shared_ptr<env::File>> file) {
         log_info(kJournalLog, "{}: created a journal of {} bytes for shard {}", directory_,
                  options_.file_bytes, options_.shard);
     } else if (file.status().errc() == Errc::NoSpace) {
+        next_creation_ = env_.clock.now() + kFailedCreationPause;
         log_warn(kJournalLog, "{}: no space for a journal; each partition syncs its own file",
                  directory_);
     } else {
@@ -230,7 +238,7 @@ void JournalWriter::work() {
         if (write_ == nullptr && !is_work_posted_) begin_write();
         if (!is_finishing_) timer_.arm_if_earlier(env_.timers, ring_.wake_at(), [this] { work(); });
     }
-    const bool is_busy = is_creating_ || write_ != nullptr || is_work_posted_ ||
+    const bool is_busy = creation_ != nullptr || write_ != nullptr || is_work_posted_ ||
                          (failure_.ok() && ring_.is_in_checkpoint());
     if (is_finishing_ && !is_busy) std::exchange(on_finished_, nullptr)(failure_);
 }

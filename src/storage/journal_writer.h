@@ -24,6 +24,7 @@
 #include "millrace/env/env.h"
 #include "millrace/env/timer.h"
 #include "millrace/storage/journal.h"
+#include "storage/journal_files.h"
 #include "storage/journal_ring.h"
 #include "storage/log_state.h"
 
@@ -74,6 +75,7 @@ class JournalWriter {
     void release_chain(ChainId id);
     Status confirm_releases();
     void create_file();
+    void continue_creation();
     void on_created(Result<std::shared_ptr<env::File>> file);
 
     void post_work();
@@ -97,7 +99,7 @@ class JournalWriter {
     JournalRing ring_;
     JournalHead head_;
     std::shared_ptr<env::File> file_;
-    bool is_creating_ = false;
+    std::shared_ptr<JournalCreation> creation_;  // while a step of it runs
     Instant next_creation_{};
     Status failure_;
 

@@ -161,7 +161,7 @@ def cut_power(world, brokers, cuts, **settings):
 
 
 def test_power_cuts_lose_no_acknowledged_record(world):
-    cut_power(world, 1, int(os.environ.get("MILLRACE_POWER_CUTS", 100 if LONG else 3)))
+    cut_power(world, 1, int(os.environ.get("MILLRACE_POWER_CUTS", "100" if LONG else "3")))
 
 
 def test_power_cuts_of_three_nodes_whose_journals_go_around(world):

@@ -11,8 +11,8 @@ namespace {
 using support::CrashStyle;
 using support::DiskOp;
 
-const std::string kFirstJournal = "/data/journal-0.wal";
-const std::string kGuardPath = "/data/run_millrace_journal_replay_first";
+constexpr const char* kFirstJournal = "/data/journal-0.wal";
+constexpr const char* kGuardPath = "/data/run_millrace_journal_replay_first";
 
 /// One shard, whose logs have one flushed batch each and may use the journal.
 class Journal : public testing::Test, public JournalWorld {
@@ -134,7 +134,7 @@ TEST_F(Journal, WithoutSpaceForItEachLogFlushes) {
     EXPECT_TRUE(failures.empty());
     EXPECT_EQ(logs[1]->recovery_point(), Offset(2));
     disk.set_capacity_bytes(support::SimDisk::kEndless);
-    clock.advance(seconds(10));
+    clock.advance(seconds(3600));
     commit(1);
     EXPECT_EQ(journals().journals.size(), 1U);
 }
@@ -206,7 +206,7 @@ TEST_F(Journal, OneLostGroupCostsOnlyItsOwnRecords) {
     EXPECT_EQ(damage_of(*logs[0]).missing.to_string(), "3-3");
     EXPECT_EQ(logs[1]->log_end_offset(), Offset(3));
     EXPECT_TRUE(damage_of(*logs[1]).lost_end);
-    EXPECT_FALSE(disk.contents(kFirstJournal + ".damaged").empty());
+    EXPECT_FALSE(disk.contents("/data/journal-0.wal.damaged").empty());
 }
 
 TEST_F(Journal, EntriesWhoseReleaseMayBeLostOverwriteNothing) {

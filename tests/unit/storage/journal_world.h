@@ -15,7 +15,7 @@
 
 namespace millrace::storage {
 
-inline const std::string kJournalDirectory = "/data";
+inline constexpr const char* kJournalDirectory = "/data";
 inline constexpr Uuid kJournalDirectoryId{3, 4};
 
 class EventPool final : public env::Timers, public env::Background {
@@ -152,7 +152,7 @@ class JournalWorld {
     }
 
     static std::string folder(const TopicPartition& partition) {
-        return kJournalDirectory + "/" + partition.to_string();
+        return join_path(kJournalDirectory, partition.to_string());
     }
     JournalFiles journals() { return find_journals(disk, kJournalDirectory).value(); }
     /// Oldest first.
