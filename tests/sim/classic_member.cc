@@ -198,6 +198,7 @@ void ClassicMember::heartbeat() {
             if (client_.last()->incarnation() == joined_at_) {
                 model_.on_accepted("Heartbeat", membership_.generation, floor);
             }
+            if (membership_.generation < floor) return;  // such a yes gives it no partition back
             heard_ = sent;
             model_.on_held(who(), partitions_, held_until(sent, session_timeout_ms_));
         });

@@ -155,6 +155,7 @@ class Model {
     bool stale_answers = false;
     /// Partitions of which one replica has a flipped bit; clients see it by the checksum.
     std::set<std::string> rotten;
+    bool has_flipped_epoch = false;  // reads get a retriable error until the file is corrected
     /// Up to where a cluster's nodes have committed a partition; null: nobody knows.
     MoveFunction<int64_t(const Uuid& topic, int32_t partition)> committed_end;
     uint64_t next_attempt = 1;

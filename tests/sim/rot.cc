@@ -163,6 +163,7 @@ void Rot::strike() {
     world_.check(!known_as_synced, "I9", "the node starts without metadata that it had synced");
     const bool harmless = victim_.topic == nullptr ||
                           ends_with_any(victim_.path, {"index", ".snapshot", "-checkpoint"});
+    model_.has_flipped_epoch = victim_.path.ends_with("leader-epoch-checkpoint");
     if (!harmless) model_.rotten.insert(victim_folder());
     Verifier(world_, process_, model_, "after a flipped bit").verify();
     if (!harmless) read_damaged();

@@ -170,7 +170,8 @@ void Verifier::read_all(TopicModel& topic, size_t index, int64_t start, int64_t 
             if (model.log_start() > offset) return;
         }
         const std::string where = model.name() + " at " + std::to_string(offset);
-        if (moving(data.error_code) && ++moves < kMovesMax) {
+        const bool is_in_repair = error == ErrorCode::KafkaStorageError && model_.has_flipped_epoch;
+        if ((moving(data.error_code) || is_in_repair) && ++moves < kMovesMax) {
             world_.run_for(kMoveTime);
             continue;
         }
