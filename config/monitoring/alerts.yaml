@@ -272,7 +272,7 @@ groups:
 
       - alert: ReplicaDamaged
         expr: millrace_log_damaged_replicas{job="millrace"} > 0 or increase(millrace_log_repairs_total{job="millrace"}[1h]) > 0
-          or millrace_log_scrub_read_errors_total{job="millrace"} > 0
+          or millrace_log_scrub_read_errors_total{job="millrace"} > 0 or millrace_journal_damaged_total{job="millrace"} > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has found a damaged replica"

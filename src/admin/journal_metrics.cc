@@ -2,6 +2,7 @@
 #include <map>
 
 #include "admin/metrics.h"
+#include "millrace/broker/log_dirs.h"
 
 namespace millrace::admin {
 namespace {
@@ -19,11 +20,17 @@ constexpr Metric kJournalUsed{"", "", "millrace_journal_used_bytes", false,
                               "Bytes in the journals that a start after a crash would replay."};
 constexpr Metric kJournalCommitTime{"", "", "millrace_journal_commit_seconds", false,
                                     "Time of one synced write to a journal."};
+constexpr Metric kJournalsDamaged{"", "", "millrace_journal_damaged_total", true,
+                                  "Damaged journals that the start of this node found."};
 constexpr double kMillisPerSecond = 1000;
 
 }  // namespace
 
 void add_journal_metrics(MetricPage& page, const MetricSource& source) {
+    for (const auto& dir : source.control.log_dirs().dirs()) {
+        page.add(kJournalsDamaged, {{"path", dir->path}},
+                 static_cast<double>(dir->damaged_journals));
+    }
     std::map<std::string, storage::JournalFigures> sums;
     for (const ShardFacts& shard : source.shards) {
         for (const auto& [path, figures] : shard.journals) {

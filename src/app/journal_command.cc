@@ -43,25 +43,25 @@ Result<storage::JournalReplay> settle_journals(env::FileSystem& files, const std
         return Status(Errc::NotFound, path + " is not a formatted log directory");
     MILLRACE_TRY_ASSIGN(const auto locked, storage::LogDirectory::open(files, path));
     const auto reserve = files.reserve(path);
-    if (!discard)
-        return storage::replay_journals(
-            files, path, ensemble.log_dirs.at(path).directory_id.value_or(kZeroUuid));
-    storage::JournalReplay done;
-    MILLRACE_TRY_ASSIGN(done.journals, storage::discard_journals(files, path));
-    return done;
+    return storage::replay_journals(
+        files, path, ensemble.log_dirs.at(path).directory_id.value_or(kZeroUuid),
+        discard ? storage::ForeignJournal::Discard : storage::ForeignJournal::Refuse);
 }
 
-std::string describe_replay(const storage::JournalReplay& done, bool discard) {
-    if (done.journals == 0) return "no journal";
-    if (discard) return "discarded the journal";
-    return fmt::format("replayed {} bytes of {} partitions", done.bytes, done.durable_ends.size());
+std::string describe_replay(const storage::JournalReplay& done) {
+    const std::string discarded = fmt::format("journals discarded: {}", done.discarded);
+    if (done.journals == 0) return done.discarded == 0 ? "no journal" : discarded;
+    return fmt::format("replayed {} bytes of {} partitions{}", done.bytes, done.durable_ends.size(),
+                       done.discarded == 0 ? "" : "; " + discarded);
 }
 
 /// A directory that fails does not keep the others from their replay.
 void replay_command(cli::Context& context, const JournalFlags& flags) {
     const config::BrokerConfig config = load_node_config(flags.config);
     if (flags.discard) {
-        cli::confirm(context, "Discard the journals? This node may lose acknowledged records.");
+        cli::confirm(context,
+                     "Discard the journals that cannot be replayed? This node may lose "
+                     "acknowledged records.");
     }
     const auto files = net::make_posix_file_system(nullptr);
     cli::Json items = cli::Json::array();
@@ -75,11 +75,10 @@ void replay_command(cli::Context& context, const JournalFlags& flags) {
         }
         for (const std::string& damage : done->damage)
             std::cerr << "warning: " << damage << "; this node may lack acknowledged records\n";
-        if (!context.json())
-            std::cout << path << ": " << describe_replay(*done, flags.discard) << '\n';
+        if (!context.json()) std::cout << path << ": " << describe_replay(*done) << '\n';
         items.push_back({{"directory", path},
                          {"journals", done->journals},
-                         {"discarded", flags.discard},
+                         {"discarded", done->discarded},
                          {"partitions", done->durable_ends.size()},
                          {"bytes", done->bytes},
                          {"damage", done->damage}});
@@ -117,7 +116,7 @@ void add_journal_commands(cli::Command root, cli::Context& context) {
         ->add_option("-c,--config", flags->config, "Config file of the node (properties or YAML)")
         ->type_name("FILE")
         ->required();
-    command->add_flag("--discard", flags->discard, "Remove the journals without replaying them");
+    command->add_flag("--discard", flags->discard, "Remove the journals that cannot be replayed");
     command->add_flag("-y,--yes", context.yes, "Do not ask for confirmation");
     cli::add_output_option(*command, context);
     command->callback([&context, flags] { replay_command(context, *flags); });

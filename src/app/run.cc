@@ -145,6 +145,7 @@ std::string fix_for(const Status& status, const config::BrokerConfig& node_confi
     const std::string config = options.config_path.empty() ? "FILE" : options.config_path;
     // An offline metadata log directory is an IoError whose message starts with its cause.
     if (status.message().starts_with("Permission: ")) return fix_for_denied_access(node_config);
+    if (status.message().starts_with("NoSpace: ")) return fix_of(Errc::NoSpace);
     if (auto fix = fix_for_journal(status, config)) return *std::move(fix);
     switch (status.errc()) {
         case Errc::Busy:

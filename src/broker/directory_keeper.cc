@@ -78,11 +78,13 @@ Status DirectoryKeeper::open_one(OpenedDirs::Dir& dir, Kept& kept) {
     return {};
 }
 
-Status DirectoryKeeper::replay_journals(const OpenedDirs::Dir& dir, Kept& kept) {
+Status DirectoryKeeper::replay_journals(OpenedDirs::Dir& dir, Kept& kept) {
     MILLRACE_TRY_ASSIGN(storage::JournalReplay replay, storage::replay_journals(env_.files, dir.path, dir.id));
     for (const std::string& damage : replay.damage) {
-        log_error(kLog, "{}; its intact entries were replayed, and other replicas restore what is missing", damage);
+        log_error(kLog, "{}. Partitions in {} may lack their last records, which only other replicas can restore", damage,
+                  dir.path);
     }
+    dir.damaged_journals = replay.damage.size();
     if (replay.journals > 0) {
         log_info(kLog, "{}: replayed {} bytes of {} partitions from the journal", dir.path, replay.bytes,
                  replay.durable_ends.size());

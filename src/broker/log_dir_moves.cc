@@ -479,7 +479,7 @@ bool LogDirMoves::finish(const FetchKey& key, Partition& partition, Move& move) 
         return !cut.ok();
     }
     // What acknowledgements promised about the device holds for the new one, too.
-    const bool promised = partition.settings().topic.flush_messages != INT64_MAX;
+    const bool promised = std::min(log.config().flush_messages, log.config().flush_ms) < storage::LogConfig::kForever;
     Status status = take_marks(partition, *move.future);
     if (status.ok() && promised) status = move.future->flush_blocking();
     // An epoch without records of its own is in no batch.

@@ -37,6 +37,7 @@ LogDirs::LogDirs(const env::Env& env, const config::BrokerConfig& config, Shards
         mine->online = dir.online;
         mine->failure = dir.failure;
         mine->reserve = dir.reserve;
+        mine->damaged_journals = dir.damaged_journals;
         dirs_.push_back(std::move(mine));
         if (dir.online) open_store(*dirs_.back());
     }

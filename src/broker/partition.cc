@@ -55,6 +55,12 @@ Partition::~Partition() {
 }
 
 void Partition::set_settings(std::shared_ptr<const TopicSettings> settings) {
+    if (settings_ && settings->log->flush_messages < settings_->log->flush_messages) {
+        // A start takes the high watermark of such a log for synced, also if no append follows.
+        host_.timers.post([this, alive = alive_.watch()] {
+            if (alive) flush_if_due();
+        });
+    }
     settings_ = std::move(settings);
     is_mirrored_ = settings_->is_mirrored;
     log_->set_config(settings_->log);

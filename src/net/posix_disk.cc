@@ -12,12 +12,15 @@
 
 #include <algorithm>
 #include <array>
+#include <atomic>
 #include <cerrno>
 #include <cstring>
 #include <ctime>
 #include <map>
 #include <mutex>
 #include <optional>
+#include <system_error>
+#include <thread>
 #include <utility>
 
 #include "net/file_pages.h"
@@ -35,6 +38,7 @@ constexpr time_t kWriterSeconds = 60;
 constexpr size_t kPartsMax = 64;  // iovecs of one pwritev
 /// Times that one write takes from the reserve: neighbours may be quicker.
 constexpr int kReserveTriesMax = 8;
+constexpr size_t kSyncAllThreadsMax = 16;
 /// statfs types of Btrfs, ZFS, bcachefs, F2FS and NILFS, which write elsewhere, and of tmpfs and ramfs.
 constexpr std::array<uint32_t, 7> kNeverOverwritingTypes{0x9123683E, 0x2FC12FC1, 0xCA451A4E, 0xF2F52010,
                                                          0x3434,     0x01021994, 0x858458F6};
@@ -538,6 +542,24 @@ class PosixFileSystem final : public env::FileSystem {
         if (fd.get() < 0) return failure("open", directory, errno);
         if (::fsync(fd.get()) == 0) return {};
         return failure("sync", directory, errno);
+    }
+
+    Status sync_all(const std::vector<std::shared_ptr<env::File>>& files) override {
+        std::vector<Status> outcomes(files.size());
+        std::atomic<size_t> next{0};
+        const auto sync_some = [&] {
+            for (size_t i = next++; i < files.size(); i = next++) outcomes[i] = files[i]->sync();
+        };
+        {
+            std::vector<std::jthread> helpers;
+            try {
+                while (helpers.size() + 1 < std::min(files.size(), kSyncAllThreadsMax)) helpers.emplace_back(sync_some);
+            } catch (const std::system_error&) {  // the threads that started do it all
+            }
+            sync_some();
+        }
+        const auto failed = std::ranges::find_if(outcomes, [](const Status& outcome) { return !outcome.ok(); });
+        return failed == outcomes.end() ? Status{} : *failed;
     }
 
     Result<env::SpaceInfo> space(const std::string& path) override {

@@ -95,9 +95,11 @@ Status JournalCreation::fill_more() {
 }
 
 Status JournalCreation::publish() {
-    for (size_t i = 0; i < kJournalHeads; ++i)
-        write_journal_head(chunk_.mutable_data() + i * kJournalBlockBytes, head_);
-    MILLRACE_TRY(file_->write_durably(0, chunk_.view().sub(0, kJournalHeadsBytes)));
+    write_journal_head(chunk_.mutable_data(), head_);
+    for (size_t i = 0; i < kJournalHeads; ++i) {
+        MILLRACE_TRY(file_->write_durably(journal_head_position(i, head_.file_bytes),
+                                          chunk_.view().sub(0, kJournalBlockBytes)));
+    }
     MILLRACE_TRY(files_.make_directories(join_path(directory_, kJournalGuard)));
     MILLRACE_TRY(sync_names(files_, directory_));
     MILLRACE_TRY(files_.rename(unfinished_path_, path_));

@@ -16,7 +16,6 @@ inline constexpr int16_t kJournalVersion = 1;
 /// Heads and groups begin at multiples of it.
 inline constexpr size_t kJournalBlockBytes = 4096;
 inline constexpr size_t kJournalHeads = 2;
-inline constexpr size_t kJournalHeadsBytes = kJournalHeads * kJournalBlockBytes;
 inline constexpr size_t kGroupBytesMax = size_t{1} << 20U;
 inline constexpr size_t kGroupHeaderBytes = 40;
 inline constexpr size_t kReleaseBytes = 9;
@@ -55,6 +54,10 @@ struct GroupEntries {
 
 constexpr uint64_t whole_journal_blocks(uint64_t bytes) {
     return (bytes + kJournalBlockBytes - 1) / kJournalBlockBytes * kJournalBlockBytes;
+}
+/// The first and the last block, so that one damaged stretch does not take both.
+constexpr uint64_t journal_head_position(size_t head, uint64_t file_bytes) {
+    return head == 0 ? 0 : file_bytes - kJournalBlockBytes;
 }
 /// Of an append entry, before its batches.
 size_t append_header_bytes(std::string_view topic);

@@ -6,11 +6,15 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <set>
 
 #include "millrace/base/crc32c.h"
 
 namespace millrace::storage {
 namespace {
+
+/// With more, the device counts as failed.
+constexpr size_t kUnreadableBlocksMax = 64;
 
 struct FoundGroup {
     GroupHeader header;
@@ -22,21 +26,32 @@ class JournalReader {
     explicit JournalReader(env::File& file) : file_(file), chunk_(kGroupBytesMax) {}
 
     Result<JournalContents> run() {
-        MILLRACE_TRY(read_heads());
+        MILLRACE_TRY_ASSIGN(const uint64_t size, file_.size());
+        MILLRACE_TRY(read_heads(size));
+        if (!contents_.head && !unreadable_.empty()) return refused_;  // the disk may return
         if (!contents_.head) {
-            contents_.damage = "both heads are unreadable";
+            contents_.damage = "both heads are unreadable, so none of its entries can be used";
             return std::move(contents_);
         }
         const JournalHead head = *contents_.head;
-        MILLRACE_TRY_ASSIGN(const uint64_t size, file_.size());
         MILLRACE_TRY_ASSIGN(const auto groups, find_groups(head, size));
         int64_t intact = head.tail_sequence - 1;  // the last group that was read
+        uint64_t end = kJournalBlockBytes;        // and where it ends
         for (const FoundGroup& group : groups) {
             const int64_t sequence = group.header.sequence;
             if (sequence <= intact) continue;
             if (sequence - 1 > intact) note_lost(intact + 1, sequence - 1, group.position);
             MILLRACE_TRY_ASSIGN(const bool is_whole, read_group(group));
-            if (is_whole) intact = sequence;
+            if (!is_whole) continue;
+            intact = sequence;
+            end = group.position +
+                  whole_journal_blocks(kGroupHeaderBytes + group.header.entries_bytes);
+        }
+        if (!unreadable_.empty()) {
+            note_damage(
+                fmt::format("the disk cannot read the block at position {}", *unreadable_.begin()));
+            // The last groups may have been there.
+            if (unreadable_.contains(end) || unreadable_.contains(kJournalBlockBytes)) doubt_all();
         }
         if (size < head.file_bytes) {
             note_damage(fmt::format("the file has {} of its {} bytes", size, head.file_bytes));
@@ -46,16 +61,30 @@ class JournalReader {
     }
 
   private:
+    /// From the beginning of a block. Blocks that the device refuses read as zeros.
     Result<ByteView> read(uint64_t position, size_t size) {
-        MILLRACE_TRY_ASSIGN(const size_t got, file_.read_at(position, {chunk_.data(), size}));
-        return ByteView(chunk_.data(), got);
+        const Result<size_t> whole = file_.read_at(position, {chunk_.data(), size});
+        if (whole.ok()) return ByteView(chunk_.data(), *whole);
+        std::fill_n(chunk_.begin(), size, uint8_t{0});
+        for (size_t at = 0; at < size; at += kJournalBlockBytes) {
+            if (unreadable_.contains(position + at)) continue;
+            const size_t piece = std::min(kJournalBlockBytes, size - at);
+            Status status = file_.read_at(position + at, {chunk_.data() + at, piece}).status();
+            if (status.ok()) continue;
+            unreadable_.insert(position + at);
+            refused_ = std::move(status);
+            if (unreadable_.size() > kUnreadableBlocksMax) return refused_;
+        }
+        return ByteView(chunk_.data(), size);
     }
 
-    Status read_heads() {
+    Status read_heads(uint64_t size) {
+        const uint64_t file_bytes =
+            std::max<uint64_t>(whole_journal_blocks(size), kJournalBlockBytes);
         std::vector<int16_t> versions;
         for (size_t i = 0; i < kJournalHeads; ++i) {
             MILLRACE_TRY_ASSIGN(const ByteView block,
-                                read(i * kJournalBlockBytes, kJournalBlockBytes));
+                                read(journal_head_position(i, file_bytes), kJournalBlockBytes));
             versions.push_back(read_journal_version(block).value_or(0));
             const std::optional<JournalHead> head = read_journal_head(block);
             if (head && (!contents_.head || head->tail_sequence > contents_.head->tail_sequence)) {
@@ -71,7 +100,7 @@ class JournalReader {
     /// Looks at every block, so that a damaged group hides no other. Sorted by sequence.
     Result<std::vector<FoundGroup>> find_groups(const JournalHead& head, uint64_t size) {
         std::vector<FoundGroup> groups;
-        for (uint64_t from = kJournalHeadsBytes; from < size; from += chunk_.size()) {
+        for (uint64_t from = kJournalBlockBytes; from < size; from += chunk_.size()) {
             MILLRACE_TRY_ASSIGN(const ByteView blocks, read(from, chunk_.size()));
             for (size_t at = 0; at < blocks.size; at += kJournalBlockBytes) {
                 const auto header = read_group_header(blocks.from(at), head.run_id);
@@ -87,9 +116,11 @@ class JournalReader {
     /// False: its entries fail their checksum.
     Result<bool> read_group(const FoundGroup& group) {
         const uint64_t from = group.position + kGroupHeaderBytes;
-        MILLRACE_TRY_ASSIGN(const ByteView bytes, read(from, group.header.entries_bytes));
-        if (bytes.size != group.header.entries_bytes || crc32c(bytes) != group.header.entries_crc)
-            return false;
+        const size_t size = kGroupHeaderBytes + group.header.entries_bytes;
+        MILLRACE_TRY_ASSIGN(const ByteView stored, read(group.position, size));
+        if (stored.size != size) return false;
+        const ByteView bytes = stored.from(kGroupHeaderBytes);
+        if (crc32c(bytes) != group.header.entries_crc) return false;
         const std::optional<GroupEntries> entries = read_group_entries(bytes);
         if (!entries) {
             return Status(
@@ -130,6 +161,8 @@ class JournalReader {
 
     env::File& file_;
     std::vector<uint8_t> chunk_;
+    std::set<uint64_t> unreadable_;
+    Status refused_;  // the last of them
     JournalContents contents_;
 };
 

@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <set>
+#include <utility>
 
 #include "millrace/base/internal_topics.h"
 #include "millrace/base/log.h"
@@ -21,6 +22,8 @@ namespace millrace::storage {
 namespace {
 
 constexpr LogChannel kReplayLog{"storage"};
+/// Segments that are open, and then synced together.
+constexpr size_t kReplaySyncsMax = 64;
 
 Result<std::vector<PartitionFolder>> list_partition_folders(env::FileSystem& files,
                                                             const std::string& directory) {
@@ -73,22 +76,14 @@ class Replayer {
         : files_(files), directory_(directory) {}
 
     /// Reads all journals before anything is changed.
-    Status read(const std::vector<std::string>& paths, const Uuid& directory_id) {
+    Status read(const std::vector<std::string>& paths, const Uuid& directory_id,
+                ForeignJournal foreign) {
         for (const std::string& path : paths) {
-            MILLRACE_TRY_ASSIGN(auto file, files_.open(path, env::OpenMode::ReadOnly));
-            Result<JournalContents> contents = read_journal(*file);
-            const auto refusal = [&](const std::string& reason) {
-                return Status(Errc::InvalidInput,
-                              fmt::format("the journal {} cannot be replayed: {}", path, reason));
-            };
-            if (contents.status().errc() == Errc::Unsupported)
-                return refusal(contents.status().message());
-            MILLRACE_TRY(contents.status());
-            if (contents->head && contents->head->directory_id != directory_id) {
-                return refusal("it belongs to the log directory with the id " +
-                               contents->head->directory_id.to_string());
-            }
-            journals_.push_back({path, std::move(file), *std::move(contents)});
+            Status status = read_one(path, directory_id);
+            if (status.ok()) continue;
+            if (status.errc() != Errc::InvalidInput || foreign == ForeignJournal::Refuse)
+                return status;
+            ++discarded_;
         }
         MILLRACE_TRY_ASSIGN(const auto folders, list_partition_folders(files_, directory_));
         for (const PartitionFolder& folder : folders) {
@@ -100,6 +95,7 @@ class Replayer {
     Result<JournalReplay> apply() {
         JournalReplay done;
         done.journals = journals_.size();
+        done.discarded = discarded_;
         for (const Journal& journal : journals_) {
             for (const auto& [id, chain] : journal.contents.chains)
                 MILLRACE_TRY(apply_chain(*journal.file, chain, done));
@@ -107,7 +103,10 @@ class Replayer {
             done.damage.push_back(fmt::format("the journal {} is damaged: {}", journal.path,
                                               journal.contents.damage));
         }
-        if (!done.damage.empty()) MILLRACE_TRY(note_lost_ends(files_, directory_));
+        MILLRACE_TRY(sync_written());
+        MILLRACE_TRY(files_.sync_directory(directory_));  // so that skipped folders stay away
+        if (!done.damage.empty() || discarded_ > 0)
+            MILLRACE_TRY(note_lost_ends(files_, directory_));
         return done;
     }
 
@@ -144,6 +143,31 @@ class Replayer {
         JournalContents contents;
     };
 
+    Status read_one(const std::string& path, const Uuid& directory_id) {
+        MILLRACE_TRY(check_journal_guard(files_, directory_));
+        MILLRACE_TRY_ASSIGN(auto file, files_.open(path, env::OpenMode::ReadOnly));
+        Result<JournalContents> contents = read_journal(*file);
+        const auto refusal = [&](const std::string& reason) {
+            return Status(Errc::InvalidInput,
+                          fmt::format("the journal {} cannot be replayed: {}", path, reason));
+        };
+        if (contents.status().errc() == Errc::Unsupported)
+            return refusal(contents.status().message());
+        MILLRACE_TRY(contents.status());
+        if (contents->head && contents->head->directory_id != directory_id) {
+            return refusal("it belongs to the log directory with the id " +
+                           contents->head->directory_id.to_string());
+        }
+        journals_.push_back({path, std::move(file), *std::move(contents)});
+        return {};
+    }
+
+    /// A sync that found no space has failed like any other.
+    Status sync_written() {
+        const Status synced = files_.sync_all(std::exchange(written_, {}));
+        return synced.ok() ? synced : Status(Errc::IoError, synced.message());
+    }
+
     std::string folder_of(const LiveChain& chain) const {
         return join_path(directory_, chain.partition.to_string());
     }
@@ -173,8 +197,10 @@ class Replayer {
             end = std::max(end, chain.next_offset);
         }
         const auto segment = files_.open(segment_path(chain), env::OpenMode::ReadWrite);
-        if (!segment.ok())
-            return segment.status().errc() == Errc::NotFound ? Status{} : segment.status();
+        // A killed process may have deleted it. A crash must not bring it back without its entries.
+        if (segment.status().errc() == Errc::NotFound)
+            return files_.sync_directory(folder_of(chain));
+        MILLRACE_TRY(segment.status());
         if (chain.is_doubtful) {
             MILLRACE_TRY_ASSIGN(const bool is_safe, only_fills_gaps(journal, chain, **segment));
             if (!is_safe) return {};
@@ -185,7 +211,8 @@ class Replayer {
             done.bytes += bytes.size;
             return (*segment)->write_at(position, bytes);
         }));
-        return (*segment)->sync();
+        written_.push_back(*segment);
+        return written_.size() < kReplaySyncsMax ? Status{} : sync_written();
     }
 
     /// Entries that may be void replace nothing: neither other bytes, nor a segment that the
@@ -233,15 +260,18 @@ class Replayer {
     env::FileSystem& files_;
     const std::string& directory_;
     std::vector<Journal> journals_;
+    size_t discarded_ = 0;
     std::set<TopicPartition> present_;
+    std::vector<std::shared_ptr<env::File>> written_;  // not synced yet
     std::vector<uint8_t> run_ = std::vector<uint8_t>(kGroupBytesMax);
 };
 
 Result<JournalReplay> apply_journals(env::FileSystem& files, const std::string& directory,
                                      const Uuid& directory_id,
-                                     const std::vector<std::string>& paths) {
+                                     const std::vector<std::string>& paths,
+                                     ForeignJournal foreign) {
     Replayer replayer(files, directory);
-    MILLRACE_TRY(replayer.read(paths, directory_id));
+    MILLRACE_TRY(replayer.read(paths, directory_id, foreign));
     Result<JournalReplay> done = replayer.apply();
     if (done.status().errc() == Errc::NoSpace) {
         MILLRACE_TRY(remove_deleted_files(files, directory));
@@ -259,23 +289,16 @@ Result<JournalReplay> apply_journals(env::FileSystem& files, const std::string& 
 }  // namespace
 
 Result<JournalReplay> replay_journals(env::FileSystem& files, const std::string& directory,
-                                      const Uuid& directory_id) {
+                                      const Uuid& directory_id, ForeignJournal foreign) {
     MILLRACE_TRY_ASSIGN(const JournalFiles found, find_journals(files, directory));
     JournalReplay done;
     if (!found.journals.empty()) {
-        MILLRACE_TRY(check_journal_guard(files, directory));
-        MILLRACE_TRY_ASSIGN(done, apply_journals(files, directory, directory_id, found.journals));
+        MILLRACE_TRY_ASSIGN(
+            done, apply_journals(files, directory, directory_id, found.journals, foreign));
     }
-    if (found.has_guard || !found.unfinished.empty())
+    if (found.has_guard || !found.journals.empty() || !found.unfinished.empty())
         MILLRACE_TRY(remove_journals(files, directory));
     return done;
-}
-
-Result<size_t> discard_journals(env::FileSystem& files, const std::string& directory) {
-    MILLRACE_TRY_ASSIGN(const JournalFiles found, find_journals(files, directory));
-    if (!found.journals.empty()) MILLRACE_TRY(note_lost_ends(files, directory));
-    MILLRACE_TRY(remove_journals(files, directory));
-    return found.journals.size();
 }
 
 }  // namespace millrace::storage

@@ -19,7 +19,8 @@ constexpr uint64_t kLargestGroupsMin = 4;
 }  // namespace
 
 JournalRing::JournalRing(uint64_t file_bytes, Duration checkpoint_interval)
-    : capacity_(file_bytes - kJournalHeadsBytes),
+    : file_bytes_(file_bytes),
+      capacity_(file_bytes - kJournalHeads * kJournalBlockBytes),
       group_bytes_max_(std::min<uint64_t>(
           kGroupBytesMax, capacity_ / kLargestGroupsMin / kJournalBlockBytes * kJournalBlockBytes)),
       checkpoint_interval_(checkpoint_interval) {
@@ -61,7 +62,7 @@ std::optional<JournalWrite> JournalRing::next_write(Instant now) {
     in_flight_ = InFlight{.is_head = true};
     JournalWrite write;
     write.is_head = true;
-    write.position = checkpoint_->heads_written * kJournalBlockBytes;
+    write.position = journal_head_position(checkpoint_->heads_written, file_bytes_);
     write.sequence = checkpoint_->tail.sequence;
     return write;
 }
@@ -78,7 +79,7 @@ std::optional<JournalWrite> JournalRing::next_group(Instant now) {
     MILLRACE_ASSERT(bytes <= group_bytes_max_, "a group fits its buffer");
     JournalWrite write;
     const uint64_t start = start_of(bytes);
-    write.position = kJournalHeadsBytes + start % capacity_;
+    write.position = kJournalBlockBytes + start % capacity_;
     write.sequence = open_sequence_++;
     write.append_bytes = std::exchange(open_bytes_, 0);
     write.releases.assign(releases_.begin(),

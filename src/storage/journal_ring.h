@@ -88,6 +88,7 @@ class JournalRing {
     std::optional<JournalWrite> next_group(Instant now);
     bool may_begin_checkpoint() const;
 
+    uint64_t file_bytes_;
     uint64_t capacity_;
     size_t group_bytes_max_;
     Duration checkpoint_interval_;

@@ -195,11 +195,13 @@ Status LoadChecks::check_end() {
     log_error(kLoadLog, "{}: the log ends at offset {}, but was synced up to offset {}",
               input_.directory, log_->log_end.value, recovery_point_.value);
     LogDamage damage = log_->known_damage();
-    damage.lost_end = true;
-    // Both checkpoints must say so, because either may be the damaged file.
+    // Two witnesses must say so, because either may be the damaged file. Journaled records raise no
+    // recovery point, so the journal or the note of its damage stands in for that checkpoint.
+    const Offset synced = std::exchange(damage.lost_end, true)
+                              ? kOffsetMax
+                              : std::max(input_.recovery_point, input_.durable_below);
     damage.committed_end =
-        std::max(damage.committed_end,
-                 std::min({recovery_point_, input_.recovery_point, input_.high_watermark}));
+        std::max(damage.committed_end, std::min({recovery_point_, synced, input_.high_watermark}));
     MILLRACE_TRY(log_->store_damage(std::move(damage)));
     // What is appended from now on is not synced, whatever the checkpoint says.
     const Offset point = std::exchange(log_->recovery_point, recovery_point_);

@@ -29,7 +29,8 @@ class JournalBuilder {
 
     std::string build() {
         for (size_t i = 0; i < kJournalHeads; ++i)
-            write_journal_head(block(i), {kFuzzedId, kFuzzedId, file_.size(), byte() % 3});
+            write_journal_head(block(i * (kFuzzedBlocks - 1)),
+                               {kFuzzedId, kFuzzedId, file_.size(), byte() % 3});
         size_t groups = 0;
         while (!input_.empty()) {
             const uint8_t step = byte() % 8;
@@ -74,7 +75,7 @@ class JournalBuilder {
     void add_release() { write_release(grow(kReleaseBytes), byte() % 4); }
     void add_group(size_t number) {
         entries_.resize(std::min(entries_.size(), kJournalBlockBytes - kGroupHeaderBytes));
-        uint8_t* const group = block(kJournalHeads + number % (kFuzzedBlocks - kJournalHeads));
+        uint8_t* const group = block(1 + number % (kFuzzedBlocks - kJournalHeads));
         std::ranges::copy(entries_, group + kGroupHeaderBytes);
         const uint8_t choice = byte();
         const int64_t sequence = choice == 0   ? INT64_MAX

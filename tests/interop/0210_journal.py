@@ -175,10 +175,25 @@ def test_a_power_cut_loses_records_if_the_journal_is_discarded(world):
     writers.write_and_kill(300)
     image.cut_power()
     node = cluster.nodes[1]
+    (node.data / GUARD).rmdir()
     check_in("--yes", replay(node, "--discard", code=None)[2])
     check_in("discarded", replay(node, "--discard", "--yes"))
     cluster.start(1)
     check(writers.lost() > 0, "the segments had every record")
+
+
+def test_switching_syncs_on_flushes_idle_partitions(world):
+    image = Image(world)
+    cluster, _ = start(world, 1, image, log_flush_offset_checkpoint_interval_ms=100, log_initial_task_delay_ms=0)
+    cluster.create("idle")
+    cluster.produce("idle", wire.batch([b"x"]))
+    cluster.configure(log_flush_interval_messages=1)
+    checkpoint = cluster.nodes[1].data / "recovery-point-offset-checkpoint"
+    wait_for(lambda: checkpoint.exists() and "idle 0 1" in checkpoint.read_text(), "a flush of the idle partition")
+    cluster.nodes[1].kill()
+    image.cut_power()
+    cluster.start(1)
+    check_equal(cluster.offset("idle", -1), 1, "the end of the idle partition")
 
 
 def test_only_syncs_create_a_journal_and_a_clean_stop_removes_it(world):
@@ -256,6 +271,7 @@ def test_a_damaged_journal_is_made_up_for_by_the_other_replicas(world):
             os.pwrite(file.fileno(), bytes(10 * BLOCK_BYTES), 20 * BLOCK_BYTES)
     cluster.start(*cluster.nodes)
     check_in("groups before position", cluster.nodes[1].log.read_text())
+    check(journal_metric(cluster, 1, "damaged_total") > 0, "the metrics show no damage")
     cluster.wait_until_in_sync(TOPIC)
     check_equal(writers.lost(), 0, "the lost records")
 

@@ -96,7 +96,7 @@ class DirectoryKeeper {
     };
 
     Status open_one(OpenedDirs::Dir& dir, Kept& kept);
-    Status replay_journals(const OpenedDirs::Dir& dir, Kept& kept);
+    Status replay_journals(OpenedDirs::Dir& dir, Kept& kept);
     std::vector<Uuid> ids(bool online) const;
     void end_without(size_t dir, const Status& cause);
     Status begin_load(Loading& loading, size_t dir);

@@ -44,6 +44,7 @@ struct LogDir {
     uint64_t reserve_seen = 0;                   // its size when the space was measured
     bool filling_reserve = false;
     bool reserves_bytes = true;                  // false: the file system cannot set blocks aside
+    size_t damaged_journals = 0;                 // at this start
 };
 
 /// What a shard is told at its start; the same for all of them.
@@ -54,6 +55,7 @@ struct OpenedDirs {
         bool online = false;
         std::string failure;
         std::shared_ptr<env::SpaceReserve> reserve;
+        size_t damaged_journals = 0;
     };
     std::string cluster_id;
     std::vector<Dir> dirs;  // in the order of log.dirs, everywhere

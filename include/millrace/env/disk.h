@@ -153,6 +153,11 @@ class FileSystem {
     }
     /// Makes creations, renames and removals inside the directory durable. Blocking.
     virtual Status sync_directory(const std::string& directory) = 0;
+    /// File::sync of each, side by side where that is possible. Returns the first failure. Blocking.
+    virtual Status sync_all(const std::vector<std::shared_ptr<File>>& files) {
+        for (const std::shared_ptr<File>& file : files) MILLRACE_TRY(file->sync());
+        return {};
+    }
     virtual Result<SpaceInfo> space(const std::string& path) = 0;
     /// Takes over what an earlier run set aside in the directory; null: no such thing here.
     virtual std::unique_ptr<SpaceReserve> reserve(const std::string& directory) {

@@ -46,7 +46,8 @@ struct JournalFigures {
 uint64_t journal_file_bytes(uint64_t directory_bytes, uint32_t shards);
 
 struct JournalReplay {
-    size_t journals = 0;
+    size_t journals = 0;  // that were replayed
+    size_t discarded = 0;
     uint64_t bytes = 0;  // written to segments
     /// Everything below was durable before the crash.
     std::map<TopicPartition, Offset> durable_ends;
@@ -58,16 +59,18 @@ struct JournalReplay {
 /// logs. Only reads.
 Status check_journal_guard(env::FileSystem& files, const std::string& directory);
 
+/// For a journal that is of another directory or a newer version, or has no guard.
+enum class ForeignJournal : uint8_t {
+    Refuse,   // with InvalidInput, before anything is changed
+    Discard,  // as damage
+};
+
 /// Writes the journals' entries to their segments, syncs those, and removes journals and guard.
 /// After a failure or a crash, the next call does it again. Of a damaged journal the intact entries
 /// are used, and every log of the directory gets LogDamage::lost_end.
-/// InvalidInput: a journal is of another directory or a newer version, or has no guard.
 Result<JournalReplay> replay_journals(env::FileSystem& files, const std::string& directory,
-                                      const Uuid& directory_id);
-
-/// Removes journals and guard without a replay, and returns the number of journals. As with a
-/// damaged journal, every log then gets LogDamage::lost_end.
-Result<size_t> discard_journals(env::FileSystem& files, const std::string& directory);
+                                      const Uuid& directory_id,
+                                      ForeignJournal foreign = ForeignJournal::Refuse);
 
 /// Removes journals and guard. REQUIRES: the segments have everything, durably.
 Status remove_journals(env::FileSystem& files, const std::string& directory);

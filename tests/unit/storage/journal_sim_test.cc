@@ -215,8 +215,8 @@ class JournalRun {
     void change(PartitionModel& p) {
         ReplicaModel& model = p.current;
         const WallMs now = w_.clock.wall();
-        const Offset some(rng_.between(std::max(model.start, model.compacted_below),
-                                       p.log->log_end_offset().value));
+        Offset some(rng_.between(std::max(model.start, model.compacted_below),
+                                 p.log->log_end_offset().value));
         if (!works(p.log->write_out())) return;
         switch (rng_.below(9)) {
             case 0: ++model.epoch; return;
@@ -226,6 +226,7 @@ class JournalRun {
                 return cut(p, some, [&] { return truncate_and_set_aside(*p.log, some, 0, now); });
             case 4: return empty(p, rng_.chance(1, 2) ? p.log->active_segment_base() : some);
             case 5:
+                some = rng_.chance(1, 2) ? some : p.log->log_end_offset();
                 p.log->set_high_watermark(some);
                 model.start = some.value;
                 if (works(p.log->advance_start(some).status()))
@@ -336,6 +337,10 @@ class JournalRun {
             works(w_.replay().status());
             check(all_segments() == first, "J4: a second replay changed the segments");
         }
+        if (rng_.chance(1, 4)) {
+            crash();
+            works(w_.replay().status());
+        }
         return *std::move(replayed);
     }
 
@@ -392,6 +397,8 @@ class JournalRun {
         std::erase_if(model.batches,
                       [&](const auto& batch) { return !found.contains(batch.first); });
         const int64_t end = p.log->log_end_offset().value;
+        check(end >= model.durable, fmt::format("J2: {} ends at {}; {} were durable",
+                                                p.name.to_string(), end, model.durable));
         model.start = std::clamp(model.start, p.log->log_start_offset().value, end);
         model.compacted_below = std::min(model.compacted_below, end);
         model.durable = p.log->durable_end().value;

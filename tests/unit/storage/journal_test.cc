@@ -195,6 +195,19 @@ TEST_F(Journal, AReplayOnAFullDiskRemovesDeletedLogsOrNamesTheBytes) {
     EXPECT_EQ(logs[0]->log_end_offset(), Offset(10));
 }
 
+TEST_F(Journal, ASegmentWhoseEntriesAreSkippedDoesNotReturn) {
+    begin(1);
+    commit(0);
+    logs[0]->set_high_watermark(Offset(3));
+    ASSERT_TRUE(logs[0]->advance_start(Offset(3)).ok());
+    ASSERT_EQ(logs[0]->delete_old_segments(clock.wall()).value(), 1U);
+    crash(std::nullopt);
+    ASSERT_TRUE(replay().ok());
+    crash(CrashStyle::DropUnsynced);
+    restart();
+    EXPECT_EQ(logs[0]->log_end_offset(), Offset(3));
+}
+
 TEST_F(Journal, OneLostGroupCostsOnlyItsOwnRecords) {
     begin(2);
     for (const size_t index : {0U, 0U, 1U, 0U, 1U})
@@ -229,19 +242,72 @@ TEST_F(Journal, EntriesWhoseReleaseMayBeLostOverwriteNothing) {
 
 TEST_F(Journal, OneHeadIsEnough) {
     begin(1);
-    commit(0);
+    for (int i = 0; i < 3; ++i)
+        commit(0);
     crash(CrashStyle::DropUnsynced);
     const std::string whole = disk.contents(kFirstJournal);
-    disk.flip_bit(kFirstJournal, 5, 1);  // the version
-    EXPECT_TRUE(restart().damage.empty());
-    EXPECT_EQ(logs[0]->log_end_offset(), Offset(3));
+    const std::string zeros(kJournalBlockBytes, '\0');
+    const auto replay_of = [&](const std::string& bytes) {
+        EXPECT_TRUE(disk.make_directories(kGuardPath).ok());
+        disk.put(kFirstJournal, bytes);
+        const JournalReplay replayed = replay().value();
+        return std::pair(replayed.bytes / make_batch({.value_bytes = 100}).size(),
+                         replayed.damage.size());
+    };
+    EXPECT_EQ(replay_of(zeros + zeros + whole.substr(8192)), std::pair(2UL, 1UL));
+    EXPECT_EQ(replay_of(zeros + whole.substr(4096)), std::pair(3UL, 0UL));
+    EXPECT_EQ(replay_of(whole.substr(0, 20'000)), std::pair(3UL, 1UL));
+    EXPECT_EQ(replay_of(zeros + whole.substr(4096, whole.size() - 8192) + zeros),
+              std::pair(0UL, 1UL));
+}
+
+TEST_F(Journal, AnUnreadableBlockCostsNoOtherGroup) {
+    begin(1);
+    commit(0);
     crash(CrashStyle::DropUnsynced);
-    for (const std::string& damaged :
-         {std::string(8192, '\0') + whole.substr(8192), whole.substr(0, 20'000)}) {
-        ASSERT_TRUE(disk.make_directories(kGuardPath).ok());
-        disk.put(kFirstJournal, damaged);
-        EXPECT_EQ(replay().value().damage.size(), 1U);
-    }
+    int reads = 0;
+    int64_t refused_from = 0;
+    disk.set_hook([&](DiskOp op, const std::string& path) {
+        // After the heads: the first chunk, and then its tenth block.
+        reads += op == DiskOp::Read && path == kFirstJournal ? 1 : 0;
+        const bool fails = op == DiskOp::Read && path == kFirstJournal &&
+                           (reads >= refused_from || reads == 3 || reads == 13);
+        return fails ? std::optional(Status(Errc::IoError, "bad sector")) : std::nullopt;
+    });
+    EXPECT_EQ(replay().status().errc(), Errc::IoError) << "a disk that reads nothing has failed";
+    reads = 0;
+    refused_from = INT64_MAX;
+    EXPECT_NE(restart().damage.at(0).find("position 40960"), std::string::npos);
+    EXPECT_EQ(logs[0]->log_end_offset(), Offset(3));
+}
+
+TEST_F(Journal, CommittedOffsetsOfALostGroupAreNotUsedAgain) {
+    begin(2);
+    for (const size_t index : {1U, 0U, 0U})
+        commit(index);
+    crash(CrashStyle::DropUnsynced);
+    destroy(live_groups(kFirstJournal)[0]);
+    checkpointed_watermark = Offset(2);
+    restart();
+    EXPECT_EQ(logs[1]->log_end_offset(), Offset(1));
+    EXPECT_EQ(damage_of(*logs[1]).committed_end, Offset(2));
+}
+
+TEST_F(Journal, ADiscardSparesTheJournalsThatCanBeReplayed) {
+    begin(1);
+    commit(0);
+    crash(CrashStyle::DropUnsynced);
+    std::string foreign(kJournalBlockBytes, '\0');
+    write_journal_head(reinterpret_cast<uint8_t*>(foreign.data()),
+                       {Uuid{1, 2}, Uuid{5, 6}, foreign.size()});
+    disk.put("/data/journal-7.wal", foreign);
+    EXPECT_EQ(replay().status().errc(), Errc::InvalidInput);
+    EXPECT_EQ(replay_journals(disk, "/data", kJournalDirectoryId, ForeignJournal::Discard)
+                  .value()
+                  .discarded,
+              1U);
+    restart();
+    EXPECT_EQ(logs[0]->log_end_offset(), Offset(3));
 }
 
 TEST_F(Journal, ALogThatEndsBelowItsEntriesIsDamaged) {
@@ -262,10 +328,13 @@ TEST_F(Journal, ForeignJournalsStopTheStartAndChangeNothing) {
     disk.erase_folder(kGuardPath);
     EXPECT_NE(replay().status().message().find("another broker"), std::string::npos);
     ASSERT_TRUE(disk.make_directories(kGuardPath).ok());
-    for (const uint64_t head : {0U, 4096U})
-        disk.flip_bit(kFirstJournal, head + 5, 1);
+    for (size_t head = 0; head < kJournalHeads; ++head)
+        disk.flip_bit(kFirstJournal, journal_head_position(head, journal_bytes) + 5, 1);
     EXPECT_NE(replay().status().message().find("format version 3"), std::string::npos);
-    EXPECT_EQ(discard_journals(disk, "/data").value(), 1U);
+    EXPECT_EQ(replay_journals(disk, "/data", kJournalDirectoryId, ForeignJournal::Discard)
+                  .value()
+                  .discarded,
+              1U);
     EXPECT_EQ(segments_in("/data/t-0"), before);
     EXPECT_FALSE(journals().has_guard);
     restart();

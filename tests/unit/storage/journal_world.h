@@ -130,6 +130,7 @@ class JournalWorld {
         input.heals = input.replicated = heals;
         if (replayed.durable_ends.contains(partition))
             input.durable_below = replayed.durable_ends.at(partition);
+        input.high_watermark = checkpointed_watermark;
         input.now = clock.wall();
         LogStore& store = store_of(partition, topic_id);
         auto job = store.make_load_job(std::move(input));
@@ -160,11 +161,12 @@ class JournalWorld {
         const std::string bytes = disk.contents(journal);
         JournalHead head;
         for (size_t i = 0; i < kJournalHeads; ++i) {
-            const auto read = read_journal_head(ByteView(bytes).from(i * kJournalBlockBytes));
+            const auto read =
+                read_journal_head(ByteView(bytes).from(journal_head_position(i, bytes.size())));
             if (read && read->tail_sequence >= head.tail_sequence) head = *read;
         }
         std::vector<StoredGroup> groups;
-        for (size_t at = kJournalHeadsBytes; at < bytes.size(); at += kJournalBlockBytes) {
+        for (size_t at = kJournalBlockBytes; at < bytes.size(); at += kJournalBlockBytes) {
             const auto header = read_group_header(ByteView(bytes).from(at), head.run_id);
             if (header && header->sequence >= head.tail_sequence)
                 groups.push_back({journal, at, *header});
@@ -193,6 +195,7 @@ class JournalWorld {
     uint64_t journal_bytes = 256 << 10;
     uint64_t bypass_bytes = 4096;
     Duration checkpoint_interval = seconds(30);
+    Offset checkpointed_watermark{0};
     std::vector<Status> failures;
     std::vector<std::unique_ptr<LogStore>> stores;
 
