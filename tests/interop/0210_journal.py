@@ -104,16 +104,21 @@ class Writers:
 
         self.write_until(has_commits, kill)
 
-    def lost(self):
+    def lost(self, starts=None):
+        """`starts` has the first offset to check of each partition, and gets the log ends."""
+        starts = {} if starts is None else starts
         lost = 0
         for index, values in self.acknowledged.items():
-            stored, at = {}, 0
-            end = self.cluster.offset(TOPIC, -1, index)
+            first_checked = at = starts.get(index, 0)
+            end = starts[index] = self.cluster.offset(TOPIC, -1, index)
+            stored = {}
             while at < end:
                 data = self.cluster.ask_leader(TOPIC, index, lambda c, i=index, at=at: c.fetch(TOPIC, at, i))[1]
                 for first, last, batch in batches_of(data):
                     stored[first], at = batch, last + 1
-            lost += sum(value not in stored.get(offset, b"") for offset, value in values.items())
+            lost += sum(
+                value not in stored.get(offset, b"") for offset, value in values.items() if offset >= first_checked
+            )
         return lost
 
 
@@ -148,12 +153,14 @@ def replayed_bytes(node):
 def cut_power(world, brokers, cuts, **settings):
     image, rng = Image(world), random.Random(cuts)
     cluster, writers = start(world, brokers, image, **settings)
+    checked = {}
     for cut in range(cuts):
         writers.write_and_kill(rng.randrange(20, 600))
         image.cut_power()
         cluster.start(*cluster.nodes)
         cluster.wait_until_in_sync(TOPIC)
-        check_equal(writers.lost(), 0, f"the lost records of {writers.count()} after cut {cut + 1}")
+        check_equal(writers.lost(checked), 0, f"the lost records of {writers.count()} after cut {cut + 1}")
+    check_equal(writers.lost(), 0, "the lost records after all cuts")
     for node in cluster.nodes.values():
         check(replayed_bytes(node) > 0, f"{node.name} replayed nothing")
         check("is damaged" not in node.log.read_text(), f"{node.name} took a power cut for damage")
