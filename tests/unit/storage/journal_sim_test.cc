@@ -55,6 +55,7 @@ struct PartitionModel {
     std::vector<ReplicaModel> former;  // a crash may undo their renaming
     Log* log = nullptr;
     bool is_syncing = false;
+    bool is_in_cut = false;
     uint64_t cuts = 0;
 };
 
@@ -239,7 +240,8 @@ class JournalRun {
     void cut(PartitionModel& p, Offset at, MoveFunction<Status()> truncate) {
         ++p.cuts;
         p.current.durable = std::min(p.current.durable, at.value);
-        if (!works(truncate())) return;
+        p.is_in_cut = !works(truncate());
+        if (p.is_in_cut) return;
         p.current.cut(at.value);
         p.current.epoch += rng_.chance(1, 2) ? 1 : 0;
     }
@@ -388,6 +390,9 @@ class JournalRun {
         if (!log.ok()) return;
         p.log = *log;
         works(p.log->set_topic_id(model.topic_id));
+        // A later crash may undo a truncation that never ended, also without a journal.
+        if (std::exchange(p.is_in_cut, false))
+            works(w_.disk.sync_directory(JournalWorld::folder(p.name)));
         const std::set<int64_t> found = compare_segments(p);
         for (const auto& [offset, batch] : model.batches) {
             check(found.contains(offset) || !model.is_required(offset),
