@@ -418,6 +418,8 @@ Status insert_segment(Log::State& log, size_t index, Offset base, WallMs now) {
     config.preallocate = false;
     MILLRACE_TRY(segment->create(config));
     MILLRACE_TRY(segment->seal(config));
+    log.directory_dirty = true;
+    log.mark_dirty();
     segment->synced = index == 0 || log.segments[index - 1]->synced;
     log.segments.insert(log.segments.begin() + static_cast<std::ptrdiff_t>(index),
                         std::move(segment));
