@@ -239,7 +239,9 @@ class JournalRun {
     }
     void cut(PartitionModel& p, Offset at, MoveFunction<Status()> truncate) {
         ++p.cuts;
-        p.current.durable = std::min(p.current.durable, at.value);
+        // Without records, only the checkpoint of log starts says where a log ends. This test has
+        // none.
+        p.current.durable = at.value > p.current.start ? std::min(p.current.durable, at.value) : 0;
         p.is_in_cut = !works(truncate());
         if (p.is_in_cut) return;
         p.current.cut(at.value);
