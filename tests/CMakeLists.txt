@@ -85,6 +85,12 @@ if(TARGET millrace)
              COMMAND Python3::Interpreter "${CMAKE_CURRENT_SOURCE_DIR}/chaos/chaos.py" 8
                      --millrace "$<TARGET_FILE:millrace>" --seconds 120)
     set_tests_properties(chaos PROPERTIES LABELS "interop" TIMEOUT 600)
+
+    # A sample of the trials; `dev long sweep` runs them all.
+    add_test(NAME sweep
+             COMMAND Python3::Interpreter "${CMAKE_CURRENT_SOURCE_DIR}/chaos/sweep.py" --seed 1 --sample 12
+                     --jobs 4 --millrace "$<TARGET_FILE:millrace>")
+    set_tests_properties(sweep PROPERTIES LABELS "interop" TIMEOUT 600)
 endif()
 
 if(EXISTS "${CMAKE_CURRENT_SOURCE_DIR}/conformance/CMakeLists.txt")

@@ -355,6 +355,13 @@ def command_chaos(options):
          *options.arguments], "chaos")
 
 
+def command_sweep(options):
+    packages.ensure("build", "test", say=say)
+    folder = build("release", ["programs"])
+    run([sys.executable, ROOT / "tests/chaos/sweep.py", "--millrace", folder / "millrace",
+         *options.arguments], "sweep")
+
+
 def command_races(_):
     packages.ensure(*LONG_SETS, say=say)
     folder = build("tsan", ["millrace", "millrace-table", "millrace_load", "millrace_group_load"])
@@ -563,6 +570,8 @@ def parser():
                                 "(`dev bench guard BINARY`)")
     add("chaos", command_chaos, "Kill, stop and disconnect nodes under load, then check every record: "
         "`dev chaos [KILLS | --damage ROUNDS] [--seed N]`")
+    add("sweep", command_sweep, "Damage each kind of file of a node in each way, then check all that clients read: "
+        "`dev sweep [--sample N] [--seed N]`")
     add("races", command_races, "Run a node with several shards under load with ThreadSanitizer").add_argument(
         "--tsan", action="store_true", help=argparse.SUPPRESS)  # there is no other checker
     cluster = add("cluster", command_cluster, "Start a local cluster: `dev cluster up 3 [--racks 3x3]`")
@@ -578,10 +587,10 @@ def parser():
 
 if __name__ == "__main__":
     # Everything behind these is their script's.
-    passed_on = sys.argv[1:2] in (["bench"], ["chaos"], ["demo"])
+    passed_on = sys.argv[1:2] in (["bench"], ["chaos"], ["sweep"], ["demo"])
     arguments, rest = parser().parse_known_args(sys.argv[1:2] if passed_on else None)
     rest = sys.argv[2:] if passed_on else rest
-    if rest and arguments.command not in ("sim", "bench", "chaos", "demo"):
+    if rest and arguments.command not in ("sim", "bench", "chaos", "sweep", "demo"):
         parser().error(f"unknown arguments: {' '.join(rest)}")
     arguments.arguments = rest
     try:

@@ -22,6 +22,7 @@ PARTS = (
     "asan",
     "spark",
     "chaos",
+    "sweep",
     "variants",
     "releases",
     "installed",
@@ -154,6 +155,7 @@ def run(parts: Sequence[str], seeds: Callable[[], bool]) -> bool:
             [succeeds(DEV, "interop", "spark"), *(succeeds(DEV, "demo", name) for name in ("pipeline", "migrate"))]
         ),
         "chaos": lambda: all([succeeds(DEV, "chaos"), succeeds(DEV, "chaos", "--damage", "100")]),
+        "sweep": lambda: succeeds(DEV, "sweep"),
         "variants": variants_pass,
         "releases": mixed_clusters_pass,
         "installed": installed_passes,
