@@ -51,7 +51,7 @@ def parse_options():
     add("--list", action="store_true", help="print the trials' names, and run none")
     add("--partitions", type=int, help="of each topic; more of them put more trials into a start")
     add("--patience", type=float, metavar="SECONDS", help="for each step (default: 20, or 90 for Apache Kafka)")
-    add("--no-repeat", action="store_true", help="judge a partition in its shared start, if no other was affected")
+    add("--no-repeat", action="store_true", help="judge a trial that is not right in its shared start")
     add("--keep", action="store_true", help="keep the directories of the starts that were not right")
     add("--json", type=pathlib.Path, metavar="PATH", help="write all results there")
     options = parser.parse_args()
@@ -116,6 +116,11 @@ class Sweep:
         if result.verdict != RIGHT:
             print(sweep_report.lines_of(result, self.command_of(result)), flush=True)
 
+    @staticmethod
+    def _own_result(trial, observed):
+        problems = [problem for problem in observed.problems if problem.partition == trial.partition]
+        return judge([trial], observed, problems, [end for end in observed.ends if end.names(trial)])
+
     def _judge_shared(self, cluster, trials, observed):
         """A trial counts as right only if nothing that it depends on has failed beside it."""
         affected = {problem.partition for problem in observed.problems}
@@ -124,14 +129,23 @@ class Sweep:
         independent = {trial.partition for trial in trials if trial.partition[0] in TOPICS}
         if observed.ends or not affected <= independent:
             self.shared.append(judge(trials, observed, observed.problems, observed.ends))
-            if suspects and others:
+            if self.options.no_repeat:
+                # That a partition is unavailable may be the fault of any trial here.
+                wrong = {problem.partition for problem in observed.problems if problem.verdict == WRONG}
+                suspects = [t for t in trials if t.partition in wrong or any(end.names(t) for end in observed.ends)]
+                others = [trial for trial in trials if trial not in suspects]
+            if self.options.no_repeat and suspects:
+                for trial in suspects:
+                    self._record(self._own_result(trial, observed))
+                again = [others] if others else []
+            elif suspects and others:
                 again = [*([trial] for trial in suspects), others]
             else:
                 again = [trials[: len(trials) // 2], trials[len(trials) // 2 :]]
             self.queue.extendleft((cluster, group) for group in again)
             return
         for trial in trials:
-            result = judge([trial], observed, [p for p in observed.problems if p.partition == trial.partition], [])
+            result = self._own_result(trial, observed)
             if trial in others or self.options.no_repeat:
                 self._record(result)
             else:

@@ -34,6 +34,9 @@ COMPACTION = {
     "internal.segment.bytes": 4096,  # the cleaner joins segments up to this size
     **CLEANER_OFF,
 }
+# The cleaner joins this segment with a neighbour, and no others. An older copy of a joined segment leaves a gap in the
+# offsets, and that of another segment does not. So the two topics differ in their first segment.
+SMALL_SEGMENT = {COMPACTED: 3, CLEANED_FIRST: 1}
 TOPICS = {
     PLAIN: {},
     SYNCED: {"flush.messages": 1},
@@ -133,6 +136,7 @@ class Filler:
             self._change_metadata("find_coordinator", kind)
         for writer in (WRITER, LONG_WRITER):
             self.client.init_producer(writer)
+        self._done()
 
     def _lead(self, number):
         self.client.leader = number
@@ -181,8 +185,8 @@ class Filler:
         keyed = of(TRANSACTIONAL, TIERED, COMPACTED, CLEANED_FIRST)
         self.round += 1
         client.roll()
-        if self.round > 1:  # so the cleaner joins the first two segments, and no others
-            client.write(of(COMPACTED, CLEANED_FIRST), [(b"large%d" % self.round, b"." * 2100)])
+        large = [topic for topic, small in SMALL_SEGMENT.items() if self.round != small]
+        client.write(of(*large), [(b"large%d" % self.round, b"." * 2100)])
         self._write_half(0)
         if copy_between:
             self._copy()

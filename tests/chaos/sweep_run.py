@@ -35,8 +35,9 @@ class End:
     def names(self, trial):
         """The last complaint that names the trial's file, or None."""
         folder, _, file = trial.path.rpartition("/")
-        name = file or f"node{self.node}/data"
-        return next((line for line in reversed(self.complaints) if name in line and folder in line), None)
+        # The folder t-1 is not named by a line about t-15.
+        parts = [re.compile(rf"{re.escape(part)}(?!\d)") for part in (folder, file or f"node{self.node}/data")]
+        return next((line for line in reversed(self.complaints) if all(part.search(line) for part in parts)), None)
 
 
 @dataclasses.dataclass
