@@ -131,6 +131,7 @@ Status LogCompaction::Inner::swap() {
     MILLRACE_ASSERT(phase == Phase::AwaitSwap, "a group waits to be swapped in");
     if (overtaken()) return {Errc::Cancelled, "the log changed during cleaning"};
     Log::State& log = **token;
+    const CheckedChange checked(log);
     if (gaps_below) {
         const Status taken = log.take_prepared_gaps_below(*gaps_below);
         if (!taken.ok()) return log.fail(taken);

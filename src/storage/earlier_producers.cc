@@ -21,6 +21,7 @@ Buffer producers_below(const Log& log, Offset offset) {
 }
 
 Status adopt_producers(Log& log, ByteView snapshot) {
+    const CheckedChange checked(log.state());
     Log::State& s = log.state();
     MILLRACE_TRY(s.alive());
     const auto entries = decode_producer_snapshot(snapshot);

@@ -28,6 +28,9 @@ class IndexFile {
         : handle_(home, base, file), entry_bytes_(entry_bytes) {}
 
     uint32_t count() const { return written_ + pending_count(); }
+    uint32_t pending_count() const {
+        return static_cast<uint32_t>(pending_.size() / entry_bytes_);
+    }
     /// Believes that the file holds `entries` good ones, as found when loading.
     void adopt(uint32_t entries, bool preallocated) {
         written_ = entries;
@@ -57,9 +60,6 @@ class IndexFile {
     bool preallocated() const { return preallocated_; }
 
   private:
-    uint32_t pending_count() const {
-        return static_cast<uint32_t>(pending_.size() / entry_bytes_);
-    }
     /// Number of entries whose key is < target (or <= target when `inclusive`).
     Result<uint32_t> count_below(Key key, int64_t target, bool inclusive);
     Result<uint32_t> count_below_on_disk(Key key, int64_t target, bool inclusive);

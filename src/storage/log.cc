@@ -77,7 +77,17 @@ void Log::State::check_invariants() const {
     MILLRACE_ASSERT(!segments.empty(), "a log has an active segment");
     MILLRACE_ASSERT(log_start <= high_watermark, "log start <= high watermark");
     MILLRACE_ASSERT(high_watermark <= log_end, "high watermark <= log end");
-    MILLRACE_ASSERT(recovery_point <= log_end, "recovery point <= log end");
+    MILLRACE_ASSERT(log_start <= local_start && local_start <= log_end, "log start <= local start <= log end");
+    MILLRACE_ASSERT(log_start <= stable_offset(), "log start <= last stable offset");
+    MILLRACE_ASSERT(recovery_point <= durable_end() && durable_end() <= written_end() && written_end() <= log_end,
+                    "recovery point <= durable end <= written end <= log end");
+    for (size_t i = 0; i < segments.size(); ++i) {
+        MILLRACE_ASSERT(i == 0 || segments[i - 1]->base() < segments[i]->base(), "segments ascend");
+        // Entries on the device may be damaged, so only those in memory are asserted.
+        const auto entry = segments[i]->offsets().last_in_memory();
+        MILLRACE_ASSERT(!entry || (entry->position < segments[i]->size_bytes() && entry->offset < end_of_segment(i)),
+                        "index entries lie inside their file");
+    }
     MILLRACE_ASSERT(segments.back()->base() <= log_end, "the active segment starts in the log");
 }
 
@@ -93,6 +103,7 @@ bool Log::damaged() const { return state_->damaged; }
 void Log::leave_checkpoints() { state_->checkpointed = false; }
 
 Status Log::set_topic_id(Uuid topic_id) {
+    const CheckedChange checked(*state_);
     State& s = *state_;
     MILLRACE_TRY(s.ready());
     if (s.topic_id == topic_id) return {};
@@ -109,6 +120,7 @@ Status Log::set_topic_id(Uuid topic_id) {
 }
 
 void Log::set_config(std::shared_ptr<const LogConfig> config) {
+    const CheckedChange checked(*state_);
     MILLRACE_ASSERT(config != nullptr, "a log has a configuration");
     State& s = *state_;
     const bool switches = config->tiered != s.config->tiered;
@@ -124,7 +136,10 @@ Offset Log::log_end_offset() const { return state_->log_end; }
 Offset Log::recovery_point() const { return state_->recovery_point; }
 Offset Log::durable_end() const { return state_->durable_end(); }
 Offset Log::high_watermark() const { return state_->high_watermark; }
-void Log::set_high_watermark(Offset offset) { state_->update_high_watermark(offset); }
+void Log::set_high_watermark(Offset offset) {
+    const CheckedChange checked(*state_);
+    state_->update_high_watermark(offset);
+}
 Offset Log::last_stable_offset() const { return state_->stable_offset(); }
 std::optional<Offset> Log::first_unstable_offset() const {
     if (!state_->producers) return std::nullopt;
@@ -143,11 +158,13 @@ OffsetPosition Log::end_position() const {
 }
 
 Result<AppendOutcome> Log::append(AppendInput input) {
+    const CheckedChange checked(*state_);
     if (state_->failed) return state_->dead();
     return state_->settle(state_->append_as_leader(input));
 }
 
 Status Log::write_out() {
+    const CheckedChange checked(*state_);
     State& s = *state_;
     if (s.failed) return s.dead();
     if (Status status = s.write_deferred(); !status.ok()) return s.fail(std::move(status));
@@ -165,17 +182,20 @@ Offset Log::written_end_offset() const { return state_->written_end(); }
 
 Result<FollowerAppendOutcome> Log::append_as_follower(ByteView batches, LeaderEpoch leader_epoch,
                                                       WallMs now) {
+    const CheckedChange checked(*state_);
     MILLRACE_TRY(state_->ready());
     return state_->settle(state_->append_verbatim(batches, leader_epoch, now));
 }
 
 Result<FollowerAppendOutcome> Log::defer_as_follower(const Buffer& batches, LeaderEpoch leader_epoch,
                                                      WallMs now) {
+    const CheckedChange checked(*state_);
     MILLRACE_TRY(state_->ready());
     return state_->settle(state_->append_verbatim(batches.view(), leader_epoch, now, &batches));
 }
 
 Status Log::assign_leader_epoch(LeaderEpoch epoch, Offset start) {
+    const CheckedChange checked(*state_);
     State& s = *state_;
     if (s.failed) return s.dead();
     // The file is written with the epoch's first batch: a node may come to lead thousands of
@@ -185,6 +205,7 @@ Status Log::assign_leader_epoch(LeaderEpoch epoch, Offset start) {
 }
 
 Status Log::roll(WallMs now) {
+    const CheckedChange checked(*state_);
     State& s = *state_;
     MILLRACE_TRY(s.ready());
     if (s.active().size_bytes() == 0 && s.active().base() == s.log_end) return {};
@@ -292,17 +313,20 @@ void Log::expire_producers(WallMs now) {
 }
 
 Result<bool> Log::truncate_to(Offset offset, WallMs now) {
+    const CheckedChange checked(*state_);
     MILLRACE_TRY(state_->write_or_drop(now));
     return state_->settle(state_->truncate(offset, now));
 }
 
 Status Log::truncate_fully_and_start_at(Offset offset, WallMs now) {
+    const CheckedChange checked(*state_);
     MILLRACE_TRY(state_->write_or_drop(now));
     Status status = state_->truncate_fully(offset, now);
     return status.ok() ? status : state_->fail(std::move(status));
 }
 
 Status Log::delete_all_records(WallMs now) {
+    const CheckedChange checked(*state_);
     MILLRACE_TRY(state_->write_or_drop(now));
     // The snapshot that the roll takes is all that will tell of producers: it is on the device before the records go.
     Status status = state_->roll_to(state_->log_end, now);
@@ -314,6 +338,7 @@ Status Log::delete_all_records(WallMs now) {
 }
 
 Result<ErrorCode> Log::advance_start(Offset offset) {
+    const CheckedChange checked(*state_);
     State& s = *state_;
     MILLRACE_TRY(s.alive());
     if (offset > s.high_watermark) return ErrorCode::OffsetOutOfRange;
@@ -326,6 +351,7 @@ Result<ErrorCode> Log::advance_start(Offset offset) {
 void Log::hold_from(std::optional<Offset> offset) { state_->held_from = offset.value_or(Offset(INT64_MAX)); }
 
 Result<size_t> Log::delete_old_segments(WallMs now, MissingBytes* missing, bool keep_active) {
+    const CheckedChange checked(*state_);
     MILLRACE_TRY(state_->alive());
     Result<size_t> gone = state_->apply_retention(now, missing, keep_active);
     if (is_missing(missing)) return gone;

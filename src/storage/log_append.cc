@@ -132,7 +132,10 @@ Status Log::State::finish_batch(const record::BatchView& batch, uint64_t positio
         producers->apply(*change);
         if (change->completes && change->completes->aborted) {
             const CompletedTransaction& done = *change->completes;
-            directory_dirty = directory_dirty || !active().txns().exists();
+            if (!active().txns().exists()) {
+                directory_dirty = true;
+                mark_dirty();
+            }
             MILLRACE_TRY(active().note_aborted({done.producer_id, done.first_offset,
                                                 done.last_offset,
                                                 producers->stable_offset_after(done)}));
@@ -176,7 +179,10 @@ Status Log::State::write_or_drop(WallMs now) {
     return status.ok() ? status : fail(std::move(status));
 }
 
-Status Log::write_out_or_drop(WallMs now) { return state_->write_or_drop(now); }
+Status Log::write_out_or_drop(WallMs now) {
+    const CheckedChange checked(*state_);
+    return state_->write_or_drop(now);
+}
 
 bool Log::is_out_of_space() const { return state_->out_of_space; }
 bool Log::write_may_wait() const { return state_->write_may_wait(); }

@@ -298,6 +298,7 @@ Status store_damage(Log& log, const LogDamage& damage) {
 }
 
 Status reserve_lost_offsets(Log& log, WallMs now) {
+    const CheckedChange checked(log.state());
     Log::State& s = log.state();
     LogDamage next = s.known_damage();
     const Offset end = next.committed_end;
@@ -315,6 +316,7 @@ Status reserve_lost_offsets(Log& log, WallMs now) {
 }
 
 Status replay_repaired(Log& log, WallMs now) {
+    const CheckedChange checked(log.state());
     Log::State& s = log.state();
     MILLRACE_TRY(s.ready());
     OffsetRange range = s.known_damage().unreplayed.all().front();

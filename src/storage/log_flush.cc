@@ -80,6 +80,7 @@ Result<FlushWork> Log::State::plan_flush(bool closing) {
 }
 
 Status Log::State::flushed(const FlushWork& work) {
+    const CheckedChange checked(*this);
     if (work.generation != generation) return {};  // truncated meanwhile: what was synced is gone
     for (const Offset base : work.sealed) {
         const size_t index = segment_index(base);

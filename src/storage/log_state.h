@@ -295,7 +295,22 @@ struct Log::State {
 
     void update_high_watermark(Offset offset);
     Offset stable_offset() const;
+    /// Touches no file.
     void check_invariants() const;
+};
+
+/// Checks a log's invariants at the end of a call that changes it, while is_verifying().
+class CheckedChange {
+  public:
+    explicit CheckedChange(const Log::State& log) : log_(log) {}
+    ~CheckedChange() {
+        if (is_verifying() && !log_.failed) log_.check_invariants();
+    }
+    CheckedChange(const CheckedChange&) = delete;
+    CheckedChange& operator=(const CheckedChange&) = delete;
+
+  private:
+    const Log::State& log_;
 };
 
 }  // namespace millrace::storage

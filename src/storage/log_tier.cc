@@ -314,6 +314,7 @@ void Log::set_tier_listener(MoveFunction<void()> listener) {
 }
 
 Result<size_t> Log::delete_uploaded_segments(const LocalRetention& rules, MissingBytes* missing) {
+    const CheckedChange checked(*state_);
     MILLRACE_TRY(state_->alive());
     MILLRACE_ASSERT(config().tiered, "only a tiered log starts below its first segment");
     Result<size_t> gone = apply_local_retention(*state_, rules, missing);
@@ -352,6 +353,7 @@ Result<std::vector<AbortedTransaction>> Log::aborted_transactions(Offset from, O
 }
 
 Status Log::begin_at(const LogBeginning& beginning, WallMs now) {
+    const CheckedChange checked(*state_);
     MILLRACE_ASSERT(config().tiered, "only a tiered log starts below its first segment");
     MILLRACE_TRY_ASSIGN(LeaderEpochs epochs, checked_epochs(beginning));
     const Buffer snapshot = beginning.producer_snapshot.empty() ? encode_producer_snapshot(nullptr)

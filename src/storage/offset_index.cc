@@ -50,6 +50,10 @@ Result<OffsetIndexEntry> OffsetIndex::last() {
     return decode(entry);
 }
 
+std::optional<OffsetIndexEntry> OffsetIndex::last_in_memory() {
+    return file_.pending_count() == 0 ? std::nullopt : std::optional(last().value());
+}
+
 Result<bool> OffsetIndex::load(uint64_t file_bytes, uint64_t log_bytes) {
     if (file_bytes % kEntryBytes != 0 || file_bytes / kEntryBytes > UINT32_MAX) return false;
     file_.adopt(static_cast<uint32_t>(file_bytes / kEntryBytes), false);

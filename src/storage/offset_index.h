@@ -34,6 +34,8 @@ class OffsetIndex {
     /// Drops entries with offset >= `offset`.
     Status truncate(Offset offset);
     Result<OffsetIndexEntry> last();
+    /// The same, if it is not written yet.
+    std::optional<OffsetIndexEntry> last_in_memory();
     /// Checks what the file of `file_bytes` says against the log's size; false: rebuild it.
     Result<bool> load(uint64_t file_bytes, uint64_t log_bytes);
     IndexFile& file() { return file_; }

@@ -323,6 +323,8 @@ Status Rewrite::install() {
         return status_;
     }
     if (status_.ok()) status_ = replace(*log, index);
+    // A log that is being loaded has no offsets yet.
+    if (status_.ok() && log->keeper != nullptr && is_verifying()) log->check_invariants();
     return status_.ok() ? status_ : log->fail({Errc::IoError, status_.message()});
 }
 
@@ -435,6 +437,7 @@ Offset patch_limit(const Log& log, Offset begin) {
 }
 
 Result<std::shared_ptr<SegmentRewrite>> SegmentRewrite::plan(Log& log, Patch patch, WallMs now) {
+    const CheckedChange checked(log.state());
     Log::State& s = log.state();
     MILLRACE_TRY(s.ready());
     if (patch.range.begin < s.segments.front()->base() &&

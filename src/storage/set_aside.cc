@@ -78,6 +78,7 @@ Status append_file_part(FileSource& source, uint64_t from, uint64_t to, env::Fil
 }
 
 Status truncate_and_set_aside(Log& log, Offset offset, uint64_t copy_bytes_max, WallMs now) {
+    const CheckedChange checked(log.state());
     Log::State& s = log.state();
     const auto run = [&]() -> Status {
         MILLRACE_TRY(s.write_or_drop(now));

@@ -604,6 +604,21 @@ Status SimDisk::sync_directory(const std::string& directory) {
     return {};
 }
 
+std::vector<SimDisk::Unsynced> SimDisk::unsynced_in(const std::string& folder) const {
+    std::vector<Unsynced> all;
+    const NodePtr parent = find(folder);
+    if (!parent) return all;
+    for (const auto& [name, node] : parent->entries) {
+        const auto durable = parent->durable_entries.find(name);
+        if (durable == parent->durable_entries.end() || durable->second != node) all.push_back({name, Unsynced::Kind::Name});
+        if (!node->dirty.empty() || node->size != node->durable_size) all.push_back({name, Unsynced::Kind::Contents});
+    }
+    for (const auto& [name, node] : parent->durable_entries) {
+        if (!parent->entries.contains(name)) all.push_back({name, Unsynced::Kind::Removal});
+    }
+    return all;
+}
+
 Result<env::SpaceInfo> SimDisk::space(const std::string& path) {
     if (auto status = trouble(DiskOp::Stat, path, false)) return *status;
     return env::SpaceInfo{capacity_bytes_, capacity_bytes_ - std::min(capacity_bytes_, used_bytes())};

@@ -151,6 +151,15 @@ class SimDisk final : public env::FileSystem {
 
     uint64_t reserved_bytes(const std::string& directory) const;
 
+    /// What a crash may undo.
+    struct Unsynced {
+        enum class Kind : uint8_t { Name, Removal, Contents };
+        std::string name;
+        Kind kind = Kind::Name;
+    };
+    /// Of the entries of a folder.
+    std::vector<Unsynced> unsynced_in(const std::string& folder) const;
+
   private:
     friend class SimFile;
     friend class SimReserve;

@@ -7,6 +7,7 @@
 // J5  A crash alone never reports damage. A changed bit in a live group does, except in the last.
 // J6  Without a guard there is no journal, and the segments alone have everything.
 // J7  A journal stays within its file, and every waiter ends.
+// J8  What a log takes for synced is synced, apart from the exceptions in unsynced_files.h.
 // J1, that a cluster keeps every acknowledged record, is checked by tests/sim.
 // MILLRACE_JOURNAL_SEEDS=N runs more seeds.
 #include <fmt/core.h>
@@ -18,6 +19,7 @@
 #include "millrace/storage/log_damage.h"
 #include "millrace/storage/set_aside.h"
 #include "unit/storage/journal_world.h"
+#include "unit/storage/unsynced_files.h"
 
 namespace millrace::storage {
 namespace {
@@ -66,6 +68,9 @@ struct JournalCoverage {
     uint64_t replayed_bytes = 0;
     uint64_t flips = 0;
     uint64_t compactions = 0;
+    uint64_t repairs = 0;
+    uint64_t beginnings = 0;
+    uint64_t uploaded_deleted = 0;
 };
 
 /// Gives each release another chain.
@@ -89,7 +94,10 @@ class JournalRun {
         w_.bypass_bytes = static_cast<uint64_t>(rng_.between(1000, 9000));
         w_.checkpoint_interval = milliseconds(rng_.chance(1, 2) ? 500 : 30'000);
         w_.config->segment_bytes = rng_.chance(1, 2) ? 12'000 : 200'000;
-        w_.config->cleanup_compact = true;
+        w_.config->cleanup_compact = rng_.chance(1, 2);
+        w_.config->tiered = !w_.config->cleanup_compact;
+        w_.config->local_retention_bytes = 1;
+        w_.config->transaction_verification = false;
         w_.config->cleanup_delete = false;
         changes_percent_ = rng_.chance(1, 2) ? 3 : 15;
         events_percent_ = rng_.chance(1, 2) ? 30 : 60;
@@ -104,8 +112,10 @@ class JournalRun {
         for (int life = 0; life < 4 && violation_.empty(); ++life) {
             start();
             if (rng_.chance(1, 2)) w_.disk.halt_after(w_.disk.steps() + rng_.below(600));
-            for (uint64_t step = rng_.below(400); step > 0 && goes_on(); --step)
+            for (uint64_t step = rng_.below(400); step > 0 && goes_on(); --step) {
                 act();
+                check_syncs();
+            }
             if (goes_on() && rng_.chance(1, 4)) stop();
             count();
             crash();
@@ -125,6 +135,15 @@ class JournalRun {
         return status.ok();
     }
     LogStore& store_of(const PartitionModel& p) { return w_.store_of(p.name, p.current.topic_id); }
+
+    void check_syncs() {
+        // The other faults are disks that only pretend to sync, and J2 and J3 have to find them.
+        if (fault_ != JournalFault::None || !goes_on()) return;
+        for (const PartitionModel& p : partitions_) {
+            const std::string name = p.log != nullptr ? forgotten_sync(*p.log, w_.disk) : "";
+            check(name.empty(), "J8: no flush will sync " + name);
+        }
+    }
 
     // --- work
 
@@ -186,7 +205,19 @@ class JournalRun {
         spec.timestamp = ++appends_;
         spec.value_bytes = rng_.below(rng_.chance(1, 20) ? 10'000 : 900);
         AppendInput input;
-        const Buffer batch = input.batch = make_batch(spec);
+        input.batch = make_batch(spec);
+        // The first abort in a segment creates a file. The cleaner would change these batches.
+        if (w_.config->tiered && rng_.chance(1, 3)) {
+            spec.transactional = true;
+            spec.producer_id = spec.producer_epoch = 0;
+            input.origin = AppendOrigin::Coordinator;
+            input.batch = rng_.chance(1, 2)
+                              ? make_batch(spec)
+                              : record::make_end_txn_batch(ProducerId(0), ProducerEpoch(0),
+                                                           {false, CoordinatorEpoch(0)},
+                                                           w_.clock.wall());
+        }
+        const Buffer batch = input.batch;
         input.leader_epoch = LeaderEpoch(p.current.epoch);
         input.now = w_.clock.wall();
         input.may_defer = rng_.chance(1, 3);
@@ -219,7 +250,7 @@ class JournalRun {
         Offset some(rng_.between(std::max(model.start, model.compacted_below),
                                  p.log->log_end_offset().value));
         if (!works(p.log->write_out())) return;
-        switch (rng_.below(9)) {
+        switch (rng_.below(11)) {
             case 0: ++model.epoch; return;
             case 1: works(p.log->roll(now)); return;
             case 2: return cut(p, some, [&] { return p.log->truncate_to(some, now).status(); });
@@ -234,8 +265,40 @@ class JournalRun {
                     works(p.log->delete_old_segments(now).status());
                 return;
             case 6: return remove(p);
-            default: return compact(p);
+            case 7: return repair(p, some);
+            case 8: return w_.config->tiered ? begin_at(p, some + 1) : compact(p);
+            default: return w_.config->tiered ? delete_uploaded(p, some) : compact(p);
         }
+    }
+    /// Replaces the batches from there to the end of their segment, as if by another replica's.
+    void repair(PartitionModel& p, Offset from) {
+        Patch patch{{from, from}};
+        const Offset end = patch_limit(*p.log, from);
+        while (patch.range.end < end && p.current.batches.contains(patch.range.end.value)) {
+            patch.append(Buffer::copy_of(p.current.batches[patch.range.end.value].bytes),
+                         patch.range.end + 1);
+        }
+        if (patch.range.empty()) return;
+        ++p.cuts;  // a flush under way no longer counts
+        const auto rewrite = SegmentRewrite::plan(*p.log, std::move(patch), w_.clock.wall());
+        if (!works(rewrite.status())) return;
+        (*rewrite)->run();
+        if (!works((*rewrite)->install())) return;
+        if (!damage_of(*p.log).unreplayed.empty()) works(replay_repaired(*p.log, w_.clock.wall()));
+        ++coverage_.repairs;
+    }
+    void begin_at(PartitionModel& p, Offset offset) {
+        const LogBeginning beginning{
+            Offset(0), offset, {{LeaderEpoch(p.current.epoch), Offset(0)}}, {}};
+        cut(p, Offset(0), [&] { return p.log->begin_at(beginning, w_.clock.wall()); });
+        p.current.start = offset.value;
+        ++coverage_.beginnings;
+    }
+    void delete_uploaded(PartitionModel& p, Offset end) {
+        p.log->set_high_watermark(p.log->written_end_offset());
+        p.current.start = end.value;
+        const Result<size_t> deleted = p.log->delete_uploaded_segments({w_.clock.wall(), end});
+        if (works(deleted.status())) coverage_.uploaded_deleted += *deleted;
     }
     void cut(PartitionModel& p, Offset at, MoveFunction<Status()> truncate) {
         ++p.cuts;
@@ -406,7 +469,7 @@ class JournalRun {
         const int64_t end = p.log->log_end_offset().value;
         check(end >= model.durable, fmt::format("J2: {} ends at {}; {} were durable",
                                                 p.name.to_string(), end, model.durable));
-        model.start = std::clamp(model.start, p.log->log_start_offset().value, end);
+        model.start = std::clamp(model.start, p.log->local_start_offset().value, end);
         model.compacted_below = std::min(model.compacted_below, end);
         model.durable = p.log->durable_end().value;
     }
@@ -478,7 +541,8 @@ TEST(JournalSimulation, KeepsItsInvariants) {
         seeds, seen.commits, seen.bypasses, seen.checkpoints, seen.compactions, seen.replayed_bytes,
         seen.flips);
     EXPECT_GT(
-        std::min({seen.commits, seen.bypasses, seen.checkpoints, seen.compactions, seen.flips}),
+        std::min({seen.commits, seen.bypasses, seen.checkpoints, seen.compactions, seen.flips,
+                  seen.repairs, seen.beginnings, seen.uploaded_deleted}),
         seeds / 20);
 }
 
