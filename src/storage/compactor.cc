@@ -85,7 +85,7 @@ LogCompaction::Inner::Inner(env::FileSystem& files_in, Log::State& log,
                             const CleaningPlan& plan_in, const CleanerMemory& memory_in,
                             WallMs now_in)
     : files(files_in), plan(plan_in), memory(memory_in), now(now_in), config(log.config),
-      token(log.share_token()), generation(log.generation), cache(kOpenFiles),
+      token(log.share_token()), generation(log.sync.generation()), cache(kOpenFiles),
       live_home{&files_in, &cache, log.home.directory},
       cleaned_home{&files_in, &cache, log.home.directory, FileStage::Cleaned} {}
 

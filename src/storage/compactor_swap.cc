@@ -33,7 +33,7 @@ Result<CleaningPlan> plan_cleaning(Log& log, std::optional<Offset> checkpoint, W
     facts.log_start = s.log_start;
     facts.log_end = s.log_end;
     facts.last_stable = std::min(s.stable_offset(), s.held_from);
-    facts.recovery_point = s.recovery_point;
+    facts.recovery_point = s.sync.recovery_point();
     for (const auto& segment : s.segments) facts.segments.push_back(describe(*segment));
     const FirstDirty dirty = first_dirty_offset(s.log_start, s.log_end, checkpoint);
     // Timestamps may cost a read each: only where a lag is asked for.
@@ -120,7 +120,7 @@ std::optional<size_t> LogCompaction::Inner::find_group(const Log::State& log) co
 
 bool LogCompaction::Inner::overtaken() const {
     const Log::State* log = *token;
-    if (log == nullptr || log->failed || log->generation != generation) return true;
+    if (log == nullptr || log->failed || log->sync.generation() != generation) return true;
     if (!log->config->cleanup_compact || log->known_damage().needs_repair()) return true;
     // While keys are collected all sources are needed; retention takes them from the front.
     if (groups.empty()) return !sources.empty() && log->segments.front()->base() > sources.front().base;

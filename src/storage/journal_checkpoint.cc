@@ -26,7 +26,7 @@ void JournalWriter::begin_checkpoint() {
 Log::State* JournalWriter::log_to_flush(ChainId id) const {
     const auto chain = chains_.find(id);
     Log::State* const log = chain == chains_.end() ? nullptr : chain->second.log;
-    return log != nullptr && log->recovery_point < log->journaled.end ? log : nullptr;
+    return log != nullptr && log->sync.needs_journal() ? log : nullptr;
 }
 
 void JournalWriter::flush_more() {
@@ -90,7 +90,7 @@ void JournalWriter::forget_void_chains() {
     std::erase_if(chains_, [this](const auto& entry) {
         const Chain& chain = entry.second;
         if (chain.last_sequence >= ring_.tail_sequence()) return false;
-        if (chain.log != nullptr) chain.log->journaled.chain = 0;
+        if (chain.log != nullptr) chain.log->sync.on_chain_ended();
         return true;
     });
     std::erase_if(departed_, [this](const auto& entry) { return !chains_.contains(entry.second); });

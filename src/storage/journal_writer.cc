@@ -27,13 +27,6 @@ Uuid new_run_id(const env::Env& env, const JournalOptions& options) {
     return Uuid::from_bytes(sha2(ShaKind::Sha256, ByteView(source)).data());
 }
 
-/// Whether only bytes of the active segment are not durable.
-bool lacks_only_last_bytes(const Log::State& log) {
-    return log.journaled.covered_base == log.active().base() && !log.topic_id.is_zero() &&
-           !log.epochs_dirty && !log.metadata_dirty && !log.directory_dirty && !log.folder_new &&
-           log.snapshots_dirty.empty();
-}
-
 /// The offset after these batches. Nothing if the page cache has lost them, which a sync reports.
 std::optional<Offset> end_of_intact(ByteView batches) {
     std::optional<Offset> end;
@@ -74,8 +67,10 @@ bool JournalWriter::add(Log::State& log, MoveFunction<void(Status)>& done) {
 
 /// The bytes come from the page cache, so an append keeps nothing for a journal.
 bool JournalWriter::add_entry(Log::State& log) {
-    if (!failure_.ok() || is_finishing_ || !lacks_only_last_bytes(log)) return false;
-    const uint64_t position = log.journaled.covered_position;
+    if (!failure_.ok() || is_finishing_ || log.topic_id.is_zero() ||
+        !log.sync.journal_may_take(log.active().base()))
+        return false;
+    const uint64_t position = log.sync.covered_position();
     const uint64_t size = log.written_position() - position;
     if (size == 0 || size > options_.bypass_bytes) return false;
     if (file_ == nullptr) {
@@ -94,49 +89,48 @@ bool JournalWriter::add_entry(Log::State& log) {
         got.ok() && *got == size ? end_of_intact(batches) : std::nullopt;
     if (!end) return false;
     note_entry(log, header_bytes + size);
-    write_append_header(entry, {log.journaled.chain, log.topic_id, log.partition.partition,
+    write_append_header(entry, {log.sync.journal_chain(), log.topic_id, log.partition.partition,
                                 log.partition.topic, log.active().base(), position, *end, batches});
     return true;
 }
 
 void JournalWriter::note_entry(Log::State& log, size_t entry_bytes) {
-    Log::State::Journaled& journaled = log.journaled;
-    if (journaled.chain == 0) {
-        journaled.chain = ++last_chain_;
-        chains_[journaled.chain] = {&log, log.topic_id, log.active().base()};
+    ChainId id = log.sync.journal_chain();
+    if (id == 0) {
+        id = ++last_chain_;
+        chains_[id] = {&log, log.topic_id, log.active().base()};
     }
-    Chain& chain = chains_.at(journaled.chain);
+    Chain& chain = chains_.at(id);
     MILLRACE_ASSERT(chain.segment_base == log.active().base(),
                     "the flush after a roll ends a chain");
     chain.last_sequence = ring_.open_sequence();
     chain.unflushed_bytes += entry_bytes;
-    journaled.covered_position = log.written_position();
-    journaled.end = log.written_end();
+    log.sync.on_journal_entry(id, log.written_place());
     ring_.on_entry(env_.clock.now(), entry_bytes);
 }
 
 // --- releases
 
 void JournalWriter::on_flushed(Log::State& log) {
-    const ChainId id = log.journaled.chain;
+    const ChainId id = log.sync.journal_chain();
     // Long before the cleaner comes to the segment.
     if (id != 0 && chains_.at(id).segment_base != log.active().base() &&
-        log.recovery_point >= log.journaled.end) {
+        !log.sync.needs_journal()) {
         release_chain(id);
     }
 }
 
 Status JournalWriter::release(Log::State& log, Offset below) {
-    const ChainId id = log.journaled.chain;
+    const ChainId id = log.sync.journal_chain();
     if (id == 0 || chains_.at(id).segment_base < below) {
-        if (log.recovery_point < log.journaled.end) MILLRACE_TRY(log.flush_now());
-        if (log.journaled.chain != 0) release_chain(id);
+        if (log.sync.needs_journal()) MILLRACE_TRY(log.flush_now());
+        if (log.sync.journal_chain() != 0) release_chain(id);
     }
     return confirm_releases();
 }
 
 void JournalWriter::release_chain(ChainId id) {
-    if (Log::State* log = chains_.at(id).log; log != nullptr) log->journaled.chain = 0;
+    if (Log::State* log = chains_.at(id).log; log != nullptr) log->sync.on_chain_ended();
     chains_.erase(id);
     ring_.on_release(id);
     post_work();
@@ -155,9 +149,10 @@ Status JournalWriter::confirm_releases() {
 
 /// A replay finds no folder for the chain, so it needs no release until one returns.
 void JournalWriter::on_departure(Log::State& log) {
-    if (log.journaled.chain == 0) return;
-    chains_.at(log.journaled.chain).log = nullptr;
-    departed_.emplace(log.partition, std::exchange(log.journaled.chain, 0));
+    if (log.sync.journal_chain() == 0) return;
+    chains_.at(log.sync.journal_chain()).log = nullptr;
+    departed_.emplace(log.partition, log.sync.journal_chain());
+    log.sync.on_chain_ended();
     has_unsynced_departure_ = true;
 }
 
@@ -288,7 +283,7 @@ void JournalWriter::end_write() {
     for (; durable_waiters_ < waiters_.size(); ++durable_waiters_) {
         const Waiter& waiter = waiters_[durable_waiters_];
         if (waiter.sequence >= ring_.durable_sequence()) break;
-        if (Log::State* log = *waiter.log; log != nullptr) log->journaled.durable_end = waiter.end;
+        if (Log::State* log = *waiter.log; log != nullptr) log->sync.on_journal_entry_durable(waiter.end);
     }
 }
 

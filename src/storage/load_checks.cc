@@ -17,9 +17,9 @@ Status LoadChecks::begin(Log::State& log, Offset durable_below) {
     if (!input_.heals) return {};
     log.heals = true;
     stored_epochs_ = log.epochs;
-    recovery_point_ = std::max(log.recovery_point, durable_below);
+    recovery_point_ = std::max(log.sync.recovery_point(), durable_below);
     // With flush.messages=1 a replica acknowledges only what it has synced.
-    if (log.config->flush_messages == 1 && log.stale_recovery_point == kNoOffset) {
+    if (log.config->flush_messages == 1 && !log.sync.is_point_lowered()) {
         recovery_point_ = std::max(recovery_point_, input_.high_watermark);
     }
     bounds_ = {input_.clean ? kOffsetMax : recovery_point_,
@@ -204,10 +204,7 @@ Status LoadChecks::check_end() {
         std::max(damage.committed_end, std::min({recovery_point_, synced, input_.high_watermark}));
     MILLRACE_TRY(log_->store_damage(std::move(damage)));
     // What is appended from now on is not synced, whatever the checkpoint says.
-    const Offset point = std::exchange(log_->recovery_point, recovery_point_);
-    MILLRACE_TRY(log_->lower_recovery_point(log_->log_end));
-    log_->recovery_point = point;
-    return {};
+    return log_->lower_recovery_point(log_->log_end, recovery_point_);
 }
 
 Status LoadChecks::finish() {

@@ -79,7 +79,8 @@ void Log::State::check_invariants() const {
     MILLRACE_ASSERT(high_watermark <= log_end, "high watermark <= log end");
     MILLRACE_ASSERT(log_start <= local_start && local_start <= log_end, "log start <= local start <= log end");
     MILLRACE_ASSERT(log_start <= stable_offset(), "log start <= last stable offset");
-    MILLRACE_ASSERT(recovery_point <= durable_end() && durable_end() <= written_end() && written_end() <= log_end,
+    MILLRACE_ASSERT(sync.recovery_point() <= sync.durable_end() && sync.durable_end() <= written_end() &&
+                        written_end() <= log_end,
                     "recovery point <= durable end <= written end <= log end");
     for (size_t i = 0; i < segments.size(); ++i) {
         MILLRACE_ASSERT(i == 0 || segments[i - 1]->base() < segments[i]->base(), "segments ascend");
@@ -113,9 +114,7 @@ Status Log::set_topic_id(Uuid topic_id) {
                                         ByteView(text), Durability::Buffered);
     if (!written.ok()) return s.fail(written);
     s.topic_id = topic_id;
-    s.metadata_dirty = true;
-    s.directory_dirty = true;
-    s.mark_dirty();
+    s.sync.on_topic_id_written();
     return {};
 }
 
@@ -133,8 +132,8 @@ const LogConfig& Log::config() const { return *state_->config; }
 
 Offset Log::log_start_offset() const { return state_->log_start; }
 Offset Log::log_end_offset() const { return state_->log_end; }
-Offset Log::recovery_point() const { return state_->recovery_point; }
-Offset Log::durable_end() const { return state_->durable_end(); }
+Offset Log::recovery_point() const { return state_->sync.recovery_point(); }
+Offset Log::durable_end() const { return state_->sync.durable_end(); }
 Offset Log::high_watermark() const { return state_->high_watermark; }
 void Log::set_high_watermark(Offset offset) {
     const CheckedChange checked(*state_);

@@ -132,10 +132,7 @@ Status Log::State::finish_batch(const record::BatchView& batch, uint64_t positio
         producers->apply(*change);
         if (change->completes && change->completes->aborted) {
             const CompletedTransaction& done = *change->completes;
-            if (!active().txns().exists()) {
-                directory_dirty = true;
-                mark_dirty();
-            }
+            if (!active().txns().exists()) sync.on_name_changed();
             MILLRACE_TRY(active().note_aborted({done.producer_id, done.first_offset,
                                                 done.last_offset,
                                                 producers->stable_offset_after(done)}));
@@ -325,10 +322,7 @@ Status Log::State::write_epochs() {
     // Not synced here: batches above the recovery point carry their epoch, and the recovery point
     // moves only after this file is synced with them.
     epochs_unwritten = false;
-    epochs_dirty = true;
-    directory_dirty = true;
-    mark_dirty();
-    epochs_serial = dirty_serial;
+    sync.on_epochs_written();
     const std::string text = epochs.to_text();
     MILLRACE_TRY(replace_file(*home.files, home.directory, kLeaderEpochFile, ByteView(text),
                               Durability::Buffered));
@@ -345,8 +339,7 @@ Status Log::State::add_segment(Offset base, WallMs now, bool first_ever) {
     auto segment = std::make_unique<Segment>(home, base, now, draw_jitter());
     MILLRACE_TRY(segment->create(*config, first_ever));
     segments.push_back(std::move(segment));
-    directory_dirty = true;
-    mark_dirty();
+    sync.on_name_changed();
     return mark_tier(first_base());
 }
 
@@ -385,9 +378,7 @@ Status Log::State::take_snapshot() {
     last_snapshot = producers_end;
     std::erase(snapshots, producers_end);
     snapshots.push_back(producers_end);
-    snapshots_dirty.push_back(producers_end);
-    directory_dirty = true;
-    mark_dirty();
+    sync.on_snapshot_written(producers_end);
     return {};
 }
 

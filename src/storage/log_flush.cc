@@ -37,17 +37,13 @@ std::shared_ptr<Log::State*> Log::State::share_token() {
 Result<FlushWork> Log::State::plan_flush(bool closing) {
     FlushWork work;
     work.files = home.files;
-    work.target = written_end();
-    work.target_base = active().base();
-    work.target_position = written_position();
-    work.generation = generation;
-    work.dirty_serial = dirty_serial;
+    work.flush = sync.plan_flush(written_place());
     size_t first = segments.size() - 1;
     while (first > 0 && !segments[first - 1]->synced) --first;
     for (size_t i = first; i < segments.size(); ++i) {
         Segment& segment = *segments[i];
         const bool sealed = i + 1 < segments.size();
-        if (sealed || closing || recovery_point < work.target) {
+        if (sealed || closing || sync.recovery_point() < work.flush.target.offset) {
             MILLRACE_TRY_ASSIGN(auto file, segment.log_file());
             work.open_files.push_back(std::move(file));
             // Recovery rebuilds it only above the recovery point.
@@ -66,14 +62,15 @@ Result<FlushWork> Log::State::plan_flush(bool closing) {
         }
         if (sealed) work.sealed.push_back(segment.base());
     }
-    for (const Offset at : snapshots_dirty) {
+    const SyncState::Due& due = sync.due();
+    for (const Offset at : due.snapshots) {
         work.paths.push_back(
             join_path(home.directory, segment_file_name(at, SegmentFile::Snapshot)));
     }
-    if (epochs_dirty) work.paths.push_back(join_path(home.directory, kLeaderEpochFile));
-    if (metadata_dirty) work.paths.push_back(join_path(home.directory, kPartitionMetadataFile));
-    if (directory_dirty) work.directories.push_back(home.directory);
-    if (folder_new) {
+    if (due.epochs) work.paths.push_back(join_path(home.directory, kLeaderEpochFile));
+    if (due.topic_id) work.paths.push_back(join_path(home.directory, kPartitionMetadataFile));
+    if (due.directory) work.directories.push_back(home.directory);
+    if (due.folder_name) {
         work.directories.push_back(home.directory.substr(0, home.directory.rfind('/')));
     }
     return work;
@@ -81,34 +78,23 @@ Result<FlushWork> Log::State::plan_flush(bool closing) {
 
 Status Log::State::flushed(const FlushWork& work) {
     const CheckedChange checked(*this);
-    if (work.generation != generation) return {};  // truncated meanwhile: what was synced is gone
+    if (!sync.counts(work.flush)) return {};  // truncated meanwhile: what was synced is gone
     for (const Offset base : work.sealed) {
         const size_t index = segment_index(base);
         if (segments[index]->base() == base && index + 1 < segments.size()) {
             segments[index]->note_synced();
         }
     }
-    synced_serial = std::max(synced_serial, work.dirty_serial);
+    MILLRACE_ASSERT(work.flush.target.offset <= log_end, "without truncation the log only grows");
+    if (work.flush.target.offset == log_end) active().note_log_synced();
+    sync.on_flush_ended(work.flush, active().base());
     if (std::exchange(flush_awaited, false)) note_tier_change();
-    if (work.dirty_serial == dirty_serial) {
-        epochs_dirty = metadata_dirty = directory_dirty = folder_new = false;
-        snapshots_dirty.clear();
-        snapshots_dirty.shrink_to_fit();
-    }
-    MILLRACE_ASSERT(work.target <= log_end, "without truncation the log only grows");
-    if (work.target == log_end) active().note_log_synced();
-    recovery_point = std::max(recovery_point, work.target);
-    if (work.target_base == active().base() &&
-        (journaled.covered_base != work.target_base || journaled.covered_position < work.target_position)) {
-        journaled.covered_base = work.target_base;
-        journaled.covered_position = work.target_position;
-    }
-    if (journaled.chain != 0) journal->on_flushed(*this);
-    return recovery_point >= stale_recovery_point ? forget_lowered_point() : Status{};
+    if (sync.journal_chain() != 0) journal->on_flushed(*this);
+    return sync.has_passed_lowered_point() ? forget_lowered_point() : Status{};
 }
 
 Status Log::State::sync_last_snapshot() const {
-    if (snapshots_dirty.empty()) return {};
+    if (sync.due().snapshots.empty()) return {};
     FlushWork work;
     work.files = home.files;
     work.paths.push_back(join_path(home.directory, segment_file_name(last_snapshot, SegmentFile::Snapshot)));
@@ -122,14 +108,14 @@ void Log::make_durable(MoveFunction<void(Status)> done) {
 }
 
 Status Log::State::leave_journal_before_cut(Offset from) {
-    if (from >= journaled.end) return {};
+    if (from >= sync.journaled_end()) return {};
     MILLRACE_TRY(journal->release(*this, kOffsetMax));
-    journaled = {};
+    sync.on_journal_left();
     return {};
 }
 
 Status Log::State::leave_journal_before_replacing(Offset bases_below) {
-    return journaled.end == Offset(0) ? Status{} : journal->release(*this, bases_below);
+    return sync.journaled_end() == Offset(0) ? Status{} : journal->release(*this, bases_below);
 }
 
 void Log::flush_async(MoveFunction<void(Status)> done) { state_->flush_async(std::move(done)); }
@@ -190,11 +176,11 @@ Status Log::State::flush_now() {
 
 WriteState Log::write_state(WallMs now) const {
     const State& s = *state_;
-    const int64_t unflushed = s.written_end() - s.durable_end();
+    const int64_t unflushed = s.written_end() - s.sync.durable_end();
     const bool due = unflushed >= s.config->flush_messages ||
                      (s.config->flush_ms < LogConfig::kForever &&
                       now.value - s.last_flush.value >= s.config->flush_ms);
-    return {s.log_end, s.written_end(), s.durable_end(), s.home.unwritten.bytes(),
+    return {s.log_end, s.written_end(), s.sync.durable_end(), s.home.unwritten.bytes(),
             s.home.unwritten.is_being_written(), due && unflushed > 0};
 }
 
@@ -205,14 +191,14 @@ Result<std::optional<FlushWork>> Log::State::begin_close(WallMs now) {
     MILLRACE_TRY(write_or_drop(now));
     check_invariants();
     last_flush = now;
-    const bool never_used = folder_new && log_end == Offset(0);
+    const bool never_used = sync.due().folder_name && log_end == Offset(0);
     // Where none of the snapshots could be read, a clean start would take the log for one from before
     // they existed, and forget its producers.
     const bool has_snapshot = segments.size() == 1 || !snapshots.empty();
-    const bool untouched = recovery_point == log_end && has_snapshot &&
+    const bool untouched = sync.recovery_point() == log_end && has_snapshot &&
                            !active().offsets().file().preallocated() &&
                            !active().times().file().preallocated() &&
-                           (never_used || !directory_dirty);
+                           (never_used || !sync.due().directory);
     if (untouched) return std::optional<FlushWork>{};
     // A partition that never got data: losing its folder in a crash loses nothing, and a node may
     // have thousands of them.

@@ -101,9 +101,9 @@ Status Log::State::lower_gaps_below(Offset end) {
 
 std::optional<Offset> Log::State::gaps_below_for(Offset end) const {
     if (gaps_below && end <= *gaps_below) return gaps_below;
-    if (!gaps_below && recovery_point < gaps_unknown_below) return std::nullopt;
-    MILLRACE_ASSERT(end <= recovery_point, "only what is synced is cleaned");
-    return recovery_point;
+    if (!gaps_below && sync.recovery_point() < gaps_unknown_below) return std::nullopt;
+    MILLRACE_ASSERT(end <= sync.recovery_point(), "only what is synced is cleaned");
+    return sync.recovery_point();
 }
 
 Status Log::State::prepare_gaps_below(env::FileSystem& files, const std::string& directory,

@@ -62,7 +62,7 @@ class LogLoader {
         s.update_high_watermark(std::max(input_.high_watermark, s.local_start));
         s.last_flush = input_.now;
         for (size_t i = 0; i + 1 < s.segments.size(); ++i) {
-            s.segments[i]->synced = s.segments[i + 1]->base() <= s.recovery_point;
+            s.segments[i]->synced = s.segments[i + 1]->base() <= s.sync.recovery_point();
         }
         doubt_names();
         MILLRACE_TRY(sync_recovered());
@@ -78,9 +78,8 @@ class LogLoader {
     /// next flush syncs it. An empty log is closed without syncing its folder (begin_close).
     void doubt_names() {
         Log::State& s = *state_;
-        s.folder_new = !input_.clean || s.log_end == Offset(0);
-        s.directory_dirty = s.folder_new;
-        s.metadata_dirty = s.epochs_dirty = s.folder_new;
+        const bool is_doubted = !input_.clean || s.log_end == Offset(0);
+        is_doubted ? s.sync.on_folder_doubted() : s.sync.on_folder_synced_before_load();
     }
     /// The first append needs them; there its shard would wait for the device.
     Status read_times() {
@@ -96,7 +95,7 @@ class LogLoader {
     Status sync_recovered() {
         Log::State& s = *state_;
         const bool promised = s.config->flush_messages < LogConfig::kForever;
-        if (input_.clean || !promised || s.recovery_point >= s.log_end) return {};
+        if (input_.clean || !promised || s.sync.recovery_point() >= s.log_end) return {};
         MILLRACE_TRY_ASSIGN(const FlushWork work, s.plan_flush(false));
         MILLRACE_TRY(work.run());
         return s.flushed(work);
@@ -407,11 +406,11 @@ Result<bool> LogLoader::restore_early_epochs() {
 
 Status LogLoader::read_recovery_point() {
     Log::State& s = *state_;
-    s.recovery_point = std::max(input_.recovery_point, Offset(0));
+    s.sync.on_loaded(std::max(input_.recovery_point, Offset(0)));
     MILLRACE_TRY_ASSIGN(const auto text,
                         read_small_file(files_, join_path(input_.directory, kLoweredPointFile)));
     if (!text) return {};
-    s.stale_recovery_point = s.recovery_point;
+    s.sync.on_point_lowered(s.sync.recovery_point());
     if (input_.clean) return s.forget_lowered_point();  // a clean stop wrote the checkpoints
     std::string_view rest = *text;
     std::string_view line;
@@ -420,8 +419,8 @@ Status LogLoader::read_recovery_point() {
     const bool good = next_line(rest, line) && parse_number(line, version) && version == 0 &&
                       next_line(rest, line) && parse_number(line, point) && point >= 0;
     // Synced before it was used: if it cannot be read, nothing of the log is taken for synced.
-    s.recovery_point = good ? std::min(s.recovery_point, Offset(point)) : Offset(0);
-    durable_below_ = s.recovery_point;
+    s.sync.on_cut(good ? Offset(point) : Offset(0));
+    durable_below_ = s.sync.recovery_point();
     return {};
 }
 
@@ -447,7 +446,7 @@ void LogLoader::judge_synced() {
 
 Status LogLoader::repair_indexes() {
     Log::State& s = *state_;
-    const size_t floor = input_.clean ? s.segments.size() : s.segment_index(s.recovery_point);
+    const size_t floor = input_.clean ? s.segments.size() : s.segment_index(s.sync.recovery_point());
     for (size_t i = 0; i < floor; ++i) {
         Segment& segment = *s.segments[i];
         MILLRACE_TRY_ASSIGN(bool good, segment.check_indexes());
@@ -505,14 +504,14 @@ Status LogLoader::find_end() {
     MILLRACE_TRY_ASSIGN(s.log_end, std::move(next));
     MILLRACE_TRY_ASSIGN(const bool good, s.active().indexes_below(s.log_end));
     if (!good) MILLRACE_TRY(repair(s.active()));
-    s.recovery_point = s.log_end;
+    s.sync.on_loaded(s.log_end);
     return {};
 }
 
 Status LogLoader::recover() {
     Log::State& s = *state_;
     report_.recovered = true;
-    const size_t first = s.segment_index(s.recovery_point);
+    const size_t first = s.segment_index(s.sync.recovery_point());
     // Snapshots behind the recovery point may be of a past that was truncated: not to be used.
     MILLRACE_TRY(s.rebuild_producers(s.segments[first]->base(), input_.now,
                                      Log::State::LaterSnapshots::Remove));
@@ -533,7 +532,7 @@ Status LogLoader::recover() {
                                    s.log_end.value, synced_below_.value),
                        s.log_end);
     }
-    s.recovery_point = std::min(s.recovery_point, s.log_end);
+    s.sync.on_cut(s.log_end);
     return {};
 }
 
@@ -582,7 +581,7 @@ Status LogLoader::recover_segment(size_t index, uint64_t& done, uint64_t total, 
 Status LogLoader::cut_tail(size_t index, const SegmentRecovery::Outcome& found) {
     Log::State& s = *state_;
     Segment& segment = *s.segments[index];
-    const Offset durable = std::max(s.recovery_point, durable_below_);
+    const Offset durable = std::max(s.sync.recovery_point(), durable_below_);
     const Offset lost = std::min(s.log_end, found.affected);
     if (lost < durable) return corrupt(segment, found.valid_bytes, found.reason, lost);
     uint64_t dropped = segment.size_bytes() - found.valid_bytes;

@@ -14,6 +14,7 @@
 #include "millrace/storage/log_damage.h"
 #include "storage/producer_state.h"
 #include "storage/segment.h"
+#include "storage/sync_state.h"
 #include "storage/tier_mark.h"
 
 namespace millrace::storage {
@@ -36,11 +37,7 @@ struct FlushWork {
     std::vector<std::shared_ptr<env::File>> open_files;
     std::vector<std::string> paths;        // opened, synced, closed
     std::vector<std::string> directories;  // after the files
-    Offset target;                         // the recovery point when it succeeded
-    Offset target_base;                    // of the segment that was active
-    uint64_t target_position = 0;          // in that segment
-    uint32_t generation = 0;
-    uint32_t dirty_serial = 0;
+    SyncState::Flush flush;
     std::vector<Offset> sealed;            // bases of sealed segments it covers
     Status run() const;
     bool single_file() const {
@@ -75,7 +72,6 @@ struct Log::State {
     Offset local_start{0};  // above log_start only in a tiered log; see note_starts
     Offset log_end{0};
     Offset batches_end{0};  // of the last batch; below log_end after a truncation into a gap
-    Offset recovery_point{0};
     Offset high_watermark{0};
     Offset held_from{INT64_MAX};
     LeaderEpochs epochs;
@@ -106,24 +102,13 @@ struct Log::State {
     bool checkpointed = true;  // has lines in the directory's checkpoints
     std::string told_damage;  // by reads: a reader comes again and again, one line is enough
     bool epochs_unwritten = false; // an epoch began, its file waits for the first batch of it
-    bool epochs_dirty = false;     // written, not synced
-    bool metadata_dirty = false;
-    bool directory_dirty = false;  // files made or renamed since the directory was synced
-    bool folder_new = false;       // the folder's own name is not synced
-    std::vector<Offset> snapshots_dirty;
-    uint32_t dirty_serial = 0;
-    uint32_t epochs_serial = 0;    // dirty_serial when their file was last written
-    uint32_t synced_serial = 0;    // and when the last completed flush began
+    SyncState sync;
     bool flush_awaited = false;    // by local retention
     Offset epochs_kept_below{0};   // kRemoteEpochsFile has every epoch that starts below it
     std::optional<TierMark> tier_mark;  // as in the folder
     MoveFunction<void()> tier_listener;
     MoveFunction<void()> start_listener;
-    uint32_t generation = 0;       // rises with every truncation: flushes under way then say nothing
     WallMs last_flush;
-    /// The recovery point that the directory's checkpoint may still name after a truncation below
-    /// it; -1: none. While set, the file kLoweredPointFile holds the lower one.
-    Offset stale_recovery_point{-1};
     /// What kGapsBelowFile says; nothing: there is none. Then others may have left gaps below
     /// `gaps_unknown_below` (0: it has no gaps), and recovery takes every gap for the cleaner's.
     std::optional<Offset> gaps_below;
@@ -131,16 +116,6 @@ struct Log::State {
     std::vector<CleanedSegment> cleaned_segments;  // from the same file, while the log is loaded
     /// Lowest log end that a truncation left since the cleaner asked last.
     std::optional<Offset> lowest_truncation;
-    /// What the store's journal has of this log (journal_writer.h).
-    struct Journaled {
-        int64_t chain = 0;      // 0: none that is live
-        Offset end{0};          // of its entries
-        Offset durable_end{0};  // of those in completed groups
-        /// The bytes of that segment before this position are synced, or in entries.
-        Offset covered_base = kNoOffset;
-        uint64_t covered_position = 0;
-    };
-    Journaled journaled;
     std::shared_ptr<State*> token;  // what a flush under way holds; emptied by the destructor
 
     Segment& active() { return *segments.back(); }
@@ -157,7 +132,7 @@ struct Log::State {
     uint64_t written_position() const {
         return home.unwritten.empty() ? active().size_bytes() : home.unwritten.begin().position;
     }
-    Offset durable_end() const { return std::max(recovery_point, journaled.durable_end); }
+    OffsetPosition written_place() const { return {written_end(), active().base(), written_position()}; }
     template <class T>
     Result<T> settle(Result<T> result) {
         if (!result.ok()) return fail(result.status());
@@ -214,7 +189,7 @@ struct Log::State {
     /// Positions, flushes under way and cleanings of what lay above `end` say nothing any more.
     void note_truncation(Offset end);
     /// Before bytes below the recovery point go: makes the lower point durable.
-    Status lower_recovery_point(Offset offset);
+    Status lower_recovery_point(Offset offset, Offset former);
     Status forget_lowered_point();
     Status delete_segments(size_t from, size_t count, bool at_once = false);
     Status remove_snapshots_if(MoveFunction<bool(Offset)> condition);
@@ -287,7 +262,6 @@ struct Log::State {
     /// Clean stop: writes what is in memory only; what must be synced then, if anything.
     Result<std::optional<FlushWork>> begin_close(WallMs now);
     Status end_close(const std::optional<FlushWork>& work, Status synced);
-    void mark_dirty() { ++dirty_serial; }
     void flush_in_background();
     /// Waits for the device; records and the recovery point stay as they are.
     Status sync_last_snapshot() const;

@@ -180,7 +180,7 @@ Status LogStore::Inner::move_away(Logs& from, const TopicPartition& partition,
     moved = join_path(options.path, new_folder_name(partition, kind));
     Log::State& state = at->second->state();
     // A stray folder is kept, so it needs the records that only the journal has synced.
-    if (kind == PartitionFolderKind::Stray && state.recovery_point < state.journaled.end) MILLRACE_TRY(state.flush_now());
+    if (kind == PartitionFolderKind::Stray && state.sync.needs_journal()) MILLRACE_TRY(state.flush_now());
     if (journal) journal->on_departure(state);
     for (const auto& segment : state.segments) segment->close_files();
     from.erase(at);
@@ -217,7 +217,7 @@ Result<std::unique_ptr<Log>> LogStore::Inner::make_folder(const TopicPartition& 
     MILLRACE_TRY(env.files.make_directories(folder));
     auto state = std::make_unique<Log::State>(partition, folder, env.files, cache,
                                               std::move(config), rng.next());
-    state->folder_new = true;
+    state->sync.on_folder_created();
     state->last_flush = now;
     MILLRACE_TRY(state->add_segment(Offset(0), now, true));
     for (const auto& segment : state->segments) segment->close_files();
@@ -258,7 +258,7 @@ Log* LogStore::adopt_damaged(std::unique_ptr<LogLoadJob> job) {
     state->topic_id = job->report().topic_id;
     state->segments.push_back(std::make_unique<Segment>(state->home, Offset(0), input.now, 0));
     state->log_start = state->local_start = input.log_start;
-    state->recovery_point = input.recovery_point;
+    state->sync.on_loaded(input.recovery_point);
     state->high_watermark = input.high_watermark;
     state->log_end = std::max({input.log_start, input.recovery_point, input.high_watermark});
     return inner_->take_in(inner_->logs, std::make_unique<Log>(std::move(state)));
@@ -310,8 +310,7 @@ Result<Log*> LogStore::promote_future(const TopicPartition& partition) {
         }
     }
     // Its open files go with the folder: they may hold bytes that no sync has answered for yet.
-    ++state.generation;  // a flush under way looks for its files under the old name
-    state.folder_new = true;
+    state.sync.on_folder_renamed();
     if (Status status = inner.env.files.rename(log->directory(), folder); !status.ok()) {
         return state.fail(std::move(status));
     }

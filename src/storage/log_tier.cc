@@ -60,7 +60,6 @@ Result<Buffer> snapshot_at(Log::State& s, Offset at, WallMs now) {
 
 void await_flush(Log::State& s) {
     if (std::exchange(s.flush_awaited, true)) return;
-    s.mark_dirty();
     s.flush_in_background();
 }
 
@@ -71,7 +70,7 @@ Result<bool> keep_epochs_below(Log::State& s, Offset end) {
         return entry.start_offset >= s.epochs_kept_below && entry.start_offset < end;
     });
     if (kept) return true;
-    if (s.epochs_dirty && s.synced_serial < std::max(s.epochs_serial, 1U)) {
+    if (!s.sync.are_epochs_synced()) {
         await_flush(s);
         return false;
     }
@@ -252,7 +251,8 @@ Status begin_empty(Log::State& s, Offset offset, LeaderEpochs epochs, ByteView s
     MILLRACE_TRY(s.write_epochs());
     MILLRACE_TRY(s.delete_segments(0, s.segments.size()));
     MILLRACE_TRY(s.add_segment(offset, now));
-    s.epochs_kept_below = s.log_end = s.batches_end = s.recovery_point = offset;
+    s.epochs_kept_below = s.log_end = s.batches_end = offset;
+    s.sync.on_emptied(offset);
     s.log_start = s.epochs.earliest().value_or(EpochEntry{kNoLeaderEpoch, offset}).start_offset;
     s.note_starts();
     MILLRACE_TRY(s.rebuild_producers(offset, now, Log::State::LaterSnapshots::Remove));
@@ -302,7 +302,7 @@ Status Log::State::forget_remote_epochs() {
 }
 
 Offset Log::local_start_offset() const { return state_->local_start; }
-uint32_t Log::generation() const { return state_->generation; }
+uint32_t Log::generation() const { return state_->sync.generation(); }
 
 std::optional<Offset> Log::held_from() const {
     if (state_->held_from == Offset(INT64_MAX)) return std::nullopt;

@@ -34,7 +34,7 @@ Result<bool> Log::State::truncate(Offset offset, WallMs now) {
     const size_t index = segment_index(offset);
     MILLRACE_TRY_ASSIGN(const auto cut, segments[index]->find(offset));
     const Offset end = cut ? std::min(offset, cut->base_offset) : offset;
-    MILLRACE_TRY(lower_recovery_point(end));
+    MILLRACE_TRY(lower_recovery_point(end, sync.recovery_point()));
     MILLRACE_TRY(lower_gaps_below(end));
     note_truncation(end);
     if (index + 1 < segments.size()) {
@@ -47,7 +47,7 @@ Result<bool> Log::State::truncate(Offset offset, WallMs now) {
     log_end = end;
     log_start = std::min(log_start, log_end);
     note_starts();
-    recovery_point = std::min(recovery_point, log_end);
+    sync.on_cut(log_end);
     update_high_watermark(std::min(high_watermark, log_end));
     if (epochs.truncate_from_end(log_end)) MILLRACE_TRY(write_epochs());
     MILLRACE_TRY(remove_snapshots_if([this](Offset at) { return at > log_end; }));
@@ -62,7 +62,7 @@ Status Log::State::truncate_fully(Offset offset, WallMs now) {
     log_info(kChannel, "{}: deleting all records; the log now starts at offset {}", partition.to_string(),
              offset.value);
     MILLRACE_TRY(leave_journal_before_cut(Offset(0)));
-    MILLRACE_TRY(lower_recovery_point(Offset(0)));
+    MILLRACE_TRY(lower_recovery_point(Offset(0), sync.recovery_point()));
     MILLRACE_TRY(lower_gaps_below(Offset(0)));
     note_truncation(offset);
     // A tiered log loses its first segment last. After a crash, all below that segment counts as uploaded.
@@ -80,7 +80,7 @@ Status Log::State::truncate_fully(Offset offset, WallMs now) {
     log_end = offset;
     batches_end = offset;
     gaps_unknown_below = Offset(0);
-    recovery_point = offset;
+    sync.on_emptied(offset);
     high_watermark = offset;
     epochs.clear();
     MILLRACE_TRY(write_epochs());
@@ -89,8 +89,7 @@ Status Log::State::truncate_fully(Offset offset, WallMs now) {
 }
 
 void Log::State::note_truncation(Offset end) {
-    ++generation;
-    journaled.covered_base = kNoOffset;
+    sync.on_bytes_changing();
     forget_positions();
     lowest_truncation = std::min(lowest_truncation.value_or(end), end);
     epochs_kept_below = Offset(0);
@@ -98,18 +97,18 @@ void Log::State::note_truncation(Offset end) {
     note_tier_change();
 }
 
-Status Log::State::lower_recovery_point(Offset offset) {
-    if (offset >= recovery_point) return {};
+Status Log::State::lower_recovery_point(Offset offset, Offset former) {
+    if (offset >= former) return {};
     const std::string text = fmt::format("0\n{}\n", offset.value);
     MILLRACE_TRY(replace_file(*home.files, home.directory, kLoweredPointFile, ByteView(text),
                               Durability::Synced));
-    stale_recovery_point = std::max(stale_recovery_point, recovery_point);
+    sync.on_point_lowered(former);
     return {};
 }
 
 Status Log::State::forget_lowered_point() {
-    if (stale_recovery_point < Offset(0)) return {};
-    stale_recovery_point = kNoOffset;
+    if (!sync.is_point_lowered()) return {};
+    sync.on_lowering_forgotten();
     const Status removed = home.files->remove(join_path(home.directory, kLoweredPointFile));
     return removed.errc() == Errc::NotFound ? Status{} : removed;
 }
@@ -143,7 +142,7 @@ Status Log::State::remove_snapshots_if(MoveFunction<bool(Offset)> condition) {
         const Status removed = home.files->remove(
             join_path(home.directory, segment_file_name(at, SegmentFile::Snapshot)));
         if (!removed.ok() && removed.errc() != Errc::NotFound) return removed;
-        std::erase(snapshots_dirty, at);
+        sync.on_snapshot_removed(at);
     }
     snapshots = std::move(kept);
     last_snapshot = snapshots.empty() ? kNoOffset : snapshots.back();

@@ -84,7 +84,7 @@ class Rewrite final : public SegmentRewrite {
     Rewrite(Log::State& log, size_t index, Patch patch, const LoadBounds& bounds, WallMs now)
         : files_(*log.home.files),
           token_(log.share_token()),
-          generation_(log.generation),
+          generation_(log.sync.generation()),
           config_(log.config),
           epochs_(log.epochs),
           offsets_{log.segments[index]->base(),
@@ -313,7 +313,7 @@ Status Rewrite::install() {
     const size_t index = log->segment_index(offsets_.begin);
     const Segment& old = *log->segments[index];
     const bool changed =
-        log->generation != generation_ || old.base() != offsets_.begin || old.size_bytes() != size_;
+        log->sync.generation() != generation_ || old.base() != offsets_.begin || old.size_bytes() != size_;
     if (changed && status_.errc() != Errc::IoError)
         status_ = {Errc::Cancelled, "the log has changed"};
     if (status_.errc() == Errc::Cancelled || status_.errc() == Errc::NoSpace ||
@@ -420,8 +420,7 @@ Status insert_segment(Log::State& log, size_t index, Offset base, WallMs now) {
     config.preallocate = false;
     MILLRACE_TRY(segment->create(config));
     MILLRACE_TRY(segment->seal(config));
-    log.directory_dirty = true;
-    log.mark_dirty();
+    log.sync.on_name_changed();
     segment->synced = index == 0 || log.segments[index - 1]->synced;
     log.segments.insert(log.segments.begin() + static_cast<std::ptrdiff_t>(index),
                         std::move(segment));

@@ -85,7 +85,7 @@ Status truncate_and_set_aside(Log& log, Offset offset, uint64_t copy_bytes_max, 
         MILLRACE_TRY(s.leave_journal_before_cut(offset));
         MILLRACE_TRY(copy_tail_aside(s, offset, copy_bytes_max, now));
         // First, or a crash would leave a log that ends below its recovery point.
-        MILLRACE_TRY(s.lower_recovery_point(offset));
+        MILLRACE_TRY(s.lower_recovery_point(offset, s.sync.recovery_point()));
         MILLRACE_TRY(s.lower_gaps_below(offset));
         for (auto at = s.segments.rbegin(); at != s.segments.rend() && (*at)->base() >= offset;
              ++at) {

@@ -33,9 +33,9 @@ inline bool may_stay_unsynced(const Log::State& log, support::SimDisk& disk,
 /// A file that a crash may change although the next flush would not sync it; empty: none.
 inline std::string forgotten_sync(const Log& log, support::SimDisk& disk) {
     const Log::State& s = log.state();
-    const bool names_synced = !s.directory_dirty;
+    const bool names_synced = !s.sync.due().directory;
     const bool all_synced =
-        names_synced && s.recovery_point == s.written_end() &&
+        names_synced && s.sync.recovery_point() == s.written_end() &&
         std::all_of(s.segments.begin(), s.segments.end() - 1,
                     [](const auto& segment) { return segment->synced; });
     if (!names_synced) return "";
