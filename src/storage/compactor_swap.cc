@@ -150,7 +150,6 @@ Status LogCompaction::Inner::swap_files(Log::State& log, size_t at) {
     const SegmentGroup& run = groups[group];
     const size_t count = run.last - run.first;
     const Offset base = cleaned->base();
-    MILLRACE_TRY(log.leave_journal_before_replacing(log.segments[at + count]->base()));
     const auto path = [&](SegmentFile file, FileStage stage) {
         return join_path(log.home.directory, segment_file_name(base, file, stage));
     };
@@ -163,25 +162,19 @@ Status LogCompaction::Inner::swap_files(Log::State& log, size_t at) {
         }
         return {};
     };
-    MILLRACE_TRY(rename_all(FileStage::Cleaned, FileStage::Swap));
     std::vector<std::string> old_paths;
     std::vector<Offset> old_bases;
-    for (size_t i = at; i < at + count; ++i) {
-        old_bases.push_back(log.segments[i]->base());
-        MILLRACE_TRY_ASSIGN(std::vector<std::string> renamed, log.segments[i]->rename_deleted());
-        old_paths.insert(old_paths.end(), renamed.begin(), renamed.end());
-    }
-    MILLRACE_TRY(rename_all(FileStage::Swap, FileStage::Live));
-    auto segment = std::make_unique<Segment>(log.home, base, now, 0);
-    segment->adopt(cleaned->size_bytes());
-    MILLRACE_TRY_ASSIGN(const bool good, segment->check_indexes());
-    if (!good) return {Errc::Corrupt, segment->log_path() + ": the new indexes cannot be read"};
-    segment->synced = true;
-    log.segments[at] = std::move(segment);
-    log.segments.erase(log.segments.begin() + static_cast<std::ptrdiff_t>(at) + 1,
-                       log.segments.begin() + static_cast<std::ptrdiff_t>(at + count));
-    log.forget_positions();
-    ++log.swaps;
+    const auto rename = [&]() -> Status {
+        MILLRACE_TRY(rename_all(FileStage::Cleaned, FileStage::Swap));
+        for (size_t i = at; i < at + count; ++i) {
+            old_bases.push_back(log.segments[i]->base());
+            MILLRACE_TRY_ASSIGN(std::vector<std::string> renamed, log.segments[i]->rename_deleted());
+            old_paths.insert(old_paths.end(), renamed.begin(), renamed.end());
+        }
+        return rename_all(FileStage::Swap, FileStage::Live);
+    };
+    MILLRACE_TRY_ASSIGN(const bool good, log.segments.replace(log, {at, count, cleaned->size_bytes(), true, now}, rename));
+    if (!good) return {Errc::Corrupt, log.segments[at]->log_path() + ": the new indexes cannot be read"};
     // Snapshots live as long as the segment that starts with them.
     MILLRACE_TRY(log.remove_snapshots_if([&](Offset snapshot) {
         return snapshot != base &&
@@ -189,12 +182,7 @@ Status LogCompaction::Inner::swap_files(Log::State& log, size_t at) {
     }));
     log_debug(kChannel, "{}: merged {} segments from offset {} into one of {} bytes",
               log.partition.to_string(), count, base.value, cleaned->size_bytes());
-    if (log.keeper != nullptr) {
-        log.keeper->remove_later(std::move(old_paths), log.config->file_delete_delay_ms);
-        return {};
-    }
-    for (const std::string& old_path : old_paths) MILLRACE_TRY(log.home.files->remove(old_path));
-    return {};
+    return log.remove_later(std::move(old_paths));
 }
 
 }  // namespace millrace::storage

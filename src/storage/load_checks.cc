@@ -62,7 +62,7 @@ Status LoadChecks::check_start() {
                            log_->segments.front()->base()};
     if (lost.empty()) return {};
     MILLRACE_TRY(note_missing(lost, !tiered));
-    MILLRACE_TRY(insert_segment(*log_, 0, lost.begin, input_.now));
+    MILLRACE_TRY(log_->segments.insert(*log_, 0, lost.begin, input_.now));
     log_->log_start = log_->log_end = lost.begin;
     return {};
 }

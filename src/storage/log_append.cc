@@ -334,15 +334,6 @@ int64_t Log::State::draw_jitter() {
     return bound <= 0 ? 0 : static_cast<int64_t>(rng.below(static_cast<uint64_t>(bound)));
 }
 
-Status Log::State::add_segment(Offset base, WallMs now, bool first_ever) {
-    MILLRACE_ASSERT(segments.empty() || segments.back()->base() < base, "segment bases rise");
-    auto segment = std::make_unique<Segment>(home, base, now, draw_jitter());
-    MILLRACE_TRY(segment->create(*config, first_ever));
-    segments.push_back(std::move(segment));
-    sync.on_name_changed();
-    return mark_tier(first_base());
-}
-
 Offset Log::State::base_for(const record::BatchView& batch) const {
     // Unlike Kafka's, a new segment begins where the last batch ended even when the offsets have a
     // gap there: a gap between segments then always means lost bytes to recovery.
@@ -358,7 +349,7 @@ Status Log::State::roll_to(Offset base, WallMs now) {
     MILLRACE_TRY(active().seal(*config));
     active().synced = false;
     MILLRACE_TRY(base > batches_end ? give_up_gaps(base) : begin_gaps());
-    MILLRACE_TRY(add_segment(base, now));
+    MILLRACE_TRY(segments.add(*this, base, now));
     log_end = std::max(log_end, base);
     producers_end = base;
     MILLRACE_TRY(take_snapshot());

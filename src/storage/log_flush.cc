@@ -107,17 +107,6 @@ void Log::make_durable(MoveFunction<void(Status)> done) {
     if (s.failed || s.journal == nullptr || !s.journal->add(s, done)) s.flush_async(std::move(done));
 }
 
-Status Log::State::leave_journal_before_cut(Offset from) {
-    if (from >= sync.journaled_end()) return {};
-    MILLRACE_TRY(journal->release(*this, kOffsetMax));
-    sync.on_journal_left();
-    return {};
-}
-
-Status Log::State::leave_journal_before_replacing(Offset bases_below) {
-    return sync.journaled_end() == Offset(0) ? Status{} : journal->release(*this, bases_below);
-}
-
 void Log::flush_async(MoveFunction<void(Status)> done) { state_->flush_async(std::move(done)); }
 
 void Log::State::flush_async(MoveFunction<void(Status)> done) {

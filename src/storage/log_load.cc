@@ -271,9 +271,9 @@ Status LogLoader::open_segments() {
         if (!info) return Status(Errc::NotFound, path(base, SegmentFile::Log) + ": file no longer exists");
         auto segment = std::make_unique<Segment>(s.home, base, input_.now, s.draw_jitter());
         segment->adopt(info->size_bytes);
-        s.segments.push_back(std::move(segment));
+        s.segments.adopt(std::move(segment));
     }
-    if (s.segments.empty()) MILLRACE_TRY(s.add_segment(Offset(0), input_.now));
+    if (s.segments.empty()) MILLRACE_TRY(s.segments.add(s, Offset(0), input_.now));
     s.log_start = s.segments.front()->base();
     s.log_end = s.log_start;
     s.last_snapshot = s.snapshots.empty() ? kNoOffset : s.snapshots.back();
@@ -586,9 +586,7 @@ Status LogLoader::cut_tail(size_t index, const SegmentRecovery::Outcome& found) 
     if (lost < durable) return corrupt(segment, found.valid_bytes, found.reason, lost);
     uint64_t dropped = segment.size_bytes() - found.valid_bytes;
     for (size_t i = index + 1; i < s.segments.size(); ++i) dropped += s.segments[i]->size_bytes();
-    MILLRACE_TRY(segment.truncate_bytes(found.valid_bytes));
-    MILLRACE_TRY(s.delete_segments(index + 1, s.segments.size() - index - 1));
-    MILLRACE_TRY(files_.sync_directory(input_.directory));
+    MILLRACE_TRY(s.segments.cut_torn(s, index, found.valid_bytes));
     report_.truncated_bytes += dropped;
     log_warn(kChannel, "{} at {}: {}; truncated {} bytes, log end offset is {}", segment.log_path(),
              found.valid_bytes, found.reason, dropped, s.log_end.value);
@@ -610,7 +608,7 @@ Status LogLoader::settle_start() {
     }
     size_t below = 0;
     while (below + 1 < s.segments.size() && s.segments[below + 1]->base() <= s.log_start) ++below;
-    if (below > 0) MILLRACE_TRY(s.delete_segments(0, below));
+    if (below > 0) MILLRACE_TRY(s.segments.drop_oldest(s, below));
     s.note_starts();
     const bool from_end = s.epochs.truncate_from_end(s.log_end);
     MILLRACE_TRY_ASSIGN(const bool restored, restore_early_epochs());

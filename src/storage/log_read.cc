@@ -5,26 +5,13 @@
 
 namespace millrace::storage {
 
-void Log::State::remember(Offset offset, Offset segment_base, uint64_t position) {
-    for (Hint& hint : hints) {
-        if (hint.offset == offset) {
-            hint = {offset, segment_base, position};
-            return;
-        }
-    }
-    hints[next_hint] = {offset, segment_base, position};
-    next_hint = static_cast<uint8_t>((next_hint + 1U) % hints.size());
-}
-
-void Log::State::forget_positions() { hints.fill({}); }
-
 Result<Log::State::Located> Log::State::locate(Offset offset) {
     if (offset == log_end) return Located{segments.size() - 1, active().size_bytes()};
     if (offset == written_end()) return Located{segments.size() - 1, home.unwritten.begin().position};
     size_t index = segment_index(offset);
     const Segment& first = *segments[index];
     if (offset <= first.base() && first.size_bytes() > 0) return Located{index, 0};
-    for (const Hint& hint : hints) {
+    for (const OffsetPosition& hint : segments.hints()) {
         // A hint at the file's end says nothing: the offset may have gone to the next segment.
         if (hint.offset == offset && hint.segment_base == first.base() &&
             hint.position < first.size_bytes()) {
@@ -65,7 +52,7 @@ Status Log::State::read_into(ReadOutcome& outcome, const ReadInput& input) {
         outcome.start.offset = start;
         if (start == log_end) {
             outcome.start = {start, active().base(), active().size_bytes()};
-            remember(start, active().base(), active().size_bytes());
+            segments.remember(outcome.start);
         }
         return {};
     }
@@ -78,7 +65,7 @@ Status Log::State::read_into(ReadOutcome& outcome, const ReadInput& input) {
     if (bound_here) {
         MILLRACE_TRY_ASSIGN(const Located to, locate(bound));
         if (to.segment == from.segment) end = to.position;
-        if (end > from.position) remember(bound, segment.base(), end);
+        if (end > from.position) segments.remember({bound, segment.base(), end});
     }
     const uint64_t available = end > from.position ? end - from.position : 0;
     uint64_t bytes = std::min<uint64_t>(input.max_bytes, available);

@@ -2,7 +2,6 @@
 #pragma once
 
 #include <algorithm>
-#include <array>
 #include <memory>
 #include <optional>
 #include <string>
@@ -13,7 +12,7 @@
 #include "millrace/storage/log.h"
 #include "millrace/storage/log_damage.h"
 #include "storage/producer_state.h"
-#include "storage/segment.h"
+#include "storage/segment_list.h"
 #include "storage/sync_state.h"
 #include "storage/tier_mark.h"
 
@@ -67,7 +66,7 @@ struct Log::State {
     JournalWriter* journal = nullptr;  // null: its store has none
     Rng rng;
 
-    std::vector<std::unique_ptr<Segment>> segments;  // by base; the last is the active one
+    SegmentList segments;
     Offset log_start{0};
     Offset local_start{0};  // above log_start only in a tiered log; see note_starts
     Offset log_end{0};
@@ -82,15 +81,6 @@ struct Log::State {
     Offset last_snapshot{-1};
     std::vector<Offset> snapshots;             // offsets of the .snapshot files, rising
 
-    /// Where recent reads ended: the next read of the same reader starts there.
-    struct Hint {
-        Offset offset = kNoOffset;
-        Offset segment_base = kNoOffset;
-        uint64_t position = 0;
-    };
-    std::array<Hint, 4> hints;
-    uint8_t next_hint = 0;
-
     uint32_t writes_begun = 0;  // beside the shard
     bool out_of_space = false;  // the last write of what is deferred found none
     bool failed = false;
@@ -98,7 +88,6 @@ struct Log::State {
     bool heals = false;    // reads check batches, and damage is noted
     std::unique_ptr<LogDamage> damage;  // null while there is none
     MoveFunction<void()> damage_listener;
-    uint32_t swaps = 0;    // by the cleaner
     bool checkpointed = true;  // has lines in the directory's checkpoints
     std::string told_damage;  // by reads: a reader comes again and again, one line is enough
     bool epochs_unwritten = false; // an epoch began, its file waits for the first batch of it
@@ -159,8 +148,6 @@ struct Log::State {
     /// Where a new segment for `batch` begins.
     Offset base_for(const record::BatchView& batch) const;
     Status roll_to(Offset base, WallMs now);
-    /// Creates a segment and makes it the active one.
-    Status add_segment(Offset base, WallMs now, bool first_ever = false);
     int64_t draw_jitter();
     Status take_snapshot();
     ProducerState& producer_state();
@@ -178,20 +165,19 @@ struct Log::State {
     Status read_into(ReadOutcome& outcome, const ReadInput& input);
     Status collect_aborted(size_t segment, uint64_t end_position, Offset fetch_offset,
                            std::vector<AbortedTransaction>& out);
-    void remember(Offset offset, Offset segment_base, uint64_t position);
-    void forget_positions();
 
     // log_truncate.cc
     Result<bool> truncate(Offset offset, WallMs now);
     Status truncate_fully(Offset offset, WallMs now);
     /// If they are all, an empty one follows them.
     Status delete_oldest_segments(size_t count, WallMs now);
-    /// Positions, flushes under way and cleanings of what lay above `end` say nothing any more.
+    /// Flushes under way and cleanings of what lay above `end` say nothing any more.
     void note_truncation(Offset end);
     /// Before bytes below the recovery point go: makes the lower point durable.
     Status lower_recovery_point(Offset offset, Offset former);
     Status forget_lowered_point();
-    Status delete_segments(size_t from, size_t count, bool at_once = false);
+    /// Files that have been renamed for their removal.
+    Status remove_later(std::vector<std::string> paths, bool at_once = false);
     Status remove_snapshots_if(MoveFunction<bool(Offset)> condition);
     enum class LaterSnapshots { Keep, Remove };
     /// State as of `end`, from the newest snapshot not behind it and the batches since.
@@ -256,9 +242,6 @@ struct Log::State {
     void flush_async(MoveFunction<void(Status)> done);
     /// Of what is written. Waits for the device.
     Status flush_now();
-    /// Both keep a replay from writing to bytes that are about to change, and may wait for the device.
-    Status leave_journal_before_cut(Offset from);
-    Status leave_journal_before_replacing(Offset bases_below);
     /// Clean stop: writes what is in memory only; what must be synced then, if anything.
     Result<std::optional<FlushWork>> begin_close(WallMs now);
     Status end_close(const std::optional<FlushWork>& work, Status synced);

@@ -219,7 +219,7 @@ Result<std::unique_ptr<Log>> LogStore::Inner::make_folder(const TopicPartition& 
                                               std::move(config), rng.next());
     state->sync.on_folder_created();
     state->last_flush = now;
-    MILLRACE_TRY(state->add_segment(Offset(0), now, true));
+    MILLRACE_TRY(state->segments.add(*state, Offset(0), now, true));
     for (const auto& segment : state->segments) segment->close_files();
     auto log = std::make_unique<Log>(std::move(state));
     if (!topic_id.is_zero()) MILLRACE_TRY(log->set_topic_id(topic_id));
@@ -256,7 +256,7 @@ Log* LogStore::adopt_damaged(std::unique_ptr<LogLoadJob> job) {
                                               inner_->cache, input.config, input.seed);
     state->failed = state->damaged = true;
     state->topic_id = job->report().topic_id;
-    state->segments.push_back(std::make_unique<Segment>(state->home, Offset(0), input.now, 0));
+    state->segments.adopt(std::make_unique<Segment>(state->home, Offset(0), input.now, 0));
     state->log_start = state->local_start = input.log_start;
     state->sync.on_loaded(input.recovery_point);
     state->high_watermark = input.high_watermark;

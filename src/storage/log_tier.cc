@@ -151,8 +151,7 @@ Result<size_t> apply_local_retention(Log::State& s, const LocalRetention& rules,
     MILLRACE_TRY_ASSIGN(const bool kept, keep_epochs_below(s, first_kept));
     if (!kept) return size_t{0};
     MILLRACE_TRY(snapshot_at(s, first_kept, rules.now).status());
-    s.forget_positions();
-    MILLRACE_TRY(s.delete_segments(0, found.segments, rules.short_of_space));
+    MILLRACE_TRY(s.segments.drop_oldest(s, found.segments, rules.short_of_space));
     MILLRACE_TRY(s.remove_snapshots_if([&](Offset at) { return at < first_kept; }));
     s.note_starts();
     return found.segments;
@@ -249,8 +248,8 @@ Status begin_empty(Log::State& s, Offset offset, LeaderEpochs epochs, ByteView s
     MILLRACE_TRY(replace_file(*s.home.files, s.home.directory, kRemoteEpochsFile,
                               ByteView(s.epochs.to_text()), Durability::Synced));
     MILLRACE_TRY(s.write_epochs());
-    MILLRACE_TRY(s.delete_segments(0, s.segments.size()));
-    MILLRACE_TRY(s.add_segment(offset, now));
+    MILLRACE_TRY(s.segments.drop_oldest(s, s.segments.size()));
+    MILLRACE_TRY(s.segments.add(s, offset, now));
     s.epochs_kept_below = s.log_end = s.batches_end = offset;
     s.sync.on_emptied(offset);
     s.log_start = s.epochs.earliest().value_or(EpochEntry{kNoLeaderEpoch, offset}).start_offset;

@@ -30,24 +30,12 @@ Result<bool> Log::State::truncate(Offset offset, WallMs now) {
         MILLRACE_TRY(truncate_fully(config->tiered ? std::min(offset, log_start) : offset, now));
         return true;
     }
-    MILLRACE_TRY(leave_journal_before_cut(offset));
-    const size_t index = segment_index(offset);
-    MILLRACE_TRY_ASSIGN(const auto cut, segments[index]->find(offset));
-    const Offset end = cut ? std::min(offset, cut->base_offset) : offset;
-    MILLRACE_TRY(lower_recovery_point(end, sync.recovery_point()));
-    MILLRACE_TRY(lower_gaps_below(end));
-    note_truncation(end);
-    if (index + 1 < segments.size()) {
-        MILLRACE_TRY(delete_segments(index + 1, segments.size() - index - 1));
-    }
-    MILLRACE_TRY(active().truncate(offset, now).status());
+    MILLRACE_TRY_ASSIGN(const Offset end, segments.cut_at(*this, offset, now));
     MILLRACE_TRY_ASSIGN(const Offset last, active().read_next_offset());
     batches_end = std::min(last, end);
-    active().synced = false;
     log_end = end;
     log_start = std::min(log_start, log_end);
     note_starts();
-    sync.on_cut(log_end);
     update_high_watermark(std::min(high_watermark, log_end));
     if (epochs.truncate_from_end(log_end)) MILLRACE_TRY(write_epochs());
     MILLRACE_TRY(remove_snapshots_if([this](Offset at) { return at > log_end; }));
@@ -61,16 +49,7 @@ Result<bool> Log::State::truncate(Offset offset, WallMs now) {
 Status Log::State::truncate_fully(Offset offset, WallMs now) {
     log_info(kChannel, "{}: deleting all records; the log now starts at offset {}", partition.to_string(),
              offset.value);
-    MILLRACE_TRY(leave_journal_before_cut(Offset(0)));
-    MILLRACE_TRY(lower_recovery_point(Offset(0), sync.recovery_point()));
-    MILLRACE_TRY(lower_gaps_below(Offset(0)));
-    note_truncation(offset);
-    // A tiered log loses its first segment last. After a crash, all below that segment counts as uploaded.
-    if (config->tiered) MILLRACE_TRY(delete_segments(1, segments.size() - 1));
-    MILLRACE_TRY(delete_segments(0, segments.size()));
-    // First, or after a crash the old epochs would claim remote records up to the new segment.
-    if (config->tiered) MILLRACE_TRY(forget_remote_epochs());
-    MILLRACE_TRY(add_segment(offset, now));
+    MILLRACE_TRY(segments.cut_all(*this, offset, now));
     MILLRACE_TRY(remove_snapshots_if([](Offset) { return true; }));
     producers.reset();
     producers_end = offset;
@@ -80,7 +59,6 @@ Status Log::State::truncate_fully(Offset offset, WallMs now) {
     log_end = offset;
     batches_end = offset;
     gaps_unknown_below = Offset(0);
-    sync.on_emptied(offset);
     high_watermark = offset;
     epochs.clear();
     MILLRACE_TRY(write_epochs());
@@ -90,7 +68,6 @@ Status Log::State::truncate_fully(Offset offset, WallMs now) {
 
 void Log::State::note_truncation(Offset end) {
     sync.on_bytes_changing();
-    forget_positions();
     lowest_truncation = std::min(lowest_truncation.value_or(end), end);
     epochs_kept_below = Offset(0);
     flush_awaited = false;
@@ -113,17 +90,7 @@ Status Log::State::forget_lowered_point() {
     return removed.errc() == Errc::NotFound ? Status{} : removed;
 }
 
-Status Log::State::delete_segments(size_t from, size_t count, bool at_once) {
-    if (from == 0) MILLRACE_TRY(mark_tier(count < segments.size() ? std::optional(segments[count]->base()) : std::nullopt));
-    // From the outer end inwards, so that a crash half-way leaves no hole in the middle.
-    std::vector<std::string> paths;
-    for (size_t n = 0; n < count; ++n) {
-        Segment& segment = *segments[from == 0 ? n : from + count - 1 - n];
-        MILLRACE_TRY_ASSIGN(std::vector<std::string> renamed, segment.rename_deleted());
-        paths.insert(paths.end(), renamed.begin(), renamed.end());
-    }
-    const auto first = segments.begin() + static_cast<std::ptrdiff_t>(from);
-    segments.erase(first, first + static_cast<std::ptrdiff_t>(count));
+Status Log::State::remove_later(std::vector<std::string> paths, bool at_once) {
     if (keeper != nullptr) {
         keeper->remove_later(std::move(paths), at_once ? 0 : config->file_delete_delay_ms);
         return {};
@@ -239,10 +206,9 @@ Status Log::State::delete_oldest_segments(size_t count, WallMs now) {
     const Offset first_kept = segments[count]->base();
     log_info(kChannel,
              "{}: deleting {} segments; log start offset is {}", partition.to_string(), count, first_kept.value);
-    forget_positions();
     // First, or after a crash the old epochs would claim that these records are in the store, or lost.
     if (first_kept > log_start) MILLRACE_TRY(raise_log_start(first_kept));
-    MILLRACE_TRY(delete_segments(0, count));
+    MILLRACE_TRY(segments.drop_oldest(*this, count));
     // Snapshots live as long as the segment that starts with them.
     MILLRACE_TRY(remove_snapshots_if([&](Offset at) { return at < first_kept; }));
     return trim_damage();

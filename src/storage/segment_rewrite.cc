@@ -329,7 +329,6 @@ Status Rewrite::install() {
 }
 
 Status Rewrite::replace(Log::State& log, size_t index) {
-    MILLRACE_TRY(log.leave_journal_before_replacing(offsets_.begin + 1));
     LogDamage damage = log.known_damage();
     lost_.remove(patch_.range);
     for (const OffsetRange& range : lost_.all())
@@ -342,20 +341,18 @@ Status Rewrite::replace(Log::State& log, size_t index) {
     if (config_->cleanup_compact && noted_.overlaps(patch_.range)) {
         damage.doubted.add({log.segments.front()->base(), log.high_watermark});
     }
-    MILLRACE_TRY(log.store_damage(damage));
-
-    const bool synced = log.segments[index]->synced;
-    log.segments[index]->close_files();
-    MILLRACE_TRY(remove_if_present(files_, path(SegmentFile::Index)));
-    MILLRACE_TRY(remove_if_present(files_, path(SegmentFile::TimeIndex)));
-    for (const SegmentFile kind : kRewrittenFiles)
-        MILLRACE_TRY(files_.rename(path(kind, home_.stage), path(kind)));
-    MILLRACE_TRY(files_.sync_directory(home_.directory));
-    log.segments[index] = std::make_unique<Segment>(log.home, offsets_.begin, now_, 0);
+    const auto rename = [&]() -> Status {
+        MILLRACE_TRY(log.store_damage(damage));
+        log.segments[index]->close_files();
+        MILLRACE_TRY(remove_if_present(files_, path(SegmentFile::Index)));
+        MILLRACE_TRY(remove_if_present(files_, path(SegmentFile::TimeIndex)));
+        for (const SegmentFile kind : kRewrittenFiles)
+            MILLRACE_TRY(files_.rename(path(kind, home_.stage), path(kind)));
+        return files_.sync_directory(home_.directory);
+    };
+    const SegmentList::Replacement by{index, 1, segment_.size_bytes(), false, now_};
+    MILLRACE_TRY(log.segments.replace(log, by, rename).status());
     Segment& segment = *log.segments[index];
-    segment.adopt(segment_.size_bytes());
-    segment.synced = synced;
-    MILLRACE_TRY(segment.check_indexes().status());
     log.note_truncation(offsets_.begin);
     MILLRACE_TRY(correct_epochs(log, segment));
 
@@ -395,9 +392,7 @@ Result<size_t> make_room(Log& log, const OffsetRange& range, WallMs now) {
     Log::State& s = log.state();
     if (range.begin < s.segments.front()->base()) {
         // The batch that contains the log start begins before the empty segment that stood for it.
-        MILLRACE_TRY(s.leave_journal_before_replacing(s.active().base()));
-        MILLRACE_TRY(insert_segment(s, 0, range.begin, now));
-        MILLRACE_TRY(s.delete_segments(1, 1, true));
+        MILLRACE_TRY(s.segments.lower_first_base(s, range.begin, now));
     }
     const size_t index = s.segment_index(range.begin);
     if (index + 1 == s.segments.size()) MILLRACE_TRY(s.roll_to(s.log_end, now));
@@ -408,24 +403,11 @@ Result<size_t> make_room(Log& log, const OffsetRange& range, WallMs now) {
             std::min(kAppendedToBytesMax, static_cast<uint64_t>(s.config->segment_bytes)) ||
         range.end - segment.base() > INT32_MAX;
     if (range.empty() || range.begin == segment.base() || !at_end || !is_full) return index;
-    MILLRACE_TRY(insert_segment(s, index + 1, range.begin, now));
+    MILLRACE_TRY(s.segments.insert(s, index + 1, range.begin, now));
     return index + 1;
 }
 
 }  // namespace
-
-Status insert_segment(Log::State& log, size_t index, Offset base, WallMs now) {
-    auto segment = std::make_unique<Segment>(log.home, base, now, 0);
-    LogConfig config = *log.config;
-    config.preallocate = false;
-    MILLRACE_TRY(segment->create(config));
-    MILLRACE_TRY(segment->seal(config));
-    log.sync.on_name_changed();
-    segment->synced = index == 0 || log.segments[index - 1]->synced;
-    log.segments.insert(log.segments.begin() + static_cast<std::ptrdiff_t>(index),
-                        std::move(segment));
-    return {};
-}
 
 Offset patch_limit(const Log& log, Offset begin) {
     const Log::State& s = log.state();

@@ -14,7 +14,5 @@ struct LoadBounds {
 
 /// Removes the damaged bytes of a segment. Blocking. The log must be loaded again afterwards.
 Status rewrite_at_load(Log::State& log, size_t index, const LoadBounds& bounds, WallMs now);
-/// Adds an empty segment before the one at `index`.
-Status insert_segment(Log::State& log, size_t index, Offset base, WallMs now);
 
 }  // namespace millrace::storage

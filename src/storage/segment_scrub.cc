@@ -68,7 +68,7 @@ class Scrub final : public SegmentScrub {
           directory_(log.home.directory),
           token_(log.share_token()),
           generation_(log.sync.generation()),
-          swaps_(log.swaps),
+          swaps_(log.segments.swaps()),
           aborts_count_(log.segments[index]->txns().count()),
           // The cleaner leaves entries without markers, and the reverse.
           checks_aborts_(!log.damage && log.home.unwritten.empty() &&
@@ -164,7 +164,7 @@ Result<Offset> Scrub::finish() {
     Segment& segment = *log->segments[index];
     if (segment.base() != options_.offsets.begin) return end();
     // What it found may be no damage, so the segment is read again.
-    if (log->sync.generation() != generation_ || log->swaps != swaps_)
+    if (log->sync.generation() != generation_ || log->segments.swaps() != swaps_)
         return status_.ok() ? end() : segment.base();
     if (status_.errc() == Errc::Corrupt || status_.errc() == Errc::NotFound) {
         log->suspect(index, status_.message());

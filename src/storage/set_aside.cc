@@ -8,7 +8,6 @@
 #include "millrace/base/log.h"
 #include "storage/checkpoint_file.h"
 #include "storage/log_state.h"
-#include "storage/segment_rewrite.h"
 
 namespace millrace::storage {
 namespace {
@@ -82,24 +81,8 @@ Status truncate_and_set_aside(Log& log, Offset offset, uint64_t copy_bytes_max, 
     Log::State& s = log.state();
     const auto run = [&]() -> Status {
         MILLRACE_TRY(s.write_or_drop(now));
-        MILLRACE_TRY(s.leave_journal_before_cut(offset));
         MILLRACE_TRY(copy_tail_aside(s, offset, copy_bytes_max, now));
-        // First, or a crash would leave a log that ends below its recovery point.
-        MILLRACE_TRY(s.lower_recovery_point(offset, s.sync.recovery_point()));
-        MILLRACE_TRY(s.lower_gaps_below(offset));
-        for (auto at = s.segments.rbegin(); at != s.segments.rend() && (*at)->base() >= offset;
-             ++at) {
-            if ((*at)->size_bytes() == 0) continue;
-            MILLRACE_TRY(s.home.files->rename(
-                (*at)->log_path(),
-                set_aside_path(s.home.directory, s.partition, (*at)->base(), now)));
-        }
-        if (const size_t index = s.segment_index(offset); s.segments[index]->base() == offset) {
-            s.segments[index]->close_files();
-            MILLRACE_TRY(insert_segment(s, index, offset, now));
-            s.segments.erase(s.segments.begin() + static_cast<std::ptrdiff_t>(index) + 1);
-        }
-        MILLRACE_TRY(s.home.files->sync_directory(parent_of(s.home.directory)));
+        MILLRACE_TRY(s.segments.set_aside_from(s, offset, now));
         return s.truncate(offset, now).status();
     };
     Status status = run();
