@@ -349,7 +349,7 @@ Status LogCompaction::Inner::finish_group() {
     if (!info) return {Errc::NotFound, live_home.directory + ": a segment no longer exists"};
     if (gaps_below) {
         sealed.push_back({cleaned->base(), cleaned->size_bytes(), end_of_source(groups[group].last - 1)});
-        MILLRACE_TRY(Log::State::prepare_gaps_below(files, live_home.directory, *gaps_below, sealed));
+        MILLRACE_TRY(LogMarkers::prepare_gaps(live_home, {*gaps_below, sealed}));
     }
     const std::string path = cleaned->log_path();
     cleaned->close_files();

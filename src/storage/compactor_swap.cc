@@ -86,7 +86,7 @@ Result<std::unique_ptr<LogCompaction>> LogCompaction::create(env::FileSystem& fi
     Segment& dirty = *s.segments[inner->first_dirty_source];
     MILLRACE_TRY_ASSIGN(const auto place, dirty.find(plan.first_dirty));
     inner->first_dirty_position = place ? place->position : dirty.size_bytes();
-    inner->gaps_below = s.gaps_below_for(plan.first_uncleanable);
+    inner->gaps_below = s.markers.gaps_below_for(plan.first_uncleanable, s.sync.recovery_point());
     for (size_t i = 0; i + 1 < s.segments.size(); ++i) {
         inner->sealed.push_back({s.segments[i]->base(), s.segments[i]->size_bytes(), s.end_of_segment(i)});
     }
@@ -133,7 +133,7 @@ Status LogCompaction::Inner::swap() {
     Log::State& log = **token;
     const CheckedChange checked(log);
     if (gaps_below) {
-        const Status taken = log.take_prepared_gaps_below(*gaps_below);
+        const Status taken = log.markers.take_prepared_gaps(log.home, *gaps_below);
         if (!taken.ok()) return log.fail(taken);
     }
     const Status swapped = swap_files(log, *find_group(log));

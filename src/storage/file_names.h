@@ -21,19 +21,6 @@ enum class FileStage : uint8_t { Live, Deleted, Cleaned, Swap, Rewritten };
 
 inline constexpr std::string_view kLeaderEpochFile = "leader-epoch-checkpoint";
 inline constexpr std::string_view kPartitionMetadataFile = "partition.metadata";
-/// Ours, ignored by Kafka: the recovery point that a truncation left, while the directory's
-/// checkpoint may still name a higher one (FORMATS.md).
-inline constexpr std::string_view kLoweredPointFile = "recovery-point-lowered";
-/// Ours: below which offset gaps between segments are the cleaner's (log_gaps.cc). Kafka removes it
-/// as it loads the log, because of its end: it is there only while nobody else had the folder.
-inline constexpr std::string_view kGapsBelowFile = "gaps-below.deleted";
-inline constexpr std::string_view kNextGapsBelowFile = "gaps-below.next.deleted";
-/// Ours: a durable copy of the leader epochs below a tiered log's first segment (log_tier.cc).
-inline constexpr std::string_view kRemoteEpochsFile = "remote-epochs.deleted";
-/// Ours, ignored by Kafka: the offsets that the log lacks (log_damage.h).
-inline constexpr std::string_view kDamageFile = "damaged-offsets";
-/// Ours, ignored by Kafka: up to which offset leader epochs may have begun earlier, in a gap.
-inline constexpr std::string_view kUnsureEpochsFile = "epochs-unsure-to";
 inline constexpr std::string_view kTemporarySuffix = ".tmp";
 
 struct SegmentFileName {

@@ -17,6 +17,7 @@
 #include "storage/file_names.h"
 #include "storage/journal_files.h"
 #include "storage/journal_reader.h"
+#include "storage/log_markers.h"
 
 namespace millrace::storage {
 namespace {
@@ -42,13 +43,7 @@ Status note_lost_ends(env::FileSystem& files, const std::string& directory) {
     MILLRACE_TRY_ASSIGN(const auto folders, list_partition_folders(files, directory));
     for (const PartitionFolder& folder : folders) {
         if (folder.kind != PartitionFolderKind::Live) continue;
-        const std::string path = join_path(directory, folder.name);
-        MILLRACE_TRY_ASSIGN(const auto text, read_small_file(files, join_path(path, kDamageFile)));
-        std::optional<LogDamage> damage = text ? LogDamage::from_text(*text) : LogDamage{};
-        if (!damage) continue;  // the load assumes the worst
-        damage->lost_end = true;
-        MILLRACE_TRY(replace_file(files, path, kDamageFile, ByteView(damage->to_text()),
-                                  Durability::Synced));
+        MILLRACE_TRY(LogMarkers::note_lost_end(files, join_path(directory, folder.name)));
     }
     return {};
 }

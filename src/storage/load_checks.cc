@@ -5,18 +5,19 @@
 
 #include "millrace/base/log.h"
 #include "storage/checked_batches.h"
-#include "storage/checkpoint_file.h"
 
 namespace millrace::storage {
 namespace {
 constexpr LogChannel kLoadLog{"storage"};
 }  // namespace
 
-Status LoadChecks::begin(Log::State& log, Offset durable_below) {
+Status LoadChecks::begin(Log::State& log, Offset durable_below,
+                         const std::optional<GapsBelow>& gaps) {
     log_ = &log;
     if (!input_.heals) return {};
     log.heals = true;
     stored_epochs_ = log.epochs;
+    gaps_ = gaps;
     recovery_point_ = std::max(log.sync.recovery_point(), durable_below);
     // With flush.messages=1 a replica acknowledges only what it has synced.
     if (log.config->flush_messages == 1 && !log.sync.is_point_lowered()) {
@@ -26,23 +27,8 @@ Status LoadChecks::begin(Log::State& log, Offset durable_below) {
                std::max(input_.high_watermark, Offset(0)), input_.leader_epoch};
     for (const auto& segment : log.segments)
         segment->unchecked = {0, segment->size_bytes()};
-    MILLRACE_TRY(read_damage());
+    MILLRACE_TRY(log.markers.load_damage(log.home));
     return check_start();
-}
-
-Status LoadChecks::read_damage() {
-    const std::string path = join_path(input_.directory, kDamageFile);
-    MILLRACE_TRY_ASSIGN(const auto text, read_small_file(*log_->home.files, path));
-    if (!text) return {};
-    std::optional<LogDamage> damage = LogDamage::from_text(*text);
-    if (text->empty()) {
-        damage.emplace().lost_end = true;
-    } else if (!damage) {
-        log_error(kLoadLog, "{} is unreadable; the log is copied again from another replica", path);
-        damage.emplace().doubted.add({Offset(0), kOffsetMax});
-    }
-    log_->damage = std::make_unique<LogDamage>(*std::move(damage));
-    return {};
 }
 
 Offset LoadChecks::log_start() const {
@@ -55,9 +41,9 @@ Offset LoadChecks::log_start() const {
 Status LoadChecks::check_start() {
     const auto first = stored_epochs_.earliest();
     const bool tiered = log_->config->tiered;
-    if (!first || !input_.replicated || (tiered && !log_->tier_mark)) return {};
+    if (!first || !input_.replicated || (tiered && !log_->markers.tier())) return {};
     // Also if tiering was switched off while the broker was down.
-    const Offset uploaded_end = log_->tier_mark ? log_->tier_mark->first_segment : Offset(0);
+    const Offset uploaded_end = log_->markers.tier() ? log_->markers.tier()->first_segment : Offset(0);
     const OffsetRange lost{std::max({first->start_offset, input_.log_start, uploaded_end}),
                            log_->segments.front()->base()};
     if (lost.empty()) return {};
@@ -137,19 +123,10 @@ Status LoadChecks::check_gap(size_t index, Offset end) {
         return mend(index, "its last batch ends after the next segment begins");
     if (gap.empty() || end >= bounds_.durable_below || s.known_damage().missing.contains(gap))
         return {};
-    const bool is_certain = s.gaps_below && end >= *s.gaps_below;
-    if (!is_certain) {
-        // After a crash in a swap, the last segments of its group may still be there.
-        const auto is_listed = [&, &segment = *s.segments[index]](const CleanedSegment& one) {
-            return one.base == segment.base() && one.size_bytes == segment.size_bytes() &&
-                   one.next_base >= gap.end;
-        };
-        const bool is_cleaners =
-            s.gaps_below
-                ? s.cleaned_segments.empty() || std::ranges::any_of(s.cleaned_segments, is_listed)
-                : input_.cleaned_to || s.config->cleanup_compact;
-        if (is_cleaners) return {};
-    }
+    const bool is_certain = gaps_ && end >= gaps_->offset;
+    const CleanedSegment before{s.segments[index]->base(), s.segments[index]->size_bytes(), gap.end};
+    if (gaps_ ? gaps_->explains(before, end) : input_.cleaned_to || s.config->cleanup_compact)
+        return {};
     // The last batch may only have a wrong offset.
     if (const Status status = s.check_batches(index, end, UINT64_MAX); !status.ok()) {
         MILLRACE_TRY(status.errc() == Errc::Corrupt ? mend(index, status.message()) : status);
@@ -204,12 +181,11 @@ Status LoadChecks::check_end() {
         std::max(damage.committed_end, std::min({recovery_point_, synced, input_.high_watermark}));
     MILLRACE_TRY(log_->store_damage(std::move(damage)));
     // What is appended from now on is not synced, whatever the checkpoint says.
-    return log_->lower_recovery_point(log_->log_end, recovery_point_);
+    return LogMarkers::lower_point(log_->home, log_->sync, log_->log_end, recovery_point_);
 }
 
 Status LoadChecks::finish() {
     Log::State& s = *log_;
-    s.cleaned_segments = {};
     MILLRACE_TRY(s.trim_damage());
     // A crash interrupted a rewrite, or an operator has put the file back.
     for (const OffsetRange& range : s.known_damage().missing.all()) {

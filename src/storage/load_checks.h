@@ -17,7 +17,7 @@ class LoadChecks {
     explicit LoadChecks(const LogLoadJob::Input& input) : input_(input) {}
 
     /// Begins an attempt, when the segments are listed and the small files are read.
-    Status begin(Log::State& log, Offset durable_below);
+    Status begin(Log::State& log, Offset durable_below, const std::optional<GapsBelow>& gaps);
     /// Whether the attempt failed only because files were changed, and another one is to follow.
     bool wants_another_attempt() { return std::exchange(again_, false); }
 
@@ -39,7 +39,6 @@ class LoadChecks {
     Status finish();
 
   private:
-    Status read_damage();
     Status check_start();
     Status check_last_batches();
     Status note_missing(OffsetRange range, bool presumed);
@@ -49,6 +48,7 @@ class LoadChecks {
     LoadBounds bounds_;
     Offset recovery_point_;
     LeaderEpochs stored_epochs_;
+    std::optional<GapsBelow> gaps_;
     std::set<Offset> mended_;
     bool again_ = false;
 };

@@ -47,7 +47,7 @@ Result<AppendOutcome> Log::State::append_as_leader(AppendInput& input) {
         MILLRACE_ASSERT(input.leader_epoch >= latest->epoch, "leader epochs do not fall");
     }
     AppendOutcome outcome;
-    if (damage && lacks_producers()) [[unlikely]] {
+    if (markers.damage() != nullptr && lacks_producers()) [[unlikely]] {
         outcome.error = ErrorCode::NotEnoughReplicas;  // a retry could be stored twice
         return outcome;
     }
@@ -348,7 +348,7 @@ Status Log::State::roll_to(Offset base, WallMs now) {
     if (active().base() == base) return {};
     MILLRACE_TRY(active().seal(*config));
     active().synced = false;
-    MILLRACE_TRY(base > batches_end ? give_up_gaps(base) : begin_gaps());
+    MILLRACE_TRY(base > batches_end ? markers.give_up_gaps(home, base) : markers.begin_gaps(home));
     MILLRACE_TRY(segments.add(*this, base, now));
     log_end = std::max(log_end, base);
     producers_end = base;

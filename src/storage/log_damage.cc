@@ -123,7 +123,7 @@ void Patch::pad_to(Offset end, const LeaderEpochs& epochs) {
 
 const LogDamage& Log::State::known_damage() const {
     static const LogDamage none;
-    return damage ? *damage : none;
+    return markers.damage() != nullptr ? *markers.damage() : none;
 }
 
 Offset Log::State::end_of_segment(size_t index) const {
@@ -137,30 +137,14 @@ uint64_t Log::State::written_bytes(size_t index) const {
 
 Status Log::State::store_damage(LogDamage next) {
     if (next == known_damage()) return {};
-    // An empty file says only that the end is lost. It needs no sync, which matters on a new disk,
-    // where every log has one: a crash makes the replica ineligible anyway.
-    const std::string path = join_path(home.directory, kDamageFile);
-    LogDamage only_lost_end;
-    only_lost_end.lost_end = true;
-    if (const std::string text = next.to_text(); text == LogDamage().to_text()) {
-        const Status removed = home.files->remove(path);
-        if (removed.errc() != Errc::NotFound) MILLRACE_TRY(removed);
-        if (removed.ok() && known_damage() != only_lost_end)
-            MILLRACE_TRY(home.files->sync_directory(home.directory));
-    } else if (!damage && next == only_lost_end && log_end == Offset(0)) {
-        MILLRACE_TRY(home.files->open(path, env::OpenMode::CreateOrOpen).status());
-    } else if (text != known_damage().to_text()) {
-        MILLRACE_TRY(replace_file(*home.files, home.directory, kDamageFile, ByteView(text),
-                                  Durability::Synced));
-    }
-    damage = next == LogDamage() ? nullptr : std::make_unique<LogDamage>(std::move(next));
+    MILLRACE_TRY(markers.store_damage(home, std::move(next), log_end == Offset(0)));
     if (damage_listener) damage_listener();
     return {};
 }
 
 Status Log::State::trim_damage() {
-    if (!damage) return {};
-    LogDamage next = *damage;
+    if (markers.damage() == nullptr) return {};
+    LogDamage next = known_damage();
     for (OffsetRanges* ranges : {&next.missing, &next.presumed, &next.doubted}) {
         ranges->remove({Offset(0), segments.front()->base()});
         ranges->remove({log_end, kOffsetMax});
@@ -178,8 +162,7 @@ void Log::State::suspect(size_t index, std::string_view reason) {
     if (!heals) return;
     Segment& segment = *segments[index];
     segment.unchecked = {0, segment.size_bytes()};
-    if (!damage) damage = std::make_unique<LogDamage>();
-    if (!damage->suspects.insert(segment.base()).second) return;
+    if (!markers.add_suspect(segment.base())) return;
     log_error(kDamageLog, "{} is damaged: {}", segment.log_path(), reason);
     if (damage_listener) damage_listener();
 }
@@ -191,14 +174,14 @@ Status Log::State::replay_later(Offset from) {
 }
 
 bool Log::State::lacks_producers() const {
-    return damage->unreplayed.next(kOffsetMax - 1).has_value();
+    return markers.damage()->unreplayed.next(kOffsetMax - 1).has_value();
 }
 
 Offset Log::State::readable_end(const ReadInput& input) const {
-    const auto hole = damage->missing.next(input.start_offset);
+    const auto hole = markers.damage()->missing.next(input.start_offset);
     // The marker that aborts an earlier batch may be among the missing ones.
     const bool unsure = input.aborted_transactions &&
-                        (hole || damage->unreplayed.next(input.start_offset)) &&
+                        (hole || markers.damage()->unreplayed.next(input.start_offset)) &&
                         (lacks_producers() || has_transactions(*this));
     return unsure ? input.start_offset : hole ? hole->begin : kOffsetMax;
 }
@@ -346,26 +329,12 @@ void sync_leader_epochs(Log& log, MoveFunction<void(Status)> done) {
 
 Status Log::State::note_epoch_after_gap(LeaderEpoch epoch, Offset base) {
     if (epoch == kNoLeaderEpoch || (epochs.latest() && epochs.latest()->epoch == epoch)) return {};
-    epochs_unsure_to = base;
-    const std::string text = fmt::format("1\n{}\n", base.value);
-    return replace_file(*home.files, home.directory, kUnsureEpochsFile, ByteView(text),
-                        Durability::Buffered);
-}
-
-Status Log::State::read_unsure_epochs() {
-    MILLRACE_TRY_ASSIGN(const auto text,
-                        read_small_file(*home.files, join_path(home.directory, kUnsureEpochsFile)));
-    std::string_view rest = text ? *text : std::string_view();
-    std::string_view line;
-    const bool good = next_line(rest, line) && line == "1" && next_line(rest, line) &&
-                      parse_number(line, epochs_unsure_to.value);
-    if (!good) epochs_unsure_to = log_end - 1;
-    return {};
+    return markers.doubt_epochs_to(home, base);
 }
 
 Result<Offset> certain_epoch_end(Log& log, Offset offset) {
     Log::State& s = log.state();
-    if (offset > s.epochs_unsure_to || offset >= s.log_end || offset <= s.local_start ||
+    if (offset > s.markers.epochs_unsure_to() || offset >= s.log_end || offset <= s.local_start ||
         s.known_damage().impairs())
         return offset;
     for (size_t i = s.segment_index(offset - 1) + 1; i-- > 0;) {

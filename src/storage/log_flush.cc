@@ -90,7 +90,7 @@ Status Log::State::flushed(const FlushWork& work) {
     sync.on_flush_ended(work.flush, active().base());
     if (std::exchange(flush_awaited, false)) note_tier_change();
     if (sync.journal_chain() != 0) journal->on_flushed(*this);
-    return sync.has_passed_lowered_point() ? forget_lowered_point() : Status{};
+    return sync.has_passed_lowered_point() ? LogMarkers::forget_lowered_point(home, sync) : Status{};
 }
 
 Status Log::State::sync_last_snapshot() const {

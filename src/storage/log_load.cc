@@ -20,12 +20,9 @@ const LogChannel kChannel{"storage"};
 
 /// A small file of the folder that a crash kept from being renamed over the old one.
 bool is_left_over(std::string_view name) {
-    if (name == kNextGapsBelowFile) return true;
     if (!name.ends_with(kTemporarySuffix)) return false;
     name.remove_suffix(kTemporarySuffix.size());
-    return name == kLeaderEpochFile || name == kPartitionMetadataFile ||
-           name == kLoweredPointFile || name == kGapsBelowFile || name == kRemoteEpochsFile || name == kDamageFile ||
-           name == kUnsureEpochsFile || parse_segment_file_name(name).has_value();
+    return name == kLeaderEpochFile || name == kPartitionMetadataFile || parse_segment_file_name(name).has_value();
 }
 
 class LogLoader {
@@ -47,7 +44,7 @@ class LogLoader {
         MILLRACE_TRY(read_recovery_point());
         MILLRACE_TRY(read_gaps_below());
         judge_synced();
-        MILLRACE_TRY(checks_.begin(s, durable_below_));
+        MILLRACE_TRY(checks_.begin(s, durable_below_, gaps_));
         MILLRACE_TRY(repair_indexes());
         MILLRACE_TRY(input_.clean ? find_end() : recover());
         MILLRACE_TRY(checks_.check_end());
@@ -56,7 +53,7 @@ class LogLoader {
         MILLRACE_TRY(s.mark_tier(s.first_base()));
         MILLRACE_TRY(settle_snapshots());
         MILLRACE_TRY(settle_gaps());
-        if (epochs_unsure_) MILLRACE_TRY(s.read_unsure_epochs());
+        if (found_.has(Marker::UnsureEpochs)) MILLRACE_TRY(s.markers.load_unsure_epochs(s.home, s.log_end));
         MILLRACE_TRY(load_producers());
         MILLRACE_TRY(read_times());
         s.update_high_watermark(std::max(input_.high_watermark, s.local_start));
@@ -136,11 +133,10 @@ class LogLoader {
     Offset durable_below_;
     Offset synced_below_{0};  // what Input::synced says, once it is believed
     std::vector<Offset> bases_;
-    bool epochs_unsure_ = false;
     bool epochs_rebuilt_ = false;
-    bool gaps_marked_ = false;  // kGapsBelowFile is there
-    std::optional<TierMark> found_mark_;
-    LeaderEpochs earlier_epochs_;  // of kRemoteEpochsFile
+    FoundMarkers found_;
+    std::optional<GapsBelow> gaps_;
+    LeaderEpochs earlier_epochs_;  // of Marker::RemoteEpochs
 };
 
 Status LogLoader::corrupt(const Segment& segment, uint64_t position, std::string reason,
@@ -158,12 +154,7 @@ Status LogLoader::settle_stages() {
         if (is_left_over(entry.name)) {
             MILLRACE_TRY(files_.remove(join_path(input_.directory, entry.name)));
         }
-        epochs_unsure_ |= entry.name == kUnsureEpochsFile;
-        gaps_marked_ |= entry.name == kGapsBelowFile;
-        if (const auto mark = TierMark::parse(entry.name); mark && mark != found_mark_) {
-            if (found_mark_) MILLRACE_TRY(files_.remove(join_path(input_.directory, found_mark_->file_name())));
-            found_mark_ = mark;
-        }
+        MILLRACE_TRY(found_.note(state_->home, entry.name));
         const auto name = parse_segment_file_name(entry.name);
         if (!name || entry.is_directory) continue;
         switch (name->stage) {
@@ -282,7 +273,8 @@ Status LogLoader::open_segments() {
 
 Status LogLoader::load_epochs() {
     MILLRACE_TRY_ASSIGN(auto text, read_small_file(files_, join_path(input_.directory, kLeaderEpochFile)));
-    const std::optional<TierMark> mark = state_->tier_mark = found_mark_;
+    state_->markers.adopt(found_);
+    const std::optional<TierMark> mark = found_.tier();
     if (text && mark && mark->correct(*text)) {
         log_error(kChannel, "{}: correcting a flipped bit in leader-epoch-checkpoint", input_.directory);
         MILLRACE_TRY(replace_file(files_, input_.directory, kLeaderEpochFile, ByteView(*text), Durability::Synced));
@@ -317,9 +309,8 @@ Status LogLoader::load_epochs() {
 /// The epochs below a tiered log's first segment. False: there are none.
 Result<bool> LogLoader::load_remote_epochs() {
     if (!input_.config->tiered) return false;
-    MILLRACE_TRY_ASSIGN(const auto text, read_small_file(files_, join_path(input_.directory, kRemoteEpochsFile)));
-    Result<LeaderEpochs> epochs = LeaderEpochs::from_text(text.value_or(""));
-    if (!epochs.ok()) return false;
+    MILLRACE_TRY_ASSIGN(auto epochs, LogMarkers::read_remote_epochs(state_->home));
+    if (!epochs) return false;
     state_->epochs = earlier_epochs_ = std::move(epochs).value();
     state_->epochs.truncate_from_end(state_->segments.front()->base());
     return state_->epochs.latest().has_value();
@@ -407,28 +398,20 @@ Result<bool> LogLoader::restore_early_epochs() {
 Status LogLoader::read_recovery_point() {
     Log::State& s = *state_;
     s.sync.on_loaded(std::max(input_.recovery_point, Offset(0)));
-    MILLRACE_TRY_ASSIGN(const auto text,
-                        read_small_file(files_, join_path(input_.directory, kLoweredPointFile)));
-    if (!text) return {};
+    MILLRACE_TRY_ASSIGN(const auto lowered, LogMarkers::read_lowered_point(s.home));
+    if (!lowered) return {};
     s.sync.on_point_lowered(s.sync.recovery_point());
-    if (input_.clean) return s.forget_lowered_point();  // a clean stop wrote the checkpoints
-    std::string_view rest = *text;
-    std::string_view line;
-    int64_t version = 0;
-    int64_t point = 0;
-    const bool good = next_line(rest, line) && parse_number(line, version) && version == 0 &&
-                      next_line(rest, line) && parse_number(line, point) && point >= 0;
-    // Synced before it was used: if it cannot be read, nothing of the log is taken for synced.
-    s.sync.on_cut(good ? Offset(point) : Offset(0));
+    if (input_.clean) return LogMarkers::forget_lowered_point(s.home, s.sync);  // a clean stop wrote the checkpoints
+    s.sync.on_cut(*lowered);
     durable_below_ = s.sync.recovery_point();
     return {};
 }
 
 Status LogLoader::read_gaps_below() {
-    if (!gaps_marked_) return {};
-    MILLRACE_TRY(state_->read_gaps_below());
+    if (!found_.has(Marker::GapsBelow)) return {};
+    MILLRACE_TRY_ASSIGN(gaps_, state_->markers.load_gaps(state_->home));
     // All below was synced before the cleaner came, whatever the checkpoint still says.
-    if (state_->gaps_below) durable_below_ = std::max(durable_below_, *state_->gaps_below);
+    if (gaps_) durable_below_ = std::max(durable_below_, gaps_->offset);
     return {};
 }
 
@@ -540,7 +523,7 @@ bool LogLoader::gap_behind(size_t index, Offset end) const {
     const Log::State& s = *state_;
     if (index + 1 == s.segments.size() || s.segments[index + 1]->base() <= end) return false;
     if (s.known_damage().missing.contains({end, s.end_of_segment(index)})) return false;
-    if (s.gaps_below) return end >= *s.gaps_below;
+    if (gaps_) return end >= gaps_->offset;
     if (input_.cleaned_to) return end >= *input_.cleaned_to;
     return !s.config->cleanup_compact;
 }
@@ -631,8 +614,8 @@ Status LogLoader::settle_snapshots() {
 Status LogLoader::settle_gaps() {
     Log::State& s = *state_;
     s.batches_end = s.log_end;
-    if (!s.gaps_below && s.segments.size() > 1) s.gaps_unknown_below = s.log_end;
-    return s.lower_gaps_below(s.log_end);
+    if (!s.markers.gaps_below() && s.segments.size() > 1) return s.markers.give_up_gaps(s.home, s.log_end);
+    return s.markers.lower_gaps(s.home, s.log_end);
 }
 
 Status LogLoader::load_producers() {

@@ -44,7 +44,7 @@ Status Log::State::read_into(ReadOutcome& outcome, const ReadInput& input) {
         return {};
     }
     Offset bound = std::min(input.upper_bound, written_end());
-    if (damage && start < bound) [[unlikely]] {
+    if (markers.damage() != nullptr && start < bound) [[unlikely]] {
         bound = std::min(bound, readable_end(input));
         if (start >= bound) outcome.error = ErrorCode::KafkaStorageError;
     }

@@ -11,10 +11,10 @@
 #include "millrace/env/background.h"
 #include "millrace/storage/log.h"
 #include "millrace/storage/log_damage.h"
+#include "storage/log_markers.h"
 #include "storage/producer_state.h"
 #include "storage/segment_list.h"
 #include "storage/sync_state.h"
-#include "storage/tier_mark.h"
 
 namespace millrace::storage {
 
@@ -44,14 +44,6 @@ struct FlushWork {
     }
 };
 
-/// A sealed segment as the cleaner left it (log_gaps.cc).
-struct CleanedSegment {
-    Offset base;
-    uint64_t size_bytes = 0;
-    Offset next_base;
-    friend bool operator==(const CleanedSegment&, const CleanedSegment&) = default;
-};
-
 struct Log::State {
     State(TopicPartition partition_in, std::string directory, env::FileSystem& files,
           FileCache& cache, std::shared_ptr<const LogConfig> config_in, uint64_t seed);
@@ -67,6 +59,8 @@ struct Log::State {
     Rng rng;
 
     SegmentList segments;
+    SyncState sync;
+    LogMarkers markers;
     Offset log_start{0};
     Offset local_start{0};  // above log_start only in a tiered log; see note_starts
     Offset log_end{0};
@@ -74,7 +68,6 @@ struct Log::State {
     Offset high_watermark{0};
     Offset held_from{INT64_MAX};
     LeaderEpochs epochs;
-    Offset epochs_unsure_to{-1};  // see kUnsureEpochsFile
 
     std::unique_ptr<ProducerState> producers;  // null until a producer id is seen
     Offset producers_end{0};                   // state contains everything below
@@ -86,23 +79,14 @@ struct Log::State {
     bool failed = false;
     bool damaged = false;  // and failed: see LogStore::adopt_damaged
     bool heals = false;    // reads check batches, and damage is noted
-    std::unique_ptr<LogDamage> damage;  // null while there is none
     MoveFunction<void()> damage_listener;
     bool checkpointed = true;  // has lines in the directory's checkpoints
     std::string told_damage;  // by reads: a reader comes again and again, one line is enough
     bool epochs_unwritten = false; // an epoch began, its file waits for the first batch of it
-    SyncState sync;
     bool flush_awaited = false;    // by local retention
-    Offset epochs_kept_below{0};   // kRemoteEpochsFile has every epoch that starts below it
-    std::optional<TierMark> tier_mark;  // as in the folder
     MoveFunction<void()> tier_listener;
     MoveFunction<void()> start_listener;
     WallMs last_flush;
-    /// What kGapsBelowFile says; nothing: there is none. Then others may have left gaps below
-    /// `gaps_unknown_below` (0: it has no gaps), and recovery takes every gap for the cleaner's.
-    std::optional<Offset> gaps_below;
-    Offset gaps_unknown_below{0};
-    std::vector<CleanedSegment> cleaned_segments;  // from the same file, while the log is loaded
     /// Lowest log end that a truncation left since the cleaner asked last.
     std::optional<Offset> lowest_truncation;
     std::shared_ptr<State*> token;  // what a flush under way holds; emptied by the destructor
@@ -173,9 +157,6 @@ struct Log::State {
     Status delete_oldest_segments(size_t count, WallMs now);
     /// Flushes under way and cleanings of what lay above `end` say nothing any more.
     void note_truncation(Offset end);
-    /// Before bytes below the recovery point go: makes the lower point durable.
-    Status lower_recovery_point(Offset offset, Offset former);
-    Status forget_lowered_point();
     /// Files that have been renamed for their removal.
     Status remove_later(std::vector<std::string> paths, bool at_once = false);
     Status remove_snapshots_if(MoveFunction<bool(Offset)> condition);
@@ -188,7 +169,6 @@ struct Log::State {
     // log_damage.cc
     const LogDamage& known_damage() const;
     Status note_epoch_after_gap(LeaderEpoch epoch, Offset base);
-    Status read_unsure_epochs();
     Offset end_of_segment(size_t index) const;
     uint64_t written_bytes(size_t index) const;
     Status store_damage(LogDamage next);
@@ -197,7 +177,7 @@ struct Log::State {
     void suspect(size_t index, std::string_view reason);
     /// The producer state lacks batches from there on.
     Status replay_later(Offset from);
-    /// Both REQUIRE `damage`.
+    /// Both REQUIRE markers.damage().
     bool lacks_producers() const;
     Offset readable_end(const ReadInput& input) const;
     /// Corrupt if the batches from an offset to the position `stop` are not intact.
@@ -220,21 +200,6 @@ struct Log::State {
     std::optional<Offset> first_base() const {
         return segments.empty() ? std::nullopt : std::optional(segments.front()->base());
     }
-
-    // log_gaps.cc
-    Status read_gaps_below();
-    /// Before a log gets its second segment: none of its gaps are the cleaner's.
-    Status begin_gaps();
-    /// A gap that is neither the cleaner's nor lost bytes: from now on nobody can tell.
-    Status give_up_gaps(Offset below);
-    /// Before a truncation: what comes above `end` from now on was not synced.
-    Status lower_gaps_below(Offset end);
-    /// What the file must say before a cleaning up to `end` swaps; nothing: there is to be none.
-    std::optional<Offset> gaps_below_for(Offset end) const;
-    /// Off the shard: makes the next file durable under a name of its own.
-    static Status prepare_gaps_below(env::FileSystem& files, const std::string& directory,
-                                     Offset below, const std::vector<CleanedSegment>& cleaned);
-    Status take_prepared_gaps_below(Offset below);
 
     // log_flush.cc
     Result<FlushWork> plan_flush(bool closing);

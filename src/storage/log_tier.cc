@@ -2,7 +2,7 @@
 //
 // Other logs can rebuild their leader epochs from their batches. This one cannot, and a crash may
 // empty leader-epoch-checkpoint while it is being replaced. So before a segment is deleted, a
-// synced version of that file becomes kRemoteEpochsFile, where a load finds the older epochs.
+// synced version of that file becomes Marker::RemoteEpochs, where a load finds the older epochs.
 #include <fmt/core.h>
 
 #include <algorithm>
@@ -67,18 +67,15 @@ void await_flush(Log::State& s) {
 Result<bool> keep_epochs_below(Log::State& s, Offset end) {
     const std::vector<EpochEntry>& entries = s.epochs.entries();
     const bool kept = std::none_of(entries.begin(), entries.end(), [&](const EpochEntry& entry) {
-        return entry.start_offset >= s.epochs_kept_below && entry.start_offset < end;
+        return entry.start_offset >= s.markers.epochs_kept_below() && entry.start_offset < end;
     });
     if (kept) return true;
     if (!s.sync.are_epochs_synced()) {
         await_flush(s);
         return false;
     }
-    // Not synced: a directory's renames reach the disk in their order, and the deletion's follow.
-    MILLRACE_TRY(s.home.files->rename(join_path(s.home.directory, kLeaderEpochFile),
-                                      join_path(s.home.directory, kRemoteEpochsFile)));
+    MILLRACE_TRY(s.markers.keep_epochs_below(s.home, end));
     MILLRACE_TRY(s.write_epochs());
-    s.epochs_kept_below = end;
     return true;
 }
 
@@ -207,7 +204,7 @@ Result<SegmentSource> open_closed(Log::State& s, size_t index, WallMs now, Missi
     source.epoch_checkpoint.append(Buffer::copy_of(ByteView(epochs.to_text())));
     epochs.truncate_from_start(segment.base());
     source.epochs = epochs.entries();
-    source.dense_from = std::max(s.log_start, s.gaps_below.value_or(s.gaps_unknown_below));
+    source.dense_from = std::max(s.log_start, s.markers.dense_from());
     return source;
 }
 
@@ -245,12 +242,11 @@ Status begin_empty(Log::State& s, Offset offset, LeaderEpochs epochs, ByteView s
     if (offset == Offset(0)) return {};
     s.epochs = std::move(epochs);
     MILLRACE_TRY(write_snapshot(s, offset, snapshot));
-    MILLRACE_TRY(replace_file(*s.home.files, s.home.directory, kRemoteEpochsFile,
-                              ByteView(s.epochs.to_text()), Durability::Synced));
+    MILLRACE_TRY(s.markers.write_remote_epochs(s.home, s.epochs, offset));
     MILLRACE_TRY(s.write_epochs());
     MILLRACE_TRY(s.segments.drop_oldest(s, s.segments.size()));
     MILLRACE_TRY(s.segments.add(s, offset, now));
-    s.epochs_kept_below = s.log_end = s.batches_end = offset;
+    s.log_end = s.batches_end = offset;
     s.sync.on_emptied(offset);
     s.log_start = s.epochs.earliest().value_or(EpochEntry{kNoLeaderEpoch, offset}).start_offset;
     s.note_starts();
@@ -296,8 +292,7 @@ void watch_log_start(Log& log, MoveFunction<void()> listener) {
 Status Log::State::forget_remote_epochs() {
     epochs.clear();
     MILLRACE_TRY(write_epochs());
-    const Status removed = home.files->remove(join_path(home.directory, kRemoteEpochsFile));
-    return removed.errc() == Errc::NotFound ? Status{} : removed;
+    return LogMarkers::remove_remote_epochs(home);
 }
 
 Offset Log::local_start_offset() const { return state_->local_start; }

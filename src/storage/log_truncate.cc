@@ -58,7 +58,6 @@ Status Log::State::truncate_fully(Offset offset, WallMs now) {
     note_starts();
     log_end = offset;
     batches_end = offset;
-    gaps_unknown_below = Offset(0);
     high_watermark = offset;
     epochs.clear();
     MILLRACE_TRY(write_epochs());
@@ -69,25 +68,9 @@ Status Log::State::truncate_fully(Offset offset, WallMs now) {
 void Log::State::note_truncation(Offset end) {
     sync.on_bytes_changing();
     lowest_truncation = std::min(lowest_truncation.value_or(end), end);
-    epochs_kept_below = Offset(0);
+    markers.on_bytes_changing();
     flush_awaited = false;
     note_tier_change();
-}
-
-Status Log::State::lower_recovery_point(Offset offset, Offset former) {
-    if (offset >= former) return {};
-    const std::string text = fmt::format("0\n{}\n", offset.value);
-    MILLRACE_TRY(replace_file(*home.files, home.directory, kLoweredPointFile, ByteView(text),
-                              Durability::Synced));
-    sync.on_point_lowered(former);
-    return {};
-}
-
-Status Log::State::forget_lowered_point() {
-    if (!sync.is_point_lowered()) return {};
-    sync.on_lowering_forgotten();
-    const Status removed = home.files->remove(join_path(home.directory, kLoweredPointFile));
-    return removed.errc() == Errc::NotFound ? Status{} : removed;
 }
 
 Status Log::State::remove_later(std::vector<std::string> paths, bool at_once) {

@@ -56,8 +56,8 @@ Status SegmentList::drop_oldest(Log::State& log, size_t count, bool at_once) {
 Status SegmentList::prepare_cut(Log::State& log, Offset end) {
     MILLRACE_TRY(leave_journal_before_cut(log, end));
     // First, or a crash would leave a log that ends below its recovery point.
-    MILLRACE_TRY(log.lower_recovery_point(end, log.sync.recovery_point()));
-    MILLRACE_TRY(log.lower_gaps_below(end));
+    MILLRACE_TRY(LogMarkers::lower_point(log.home, log.sync, end, log.sync.recovery_point()));
+    MILLRACE_TRY(log.markers.lower_gaps(log.home, end));
     forget_positions();
     return {};
 }
@@ -86,6 +86,7 @@ Status SegmentList::cut_all(Log::State& log, Offset base, WallMs now) {
     if (log.config->tiered) MILLRACE_TRY(log.forget_remote_epochs());
     MILLRACE_TRY(add(log, base, now));
     log.sync.on_emptied(base);
+    log.markers.on_emptied();
     return {};
 }
 

@@ -45,7 +45,7 @@ Status SegmentRecovery::take(BatchScanner& scanner) {
         last_epoch_ = header.leader_epoch();
         // Assigning drops all later epochs. Compaction may have removed their first batches, and then only the
         // checkpoint file knows where they began. A follower that diverges there must be told so.
-        const bool may_have_gaps = log_.gaps_below.has_value() || log_.config->cleanup_compact;
+        const bool may_have_gaps = log_.markers.gaps_below().has_value() || log_.config->cleanup_compact;
         const bool is_known = may_have_gaps && log_.epochs.epoch_at(header.base_offset()) == last_epoch_ &&
                               log_.epochs.epoch_at(header.last_offset()) == last_epoch_;
         if (!is_known) MILLRACE_TRY(log_.assign_epoch(last_epoch_, header.base_offset()));

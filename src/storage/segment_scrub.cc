@@ -71,10 +71,10 @@ class Scrub final : public SegmentScrub {
           swaps_(log.segments.swaps()),
           aborts_count_(log.segments[index]->txns().count()),
           // The cleaner leaves entries without markers, and the reverse.
-          checks_aborts_(!log.damage && log.home.unwritten.empty() &&
+          checks_aborts_(log.markers.damage() == nullptr && log.home.unwritten.empty() &&
                          aborts_count_ <= kScrubbedAbortsMax && !log.config->cleanup_compact &&
                          log.segments[index]->base() >=
-                             log.gaps_below.value_or(log.gaps_unknown_below)),
+                             log.markers.dense_from()),
           is_last_(index + 1 == log.segments.size()) {
         options_.size = log.written_bytes(index);
         options_.offsets = {log.segments[index]->base(), log.end_of_segment(index)};
@@ -172,7 +172,7 @@ Result<Offset> Scrub::finish() {
     }
     if (status_.errc() == Errc::IoError) log->suspect(index, status_.message());
     MILLRACE_TRY(status_);
-    if (log->damage) return end();
+    if (log->markers.damage() != nullptr) return end();
     segment.unchecked.remove(0, options_.size);
     if (aborts_unreadable_ || (aborts_ && !aborts_->agrees())) {
         log_error(kScrubLog, "{}: its transaction index is damaged", segment.log_path());

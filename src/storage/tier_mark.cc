@@ -12,18 +12,14 @@
 
 namespace millrace::storage {
 
-namespace {
-constexpr std::string_view kTierMarkPrefix = "tier-mark-v1.";
-}  // namespace
-
 std::string TierMark::file_name() const {
-    return fmt::format("{}{}.{}.{}.deleted", kTierMarkPrefix, log_start.value, first_segment.value,
+    return fmt::format("{}{}.{}.{}.deleted", marker_name(Marker::Tier), log_start.value, first_segment.value,
                        epochs_crc);
 }
 
 std::optional<TierMark> TierMark::parse(std::string_view file_name) {
-    if (!file_name.starts_with(kTierMarkPrefix)) return std::nullopt;
-    std::string_view rest = file_name.substr(kTierMarkPrefix.size());
+    if (!file_name.starts_with(marker_name(Marker::Tier))) return std::nullopt;
+    std::string_view rest = file_name.substr(marker_name(Marker::Tier).size());
     TierMark mark;
     int64_t crc = 0;
     for (int64_t* number : {&mark.log_start.value, &mark.first_segment.value, &crc}) {
@@ -52,24 +48,10 @@ Status Log::State::mark_tier(std::optional<Offset> first_segment, const std::str
             next->epochs_crc = crc32c(ByteView(*epochs_text));
         } else {
             next->epochs_crc =
-                tier_mark ? tier_mark->epochs_crc : crc32c(ByteView(epochs.to_text()));
+                markers.tier() ? markers.tier()->epochs_crc : crc32c(ByteView(epochs.to_text()));
         }
     }
-    if (next == tier_mark) return {};
-    const auto path = [this](const TierMark& mark) {
-        return join_path(home.directory, mark.file_name());
-    };
-    Status status;
-    if (tier_mark && next) {
-        status = home.files->rename(path(*tier_mark), path(*next));
-    } else if (next) {
-        status = home.files->open(path(*next), env::OpenMode::CreateOrOpen).status();
-    } else {
-        status = home.files->remove(path(*tier_mark));
-    }
-    tier_mark = status.ok() ? next : std::nullopt;
-    // The next change tries again. A load ignores a mark that does not fit the epochs.
-    return status.errc() == Errc::NotFound || status.errc() == Errc::NoSpace ? Status{} : status;
+    return markers.set_tier(home, next);
 }
 
 }  // namespace millrace::storage

@@ -84,7 +84,7 @@ millrace_unity(millrace_cli LARGE)
 target_include_directories(millrace_cli PUBLIC "${CMAKE_SOURCE_DIR}/tools")
 target_link_libraries(millrace_cli PUBLIC millrace_base millrace_registry millrace_record millrace_wire
                       millrace_worker_link millrace_placement millrace_plans millrace_security millrace_transport
-                      millrace_tiering CLI11::CLI11 nlohmann_json::nlohmann_json)
+                      millrace_tiering millrace_storage CLI11::CLI11 nlohmann_json::nlohmann_json)
 
 # Commands wait for a cluster and for people: -O2 would take twice the time to compile them for nothing.
 target_compile_options(millrace_cli PRIVATE -Og)

@@ -76,7 +76,7 @@ ROOMS_OPEN = {"tests/sim/": "net"}
 # Other trees, which are no floors but obey the doors too.
 TREES = {
     "tools/cli": ("base", "record", "wire", "security", "transport", "placement", "plans", "balancer", "env",
-                  "objects", "worker_link", "registry", "tiering", "columns"),
+                  "objects", "worker_link", "registry", "tiering", "columns", "storage"),
 }
 # The libraries that may include the headers of a tree, by the prefix of those headers.
 TREE_USERS = {"cli": ("app", "tools/cli")}
@@ -98,9 +98,9 @@ THIRD_PARTY = (
     ("unicase.h", ("src/security/letter_case.cc",)),
     ("xxhash.h", ("src/coordinator/topic_hash.cc", "src/record/codec_lz4.cc", "src/storage/offset_map.cc",
                   "src/dedup/message_ids.cc")),
-    ("boost/asio", ("net", "tools/cli")),
+    ("boost/asio", ("net",)),
     ("boost/beast", ("src/net/http_codec.cc", "src/app/plain_http.cc")),
-    ("boost/system", ("net", "tools/cli")),
+    ("boost/system", ("net",)),
     ("openssl/", ("transport", "src/base/sha2.cc", "src/security/public_key.cc")),
     ("curl/", ("src/transport/curl_library.h",)),
     ("pugixml", ("objects",)),

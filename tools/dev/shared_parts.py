@@ -50,6 +50,12 @@ RULES = (
         "use Kafka's dialect: security/java_regex.h or base/re2_pattern.h",
         in_strings=True,
     ),
+    Rule(
+        r'"[^"\n]*(?:recovery-point-lowered|gaps-below\.|remote-epochs\.|epochs-unsure-to|damaged-offsets|tier-mark-)',
+        "read and write a log's marker files with storage/log_markers.h, and name them with marker_name()",
+        ("src/storage/log_markers.", "src/storage/file_names.h"),
+        in_strings=True,
+    ),
     Rule(r"\bCURLOPT_\w+", "make the request with transport/http_client.h", ("src/transport/http_client.cc",)),
     Rule(
         r'"[^"\n]*HTTP/1\.[01]',

@@ -54,7 +54,7 @@ class LogLoadJob {
         std::optional<EpochEnd> synced;
         Offset log_start{0};
         Offset high_watermark{0};
-        /// Where the folder does not tell (log_gaps.cc): below it gaps between segments are no
+        /// Where the folder does not tell (marker_files.h): below it gaps between segments are no
         /// damage. A log with a line in cleaner-offset-checkpoint may have them anywhere.
         /// Absent: none for a log without compact, anywhere for one with it.
         std::optional<Offset> cleaned_to;

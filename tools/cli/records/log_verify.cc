@@ -17,6 +17,8 @@
 #include "cli/text/progress.h"
 #include "millrace/record/batch_iterator.h"
 #include "millrace/record/record_reader.h"
+#include "millrace/storage/log_damage.h"
+#include "millrace/storage/marker_files.h"
 
 namespace millrace::cli {
 namespace {
@@ -192,16 +194,13 @@ void verify_time_index(const std::string& log, const std::vector<Batch>& batches
     }
 }
 
-/// Whether compaction may have left the gap after a segment (src/storage/FORMATS.md, "Gaps between segments").
-bool is_cleaners_gap(const std::string& folder, int64_t begin, const std::string& segment_line) {
-    std::ifstream file(folder + "/gaps-below.deleted");
-    if (!file) return true;
-    int64_t version = 0;
-    int64_t below = 0;
-    file >> version >> below >> below >> std::ws;
-    bool listed = file.eof();
-    for (std::string line; !listed && std::getline(file, line);) listed = line == segment_line;
-    return begin < below && listed;
+/// Nothing if the file is absent or unreadable.
+template <class Value>
+std::optional<Value> read_marker(const std::string& folder, storage::Marker marker) {
+    std::ifstream file(fmt::format("{}/{}", folder, storage::marker_name(marker)));
+    std::string text;
+    std::getline(file, text, '\0');
+    return file.is_open() && !file.bad() ? Value::from_text(text) : std::nullopt;
 }
 
 /// `next`: the following segment, perhaps of another partition, or empty.
@@ -209,12 +208,9 @@ void verify_gaps(const std::string& log, size_t size, const std::vector<Batch>& 
                  Report& report) {
     const std::string folder = log.substr(0, log.rfind('/'));
     if (next.substr(0, next.rfind('/')) != folder || next <= log) {
-        std::ifstream file(folder + "/damaged-offsets");
-        int64_t begin = 0;
-        int64_t end = 0;
-        for (std::string word; file >> word;) {
-            if (word != "missing" || !(file >> begin >> end)) continue;
-            report.problems.emplace_back(folder, fmt::format("offsets {}-{} wait for their repair", begin, end - 1));
+        const auto damage = read_marker<storage::LogDamage>(folder, storage::Marker::Damage).value_or(storage::LogDamage());
+        for (const auto& [begin, end] : damage.missing.all()) {
+            report.problems.emplace_back(folder, fmt::format("offsets {}-{} wait for their repair", begin.value, end.value - 1));
         }
         return;
     }
@@ -223,7 +219,9 @@ void verify_gaps(const std::string& log, size_t size, const std::vector<Batch>& 
     const int64_t end = batches.empty() ? base : batches.back().last_offset + 1;
     const int64_t next_base = offset_in_name(next).value_or(0);
     if (end > next_base) report.problems.emplace_back(log, "its last batch ends after the next segment begins");
-    if (end < next_base && !is_cleaners_gap(folder, end, fmt::format("{} {} {}", base, size, next_base))) {
+    if (end >= next_base) return;
+    const auto gaps = read_marker<storage::GapsBelow>(folder, storage::Marker::GapsBelow);
+    if (gaps && !gaps->explains({Offset(base), size, Offset(next_base)}, Offset(end))) {
         report.problems.emplace_back(log, fmt::format("offsets {}-{} are missing after it", end, next_base - 1));
     }
 }

@@ -1,0 +1,293 @@
+// src/storage/log_markers.cc: the table of marker files, and when each is written.
+#include "storage/log_markers.h"
+
+#include <algorithm>
+#include <array>
+
+#include "millrace/base/log.h"
+#include "storage/checkpoint_file.h"
+#include "storage/marker_values.h"
+
+namespace millrace::storage {
+namespace {
+
+constexpr LogChannel kMarkerLog{"storage"};
+
+struct MarkerRow {
+    std::string_view name;
+    Durability durability;
+    std::string_view if_unreadable;  // empty: the value is in the name
+};
+
+/// In the order of Marker. Kafka removes the files that end in `.deleted` as it loads a log, so
+/// these exist only while Kafka has not had the directory.
+constexpr std::array<MarkerRow, 6> kMarkers{{
+    {"recovery-point-lowered", Durability::Synced, "the log is checked from its start"},
+    {"gaps-below.deleted", Durability::Synced,
+     "assuming that all offset gaps between segments result from compaction"},
+    {"remote-epochs.deleted", Durability::Synced,
+     "only leader-epoch-checkpoint has the epochs of the remote segments"},
+    {"epochs-unsure-to", Durability::Buffered, "any leader epoch may have begun in a gap"},
+    {"damaged-offsets", Durability::Synced, "the log is copied again from another replica"},
+    {"tier-mark-v1.", Durability::Buffered, ""},
+}};
+constexpr std::string_view kNextGapsBelowFile = "gaps-below.next.deleted";
+
+const MarkerRow& row_of(Marker marker) { return kMarkers[static_cast<size_t>(marker)]; }
+
+std::string marker_path(const FileHome& home, Marker marker) {
+    return join_path(home.directory, row_of(marker).name);
+}
+
+template <class Value>
+struct Stored {
+    std::optional<Value> value{};
+    bool exists = false;
+    bool is_empty = false;
+};
+
+template <class Value>
+std::optional<Value> value_of(std::string_view text) {
+    auto value = Value::from_text(text);
+    return value ? std::optional(*std::move(value)) : std::nullopt;
+}
+
+template <class Value>
+Result<Stored<Value>> read_marker(const FileHome& home, Marker marker) {
+    const std::string path = marker_path(home, marker);
+    MILLRACE_TRY_ASSIGN(const auto text, read_small_file(*home.files, path));
+    if (!text) return Stored<Value>{};
+    Stored<Value> stored{value_of<Value>(*text), true, text->empty()};
+    if (!stored.value && !stored.is_empty)
+        log_error(kMarkerLog, "{} is unreadable; {}", path, row_of(marker).if_unreadable);
+    return stored;
+}
+
+template <class Value>
+Status write_marker(const FileHome& home, Marker marker, const Value& value) {
+    const MarkerRow& row = row_of(marker);
+    return replace_file(*home.files, home.directory, row.name, ByteView(value.to_text()),
+                        row.durability);
+}
+
+Status create_empty_marker(const FileHome& home, Marker marker) {
+    return home.files->open(marker_path(home, marker), env::OpenMode::CreateOrOpen).status();
+}
+
+Status remove_marker(const FileHome& home, Marker marker) {
+    Status removed = home.files->remove(marker_path(home, marker));
+    return removed.errc() == Errc::NotFound ? Status{} : removed;
+}
+
+/// A rename needs no sync, and reaches the disk in the order of the changes that it describes.
+template <class Mark>
+Status move_mark(const FileHome& home, std::optional<Mark>& mark, const std::optional<Mark>& next) {
+    if (next == mark) return {};
+    const auto path = [&](const Mark& one) { return join_path(home.directory, one.file_name()); };
+    Status status;
+    if (mark && next) {
+        status = home.files->rename(path(*mark), path(*next));
+    } else if (next) {
+        status = home.files->open(path(*next), env::OpenMode::CreateOrOpen).status();
+    } else {
+        status = home.files->remove(path(*mark));
+    }
+    mark = status.ok() ? next : std::nullopt;
+    // The next change tries again. A load ignores a mark that does not fit the log.
+    return status.errc() == Errc::NotFound || status.errc() == Errc::NoSpace ? Status{} : status;
+}
+
+template <class Mark>
+Status note_mark(const FileHome& home, std::optional<Mark>& found, std::string_view file_name) {
+    const std::optional<Mark> mark = Mark::parse(file_name);
+    if (!mark || mark == found) return {};
+    if (found) MILLRACE_TRY(home.files->remove(join_path(home.directory, found->file_name())));
+    found = mark;
+    return {};
+}
+
+}  // namespace
+
+std::string_view marker_name(Marker marker) { return row_of(marker).name; }
+
+Status FoundMarkers::note(const FileHome& home, std::string_view file_name) {
+    bool is_left_over = file_name == kNextGapsBelowFile;
+    for (size_t i = 0; i < kMarkers.size(); ++i) {
+        if (!file_name.starts_with(kMarkers[i].name)) continue;
+        const std::string_view rest = file_name.substr(kMarkers[i].name.size());
+        if (rest.empty()) present_ |= 1U << i;
+        is_left_over = is_left_over || rest == kTemporarySuffix;
+    }
+    if (is_left_over) return home.files->remove(join_path(home.directory, file_name));
+    return note_mark(home, tier_, file_name);
+}
+
+// --- the lowered recovery point
+
+Result<std::optional<Offset>> LogMarkers::read_lowered_point(const FileHome& home) {
+    MILLRACE_TRY_ASSIGN(const auto stored, read_marker<LoweredPoint>(home, Marker::LoweredPoint));
+    if (!stored.exists) return std::optional<Offset>();
+    return std::optional(stored.value.value_or(LoweredPoint()).offset);
+}
+
+Status LogMarkers::lower_point(const FileHome& home, SyncState& sync, Offset offset,
+                               Offset former) {
+    if (offset >= former) return {};
+    MILLRACE_TRY(write_marker(home, Marker::LoweredPoint, LoweredPoint{offset}));
+    sync.on_point_lowered(former);
+    return {};
+}
+
+Status LogMarkers::forget_lowered_point(const FileHome& home, SyncState& sync) {
+    if (!sync.is_point_lowered()) return {};
+    sync.on_lowering_forgotten();
+    return remove_marker(home, Marker::LoweredPoint);
+}
+
+// --- gaps
+
+Result<std::optional<GapsBelow>> LogMarkers::load_gaps(const FileHome& home) {
+    MILLRACE_TRY_ASSIGN(auto stored, read_marker<GapsBelow>(home, Marker::GapsBelow));
+    if (stored.value) gaps_below_ = stored.value->offset;
+    if (stored.exists && !stored.value) MILLRACE_TRY(remove_marker(home, Marker::GapsBelow));
+    return std::move(stored.value);
+}
+
+Status LogMarkers::begin_gaps(const FileHome& home) {
+    if (gaps_below_ || gaps_unknown_below_ > Offset(0)) return {};
+    // Empty, so there is nothing to sync; and no crash keeps the next segment's name without it.
+    MILLRACE_TRY(create_empty_marker(home, Marker::GapsBelow));
+    gaps_below_ = Offset(0);
+    return {};
+}
+
+Status LogMarkers::give_up_gaps(const FileHome& home, Offset below) {
+    gaps_unknown_below_ = below;
+    if (!std::exchange(gaps_below_, std::nullopt)) return {};
+    return remove_marker(home, Marker::GapsBelow);
+}
+
+Status LogMarkers::lower_gaps(const FileHome& home, Offset end) {
+    if (!gaps_below_ || end >= *gaps_below_) return {};
+    gaps_below_ = end;
+    // Without the sizes of the cleaned segments, a load could not tell that one has lost its end.
+    MILLRACE_TRY_ASSIGN(auto stored, read_marker<GapsBelow>(home, Marker::GapsBelow));
+    GapsBelow gaps = std::move(stored.value).value_or(GapsBelow());
+    gaps.offset = end;
+    return write_marker(home, Marker::GapsBelow, gaps);
+}
+
+std::optional<Offset> LogMarkers::gaps_below_for(Offset end, Offset recovery_point) const {
+    if (gaps_below_ && end <= *gaps_below_) return gaps_below_;
+    if (!gaps_below_ && recovery_point < gaps_unknown_below_) return std::nullopt;
+    MILLRACE_ASSERT(end <= recovery_point, "only what is synced is cleaned");
+    return recovery_point;
+}
+
+Status LogMarkers::prepare_gaps(const FileHome& home, const GapsBelow& next) {
+    MILLRACE_TRY_ASSIGN(const auto file,
+                        home.files->open(join_path(home.directory, kNextGapsBelowFile),
+                                         env::OpenMode::CreateOrOpen));
+    MILLRACE_TRY(file->truncate(0));
+    MILLRACE_TRY(file->write_at(0, ByteView(next.to_text())));
+    return file->sync();
+}
+
+Status LogMarkers::take_prepared_gaps(const FileHome& home, Offset below) {
+    // Not synced: a directory's renames reach the disk in their order, and the swap's come later.
+    gaps_below_ = below;
+    return home.files->rename(join_path(home.directory, kNextGapsBelowFile),
+                              marker_path(home, Marker::GapsBelow));
+}
+
+// --- leader epochs
+
+Result<std::optional<LeaderEpochs>> LogMarkers::read_remote_epochs(const FileHome& home) {
+    MILLRACE_TRY_ASSIGN(auto stored, read_marker<LeaderEpochs>(home, Marker::RemoteEpochs));
+    return std::move(stored.value);
+}
+
+Status LogMarkers::keep_epochs_below(const FileHome& home, Offset end) {
+    // Not synced: a directory's renames reach the disk in their order, and the deletion's follow.
+    MILLRACE_TRY(home.files->rename(join_path(home.directory, kLeaderEpochFile),
+                                    marker_path(home, Marker::RemoteEpochs)));
+    epochs_kept_below_ = end;
+    return {};
+}
+
+Status LogMarkers::write_remote_epochs(const FileHome& home, const LeaderEpochs& epochs,
+                                       Offset end) {
+    MILLRACE_TRY(write_marker(home, Marker::RemoteEpochs, epochs));
+    epochs_kept_below_ = end;
+    return {};
+}
+
+Status LogMarkers::remove_remote_epochs(const FileHome& home) {
+    return remove_marker(home, Marker::RemoteEpochs);
+}
+
+Status LogMarkers::load_unsure_epochs(const FileHome& home, Offset log_end) {
+    MILLRACE_TRY_ASSIGN(const auto stored, read_marker<UnsureEpochs>(home, Marker::UnsureEpochs));
+    epochs_unsure_to_ = stored.value ? stored.value->to : log_end - 1;
+    return {};
+}
+
+Status LogMarkers::doubt_epochs_to(const FileHome& home, Offset offset) {
+    epochs_unsure_to_ = offset;
+    return write_marker(home, Marker::UnsureEpochs, UnsureEpochs{offset});
+}
+
+// --- damage
+
+Status LogMarkers::load_damage(const FileHome& home) {
+    MILLRACE_TRY_ASSIGN(auto stored, read_marker<LogDamage>(home, Marker::Damage));
+    if (!stored.exists) return {};
+    if (stored.is_empty) {
+        stored.value.emplace().lost_end = true;
+    } else if (!stored.value) {
+        stored.value.emplace().doubted.add({Offset(0), kOffsetMax});
+    }
+    damage_ = std::make_unique<LogDamage>(*std::move(stored.value));
+    return {};
+}
+
+Status LogMarkers::store_damage(const FileHome& home, LogDamage next, bool log_is_new) {
+    const LogDamage none;
+    const LogDamage& known = damage_ ? *damage_ : none;
+    // An empty file says only that the end is lost. It needs no sync, which matters on a new disk,
+    // where every log has one: a crash makes the replica ineligible anyway.
+    LogDamage only_lost_end;
+    only_lost_end.lost_end = true;
+    if (const std::string text = next.to_text(); text == none.to_text()) {
+        const Status removed = home.files->remove(marker_path(home, Marker::Damage));
+        if (removed.errc() != Errc::NotFound) MILLRACE_TRY(removed);
+        if (removed.ok() && known != only_lost_end)
+            MILLRACE_TRY(home.files->sync_directory(home.directory));
+    } else if (!damage_ && next == only_lost_end && log_is_new) {
+        MILLRACE_TRY(create_empty_marker(home, Marker::Damage));
+    } else if (text != known.to_text()) {
+        MILLRACE_TRY(write_marker(home, Marker::Damage, next));
+    }
+    damage_ = next == none ? nullptr : std::make_unique<LogDamage>(std::move(next));
+    return {};
+}
+
+bool LogMarkers::add_suspect(Offset base) {
+    if (!damage_) damage_ = std::make_unique<LogDamage>();
+    return damage_->suspects.insert(base).second;
+}
+
+Status LogMarkers::note_lost_end(env::FileSystem& files, const std::string& folder) {
+    const FileHome home{&files, nullptr, folder};
+    MILLRACE_TRY_ASSIGN(auto stored, read_marker<LogDamage>(home, Marker::Damage));
+    if (stored.exists && !stored.value) return {};  // the load assumes the worst
+    LogDamage damage = std::move(stored.value).value_or(LogDamage());
+    damage.lost_end = true;
+    return write_marker(home, Marker::Damage, damage);
+}
+
+Status LogMarkers::set_tier(const FileHome& home, const std::optional<TierMark>& next) {
+    return move_mark(home, tier_, next);
+}
+
+}  // namespace millrace::storage

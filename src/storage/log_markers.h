@@ -1,0 +1,107 @@
+// src/storage/log_markers.h: a log's marker files, and the values that mirror them in memory.
+//
+// Nothing else reads or writes these files. Owner: Log::State.
+#pragma once
+
+#include <memory>
+#include <optional>
+
+#include "millrace/storage/log_damage.h"
+#include "millrace/storage/marker_files.h"
+#include "storage/file_cache.h"
+#include "storage/sync_state.h"
+#include "storage/tier_mark.h"
+
+namespace millrace::storage {
+
+/// The markers that a load has seen in the directory's listing.
+class FoundMarkers {
+  public:
+    /// Also removes what a crash left of a marker's replacement.
+    Status note(const FileHome& home, std::string_view file_name);
+    bool has(Marker marker) const { return (present_ >> static_cast<uint32_t>(marker) & 1U) != 0; }
+    const std::optional<TierMark>& tier() const { return tier_; }
+
+  private:
+    uint32_t present_ = 0;
+    std::optional<TierMark> tier_;
+};
+
+class LogMarkers {
+  public:
+    /// Takes over the markers whose values are in their names.
+    void adopt(const FoundMarkers& found) { tier_ = found.tier(); }
+
+    // --- the lowered recovery point; SyncState knows whether the file exists
+
+    static Result<std::optional<Offset>> read_lowered_point(const FileHome& home);
+    /// Before bytes below `former`, a recovery point, go: makes the lower point durable.
+    static Status lower_point(const FileHome& home, SyncState& sync, Offset offset, Offset former);
+    static Status forget_lowered_point(const FileHome& home, SyncState& sync);
+
+    // --- gaps between segments
+
+    /// Nothing: there is no file, so every gap passes for the cleaner's.
+    const std::optional<Offset>& gaps_below() const { return gaps_below_; }
+    /// Compaction has removed no offset from here on.
+    Offset dense_from() const { return gaps_below_.value_or(gaps_unknown_below_); }
+    Result<std::optional<GapsBelow>> load_gaps(const FileHome& home);
+    /// Before a log gets its second segment: none of its gaps are the cleaner's.
+    Status begin_gaps(const FileHome& home);
+    /// There may be gaps below it that are neither the cleaner's nor lost bytes.
+    Status give_up_gaps(const FileHome& home, Offset below);
+    /// Before a truncation: what comes above `end` from now on was not synced.
+    Status lower_gaps(const FileHome& home, Offset end);
+    /// What the file must say before a cleaning up to `end` swaps; nothing: there is to be none.
+    std::optional<Offset> gaps_below_for(Offset end, Offset recovery_point) const;
+    /// Off the shard: makes the next file durable under a name of its own.
+    static Status prepare_gaps(const FileHome& home, const GapsBelow& next);
+    Status take_prepared_gaps(const FileHome& home, Offset below);
+
+    // --- the leader epochs below a tiered log's first segment
+
+    /// The file has every epoch that starts below it.
+    Offset epochs_kept_below() const { return epochs_kept_below_; }
+    static Result<std::optional<LeaderEpochs>> read_remote_epochs(const FileHome& home);
+    /// Renames leader-epoch-checkpoint, which is synced and has to be written again.
+    Status keep_epochs_below(const FileHome& home, Offset end);
+    Status write_remote_epochs(const FileHome& home, const LeaderEpochs& epochs, Offset end);
+    static Status remove_remote_epochs(const FileHome& home);
+
+    // --- leader epochs that may have begun in a gap
+
+    Offset epochs_unsure_to() const { return epochs_unsure_to_; }
+    Status load_unsure_epochs(const FileHome& home, Offset log_end);
+    Status doubt_epochs_to(const FileHome& home, Offset offset);
+
+    // --- damage
+
+    /// Null while there is none.
+    const LogDamage* damage() const { return damage_.get(); }
+    Status load_damage(const FileHome& home);
+    Status store_damage(const FileHome& home, LogDamage next, bool log_is_new);
+    /// False: it was one already.
+    bool add_suspect(Offset base);
+    /// Sets LogDamage::lost_end for a log that is not loaded.
+    static Status note_lost_end(env::FileSystem& files, const std::string& folder);
+
+    // --- the tier mark
+
+    const std::optional<TierMark>& tier() const { return tier_; }
+    Status set_tier(const FileHome& home, const std::optional<TierMark>& next);
+
+    // --- events of the log
+
+    void on_bytes_changing() { epochs_kept_below_ = Offset(0); }
+    void on_emptied() { gaps_unknown_below_ = Offset(0); }
+
+  private:
+    std::optional<Offset> gaps_below_;
+    Offset gaps_unknown_below_{0};  // without the file; 0: the log has no gaps
+    Offset epochs_kept_below_{0};
+    Offset epochs_unsure_to_ = kNoOffset;
+    std::unique_ptr<LogDamage> damage_;
+    std::optional<TierMark> tier_;
+};
+
+}  // namespace millrace::storage
