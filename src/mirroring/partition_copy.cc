@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "millrace/base/assert.h"
 #include "millrace/record/batch_iterator.h"
 
 namespace millrace::mirroring {
@@ -16,7 +17,42 @@ constexpr int64_t kWideCheckOffsets = 1'000;
 constexpr Duration kSourceBehindPause = milliseconds(500);
 constexpr Duration kUnreadablePause = milliseconds(300);
 
+/// Whole batches of the target's epoch, with rising offsets from the log's end up to `limit`.
+bool continues_log(const BufferChain& batches, const TargetLog& log, Offset limit) {
+    const Result<Buffer> bytes = batches.flatten();
+    if (!bytes.ok()) return false;
+    Offset next = log.end;
+    record::BatchIterator walk(bytes->view());
+    while (walk.next()) {
+        const record::BatchView batch = walk.header();
+        if (walk.is_legacy() || batch.leader_epoch() != log.epoch || batch.base_offset() < next)
+            return false;
+        next = batch.next_offset();
+    }
+    return walk.end() == record::WalkEnd::Clean && next <= limit;
+}
+
 }  // namespace
+
+void PartitionCopy::check_invariants() const {
+    MILLRACE_ASSERT(!is_caught_up_ || is_checked(), "only a checked copy is caught up");
+    MILLRACE_ASSERT(decided_by_ == kNoOffset || decided_below_ != kNoOffset,
+                    "markers are awaited only for decided transactions");
+    MILLRACE_ASSERT(
+        std::max({source_end_, confirmed_start_, stale_below_, decided_by_}) <= kSourceOffsetMax,
+        "invalid offsets of the source are not kept");
+    MILLRACE_ASSERT(skipped_ == 0 || (skipped_ > 0 && skipped_ <= counted_to_.value),
+                    "a deleted offset counts once");
+}
+
+void PartitionCopy::check_output(const TargetLog& log, const CopyOutput& out) const {
+    MILLRACE_ASSERT(out.skipped == 0 || skips(), "only offsets below the fetch are skipped");
+    if (out.append.empty()) return;
+    MILLRACE_ASSERT(is_checked(), "records are appended only after the overlap check");
+    MILLRACE_ASSERT(!out.failure && out.pause == Duration(), "a refused answer appends nothing");
+    MILLRACE_VERIFY(continues_log(out.append, log, source_end_),
+                    "the batches continue the log, below the source's high watermark");
+}
 
 Offset PartitionCopy::on_fetch(const TargetLog& log) {
     const int64_t back = check_ == Check::Passed ? 0
@@ -24,6 +60,7 @@ Offset PartitionCopy::on_fetch(const TargetLog& log) {
                                                  : 1;
     asked_at_end_ = log.end;
     asked_ = std::max({log.end - back, log.local_start, source_start_});
+    check_invariants();
     return asked_;
 }
 
@@ -41,23 +78,25 @@ void PartitionCopy::on_interrupted(std::optional<Moment> last) {
     is_caught_up_ = false;
     decided_below_ = decided_by_ = kNoOffset;
     source_start_ = kNoOffset;
+    check_invariants();
 }
 
 void PartitionCopy::on_unreadable(const std::string& cause, CopyOutput& out) {
     out.pause = kUnreadablePause;
     if (++unreadable_ >= kUnreadableAttempts) out.failure = {"unreadable", cause, {}};
+    check_invariants();
 }
 
 void PartitionCopy::on_source_start(Instant now, const TargetLog& log, Offset start,
                                     CopyOutput& out) {
     if (start > kSourceOffsetMax) return on_unreadable("the source's offsets are invalid", out);
     source_start_ = start;
-    if (start > asked_) return;
-    if (skips()) {
+    if (start <= asked_ && skips()) {
         out.pause = kSourceBehindPause;
-        return;
+    } else if (start <= asked_) {
+        on_source_behind(now, log, out);
     }
-    on_source_behind(now, log, out);
+    check_invariants();
 }
 
 void PartitionCopy::on_source_behind(Instant now, const TargetLog& log, CopyOutput& out) {
@@ -74,6 +113,13 @@ void PartitionCopy::on_source_behind(Instant now, const TargetLog& log, CopyOutp
 
 void PartitionCopy::on_answer(Moment now, const TargetLog& log, const SourceAnswer& answer,
                               const ProducerIdMap& producer_ids, CopyOutput& out) {
+    judge_answer(now, log, answer, producer_ids, out);
+    check_invariants();
+    check_output(log, out);
+}
+
+void PartitionCopy::judge_answer(Moment now, const TargetLog& log, const SourceAnswer& answer,
+                                 const ProducerIdMap& producer_ids, CopyOutput& out) {
     // A jump over offsets needs proof that the source has deleted them.
     if (log.end != asked_at_end_ ||
         (skips() && answer.log_start != kNoOffset && answer.log_start < asked_)) {
@@ -204,6 +250,7 @@ void PartitionCopy::on_appended(Instant now, Offset log_end) {
     if (is_caught_up_) caught_up_at_ = now;
     is_caught_up_ = is_checked() && log_end >= source_end_;
     if (is_caught_up_) caught_up_at_ = now;
+    check_invariants();
 }
 
 }  // namespace millrace::mirroring

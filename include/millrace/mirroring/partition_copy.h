@@ -84,6 +84,11 @@ class PartitionCopy {
   private:
     enum class Check : uint8_t { LastBatch, Wide, Passed };
 
+    /// They hold for every answer of a source: invalid values are refused before they are kept.
+    void check_invariants() const;
+    void check_output(const TargetLog& log, const CopyOutput& out) const;
+    void judge_answer(Moment now, const TargetLog& log, const SourceAnswer& answer,
+                      const ProducerIdMap& producer_ids, CopyOutput& out);
     void on_source_behind(Instant now, const TargetLog& log, CopyOutput& out);
     bool passes_check(const TargetLog& log, const SourceAnswer& answer, CopyOutput& out);
     bool lags_beyond_tombstones(WallMs now, const TargetLog& log, Offset source_end);

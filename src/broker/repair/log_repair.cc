@@ -6,6 +6,7 @@
 #include "broker/directory_reports.h"
 #include "broker/repair/log_scrubber.h"
 #include "broker/repair/replica_reads.h"
+#include "millrace/base/assert.h"
 #include "millrace/base/backoff.h"
 #include "millrace/base/log.h"
 #include "millrace/broker/log_dirs.h"
@@ -95,6 +96,29 @@ void LogRepair::take_notes() {
     }
     shard_.directory_reports().send();
     schedule();
+    check_invariants();
+}
+
+void LogRepair::check_invariants() const {
+    if (stopped_) return;
+    MILLRACE_ASSERT(!busy_ || !timer_.is_armed(), "one step runs at a time");
+    MILLRACE_ASSERT(!busy_ || !work_.empty(), "a step belongs to a damaged log");
+    MILLRACE_ASSERT(work_.empty() || busy_ || timer_.is_armed() || !noted_.empty(),
+                    "a damaged log gets another step");
+    MILLRACE_ASSERT(!search_ || (busy_ && work_.contains(search_->key)),
+                    "a search belongs to the running step");
+    MILLRACE_ASSERT(!search_ || !search_->machine.done(), "a search waits for a replica");
+    if (!is_verifying()) return;
+    for (const auto& [key, work] : work_) {
+        for (const Round* round : {&work.round, &work.last}) {
+            MILLRACE_ASSERT(!round->unavailable.next(round->next),
+                            "only offsets that were asked for are unavailable");
+            MILLRACE_ASSERT(!round->of_doubts || round->unavailable.empty(),
+                            "doubted batches are never unavailable");
+            MILLRACE_ASSERT(!round->silent.contains(shard_.config().node_id),
+                            "a replica does not ask itself");
+        }
+    }
 }
 
 void LogRepair::publish(const Key& key, bool repaired) {
@@ -131,6 +155,7 @@ bool LogRepair::give_up(const Key& key, storage::OffsetRange range) {
         return false;
     work_[key].given_up.add(range);
     on_damage(key);
+    check_invariants();
     return true;
 }
 
@@ -143,6 +168,7 @@ void LogRepair::schedule() {
                [this, key = next->first] {
                    busy_ = true;
                    step(key);
+                   check_invariants();
                });
 }
 
@@ -164,6 +190,7 @@ void LogRepair::end_step(const Key& key, const Status& status) {
     publish(key, repaired);
     busy_ = false;
     schedule();
+    check_invariants();
 }
 
 void LogRepair::step(const Key& key) {
@@ -205,6 +232,7 @@ void LogRepair::drop_unreadable(const Key& key, Partition& partition) {
                       storage::Patch patch{{base, base}};
                       patch.drops_unreadable = true;
                       rewrite(key, *here, std::move(patch));
+                      check_invariants();
                   });
 }
 
@@ -264,6 +292,7 @@ void LogRepair::ask() {
                  [this](const ReplicaBatches& answer) {
                      search_->machine.on_answer(answer);
                      ask();
+                     check_invariants();
                  });
 }
 

@@ -80,6 +80,8 @@ class LogRepair {
     void on_searched(Search& search);
     void rewrite(const Key& key, Partition& partition, storage::Patch patch);
     void end_step(const Key& key, const Status& status);
+    /// After each event. It reads only this object's own state, never a peer's answer or a log.
+    void check_invariants() const;
 
     Shard& shard_;
     std::unique_ptr<ClusterClient> client_;  // made when it is first needed

@@ -100,6 +100,32 @@ TEST_F(CopyTest, EqualsASourceWithGapsAndChangingBatches) {
     EXPECT_EQ(copied, source);
 }
 
+TEST_F(CopyTest, NoAnswerOfASourceBreaksAnInvariant) {
+    const auto any_offset = [&] {
+        const int64_t odd[] = {INT64_MIN, -2, -1, 0, kSourceOffsetMax.value + 1, INT64_MAX};
+        return rng.chance(1, 4) ? odd[rng.below(std::size(odd))]
+                                : log.end.value + rng.between(-5, 30);
+    };
+    Values source;
+    for (int64_t offset = 0; offset < 3000; offset += rng.between(1, 3))
+        source[offset] = "v";
+    for (int step = 0; step < 2000; ++step) {
+        const int64_t from = copy.on_fetch(log).value;
+        now.at = now.at + seconds(1);
+        CopyOutput out;
+        if (rng.chance(1, 8)) {
+            copy.on_source_start(now.at, log, Offset(any_offset()), out);
+        } else {
+            const std::string bytes = batched(source, from, rng);
+            const int64_t high_watermark = any_offset();
+            const int64_t start = any_offset();
+            out = answer(bytes, high_watermark, start, any_offset());
+        }
+        if (out.failure || rng.chance(1, 10)) copy.on_interrupted(now);
+    }
+    EXPECT_FALSE(copied.empty());
+}
+
 TEST_F(CopyTest, AnotherRecordAtTheEndDiverges) {
     fetch({{0, "a"}, {1, "b"}});
     copy.on_interrupted(now);
