@@ -29,6 +29,7 @@ struct SimNode {
     std::vector<PagePtr> pages;
     std::vector<PagePtr> durable_pages;
     std::set<size_t> dirty;
+    std::set<size_t> unreadable;
     uint64_t images_taken = 0;
     uint64_t image_durable = 0;  // the youngest image that became durable
     // Directory.
@@ -36,6 +37,11 @@ struct SimNode {
     std::map<std::string, std::shared_ptr<SimNode>> durable_entries;
     std::vector<DirectoryChange> changes;
 
+    bool is_readable(uint64_t offset, uint64_t bytes) const {
+        const auto page = unreadable.lower_bound(static_cast<size_t>(offset / SimDisk::kPageBytes));
+        if (page == unreadable.end() || offset >= size || bytes == 0) return true;
+        return *page * SimDisk::kPageBytes >= offset + std::min(bytes, size - offset);
+    }
     void change(std::string removed, std::string added, std::shared_ptr<SimNode> node) {
         DirectoryChange step{std::move(removed), std::move(added), std::move(node)};
         apply(step, entries);
@@ -110,6 +116,7 @@ class SimFile final : public env::File, public std::enable_shared_from_this<SimF
     Result<size_t> read_at(uint64_t offset, MutableByteView out) override {
         if (auto status = trouble(DiskOp::Read, false)) return *status;
         if (offset >= node_->size) return size_t{0};
+        if (!node_->is_readable(offset, out.size)) return failure(Errc::IoError, "read", path_);
         const size_t size = static_cast<size_t>(std::min<uint64_t>(out.size, node_->size - offset));
         for (size_t done = 0; done < size;) {
             const uint64_t at = offset + done;
@@ -210,12 +217,15 @@ class SimFile final : public env::File, public std::enable_shared_from_this<SimF
         });
     }
 
-    bool in_memory(uint64_t, size_t) override {
+    bool in_memory(uint64_t offset, size_t size) override {
+        if (!node_->is_readable(offset, size)) return false;
         return node_->loads_needed == 0 && (!disk_.cold_ || !disk_.cold_());
     }
-    void load_async(uint64_t, size_t, MoveFunction<void(Status)> done) override {
+    void load_async(uint64_t offset, size_t size, MoveFunction<void(Status)> done) override {
         node_->loads_needed -= node_->loads_needed > 0 ? 1 : 0;
-        disk_.post([status = trouble(DiskOp::Read, false), disk = &disk_, incarnation = incarnation_,
+        auto outcome = trouble(DiskOp::Read, false);
+        if (!outcome && !node_->is_readable(offset, size)) outcome = failure(Errc::IoError, "read", path_);
+        disk_.post([status = std::move(outcome), disk = &disk_, incarnation = incarnation_,
                     done = std::move(done)]() mutable {
             if (disk->incarnation_ == incarnation) done(status.value_or(Status{}));
         });
@@ -272,6 +282,7 @@ class SimFile final : public env::File, public std::enable_shared_from_this<SimF
         }
         set_page(node_->pages, index, page);
         node_->dirty.insert(index);
+        node_->unreadable.erase(index);
         return page;
     }
     /// Only a write that fits may take from the reserve.
@@ -318,6 +329,7 @@ class SimFile final : public env::File, public std::enable_shared_from_this<SimF
                 node_->dirty.insert(index);
             }
             if (first < node_->pages.size()) node_->pages.resize(first);
+            std::erase_if(node_->unreadable, [first](size_t index) { return index >= first; });
         }
         node_->size = size;
         node_->modified = disk_.wall();
@@ -755,6 +767,17 @@ void SimDisk::flip_bit(const std::string& path, uint64_t byte, int bit) {
 
 void SimDisk::evict(const std::string& path, int loads) { find(path)->loads_needed = loads; }
 
+void SimDisk::make_unreadable(const std::string& path, uint64_t byte) {
+    const NodePtr node = find(path);
+    MILLRACE_ASSERT(node && !node->is_directory && byte < node->size, "a byte of a file");
+    node->unreadable.insert(static_cast<size_t>(byte / kPageBytes));
+}
+
+bool SimDisk::has_unreadable_page(const std::string& path) const {
+    const NodePtr node = find(path);
+    return node && !node->is_readable(0, node->size);
+}
+
 void SimDisk::flip_random_bit(const std::string& path, Rng& rng) {
     const NodePtr node = find(path);
     MILLRACE_ASSERT(node && node->size > 0, "a file with bytes");
@@ -841,6 +864,12 @@ void SimDisk::put(const std::string& path, const std::string& text) {
     MILLRACE_ASSERT(file.ok() && (*file)->truncate(0).ok() &&
                         (*file)->write_at(0, ByteView(text)).ok() && (*file)->sync().ok(),
                     "a working disk");
+    put_folder(folder);
+}
+
+void SimDisk::put_folder(const std::string& folder) {
+    MILLRACE_ASSERT(make_directories(folder).ok(), "a working disk");
+    const std::string path = folder + "/";
     for (size_t at = 0; at != std::string::npos; at = path.find('/', at + 1)) {
         const NodePtr node = find(path.substr(0, at));
         if (!node || !node->is_directory) continue;

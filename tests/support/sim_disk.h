@@ -9,7 +9,7 @@
 //    a rename whole or not at all;
 //  - errors: the Nth operation fails (a failed write may leave a part), the disk is full, a hook
 //    decides;
-//  - bit rot: flip_bit changes both images.
+//  - bit rot: flip_bit changes both images; make_unreadable fails the reads of one page.
 // Deterministic: all choices come from the Rng the caller gives. One thread.
 #pragma once
 
@@ -133,6 +133,10 @@ class SimDisk final : public env::FileSystem {
     /// The file is not in memory until it has been loaded so often.
     void evict(const std::string& path, int loads);
     void flip_random_bit(const std::string& path, Rng& rng);
+    /// The page with that byte is not in memory, and reads of it fail with IoError, until it is
+    /// written or cut off. peek() and contents() still see it.
+    void make_unreadable(const std::string& path, uint64_t byte);
+    bool has_unreadable_page(const std::string& path) const;
 
     // --- for tests
     /// Bytes as a reader without faults sees them; fewer at the end of the file.
@@ -147,6 +151,7 @@ class SimDisk final : public env::FileSystem {
     /// Whole contents; empty when there is no such file.
     std::string contents(const std::string& path);
     void put(const std::string& path, const std::string& contents);  // durable at once
+    void put_folder(const std::string& path);                        // likewise
     uint64_t used_bytes() const { return used_pages_ * kPageBytes; }
 
     uint64_t reserved_bytes(const std::string& directory) const;
