@@ -7,6 +7,7 @@
 #include "millrace/broker/coordinator_host.h"
 #include "millrace/env/disk.h"
 #include "millrace/record/control_record.h"
+#include "millrace/storage/log_damage.h"
 
 namespace millrace::broker {
 
@@ -61,7 +62,9 @@ Result<LogSlice> read_slice(storage::Log& log, Offset from, size_t bytes_max) {
                                           error_code_name(read.error));
     }
     LogSlice slice;
-    MILLRACE_TRY_ASSIGN(slice.bytes, read.records.flatten());
+    Result<Buffer> bytes = read.records.flatten();
+    if (!bytes.ok()) storage::note_failed_read(log, bytes.status());
+    MILLRACE_TRY_ASSIGN(slice.bytes, std::move(bytes));
     slice.next = from;
     record::BatchIterator walk(slice.bytes);
     while (walk.next())

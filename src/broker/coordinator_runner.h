@@ -217,7 +217,7 @@ class CoordinatorRunner {
         auto done = shard_.shards().template await<Status>([this, alive = alive_.watch(), led](const Status& loaded) {
             if (!alive || led->gone) return;
             Partition* partition = shard_.partition(led->topic_id, led->index);
-            if (!loaded.ok() && partition != nullptr) return partition->on_load_failed(loaded);
+            if (!loaded.ok() && partition != nullptr && !partition->on_read_failed(loaded)) return;
             load_slice(led, true);
         });
         missing.file->load_async(missing.offset, missing.size, std::move(done));

@@ -233,6 +233,7 @@ std::shared_ptr<LogCleaner::Work> LogCleaner::choose(Missing& missing) {
         Result<storage::CleaningPlan> plan = storage::plan_cleaning(
             partition.log(), checkpoint, now, unless_loaded_often(partition, one));
         if (one.file != nullptr) return missing.push_back(std::move(one));
+        if (storage::damage_of(partition.log()).needs_repair()) return;
         if (!plan.ok()) {
             if (!is_uncleanable(plan.status())) {
                 shard_.log_dirs().fail(partition.log().directory(), plan.status());
@@ -295,6 +296,7 @@ std::shared_ptr<LogCleaner::Work> LogCleaner::make_work(Partition& partition, Lo
         missing.push_back(std::move(one));
         return nullptr;
     }
+    if (storage::damage_of(partition.log()).needs_repair()) return nullptr;
     if (!job.ok()) {
         log_error(kLog, "{}: {}", partition.name().to_string(), job.status().to_string());
         if (is_uncleanable(job.status())) {

@@ -324,11 +324,11 @@ void LogDirMoves::load(const FetchKey& key, uint64_t id, const storage::MissingB
         copying_ = false;
         schedule();
         Move* move = find(key, id);
-        const Partition* partition = shard_.partition(key.topic_id, key.partition);
+        Partition* partition = shard_.partition(key.topic_id, key.partition);
         if (move == nullptr || partition == nullptr) return;
         move->machine.on_copied();
         const LogDir* from = shard_.log_dirs().find(partition->directory_id());
-        if (!loaded.ok() && from != nullptr) fail(*from, loaded);
+        if (!loaded.ok() && from != nullptr && !storage::note_failed_read(partition->log(), loaded)) fail(*from, loaded);
     });
 }
 
@@ -336,13 +336,14 @@ void LogDirMoves::on_chunk(const std::shared_ptr<Chunk>& chunk) {
     copying_ = false;
     schedule();
     Move* move = find(chunk->key, chunk->id);
-    const Partition* partition = shard_.partition(chunk->key.topic_id, chunk->key.partition);
+    Partition* partition = shard_.partition(chunk->key.topic_id, chunk->key.partition);
     if (move == nullptr || partition == nullptr) return;
     move->machine.on_copied();
     if (!chunk->status.ok()) {
         // A cut under the reader's hands shows as an early end: the next look aligns the copy.
         const LogDir* from = shard_.log_dirs().find(partition->directory_id());
-        if (chunk->status.errc() != Errc::Corrupt && from != nullptr) fail(*from, chunk->status);
+        if (chunk->status.errc() == Errc::Corrupt || storage::note_failed_read(partition->log(), chunk->status)) return;
+        if (from != nullptr) fail(*from, chunk->status);
         return;
     }
     if (chunk->from != move->future->log_end_offset()) return;

@@ -231,6 +231,11 @@ void Partition::fail(const Status& status) {
     host_.on_disk_failure(directory, status);
 }
 
+bool Partition::on_read_failed(const Status& status) {
+    if (offline_ || !storage::note_failed_read(*log_, status)) fail(status);
+    return !offline_;
+}
+
 ErrorCode Partition::check_epoch(int32_t current_leader_epoch, bool leader_needed) const {
     if (offline_) return ErrorCode::KafkaStorageError;
     if (current_leader_epoch != -1) {

@@ -174,7 +174,7 @@ void load_for(Shard& owner, const std::shared_ptr<PartitionRequest<Kind>>& reque
         if (!loaded.ok()) {
             // Refused from now on; the next look finds it so.
             const HostedPartition hosted = find_hosted(owner, part);
-            if (hosted.error == ErrorCode::None) hosted.partition->on_load_failed(loaded);
+            if (hosted.error == ErrorCode::None) hosted.partition->on_read_failed(loaded);
         }
         look_again();
         request->release();

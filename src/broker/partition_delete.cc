@@ -137,7 +137,7 @@ void Partition::apply_retention(size_t loads) {
             if (!alive) return;
             retention_waits_ = false;
             if (offline_) return;
-            if (!loaded.ok()) return fail(loaded);
+            if (!loaded.ok()) return static_cast<void>(on_read_failed(loaded));  // the next check tries again
             apply_retention(loads + 1);
         });
     } else if (!deleted.ok()) {

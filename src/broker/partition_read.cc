@@ -96,7 +96,7 @@ bool Partition::load_for_follower(NodeId follower, const storage::MissingBytes& 
         host_.timers.post([this, alive, loaded] {
             if (!alive) return;
             follower_loads_.end();
-            if (!loaded.ok()) return fail(loaded);
+            if (!loaded.ok() && !on_read_failed(loaded)) return;
             follower_watches_.notify(kWakeEveryFetch);
         });
     });
@@ -265,7 +265,8 @@ OffsetLookup Partition::list_offset(int64_t timestamp, int32_t current_leader_ep
     if (!found.ok() && found.status().errc() == Errc::Corrupt) {
         // Bytes that went bad spoil this look, not the directory.
         log_error(kLog, "{}: {}", name_.to_string(), found.status().to_string());
-        result.error = ErrorCode::CorruptMessage;
+        const bool is_repaired = storage::note_failed_read(*log_, found.status());
+        result.error = is_repaired ? ErrorCode::KafkaStorageError : ErrorCode::CorruptMessage;
         return result;
     }
     if (!found.ok()) {

@@ -190,7 +190,7 @@ class PartitionTier : public std::enable_shared_from_this<PartitionTier> {
         auto loaded = [weak = weak_from_this(), loads](const Status& status) {
             const auto self = weak.lock();
             if (!self) return;
-            if (!status.ok()) self->partition_.fail(status);
+            if (!status.ok()) self->partition_.on_read_failed(status);
             self->look(loads);
         };
         missing.file->load_async(missing.offset, missing.size, std::move(loaded));

@@ -97,7 +97,7 @@ void Partition::read_below_local(const PartitionFetch& fetch, PartitionRead& res
             return;
         }
         if (!aborted.ok()) {
-            fail(aborted.status());
+            if (log_->failed()) fail(aborted.status());
             result = {};
             result.error = ErrorCode::KafkaStorageError;
             return;

@@ -26,7 +26,7 @@ void look_with_loads(Shard& owner, const std::shared_ptr<PartitionRequest<Kind>>
     request->hold();
     auto loaded = [&owner, request, &part, look, loads](const Status& status) {
         Partition* const partition = find_hosted(owner, part).partition;
-        if (partition != nullptr && !status.ok()) partition->on_load_failed(status);
+        if (partition != nullptr && !status.ok()) partition->on_read_failed(status);
         look_with_loads(owner, request, part, look, loads + 1);
         request->release();
     };

@@ -104,8 +104,7 @@ void WindowRebuild::read_slice() {
         ++loads_;
         auto loaded = [this, alive = alive_.watch()](const Status& status) {
             if (!alive) return;
-            if (!status.ok()) return partition_.on_load_failed(status);
-            read_slice();
+            if (status.ok() || partition_.on_read_failed(status)) read_slice();
         };
         return missing.file->load_async(missing.offset, missing.size, std::move(loaded));
     }
@@ -135,7 +134,10 @@ void WindowRebuild::run_in_background() {
 void WindowRebuild::on_slice() {
     const std::shared_ptr<Range> range = range_;
     range->slice.clear();
-    if (!range->status.ok()) return partition_.on_load_failed(range->status);
+    if (!range->status.ok()) {
+        if (partition_.on_read_failed(range->status)) read_slice();
+        return;
+    }
     too_old_ = *range->age > range->rules.time;
     // No progress: damaged bytes, which spoil the rest of the range.
     if (too_old_ || range->stored.next <= range->next) return end_range();

@@ -7,6 +7,7 @@
 #include "millrace/base/crc32.h"
 #include "millrace/base/crc32c.h"
 #include "millrace/record/legacy_message.h"
+#include "storage/read_errors.h"
 
 namespace millrace::storage {
 namespace {
@@ -22,7 +23,7 @@ Result<const uint8_t*> BatchScanner::window(uint64_t position, size_t size) {
         if (!buffer_) buffer_ = std::make_unique_for_overwrite<uint8_t[]>(chunk_);
         const size_t wanted = static_cast<size_t>(std::min<uint64_t>(chunk_, end_ - position));
         window_size_ = 0;
-        MILLRACE_TRY_ASSIGN(const size_t got, file_.read_at(position, {buffer_.get(), wanted}));
+        MILLRACE_TRY_ASSIGN(const size_t got, read_stored(file_, position, {buffer_.get(), wanted}));
         window_start_ = position;
         window_size_ = got;
         if (got < size) return Status(Errc::Corrupt, "file is shorter than expected");
@@ -104,7 +105,7 @@ Result<uint32_t> BatchScanner::crc_difference() {
 }
 
 Result<size_t> BatchScanner::peek(MutableByteView out) {
-    if (next_ < window_start_ || next_ + out.size > window_start_ + window_size_) return file_.read_at(next_, out);
+    if (next_ < window_start_ || next_ + out.size > window_start_ + window_size_) return read_stored(file_, next_, out);
     std::memcpy(out.data, buffer_.get() + (next_ - window_start_), out.size);
     return out.size;
 }

@@ -8,6 +8,7 @@
 
 #include "millrace/base/endian.h"
 #include "millrace/record/legacy_message.h"
+#include "storage/read_errors.h"
 
 namespace millrace::storage {
 namespace {
@@ -43,6 +44,12 @@ std::optional<uint64_t> flipped_bit(uint32_t difference, uint64_t bytes) {
     return std::nullopt;
 }
 
+Result<std::optional<record::EndTxnMarker>> end_marker_of(BatchScanner& batch) {
+    if (!batch.header().is_control()) return std::optional<record::EndTxnMarker>();
+    MILLRACE_TRY_ASSIGN(const ByteView bytes, batch.bytes());
+    return bytes.empty() ? std::nullopt : record::read_end_txn_batch(record::BatchView(bytes));
+}
+
 bool contradicts(const LeaderEpochs& epochs, Offset base, LeaderEpoch epoch) {
     return epoch != kNoLeaderEpoch && epochs.epoch_at(base).value_or(epoch) != epoch;
 }
@@ -62,7 +69,9 @@ void CheckedBatches::restart(uint64_t position) {
 
 Result<bool> CheckedBatches::next() {
     const Result<const char*> verdict = judge();
-    if (!verdict.ok() && verdict.status().errc() != Errc::Corrupt) return verdict.status();
+    // Nothing is known of bytes that cannot be read, so they are never taken for a torn write.
+    const Status& status = verdict.status();
+    if (!status.ok() && (status.errc() != Errc::Corrupt || is_unreadable(status))) return status;
     problem_ = verdict.ok() ? *verdict : "the file is shorter than it was";
     if (problem_ != nullptr || scanner_->end() != record::WalkEnd::NotReached) return false;
     position_ = scanner_->valid_end();
@@ -128,7 +137,7 @@ Result<bool> CheckedBatches::is_intact_at(uint64_t position) {
 /// By the length field alone; beyond the file if that cannot be right.
 Result<uint64_t> CheckedBatches::claimed_end(uint64_t position) {
     std::array<uint8_t, record::kLogOverheadBytes> bytes{};
-    MILLRACE_TRY_ASSIGN(const size_t got, file_.read_at(position, {bytes.data(), bytes.size()}));
+    MILLRACE_TRY_ASSIGN(const size_t got, read_stored(file_, position, {bytes.data(), bytes.size()}));
     const int32_t length = got < bytes.size() ? 0 : load_big<int32_t>(&bytes[record::kLengthAt]);
     return length <= 0 ? options_.size + 1
                        : position + bytes.size() + static_cast<uint64_t>(length);
@@ -149,7 +158,7 @@ Result<uint64_t> CheckedBatches::find_intact(bool stop_at_zeros) {
     std::vector<uint8_t> chunk(options_.chunk_bytes);
     for (uint64_t at = position_ + 1; at + record::kMagicAt < options_.size;) {
         const size_t wanted = std::min<uint64_t>(chunk.size(), options_.size - at);
-        MILLRACE_TRY_ASSIGN(const size_t got, file_.read_at(at, {chunk.data(), wanted}));
+        MILLRACE_TRY_ASSIGN(const size_t got, read_stored(file_, at, {chunk.data(), wanted}));
         if (got <= record::kMagicAt || (stop_at_zeros && all_zero(chunk.data(), got))) break;
         for (size_t i = 0; i + record::kMagicAt < got; ++i) {
             const Offset base(load_big<int64_t>(&chunk[i]));
@@ -171,7 +180,7 @@ Result<bool> CheckedBatches::has_unwritten_sector(uint64_t end) {
         static_cast<size_t>(std::countl_zero(static_cast<uint64_t>(expected_.value)) / 8);
     for (uint64_t at = position_; at < end;) {
         const size_t size = std::min(options_.size - at, kSectorBytes - at % kSectorBytes);
-        MILLRACE_TRY_ASSIGN(const size_t got, file_.read_at(at, {bytes.data(), size}));
+        MILLRACE_TRY_ASSIGN(const size_t got, read_stored(file_, at, {bytes.data(), size}));
         if (all_zero(bytes.data(), got) && (at > position_ || size > zeros)) return true;
         at += size;
     }

@@ -5,6 +5,7 @@
 
 #include <optional>
 
+#include "millrace/record/control_record.h"
 #include "millrace/storage/leader_epochs.h"
 #include "millrace/storage/offset_ranges.h"
 #include "storage/batch_scanner.h"
@@ -66,6 +67,9 @@ class CheckedBatches {
 
 /// The one bit of so many bytes whose flip changes their CRC-32C by `difference`.
 std::optional<uint64_t> flipped_bit(uint32_t difference, uint64_t bytes);
+
+/// The marker in the scanner's current batch, if that ends a transaction.
+Result<std::optional<record::EndTxnMarker>> end_marker_of(BatchScanner& batch);
 
 /// Whether the leader epochs of the log say something else than the batch.
 bool contradicts(const LeaderEpochs& epochs, Offset base, LeaderEpoch epoch);

@@ -5,7 +5,9 @@
 
 #include <charconv>
 
+#include "millrace/base/log.h"
 #include "storage/file_names.h"
+#include "storage/read_errors.h"
 
 namespace millrace::storage {
 
@@ -35,9 +37,16 @@ Result<std::optional<std::string>> read_small_file(env::FileSystem& files,
     if (size > kSmallFileBytesMax) return Status(Errc::Corrupt, path + ": file is too large");
     std::string text(size, '\0');
     MILLRACE_TRY_ASSIGN(const size_t got,
-                        (*file)->read_at(0, {reinterpret_cast<uint8_t*>(text.data()), size}));
+                        read_stored(**file, 0, {reinterpret_cast<uint8_t*>(text.data()), size}));
     text.resize(got);
     return std::optional<std::string>(std::move(text));
+}
+
+Result<std::optional<std::string>> read_replaceable_file(env::FileSystem& files, const std::string& path) {
+    Result<std::optional<std::string>> text = read_small_file(files, path);
+    if (text.status().errc() != Errc::Corrupt) return text;
+    log_error(LogChannel{"storage"}, "{}", text.status().message());
+    return std::optional<std::string>("?");
 }
 
 bool next_line(std::string_view& text, std::string_view& line) {

@@ -25,8 +25,10 @@ enum class Durability {
 Status replace_file(env::FileSystem& files, const std::string& directory, std::string_view name,
                     ByteView contents, Durability durability);
 
-/// Nothing when there is no such file.
+/// Nothing when there is no such file. Corrupt: it is too large, or the device refuses to read it.
 Result<std::optional<std::string>> read_small_file(env::FileSystem& files, const std::string& path);
+/// For a caller that copes with damaged contents: in place of Corrupt, a text that no parser accepts.
+Result<std::optional<std::string>> read_replaceable_file(env::FileSystem& files, const std::string& path);
 
 /// "0\n<count>\n" and a line "topic partition offset" each.
 std::string checkpoint_text(const std::vector<CheckpointEntry>& entries);

@@ -6,6 +6,8 @@
 #include <algorithm>
 #include <limits>
 
+#include "storage/read_errors.h"
+
 namespace millrace::storage {
 namespace {
 
@@ -33,11 +35,16 @@ Result<std::unique_ptr<BatchSource>> BatchSource::open(env::FileSystem& files, s
 }
 
 Status BatchSource::corrupt(const char* reason) {
-    damaged_ = true;
     return {Errc::Corrupt, fmt::format("{} at {}: {}", path_, scanner_.position(), reason)};
 }
 
 Result<std::optional<record::BatchView>> BatchSource::next() {
+    Result<std::optional<record::BatchView>> batch = read_next();
+    damaged_ = batch.status().errc() == Errc::Corrupt;
+    return batch;
+}
+
+Result<std::optional<record::BatchView>> BatchSource::read_next() {
     MILLRACE_TRY_ASSIGN(const bool more, scanner_.next());
     if (!more) {
         if (scanner_.end() != record::WalkEnd::Clean) return corrupt("no valid batch follows this one");
@@ -47,7 +54,7 @@ Result<std::optional<record::BatchView>> BatchSource::next() {
     if (bytes.empty()) {
         large_.resize(scanner_.size_bytes());
         MILLRACE_TRY_ASSIGN(const size_t got,
-                            file_->read_at(scanner_.position(), {large_.data(), large_.size()}));
+                            read_stored(*file_, scanner_.position(), {large_.data(), large_.size()}));
         if (got != large_.size()) return corrupt("file is shorter than expected");
         bytes = {large_.data(), large_.size()};
     } else if (!large_.empty()) {

@@ -31,6 +31,7 @@ class BatchSource {
                 Offset base, Offset end, size_t chunk_bytes)
         : file_(std::move(file)), path_(std::move(path)), base_(base), end_(end),
           scanner_(*file_, from, size, chunk_bytes) {}
+    Result<std::optional<record::BatchView>> read_next();
     Status corrupt(const char* reason);
 
     std::shared_ptr<env::File> file_;

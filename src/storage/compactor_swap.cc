@@ -44,13 +44,10 @@ Result<CleaningPlan> plan_cleaning(Log& log, std::optional<Offset> checkpoint, W
         Segment& segment = *s.segments[i];
         CleanerSegment& known = facts.segments[i];
         if (largest) {
-            Result<WallMs> timestamp = segment.largest_timestamp_or_modified();
-            const bool later = !timestamp.ok() && missing != nullptr && missing->file != nullptr;
-            if (later) return timestamp.status();
-            MILLRACE_TRY_ASSIGN(known.largest_timestamp, s.settle(std::move(timestamp)));
+            MILLRACE_TRY_ASSIGN(known.largest_timestamp, s.settle_look_up(segment.largest_timestamp_or_modified(), missing));
         }
         if (first && segment.size_bytes() > 0) {
-            MILLRACE_TRY_ASSIGN(known.first_batch_timestamp, segment.first_batch_timestamp());
+            MILLRACE_TRY_ASSIGN(known.first_batch_timestamp, s.settle_look_up(segment.first_batch_timestamp(), missing));
         }
     }
     // A new leader reads message ids from these segments. Followers spare them too, for they may lead next.
@@ -84,7 +81,7 @@ Result<std::unique_ptr<LogCompaction>> LogCompaction::create(env::FileSystem& fi
     MILLRACE_ASSERT(inner->sources.size() < s.segments.size(), "the active segment is left alone");
     inner->first_dirty_source = segment_of(inner->sources, plan.first_dirty);
     Segment& dirty = *s.segments[inner->first_dirty_source];
-    MILLRACE_TRY_ASSIGN(const auto place, dirty.find(plan.first_dirty));
+    MILLRACE_TRY_ASSIGN(const auto place, s.settle_look_up(dirty.find(plan.first_dirty), missing));
     inner->first_dirty_position = place ? place->position : dirty.size_bytes();
     inner->gaps_below = s.markers.gaps_below_for(plan.first_uncleanable, s.sync.recovery_point());
     for (size_t i = 0; i + 1 < s.segments.size(); ++i) {

@@ -5,6 +5,7 @@
 #include <cstring>
 
 #include "millrace/base/endian.h"
+#include "storage/read_errors.h"
 
 namespace millrace::storage {
 namespace {
@@ -80,7 +81,7 @@ Result<IndexFile::Entry> IndexFile::entry(uint32_t index) {
         return entry;
     }
     MILLRACE_TRY_ASSIGN(auto file, handle_.open());
-    MILLRACE_TRY_ASSIGN(const size_t got, file->read_at(uint64_t{index} * entry_bytes_,
+    MILLRACE_TRY_ASSIGN(const size_t got, read_stored(*file, uint64_t{index} * entry_bytes_,
                                                         {entry.data(), entry_bytes_}));
     if (got != entry_bytes_) return Status(Errc::Corrupt, handle_.path() + ": file is shorter than expected");
     return entry;
@@ -102,7 +103,7 @@ Result<uint32_t> IndexFile::count_below_on_disk(Key key, int64_t target, bool in
     const uint32_t entries = std::min(per_page, written_ - from);
     uint8_t page[kPageBytes];
     MILLRACE_TRY_ASSIGN(const size_t got,
-                        file->read_at(uint64_t{from} * entry_bytes_,
+                        read_stored(*file, uint64_t{from} * entry_bytes_,
                                       {page, size_t{entries} * entry_bytes_}));
     if (got != size_t{entries} * entry_bytes_) {
         return Status(Errc::Corrupt, handle_.path() + ": file is shorter than expected");
@@ -148,7 +149,7 @@ Result<bool> IndexFile::rises(size_t at, size_t bytes) {
     for (uint32_t from = 0; from < written_; from += per_page) {
         const size_t size = size_t{std::min(per_page, written_ - from)} * entry_bytes_;
         MILLRACE_TRY_ASSIGN(const size_t got,
-                            file->read_at(uint64_t{from} * entry_bytes_, {page, size}));
+                            read_stored(*file, uint64_t{from} * entry_bytes_, {page, size}));
         if (got != size) return false;
         for (const uint8_t* entry = page; entry != page + size; entry += entry_bytes_) {
             const int64_t number =

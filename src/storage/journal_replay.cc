@@ -175,8 +175,13 @@ class Replayer {
         MILLRACE_TRY(correct_topic_id(files_, folder_of(chain), chain.topic_id).status());
         MILLRACE_TRY_ASSIGN(
             const auto text,
-            read_small_file(files_, join_path(folder_of(chain), kPartitionMetadataFile)));
-        return text && text->find(chain.topic_id.to_string()) != std::string::npos;
+            read_replaceable_file(files_, join_path(folder_of(chain), kPartitionMetadataFile)));
+        if (text && text->find(chain.topic_id.to_string()) != std::string::npos) return true;
+        // Without a topic id it may be the entries' folder, and then the log lacks them.
+        if (!text || text->size() < topic_id_text(chain.topic_id).size() ||
+            !text->starts_with("version: "))
+            MILLRACE_TRY(LogMarkers::note_lost_end(files_, folder_of(chain)));
+        return false;
     }
 
     Status apply_chain(env::File& journal, const LiveChain& chain, JournalReplay& done) {

@@ -5,6 +5,7 @@
 
 #include "millrace/base/log.h"
 #include "storage/checked_batches.h"
+#include "storage/read_errors.h"
 
 namespace millrace::storage {
 namespace {
@@ -79,6 +80,17 @@ Status LoadChecks::mend(size_t index, std::string_view reason) {
     return again_ ? Status(Errc::Cancelled, "a segment was rewritten") : status;
 }
 
+Status LoadChecks::replace(Log::State& log, const SegmentFileName& file, std::string_view reason) {
+    if (file.file == SegmentFile::Log)
+        return log_ == &log ? mend(log.segment_index(file.base), reason) : Status{};
+    const std::string path = join_path(input_.directory, segment_file_name(file.base, file.file));
+    if (!removed_.insert(path).second) return {};
+    log_error(kLoadLog, "{}; the index is built again", reason);
+    MILLRACE_TRY(log.home.files->remove(path));
+    again_ = true;
+    return {Errc::Cancelled, "an index was removed"};
+}
+
 Status LoadChecks::mend_unless_torn(size_t index, const SegmentRecovery::Outcome& found) {
     if (!input_.heals || found.reason.empty() || (found.unknown_format && !input_.replicated))
         return {};
@@ -110,7 +122,8 @@ void LoadChecks::expect_epochs(size_t index, SegmentRecovery::Options& options) 
 Status LoadChecks::check_sealed(size_t index) {
     if (!input_.heals || index + 1 == log_->segments.size()) return {};
     const Result<Offset> end = log_->segments[index]->read_next_offset();
-    if (end.status().errc() == Errc::Corrupt) return mend(index, end.status().message());
+    if (end.status().errc() == Errc::Corrupt && !is_unreadable(end.status()))
+        return mend(index, end.status().message());
     MILLRACE_TRY(end.status());
     return check_gap(index, *end);
 }

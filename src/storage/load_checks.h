@@ -19,11 +19,16 @@ class LoadChecks {
     /// Begins an attempt, when the segments are listed and the small files are read.
     Status begin(Log::State& log, Offset durable_below, const std::optional<GapsBelow>& gaps);
     /// Whether the attempt failed only because files were changed, and another one is to follow.
-    bool wants_another_attempt() { return std::exchange(again_, false); }
+    bool wants_another_attempt() {
+        log_ = nullptr;
+        return std::exchange(again_, false);
+    }
 
     /// Removes the segment's damaged bytes and fails the attempt. Does nothing the second time.
     Status mend(size_t index, std::string_view reason);
-    /// The same for a recovered segment, unless a crash explains where its recovery stopped.
+    /// The same for a file with an unreadable block. An index is removed, and so built again.
+    Status replace(Log::State& log, const SegmentFileName& file, std::string_view reason);
+    /// mend() for a recovered segment, unless a crash explains where its recovery stopped.
     Status mend_unless_torn(size_t index, const SegmentRecovery::Outcome& found);
     /// Makes a recovery stop at a batch with a wrong leader epoch.
     void expect_epochs(size_t index, SegmentRecovery::Options& options) const;
@@ -50,6 +55,7 @@ class LoadChecks {
     LeaderEpochs stored_epochs_;
     std::optional<GapsBelow> gaps_;
     std::set<Offset> mended_;
+    std::set<std::string> removed_;
     bool again_ = false;
 };
 

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "millrace/base/crc32c.h"
 #include "millrace/base/log.h"
 #include "millrace/storage/topic_id_file.h"
 #include "storage/checkpoint_file.h"
@@ -51,6 +52,13 @@ Status Log::State::fail(Status status) {
 
 Status Log::State::dead() const {
     return {Errc::IoError, fmt::format("{}: the log is offline after an earlier failure", home.directory)};
+}
+
+Status Log::State::settle_look_up(Status status, const MissingBytes* missing) {
+    if (status.ok() || is_missing(missing) || status.errc() == Errc::Busy) return status;
+    if (status.errc() != Errc::Corrupt) return fail(std::move(status));
+    blame(status);
+    return status;
 }
 
 Status Log::State::ready() {
@@ -220,16 +228,12 @@ Result<ReadOutcome> Log::read(const ReadInput& input) {
         return s.settle(std::move(outcome));
     }
     // Bytes that went bad spoil this read, not the directory.
-    if (const std::string& damage = outcome.status().message(); damage != s.told_damage) {
+    const std::string& damage = outcome.status().message();
+    if (const uint32_t told = crc32c(ByteView(damage)); std::exchange(s.told_damage, told) != told) {
         log_error(kChannel, "{}: {}", s.partition.to_string(), damage);
-        s.told_damage = damage;
     }
-    if (s.known_damage().suspects.empty()) {
-        const size_t index = s.segment_index(input.start_offset);
-        s.suspect(index, s.told_damage);
-        if (index + 1 < s.segments.size() && s.told_damage.starts_with(s.segments[index + 1]->log_path())) {
-            s.suspect(index + 1, s.told_damage);
-        }
+    if (!s.blame(outcome.status()) && s.known_damage().suspects.empty()) {
+        s.suspect(s.segment_index(input.start_offset), damage);
     }
     ReadOutcome corrupt;
     corrupt.error = ErrorCode::CorruptMessage;
@@ -259,11 +263,8 @@ Result<OffsetPosition> Log::position_of(Offset offset, MissingBytes* missing) {
     MILLRACE_TRY(s.alive());
     MILLRACE_ASSERT(offset <= s.log_end, "a position inside the log");
     const LookUp look_up(s.home, missing);
-    const auto at = s.locate(offset);
-    // Bytes that went bad spoil this look, not the directory.
-    const bool harmless = at.status().errc() == Errc::Corrupt || is_missing(missing);
-    if (!at.ok()) return harmless ? at.status() : s.fail(at.status());
-    return OffsetPosition{offset, s.segments[at->segment]->base(), at->position};
+    MILLRACE_TRY_ASSIGN(const State::Located at, s.settle_look_up(s.locate(offset), missing));
+    return OffsetPosition{offset, s.segments[at.segment]->base(), at.position};
 }
 
 const LeaderEpochs& Log::leader_epochs() const { return state_->epochs; }
@@ -354,6 +355,8 @@ Result<size_t> Log::delete_old_segments(WallMs now, MissingBytes* missing, bool 
     MILLRACE_TRY(state_->alive());
     Result<size_t> gone = state_->apply_retention(now, missing, keep_active);
     if (is_missing(missing)) return gone;
+    // Retention goes on after the repair.
+    if (gone.status().errc() == Errc::Corrupt && state_->blame(gone.status())) return size_t{0};
     return state_->settle(std::move(gone));
 }
 

@@ -13,6 +13,7 @@
 #include "storage/checkpoint_file.h"
 #include "storage/index_trust.h"
 #include "storage/log_state.h"
+#include "storage/read_errors.h"
 
 namespace millrace::storage {
 namespace {
@@ -162,9 +163,21 @@ void Log::State::suspect(size_t index, std::string_view reason) {
     if (!heals) return;
     Segment& segment = *segments[index];
     segment.unchecked = {0, segment.size_bytes()};
+    if (tells_of_unreadable(reason) && !std::exchange(segment.is_unreadable, true) &&
+        keeper != nullptr)
+        keeper->on_unreadable(reason);
     if (!markers.add_suspect(segment.base())) return;
     log_error(kDamageLog, "{} is damaged: {}", segment.log_path(), reason);
     if (damage_listener) damage_listener();
+}
+
+bool Log::State::blame(const Status& damage) {
+    const auto file = segment_file_in(damage);
+    if (!heals || !file) return false;
+    const size_t index = segment_index(file->base);
+    if (segments[index]->base() != file->base) return true;  // it has been deleted since
+    suspect(index, damage.message());
+    return true;
 }
 
 Status Log::State::replay_later(Offset from) {
@@ -237,28 +250,28 @@ Status Log::State::check_read(Offset start, const Located& from, uint64_t bytes)
 Status Log::State::replay_checked(size_t index, Offset end, bool indexes) {
     Segment& segment = *segments[index];
     const Offset from = producers_end;
-    CheckedBatches::Options options;
-    options.size = segment.size_bytes();
-    options.offsets = {segment.base(), std::max(end_of_segment(index), end)};
-    if (from > segment.base()) {
-        MILLRACE_TRY_ASSIGN(options.from, position_before(segment, from));
-    }
-    MILLRACE_TRY_ASSIGN(const auto file, segment.log_file());
-    CheckedBatches walk(*file, options);
-    while (true) {
-        MILLRACE_TRY_ASSIGN(const bool more, walk.next());
-        const record::BatchView header = walk.batch().header();
-        if (!more || header.base_offset() >= end) break;
-        if (header.last_offset() < from) continue;
-        std::optional<record::EndTxnMarker> marker;
-        if (header.is_control()) {
-            MILLRACE_TRY_ASSIGN(const ByteView bytes, walk.batch().bytes());
-            if (!bytes.empty()) marker = record::read_end_txn_batch(record::BatchView(bytes));
+    const auto replay = [&]() -> Status {
+        CheckedBatches::Options options;
+        options.size = segment.size_bytes();
+        options.offsets = {segment.base(), std::max(end_of_segment(index), end)};
+        if (from > segment.base()) {
+            MILLRACE_TRY_ASSIGN(options.from, position_before(segment, from));
         }
-        MILLRACE_TRY(replay_batch(header, marker, indexes ? &segment : nullptr));
-    }
-    if (walk.problem() == nullptr) return {};
-    suspect(index, walk.problem());
+        MILLRACE_TRY_ASSIGN(const auto file, segment.log_file());
+        CheckedBatches walk(*file, options);
+        while (true) {
+            MILLRACE_TRY_ASSIGN(const bool more, walk.next());
+            const record::BatchView header = walk.batch().header();
+            if (!more || header.base_offset() >= end) break;
+            if (header.last_offset() < from) continue;
+            MILLRACE_TRY_ASSIGN(const auto marker, end_marker_of(walk.batch()));
+            MILLRACE_TRY(replay_batch(header, marker, indexes ? &segment : nullptr));
+        }
+        return walk.problem() == nullptr ? Status{} : Status(Errc::Corrupt, walk.problem());
+    };
+    Status replayed = replay();
+    if (replayed.errc() != Errc::Corrupt) return replayed;
+    suspect(index, replayed.message());
     return replay_later(from);
 }
 
@@ -271,6 +284,11 @@ void watch_for_damage(Log& log, MoveFunction<void()> listener) {
 
 void suspect_segment(Log& log, Offset offset, std::string_view reason) {
     log.state().suspect(log.state().segment_index(offset), reason);
+}
+
+bool note_failed_read(Log& log, const Status& failure) {
+    const bool of_read = failure.errc() == Errc::IoError || failure.errc() == Errc::Corrupt;
+    return of_read && !log.failed() && log.state().blame(as_damage(failure));
 }
 
 Status store_damage(Log& log, const LogDamage& damage) {

@@ -83,7 +83,7 @@ Result<std::unique_ptr<LogDirectory>> LogDirectory::open(env::FileSystem& files,
     MILLRACE_TRY_ASSIGN(directory->lock_, files.lock(join_path(directory->path_, kLockFile)));
     MILLRACE_TRY(directory->scan());
     MILLRACE_TRY_ASSIGN(const auto marker,
-                        read_small_file(files, join_path(directory->path_, kCleanMarkerFile)));
+                        read_replaceable_file(files, join_path(directory->path_, kCleanMarkerFile)));
     directory->was_clean_ = marker.has_value();
     if (marker) directory->clean_broker_epoch_ = broker_epoch_in(*marker);
     return directory;

@@ -11,6 +11,7 @@
 #include "millrace/base/log.h"
 #include "storage/checkpoint_file.h"
 #include "storage/load_checks.h"
+#include "storage/read_errors.h"
 #include "storage/segment_recovery.h"
 
 namespace millrace::storage {
@@ -25,6 +26,12 @@ bool is_left_over(std::string_view name) {
     return name == kLeaderEpochFile || name == kPartitionMetadataFile || parse_segment_file_name(name).has_value();
 }
 
+/// An unreadable block ends the walk like any other damage, which a later check repairs.
+Result<bool> next_readable(BatchScanner& scanner) {
+    Result<bool> more = scanner.next();
+    return is_unreadable(more.status()) ? false : more;
+}
+
 class LogLoader {
   public:
     LogLoader(env::FileSystem& files, FileCache& cache, const LogLoadJob::Input& input,
@@ -35,6 +42,14 @@ class LogLoader {
           durable_below_(input.durable_below) {}
 
     Result<std::unique_ptr<Log>> run() {
+        const Status loaded = load();
+        if (is_unreadable(loaded)) return replace_unreadable(loaded);
+        MILLRACE_TRY(loaded);
+        return std::make_unique<Log>(std::move(state_));
+    }
+
+  private:
+    Status load() {
         Log::State& s = *state_;
         MILLRACE_TRY(read_metadata());
         if (s.config->withheld) return Status(Errc::Unsupported, input_.directory + ": the topic uses tiered storage");
@@ -64,10 +79,8 @@ class LogLoader {
         doubt_names();
         MILLRACE_TRY(sync_recovered());
         s.check_invariants();
-        return std::make_unique<Log>(std::move(state_));
+        return {};
     }
-
-  private:
     std::string path(Offset base, SegmentFile file, FileStage stage = FileStage::Live) const {
         return join_path(input_.directory, segment_file_name(base, file, stage));
     }
@@ -83,7 +96,7 @@ class LogLoader {
         Segment& active = state_->active();
         if (active.size_bytes() == 0) return {};
         for (const Status& read : {active.first_batch_timestamp().status(), active.largest_timestamp().status()}) {
-            if (!read.ok() && read.errc() != Errc::Corrupt) return read;  // what is bad, the append tells
+            if (is_unreadable(read) || (!read.ok() && read.errc() != Errc::Corrupt)) return read;  // else the append tells
         }
         return {};
     }
@@ -97,6 +110,7 @@ class LogLoader {
         MILLRACE_TRY(work.run());
         return s.flushed(work);
     }
+    Status replace_unreadable(const Status& failure);
     Status settle_stages();
     Result<Offset> swap_end(Offset base) const;
     Status complete_swaps(const std::vector<SegmentFileName>& swaps);
@@ -143,6 +157,18 @@ Status LogLoader::corrupt(const Segment& segment, uint64_t position, std::string
                           Offset offset) {
     report_.corruption = Corruption{segment.log_path(), position, reason, offset};
     return {Errc::Corrupt, fmt::format("{} at {}: {}", segment.log_path(), position, reason)};
+}
+
+/// Ends this attempt. If the file can be replaced, another attempt follows.
+Status LogLoader::replace_unreadable(const Status& failure) {
+    const auto file = segment_file_in(failure);
+    if (!file || state_->segments.empty()) return failure;
+    Segment& segment = *state_->segments[state_->segment_index(file->base)];
+    if (const Status replaced = checks_.replace(*state_, *file, failure.message()); !replaced.ok()) {
+        report_.unreadable.push_back(failure.message());
+        return replaced;
+    }
+    return corrupt(segment, 0, failure.message());
 }
 
 Status LogLoader::settle_stages() {
@@ -237,7 +263,7 @@ Status LogLoader::complete_swaps(const std::vector<SegmentFileName>& swaps) {
 
 Status LogLoader::read_metadata() {
     MILLRACE_TRY_ASSIGN(const auto text,
-                        read_small_file(files_, join_path(input_.directory,
+                        read_replaceable_file(files_, join_path(input_.directory,
                                                           kPartitionMetadataFile)));
     if (!text) return {};
     std::string_view rest = *text;
@@ -272,7 +298,7 @@ Status LogLoader::open_segments() {
 }
 
 Status LogLoader::load_epochs() {
-    MILLRACE_TRY_ASSIGN(auto text, read_small_file(files_, join_path(input_.directory, kLeaderEpochFile)));
+    MILLRACE_TRY_ASSIGN(auto text, read_replaceable_file(files_, join_path(input_.directory, kLeaderEpochFile)));
     state_->markers.adopt(found_);
     const std::optional<TierMark> mark = found_.tier();
     if (text && mark && mark->correct(*text)) {
@@ -320,7 +346,7 @@ Result<bool> LogLoader::load_remote_epochs() {
 Result<std::optional<EpochEntry>> LogLoader::first_epoch(Segment& segment) {
     MILLRACE_TRY_ASSIGN(auto file, segment.log_file());
     BatchScanner scanner(*file, 0, segment.size_bytes(), record::kBatchHeaderBytes);
-    MILLRACE_TRY_ASSIGN(const bool found, scanner.next());
+    MILLRACE_TRY_ASSIGN(const bool found, next_readable(scanner));
     if (!found) return std::optional<EpochEntry>{};
     const record::BatchView header = scanner.header();
     return std::optional(EpochEntry{header.leader_epoch(), header.base_offset()});
@@ -367,7 +393,7 @@ Status LogLoader::read_epochs_below(Offset end) {
         MILLRACE_TRY_ASSIGN(auto file, segment.log_file());
         BatchScanner scanner(*file, 0, segment.size_bytes(), BatchScanner::kRecoveryChunkBytes);
         while (true) {
-            MILLRACE_TRY_ASSIGN(const bool more, scanner.next());
+            MILLRACE_TRY_ASSIGN(const bool more, next_readable(scanner));
             if (!more || scanner.header().base_offset() >= end) break;
             note_batch({scanner.header().leader_epoch(), scanner.header().base_offset()});
             expected = scanner.header().next_offset();
@@ -479,7 +505,7 @@ Status LogLoader::repair(Segment& segment) {
 Status LogLoader::find_end() {
     Log::State& s = *state_;
     Result<Offset> next = s.active().read_next_offset();
-    if (!next.ok() && next.status().errc() == Errc::Corrupt) {
+    if (next.status().errc() == Errc::Corrupt && !is_unreadable(next.status())) {
         // An index entry that points between batches, or a log that is bad: the repair tells.
         MILLRACE_TRY(repair(s.active()));
         next = s.active().read_next_offset();

@@ -55,7 +55,7 @@ std::optional<Value> value_of(std::string_view text) {
 template <class Value>
 Result<Stored<Value>> read_marker(const FileHome& home, Marker marker) {
     const std::string path = marker_path(home, marker);
-    MILLRACE_TRY_ASSIGN(const auto text, read_small_file(*home.files, path));
+    MILLRACE_TRY_ASSIGN(const auto text, read_replaceable_file(*home.files, path));
     if (!text) return Stored<Value>{};
     Stored<Value> stored{value_of<Value>(*text), true, text->empty()};
     if (!stored.value && !stored.is_empty)

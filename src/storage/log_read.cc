@@ -32,6 +32,9 @@ Result<ReadOutcome> Log::State::read(const ReadInput& input) {
     Status status = read_into(outcome, input);
     if (status.ok()) return outcome;
     if (missing.file == nullptr) return status;
+    if (const Segment& segment = *segments[segment_index(input.start_offset)]; segment.is_unreadable) {
+        return Status(Errc::Corrupt, segment.log_path() + ": it has an unreadable block");
+    }
     outcome = {};
     outcome.missing = std::move(missing);
     return outcome;

@@ -28,6 +28,8 @@ class LogKeeper {
     virtual void remove_later(std::vector<std::string> paths, int64_t delay_ms) = 0;
     /// A failure that no caller waits for.
     virtual void on_failure(const Status& status) = 0;
+    /// The device has refused to read another file.
+    virtual void on_unreadable(std::string_view reason) = 0;
 };
 
 /// Work of one flush, free of the log's state so that it may run on another thread.
@@ -81,7 +83,7 @@ struct Log::State {
     bool heals = false;    // reads check batches, and damage is noted
     MoveFunction<void()> damage_listener;
     bool checkpointed = true;  // has lines in the directory's checkpoints
-    std::string told_damage;  // by reads: a reader comes again and again, one line is enough
+    uint32_t told_damage = 0;  // its checksum: a reader comes again and again, one line is enough
     bool epochs_unwritten = false; // an epoch began, its file waits for the first batch of it
     bool flush_awaited = false;    // by local retention
     MoveFunction<void()> tier_listener;
@@ -109,6 +111,13 @@ struct Log::State {
     template <class T>
     Result<T> settle(Result<T> result) {
         if (!result.ok()) return fail(result.status());
+        return result;
+    }
+    /// Damaged or missing bytes spoil one look-up. Any other failure is the device's.
+    Status settle_look_up(Status status, const MissingBytes* missing);
+    template <class T>
+    Result<T> settle_look_up(Result<T> result, const MissingBytes* missing) {
+        if (!result.ok()) return settle_look_up(result.status(), missing);
         return result;
     }
 
@@ -175,6 +184,8 @@ struct Log::State {
     /// Forgets the damage outside the log.
     Status trim_damage();
     void suspect(size_t index, std::string_view reason);
+    /// Begins the repair of the file that the failure names. False: it names none of this log.
+    bool blame(const Status& damage);
     /// The producer state lacks batches from there on.
     Status replay_later(Offset from);
     /// Both REQUIRE markers.damage().

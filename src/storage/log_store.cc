@@ -18,6 +18,9 @@ const LogChannel kChannel{"storage"};
 constexpr size_t kLoadJobOpenFiles = 16;
 /// Logs that one background task syncs at a clean stop; keeps hand-overs between threads rare.
 constexpr size_t kCloseBatch = 16;
+/// With more unreadable files than this in one period, the disk is failing.
+constexpr size_t kUnreadableFilesMax = 32;
+constexpr Duration kUnreadablePeriod = seconds(3600);
 
 Status remove_file(env::FileSystem& files, const std::string& path) {
     const Status removed = files.remove(path);
@@ -78,6 +81,14 @@ struct LogStore::Inner final : LogKeeper {
         report(status);
     }
 
+    void on_unreadable(std::string_view reason) override {
+        const Instant now = env.clock.now();
+        while (!unreadable.empty() && now - unreadable.front() > kUnreadablePeriod) unreadable.erase(unreadable.begin());
+        if (unreadable.size() < kUnreadableFilesMax) return unreadable.push_back(now);
+        fail_later({Errc::IoError, fmt::format("more than {} files were unreadable within an hour; the last: {}",
+                                               kUnreadableFilesMax, reason)});
+    }
+
     /// From inside a log's work, which the directory's end must not interrupt.
     void fail_later(const Status& status) {
         env.background.run([] {}, [status, shared = self] {
@@ -135,6 +146,7 @@ struct LogStore::Inner final : LogKeeper {
     Logs logs;
     Logs futures;  // of partitions whose logs are in other directories
     std::multimap<Instant, Removal> pending;
+    std::vector<Instant> unreadable;  // when files turned out to be
     /// Emptied by the destructor; background work that outlives the store then says nothing.
     std::shared_ptr<Inner*> self = std::make_shared<Inner*>(this);
 };
@@ -238,6 +250,7 @@ Result<Log*> LogStore::adopt(std::unique_ptr<LogLoadJob> job) {
     if (!job->status().ok()) return job->status();
     MILLRACE_ASSERT(job->log_ != nullptr, "a load job is adopted once");
     Log* const log = inner_->take_in(inner_->logs, std::move(job->log_));
+    for (const std::string& reason : job->report().unreadable) inner_->on_unreadable(reason);
     // The cleaner stays below the recovery point, and no roll may follow that would raise it.
     if (job->input().heals && log->recovery_point() < log->active_segment_base()) log->state().flush_in_background();
     return log;

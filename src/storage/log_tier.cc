@@ -20,14 +20,6 @@ namespace {
 
 constexpr LogChannel kTierChannel{"storage"};
 
-/// Damaged or missing bytes spoil one look-up. Any other failure is the device's.
-template <class T>
-Result<T> settle_look_up(Log::State& s, Result<T> result, const MissingBytes* missing) {
-    const bool waits = missing != nullptr && missing->file != nullptr;
-    if (waits || result.status().errc() == Errc::Corrupt) return result;
-    return s.settle(std::move(result));
-}
-
 Status write_snapshot(Log::State& s, Offset at, ByteView bytes) {
     MILLRACE_TRY(replace_file(*s.home.files, s.home.directory,
                               segment_file_name(at, SegmentFile::Snapshot), bytes,
@@ -42,7 +34,7 @@ Status write_snapshot(Log::State& s, Offset at, ByteView bytes) {
 Result<Buffer> snapshot_at(Log::State& s, Offset at, WallMs now) {
     const std::string path =
         join_path(s.home.directory, segment_file_name(at, SegmentFile::Snapshot));
-    MILLRACE_TRY_ASSIGN(const auto text, read_small_file(*s.home.files, path));
+    MILLRACE_TRY_ASSIGN(const auto text, read_replaceable_file(*s.home.files, path));
     if (text && decode_producer_snapshot(ByteView(*text)).ok()) {
         return Buffer::copy_of(ByteView(*text));
     }
@@ -319,7 +311,7 @@ Result<size_t> Log::delete_uploaded_segments(const LocalRetention& rules, Missin
 Result<std::vector<ClosedSegment>> Log::closed_segments(MissingBytes* missing) {
     MILLRACE_TRY(state_->alive());
     const LookUp look_up(state_->home, missing);
-    return settle_look_up(*state_, describe_all_closed(*state_), missing);
+    return state_->settle_look_up(describe_all_closed(*state_), missing);
 }
 
 Result<SegmentSource> Log::open_segment(Offset base, WallMs now, MissingBytes* missing) {
@@ -336,14 +328,14 @@ Result<SegmentSource> Log::open_segment(Offset base, WallMs now, MissingBytes* m
         damage.unreplayed.overlaps({base, s.end_of_segment(index)})) {
         return Status(Errc::Corrupt, s.segments[index]->log_path() + " is damaged");
     }
-    return settle_look_up(s, open_closed(s, index, now, missing), missing);
+    return s.settle_look_up(open_closed(s, index, now, missing), missing);
 }
 
 Result<std::vector<AbortedTransaction>> Log::aborted_transactions(Offset from, Offset upper,
                                                                   MissingBytes* missing) {
     MILLRACE_TRY(state_->alive());
     const LookUp look_up(state_->home, missing);
-    return settle_look_up(*state_, collect_local_aborted(*state_, from, upper), missing);
+    return state_->settle_look_up(collect_local_aborted(*state_, from, upper), missing);
 }
 
 Status Log::begin_at(const LogBeginning& beginning, WallMs now) {

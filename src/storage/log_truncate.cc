@@ -130,7 +130,7 @@ Status Log::State::rebuild_producers(Offset end, WallMs now, LaterSnapshots late
         if (at < producers_end) break;  // older than the first segment
         const std::string path =
             join_path(home.directory, segment_file_name(at, SegmentFile::Snapshot));
-        MILLRACE_TRY_ASSIGN(const auto text, read_small_file(*home.files, path));
+        MILLRACE_TRY_ASSIGN(const auto text, read_replaceable_file(*home.files, path));
         auto entries = decode_producer_snapshot(text ? ByteView(*text) : ByteView{});
         if (entries.ok()) {
             for (const auto& [id, entry] : *entries) {

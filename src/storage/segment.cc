@@ -50,7 +50,7 @@ Result<bool> Segment::indexes_below(Offset end) {
 Status Segment::seal(const LogConfig& config) {
     MILLRACE_ASSERT(!deferred_ || home_.unwritten.empty(), "a segment ends in its file");
     deferred_ = false;
-    MILLRACE_TRY_ASSIGN(const TimeIndexEntry largest, largest_timestamp());
+    MILLRACE_TRY_ASSIGN(const TimeIndexEntry largest, largest_ ? *largest_ : largest_timestamp_to_index());
     MILLRACE_TRY(times_.maybe_append(largest, config.segment_index_bytes));
     MILLRACE_TRY(offsets_.file().trim());
     MILLRACE_TRY(times_.file().trim());
@@ -147,7 +147,7 @@ Status Segment::note_batch(const record::BatchView& header, uint64_t position,
                            const LogConfig& config) {
     MILLRACE_ASSERT(position < size_bytes_, "index entries point inside the file");
     if (position == 0) first_batch_timestamp_ = header.max_timestamp();
-    MILLRACE_TRY_ASSIGN(TimeIndexEntry largest, largest_timestamp());
+    MILLRACE_TRY_ASSIGN(TimeIndexEntry largest, largest_ ? *largest_ : largest_timestamp_to_index());
     if (header.max_timestamp() > largest.timestamp) {
         largest = {header.max_timestamp(), header.last_offset()};
         largest_ = largest;

@@ -138,10 +138,14 @@ class Segment {
     bool synced = false;
     /// Its batches contradict the log's leader epochs, and a rewrite could not change that.
     bool has_odd_epochs = false;
+    /// The device has refused a read of it, so reads do not wait for the device again.
+    bool is_unreadable = false;
     /// A read checks them first. One miss of the page cache adds all, because the kernel reads ahead.
     UncheckedBytes unchecked;
 
   private:
+    /// largest_timestamp(), or for a damaged segment the last entry of its time index.
+    Result<TimeIndexEntry> largest_timestamp_to_index();
     /// find() from an index entry's position on. False: the entry is wrong.
     Result<bool> find_from(uint64_t from, Offset offset, std::optional<BatchPlace>& place);
     Result<std::optional<TimestampOffset>> scan_records(uint64_t from, uint64_t end, WallMs target,

@@ -10,6 +10,7 @@
 #include "millrace/record/legacy_message.h"
 #include "millrace/storage/set_aside.h"
 #include "storage/checked_batches.h"
+#include "storage/read_errors.h"
 
 namespace millrace::storage {
 namespace {
@@ -29,28 +30,47 @@ Status remove_if_present(env::FileSystem& files, const std::string& path) {
 /// A segment on a device that may refuse some of its sectors.
 class FailingSource final : public FileSource {
   public:
-    FailingSource(FileSource& file, bool reads_zeros) : file_(file), reads_zeros_(reads_zeros) {}
+    FailingSource(FileSource& file, bool drops, std::set<uint64_t>& dropped)
+        : file_(file), drops_(drops), dropped_(dropped) {}
 
     Result<size_t> read_at(uint64_t offset, MutableByteView out) override {
-        constexpr size_t kPageBytes = 4096;
         Result<size_t> got = file_.read_at(offset, out);
         if (got.status().errc() != Errc::IoError) return got;
-        if (!reads_zeros_) return Status(Errc::Busy, got.status().message());
+        if (!drops_) return Status(Errc::Busy, as_damage(got.status()).message());
         for (size_t done = 0; done < out.size;) {
             const size_t size =
                 std::min(out.size - done, kPageBytes - (offset + done) % kPageBytes);
-            got = file_.read_at(offset + done, {out.data + done, size});
-            if (got.ok() && *got < size) return done + *got;
-            if (!got.ok()) std::fill_n(out.data + done, size, uint8_t{0});
-            done += size;
+            MILLRACE_TRY_ASSIGN(const size_t part, read_page(offset + done, {out.data + done, size}));
+            done += part;
+            if (part < size) return done;
         }
         return out.size;
     }
     int descriptor() const override { return -1; }
 
   private:
+    static constexpr size_t kPageBytes = 4096;
+    static constexpr int kTriesMax = 3;
+    /// Beyond this, the disk is failing.
+    static constexpr size_t kDroppedPagesMax = 256;
+
+    Result<size_t> read_page(uint64_t offset, MutableByteView out) {
+        const uint64_t page = offset / kPageBytes;
+        for (int tries = 1; !dropped_.contains(page); ++tries) {
+            Result<size_t> got = file_.read_at(offset, out);
+            if (got.status().errc() != Errc::IoError) return got;
+            if (dropped_.size() == kDroppedPagesMax)
+                return Status(Errc::LimitExceeded, got.status().message());
+            if (tries == kTriesMax) dropped_.insert(page);
+        }
+        // Zeros would pass for a torn write, and the intact batches behind them would be cut.
+        std::fill_n(out.data, out.size, uint8_t{0xFF});
+        return out.size;
+    }
+
     FileSource& file_;
-    bool reads_zeros_;
+    bool drops_;
+    std::set<uint64_t>& dropped_;
 };
 
 /// Consecutive batches of one leader epoch.
@@ -120,6 +140,7 @@ class Rewrite final : public SegmentRewrite {
     Status write_patch();
     Status write_out();
     Status replace(Log::State& log, size_t index);
+    Status rename_files(const Log::State& log);
     Status correct_epochs(Log::State& log, Segment& segment);
 
     env::FileSystem& files_;
@@ -148,6 +169,7 @@ class Rewrite final : public SegmentRewrite {
     OffsetRanges present_;  // although noted
     OffsetRanges restamped_;
     std::vector<EpochRun> runs_;
+    std::set<uint64_t> dropped_pages_;
     bool patched_markers_ = false;
 };
 
@@ -157,7 +179,7 @@ Status Rewrite::write_segment() {
     if (info) {
         MILLRACE_TRY_ASSIGN(const auto file,
                             files_.open(path(SegmentFile::Log), env::OpenMode::ReadOnly));
-        FailingSource source(*file, patch_.drops_unreadable);
+        FailingSource source(*file, patch_.drops_unreadable, dropped_pages_);
         MILLRACE_TRY(copy_intact(source, std::min(size_, info->size_bytes)));
     } else {
         lost_.add(offsets_);
@@ -344,11 +366,7 @@ Status Rewrite::replace(Log::State& log, size_t index) {
     const auto rename = [&]() -> Status {
         MILLRACE_TRY(log.store_damage(damage));
         log.segments[index]->close_files();
-        MILLRACE_TRY(remove_if_present(files_, path(SegmentFile::Index)));
-        MILLRACE_TRY(remove_if_present(files_, path(SegmentFile::TimeIndex)));
-        for (const SegmentFile kind : kRewrittenFiles)
-            MILLRACE_TRY(files_.rename(path(kind, home_.stage), path(kind)));
-        return files_.sync_directory(home_.directory);
+        return rename_files(log);
     };
     const SegmentList::Replacement by{index, 1, segment_.size_bytes(), false, now_};
     MILLRACE_TRY(log.segments.replace(log, by, rename).status());
@@ -367,6 +385,29 @@ Status Rewrite::replace(Log::State& log, size_t index) {
         log_error(kRewriteLog, "{}: offsets {} are missing", segment.log_path(), lost_.to_string());
     log.flush_in_background();
     return log.store_damage(std::move(damage));
+}
+
+Status Rewrite::rename_files(const Log::State& log) {
+    MILLRACE_TRY(remove_if_present(files_, path(SegmentFile::Index)));
+    MILLRACE_TRY(remove_if_present(files_, path(SegmentFile::TimeIndex)));
+    FileStage data_stage = home_.stage;
+    if (!dropped_pages_.empty()) {
+        // A later read may succeed, so the old file is kept. A start completes the swap.
+        data_stage = FileStage::Swap;
+        MILLRACE_TRY(
+            files_.rename(path(SegmentFile::Log, home_.stage), path(SegmentFile::Log, data_stage)));
+        MILLRACE_TRY(files_.sync_directory(home_.directory));
+        const WallMs later{now_.value + 1};  // the damaged bytes have the name of this millisecond
+        const std::string aside =
+            set_aside_path(home_.directory, log.partition, offsets_.begin, later);
+        MILLRACE_TRY(files_.rename(path(SegmentFile::Log), aside));
+        MILLRACE_TRY(files_.sync_directory(aside.substr(0, aside.rfind('/'))));
+    }
+    for (const SegmentFile kind : kRewrittenFiles) {
+        const FileStage stage = kind == SegmentFile::Log ? data_stage : home_.stage;
+        MILLRACE_TRY(files_.rename(path(kind, stage), path(kind)));
+    }
+    return files_.sync_directory(home_.directory);
 }
 
 Status Rewrite::correct_epochs(Log::State& log, Segment& segment) {
@@ -439,10 +480,11 @@ Result<std::shared_ptr<SegmentRewrite>> SegmentRewrite::plan(Log& log, Patch pat
 }
 
 Status rewrite_at_load(Log::State& log, size_t index, const LoadBounds& bounds, WallMs now) {
-    Rewrite rewrite(log, index, {}, bounds, now);
+    Patch patch;
+    patch.drops_unreadable = true;
+    Rewrite rewrite(log, index, std::move(patch), bounds, now);
     rewrite.run();
-    const Status status = rewrite.install();
-    return status.errc() == Errc::Busy ? Status(Errc::IoError, status.message()) : status;
+    return rewrite.install();
 }
 
 }  // namespace millrace::storage

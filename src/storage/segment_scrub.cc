@@ -8,6 +8,7 @@
 #include "millrace/storage/log_damage.h"
 #include "storage/checked_batches.h"
 #include "storage/log_state.h"
+#include "storage/read_errors.h"
 
 namespace millrace::storage {
 namespace {
@@ -146,9 +147,7 @@ Status Scrub::check_next() {
     at_end_ = !more;
     if (!more || !aborts_ || !header.is_transactional()) return {};
     if (header.is_control()) {
-        MILLRACE_TRY_ASSIGN(const ByteView bytes, walk_->batch().bytes());
-        const auto marker =
-            bytes.empty() ? std::nullopt : record::read_end_txn_batch(record::BatchView(bytes));
+        MILLRACE_TRY_ASSIGN(const auto marker, end_marker_of(walk_->batch()));
         aborts_->on_marker(header.producer_id(), header.base_offset(), !marker || marker->commit);
     } else {
         aborts_->on_data(header.producer_id(), header.base_offset());
@@ -168,7 +167,7 @@ Result<Offset> Scrub::finish() {
         return status_.ok() ? end() : segment.base();
     if (status_.errc() == Errc::Corrupt || status_.errc() == Errc::NotFound) {
         log->suspect(index, status_.message());
-        return end();
+        if (!is_unreadable(status_)) return end();
     }
     if (status_.errc() == Errc::IoError) log->suspect(index, status_.message());
     MILLRACE_TRY(status_);

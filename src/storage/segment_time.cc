@@ -6,6 +6,7 @@
 #include "millrace/record/batch_iterator.h"
 #include "millrace/record/legacy_message.h"
 #include "storage/index_trust.h"
+#include "storage/read_errors.h"
 
 namespace millrace::storage {
 
@@ -33,6 +34,12 @@ Result<TimeIndexEntry> Segment::largest_timestamp() {
     return largest;
 }
 
+Result<TimeIndexEntry> Segment::largest_timestamp_to_index() {
+    Result<TimeIndexEntry> largest = largest_timestamp();
+    // The repair of the damaged segment builds its indexes again.
+    return largest.status().errc() == Errc::Corrupt ? times_.last() : largest;
+}
+
 Result<WallMs> Segment::largest_timestamp_or_modified() {
     MILLRACE_TRY_ASSIGN(const TimeIndexEntry largest, largest_timestamp());
     if (largest.timestamp.value >= 0) return largest.timestamp;
@@ -48,13 +55,16 @@ Result<std::optional<TimestampOffset>> Segment::scan_records(uint64_t from, uint
     BatchScanner scanner(file, from, end, BatchScanner::kLookupChunkBytes);
     while (true) {
         MILLRACE_TRY_ASSIGN(const bool more, scanner.next());
+        if (!more && scanner.end() != record::WalkEnd::Clean) {
+            return Status(Errc::Corrupt, fmt::format("{}: no batch at position {}", log_path(), scanner.valid_end()));
+        }
         if (!more) return std::optional<TimestampOffset>{};
         const record::BatchView header = scanner.header();
         if (header.max_timestamp() < target || header.last_offset() < from_offset) continue;
         // Format 0 has no times to compare, not even the one that says "none".
         if (exact && header.magic() == record::kMagicV0) return std::optional<TimestampOffset>{};
         Buffer bytes = Buffer::allocate(scanner.size_bytes());
-        MILLRACE_TRY_ASSIGN(const size_t got, file.read_at(scanner.position(),
+        MILLRACE_TRY_ASSIGN(const size_t got, read_stored(file, scanner.position(),
                                                            {bytes.mutable_data(), bytes.size()}));
         if (got != bytes.size()) return Status(Errc::Corrupt, log_path() + ": file is shorter than expected");
         const auto unreadable = [&](const Status& why) {

@@ -15,7 +15,7 @@ std::string topic_id_text(const Uuid& topic_id) {
 Result<bool> correct_topic_id(env::FileSystem& files, const std::string& folder,
                               const Uuid& topic_id) {
     MILLRACE_TRY_ASSIGN(const auto found,
-                        read_small_file(files, join_path(folder, kPartitionMetadataFile)));
+                        read_replaceable_file(files, join_path(folder, kPartitionMetadataFile)));
     const std::string right = topic_id_text(topic_id);
     if (!found || found->size() < right.size()) return false;
     int flipped = 0;

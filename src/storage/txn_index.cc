@@ -2,6 +2,7 @@
 #include "storage/txn_index.h"
 
 #include "millrace/base/endian.h"
+#include "storage/read_errors.h"
 
 namespace millrace::storage {
 
@@ -32,7 +33,7 @@ Result<std::vector<AbortedEntry>> TxnIndex::entries() {
     std::vector<uint8_t> bytes(size_t{count_} * kEntryBytes);
     MILLRACE_TRY_ASSIGN(auto file, handle_.open());
     MILLRACE_TRY(handle_.expect_in_memory(file, bytes.size()));
-    MILLRACE_TRY_ASSIGN(const size_t got, file->read_at(0, {bytes.data(), bytes.size()}));
+    MILLRACE_TRY_ASSIGN(const size_t got, read_stored(*file, 0, {bytes.data(), bytes.size()}));
     if (got != bytes.size()) return Status(Errc::Corrupt, handle_.path() + ": file is shorter than expected");
     entries.reserve(count_);
     for (const uint8_t* at = bytes.data(); at != bytes.data() + bytes.size(); at += kEntryBytes) {

@@ -226,8 +226,11 @@ class Partition {
     bool load_for_follower(NodeId follower, const storage::MissingBytes& missing);
     /// Of records that a consumer got from the store.
     void count_bytes_out(size_t bytes) { traffic_.bytes_out += bytes; }
-    /// The device refused bytes that a read asked for.
+    /// A call of the log has failed, and the directory goes offline.
     void on_load_failed(const Status& status) { fail(status); }
+    /// The device refused bytes that a read asked for. True: their segment is repaired, and reads fail until
+    /// then. False: the directory is offline.
+    bool on_read_failed(const Status& status);
     /// The in-sync follower that a consumer in this rack had better ask, reachable by `listener`;
     /// -1 when nobody is nearer than this leader.
     NodeId nearer_replica(const metadata::Image& image, std::string_view listener,

@@ -48,6 +48,9 @@ const LogDamage& damage_of(const Log& log);
 /// only take a note.
 void watch_for_damage(Log& log, MoveFunction<void()> listener);
 void suspect_segment(Log& log, Offset offset, std::string_view reason);
+/// For a failed read or load of the log's bytes: the segment becomes a suspect. False: the failure
+/// is not one segment's, and the caller takes the directory offline.
+bool note_failed_read(Log& log, const Status& failure);
 /// Stores a changed copy of damage_of(). Waits for the device.
 Status store_damage(Log& log, const LogDamage& damage);
 /// For a replica that is to lead: the offsets up to LogDamage::committed_end become missing, so
@@ -68,7 +71,7 @@ struct Patch {
     OffsetRange range;
     std::vector<Buffer> batches{};  // each buffer has whole, checked batches
     size_t bytes = 0;
-    /// Another replica has the whole segment, so what the device refuses to read may be dropped.
+    /// What the device refuses to read becomes missing, and the old file is set aside.
     bool drops_unreadable = false;
 
     /// Extends the range to `end` with a batch without records.

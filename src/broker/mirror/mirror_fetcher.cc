@@ -46,7 +46,7 @@ Buffer read_overlap(Partition& partition, Offset from) {
     const Result<storage::ReadOutcome> read = partition.log().read(input);
     const Result<Buffer> bytes = read.ok() ? read->records.flatten() : read.status();
     if (bytes.ok()) return *bytes;
-    partition.on_load_failed(bytes.status());
+    partition.on_read_failed(bytes.status());
     return {};
 }
 

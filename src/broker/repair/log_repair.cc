@@ -22,6 +22,8 @@ constexpr LogChannel kRepairLog{"repair"};
 constexpr Backoff kRepairPause{milliseconds(50), seconds(5)};
 /// Each attempt copies the segment up to its unreadable part.
 constexpr Duration kUnreadablePause = seconds(600);
+/// So often another replica is asked for an intact copy before unreadable bytes become missing.
+constexpr size_t kUnreadableChecksMax = 4;
 constexpr size_t kShownRangesMax = 100;
 
 Status try_later() { return {Errc::Cancelled, "not now"}; }
@@ -212,28 +214,32 @@ void LogRepair::step(const Key& key) {
     search(key, *partition);
 }
 
-/// A read may succeed later, so its bytes are given up only for an intact copy.
+/// A read may succeed later, so the bytes stay for a while unless another replica has the whole
+/// segment. They cannot stay for ever: replicas that are damaged in one segment need each other.
 void LogRepair::drop_unreadable(const Key& key, Partition& partition) {
     const storage::Log& log = partition.log();
     std::vector<NodeId> others = shard_.image().topics.partition(key.first, key.second)->isr;
     std::erase(others, shard_.config().node_id);
-    if (others.empty()) return end_step(key, try_later());
     const Offset base = *storage::damage_of(log).suspects.begin();
-    check_replica(client(), others[work_[key].checks++ % others.size()],
+    const size_t check = ++work_[key].checks;
+    auto checked = [this, key, base, check, generation = log.generation()](bool intact) {
+        Partition* here = online(key);
+        if ((!intact && check < kUnreadableChecksMax) || here == nullptr ||
+            here->log().generation() != generation ||
+            !storage::damage_of(here->log()).suspects.contains(base)) {
+            return end_step(key, try_later());
+        }
+        work_[key].unreadable_until = {};
+        work_[key].checks = 0;
+        storage::Patch patch{{base, base}};
+        patch.drops_unreadable = true;
+        rewrite(key, *here, std::move(patch));
+        check_invariants();
+    };
+    if (others.empty()) return checked(false);
+    check_replica(client(), others[check % others.size()],
                   {key.first, key.second, std::max(base, log.log_start_offset())},
-                  storage::patch_limit(log, base),
-                  [this, key, base, generation = log.generation()](bool intact) {
-                      Partition* here = online(key);
-                      if (!intact || here == nullptr || here->log().generation() != generation ||
-                          !storage::damage_of(here->log()).suspects.contains(base)) {
-                          return end_step(key, try_later());
-                      }
-                      work_[key].unreadable_until = {};
-                      storage::Patch patch{{base, base}};
-                      patch.drops_unreadable = true;
-                      rewrite(key, *here, std::move(patch));
-                      check_invariants();
-                  });
+                  storage::patch_limit(log, base), std::move(checked));
 }
 
 void LogRepair::search(const Key& key, Partition& partition) {

@@ -84,16 +84,17 @@ void read_here(Shard& shard, const ReplicaRead& wanted, size_t loads,
     input.may_wait = loads >= log.loads_max();
     const Result<storage::ReadOutcome> read = log.read(input);
     if (read.ok() && read->missing.file != nullptr) {
-        // A failed load fails the read too, which then waits for the device.
         auto loaded =
             shard.shards().await<Status>([&shard, wanted, loads, owed](const Status& status) {
-                read_here(shard, wanted, status.ok() ? loads + 1 : SIZE_MAX, owed);
+                Partition* here = shard.partition(wanted.topic_id, wanted.partition);
+                if (here != nullptr && !status.ok()) here->on_read_failed(status);
+                read_here(shard, wanted, loads + 1, owed);
             });
         return read->missing.file->load_async(read->missing.offset, read->missing.size,
                                               std::move(loaded));
     }
     const Result<Buffer> batches = read.ok() ? read->records.flatten() : read.status();
-    if (!batches.ok()) partition->on_load_failed(batches.status());
+    if (!batches.ok()) partition->on_read_failed(batches.status());
     if (!batches.ok() || batches->empty()) return refuse();
     owed->reply.send(log_read_response(storage::kOffsetMax, batches->view()));
 }

@@ -189,7 +189,7 @@ bool DeadLetterWriter::copy_records(Partition& source, size_t bytes_max,
         share::append_part(part, reader_.records(), batch.position, batch.bytes);
         const Result<Buffer> stored = part.flatten();
         if (!stored.ok()) {
-            source.on_load_failed(stored.status());
+            source.on_read_failed(stored.status());
             return false;
         }
         copy_from_batch(*stored, records, bytes_max, bytes);

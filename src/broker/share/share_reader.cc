@@ -87,7 +87,7 @@ void ShareReader::read(Partition& partition) {
     if (result.is_remote()) return read_store(partition, std::move(result));
     const Status status = take(result);
     if (error_ != ErrorCode::None) pause();
-    if (!status.ok() && status.errc() != Errc::Corrupt) partition.on_load_failed(status);
+    if (!status.ok() && status.errc() != Errc::Corrupt) partition.on_read_failed(status);
 }
 
 void ShareReader::load(const Partition& partition, const storage::MissingBytes& missing) {
@@ -98,7 +98,7 @@ void ShareReader::load(const Partition& partition, const storage::MissingBytes& 
         if (!alive) return;
         resume();
         Partition* const hosted = shard_.partition(id, index);
-        if (!loaded.ok() && hosted != nullptr) hosted->on_load_failed(loaded);
+        if (!loaded.ok() && hosted != nullptr) hosted->on_read_failed(loaded);
     };
     missing.file->load_async(missing.offset, missing.size,
                              shard_.shards().await<Status>(std::move(done)));
