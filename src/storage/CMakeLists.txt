@@ -9,9 +9,9 @@ millrace_floor(storage
             log_read.cc log_store.cc log_truncate.cc meta_properties.cc metadata_snapshot.cc
             offset_index.cc offset_map.cc producer_snapshot.cc producer_state.cc segment.cc
             segment_age.cc segment_recovery.cc
-            segment_time.cc sync_state.cc time_index.cc txn_index.cc unwritten_batches.cc
+            segment_time.cc sync_state.cc time_index.cc txn_index.cc txn_index_check.cc unwritten_batches.cc
     SELDOM index_bytes.cc log_tier.cc
            journal_checkpoint.cc journal_files.cc journal_reader.cc journal_replay.cc log_seed.cc
-           load_checks.cc log_damage.cc log_markers.cc marker_values.cc offset_ranges.cc read_errors.cc segment_list.cc segment_rewrite.cc segment_scrub.cc set_aside.cc
+           load_checks.cc log_damage.cc log_markers.cc marker_values.cc offset_ranges.cc read_errors.cc segment_digests.cc segment_list.cc segment_rewrite.cc segment_scrub.cc set_aside.cc
            earlier_producers.cc retried_batch.cc tier_mark.cc topic_id_file.cc
     DEPS base env record)

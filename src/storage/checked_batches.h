@@ -3,9 +3,11 @@
 // The checksum does not cover a batch's base offset. A wrong one shows in the order of the batches.
 #pragma once
 
+#include <algorithm>
 #include <optional>
 
 #include "millrace/record/control_record.h"
+#include "millrace/record/legacy_message.h"
 #include "millrace/storage/leader_epochs.h"
 #include "millrace/storage/offset_ranges.h"
 #include "storage/batch_scanner.h"
@@ -70,6 +72,14 @@ std::optional<uint64_t> flipped_bit(uint32_t difference, uint64_t bytes);
 
 /// The marker in the scanner's current batch, if that ends a transaction.
 Result<std::optional<record::EndTxnMarker>> end_marker_of(BatchScanner& batch);
+
+/// Whether offsets are absent between `expected` and the batch, at or above `dense_from`. From
+/// there on, no compaction has removed any.
+inline bool leaves_hole(const record::BatchView& header, Offset expected, Offset dense_from) {
+    // The header of an old message has only its last offset.
+    return header.base_offset() > std::max(expected, dense_from) && !record::is_legacy(header);
+}
+inline constexpr const char* kHoleProblem = "offsets are missing, and the log was never compacted";
 
 /// Whether the leader epochs of the log say something else than the batch.
 bool contradicts(const LeaderEpochs& epochs, Offset base, LeaderEpoch epoch);

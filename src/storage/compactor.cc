@@ -135,6 +135,7 @@ Status LogCompaction::Inner::read_aborted() {
     for (const TxnFile& file : txn_files) {
         TxnIndex index(live_home, file.base);
         index.load(uint64_t{file.entries} * TxnIndex::kEntryBytes);
+        if (file.crc) index.vouch(*file.crc);
         MILLRACE_TRY_ASSIGN(const auto entries, index.entries());
         for (const AbortedEntry& entry : entries) {
             if (entry.first_offset < plan.first_uncleanable) aborted.push_back(entry);

@@ -52,6 +52,7 @@ struct LogCompaction::Inner {
     struct TxnFile {
         Offset base;
         uint32_t entries = 0;
+        std::optional<uint32_t> crc;
     };
     enum class Phase { Begin, Map, Clean, AwaitSwap, Done };
 

@@ -6,6 +6,8 @@
 #include "millrace/base/log.h"
 #include "millrace/storage/segment_age.h"
 #include "storage/compactor.h"
+#include "storage/segment_digests.h"
+#include "storage/txn_index_check.h"
 
 namespace millrace::storage {
 namespace {
@@ -35,7 +37,11 @@ Result<CleaningPlan> plan_cleaning(Log& log, std::optional<Offset> checkpoint, W
     facts.last_stable = std::min(s.stable_offset(), s.held_from);
     facts.recovery_point = s.sync.recovery_point();
     for (const auto& segment : s.segments) facts.segments.push_back(describe(*segment));
-    const FirstDirty dirty = first_dirty_offset(s.log_start, s.log_end, checkpoint);
+    FirstDirty dirty = first_dirty_offset(s.log_start, s.log_end, checkpoint);
+    // Too high a checkpoint would let a tombstone go before the values that it deletes.
+    if (const Offset confirmed = std::max(s.markers.cleaned_to(), s.log_start); s.heals && dirty.offset > confirmed) {
+        dirty = {confirmed, true};
+    }
     // Timestamps may cost a read each: only where a lag is asked for.
     const bool largest = s.config->min_compaction_lag_ms > 0;
     const bool first = s.config->max_compaction_lag_ms < LogConfig::kForever;
@@ -57,7 +63,13 @@ Result<CleaningPlan> plan_cleaning(Log& log, std::optional<Offset> checkpoint, W
         facts.last_stable = std::min(facts.last_stable, s.segments[i]->base());
         break;
     }
-    return decide_cleaning(facts, dirty, *s.config, now);
+    CleaningPlan plan = decide_cleaning(facts, dirty, *s.config, now);
+    if (!plan.worth_it(*s.config)) return plan;
+    const LookUp waits(s.home, nullptr);
+    const Status checked = s.settle_look_up(check_txn_indexes(s, 0, s.segments.size() - 1, false), nullptr);
+    if (checked.errc() == Errc::Busy) plan.dirty_bytes = 0;  // until a later round
+    if (checked.errc() != Errc::Busy) MILLRACE_TRY(checked);
+    return plan;
 }
 
 std::optional<Offset> take_lowest_truncation(Log& log) {
@@ -74,8 +86,10 @@ Result<std::unique_ptr<LogCompaction>> LogCompaction::create(env::FileSystem& fi
     auto inner = std::make_unique<Inner>(files, s, plan, memory, now);
     for (const auto& segment : s.segments) {
         if (segment->base() < plan.first_uncleanable) inner->sources.push_back(describe(*segment));
+        if (s.heals && !segment->txns().is_checked()) return Status(Errc::Busy, "a transaction index is not checked");
         if (segment->txns().count() > 0) {
-            inner->txn_files.push_back({segment->base(), segment->txns().count()});
+            inner->txn_files.push_back({segment->base(), segment->txns().count(),
+                                        segment->txns().is_checked() ? std::optional(segment->txns().crc()) : std::nullopt});
         }
     }
     MILLRACE_ASSERT(inner->sources.size() < s.segments.size(), "the active segment is left alone");
@@ -84,9 +98,7 @@ Result<std::unique_ptr<LogCompaction>> LogCompaction::create(env::FileSystem& fi
     MILLRACE_TRY_ASSIGN(const auto place, s.settle_look_up(dirty.find(plan.first_dirty), missing));
     inner->first_dirty_position = place ? place->position : dirty.size_bytes();
     inner->gaps_below = s.markers.gaps_below_for(plan.first_uncleanable, s.sync.recovery_point());
-    for (size_t i = 0; i + 1 < s.segments.size(); ++i) {
-        inner->sealed.push_back({s.segments[i]->base(), s.segments[i]->size_bytes(), s.end_of_segment(i)});
-    }
+    inner->sealed = sealed_segments(s);
     inner->refresh_last_records(s);
     return std::unique_ptr<LogCompaction>(new LogCompaction(std::move(inner)));
 }
@@ -140,7 +152,10 @@ Status LogCompaction::Inner::swap() {
     ++group;
     refresh_last_records(log);
     phase = group == groups.size() ? Phase::Done : Phase::Clean;
-    return {};
+    if (!gaps_below) log.markers.on_cleaned_unlisted();
+    if (phase == Phase::Done) log.markers.on_cleaned(end_offset);
+    const Status stored = store_digests(log);
+    return stored.ok() ? stored : log.fail(stored);
 }
 
 Status LogCompaction::Inner::swap_files(Log::State& log, size_t at) {
@@ -172,6 +187,7 @@ Status LogCompaction::Inner::swap_files(Log::State& log, size_t at) {
     };
     MILLRACE_TRY_ASSIGN(const bool good, log.segments.replace(log, {at, count, cleaned->size_bytes(), true, now}, rename));
     if (!good) return {Errc::Corrupt, log.segments[at]->log_path() + ": the new indexes cannot be read"};
+    log.segments[at]->txns().vouch(cleaned->txns().crc());
     // Snapshots live as long as the segment that starts with them.
     MILLRACE_TRY(log.remove_snapshots_if([&](Offset snapshot) {
         return snapshot != base &&

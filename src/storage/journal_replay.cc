@@ -151,7 +151,8 @@ class Replayer {
         MILLRACE_TRY(contents.status());
         if (contents->head && contents->head->directory_id != directory_id) {
             return refusal("it belongs to the log directory with the id " +
-                           contents->head->directory_id.to_string());
+                           contents->head->directory_id.to_string() +
+                           ", and meta.properties has the id " + directory_id.to_string());
         }
         journals_.push_back({path, std::move(file), *std::move(contents)});
         return {};

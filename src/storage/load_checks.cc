@@ -6,6 +6,8 @@
 #include "millrace/base/log.h"
 #include "storage/checked_batches.h"
 #include "storage/read_errors.h"
+#include "storage/segment_digests.h"
+#include "storage/txn_index_check.h"
 
 namespace millrace::storage {
 namespace {
@@ -13,12 +15,14 @@ constexpr LogChannel kLoadLog{"storage"};
 }  // namespace
 
 Status LoadChecks::begin(Log::State& log, Offset durable_below,
-                         const std::optional<GapsBelow>& gaps) {
+                         const std::optional<GapsBelow>& gaps,
+                         const std::optional<SegmentDigests>& digests) {
     log_ = &log;
     if (!input_.heals) return {};
     log.heals = true;
     stored_epochs_ = log.epochs;
     gaps_ = gaps;
+    digests_ = digests;
     recovery_point_ = std::max(log.sync.recovery_point(), durable_below);
     // With flush.messages=1 a replica acknowledges only what it has synced.
     if (log.config->flush_messages == 1 && !log.sync.is_point_lowered()) {
@@ -28,7 +32,10 @@ Status LoadChecks::begin(Log::State& log, Offset durable_below,
                std::max(input_.high_watermark, Offset(0)), input_.leader_epoch};
     for (const auto& segment : log.segments)
         segment->unchecked = {0, segment->size_bytes()};
-    MILLRACE_TRY(log.markers.load_damage(log.home));
+    MILLRACE_TRY_ASSIGN(const bool is_whole,
+                        log.markers.load_damage(log.home, digests && digests->is_damaged));
+    // An earlier attempt may have replaced the file.
+    damage_is_whole_ = damage_is_whole_ && is_whole;
     return check_start();
 }
 
@@ -38,6 +45,34 @@ Offset LoadChecks::log_start() const {
                                       : input_.log_start;
 }
 
+/// Records are deleted only on the word of two files. Any one of the three may be damaged or old.
+Offset LoadChecks::marked_start() const {
+    const auto& mark = log_->markers.start();
+    if (!input_.heals || !mark) return Offset(0);
+    if (mark->log_start <= log_->log_end &&
+        log_->epochs.epoch_at(mark->log_start - 1) == mark->epoch)
+        return mark->log_start;
+    const Offset by_epochs = stored_epochs_.earliest().value_or(EpochEntry{{}, Offset(0)}).start_offset;
+    return std::min(mark->log_start, std::max(input_.log_start, by_epochs));
+}
+
+Status LoadChecks::check_lone_start(bool epochs_began_later) {
+    Log::State& s = *log_;
+    if (!input_.heals) return {};
+    const auto& mark = s.markers.start();
+    const bool is_marked = mark && mark->log_start == s.log_start;
+    const bool needs_mark = mark || s.config->tiered || s.log_start > s.segments.front()->base();
+    if (needs_mark && !is_marked) MILLRACE_TRY(s.mark_start(s.log_start));
+    // After a crash the replica is not eligible anyway, and the files may differ without damage.
+    if (!input_.clean || !input_.replicated) return {};
+    if (input_.log_start <= s.log_start && (!epochs_began_later || is_marked)) return {};
+    log_error(kLoadLog, "{}: one file has a later log start offset than {}; the leader decides",
+              input_.directory, s.log_start.value);
+    LogDamage damage = s.known_damage();
+    damage.lost_end = true;
+    return s.store_damage(std::move(damage));
+}
+
 /// The leader epochs give up a segment's offsets before retention deletes it.
 Status LoadChecks::check_start() {
     const auto first = stored_epochs_.earliest();
@@ -45,7 +80,8 @@ Status LoadChecks::check_start() {
     if (!first || !input_.replicated || (tiered && !log_->markers.tier())) return {};
     // Also if tiering was switched off while the broker was down.
     const Offset uploaded_end = log_->markers.tier() ? log_->markers.tier()->first_segment : Offset(0);
-    const OffsetRange lost{std::max({first->start_offset, input_.log_start, uploaded_end}),
+    const Offset marked = log_->markers.start() ? log_->markers.start()->log_start : Offset(0);
+    const OffsetRange lost{std::max({first->start_offset, input_.log_start, uploaded_end, marked}),
                            log_->segments.front()->base()};
     if (lost.empty()) return {};
     MILLRACE_TRY(note_missing(lost, !tiered));
@@ -138,8 +174,10 @@ Status LoadChecks::check_gap(size_t index, Offset end) {
         return {};
     const bool is_certain = gaps_ && end >= gaps_->offset;
     const CleanedSegment before{s.segments[index]->base(), s.segments[index]->size_bytes(), gap.end};
-    if (gaps_ ? gaps_->explains(before, end) : input_.cleaned_to || s.config->cleanup_compact)
-        return {};
+    const bool is_cleaners =
+        gaps_ ? gaps_->explains(before, end) : input_.cleaned_to || s.config->cleanup_compact;
+    const bool is_listed = gaps_ && !gaps_->segments.empty();
+    if (is_cleaners && (is_listed || !digests_ || digests_->had_gap_after(before))) return {};
     // The last batch may only have a wrong offset.
     if (const Status status = s.check_batches(index, end, UINT64_MAX); !status.ok()) {
         MILLRACE_TRY(status.errc() == Errc::Corrupt ? mend(index, status.message()) : status);
@@ -149,13 +187,17 @@ Status LoadChecks::check_gap(size_t index, Offset end) {
 
 /// They alone say where the log ends, and in which epoch.
 Status LoadChecks::check_last_batches() {
-    Segment& segment = log_->active();
-    if (segment.size_bytes() == 0) return {};
+    size_t index = log_->segments.size() - 1;
+    while (index > 0 && log_->segments[index]->size_bytes() == 0)
+        --index;
+    Segment& segment = *log_->segments[index];
+    const bool is_active = index + 1 == log_->segments.size();
+    if (segment.size_bytes() == 0 || (!is_active && log_->known_damage().impairs())) return {};
     MILLRACE_TRY_ASSIGN(OffsetIndexEntry entry, segment.offsets().last());
     CheckedBatches::Options options;
     // No other replica may have an uncommitted batch. Found later, it would stay missing.
-    options.checksums =
-        log_->log_end != input_.recovery_point || input_.high_watermark < log_->log_end;
+    options.checksums = is_active && (log_->log_end != input_.recovery_point ||
+                                      input_.high_watermark < log_->log_end);
     options.offsets = {segment.base(), options.checksums ? kOffsetMax : log_->log_end};
     if (options.checksums && entry.position > 0) {
         MILLRACE_TRY_ASSIGN(entry, segment.offsets().lookup(entry.offset - 1));
@@ -166,7 +208,6 @@ Status LoadChecks::check_last_batches() {
     options.chunk_bytes = BatchScanner::kLookupChunkBytes;
     MILLRACE_TRY_ASSIGN(const auto file, segment.log_file());
     CheckedBatches walk(*file, options);
-    const size_t index = log_->segments.size() - 1;
     while (true) {
         MILLRACE_TRY_ASSIGN(const bool more, walk.next());
         if (!more) return walk.problem() == nullptr ? Status{} : mend(index, walk.problem());
@@ -207,6 +248,67 @@ Status LoadChecks::finish() {
             if (!place.ok() || (*place && (*place)->base_offset < range.end))
                 s.suspect(i, "it has offsets that were missing");
         }
+    }
+    return {};
+}
+
+/// The file of damaged offsets may have lost lines, so the batches have to show the gaps.
+Status LoadChecks::find_forgotten_damage() {
+    Log::State& s = *log_;
+    if (s.log_end == s.local_start) return {};
+    bool may_have_gaps = false;
+    for (size_t i = 0; i < s.segments.size(); ++i) {
+        const Offset base = s.segments[i]->base();
+        may_have_gaps = may_have_gaps || s.dense_from(i) > std::max(base, s.local_start);
+        const Status checked = s.check_batches(i, base, UINT64_MAX);
+        if (checked.errc() != Errc::Corrupt) MILLRACE_TRY(checked);
+        if (!checked.ok()) s.suspect(i, checked.message());
+    }
+    const LogDamage& damage = s.known_damage();
+    // The last snapshot may lack the producers of the missing batches.
+    Offset first = damage.missing.next(Offset(0)).value_or(OffsetRange{kOffsetMax}).begin;
+    if (!damage.suspects.empty()) first = std::min(first, *damage.suspects.begin());
+    if (first != kOffsetMax)
+        MILLRACE_TRY(s.replay_later(s.segments[s.segment_index(first)]->base()));
+    if (!may_have_gaps || !input_.replicated) return {};
+    OffsetRanges all;
+    all.add({s.segments.front()->base(), s.log_end});
+    return doubt_log(s.known_damage().missing.empty() ? all : OffsetRanges());
+}
+
+/// A value and its tombstone must come from one replica, so the whole log is copied again.
+Status LoadChecks::doubt_log(const OffsetRanges& outdated) {
+    LogDamage damage = log_->known_damage();
+    damage.doubted.add({log_->segments.front()->base(), log_->log_end});
+    for (const OffsetRange& range : outdated.all())
+        damage.outdated.add(range);
+    return log_->store_damage(std::move(damage));
+}
+
+Status LoadChecks::check_witnesses(std::vector<Offset> rebuilt) {
+    Log::State& s = *log_;
+    if (!input_.heals) return {};
+    MILLRACE_TRY_ASSIGN(const DigestFindings found, compare_with_digests(s, digests_, gaps_));
+    if (!found.outdated.empty() && !s.known_damage().missing.empty()) {
+        // The repair has changed them. They stay readable, because another replica may need them.
+        MILLRACE_TRY(doubt_log({}));
+    } else if (!found.outdated.empty()) {
+        log_error(kLoadLog,
+                  "{}: the segments of offsets {} are not those that the cleaner has left; {}",
+                  input_.directory, found.outdated.to_string(),
+                  input_.replicated ? "the log is copied again from another replica"
+                                    : "deleted keys may be back");
+        MILLRACE_TRY(doubt_log(found.outdated));
+    }
+    if (!damage_is_whole_) MILLRACE_TRY(find_forgotten_damage());
+    if (!s.met_transactions) return {};
+    // Now, because Apache Kafka would believe a transaction index beside whole offset indexes.
+    rebuilt.insert(rebuilt.end(), found.wrong_indexes.begin(), found.wrong_indexes.end());
+    std::ranges::sort(rebuilt);
+    for (const Offset base : rebuilt) {
+        const size_t index = s.segment_index(base);
+        if (Status checked = check_txn_indexes(s, index, index, true); checked.errc() != Errc::Busy)
+            MILLRACE_TRY(checked);
     }
     return {};
 }

@@ -17,7 +17,8 @@ class LoadChecks {
     explicit LoadChecks(const LogLoadJob::Input& input) : input_(input) {}
 
     /// Begins an attempt, when the segments are listed and the small files are read.
-    Status begin(Log::State& log, Offset durable_below, const std::optional<GapsBelow>& gaps);
+    Status begin(Log::State& log, Offset durable_below, const std::optional<GapsBelow>& gaps,
+                 const std::optional<SegmentDigests>& digests);
     /// Whether the attempt failed only because files were changed, and another one is to follow.
     bool wants_another_attempt() {
         log_ = nullptr;
@@ -40,12 +41,19 @@ class LoadChecks {
     Status check_end();
     /// The checkpoint's, as far as the leader epochs confirm it.
     Offset log_start() const;
-    /// When the log start is known.
+    /// The start mark's, as far as another file confirms it.
+    Offset marked_start() const;
+    /// When the log start is known. `epochs_began_later`: than the batches that it has now.
+    Status check_lone_start(bool epochs_began_later);
     Status finish();
+    /// Last: compares the segments with their digests. `rebuilt`: bases of those with new indexes.
+    Status check_witnesses(std::vector<Offset> rebuilt);
 
   private:
     Status check_start();
     Status check_last_batches();
+    Status find_forgotten_damage();
+    Status doubt_log(const OffsetRanges& outdated);
     Status note_missing(OffsetRange range, bool presumed);
 
     const LogLoadJob::Input& input_;
@@ -54,6 +62,8 @@ class LoadChecks {
     Offset recovery_point_;
     LeaderEpochs stored_epochs_;
     std::optional<GapsBelow> gaps_;
+    std::optional<SegmentDigests> digests_;
+    bool damage_is_whole_ = true;
     std::set<Offset> mended_;
     std::set<std::string> removed_;
     bool again_ = false;

@@ -10,6 +10,7 @@
 #include "millrace/storage/topic_id_file.h"
 #include "storage/checkpoint_file.h"
 #include "storage/log_state.h"
+#include "storage/txn_index_check.h"
 
 namespace millrace::storage {
 namespace {

@@ -14,6 +14,7 @@
 #include "storage/log_state.h"
 #include "storage/retried_batch.h"
 #include "storage/producer_snapshot.h"
+#include "storage/segment_digests.h"
 
 namespace millrace::storage {
 namespace {
@@ -130,6 +131,7 @@ Status Log::State::finish_batch(const record::BatchView& batch, uint64_t positio
     MILLRACE_TRY(active().note_batch(batch, position, *config));
     if (change != nullptr) {
         producers->apply(*change);
+        met_transactions = met_transactions || change->is_transactional;
         if (change->completes && change->completes->aborted) {
             const CompletedTransaction& done = *change->completes;
             if (!active().txns().exists()) sync.on_name_changed();
@@ -353,6 +355,7 @@ Status Log::State::roll_to(Offset base, WallMs now) {
     log_end = std::max(log_end, base);
     producers_end = base;
     MILLRACE_TRY(take_snapshot());
+    MILLRACE_TRY(store_digests(*this));
     flush_in_background();
     note_tier_change();
     return {};

@@ -14,11 +14,13 @@
 #include "storage/index_trust.h"
 #include "storage/log_state.h"
 #include "storage/read_errors.h"
+#include "storage/segment_digests.h"
 
 namespace millrace::storage {
 namespace {
 
 constexpr LogChannel kDamageLog{"storage"};
+constexpr OffsetRange kNoRange{kOffsetMax, kOffsetMax};
 constexpr std::string_view kDamageVersion = "1\n";
 
 struct NamedRanges {
@@ -35,7 +37,7 @@ bool has_transactions(const Log::State& log) {
     const auto ended_one = [](const auto& producer) {
         return producer.second.coordinator_epoch >= 0;
     };
-    return std::ranges::any_of(log.segments, indexed) ||
+    return log.met_transactions || std::ranges::any_of(log.segments, indexed) ||
            (log.producers && std::ranges::any_of(log.producers->producers(), ended_one));
 }
 
@@ -136,9 +138,22 @@ uint64_t Log::State::written_bytes(size_t index) const {
     return deferred ? home.unwritten.begin().position : segments[index]->size_bytes();
 }
 
+Offset Log::State::dense_from(size_t index) const {
+    const OffsetRange offsets{segments[index]->base(), end_of_segment(index)};
+    if (config->cleanup_compact || markers.may_have_gaps() ||
+        known_damage().missing.overlaps(offsets))
+        return kOffsetMax;
+    return std::max(local_start, markers.gaps_below().value_or(Offset(0)));
+}
+
 Status Log::State::store_damage(LogDamage next) {
+    next.outdated.remove({Offset(0), next.doubted.next(Offset(0)).value_or(kNoRange).begin});
     if (next == known_damage()) return {};
+    // First, or after a crash the repaired segments would pass for older copies.
+    if (known_damage().needs_repair() && !next.needs_repair())
+        MILLRACE_TRY(markers.list_cleaned(home, sealed_segments(*this)));
     MILLRACE_TRY(markers.store_damage(home, std::move(next), log_end == Offset(0)));
+    MILLRACE_TRY(store_digests(*this));
     if (damage_listener) damage_listener();
     return {};
 }
@@ -176,7 +191,13 @@ bool Log::State::blame(const Status& damage) {
     if (!heals || !file) return false;
     const size_t index = segment_index(file->base);
     if (segments[index]->base() != file->base) return true;  // it has been deleted since
-    suspect(index, damage.message());
+    if (file->file != SegmentFile::TxnIndex) {
+        suspect(index, damage.message());
+        return true;
+    }
+    log_error(kDamageLog, "{}; the index is derived from the batches again", damage.message());
+    segments[index]->txns().distrust();
+    if (is_unreadable(damage) && keeper != nullptr) keeper->on_unreadable(damage.message());
     return true;
 }
 
@@ -196,7 +217,9 @@ Offset Log::State::readable_end(const ReadInput& input) const {
     const bool unsure = input.aborted_transactions &&
                         (hole || markers.damage()->unreplayed.next(input.start_offset)) &&
                         (lacks_producers() || has_transactions(*this));
-    return unsure ? input.start_offset : hole ? hole->begin : kOffsetMax;
+    const auto outdated = markers.damage()->outdated.next(input.start_offset);
+    return unsure ? input.start_offset
+                  : std::min(hole.value_or(kNoRange).begin, outdated.value_or(kNoRange).begin);
 }
 
 Status Log::State::check_batches(size_t index, Offset from, uint64_t stop) {
@@ -222,12 +245,16 @@ Status Log::State::check_batches(size_t index, Offset from, uint64_t stop) {
     const char* problem = nullptr;
     uint64_t checked_from =
         options.from == 0 ? 0 : UINT64_MAX;  // nothing confirms the first batch's offset
+    const Offset dense = dense_from(index);
     while (problem == nullptr) {
+        const Offset expected = checked_from == UINT64_MAX ? kOffsetMax : walk.next_offset();
         MILLRACE_TRY_ASSIGN(const bool more, walk.next());
         problem = walk.problem();
         if (!more) break;
         checked_from = std::min(checked_from, walk.position());
         const record::BatchView header = walk.batch().header();
+        met_transactions = met_transactions || header.is_transactional();
+        if (leaves_hole(header, expected, dense)) problem = kHoleProblem;
         if (!segment.has_odd_epochs &&
             contradicts(epochs, header.base_offset(), header.leader_epoch())) {
             problem = "the batch's leader epoch differs from that in leader-epoch-checkpoint";
@@ -276,6 +303,8 @@ Status Log::State::replay_checked(size_t index, Offset end, bool indexes) {
 }
 
 const LogDamage& damage_of(const Log& log) { return log.state().known_damage(); }
+
+bool needs_new_copy(const Log& log) { return log.state().lacks_remote_state; }
 
 void watch_for_damage(Log& log, MoveFunction<void()> listener) {
     log.state().heals = true;
@@ -346,8 +375,24 @@ void sync_leader_epochs(Log& log, MoveFunction<void(Status)> done) {
 }
 
 Status Log::State::note_epoch_after_gap(LeaderEpoch epoch, Offset base) {
-    if (epoch == kNoLeaderEpoch || (epochs.latest() && epochs.latest()->epoch == epoch)) return {};
-    return markers.doubt_epochs_to(home, base);
+    const bool is_known = epoch == kNoLeaderEpoch || (epochs.latest() && epochs.latest()->epoch == epoch);
+    // The file also says that the log has gaps, which this replica's cleaner has not made.
+    if (is_known && (epoch == kNoLeaderEpoch || markers.was_copied_with_gaps())) return {};
+    sync.on_name_changed();
+    return markers.doubt_epochs_to(home, is_known ? markers.epochs_unsure_to() : base);
+}
+
+Result<bool> confirm_epoch_end(Log& log, Offset end) {
+    Log::State& s = log.state();
+    // The last batch was checked at the start, or written since.
+    if (!s.heals || end <= s.local_start || end >= s.written_end()) return true;
+    for (const Offset offset : {end - 1, end}) {
+        const UncheckedBytes& unchecked = s.segments[s.segment_index(offset)]->unchecked;
+        if (unchecked.from >= unchecked.to) continue;
+        MILLRACE_TRY_ASSIGN(const ReadOutcome read, log.read({offset, 1, s.log_end, true}));
+        if (read.error == ErrorCode::CorruptMessage) return false;
+    }
+    return true;
 }
 
 Result<Offset> certain_epoch_end(Log& log, Offset offset) {

@@ -9,6 +9,7 @@
 #include "storage/file_names.h"
 #include "storage/journal_writer.h"
 #include "storage/log_state.h"
+#include "storage/segment_digests.h"
 
 namespace millrace::storage {
 
@@ -69,6 +70,7 @@ Result<FlushWork> Log::State::plan_flush(bool closing) {
     }
     if (due.epochs) work.paths.push_back(join_path(home.directory, kLeaderEpochFile));
     if (due.topic_id) work.paths.push_back(join_path(home.directory, kPartitionMetadataFile));
+    if (due.digests) work.paths.push_back(join_path(home.directory, marker_name(Marker::Digests)));
     if (due.directory) work.directories.push_back(home.directory);
     if (due.folder_name) {
         work.directories.push_back(home.directory.substr(0, home.directory.rfind('/')));
@@ -179,6 +181,7 @@ Result<std::optional<FlushWork>> Log::State::begin_close(WallMs now) {
     if (damaged) return std::optional<FlushWork>{};
     MILLRACE_TRY(write_or_drop(now));
     check_invariants();
+    MILLRACE_TRY(store_digests(*this));
     last_flush = now;
     const bool never_used = sync.due().folder_name && log_end == Offset(0);
     // Where none of the snapshots could be read, a clean start would take the log for one from before

@@ -12,6 +12,7 @@
 #include "storage/checkpoint_file.h"
 #include "storage/load_checks.h"
 #include "storage/read_errors.h"
+#include "storage/segment_digests.h"
 #include "storage/segment_recovery.h"
 
 namespace millrace::storage {
@@ -57,9 +58,12 @@ class LogLoader {
         MILLRACE_TRY(open_segments());
         MILLRACE_TRY(load_epochs());
         MILLRACE_TRY(read_recovery_point());
+        MILLRACE_TRY(extend_epochs());
         MILLRACE_TRY(read_gaps_below());
         judge_synced();
-        MILLRACE_TRY(checks_.begin(s, durable_below_, gaps_));
+        MILLRACE_TRY(read_digests());
+        MILLRACE_TRY(checks_.begin(s, durable_below_, gaps_, digests_));
+        MILLRACE_TRY(confirm_first_snapshot());
         MILLRACE_TRY(repair_indexes());
         MILLRACE_TRY(input_.clean ? find_end() : recover());
         MILLRACE_TRY(checks_.check_end());
@@ -68,7 +72,8 @@ class LogLoader {
         MILLRACE_TRY(s.mark_tier(s.first_base()));
         MILLRACE_TRY(settle_snapshots());
         MILLRACE_TRY(settle_gaps());
-        if (found_.has(Marker::UnsureEpochs)) MILLRACE_TRY(s.markers.load_unsure_epochs(s.home, s.log_end));
+        s.markers.on_end_known(s.log_end);
+        MILLRACE_TRY(checks_.check_witnesses(rebuilt_));
         MILLRACE_TRY(load_producers());
         MILLRACE_TRY(read_times());
         s.update_high_watermark(std::max(input_.high_watermark, s.local_start));
@@ -77,6 +82,7 @@ class LogLoader {
             s.segments[i]->synced = s.segments[i + 1]->base() <= s.sync.recovery_point();
         }
         doubt_names();
+        MILLRACE_TRY(store_digests(s, true));
         MILLRACE_TRY(sync_recovered());
         s.check_invariants();
         return {};
@@ -88,8 +94,7 @@ class LogLoader {
     /// next flush syncs it. An empty log is closed without syncing its folder (begin_close).
     void doubt_names() {
         Log::State& s = *state_;
-        const bool is_doubted = !input_.clean || s.log_end == Offset(0);
-        is_doubted ? s.sync.on_folder_doubted() : s.sync.on_folder_synced_before_load();
+        if (!input_.clean || s.log_end == Offset(0)) s.sync.on_folder_doubted();
     }
     /// The first append needs them; there its shard would wait for the device.
     Status read_times() {
@@ -121,6 +126,11 @@ class LogLoader {
     static Result<std::optional<EpochEntry>> first_epoch(Segment& segment);
     Status read_epochs_below(Offset end);
     Result<bool> restore_early_epochs();
+    Status write_restored_epochs();
+    Status extend_epochs();
+    Status lose_remote_state(const char* what);
+    Status confirm_first_snapshot();
+    Status read_digests();
     Status read_recovery_point();
     Status read_gaps_below();
     void judge_synced();
@@ -150,6 +160,9 @@ class LogLoader {
     bool epochs_rebuilt_ = false;
     FoundMarkers found_;
     std::optional<GapsBelow> gaps_;
+    std::optional<SegmentDigests> digests_;
+    std::vector<Offset> rebuilt_;  // segments whose offset or time index was wrong
+    bool epochs_confirmed_ = false;  // by the tier mark
     LeaderEpochs earlier_epochs_;  // of Marker::RemoteEpochs
 };
 
@@ -300,7 +313,7 @@ Status LogLoader::open_segments() {
 Status LogLoader::load_epochs() {
     MILLRACE_TRY_ASSIGN(auto text, read_replaceable_file(files_, join_path(input_.directory, kLeaderEpochFile)));
     state_->markers.adopt(found_);
-    const std::optional<TierMark> mark = found_.tier();
+    const std::optional<TierMark> mark = state_->markers.tier();
     if (text && mark && mark->correct(*text)) {
         log_error(kChannel, "{}: correcting a flipped bit in leader-epoch-checkpoint", input_.directory);
         MILLRACE_TRY(replace_file(files_, input_.directory, kLeaderEpochFile, ByteView(*text), Durability::Synced));
@@ -314,7 +327,8 @@ Status LogLoader::load_epochs() {
             state_->epochs = std::move(epochs).value();
             // An older release has changed the log, or a crash came before the mark followed.
             const bool is_stale = mark && mark->epochs_crc != crc32c(ByteView(*text));
-            return is_stale ? state_->mark_tier(state_->first_base(), &*text) : Status{};
+            epochs_confirmed_ = mark && !is_stale;
+            return is_stale && !input_.heals ? state_->mark_tier(state_->first_base(), &*text) : Status{};
         }
     }
     MILLRACE_TRY_ASSIGN(const bool has_remote, load_remote_epochs());
@@ -323,13 +337,75 @@ Status LogLoader::load_epochs() {
     const bool starts_remotely = mark ? mark->log_start < std::min(mark->first_segment, state_->log_start)
                                       : input_.clean && input_.log_start < state_->log_start;
     if (input_.config->tiered && !has_remote && starts_remotely) {
-        return corrupt(*state_->segments.front(), 0, "the leader epochs of the remote segments before it are lost");
+        return lose_remote_state("leader epochs");
     }
     log_warn(kChannel, "{}: leader-epoch-checkpoint is {}; rebuilding it from the log",
              input_.directory, text ? "unreadable" : "missing");
     epochs_rebuilt_ = true;
     MILLRACE_TRY(read_epochs_below(Offset(std::numeric_limits<int64_t>::max())));
-    return state_->write_epochs();
+    return write_restored_epochs();
+}
+
+/// The tier mark keeps its first segment, which may be lost too.
+Status LogLoader::write_restored_epochs() {
+    const std::optional<TierMark> mark = state_->markers.tier();
+    MILLRACE_TRY(state_->write_epochs());
+    return mark ? state_->mark_tier(std::min(mark->first_segment, *state_->first_base())) : Status{};
+}
+
+Status LogLoader::lose_remote_state(const char* what) {
+    report_.lacks_remote_state = true;
+    return corrupt(*state_->segments.front(), 0, fmt::format("the {} of the remote segments before it are lost", what));
+}
+
+/// A file from an earlier time lacks the later epochs. The checks of the log's end see only the last segment.
+Status LogLoader::extend_epochs() {
+    Log::State& s = *state_;
+    if (!input_.heals || epochs_rebuilt_ || epochs_confirmed_ || !s.epochs.latest()) return {};
+    const EpochEntry stored = *s.epochs.latest();
+    const Offset first_base = s.segments.front()->base();
+    if (input_.config->tiered && stored.start_offset < first_base) {
+        MILLRACE_TRY_ASSIGN(const auto remote, LogMarkers::read_remote_epochs(s.home));
+        MILLRACE_TRY_ASSIGN(const auto local, first_epoch(*s.segments.front()));
+        if (!remote && s.markers.tier() && local && local->epoch > stored.epoch && local->epoch <= input_.leader_epoch) {
+            return lose_remote_state("leader epochs");
+        }
+        for (const EpochEntry& entry : remote ? remote->entries() : std::vector<EpochEntry>()) {
+            if (entry.epoch > stored.epoch && entry.start_offset < first_base) s.epochs.assign(entry.epoch, entry.start_offset);
+        }
+    }
+    size_t last = input_.clean ? s.segments.size() - 1 : s.segment_index(s.sync.recovery_point());
+    while (last > 0 && s.segments[last]->size_bytes() == 0) --last;
+    if (last > 0) {
+        MILLRACE_TRY_ASSIGN(const auto first, first_epoch(*s.segments[last]));
+        if (first && first->epoch > s.epochs.latest()->epoch) MILLRACE_TRY(read_epochs_below(s.segments[last]->base()));
+    }
+    if (s.epochs.latest() != stored) {
+        log_error(kChannel, "{}: leader-epoch-checkpoint is older than the log; adding the later epochs", input_.directory);
+        return write_restored_epochs();
+    }
+    if (!s.markers.tier()) return {};
+    const std::string text = s.epochs.to_text();
+    return s.mark_tier(s.first_base(), &text);
+}
+
+Status LogLoader::confirm_first_snapshot() {
+    Log::State& s = *state_;
+    const auto oldest = s.epochs.earliest();
+    if (!input_.heals || !input_.config->tiered || !oldest || oldest->start_offset >= s.segments.front()->base()) return {};
+    s.met_transactions = digests_ && digests_->has_transactions;
+    MILLRACE_TRY_ASSIGN(const bool confirmed, s.confirm_first_snapshot(found_.has(Marker::RemoteProducers)));
+    if (confirmed) return {};
+    if (input_.replicated) return lose_remote_state("open transactions");
+    log_error(kChannel, "{}: the snapshot at its first segment is lost; a transaction that was open there is forgotten",
+              input_.directory);
+    return {};
+}
+
+Status LogLoader::read_digests() {
+    if (!input_.heals || !found_.has(Marker::Digests)) return {};
+    MILLRACE_TRY_ASSIGN(digests_, state_->markers.load_digests(state_->home));
+    return {};
 }
 
 /// The epochs below a tiered log's first segment. False: there are none.
@@ -434,8 +510,11 @@ Status LogLoader::read_recovery_point() {
 }
 
 Status LogLoader::read_gaps_below() {
-    if (!found_.has(Marker::GapsBelow)) return {};
-    MILLRACE_TRY_ASSIGN(gaps_, state_->markers.load_gaps(state_->home));
+    if (found_.has(Marker::GapsBelow)) {
+        MILLRACE_TRY_ASSIGN(gaps_, state_->markers.load_gaps(state_->home));
+    }
+    if (input_.cleaned_to && (!gaps_ || gaps_->offset == Offset(0))) state_->markers.on_cleaned_unlisted();
+    if (found_.has(Marker::UnsureEpochs)) MILLRACE_TRY(state_->markers.load_unsure_epochs(state_->home));
     // All below was synced before the cleaner came, whatever the checkpoint still says.
     if (gaps_) durable_below_ = std::max(durable_below_, gaps_->offset);
     return {};
@@ -476,6 +555,7 @@ Status LogLoader::repair(Segment& segment) {
     Log::State& s = *state_;
     log_warn(kChannel, "{}: rebuilding indexes", segment.log_path());
     ++report_.rebuilt_indexes;
+    rebuilt_.push_back(segment.base());
     const bool with_txns = !segment.txn_index_good();
     if (with_txns) {
         MILLRACE_TRY(s.rebuild_producers(segment.base(), input_.now,
@@ -608,6 +688,7 @@ Status LogLoader::settle_start() {
     // The epochs follow a tiered log's start at once, its checkpoint later.
     if (const auto oldest = s.epochs.earliest(); oldest && s.config->tiered) first = std::min(first, oldest->start_offset);
     s.log_start = std::max(first, epochs_rebuilt_ ? input_.log_start : checks_.log_start());
+    s.log_start = std::max(s.log_start, checks_.marked_start());
     if (s.log_end < s.log_start) {
         log_warn(kChannel,
                  "{}: log end offset {} is below log start offset {}; starting with an empty log", input_.directory,
@@ -621,6 +702,7 @@ Status LogLoader::settle_start() {
     s.note_starts();
     const bool from_end = s.epochs.truncate_from_end(s.log_end);
     MILLRACE_TRY_ASSIGN(const bool restored, restore_early_epochs());
+    MILLRACE_TRY(checks_.check_lone_start(restored));
     const bool from_start = s.epochs.truncate_from_start(s.log_start);
     s.epochs.forget_deleted();  // the file may be older than a delete_all_records
     return from_end || restored || from_start ? s.write_epochs() : Status{};
@@ -650,7 +732,7 @@ Status LogLoader::load_producers() {
         s.producers_end = s.log_end;
         return {};
     }
-    if (s.snapshots.empty() && input_.clean && s.segments.size() > 1) {
+    if (s.snapshots.empty() && input_.clean && s.segments.size() > 1 && !input_.heals) {
         // Written before snapshots existed, or they were removed: Kafka starts without producers.
         s.producers_end = s.log_end;
         return {};

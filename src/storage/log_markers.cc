@@ -4,9 +4,9 @@
 #include <algorithm>
 #include <array>
 
+#include "millrace/base/crc32c.h"
 #include "millrace/base/log.h"
 #include "storage/checkpoint_file.h"
-#include "storage/marker_values.h"
 
 namespace millrace::storage {
 namespace {
@@ -21,7 +21,7 @@ struct MarkerRow {
 
 /// In the order of Marker. Kafka removes the files that end in `.deleted` as it loads a log, so
 /// these exist only while Kafka has not had the directory.
-constexpr std::array<MarkerRow, 6> kMarkers{{
+constexpr std::array<MarkerRow, 9> kMarkers{{
     {"recovery-point-lowered", Durability::Synced, "the log is checked from its start"},
     {"gaps-below.deleted", Durability::Synced,
      "assuming that all offset gaps between segments result from compaction"},
@@ -29,7 +29,12 @@ constexpr std::array<MarkerRow, 6> kMarkers{{
      "only leader-epoch-checkpoint has the epochs of the remote segments"},
     {"epochs-unsure-to", Durability::Buffered, "any leader epoch may have begun in a gap"},
     {"damaged-offsets", Durability::Synced, "the log is copied again from another replica"},
+    {"segment-digests.deleted", Durability::Buffered,
+     "transaction indexes are derived from the batches, and the log is cleaned from its start"},
+    {"remote-producers.deleted", Durability::Buffered,
+     "only the first segment's snapshot has the producers of the remote segments"},
     {"tier-mark-v1.", Durability::Buffered, ""},
+    {"log-start-v1.", Durability::Buffered, ""},
 }};
 constexpr std::string_view kNextGapsBelowFile = "gaps-below.next.deleted";
 
@@ -44,6 +49,7 @@ struct Stored {
     std::optional<Value> value{};
     bool exists = false;
     bool is_empty = false;
+    uint32_t crc = 0;
 };
 
 template <class Value>
@@ -57,7 +63,7 @@ Result<Stored<Value>> read_marker(const FileHome& home, Marker marker) {
     const std::string path = marker_path(home, marker);
     MILLRACE_TRY_ASSIGN(const auto text, read_replaceable_file(*home.files, path));
     if (!text) return Stored<Value>{};
-    Stored<Value> stored{value_of<Value>(*text), true, text->empty()};
+    Stored<Value> stored{value_of<Value>(*text), true, text->empty(), crc32c(ByteView(*text))};
     if (!stored.value && !stored.is_empty)
         log_error(kMarkerLog, "{} is unreadable; {}", path, row_of(marker).if_unreadable);
     return stored;
@@ -101,9 +107,10 @@ template <class Mark>
 Status note_mark(const FileHome& home, std::optional<Mark>& found, std::string_view file_name) {
     const std::optional<Mark> mark = Mark::parse(file_name);
     if (!mark || mark == found) return {};
-    if (found) MILLRACE_TRY(home.files->remove(join_path(home.directory, found->file_name())));
-    found = mark;
-    return {};
+    // A copy of an older directory over this one leaves two, and an older mark has a lower offset.
+    const std::optional<Mark> older =
+        found && found->log_start > mark->log_start ? mark : std::exchange(found, mark);
+    return older ? home.files->remove(join_path(home.directory, older->file_name())) : Status{};
 }
 
 }  // namespace
@@ -119,6 +126,7 @@ Status FoundMarkers::note(const FileHome& home, std::string_view file_name) {
         is_left_over = is_left_over || rest == kTemporarySuffix;
     }
     if (is_left_over) return home.files->remove(join_path(home.directory, file_name));
+    MILLRACE_TRY(note_mark(home, start_, file_name));
     return note_mark(home, tier_, file_name);
 }
 
@@ -153,6 +161,11 @@ Result<std::optional<GapsBelow>> LogMarkers::load_gaps(const FileHome& home) {
     return std::move(stored.value);
 }
 
+Status LogMarkers::list_cleaned(const FileHome& home, std::vector<CleanedSegment> sealed) {
+    if (gaps_below_.value_or(Offset(0)) == Offset(0)) return {};
+    return write_marker(home, Marker::GapsBelow, GapsBelow{*gaps_below_, std::move(sealed)});
+}
+
 Status LogMarkers::begin_gaps(const FileHome& home) {
     if (gaps_below_ || gaps_unknown_below_ > Offset(0)) return {};
     // Empty, so there is nothing to sync; and no crash keeps the next segment's name without it.
@@ -163,6 +176,7 @@ Status LogMarkers::begin_gaps(const FileHome& home) {
 
 Status LogMarkers::give_up_gaps(const FileHome& home, Offset below) {
     gaps_unknown_below_ = below;
+    cleaned_unlisted_ = cleaned_unlisted_ || gaps_below_ > Offset(0);
     if (!std::exchange(gaps_below_, std::nullopt)) return {};
     return remove_marker(home, Marker::GapsBelow);
 }
@@ -226,29 +240,33 @@ Status LogMarkers::remove_remote_epochs(const FileHome& home) {
     return remove_marker(home, Marker::RemoteEpochs);
 }
 
-Status LogMarkers::load_unsure_epochs(const FileHome& home, Offset log_end) {
+Status LogMarkers::load_unsure_epochs(const FileHome& home) {
     MILLRACE_TRY_ASSIGN(const auto stored, read_marker<UnsureEpochs>(home, Marker::UnsureEpochs));
-    epochs_unsure_to_ = stored.value ? stored.value->to : log_end - 1;
+    epochs_unsure_to_ = stored.value ? stored.value->to : kOffsetMax;
+    copied_with_gaps_ = true;
     return {};
 }
 
 Status LogMarkers::doubt_epochs_to(const FileHome& home, Offset offset) {
     epochs_unsure_to_ = offset;
+    copied_with_gaps_ = true;
     return write_marker(home, Marker::UnsureEpochs, UnsureEpochs{offset});
 }
 
 // --- damage
 
-Status LogMarkers::load_damage(const FileHome& home) {
+Result<bool> LogMarkers::load_damage(const FileHome& home, bool was_damaged) {
     MILLRACE_TRY_ASSIGN(auto stored, read_marker<LogDamage>(home, Marker::Damage));
-    if (!stored.exists) return {};
+    const bool is_whole = stored.value ? stored.value->needs_repair() || !was_damaged
+                                       : !stored.exists && !was_damaged;
+    if (!stored.exists) return is_whole;
     if (stored.is_empty) {
         stored.value.emplace().lost_end = true;
     } else if (!stored.value) {
         stored.value.emplace().doubted.add({Offset(0), kOffsetMax});
     }
     damage_ = std::make_unique<LogDamage>(*std::move(stored.value));
-    return {};
+    return is_whole;
 }
 
 Status LogMarkers::store_damage(const FileHome& home, LogDamage next, bool log_is_new) {
@@ -284,6 +302,45 @@ Status LogMarkers::note_lost_end(env::FileSystem& files, const std::string& fold
     LogDamage damage = std::move(stored.value).value_or(LogDamage());
     damage.lost_end = true;
     return write_marker(home, Marker::Damage, damage);
+}
+
+// --- digests and producers
+
+Result<std::optional<SegmentDigests>> LogMarkers::load_digests(const FileHome& home) {
+    MILLRACE_TRY_ASSIGN(auto stored, read_marker<SegmentDigests>(home, Marker::Digests));
+    digests_crc_ = stored.crc | 1U;
+    if (stored.value) cleaned_to_ = stored.value->cleaned_to;
+    return std::move(stored.value);
+}
+
+Status LogMarkers::store_digests(const FileHome& home, SyncState& sync,
+                                 const SegmentDigests& digests) {
+    const uint32_t crc = crc32c(ByteView(digests.to_text())) | 1U;
+    if (crc == digests_crc_) return {};
+    sync.on_digests_written();
+    Status written = write_marker(home, Marker::Digests, digests);
+    if (written.ok()) digests_crc_ = crc;
+    // The old file claims less, and a load checks each of its lines.
+    return written.errc() == Errc::NoSpace ? Status{} : written;
+}
+
+Result<std::optional<RemoteProducers>> LogMarkers::read_remote_producers(const FileHome& home) {
+    MILLRACE_TRY_ASSIGN(auto stored, read_marker<RemoteProducers>(home, Marker::RemoteProducers));
+    return std::move(stored.value);
+}
+
+Status LogMarkers::write_remote_producers(const FileHome& home, const RemoteProducers& copy) {
+    Status written = write_marker(home, Marker::RemoteProducers, copy);
+    // Deleting uploaded segments is what frees space, and the next start writes the copy.
+    return written.errc() == Errc::NoSpace ? Status{} : written;
+}
+
+// --- marks
+
+Status LogMarkers::set_start(const FileHome& home, SyncState& sync,
+                             const std::optional<StartMark>& next) {
+    if (next != start_) sync.on_name_changed();
+    return move_mark(home, start_, next);
 }
 
 Status LogMarkers::set_tier(const FileHome& home, const std::optional<TierMark>& next) {

@@ -9,6 +9,7 @@
 #include "millrace/storage/log_damage.h"
 #include "millrace/storage/marker_files.h"
 #include "storage/file_cache.h"
+#include "storage/marker_values.h"
 #include "storage/sync_state.h"
 #include "storage/tier_mark.h"
 
@@ -20,17 +21,21 @@ class FoundMarkers {
     /// Also removes what a crash left of a marker's replacement.
     Status note(const FileHome& home, std::string_view file_name);
     bool has(Marker marker) const { return (present_ >> static_cast<uint32_t>(marker) & 1U) != 0; }
-    const std::optional<TierMark>& tier() const { return tier_; }
 
   private:
+    friend class LogMarkers;
     uint32_t present_ = 0;
+    std::optional<StartMark> start_;
     std::optional<TierMark> tier_;
 };
 
 class LogMarkers {
   public:
     /// Takes over the markers whose values are in their names.
-    void adopt(const FoundMarkers& found) { tier_ = found.tier(); }
+    void adopt(const FoundMarkers& found) {
+        tier_ = found.tier_;
+        start_ = found.start_;
+    }
 
     // --- the lowered recovery point; SyncState knows whether the file exists
 
@@ -45,7 +50,11 @@ class LogMarkers {
     const std::optional<Offset>& gaps_below() const { return gaps_below_; }
     /// Compaction has removed no offset from here on.
     Offset dense_from() const { return gaps_below_.value_or(gaps_unknown_below_); }
+    /// Whether segments may have gaps anywhere, also above gaps_below().
+    bool may_have_gaps() const { return copied_with_gaps_ || cleaned_unlisted_; }
     Result<std::optional<GapsBelow>> load_gaps(const FileHome& home);
+    /// After a repair: these segments take the place of those that the cleaner has left.
+    Status list_cleaned(const FileHome& home, std::vector<CleanedSegment> sealed);
     /// Before a log gets its second segment: none of its gaps are the cleaner's.
     Status begin_gaps(const FileHome& home);
     /// There may be gaps below it that are neither the cleaner's nor lost bytes.
@@ -70,29 +79,57 @@ class LogMarkers {
 
     // --- leader epochs that may have begun in a gap
 
+    bool was_copied_with_gaps() const { return copied_with_gaps_; }
     Offset epochs_unsure_to() const { return epochs_unsure_to_; }
-    Status load_unsure_epochs(const FileHome& home, Offset log_end);
+    Status load_unsure_epochs(const FileHome& home);
     Status doubt_epochs_to(const FileHome& home, Offset offset);
 
     // --- damage
 
     /// Null while there is none.
     const LogDamage* damage() const { return damage_.get(); }
-    Status load_damage(const FileHome& home);
+    /// False: the file may have had more than it has now.
+    Result<bool> load_damage(const FileHome& home, bool was_damaged);
     Status store_damage(const FileHome& home, LogDamage next, bool log_is_new);
     /// False: it was one already.
     bool add_suspect(Offset base);
     /// Sets LogDamage::lost_end for a log that is not loaded.
     static Status note_lost_end(env::FileSystem& files, const std::string& folder);
 
-    // --- the tier mark
+    // --- digests of the segments
 
+    /// The cleaner has seen all records below it, whatever its checkpoint says.
+    Offset cleaned_to() const { return cleaned_to_; }
+    bool has_digests() const { return digests_crc_ != 0; }
+    Result<std::optional<SegmentDigests>> load_digests(const FileHome& home);
+    /// Writes nothing if the file has them already.
+    Status store_digests(const FileHome& home, SyncState& sync, const SegmentDigests& digests);
+
+    // --- the producers at a tiered log's first segment
+
+    static Result<std::optional<RemoteProducers>> read_remote_producers(const FileHome& home);
+    static Status write_remote_producers(const FileHome& home, const RemoteProducers& copy);
+
+    // --- the marks, whose values are in their names
+
+    const std::optional<StartMark>& start() const { return start_; }
+    Status set_start(const FileHome& home, SyncState& sync, const std::optional<StartMark>& next);
     const std::optional<TierMark>& tier() const { return tier_; }
     Status set_tier(const FileHome& home, const std::optional<TierMark>& next);
 
     // --- events of the log
 
-    void on_bytes_changing() { epochs_kept_below_ = Offset(0); }
+    void on_bytes_changing(Offset from) {
+        epochs_kept_below_ = Offset(0);
+        on_not_cleaned(from);
+    }
+    void on_end_known(Offset log_end) {
+        if (epochs_unsure_to_ == kOffsetMax) epochs_unsure_to_ = log_end - 1;
+    }
+    void on_cleaned(Offset end) { cleaned_to_ = end; }
+    void on_not_cleaned(Offset from) { cleaned_to_ = std::min(cleaned_to_, from); }
+    /// A cleaner has had the log, and has left no word of its gaps.
+    void on_cleaned_unlisted() { cleaned_unlisted_ = true; }
     void on_emptied() { gaps_unknown_below_ = Offset(0); }
 
   private:
@@ -102,6 +139,11 @@ class LogMarkers {
     Offset epochs_unsure_to_ = kNoOffset;
     std::unique_ptr<LogDamage> damage_;
     std::optional<TierMark> tier_;
+    std::optional<StartMark> start_;
+    Offset cleaned_to_{0};
+    uint32_t digests_crc_ = 0;  // of the file; 0: there is none
+    bool copied_with_gaps_ = false;
+    bool cleaned_unlisted_ = false;
 };
 
 }  // namespace millrace::storage

@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "storage/log_state.h"
+#include "storage/txn_index_check.h"
 
 namespace millrace::storage {
 
@@ -31,6 +32,11 @@ Result<ReadOutcome> Log::State::read(const ReadInput& input) {
     const LookUp look_up(home, input.may_wait ? nullptr : &missing);
     Status status = read_into(outcome, input);
     if (status.ok()) return outcome;
+    if (missing.file == nullptr && status.errc() == Errc::Busy) {
+        outcome = {};
+        outcome.error = ErrorCode::KafkaStorageError;  // until a transaction index is checked
+        return outcome;
+    }
     if (missing.file == nullptr) return status;
     if (const Segment& segment = *segments[segment_index(input.start_offset)]; segment.is_unreadable) {
         return Status(Errc::Corrupt, segment.log_path() + ": it has an unreadable block");
@@ -89,7 +95,8 @@ Status Log::State::read_into(ReadOutcome& outcome, const ReadInput& input) {
         MILLRACE_TRY(check_read(start, from, available == 0 ? input.max_bytes : bytes));
     }
     if (bytes > 0) outcome.records.append(FileSlice{std::move(file), from.position, bytes});
-    if (input.aborted_transactions) {
+    // Bytes from before the start have just been checked, so a transaction among them has been met.
+    if (input.aborted_transactions && (met_transactions || !heals)) {
         MILLRACE_TRY(collect_aborted(from.segment, from.position + bytes, start, outcome.aborted));
     }
     return {};
@@ -97,7 +104,7 @@ Status Log::State::read_into(ReadOutcome& outcome, const ReadInput& input) {
 
 Status Log::State::collect_aborted(size_t segment, uint64_t end_position, Offset fetch_offset,
                                    std::vector<AbortedTransaction>& out) {
-    const auto any = [](const auto& candidate) { return candidate->txns().exists(); };
+    const auto any = [this](const auto& one) { return one->txns().exists() || (heals && !one->txns().is_checked()); };
     if (std::none_of(segments.begin() + static_cast<std::ptrdiff_t>(segment), segments.end(), any)) {
         return {};
     }
@@ -111,12 +118,7 @@ Status Log::State::collect_aborted(size_t segment, uint64_t end_position, Offset
         if (place.status().errc() == Errc::Busy) return place.status();
         if (place.ok() && *place) upper = std::min(upper, (*place)->last_offset);
     }
-    for (size_t i = segment; i < segments.size(); ++i) {
-        if (!segments[i]->txns().exists()) continue;
-        MILLRACE_TRY_ASSIGN(const bool done, segments[i]->txns().collect(fetch_offset, upper, out));
-        if (done) break;
-    }
-    return {};
+    return collect_checked_aborts(*this, segment, fetch_offset, upper, out);
 }
 
 Result<std::optional<TimestampOffset>> Log::offset_for_timestamp(WallMs target,

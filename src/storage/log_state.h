@@ -19,6 +19,7 @@
 namespace millrace::storage {
 
 class JournalWriter;
+struct TxnIndexCheck;
 
 /// What a log needs from its store. Absent while a load job works on it.
 class LogKeeper {
@@ -80,8 +81,11 @@ struct Log::State {
     bool out_of_space = false;  // the last write of what is deferred found none
     bool failed = false;
     bool damaged = false;  // and failed: see LogStore::adopt_damaged
+    bool lacks_remote_state = false;  // why it is damaged
     bool heals = false;    // reads check batches, and damage is noted
     MoveFunction<void()> damage_listener;
+    /// A batch that it has written, or checked for a reader, is of a transaction.
+    bool met_transactions = false;
     bool checkpointed = true;  // has lines in the directory's checkpoints
     uint32_t told_damage = 0;  // its checksum: a reader comes again and again, one line is enough
     bool epochs_unwritten = false; // an epoch began, its file waits for the first batch of it
@@ -89,6 +93,7 @@ struct Log::State {
     MoveFunction<void()> tier_listener;
     MoveFunction<void()> start_listener;
     WallMs last_flush;
+    std::unique_ptr<TxnIndexCheck> txn_check;
     /// Lowest log end that a truncation left since the cleaner asked last.
     std::optional<Offset> lowest_truncation;
     std::shared_ptr<State*> token;  // what a flush under way holds; emptied by the destructor
@@ -173,6 +178,8 @@ struct Log::State {
     /// State as of `end`, from the newest snapshot not behind it and the batches since.
     Status rebuild_producers(Offset end, WallMs now, LaterSnapshots later);
     Result<size_t> apply_retention(WallMs now, MissingBytes* missing, bool keep_active);
+    /// While the leader epochs still have the offsets below it.
+    Status mark_start(Offset offset);
     Status raise_log_start(Offset offset);
 
     // log_damage.cc
@@ -180,6 +187,8 @@ struct Log::State {
     Status note_epoch_after_gap(LeaderEpoch epoch, Offset base);
     Offset end_of_segment(size_t index) const;
     uint64_t written_bytes(size_t index) const;
+    /// From there on, a gap in this segment means lost records that nobody has noted.
+    Offset dense_from(size_t index) const;
     Status store_damage(LogDamage next);
     /// Forgets the damage outside the log.
     Status trim_damage();
@@ -203,6 +212,9 @@ struct Log::State {
     void note_tier_change() {
         if (tier_listener) tier_listener();
     }
+    /// During the load of a log that starts in the store: the snapshot at its first segment and the copy of
+    /// it restore each other. False: both are lost, and a transaction may have been open there.
+    Result<bool> confirm_first_snapshot(bool has_copy);
     Status forget_remote_epochs();
 
     // tier_mark.cc

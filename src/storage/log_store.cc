@@ -269,6 +269,7 @@ Log* LogStore::adopt_damaged(std::unique_ptr<LogLoadJob> job) {
                                               inner_->cache, input.config, input.seed);
     state->failed = state->damaged = true;
     state->topic_id = job->report().topic_id;
+    state->lacks_remote_state = job->report().lacks_remote_state;
     state->segments.adopt(std::make_unique<Segment>(state->home, Offset(0), input.now, 0));
     state->log_start = state->local_start = input.log_start;
     state->sync.on_loaded(input.recovery_point);

@@ -14,6 +14,7 @@
 #include "storage/log_state.h"
 #include "storage/producer_snapshot.h"
 #include "storage/retention.h"
+#include "storage/txn_index_check.h"
 
 namespace millrace::storage {
 namespace {
@@ -48,6 +49,16 @@ Result<Buffer> snapshot_at(Log::State& s, Offset at, WallMs now) {
     MILLRACE_TRY(rebuilt);
     MILLRACE_TRY(write_snapshot(s, at, bytes.view()));
     return bytes;
+}
+
+/// Before the segments below it go. Nothing else could tell of the transactions that are open there.
+Status copy_first_snapshot(Log::State& s, Offset base, ByteView snapshot) {
+    const auto producers = decode_producer_snapshot(snapshot);
+    const auto is_open = [](const auto& producer) { return producer.second.has_transaction(); };
+    s.met_transactions =
+        s.met_transactions || (producers.ok() && std::ranges::any_of(*producers, is_open));
+    if (!s.heals || !s.met_transactions) return {};
+    return LogMarkers::write_remote_producers(s.home, {base, std::string(snapshot.text())});
 }
 
 void await_flush(Log::State& s) {
@@ -139,7 +150,8 @@ Result<size_t> apply_local_retention(Log::State& s, const LocalRetention& rules,
     const Offset first_kept = s.segments[found.segments]->base();
     MILLRACE_TRY_ASSIGN(const bool kept, keep_epochs_below(s, first_kept));
     if (!kept) return size_t{0};
-    MILLRACE_TRY(snapshot_at(s, first_kept, rules.now).status());
+    MILLRACE_TRY_ASSIGN(const Buffer snapshot, snapshot_at(s, first_kept, rules.now));
+    MILLRACE_TRY(copy_first_snapshot(s, first_kept, snapshot.view()));
     MILLRACE_TRY(s.segments.drop_oldest(s, found.segments, rules.short_of_space));
     MILLRACE_TRY(s.remove_snapshots_if([&](Offset at) { return at < first_kept; }));
     s.note_starts();
@@ -177,6 +189,9 @@ Result<SegmentSource> open_closed(Log::State& s, size_t index, WallMs now, Missi
     {
         const LookUp look_up(s.home, missing);
         MILLRACE_TRY_ASSIGN(source.segment, describe_closed(s, index));
+        MILLRACE_TRY_ASSIGN(const std::vector<AbortedEntry> aborted, checked_aborts(s, index));
+        if (!aborted.empty())
+            source.txn_index.append(Buffer::copy_of(ByteView(TxnIndex::encode(aborted))));
     }
     Segment& segment = *s.segments[index];
     MILLRACE_TRY_ASSIGN(auto file, segment.log_file());
@@ -187,8 +202,6 @@ Result<SegmentSource> open_closed(Log::State& s, size_t index, WallMs now, Missi
         slice_of(offsets.handle(), offsets.count(), OffsetIndex::kEntryBytes, source.offset_index));
     MILLRACE_TRY(
         slice_of(times.handle(), times.count(), TimeIndex::kEntryBytes, source.time_index));
-    MILLRACE_TRY(slice_of(segment.txns().handle(), segment.txns().count(), TxnIndex::kEntryBytes,
-                          source.txn_index));
     MILLRACE_TRY_ASSIGN(Buffer snapshot, snapshot_at(s, source.segment.end, now));
     source.producer_snapshot.append(std::move(snapshot));
     LeaderEpochs epochs = s.epochs;
@@ -203,10 +216,11 @@ Result<SegmentSource> open_closed(Log::State& s, size_t index, WallMs now, Missi
 Result<std::vector<AbortedTransaction>> collect_local_aborted(Log::State& s, Offset from,
                                                               Offset upper) {
     std::vector<AbortedTransaction> aborted;
-    for (size_t i = s.segment_index(from); i < s.segments.size(); ++i) {
-        MILLRACE_TRY_ASSIGN(const bool done, s.segments[i]->txns().collect(from, upper, aborted));
-        if (done) break;
-    }
+    // The marker may be among the missing batches.
+    const LogDamage& damage = s.known_damage();
+    if (s.met_transactions && (damage.missing.next(from) || damage.unreplayed.next(from)))
+        return Status(Errc::Busy, s.home.directory + " is being repaired");
+    MILLRACE_TRY(collect_checked_aborts(s, s.segment_index(from), from, upper, aborted));
     return aborted;
 }
 
@@ -234,6 +248,7 @@ Status begin_empty(Log::State& s, Offset offset, LeaderEpochs epochs, ByteView s
     if (offset == Offset(0)) return {};
     s.epochs = std::move(epochs);
     MILLRACE_TRY(write_snapshot(s, offset, snapshot));
+    MILLRACE_TRY(copy_first_snapshot(s, offset, snapshot));
     MILLRACE_TRY(s.markers.write_remote_epochs(s.home, s.epochs, offset));
     MILLRACE_TRY(s.write_epochs());
     MILLRACE_TRY(s.segments.drop_oldest(s, s.segments.size()));
@@ -242,6 +257,7 @@ Status begin_empty(Log::State& s, Offset offset, LeaderEpochs epochs, ByteView s
     s.sync.on_emptied(offset);
     s.log_start = s.epochs.earliest().value_or(EpochEntry{kNoLeaderEpoch, offset}).start_offset;
     s.note_starts();
+    MILLRACE_TRY(s.mark_start(s.log_start));
     MILLRACE_TRY(s.rebuild_producers(offset, now, Log::State::LaterSnapshots::Remove));
     s.update_high_watermark(offset);
     MILLRACE_TRY_ASSIGN(const FlushWork work, s.plan_flush(false));
@@ -279,6 +295,30 @@ void Log::State::note_starts() {
 
 void watch_log_start(Log& log, MoveFunction<void()> listener) {
     log.state().start_listener = std::move(listener);
+}
+
+Result<bool> Log::State::confirm_first_snapshot(bool has_copy) {
+    const Offset base = segments.front()->base();
+    std::optional<RemoteProducers> copy;
+    if (has_copy) {
+        MILLRACE_TRY_ASSIGN(copy, LogMarkers::read_remote_producers(home));
+    }
+    const std::string path =
+        join_path(home.directory, segment_file_name(base, SegmentFile::Snapshot));
+    MILLRACE_TRY_ASSIGN(const auto text, read_replaceable_file(*home.files, path));
+    if (text && decode_producer_snapshot(ByteView(*text)).ok()) {
+        if (copy != RemoteProducers{base, *text})
+            MILLRACE_TRY(copy_first_snapshot(*this, base, ByteView(*text)));
+        return true;
+    }
+    if (!has_copy && !met_transactions) {  // as in a restored log
+        MILLRACE_TRY(write_snapshot(*this, base, encode_producer_snapshot(nullptr).view()));
+        return true;
+    }
+    if (!copy || copy->base != base) return false;
+    log_error(kTierChannel, "{} is missing or damaged; restoring it from its copy", path);
+    MILLRACE_TRY(write_snapshot(*this, base, ByteView(copy->snapshot)));
+    return true;
 }
 
 Status Log::State::forget_remote_epochs() {

@@ -9,6 +9,7 @@
 #include "storage/log_state.h"
 #include "storage/producer_snapshot.h"
 #include "storage/retention.h"
+#include "storage/segment_digests.h"
 
 namespace millrace::storage {
 namespace {
@@ -41,6 +42,7 @@ Result<bool> Log::State::truncate(Offset offset, WallMs now) {
     MILLRACE_TRY(remove_snapshots_if([this](Offset at) { return at > log_end; }));
     MILLRACE_TRY(rebuild_producers(log_end, now, LaterSnapshots::Remove));
     update_high_watermark(high_watermark);
+    MILLRACE_TRY(store_digests(*this));
     MILLRACE_TRY(home.files->sync_directory(home.directory));
     MILLRACE_TRY(trim_damage());
     return true;
@@ -61,6 +63,8 @@ Status Log::State::truncate_fully(Offset offset, WallMs now) {
     high_watermark = offset;
     epochs.clear();
     MILLRACE_TRY(write_epochs());
+    markers.on_not_cleaned(Offset(0));
+    MILLRACE_TRY(store_digests(*this));
     MILLRACE_TRY(home.files->sync_directory(home.directory));
     return trim_damage();
 }
@@ -68,7 +72,7 @@ Status Log::State::truncate_fully(Offset offset, WallMs now) {
 void Log::State::note_truncation(Offset end) {
     sync.on_bytes_changing();
     lowest_truncation = std::min(lowest_truncation.value_or(end), end);
-    markers.on_bytes_changing();
+    markers.on_bytes_changing(end);
     flush_awaited = false;
     note_tier_change();
 }
@@ -173,8 +177,14 @@ Status Log::State::rebuild_producers(Offset end, WallMs now, LaterSnapshots late
     return {};
 }
 
+Status Log::State::mark_start(Offset offset) {
+    if (!heals || offset == Offset(0)) return markers.set_start(home, sync, std::nullopt);
+    return markers.set_start(home, sync, StartMark{offset, epochs.epoch_at(offset - 1).value_or(kNoLeaderEpoch)});
+}
+
 Status Log::State::raise_log_start(Offset offset) {
     MILLRACE_ASSERT(offset >= log_start, "the log start moves forward");
+    if (offset > log_start) MILLRACE_TRY(mark_start(offset));
     log_start = offset;
     note_starts();
     if (high_watermark < log_start) update_high_watermark(log_start);

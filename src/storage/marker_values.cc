@@ -4,9 +4,11 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <utility>
 
-#include "millrace/storage/marker_files.h"
+#include "millrace/base/crc32c.h"
 #include "storage/checkpoint_file.h"
+#include "storage/producer_snapshot.h"
 
 namespace millrace::storage {
 namespace {
@@ -19,6 +21,18 @@ bool take_number_line(std::string_view& text, int64_t& out) {
 bool take_version(std::string_view& text, int64_t version) {
     int64_t found = 0;
     return take_number_line(text, found) && found == version;
+}
+
+/// False unless the text has exactly these numbers.
+bool parse_numbers(std::string_view text, char separator, std::initializer_list<int64_t*> numbers) {
+    size_t left = numbers.size();
+    for (int64_t* number : numbers) {
+        const size_t end = --left == 0 ? text.size() : text.find(separator);
+        if (end == std::string_view::npos || !parse_number(text.substr(0, end), *number))
+            return false;
+        text.remove_prefix(std::min(end + 1, text.size()));
+    }
+    return true;
 }
 
 }  // namespace
@@ -67,19 +81,96 @@ std::optional<GapsBelow> GapsBelow::from_text(std::string_view text) {
         return std::nullopt;
     }
     for (std::string_view line; next_line(text, line);) {
-        const size_t first = line.find(' ');
-        const size_t second = line.rfind(' ');
         CleanedSegment segment;
         int64_t size = 0;
-        if (first == second || !parse_number(line.substr(0, first), segment.base.value) ||
-            !parse_number(line.substr(first + 1, second - first - 1), size) ||
-            !parse_number(line.substr(second + 1), segment.next_base.value)) {
+        if (!parse_numbers(line, ' ', {&segment.base.value, &size, &segment.next_base.value}))
             continue;
-        }
         segment.size_bytes = static_cast<uint64_t>(size);
         gaps.segments.push_back(segment);
     }
     return gaps;
+}
+
+const SegmentDigest* SegmentDigests::find(Offset base) const {
+    const auto found = std::ranges::lower_bound(segments, base, {}, &SegmentDigest::base);
+    return found != segments.end() && found->base == base ? &*found : nullptr;
+}
+
+bool SegmentDigests::had_gap_after(const CleanedSegment& segment) const {
+    const SegmentDigest* known = find(segment.base);
+    return known != nullptr && known != &segments.back() &&
+           std::cmp_equal(known->size_bytes, segment.size_bytes) &&
+           std::next(known)->base >= segment.next_base;
+}
+
+std::string SegmentDigests::to_text() const {
+    std::string text =
+        fmt::format("1\n{} {} {}\n", cleaned_to.value, int{has_transactions}, int{is_damaged});
+    for (const SegmentDigest& one : segments) {
+        text += fmt::format("{} {} {} {} {}\n", one.base.value, one.size_bytes,
+                            one.next_offset.value, one.aborts, one.aborts_crc);
+    }
+    return text + fmt::format("{}\n", crc32c(ByteView(text)));
+}
+
+std::optional<SegmentDigests> SegmentDigests::from_text(std::string_view text) {
+    SegmentDigests digests;
+    std::string_view rest = text;
+    std::string_view line;
+    int64_t transactions = 0;
+    int64_t damaged = 0;
+    if (!take_version(rest, 1) || !next_line(rest, line) ||
+        !parse_numbers(line, ' ', {&digests.cleaned_to.value, &transactions, &damaged})) {
+        return std::nullopt;
+    }
+    digests.has_transactions = transactions != 0;
+    digests.is_damaged = damaged != 0;
+    for (SegmentDigest one; next_line(rest, line) && !rest.empty(); digests.segments.push_back(one)) {
+        if (!parse_numbers(line, ' ',
+                           {&one.base.value, &one.size_bytes, &one.next_offset.value, &one.aborts,
+                            &one.aborts_crc}) ||
+            (!digests.segments.empty() && digests.segments.back().base >= one.base)) {
+            return std::nullopt;
+        }
+    }
+    const std::string_view checked = text.substr(0, static_cast<size_t>(line.data() - text.data()));
+    int64_t crc = 0;
+    const bool good = parse_number(line, crc) && crc == crc32c(ByteView(checked));
+    return good ? std::optional(std::move(digests)) : std::nullopt;
+}
+
+/// The snapshot has a checksum of its own.
+std::string RemoteProducers::to_text() const {
+    return fmt::format("1\n{0}\n{0}\n", base.value) + snapshot;
+}
+
+std::optional<RemoteProducers> RemoteProducers::from_text(std::string_view text) {
+    RemoteProducers copy;
+    int64_t again = 0;
+    if (!take_version(text, 1) || !take_number_line(text, copy.base.value) ||
+        !take_number_line(text, again) || again != copy.base.value ||
+        !decode_producer_snapshot(ByteView(text)).ok()) {
+        return std::nullopt;
+    }
+    copy.snapshot = text;
+    return copy;
+}
+
+std::string StartMark::file_name() const {
+    return fmt::format("{}{}.{}.deleted", marker_name(Marker::Start), log_start.value, epoch.value);
+}
+
+std::optional<StartMark> StartMark::parse(std::string_view file_name) {
+    const size_t prefix = marker_name(Marker::Start).size();
+    if (!file_name.starts_with(marker_name(Marker::Start))) return std::nullopt;
+    StartMark mark;
+    int64_t epoch = 0;
+    const std::string_view numbers = file_name.substr(prefix);
+    if (!parse_numbers(numbers.substr(0, numbers.rfind('.')), '.', {&mark.log_start.value, &epoch}))
+        return std::nullopt;
+    mark.epoch = LeaderEpoch(static_cast<int32_t>(epoch));
+    return mark.log_start.value > 0 && mark.file_name() == file_name ? std::optional(mark)
+                                                                  : std::nullopt;
 }
 
 }  // namespace millrace::storage

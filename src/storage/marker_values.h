@@ -4,8 +4,10 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "millrace/base/ids.h"
+#include "millrace/storage/marker_files.h"
 
 namespace millrace::storage {
 
@@ -22,6 +24,52 @@ struct UnsureEpochs {
     Offset to = kNoOffset;
     std::string to_text() const;
     static std::optional<UnsureEpochs> from_text(std::string_view text);
+};
+
+/// What a segment and its transaction index were when the log last wrote them down.
+struct SegmentDigest {
+    static constexpr int64_t kUnchecked = -1;
+    Offset base;
+    int64_t size_bytes = 0;
+    Offset next_offset;           // after its last batch
+    int64_t aborts = kUnchecked;  // entries of the index
+    int64_t aborts_crc = 0;
+    friend bool operator==(const SegmentDigest&, const SegmentDigest&) = default;
+};
+
+struct SegmentDigests {
+    /// The cleaner has seen all records below it in these segments.
+    Offset cleaned_to{0};
+    bool has_transactions = false;
+    bool is_damaged = false;                // Marker::Damage has offsets
+    std::vector<SegmentDigest> segments{};  // by base
+
+    const SegmentDigest* find(Offset base) const;
+    /// Whether the segment had this size, and no other began before its `next_base`.
+    bool had_gap_after(const CleanedSegment& segment) const;
+    std::string to_text() const;
+    static std::optional<SegmentDigests> from_text(std::string_view text);
+};
+
+/// A copy of the producer snapshot at a tiered log's first segment. No local batch tells of the
+/// transactions that were open there.
+struct RemoteProducers {
+    Offset base;
+    std::string snapshot{};
+    std::string to_text() const;
+    static std::optional<RemoteProducers> from_text(std::string_view text);
+    friend bool operator==(const RemoteProducers&, const RemoteProducers&) = default;
+};
+
+/// The log start offset, as the name of an empty file.
+struct StartMark {
+    Offset log_start;
+    /// Of the last deleted record. It tells a mark of this log from one that an earlier release has
+    /// left behind when it cut the log.
+    LeaderEpoch epoch = kNoLeaderEpoch;
+    std::string file_name() const;
+    static std::optional<StartMark> parse(std::string_view file_name);
+    friend bool operator==(const StartMark&, const StartMark&) = default;
 };
 
 }  // namespace millrace::storage

@@ -10,7 +10,7 @@ namespace millrace::storage {
 
 Segment::Segment(FileHome& home, Offset base, WallMs created, int64_t jitter_ms)
     : home_(home), base_(base), created_(created), jitter_ms_(jitter_ms),
-      log_(home, base, SegmentFile::Log), offsets_(home, base), times_(home, base),
+      found_end_(base, 0), log_(home, base, SegmentFile::Log), offsets_(home, base), times_(home, base),
       txns_(home, base) {}
 
 Status Segment::create(const LogConfig& config, bool folder_new) {
@@ -34,6 +34,7 @@ Result<bool> Segment::check_indexes() {
     MILLRACE_TRY_ASSIGN(const auto times, home_.files->stat(times_.file().handle().path()));
     MILLRACE_TRY_ASSIGN(const auto txns, home_.files->stat(txns_.handle().path()));
     txn_index_good_ = !txns || txns_.load(txns->size_bytes);
+    if (size_bytes_ > 0) txns_.distrust();  // a file that is absent may have been lost
     if (!index || !times) return false;
     MILLRACE_TRY_ASSIGN(const bool index_good, offsets_.load(index->size_bytes, size_bytes_));
     if (!index_good) return false;
@@ -224,7 +225,12 @@ Result<Offset> Segment::read_next_offset() {
         return Status(Errc::Corrupt, fmt::format("{}: no batch at position {}", log_path(),
                                                  scanner.valid_end()));
     }
+    found_end_ = {next, size_bytes_};
     return next;
+}
+
+Result<Offset> Segment::next_offset() {
+    return found_end_.second == size_bytes_ ? found_end_.first : read_next_offset();
 }
 
 Result<uint64_t> Segment::truncate(Offset offset, WallMs now) {
@@ -250,6 +256,7 @@ Status Segment::truncate_bytes(uint64_t bytes) {
     MILLRACE_TRY(file->sync());
     if (deferred_) home_.unwritten.drop(bytes);
     size_bytes_ = bytes;
+    found_end_ = {base_, 0};
     return {};
 }
 

@@ -97,6 +97,8 @@ class Segment {
     Result<std::optional<BatchPlace>> batch_at(uint64_t position);
     /// Offset after the last batch (scan behind the last index entry).
     Result<Offset> read_next_offset();
+    /// The same without a read, if the segment has not changed since the last.
+    Result<Offset> next_offset();
     /// Largest record timestamp and the last offset of the first batch with it; (-1, base) if none.
     Result<TimeIndexEntry> largest_timestamp();
     /// Largest record timestamp of the first batch. REQUIRES: not empty.
@@ -160,6 +162,7 @@ class Segment {
     bool deferred_ = false;  // since it is the active one: what the log has unwritten is its
     std::optional<TimeIndexEntry> largest_;      // loaded on demand
     std::optional<WallMs> first_batch_timestamp_;
+    std::pair<Offset, uint64_t> found_end_;      // by read_next_offset, and the size at that time
     SegmentFileHandle log_;
     OffsetIndex offsets_;
     TimeIndex times_;

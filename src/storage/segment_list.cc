@@ -58,6 +58,8 @@ Status SegmentList::prepare_cut(Log::State& log, Offset end) {
     // First, or a crash would leave a log that ends below its recovery point.
     MILLRACE_TRY(LogMarkers::lower_point(log.home, log.sync, end, log.sync.recovery_point()));
     MILLRACE_TRY(log.markers.lower_gaps(log.home, end));
+    if (const auto& mark = log.markers.start(); mark && end < mark->log_start)
+        MILLRACE_TRY(log.markers.set_start(log.home, log.sync, std::nullopt));
     forget_positions();
     return {};
 }

@@ -41,6 +41,7 @@ Result<std::string> SegmentRecovery::judge(BatchScanner& scanner, Outcome& outco
 Status SegmentRecovery::take(BatchScanner& scanner) {
     const record::BatchView header = scanner.header();
     MILLRACE_TRY(segment_.note_batch(header, scanner.position(), *log_.config));
+    log_.met_transactions = log_.met_transactions || header.is_transactional();
     if (options_.epochs && !record::is_legacy(header)) {
         last_epoch_ = header.leader_epoch();
         // Assigning drops all later epochs. Compaction may have removed their first batches, and then only the

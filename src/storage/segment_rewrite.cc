@@ -11,6 +11,7 @@
 #include "millrace/storage/set_aside.h"
 #include "storage/checked_batches.h"
 #include "storage/read_errors.h"
+#include "storage/segment_digests.h"
 
 namespace millrace::storage {
 namespace {
@@ -19,6 +20,8 @@ constexpr LogChannel kRewriteLog{"storage"};
 constexpr size_t kRewriteOpenFiles = 4;
 /// A patch behind so many bytes gets a segment of its own, or each patch would copy all before it.
 constexpr uint64_t kAppendedToBytesMax = 32U << 20;
+/// A segment with more gaps was copied from a log that had been compacted.
+constexpr size_t kHolesMax = 16;
 constexpr SegmentFile kRewrittenFiles[] = {SegmentFile::Log, SegmentFile::Index,
                                            SegmentFile::TimeIndex};
 
@@ -115,6 +118,7 @@ class Rewrite final : public SegmentRewrite {
           now_(now),
           aside_path_(set_aside_path(log.home.directory, log.partition, offsets_.begin, now)),
           noted_(log.known_damage().missing),
+          dense_from_(log.dense_from(index)),
           cache_(kRewriteOpenFiles),
           home_{&files_, &cache_, log.home.directory, FileStage::Rewritten},
           segment_(home_, offsets_.begin, now, 0) {}
@@ -155,6 +159,7 @@ class Rewrite final : public SegmentRewrite {
     WallMs now_;
     std::string aside_path_;
     OffsetRanges noted_;  // as missing, before this rewrite
+    Offset dense_from_;
 
     FileCache cache_;
     FileHome home_;
@@ -166,11 +171,13 @@ class Rewrite final : public SegmentRewrite {
 
     Status status_;
     OffsetRanges lost_;
+    OffsetRanges holes_;    // without damaged bytes in their place
     OffsetRanges present_;  // although noted
     OffsetRanges restamped_;
     std::vector<EpochRun> runs_;
     std::set<uint64_t> dropped_pages_;
     bool patched_markers_ = false;
+    bool met_transactions_ = false;
 };
 
 Status Rewrite::write_segment() {
@@ -208,8 +215,13 @@ Status Rewrite::copy_intact(FileSource& file, uint64_t size) {
         const uint64_t position = walk.position();
         MILLRACE_TRY_ASSIGN(const bool more, walk.next());
         if (more) {
-            if (std::exchange(in_damage, false))
-                lost_.add({expected, walk.batch().header().base_offset()});
+            const record::BatchView header = walk.batch().header();
+            if (std::exchange(in_damage, false)) {
+                lost_.add({expected, header.base_offset()});
+            } else if (leaves_hole(header, expected, dense_from_) &&
+                       holes_.all().size() <= kHolesMax) {
+                holes_.add({expected, header.base_offset()});
+            }
             MILLRACE_TRY(keep_batch(file, walk));
         } else if (walk.problem() != nullptr) {
             MILLRACE_TRY_ASSIGN(in_damage, walk.skip_damage(expected >= bounds_.durable_below));
@@ -319,6 +331,7 @@ Status Rewrite::write_out() {
     for (record::BatchIterator walk(batches); walk.next();) {
         const record::BatchView header = walk.header();
         MILLRACE_TRY(segment_.note_batch(header, position + walk.start(), *config_));
+        met_transactions_ = met_transactions_ || header.is_transactional();
         if (header.leader_epoch() == kNoLeaderEpoch) continue;
         if (runs_.empty() || runs_.back().epoch != header.leader_epoch()) {
             runs_.push_back({header.leader_epoch(), {header.base_offset(), header.base_offset()}});
@@ -352,6 +365,17 @@ Status Rewrite::install() {
 
 Status Rewrite::replace(Log::State& log, size_t index) {
     LogDamage damage = log.known_damage();
+    log.met_transactions = log.met_transactions || met_transactions_;
+    if (holes_.all().size() > kHolesMax) {
+        holes_ = {};
+        MILLRACE_TRY(log.markers.doubt_epochs_to(log.home, log.markers.epochs_unsure_to()));
+    }
+    holes_.remove(patch_.range);
+    for (const OffsetRange& range : holes_.all()) {
+        lost_.add(range);
+        // Without that marker, another broker may have copied the log from a compacted one.
+        if (!log.markers.gaps_below()) damage.presumed.add(range);
+    }
     lost_.remove(patch_.range);
     for (const OffsetRange& range : lost_.all())
         damage.missing.add(range);
@@ -383,8 +407,10 @@ Status Rewrite::replace(Log::State& log, size_t index) {
     damage.suspects.erase(offsets_.begin);
     if (!lost_.empty())
         log_error(kRewriteLog, "{}: offsets {} are missing", segment.log_path(), lost_.to_string());
+    MILLRACE_TRY(log.store_damage(std::move(damage)));
+    MILLRACE_TRY(store_digests(log));
     log.flush_in_background();
-    return log.store_damage(std::move(damage));
+    return {};
 }
 
 Status Rewrite::rename_files(const Log::State& log) {

@@ -9,6 +9,7 @@
 #include "storage/checked_batches.h"
 #include "storage/log_state.h"
 #include "storage/read_errors.h"
+#include "storage/txn_index_check.h"
 
 namespace millrace::storage {
 namespace {
@@ -77,6 +78,9 @@ class Scrub final : public SegmentScrub {
                          log.segments[index]->base() >=
                              log.markers.dense_from()),
           is_last_(index + 1 == log.segments.size()) {
+        const TxnIndex& aborts = log.segments[index]->txns();
+        if (aborts.is_checked()) aborts_crc_ = aborts.crc();
+        dense_from_ = log.dense_from(index);
         options_.size = log.written_bytes(index);
         options_.offsets = {log.segments[index]->base(), log.end_of_segment(index)};
         options_.chunk_bytes = std::clamp<size_t>(options_.size, BatchScanner::kLookupChunkBytes,
@@ -107,6 +111,9 @@ class Scrub final : public SegmentScrub {
     uint32_t aborts_count_;
     bool checks_aborts_;
     bool is_last_;
+    std::optional<uint32_t> aborts_crc_;
+    Offset dense_from_;
+    bool met_transactions_ = false;
     CheckedBatches::Options options_;
     LeaderEpochs epochs_;
     DeviceFile device_;
@@ -122,23 +129,26 @@ Status Scrub::open() {
         join_path(directory_, segment_file_name(options_.offsets.begin, SegmentFile::Log));
     MILLRACE_TRY_ASSIGN(device_.file, files_.open(path, env::OpenMode::ReadOnly));
     walk_.emplace(device_, options_);
-    if (!checks_aborts_) return {};
+    if (aborts_count_ > kScrubbedAbortsMax) return {};
     FileCache cache(1);
     FileHome home{&files_, &cache, directory_};
     TxnIndex index(home, options_.offsets.begin);
     index.load(uint64_t{aborts_count_} * TxnIndex::kEntryBytes);
+    if (aborts_crc_) index.vouch(*aborts_crc_);
     auto entries = index.entries();
-    aborts_unreadable_ =
-        entries.status().errc() == Errc::Corrupt || entries.status().errc() == Errc::NotFound;
-    if (entries.ok()) aborts_.emplace(*std::move(entries));
+    aborts_unreadable_ = entries.status().errc() == Errc::Corrupt;
+    if (entries.ok() && checks_aborts_) aborts_.emplace(*std::move(entries));
     return {};
 }
 
 Status Scrub::check_next() {
     const uint64_t position = walk_->position();
+    const Offset expected = walk_->next_offset();
     MILLRACE_TRY_ASSIGN(const bool more, walk_->next());
     const record::BatchView header = walk_->batch().header();
     const char* problem = walk_->problem();
+    met_transactions_ = met_transactions_ || (more && header.is_transactional());
+    if (more && leaves_hole(header, expected, dense_from_)) problem = kHoleProblem;
     if (more && contradicts(epochs_, header.base_offset(), header.leader_epoch())) {
         problem = "the batch's leader epoch differs from that in leader-epoch-checkpoint";
     }
@@ -172,14 +182,17 @@ Result<Offset> Scrub::finish() {
     if (status_.errc() == Errc::IoError) log->suspect(index, status_.message());
     MILLRACE_TRY(status_);
     if (log->markers.damage() != nullptr) return end();
+    log->met_transactions = log->met_transactions || met_transactions_;
     segment.unchecked.remove(0, options_.size);
     if (aborts_unreadable_ || (aborts_ && !aborts_->agrees())) {
         log_error(kScrubLog, "{}: its transaction index is damaged", segment.log_path());
-        LogDamage damage;
-        damage.unreplayed.add(options_.offsets);
-        if (Status status = log->store_damage(damage); !status.ok())
-            log->keeper->on_failure(log->fail(std::move(status)));
+        segment.txns().distrust();
     }
+    // Now, so that no reader has to wait for it, and Apache Kafka finds it right.
+    if (!log->met_transactions && !segment.txns().exists()) return end();
+    Status checked = check_txn_indexes(*log, index, index, false);
+    if (!checked.ok() && checked.errc() != Errc::Busy)
+        log->keeper->on_failure(log->fail(std::move(checked)));
     return end();
 }
 

@@ -37,6 +37,11 @@ void SyncState::on_topic_id_written() {
     on_name_changed();
 }
 
+void SyncState::on_digests_written() {
+    due_.digests = true;
+    on_name_changed();
+}
+
 void SyncState::on_snapshot_written(Offset at) {
     due_.snapshots.push_back(at);
     on_name_changed();

@@ -21,10 +21,11 @@ class SyncState {
         std::vector<Offset> snapshots;
         bool epochs = false;
         bool topic_id = false;
+        bool digests = false;
         bool directory = false;    // files were created or renamed in it
         bool folder_name = false;  // in the log directory
         bool any() const {
-            return epochs || topic_id || directory || folder_name || !snapshots.empty();
+            return epochs || topic_id || digests || directory || folder_name || !snapshots.empty();
         }
     };
     struct Flush {
@@ -39,13 +40,13 @@ class SyncState {
     void on_loaded(Offset recovery_point) { recovery_point_ = recovery_point; }
     /// Whoever wrote the folder may not have synced its small files and names.
     void on_folder_doubted();
-    void on_folder_synced_before_load() { due_ = {std::move(due_.snapshots)}; }
     void on_folder_created();
     /// A flush under way looks for its files under the old name.
     void on_folder_renamed();
     void on_name_changed();
     void on_epochs_written();
     void on_topic_id_written();
+    void on_digests_written();
     void on_snapshot_written(Offset at);
     void on_snapshot_removed(Offset at) { std::erase(due_.snapshots, at); }
 

@@ -2,7 +2,7 @@
 //
 // 34 bytes each: version int16 0, producer id, first and last offset, and the last stable offset
 // as it was once the transaction ended. In order of last offset. The file exists only when there
-// are entries. Source: Kafka's TransactionIndex and AbortedTxn.
+// are entries, and has no checksum: txn_index_check.h says when it is believed. Source: Kafka's TransactionIndex and AbortedTxn.
 #pragma once
 
 #include <vector>
@@ -29,14 +29,25 @@ class TxnIndex {
 
     bool exists() const { return count_ > 0 || on_disk_; }
     uint32_t count() const { return count_; }
-    /// Believes the file of `file_bytes`; false: rebuild it.
+    /// Takes over a file of `file_bytes`, unchecked; false: rebuild it.
     bool load(uint64_t file_bytes);
-    /// The file is gone.
+    /// The file is gone, and the entries that follow are the right ones.
     void forget() {
         count_ = 0;
         on_disk_ = false;
+        vouch(0);
     }
+    /// Whether the CRC-32C of the right entries is known. Each read of the file then compares it.
+    bool is_checked() const { return checked_; }
+    uint32_t crc() const { return crc_; }
+    void vouch(uint32_t crc) {
+        crc_ = crc;
+        checked_ = true;
+    }
+    void distrust() { checked_ = false; }
+    static std::string encode(const std::vector<AbortedEntry>& entries);
     Status append(const AbortedEntry& entry);
+    /// Corrupt: the index is unchecked from then on.
     Result<std::vector<AbortedEntry>> entries();
     /// Collects into `out` what a read over [fetch_offset, upper) must know. Returns true when no
     /// later segment can add anything.
@@ -46,9 +57,12 @@ class TxnIndex {
     SegmentFileHandle& handle() { return handle_; }
 
   private:
+    Result<std::vector<AbortedEntry>> read_entries();
     SegmentFileHandle handle_;
     uint32_t count_ = 0;
+    uint32_t crc_ = 0;
     bool on_disk_ = false;
+    bool checked_ = true;
 };
 
 }  // namespace millrace::storage

@@ -33,9 +33,13 @@ struct LogDamage {
     Offset committed_end = kNoOffset;
     /// Base offsets of segments. They are not stored.
     std::set<Offset> suspects;
+    /// The part of `doubted` that may have deleted keys, and is not read. It is not stored.
+    OffsetRanges outdated;
 
     /// Whether some reads or appends fail.
-    bool impairs() const { return !missing.empty() || !unreplayed.empty() || !suspects.empty(); }
+    bool impairs() const {
+        return !missing.empty() || !unreplayed.empty() || !suspects.empty() || !outdated.empty();
+    }
     bool needs_repair() const { return impairs() || !doubted.empty(); }
     /// The text of the file damaged-offsets, both ways.
     std::string to_text() const;
@@ -44,6 +48,8 @@ struct LogDamage {
 };
 
 const LogDamage& damage_of(const Log& log);
+/// The log was not loaded, because it has lost what it knew of its remote segments.
+bool needs_new_copy(const Log& log);
 /// Switches the checks of reads on. `listener` is called inside a call that finds damage, and may
 /// only take a note.
 void watch_for_damage(Log& log, MoveFunction<void()> listener);
@@ -59,6 +65,9 @@ Status reserve_lost_offsets(Log& log, WallMs now);
 /// Works off LogDamage::unreplayed, or finds a suspect. Waits for the device.
 /// REQUIRES: no missing offsets, no suspects and no deferred bytes.
 Status replay_repaired(Log& log, WallMs now);
+/// Whether the batches on both sides of `end` agree that a leader epoch ends there. If not, their
+/// segment is a suspect. May wait for the device.
+Result<bool> confirm_epoch_end(Log& log, Offset end);
 /// A copy of a compacted log does not know where in a gap an epoch ended. For an epoch that is said
 /// to end at `offset`, this is the earliest possible end.
 Result<Offset> certain_epoch_end(Log& log, Offset offset);

@@ -31,6 +31,7 @@ struct LoadReport {
     uint64_t scanned_bytes = 0;
     uint64_t truncated_bytes = 0;   // torn tail cut off (never below the recovery point)
     uint32_t rebuilt_indexes = 0;
+    bool lacks_remote_state = false;      // the corruption: only another replica knows its remote segments
     std::vector<std::string> unreadable;  // the failed read of each file that was replaced
     Uuid topic_id;                  // as far as partition.metadata told
     std::optional<Corruption> corruption;  // also of a log that loaded: a damaged batch is kept

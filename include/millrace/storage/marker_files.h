@@ -17,7 +17,10 @@ enum class Marker : uint8_t {
     RemoteEpochs,
     UnsureEpochs,
     Damage,  // its value is LogDamage
+    Digests,
+    RemoteProducers,
     Tier,
+    Start,
 };
 
 /// For a marker whose value is in its name, the part before the value.

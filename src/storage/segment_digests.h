@@ -1,0 +1,38 @@
+// src/storage/segment_digests.h: the second witness of transaction indexes, of the cleaner's
+// checkpoint, and of what the cleaner has made of each segment.
+//
+// Only a log with transactions, compaction or tiering has the file. A load believes a line only if
+// the segment still has that size and end, so a file that is stale or lost costs time and nothing
+// else.
+#pragma once
+
+#include <optional>
+#include <vector>
+
+#include "millrace/storage/log.h"
+#include "millrace/storage/marker_files.h"
+#include "millrace/storage/offset_ranges.h"
+#include "storage/marker_values.h"
+
+namespace millrace::storage {
+
+/// After a roll, a swap, a check or a repair, and before a clean stop. The next flush syncs the
+/// file. During a load it does nothing, unless `is_loaded`.
+Status store_digests(Log::State& log, bool is_loaded = false);
+
+std::vector<CleanedSegment> sealed_segments(const Log::State& log);
+
+struct DigestFindings {
+    /// Segments whose transaction index has another size than it had.
+    std::vector<Offset> wrong_indexes;
+    /// Segments that are not what the cleaner has left, so they may have keys that it has deleted.
+    OffsetRanges outdated;
+};
+
+/// During a load, when the segments and the log end are known. Vouches for the transaction indexes
+/// of unchanged segments, and lowers the cleaned offset to the first changed one.
+Result<DigestFindings> compare_with_digests(Log::State& log,
+                                            const std::optional<SegmentDigests>& digests,
+                                            const std::optional<GapsBelow>& gaps);
+
+}  // namespace millrace::storage

@@ -1,0 +1,436 @@
+// tests/unit/storage/log_witness_test.cc: no file beside the segments is believed without a check.
+#include <fmt/core.h>
+
+#include <cstdlib>
+
+#include "millrace/storage/set_aside.h"
+#include "unit/storage/witness_world.h"
+
+namespace millrace::storage {
+namespace {
+
+using Files = WitnessWorld::Files;
+enum class LogKind : uint8_t { Plain, Compacted, Tiered };
+
+/// Two producers with transactions that span segments, and a new epoch in each round.
+void write_round(WitnessWorld& w, int round) {
+    const auto key = [&](const char* name) { return fmt::format("{}{}", name, round); };
+    w.epoch += 2;
+    w.put(key("spanning"), 1);
+    w.put(key("kept"), 2);
+    w.put(key("deleted"));
+    w.end(2, true);
+    w.put(key("kept"), 2);
+    w.end(2, false);
+    w.roll();
+    if (w.config->cleanup_compact && round > 0) w.put(fmt::format("deleted{}", round - 1), -1, true);
+    w.end(1, round % 2 == 1);
+    w.put(key("last"));
+}
+
+/// A log of that kind, stopped, with the files of earlier times.
+struct SavedLog {
+    SavedLog(LogKind kind, bool cleanly) {
+        w.config->cleanup_compact = kind == LogKind::Compacted;
+        w.config->cleanup_delete = kind != LogKind::Compacted;
+        w.config->tiered = kind == LogKind::Tiered;
+        w.config->segment_bytes = 1000;
+        w.begin();
+        for (int round = 0; round < 5; ++round) {
+            write_round(w, round);
+            if (kind == LogKind::Compacted) w.clean();
+            if (round == 0 || round == 2) older.push_back(w.files());
+        }
+        if (kind != LogKind::Compacted) {
+            EXPECT_TRUE(w.log->advance_start(Offset(kind == LogKind::Tiered ? 3 : 8)).ok());
+            EXPECT_TRUE(w.log->delete_old_segments(w.now()).ok());
+        }
+        for (int i = 0; i < 3 && kind == LogKind::Tiered; ++i) {
+            EXPECT_TRUE(w.log->delete_uploaded_segments({w.now(), Offset(25)}).ok());
+            w.world.settle();
+        }
+        start = w.log->log_start_offset();
+        local_start = w.log->local_start_offset();
+        end = w.log->log_end_offset();
+        epochs = w.log->leader_epochs().entries();
+        remote_aborts = *w.log->aborted_transactions(start, local_start);
+        line = w.cleaner_line;
+        files = w.shut_down(cleanly);
+    }
+
+    /// Empty if the log is right, or knows that it needs the other replicas.
+    std::string judge() {
+        w.cleaner_line = line;
+        const Status loaded = w.load(w.from);
+        if (!loaded.ok()) return w.report.lacks_remote_state ? "" : loaded.to_string();
+        // Another replica leads then, and this one fetches from it.
+        if (damage_of(*w.log).lost_end) return "";
+        if (w.log->log_end_offset() < end && !w.from.clean) return "";  // as after a power failure
+        for (int pass = 0; pass < (w.config->cleanup_compact ? 3 : 1); ++pass) {
+            const auto view = w.committed();
+            const bool is_damaged = damage_of(*w.log).needs_repair();
+            if (!view) return is_damaged ? "" : "it cannot be read, and is not repaired";
+            if (*view != w.truth_from(local_start)) return "a consumer gets other records";
+            if (is_damaged) return "";
+            if (!w.config->cleanup_compact) break;
+            w.put("last4");
+            w.roll();
+            w.clean();
+        }
+        if (!w.failures.empty() || w.log->failed()) return "its directory has failed";
+        if (w.log->log_start_offset() != start) return "it has another log start offset";
+        const auto aborts = w.log->aborted_transactions(start, local_start);
+        if (w.config->tiered && (!aborts.ok() || *aborts != remote_aborts))
+            return "remote records are taken for committed";
+        ++whole;
+        return "";
+    }
+
+    WitnessWorld w;
+    std::vector<Files> older;
+    Files files;
+    Offset start;
+    Offset local_start;
+    Offset end;
+    std::vector<EpochEntry> epochs;
+    std::vector<AbortedTransaction> remote_aborts;
+    std::optional<Offset> line;
+    int whole = 0;  // trials that needed no other replica
+};
+
+class EveryFile : public testing::TestWithParam<std::tuple<LogKind, bool>> {};
+
+TEST_P(EveryFile, WithEveryFaultLeavesTheLogRight) {
+    SavedLog log(std::get<0>(GetParam()), std::get<1>(GetParam()));
+    const WitnessWorld::View truth = log.w.truth;
+    Rng rng(1);
+    for (const auto& [name, bytes] : log.files) {
+        for (const FileFault fault : kFileFaults) {
+            for (size_t age = 0; age < (fault == FileFault::Older ? log.older.size() : 1); ++age) {
+                log.w.restore(log.files);
+                log.w.truth = truth;
+                if (!log.w.spoil(name, fault, log.older[age], rng)) continue;
+                const int whole = log.whole;
+                EXPECT_EQ(log.judge(), "") << name << ", fault " << static_cast<int>(fault);
+                // What can be derived needs no other replica.
+                if (name.ends_with("index") || name.ends_with(".snapshot")) {
+                    EXPECT_GT(log.whole, whole) << name << ", fault " << static_cast<int>(fault);
+                }
+            }
+        }
+    }
+}
+
+/// MILLRACE_WITNESS_SEEDS=N runs more pairs.
+TEST_P(EveryFile, WithAnotherLeavesTheLogRight) {
+    SavedLog log(std::get<0>(GetParam()), std::get<1>(GetParam()));
+    const WitnessWorld::View truth = log.w.truth;
+    const char* const wanted = std::getenv("MILLRACE_WITNESS_SEEDS");
+    const uint64_t seeds = wanted == nullptr ? 150 : std::strtoull(wanted, nullptr, 10);
+    for (uint64_t seed = 1; seed <= seeds; ++seed) {
+        Rng rng(seed);
+        log.w.restore(log.files);
+        log.w.truth = truth;
+        std::string done;
+        for (int faults = 0; faults < 2;) {
+            const std::string& name =
+                std::next(log.files.begin(), rng.between(0, std::ssize(log.files) - 1))->first;
+            const FileFault fault = kFileFaults[rng.below(std::size(kFileFaults))];
+            if (done.find(name) != std::string::npos ||
+                !log.w.spoil(name, fault, log.older[rng.below(log.older.size())], rng))
+                continue;
+            done += fmt::format("{} {}; ", name, static_cast<int>(fault));
+            ++faults;
+        }
+        // Without its first segment and the file that names it, only other replicas know better.
+        const std::string first = log.files.lower_bound("0")->first.substr(0, 20) + ".log 0";
+        const char* const witness = log.w.config->tiered ? "tier-mark" : "leader-epoch";
+        if (done.find(first) != std::string::npos && done.find(witness) != std::string::npos)
+            continue;
+        EXPECT_EQ(log.judge(), "") << "seed " << seed << ": " << done;
+    }
+}
+
+INSTANTIATE_TEST_SUITE_P(Witness, EveryFile,
+                         testing::Combine(testing::Values(LogKind::Plain, LogKind::Compacted,
+                                                          LogKind::Tiered),
+                                          testing::Bool()));
+
+size_t count_reads(WitnessWorld& w, std::string_view suffix, const std::function<void()>& work) {
+    size_t reads = 0;
+    w.world.disk.set_hook([&](support::DiskOp op, const std::string& path) {
+        reads += op == support::DiskOp::Read && path.ends_with(suffix) ? 1 : 0;
+        return std::optional<Status>();
+    });
+    work();
+    w.world.disk.set_hook(nullptr);
+    return reads;
+}
+
+TEST(Witness, AStartBuildsRemovedIndexesWithTheirOldBytes) {
+    SavedLog log(LogKind::Plain, true);
+    for (const auto& [name, bytes] : log.files) {
+        if (name.ends_with("index") || name == marker_name(Marker::Digests)) {
+            ASSERT_TRUE(log.w.world.disk.remove(WitnessWorld::path(name)).ok());
+        }
+    }
+    ASSERT_TRUE(log.w.load(log.w.from).ok());
+    for (const auto& [name, bytes] : log.files) {
+        if (!name.ends_with(".txnindex")) continue;
+        EXPECT_EQ(log.w.world.disk.contents(WitnessWorld::path(name)), bytes) << name;
+    }
+}
+
+TEST(Witness, ARestartWritesNoDigestsAndDerivesNoIndex) {
+    SavedLog log(LogKind::Plain, true);
+    ASSERT_TRUE(log.w.load(log.w.from).ok());
+    for (const auto& segment : log.w.log->state().segments)
+        EXPECT_TRUE(segment->txns().is_checked());
+    EXPECT_FALSE(log.w.log->state().sync.due().any());
+    EXPECT_EQ(log.w.shut_down(true), log.files);
+}
+
+TEST(Witness, ALogWithoutTransactionsHasNoDigestsAndReadsNothingTwice) {
+    WitnessWorld w;
+    w.begin();
+    for (int i = 0; i < 9; ++i) {
+        w.put(std::to_string(i));
+        if (i % 3 == 0) w.roll();
+    }
+    EXPECT_FALSE(w.shut_down(true).contains(std::string(marker_name(Marker::Digests))));
+    const auto reads = [&](bool committed) {
+        EXPECT_TRUE(w.load(w.from).ok());
+        return count_reads(w, "", [&] {
+            EXPECT_FALSE(w.log->read({Offset(1), 100, Offset(9), true, committed})->records.empty());
+        });
+    };
+    EXPECT_EQ(reads(true), reads(false));
+}
+
+TEST(Witness, ALargeSegmentIsCheckedInTheBackgroundWhileItGrows) {
+    WitnessWorld w;
+    w.value.assign(100'000, 'v');
+    w.begin();
+    for (int i = 0; i < 200; ++i) {
+        w.put(std::to_string(i), 1);
+        w.end(1, i % 2 == 0);
+    }
+    w.shut_down(true);
+    // As Apache Kafka leaves it, apart from the lost index.
+    for (const std::string& name : {std::string(marker_name(Marker::Digests)),
+                                    WitnessWorld::name_of(0, SegmentFile::TxnIndex)})
+        ASSERT_TRUE(w.world.disk.remove(WitnessWorld::path(name)).ok());
+    ASSERT_TRUE(w.load(w.from).ok());
+    const ReadInput input{Offset(2), 1, Offset(400), true, true};
+    EXPECT_EQ(w.log->read(input)->error, ErrorCode::KafkaStorageError);
+    w.put("late", 1);
+    w.end(1, false);
+    w.world.settle();
+    EXPECT_EQ(w.log->state().active().txns().count(), 101U);
+    EXPECT_EQ(w.log->state().txn_check, nullptr);
+    EXPECT_EQ(w.committed(), w.truth);
+}
+
+TEST(Witness, AnIndexThatChangesUnderARunningLogIsDerivedAgain) {
+    for (const bool cleans : {false, true}) {
+        SavedLog log(LogKind::Compacted, true);
+        ASSERT_TRUE(log.w.load(log.w.from).ok());
+        write_round(log.w, 6);
+        log.w.roll();
+        for (const auto& [name, bytes] : log.w.files()) {
+            if (name.ends_with(".txnindex")) log.w.world.disk.flip_bit(WitnessWorld::path(name), 9, 2);
+        }
+        for (int i = 0; cleans && i < 5; ++i)
+            log.w.clean();
+        EXPECT_EQ(log.w.committed(), log.w.truth);
+        EXPECT_EQ(log.w.cleaner_line > log.line, cleans);
+    }
+}
+
+TEST(Witness, AnOlderFolderIsCleanedAgainWhateverTheCheckpointSays) {
+    WitnessWorld w;
+    w.config->cleanup_compact = true;
+    w.begin();
+    w.put("gone");
+    w.roll();
+    w.put("gone", -1, true);
+    w.put("stays");
+    w.roll();
+    const Files uncleaned = w.files();
+    w.clean();
+    w.shut_down(true);
+    w.restore(uncleaned);
+    ASSERT_TRUE(w.load(w.from).ok());
+    for (int i = 0; i < 3; ++i) {
+        w.put("stays");
+        w.roll();
+        w.clean();
+        EXPECT_EQ(w.committed(), w.truth);
+    }
+}
+
+TEST(Witness, AnOlderSegmentIsNotReadUntilItsDoubtEnds) {
+    SavedLog log(LogKind::Compacted, true);
+    const std::string first = WitnessWorld::name_of(0, SegmentFile::Log);
+    log.w.world.disk.put(WitnessWorld::path(first), log.older[0].at(first));
+    ASSERT_TRUE(log.w.load(log.w.from).ok());
+    EXPECT_TRUE(damage_of(*log.w.log).needs_repair());
+    EXPECT_EQ(log.w.committed(), std::nullopt);
+}
+
+TEST(Witness, TheLogStartSurvivesTheLossOfItsCheckpointAndOfItsEpochs) {
+    for (const bool loses_epochs : {false, true}) {
+        SavedLog log(LogKind::Plain, true);
+        log.w.from.log_start = 0;
+        if (loses_epochs) log.w.world.disk.put(WitnessWorld::path("leader-epoch-checkpoint"), "");
+        ASSERT_TRUE(log.w.load(log.w.from).ok());
+        EXPECT_EQ(log.w.log->log_start_offset(), Offset(8));
+        EXPECT_EQ(damage_of(*log.w.log), LogDamage());
+    }
+}
+
+TEST(Witness, OneFileAloneDeletesNoRecordAndTheLeaderDecides) {
+    SavedLog log(LogKind::Plain, true);
+    log.w.from.log_start = 12;
+    ASSERT_TRUE(log.w.load(log.w.from).ok());
+    EXPECT_EQ(log.w.log->log_start_offset(), Offset(8));
+    EXPECT_TRUE(damage_of(*log.w.log).lost_end);
+}
+
+TEST(Witness, AStartMarkOfRecordsThatWereCutDeletesNothing) {
+    SavedLog log(LogKind::Plain, true);
+    const std::string left_over = StartMark{Offset(20), LeaderEpoch(1)}.file_name();
+    log.w.world.disk.put(WitnessWorld::path(left_over), "");
+    ASSERT_TRUE(log.w.load(log.w.from).ok());
+    EXPECT_EQ(log.w.log->log_start_offset(), Offset(8));
+    EXPECT_FALSE(log.w.files().contains(left_over));
+}
+
+TEST(Witness, OlderEpochsAreCompletedFromTheBatchesAndTheCopy) {
+    for (const LogKind kind : {LogKind::Plain, LogKind::Tiered}) {
+        SavedLog log(kind, true);
+        Rng rng(1);
+        ASSERT_TRUE(log.w.spoil("leader-epoch-checkpoint", FileFault::Older, log.older[0], rng));
+        ASSERT_TRUE(log.w.load(log.w.from).ok());
+        EXPECT_EQ(log.w.log->leader_epochs().entries(), log.epochs);
+    }
+}
+
+TEST(Witness, TheEndOfAnEpochIsConfirmedByItsBatches) {
+    SavedLog log(LogKind::Plain, true);
+    ASSERT_TRUE(log.w.load(log.w.from).ok());
+    const Offset right = log.w.log->end_offset_for(LeaderEpoch(4)).end_offset;
+    EXPECT_TRUE(*confirm_epoch_end(*log.w.log, right));
+    std::string text = log.files.at("leader-epoch-checkpoint");
+    const std::string line = fmt::format("6 {}", right.value);
+    text.replace(text.find(line), line.size(), fmt::format("6 {}", right.value + 1));
+    log.w.world.disk.put(WitnessWorld::path("leader-epoch-checkpoint"), text);
+    ASSERT_TRUE(log.w.load(log.w.from).ok());
+    EXPECT_FALSE(*confirm_epoch_end(*log.w.log, right + 1));
+    EXPECT_TRUE(damage_of(*log.w.log).needs_repair());
+}
+
+Status rewrite_suspects(WitnessWorld& w, bool drops_unreadable = false) {
+    for (const Offset base : std::set<Offset>(damage_of(*w.log).suspects)) {
+        Patch patch{{base, base}};
+        patch.drops_unreadable = drops_unreadable;
+        MILLRACE_TRY_ASSIGN(const auto job, SegmentRewrite::plan(*w.log, std::move(patch), w.now()));
+        job->run();
+        MILLRACE_TRY(job->install());
+    }
+    return {};
+}
+
+/// Twenty records of a page each, in two segments.
+void write_pages(WitnessWorld& w) {
+    w.value.assign(4096, 'v');
+    w.begin();
+    for (int i = 0; i < 20; ++i) {
+        w.put(std::to_string(i));
+        if (i == 9) w.roll();
+    }
+    w.shut_down(true);
+}
+
+TEST(Witness, LostDamagedOffsetsHideNoGap) {
+    for (const FileFault fault : {FileFault::Remove, FileFault::Empty, FileFault::Half}) {
+        WitnessWorld w;
+        write_pages(w);
+        w.world.disk.flip_bit(WitnessWorld::path(WitnessWorld::name_of(0, SegmentFile::Log)), 14'000, 0);
+        ASSERT_TRUE(w.load(w.from).ok() && !w.committed() && rewrite_suspects(w).ok());
+        ASSERT_EQ(damage_of(*w.log).missing.to_string(), "3-3");
+        w.shut_down(true);
+        Rng rng(1);
+        ASSERT_TRUE(w.spoil(std::string(marker_name(Marker::Damage)), fault, {}, rng));
+        ASSERT_TRUE(w.load(w.from).ok());
+        EXPECT_EQ(w.committed(), std::nullopt);
+        ASSERT_TRUE(rewrite_suspects(w).ok());
+        EXPECT_EQ(damage_of(*w.log).missing.to_string(), "3-3");
+    }
+}
+
+TEST(Witness, GapsThatAFollowerHasCopiedAreNoDamage) {
+    WitnessWorld w;
+    w.begin();
+    for (const int64_t offset : {0, 4, 9}) {
+        Buffer batch = make_batch({.key = "k"});
+        record::stamp_base_offset({batch.mutable_data(), batch.size()}, Offset(offset));
+        record::stamp_leader_epoch({batch.mutable_data(), batch.size()}, LeaderEpoch(0));
+        ASSERT_TRUE(w.log->append_as_follower(batch.view(), LeaderEpoch(0), w.now()).ok());
+    }
+    w.log->set_high_watermark(Offset(10));
+    w.shut_down(true);
+    ASSERT_TRUE(w.load(w.from).ok());
+    EXPECT_EQ(w.committed(), (WitnessWorld::View{{"k", 9}}));
+    EXPECT_EQ(damage_of(*w.log), LogDamage());
+}
+
+TEST(Witness, AnUnreadableBlockCostsItsBatchesAndTheOldFileIsKept) {
+    for (const uint64_t byte : {uint64_t{13'000}, uint64_t{41'500}}) {  // a start reads the second
+        WitnessWorld w;
+        write_pages(w);
+        const std::string path = WitnessWorld::path(WitnessWorld::name_of(0, SegmentFile::Log));
+        const size_t size = w.world.disk.contents(path).size();
+        w.world.disk.make_unreadable(path, byte);
+        ASSERT_TRUE(w.load(w.from).ok());
+        EXPECT_EQ(w.committed(), std::nullopt);
+        ASSERT_TRUE(rewrite_suspects(w, true).ok());
+        EXPECT_EQ(damage_of(*w.log).missing.to_string(), byte == 13'000 ? "2-3" : "9-9");
+        const auto aside = expire_set_aside(w.world.disk, "/data", WallMs{0}, UINT64_MAX);
+        EXPECT_TRUE(std::ranges::any_of(*aside, [&](const auto& one) { return one.bytes == size; }));
+        w.world.settle();
+        EXPECT_TRUE(w.failures.empty() && !w.log->failed());
+    }
+}
+
+TEST(Witness, ADiskThatKeepsFailingGoesOffline) {
+    WitnessWorld w;
+    w.begin();
+    for (int i = 0; i < 40; ++i) {
+        w.put("k");
+        w.roll();
+    }
+    for (int64_t base = 0; base < 40; ++base) {
+        w.world.disk.make_unreadable(WitnessWorld::path(WitnessWorld::name_of(base, SegmentFile::Log)), 0);
+        EXPECT_EQ(w.log->read({Offset(base), 100, Offset(40), true})->error,
+                  ErrorCode::CorruptMessage);
+        w.world.settle();
+        EXPECT_EQ(w.failures.empty(), base < 32) << base;
+    }
+}
+
+TEST(MarkerValues, DigestsNoticeEveryFlippedBitAndEveryCut) {
+    const SegmentDigests digests{
+        Offset(7), true, false, {{Offset(0), 900, Offset(7), 2, 77}, {Offset(7), 80, Offset(8)}}};
+    const std::string text = digests.to_text();
+    EXPECT_EQ(SegmentDigests::from_text(text)->segments, digests.segments);
+    for (size_t bit = 0; bit < text.size() * 8; ++bit) {
+        std::string changed = text;
+        changed[bit / 8] = static_cast<char>(changed[bit / 8] ^ (1 << (bit % 8)));
+        EXPECT_FALSE(SegmentDigests::from_text(changed)) << bit;
+        EXPECT_FALSE(SegmentDigests::from_text(text.substr(0, std::min(bit, text.size() - 2))));
+    }
+}
+
+}  // namespace
+}  // namespace millrace::storage
