@@ -429,6 +429,15 @@ void FetchDriver::take(Link& link, const FetchKey& key, const replication::Fetch
     }
 }
 
+void FetchDriver::on_start_stored(const Partition& partition) {
+    const FetchKey key{partition.topic_id(), partition.name().partition};
+    const auto known = followed_.find(key);
+    // The end of a write tells the position itself.
+    if (stopped_ || known == followed_.end() || partition.is_writing()) return;
+    links_.at(known->second.leader)->machine.on_position(key, partition.follow_position());
+    schedule();
+}
+
 void FetchDriver::note_position(Link& link, const FetchKey& key, Offset leader_mark) {
     // The partition may have changed its role over what it was given.
     const auto known = followed_.find(key);

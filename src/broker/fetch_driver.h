@@ -36,6 +36,7 @@ class FetchDriver {
 
     /// The partition's role may have changed: follows its leader, or stops following.
     void update(Partition& partition);
+    void on_start_stored(const Partition& partition);
     void forget(const Uuid& topic_id, PartitionIndex index);
     /// After an image: leaders may listen elsewhere now.
     void on_image();

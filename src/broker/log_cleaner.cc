@@ -396,14 +396,16 @@ void LogCleaner::finish() {
 
 void LogCleaner::give_up(const Status& status) {
     const std::shared_ptr<Work> work = std::exchange(work_, nullptr);
+    Partition* partition = shard_.partition(work->topic_id, work->partition.partition);
     // A log that was removed or truncated has no such files, or shorter ones.
     const bool expected = is_uncleanable(status) || status.errc() == Errc::NotFound;
     if (status.errc() == Errc::Cancelled || (expected && work->job->overtaken())) {
         log_debug(kLog, "{}: cleaning aborted: {}", work->partition.to_string(),
                   status.to_string());
     } else if (const std::optional<Offset> damaged = work->job->damaged_segment()) {
-        Partition* partition = shard_.partition(work->topic_id, work->partition.partition);
         if (partition != nullptr) storage::suspect_segment(partition->log(), *damaged, status.message());
+    } else if (status.errc() == Errc::Corrupt && partition != nullptr && storage::note_failed_read(partition->log(), status)) {
+        log_info(kLog, "{}: cleaning begins again after the repair", work->partition.to_string());
     } else if (is_uncleanable(status)) {
         log_error(kLog, "{} cannot be cleaned until the next start: {}",
                   work->partition.to_string(), status.to_string());

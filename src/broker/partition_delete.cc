@@ -64,21 +64,24 @@ DeletionOutcome Partition::raise_start(int64_t offset) {
         store_log_start();
     }
     outcome.low_watermark = low_watermark().value;
-    if (outcome.low_watermark < offset) outcome.required = Offset(offset);
+    if (outcome.low_watermark < offset || leader_->check_acks_all() != ErrorCode::None) outcome.required = Offset(offset);
     return outcome;
 }
 
-/// A start believes the log start offset that both the leader epochs and the checkpoint have.
+/// A start believes the log start offset that the leader epochs and the start mark have. Apache Kafka and earlier
+/// releases need the checkpoint, which a leader therefore writes too.
 void Partition::store_log_start() {
     const Offset start = log_->log_start_offset();
     storage::sync_leader_epochs(*log_, [this, alive = alive_.watch(), start](const Status& status) {
         if (!alive) return;
         if (!status.ok()) return fail(status);
-        host_.write_checkpoints([this, alive, start] {
+        auto stored = [this, alive, start] {
             if (!alive || offline_) return;
             if (stored_start_.on_stored(start, log_->log_start_offset())) store_log_start();
+            if (!leader_) host_.on_start_stored(*this);
             settle_deletions();
-        });
+        };
+        leader_ && host_.write_checkpoints ? host_.write_checkpoints(std::move(stored)) : stored();
     });
 }
 
@@ -99,15 +102,17 @@ void Partition::settle_deletions() {
     if (deletions_.empty()) return;
     const Offset low = low_watermark();
     const Instant now = host_.clock.now();
+    // Below min.insync.replicas, a replica that lacks the deletion may be eligible as the next leader.
+    const Offset durable = leader_->check_acks_all() == ErrorCode::None ? low : kNoOffset;
     std::vector<PendingDeletion> ready;
     std::erase_if(deletions_, [&](PendingDeletion& pending) {
-        if (pending.required > low && pending.deadline > now) return false;
+        if (pending.required > durable && pending.deadline > now) return false;
         ready.push_back(std::move(pending));
         return true;
     });
     for (const PendingDeletion& pending : deletions_) arm_timer(pending.deadline);
     for (PendingDeletion& pending : ready) {
-        pending.done(pending.required > low ? ErrorCode::RequestTimedOut : ErrorCode::None,
+        pending.done(pending.required > durable ? ErrorCode::RequestTimedOut : ErrorCode::None,
                      low.value);
     }
 }

@@ -49,7 +49,7 @@ std::optional<NodeId> Partition::followed_leader() const {
 
 replication::FetchPosition Partition::follow_position() const {
     const Offset end = order_.fetch_offset(log_->written_end_offset());
-    return {leader_epoch_, end, log_->latest_epoch(), log_->log_start_offset()};
+    return {leader_epoch_, end, log_->latest_epoch(), std::min(stored_start_.or_else(log_->log_start_offset()), log_->log_start_offset())};
 }
 
 FollowResult Partition::cut_to(Offset offset, const char* why) {
@@ -113,6 +113,7 @@ FollowResult Partition::on_fetched(const replication::FetchPosition& asked,
     }
     if (fetched.diverging.has_value()) {
         const storage::EpochEnd local = log_->end_offset_for(fetched.diverging->epoch);
+        if (!confirms_epoch_end(local.end_offset)) return offline_ ? FollowResult::Failed : FollowResult::Pause;
         const Offset cut = replication::divergence_cut(
             *fetched.diverging, {local.epoch, local.end_offset}, log_->log_end_offset());
         return cut_to(std::max(cut, log_->log_start_offset()), "the log diverges from the leader's at that offset");
@@ -240,9 +241,13 @@ void Partition::follow_marks(const FetchedRecords& fetched) {
 /// Also after a write: within a fetch session the leader says its start only once.
 void Partition::follow_start() {
     const Offset start = std::min(leader_start_, log_->high_watermark());
-    if (start <= log_->log_start_offset()) return;
+    const Offset former = log_->log_start_offset();
+    if (start <= former) return;
     const Result<ErrorCode> moved = log_->advance_start(start);
-    if (!moved.ok()) fail(moved.status());
+    if (!moved.ok()) return fail(moved.status());
+    // The leader acknowledges DeleteRecords when this replica names the start, so it is synced as records are.
+    const bool syncs = settings_->log->flush_messages < storage::LogConfig::kForever;
+    if (syncs && !stored_start_.is_storing() && stored_start_.on_stored(former, start)) store_log_start();
 }
 
 int64_t Partition::follower_lag() const {

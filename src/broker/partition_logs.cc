@@ -158,6 +158,7 @@ void PartitionLogs::apply(const metadata::TopicImage& topic, PartitionIndex inde
         blocked_.erase(key);
         return withhold_tiered(topic, index, hosted);
     }
+    if (hosted != nullptr && give_up_log(*hosted, *state)) hosted = nullptr;
     const auto waiting = waiting_.find(key);
     const bool fresh = waiting != waiting_.end()
                            ? waiting->second
@@ -171,6 +172,22 @@ void PartitionLogs::apply(const metadata::TopicImage& topic, PartitionIndex inde
     waiting_.erase(key);
     if (hosted == nullptr) hosted = create(topic, index, *state, fresh);
     if (hosted != nullptr) shard_.take_role(*hosted, *state);
+}
+
+/// What a log has lost of its remote segments cannot be derived, so the replica begins again from the leader.
+bool PartitionLogs::give_up_log(Partition& hosted, const metadata::PartitionImage& state) {
+    LogDir* dir = shard_.log_dirs().find(hosted.directory_id());
+    if (!storage::needs_new_copy(hosted.log()) || dir == nullptr || !dir->online || !state.has_leader() ||
+        is_relied_on(state, shard_.config().node_id)) {
+        return false;
+    }
+    const TopicPartition name = hosted.name();
+    log_warn(kLog, "{}: copying it again from the leader; keeping its directory with the suffix -stray", name.to_string());
+    shard_.silence(hosted);
+    shard_.remove_partition(Uuid(hosted.topic_id()), name.partition);
+    if (const Status status = dir->store->set_aside(name); !status.ok()) shard_.log_dirs().fail(dir->path, status);
+    shard_.log_dirs().remove_lines(name);
+    return true;
 }
 
 /// Without tiered storage a replica of a tiered topic is offline, and its files stay as they are. The controller

@@ -59,6 +59,7 @@ class PartitionLogs {
     void work();
     Partition* create(const metadata::TopicImage& topic, PartitionIndex index,
                       const metadata::PartitionImage& state, bool fresh);
+    bool give_up_log(Partition& hosted, const metadata::PartitionImage& state);
     void withhold_tiered(const metadata::TopicImage& topic, PartitionIndex index, Partition* hosted);
     void hold(const Uuid& topic_id, PartitionIndex index, bool fresh);
     void wait_for_space(const metadata::TopicImage& topic, PartitionIndex index, bool fresh);

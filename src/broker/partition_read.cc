@@ -37,6 +37,12 @@ Offset Partition::upper_bound(const PartitionFetch& fetch) const {
     return fetch.read_committed ? log_->last_stable_offset() : high_watermark();
 }
 
+[[gnu::noinline]] bool Partition::confirms_epoch_end(Offset end) {
+    const Result<bool> confirmed = storage::confirm_epoch_end(*log_, end);
+    if (!confirmed.ok()) fail(confirmed.status());
+    return confirmed.ok() && *confirmed;
+}
+
 std::optional<storage::EpochEnd> Partition::divergence(const PartitionFetch& fetch,
                                                        ErrorCode& error) {
     const LeaderEpoch epoch(fetch.last_fetched_epoch);
@@ -45,6 +51,10 @@ std::optional<storage::EpochEnd> Partition::divergence(const PartitionFetch& fet
     if (end.epoch == kNoLeaderEpoch || end.end_offset == kNoOffset ||
         fetch.fetch_offset < log_->log_start_offset().value) {
         error = ErrorCode::OffsetOutOfRange;
+        return std::nullopt;
+    }
+    if (end.end_offset < log_->log_end_offset() && !confirms_epoch_end(end.end_offset)) [[unlikely]] {
+        error = ErrorCode::KafkaStorageError;
         return std::nullopt;
     }
     if (fetch.replica.value >= 0 && !leader_->in_isr(fetch.replica)) [[unlikely]] {
@@ -296,6 +306,10 @@ OffsetLookup Partition::offset_for_leader_epoch(int32_t leader_epoch,
     result.error = check_epoch(current_leader_epoch, true);
     if (result.error != ErrorCode::None) return result;
     const storage::EpochEnd end = log_->end_offset_for(LeaderEpoch(leader_epoch));
+    if (!confirms_epoch_end(end.end_offset)) {
+        result.error = ErrorCode::KafkaStorageError;
+        return result;
+    }
     result.leader_epoch = end.epoch.value;
     result.offset = end.end_offset.value;
     return result;

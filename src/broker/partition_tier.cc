@@ -341,6 +341,7 @@ ErrorCode Partition::open_segment(OpenSegments::Part& part, storage::MissingByte
         log_->open_segment(part.base, host_.clock.wall(), missing);
     if (log_->failed()) fail(source.status());
     if (source.status().errc() == Errc::InvalidInput) return ErrorCode::OffsetOutOfRange;
+    if (source.status().errc() == Errc::Busy) return ErrorCode::OffsetNotAvailable;
     if (!source.ok()) return offline_ ? ErrorCode::KafkaStorageError : ErrorCode::CorruptMessage;
     if (source->segment.end > log_->last_stable_offset()) return ErrorCode::OffsetNotAvailable;
     part.source = std::move(source).value();

@@ -130,6 +130,7 @@ Shard::Shard(ShardParts parts)
     };
     partition_host_->may_roll = [this](const Uuid& directory) { return parts_.log_dirs.has_files_for_roll(directory); };
     partition_host_->on_log_emptied = [this](Partition& partition) { log_dir_moves_->restart(partition); };
+    partition_host_->on_start_stored = [this](Partition& partition) { fetch_driver_->on_start_stored(partition); };
     partition_host_->schema_uses = [this]() -> SchemaUses& { return schema_uses(); };
     partition_host_->dedup_windows = dedup_windows_.get();
     partition_host_->is_short_of_space = [this](const Uuid& directory) {

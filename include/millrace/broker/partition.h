@@ -72,6 +72,8 @@ struct PartitionHost {
     MoveFunction<bool(const Uuid& directory)> may_roll = [](const Uuid&) { return true; };
     /// A follower discarded its log, and copies it again.
     MoveFunction<void(Partition&)> on_log_emptied = [](Partition&) {};
+    /// A follower has synced its log start offset, and its next fetch can name it.
+    MoveFunction<void(Partition&)> on_start_stored = [](Partition&) {};
     DedupWindows* dedup_windows = nullptr;
     MoveFunction<SchemaUses&()> schema_uses{};
     MoveFunction<bool(const Uuid& directory)> is_short_of_space = [](const Uuid&) { return false; };
@@ -354,6 +356,8 @@ class Partition {
     void note_change();
     bool needs_check(const PartitionFetch& fetch) const;
     void store_log_start();
+    /// Whether the batches agree that an epoch ends there. If not, the log is repaired.
+    bool confirms_epoch_end(Offset end);
     Offset low_watermark();
     void settle_deletions();
     void arm_timer(Instant wake_at);

@@ -75,7 +75,10 @@ void read_here(Shard& shard, const ReplicaRead& wanted, size_t loads,
         return owed->reply.send(log_read_response(log.local_start_offset()));
     if (wanted.offset >= log.log_end_offset())
         return owed->reply.send(log_read_response(storage::kOffsetMax));
-    if (hole && hole->begin <= wanted.offset) return owed->reply.send(log_read_response(hole->end));
+    for (const auto& lacking : {hole, storage::damage_of(log).outdated.next(wanted.offset)}) {
+        if (lacking && lacking->begin <= wanted.offset)
+            return owed->reply.send(log_read_response(lacking->end));
+    }
     storage::ReadInput input;
     input.start_offset = wanted.offset;
     input.max_bytes = kReplicaReadBytes;
