@@ -137,7 +137,8 @@ Result<bool> CheckedBatches::is_intact_at(uint64_t position) {
 /// By the length field alone; beyond the file if that cannot be right.
 Result<uint64_t> CheckedBatches::claimed_end(uint64_t position) {
     std::array<uint8_t, record::kLogOverheadBytes> bytes{};
-    MILLRACE_TRY_ASSIGN(const size_t got, read_stored(file_, position, {bytes.data(), bytes.size()}));
+    MILLRACE_TRY_ASSIGN(const size_t got,
+                        read_stored(file_, position, {bytes.data(), bytes.size()}));
     const int32_t length = got < bytes.size() ? 0 : load_big<int32_t>(&bytes[record::kLengthAt]);
     return length <= 0 ? options_.size + 1
                        : position + bytes.size() + static_cast<uint64_t>(length);

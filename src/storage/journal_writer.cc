@@ -283,7 +283,8 @@ void JournalWriter::end_write() {
     for (; durable_waiters_ < waiters_.size(); ++durable_waiters_) {
         const Waiter& waiter = waiters_[durable_waiters_];
         if (waiter.sequence >= ring_.durable_sequence()) break;
-        if (Log::State* log = *waiter.log; log != nullptr) log->sync.on_journal_entry_durable(waiter.end);
+        if (Log::State* log = *waiter.log; log != nullptr)
+            log->sync.on_journal_entry_durable(waiter.end);
     }
 }
 

@@ -52,7 +52,8 @@ Offset LoadChecks::marked_start() const {
     if (mark->log_start <= log_->log_end &&
         log_->epochs.epoch_at(mark->log_start - 1) == mark->epoch)
         return mark->log_start;
-    const Offset by_epochs = stored_epochs_.earliest().value_or(EpochEntry{{}, Offset(0)}).start_offset;
+    const Offset by_epochs =
+        stored_epochs_.earliest().value_or(EpochEntry{{}, Offset(0)}).start_offset;
     return std::min(mark->log_start, std::max(input_.log_start, by_epochs));
 }
 
@@ -79,7 +80,8 @@ Status LoadChecks::check_start() {
     const bool tiered = log_->config->tiered;
     if (!first || !input_.replicated || (tiered && !log_->markers.tier())) return {};
     // Also if tiering was switched off while the broker was down.
-    const Offset uploaded_end = log_->markers.tier() ? log_->markers.tier()->first_segment : Offset(0);
+    const Offset uploaded_end =
+        log_->markers.tier() ? log_->markers.tier()->first_segment : Offset(0);
     const Offset marked = log_->markers.start() ? log_->markers.start()->log_start : Offset(0);
     const OffsetRange lost{std::max({first->start_offset, input_.log_start, uploaded_end, marked}),
                            log_->segments.front()->base()};
@@ -173,7 +175,8 @@ Status LoadChecks::check_gap(size_t index, Offset end) {
     if (gap.empty() || end >= bounds_.durable_below || s.known_damage().missing.contains(gap))
         return {};
     const bool is_certain = gaps_ && end >= gaps_->offset;
-    const CleanedSegment before{s.segments[index]->base(), s.segments[index]->size_bytes(), gap.end};
+    const CleanedSegment before{s.segments[index]->base(), s.segments[index]->size_bytes(),
+                                gap.end};
     const bool is_cleaners =
         gaps_ ? gaps_->explains(before, end) : input_.cleaned_to || s.config->cleanup_compact;
     const bool is_listed = gaps_ && !gaps_->segments.empty();

@@ -375,7 +375,8 @@ void sync_leader_epochs(Log& log, MoveFunction<void(Status)> done) {
 }
 
 Status Log::State::note_epoch_after_gap(LeaderEpoch epoch, Offset base) {
-    const bool is_known = epoch == kNoLeaderEpoch || (epochs.latest() && epochs.latest()->epoch == epoch);
+    const bool is_known =
+        epoch == kNoLeaderEpoch || (epochs.latest() && epochs.latest()->epoch == epoch);
     // The file also says that the log has gaps, which this replica's cleaner has not made.
     if (is_known && (epoch == kNoLeaderEpoch || markers.was_copied_with_gaps())) return {};
     sync.on_name_changed();

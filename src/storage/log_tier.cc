@@ -51,7 +51,8 @@ Result<Buffer> snapshot_at(Log::State& s, Offset at, WallMs now) {
     return bytes;
 }
 
-/// Before the segments below it go. Nothing else could tell of the transactions that are open there.
+/// Before the segments below it go. Nothing else could tell of the transactions that are open
+/// there.
 Status copy_first_snapshot(Log::State& s, Offset base, ByteView snapshot) {
     const auto producers = decode_producer_snapshot(snapshot);
     const auto is_open = [](const auto& producer) { return producer.second.has_transaction(); };

@@ -125,7 +125,8 @@ std::optional<SegmentDigests> SegmentDigests::from_text(std::string_view text) {
     }
     digests.has_transactions = transactions != 0;
     digests.is_damaged = damaged != 0;
-    for (SegmentDigest one; next_line(rest, line) && !rest.empty(); digests.segments.push_back(one)) {
+    for (SegmentDigest one; next_line(rest, line) && !rest.empty();
+         digests.segments.push_back(one)) {
         if (!parse_numbers(line, ' ',
                            {&one.base.value, &one.size_bytes, &one.next_offset.value, &one.aborts,
                             &one.aborts_crc}) ||
@@ -170,7 +171,7 @@ std::optional<StartMark> StartMark::parse(std::string_view file_name) {
         return std::nullopt;
     mark.epoch = LeaderEpoch(static_cast<int32_t>(epoch));
     return mark.log_start.value > 0 && mark.file_name() == file_name ? std::optional(mark)
-                                                                  : std::nullopt;
+                                                                     : std::nullopt;
 }
 
 }  // namespace millrace::storage

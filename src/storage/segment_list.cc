@@ -138,8 +138,8 @@ Status SegmentList::lower_first_base(Log::State& log, Offset base, WallMs now) {
 
 Status SegmentList::drop(Log::State& log, size_t from, size_t count, bool at_once) {
     if (from == 0) {
-        MILLRACE_TRY(log.mark_tier(count < size() ? std::optional(segments_[count]->base())
-                                                  : std::nullopt));
+        MILLRACE_TRY(
+            log.mark_tier(count < size() ? std::optional(segments_[count]->base()) : std::nullopt));
     }
     // From the outer end inwards, so that a crash half-way leaves no hole in the middle.
     std::vector<std::string> paths;

@@ -43,7 +43,8 @@ class FailingSource final : public FileSource {
         for (size_t done = 0; done < out.size;) {
             const size_t size =
                 std::min(out.size - done, kPageBytes - (offset + done) % kPageBytes);
-            MILLRACE_TRY_ASSIGN(const size_t part, read_page(offset + done, {out.data + done, size}));
+            MILLRACE_TRY_ASSIGN(const size_t part,
+                                read_page(offset + done, {out.data + done, size}));
             done += part;
             if (part < size) return done;
         }
@@ -347,8 +348,8 @@ Status Rewrite::install() {
     if (log == nullptr || log->failed) return {Errc::Cancelled, "the log is closed"};
     const size_t index = log->segment_index(offsets_.begin);
     const Segment& old = *log->segments[index];
-    const bool changed =
-        log->sync.generation() != generation_ || old.base() != offsets_.begin || old.size_bytes() != size_;
+    const bool changed = log->sync.generation() != generation_ || old.base() != offsets_.begin ||
+                         old.size_bytes() != size_;
     if (changed && status_.errc() != Errc::IoError)
         status_ = {Errc::Cancelled, "the log has changed"};
     if (status_.errc() == Errc::Cancelled || status_.errc() == Errc::NoSpace ||

@@ -75,8 +75,7 @@ class Scrub final : public SegmentScrub {
           // The cleaner leaves entries without markers, and the reverse.
           checks_aborts_(log.markers.damage() == nullptr && log.home.unwritten.empty() &&
                          aborts_count_ <= kScrubbedAbortsMax && !log.config->cleanup_compact &&
-                         log.segments[index]->base() >=
-                             log.markers.dense_from()),
+                         log.segments[index]->base() >= log.markers.dense_from()),
           is_last_(index + 1 == log.segments.size()) {
         const TxnIndex& aborts = log.segments[index]->txns();
         if (aborts.is_checked()) aborts_crc_ = aborts.crc();

@@ -13,8 +13,8 @@
 namespace millrace::storage {
 
 std::string TierMark::file_name() const {
-    return fmt::format("{}{}.{}.{}.deleted", marker_name(Marker::Tier), log_start.value, first_segment.value,
-                       epochs_crc);
+    return fmt::format("{}{}.{}.{}.deleted", marker_name(Marker::Tier), log_start.value,
+                       first_segment.value, epochs_crc);
 }
 
 std::optional<TierMark> TierMark::parse(std::string_view file_name) {

@@ -75,7 +75,8 @@ Status aim_scan(Log::State& log, TxnIndexCheck& check, size_t index) {
         if (check.scan && check.scan->base() == base) return {};
         MILLRACE_TRY_ASSIGN(auto open, open_at(log, base));
         if (!open && i > 0) continue;
-        check.scan = std::make_shared<AbortScan>(base, std::move(open).value_or(OpenTransactions()));
+        check.scan =
+            std::make_shared<AbortScan>(base, std::move(open).value_or(OpenTransactions()));
         return {};
     }
 }
@@ -236,7 +237,8 @@ Status AbortScan::run(FileSource& file, const Part& part) {
         if (!more)
             return walk.problem() == nullptr ? Status{} : Status(Errc::Corrupt, walk.problem());
         const record::BatchView header = walk.batch().header();
-        if (leaves_hole(header, next_offset_, part.dense_from)) return {Errc::Corrupt, kHoleProblem};
+        if (leaves_hole(header, next_offset_, part.dense_from))
+            return {Errc::Corrupt, kHoleProblem};
         MILLRACE_TRY_ASSIGN(const auto marker, end_marker_of(walk.batch()));
         take(header, marker);
         position_ = walk.position();

@@ -10,7 +10,8 @@ dev bench guard FILE       this build against that binary, without Kafka; exit 1
 dev bench mirror [PART]    mirrors; the parts are copy, lag, failover and idle
 dev bench keyed [PART]     tables with current rows; the parts are stream, size, huge and days
 dev bench sync [PART]      topics with flush.messages=1; takes --earlier
-dev bench damage FILE      the cost of the checks for damage, beside a binary without them"""
+dev bench damage FILE      the cost of the checks for damage, beside a binary without them
+dev bench witness FILE     the same for the checks of indexes and checkpoints"""
 
 import argparse
 import collections
@@ -42,6 +43,7 @@ import bench_share  # noqa: E402
 import bench_sync  # noqa: E402
 import bench_tables  # noqa: E402
 import bench_tiered  # noqa: E402
+import bench_witness  # noqa: E402
 import bench_yield  # noqa: E402
 import harness  # noqa: E402
 import tiered_kafka  # noqa: E402
@@ -319,7 +321,7 @@ def parse_options():
     parser.add_argument("--values", type=path, help="a file whose lines are the records of the rows that compress")
     parser.add_argument("--list", action="store_true")
     options = parser.parse_intermixed_args()
-    options.guard = options.names[:1] in (["guard"], ["damage"])
+    options.guard = options.names[:1] in (["guard"], ["damage"], ["witness"])
     options.suite = {"mirror": bench_mirror, "keyed": bench_keyed, "sync": bench_sync}.get("".join(options.names[:1]))
     known = (options.names[0], *options.suite.PARTS) if options.suite else TEXTS
     if options.guard:
@@ -334,7 +336,9 @@ def parse_options():
     options.rounds = options.rounds or (3 if options.quick or options.guard else 5)
     options.scale = options.scale or (0.5 if options.quick else 1.0)
     if options.save and (options.guard or options.scale != 1 or options.values):
-        sys.exit("error: the published rows state their sizes\nfix: use --save without guard, --quick, --scale and --values")
+        sys.exit(
+            "error: the published rows state their sizes\nfix: use --save without guard, --quick, --scale and --values"
+        )
     return options
 
 
@@ -362,6 +366,9 @@ def main():
             return
         if options.names[:1] == ["damage"]:
             bench_damage.run(bench)
+            return
+        if options.names[:1] == ["witness"]:
+            bench_witness.run(bench)
             return
         if options.guard:
             losses = bench_guard.run(bench)

@@ -12,6 +12,8 @@ from sweep_plan import Trial
 RIGHT, STOPS = "RIGHT", "STOPS"
 VERDICTS = (RIGHT, STOPS, UNAVAILABLE, WRONG)
 SCRATCH = re.compile(r"/\S*/millrace-interop-\w+/")
+# Nothing else knows which node this is, and whom it has voted for.
+IDENTITY = re.compile(r"meta\.properties|quorum-state")
 HEALTH = {True: "HEALTHY", False: "not HEALTHY", None: "no health check"}
 
 
@@ -40,6 +42,8 @@ def judge(trials, observed, problems, ends):
             result.failures.append("a node without damage stops")
         elif not any(map(end.names, trials)):
             result.failures.append("the node does not name the file")
+        elif all(trial.fault == "unreadable" and not IDENTITY.search(trial.kind) for trial in trials):
+            result.failures.append("one unreadable block stops a node")
     if problems:
         own = {trial.partition for trial in trials}
         worst = max(problems, key=lambda p: (p.verdict == WRONG, bool(p.healthy), p.partition in own))

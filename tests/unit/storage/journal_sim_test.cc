@@ -211,11 +211,10 @@ class JournalRun {
             spec.transactional = true;
             spec.producer_id = spec.producer_epoch = 0;
             input.origin = AppendOrigin::Coordinator;
-            input.batch = rng_.chance(1, 2)
-                              ? make_batch(spec)
-                              : record::make_end_txn_batch(ProducerId(0), ProducerEpoch(0),
-                                                           {false, CoordinatorEpoch(0)},
-                                                           w_.clock.wall());
+            input.batch = rng_.chance(1, 2) ? make_batch(spec)
+                                            : record::make_end_txn_batch(
+                                                  ProducerId(0), ProducerEpoch(0),
+                                                  {false, CoordinatorEpoch(0)}, w_.clock.wall());
         }
         const Buffer batch = input.batch;
         input.leader_epoch = LeaderEpoch(p.current.epoch);
@@ -540,10 +539,9 @@ TEST(JournalSimulation, KeepsItsInvariants) {
         "flips\n",
         seeds, seen.commits, seen.bypasses, seen.checkpoints, seen.compactions, seen.replayed_bytes,
         seen.flips);
-    EXPECT_GT(
-        std::min({seen.commits, seen.bypasses, seen.checkpoints, seen.compactions, seen.flips,
-                  seen.repairs, seen.beginnings, seen.uploaded_deleted}),
-        seeds / 20);
+    EXPECT_GT(std::min({seen.commits, seen.bypasses, seen.checkpoints, seen.compactions, seen.flips,
+                        seen.repairs, seen.beginnings, seen.uploaded_deleted}),
+              seeds / 20);
 }
 
 TEST(JournalSimulation, FindsPlantedFaults) {

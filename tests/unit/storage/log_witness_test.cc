@@ -23,7 +23,8 @@ void write_round(WitnessWorld& w, int round) {
     w.put(key("kept"), 2);
     w.end(2, false);
     w.roll();
-    if (w.config->cleanup_compact && round > 0) w.put(fmt::format("deleted{}", round - 1), -1, true);
+    if (w.config->cleanup_compact && round > 0)
+        w.put(fmt::format("deleted{}", round - 1), -1, true);
     w.end(1, round % 2 == 1);
     w.put(key("last"));
 }
@@ -201,7 +202,8 @@ TEST(Witness, ALogWithoutTransactionsHasNoDigestsAndReadsNothingTwice) {
     const auto reads = [&](bool committed) {
         EXPECT_TRUE(w.load(w.from).ok());
         return count_reads(w, "", [&] {
-            EXPECT_FALSE(w.log->read({Offset(1), 100, Offset(9), true, committed})->records.empty());
+            EXPECT_FALSE(
+                w.log->read({Offset(1), 100, Offset(9), true, committed})->records.empty());
         });
     };
     EXPECT_EQ(reads(true), reads(false));
@@ -238,7 +240,8 @@ TEST(Witness, AnIndexThatChangesUnderARunningLogIsDerivedAgain) {
         write_round(log.w, 6);
         log.w.roll();
         for (const auto& [name, bytes] : log.w.files()) {
-            if (name.ends_with(".txnindex")) log.w.world.disk.flip_bit(WitnessWorld::path(name), 9, 2);
+            if (name.ends_with(".txnindex"))
+                log.w.world.disk.flip_bit(WitnessWorld::path(name), 9, 2);
         }
         for (int i = 0; cleans && i < 5; ++i)
             log.w.clean();
@@ -334,7 +337,8 @@ Status rewrite_suspects(WitnessWorld& w, bool drops_unreadable = false) {
     for (const Offset base : std::set<Offset>(damage_of(*w.log).suspects)) {
         Patch patch{{base, base}};
         patch.drops_unreadable = drops_unreadable;
-        MILLRACE_TRY_ASSIGN(const auto job, SegmentRewrite::plan(*w.log, std::move(patch), w.now()));
+        MILLRACE_TRY_ASSIGN(const auto job,
+                            SegmentRewrite::plan(*w.log, std::move(patch), w.now()));
         job->run();
         MILLRACE_TRY(job->install());
     }
@@ -356,7 +360,8 @@ TEST(Witness, LostDamagedOffsetsHideNoGap) {
     for (const FileFault fault : {FileFault::Remove, FileFault::Empty, FileFault::Half}) {
         WitnessWorld w;
         write_pages(w);
-        w.world.disk.flip_bit(WitnessWorld::path(WitnessWorld::name_of(0, SegmentFile::Log)), 14'000, 0);
+        w.world.disk.flip_bit(WitnessWorld::path(WitnessWorld::name_of(0, SegmentFile::Log)),
+                              14'000, 0);
         ASSERT_TRUE(w.load(w.from).ok() && !w.committed() && rewrite_suspects(w).ok());
         ASSERT_EQ(damage_of(*w.log).missing.to_string(), "3-3");
         w.shut_down(true);
@@ -397,7 +402,8 @@ TEST(Witness, AnUnreadableBlockCostsItsBatchesAndTheOldFileIsKept) {
         ASSERT_TRUE(rewrite_suspects(w, true).ok());
         EXPECT_EQ(damage_of(*w.log).missing.to_string(), byte == 13'000 ? "2-3" : "9-9");
         const auto aside = expire_set_aside(w.world.disk, "/data", WallMs{0}, UINT64_MAX);
-        EXPECT_TRUE(std::ranges::any_of(*aside, [&](const auto& one) { return one.bytes == size; }));
+        EXPECT_TRUE(
+            std::ranges::any_of(*aside, [&](const auto& one) { return one.bytes == size; }));
         w.world.settle();
         EXPECT_TRUE(w.failures.empty() && !w.log->failed());
     }
@@ -411,7 +417,8 @@ TEST(Witness, ADiskThatKeepsFailingGoesOffline) {
         w.roll();
     }
     for (int64_t base = 0; base < 40; ++base) {
-        w.world.disk.make_unreadable(WitnessWorld::path(WitnessWorld::name_of(base, SegmentFile::Log)), 0);
+        w.world.disk.make_unreadable(
+            WitnessWorld::path(WitnessWorld::name_of(base, SegmentFile::Log)), 0);
         EXPECT_EQ(w.log->read({Offset(base), 100, Offset(40), true})->error,
                   ErrorCode::CorruptMessage);
         w.world.settle();

@@ -34,10 +34,9 @@ inline bool may_stay_unsynced(const Log::State& log, support::SimDisk& disk,
 inline std::string forgotten_sync(const Log& log, support::SimDisk& disk) {
     const Log::State& s = log.state();
     const bool names_synced = !s.sync.due().directory;
-    const bool all_synced =
-        names_synced && s.sync.recovery_point() == s.written_end() &&
-        std::all_of(s.segments.begin(), s.segments.end() - 1,
-                    [](const auto& segment) { return segment->synced; });
+    const bool all_synced = names_synced && s.sync.recovery_point() == s.written_end() &&
+                            std::all_of(s.segments.begin(), s.segments.end() - 1,
+                                        [](const auto& segment) { return segment->synced; });
     if (!names_synced) return "";
     for (const support::SimDisk::Unsynced& change : disk.unsynced_in(s.home.directory)) {
         const bool is_due = all_synced || change.kind != support::SimDisk::Unsynced::Kind::Contents;

@@ -227,7 +227,8 @@ class WitnessWorld : public LogWorld {
             record::RecordReader records;
             records.start(batch);
             for (record::RecordView one; records.next_key(one);)
-                apply(view, std::string(one.key->text()), one.value ? batch.base_offset().value : -1);
+                apply(view, std::string(one.key->text()),
+                      one.value ? batch.base_offset().value : -1);
         }
         return at;
     }
