@@ -53,7 +53,9 @@ std::optional<storage::EpochEnd> Partition::divergence(const PartitionFetch& fet
         error = ErrorCode::OffsetOutOfRange;
         return std::nullopt;
     }
-    if (end.end_offset < log_->log_end_offset() && !confirms_epoch_end(end.end_offset)) [[unlikely]] {
+    // If the logs seem to agree, the read itself checks the epochs of the batches at the fetch offset.
+    const bool diverges = end.epoch.value < fetch.last_fetched_epoch || end.end_offset.value < fetch.fetch_offset;
+    if (diverges && !confirms_epoch_end(end.end_offset)) [[unlikely]] {
         error = ErrorCode::KafkaStorageError;
         return std::nullopt;
     }

@@ -147,11 +147,18 @@ Offset Log::State::dense_from(size_t index) const {
 }
 
 Status Log::State::store_damage(LogDamage next) {
-    next.outdated.remove({Offset(0), next.doubted.next(Offset(0)).value_or(kNoRange).begin});
+    OffsetRanges settled = next.outdated;
+    for (const OffsetRange& range : next.doubted.all())
+        settled.remove(range);
+    for (const OffsetRange& range : settled.all())
+        next.outdated.remove(range);
     if (next == known_damage()) return {};
-    // First, or after a crash the repaired segments would pass for older copies.
+    // First, or after a crash the repaired segments would pass for older copies, and the file of
+    // damaged offsets for lost.
     if (known_damage().needs_repair() && !next.needs_repair())
         MILLRACE_TRY(markers.list_cleaned(home, sealed_segments(*this)));
+    if (known_damage().needs_repair() && !has_stored_offsets(next))
+        MILLRACE_TRY(store_digests(*this, DigestsAt::RepairEnd));
     MILLRACE_TRY(markers.store_damage(home, std::move(next), log_end == Offset(0)));
     MILLRACE_TRY(store_digests(*this));
     if (damage_listener) damage_listener();
@@ -197,7 +204,9 @@ bool Log::State::blame(const Status& damage) {
     }
     log_error(kDamageLog, "{}; the index is derived from the batches again", damage.message());
     segments[index]->txns().distrust();
-    if (is_unreadable(damage) && keeper != nullptr) keeper->on_unreadable(damage.message());
+    if (is_unreadable(damage) && !std::exchange(segments[index]->txns().is_unreadable, true) &&
+        keeper != nullptr)
+        keeper->on_unreadable(damage.message());
     return true;
 }
 

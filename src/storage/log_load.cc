@@ -82,7 +82,7 @@ class LogLoader {
             s.segments[i]->synced = s.segments[i + 1]->base() <= s.sync.recovery_point();
         }
         doubt_names();
-        MILLRACE_TRY(store_digests(s, true));
+        MILLRACE_TRY(store_digests(s, DigestsAt::LoadEnd));
         MILLRACE_TRY(sync_recovered());
         s.check_invariants();
         return {};

@@ -42,16 +42,15 @@ Listing listing_of(const std::optional<GapsBelow>& gaps, const Segment& segment)
 
 }  // namespace
 
-Status store_digests(Log::State& log, bool is_loaded) {
-    if (!log.heals || (log.keeper == nullptr && !is_loaded)) return {};
+Status store_digests(Log::State& log, DigestsAt at) {
+    if (!log.heals || (log.keeper == nullptr && at != DigestsAt::LoadEnd)) return {};
     const bool is_wanted =
         log.met_transactions || log.config->cleanup_compact || log.config->tiered;
     if (!log.markers.has_digests() && (!is_wanted || log.log_end == log.segments.front()->base()))
         return {};
     const LogDamage& damage = log.known_damage();
-    SegmentDigests digests{
-        log.markers.cleaned_to(), log.met_transactions,
-        !damage.missing.empty() || !damage.unreplayed.empty() || !damage.doubted.empty()};
+    SegmentDigests digests{log.markers.cleaned_to(), log.met_transactions,
+                           has_stored_offsets(damage) && at != DigestsAt::RepairEnd};
     for (size_t i = 0; i < log.segments.size(); ++i) {
         MILLRACE_TRY_ASSIGN(std::optional<SegmentDigest> digest, digest_of(log, i));
         if (!digest) continue;

@@ -10,15 +10,26 @@
 #include <vector>
 
 #include "millrace/storage/log.h"
+#include "millrace/storage/log_damage.h"
 #include "millrace/storage/marker_files.h"
 #include "millrace/storage/offset_ranges.h"
 #include "storage/marker_values.h"
 
 namespace millrace::storage {
 
+enum class DigestsAt : uint8_t {
+    Change,     // does nothing during a load
+    LoadEnd,
+    RepairEnd,  // before the file of damaged offsets loses its last ones
+};
+
 /// After a roll, a swap, a check or a repair, and before a clean stop. The next flush syncs the
-/// file. During a load it does nothing, unless `is_loaded`.
-Status store_digests(Log::State& log, bool is_loaded = false);
+/// file.
+Status store_digests(Log::State& log, DigestsAt at = DigestsAt::Change);
+
+inline bool has_stored_offsets(const LogDamage& damage) {
+    return !damage.missing.empty() || !damage.unreplayed.empty() || !damage.doubted.empty();
+}
 
 std::vector<CleanedSegment> sealed_segments(const Log::State& log);
 

@@ -56,6 +56,9 @@ class TxnIndex {
     Status truncate(Offset offset);
     SegmentFileHandle& handle() { return handle_; }
 
+    /// The device has refused a read, so the file is replaced without another.
+    bool is_unreadable = false;
+
   private:
     Result<std::vector<AbortedEntry>> read_entries();
     SegmentFileHandle handle_;

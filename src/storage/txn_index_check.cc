@@ -85,7 +85,7 @@ Status install_index(Log::State& log, Segment& segment, const AbortScan& scan) {
     TxnIndex& index = segment.txns();
     const std::string bytes = TxnIndex::encode(scan.entries());
     const uint32_t crc = crc32c(ByteView(bytes));
-    if (index.count() == scan.entries().size()) {
+    if (index.count() == scan.entries().size() && !index.is_unreadable) {
         index.vouch(crc);
         Status read = index.entries().status();
         if (!read.ok()) index.distrust();
@@ -99,17 +99,20 @@ Status install_index(Log::State& log, Segment& segment, const AbortScan& scan) {
                   index.handle().path());
     }
     log.sync.on_name_changed();
+    index.is_unreadable = false;
     if (bytes.empty()) return segment.remove_txn_index();
+    Status written = replace_file(*log.home.files, log.home.directory,
+                                  segment_file_name(segment.base(), SegmentFile::TxnIndex),
+                                  ByteView(bytes), Durability::Synced);
+    if (written.errc() == Errc::NoSpace) return check_pending(log);
+    MILLRACE_TRY(written);
     index.handle().close();
-    MILLRACE_TRY(replace_file(*log.home.files, log.home.directory,
-                              segment_file_name(segment.base(), SegmentFile::TxnIndex),
-                              ByteView(bytes), Durability::Synced));
     index.load(bytes.size());
     index.vouch(crc);
     return {};
 }
 
-Status check_wanted(Log::State& log, size_t first, bool at_once);
+Status check_wanted(Log::State& log);
 
 void on_scanned(Log::State& log, const std::shared_ptr<AbortScan>& scan, const Status& status) {
     TxnIndexCheck& check = check_of(log);
@@ -124,7 +127,7 @@ void on_scanned(Log::State& log, const std::shared_ptr<AbortScan>& scan, const S
     } else if (next.errc() == Errc::LimitExceeded) {
         next = {};  // the process has no descriptor left, and the next reader asks again
     } else if (next.ok()) {
-        next = check_wanted(log, index, false);
+        next = check_wanted(log);
     }
     if (!next.ok() && next.errc() != Errc::Busy) log.keeper->on_failure(log.fail(std::move(next)));
     log.note_tier_change();  // an upload may wait for it
@@ -182,20 +185,31 @@ Status scan_segment(Log::State& log, TxnIndexCheck& check, bool at_once) {
     return {};
 }
 
-Status check_wanted(Log::State& log, size_t first, bool at_once) {
-    TxnIndexCheck& check = check_of(log);
-    if (check.is_running) return check_pending(log);
-    for (size_t i = first; i < log.segments.size() && log.segments[i]->base() <= check.wanted_to;
-         ++i) {
-        if (log.segments[i]->txns().is_checked()) continue;
-        MILLRACE_TRY(aim_scan(log, check, i));
-        while (!log.segments[i]->txns().is_checked())
-            MILLRACE_TRY(scan_segment(log, check, at_once));
-    }
-    check.wanted_to = kNoOffset;
+Status check_segment(Log::State& log, TxnIndexCheck& check, size_t index, bool at_once) {
+    const TxnIndex& txns = log.segments[index]->txns();
+    if (!txns.is_checked()) MILLRACE_TRY(aim_scan(log, check, index));
+    while (!txns.is_checked())
+        MILLRACE_TRY(scan_segment(log, check, at_once));
+    return {};
+}
+
+Status end_checks(Log::State& log) {
     const auto is_checked = [](const auto& segment) { return segment->txns().is_checked(); };
     if (std::ranges::all_of(log.segments, is_checked)) log.txn_check.reset();
     return store_digests(log);
+}
+
+/// After a step in the background. Whoever needs a segment that cannot be checked now asks again.
+Status check_wanted(Log::State& log) {
+    TxnIndexCheck& check = check_of(log);
+    for (std::set<Offset>* bases : {&check.awaited, &check.wanted}) {
+        for (; !bases->empty(); bases->erase(bases->begin())) {
+            Status checked = check_segment(log, check, log.segment_index(*bases->begin()), false);
+            if (check.is_running) return store_digests(log);
+            if (checked.errc() != Errc::Busy) MILLRACE_TRY(checked);
+        }
+    }
+    return end_checks(log);
 }
 
 /// Calls `use` with the checked index. A file that has changed since its check is derived again.
@@ -269,9 +283,12 @@ Status check_txn_indexes(Log::State& log, size_t first, size_t last, bool at_onc
         ++first;
     if (!log.heals || first > last) return {};
     TxnIndexCheck& check = check_of(log);
-    const Offset wanted = log.segments[last]->base();
-    check.wanted_to = check.is_running ? std::max(check.wanted_to, wanted) : wanted;
-    return check_wanted(log, first, at_once);
+    for (size_t i = first; i <= last; ++i)
+        (at_once ? check.awaited : check.wanted).insert(log.segments[i]->base());
+    if (check.is_running) return check_pending(log);
+    for (size_t i = first; i <= last; ++i)
+        MILLRACE_TRY(check_segment(log, check, i, at_once));
+    return end_checks(log);
 }
 
 Result<std::vector<AbortedEntry>> checked_aborts(Log::State& log, size_t index) {

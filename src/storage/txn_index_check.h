@@ -54,7 +54,9 @@ struct TxnIndexCheck {
     std::shared_ptr<AbortScan> scan;
     uint32_t changes = 0;  // truncations and swaps before the scan began
     bool is_running = false;
-    Offset wanted_to = kNoOffset;  // the base of the last segment that somebody waits for
+    /// Bases of the segments that are to be checked. Those that a reader waits for come first.
+    std::set<Offset> awaited;
+    std::set<Offset> wanted;
     /// The last look at a producer snapshot.
     Offset snapshot_at = kNoOffset;
     Offset stable_at_snapshot = kNoOffset;

@@ -128,8 +128,11 @@ void LogRepair::publish(const Key& key, bool repaired) {
     if (Partition* partition = online(key); partition != nullptr && work_.contains(key)) {
         const Work& work = work_[key];
         const Offset start = partition->log().local_start_offset();
-        replica = DamagedReplica{partition->name(),
-                                 shown_ranges(storage::damage_of(partition->log()).missing, start),
+        const storage::LogDamage& damage = storage::damage_of(partition->log());
+        storage::OffsetRanges unread = damage.missing;
+        for (const storage::OffsetRange& range : damage.outdated.all())
+            unread.add(range);
+        replica = DamagedReplica{partition->name(), shown_ranges(unread, start),
                                  shown_ranges(work.last.unavailable, start),
                                  {work.last.silent.begin(), work.last.silent.end()},
                                  work.lacks_space};
@@ -153,8 +156,15 @@ void LogRepair::on_set_aside() {
 
 bool LogRepair::give_up(const Key& key, storage::OffsetRange range) {
     Partition* partition = online(key);
-    if (partition == nullptr || !storage::damage_of(partition->log()).missing.contains(range))
-        return false;
+    if (partition == nullptr) return false;
+    storage::LogDamage damage = storage::damage_of(partition->log());
+    if (damage.outdated.contains(range)) {  // the order is to serve its own batches
+        damage.outdated.remove(range);
+        const Status stored = storage::store_damage(partition->log(), damage);
+        if (!stored.ok()) partition->on_load_failed(stored);
+        return stored.ok();
+    }
+    if (!damage.missing.contains(range)) return false;
     work_[key].given_up.add(range);
     on_damage(key);
     check_invariants();
@@ -222,15 +232,18 @@ void LogRepair::drop_unreadable(const Key& key, Partition& partition) {
     std::erase(others, shard_.config().node_id);
     const Offset base = *storage::damage_of(log).suspects.begin();
     const size_t check = ++work_[key].checks;
-    auto checked = [this, key, base, check, generation = log.generation()](bool intact) {
+    const bool is_alone = others.empty();
+    auto checked = [this, key, base, check, is_alone, generation = log.generation()](bool intact) {
         Partition* here = online(key);
-        if ((!intact && check < kUnreadableChecksMax) || here == nullptr ||
+        // The only copy waits for a second attempt, in case its device was away.
+        const bool has_waited = is_alone ? work_[key].refusals > 1 : check >= kUnreadableChecksMax;
+        if ((!intact && !has_waited) || here == nullptr ||
             here->log().generation() != generation ||
             !storage::damage_of(here->log()).suspects.contains(base)) {
             return end_step(key, try_later());
         }
         work_[key].unreadable_until = {};
-        work_[key].checks = 0;
+        work_[key].checks = work_[key].refusals = 0;
         storage::Patch patch{{base, base}};
         patch.drops_unreadable = true;
         rewrite(key, *here, std::move(patch));
@@ -325,7 +338,11 @@ void LogRepair::on_searched(Search& search) {
         return rewrite(key, *partition, std::move(patch));
     }
     if (work.round.of_doubts) {
-        if (all_answered) damage.doubted.remove(absent);
+        // A replica that lacks the offsets does not confirm a segment that may have deleted keys.
+        const bool is_only_copy =
+            shard_.image().topics.partition(key.first, key.second)->replicas.size() == 1;
+        if (all_answered && (is_only_copy || !damage.outdated.overlaps(absent)))
+            damage.doubted.remove(absent);
     } else if (work.given_up.contains(absent) ||
                (all_answered && damage.presumed.contains(absent))) {
         log_warn(kRepairLog, "{}: no replica has offsets {}-{}; they are a gap from now on",
@@ -359,6 +376,7 @@ void LogRepair::rewrite(const Key& key, Partition& partition, storage::Patch pat
             const Status status = online(key) != nullptr ? ended->install() : try_later();
             if (status.errc() == Errc::Busy) {
                 storage::suspect_segment(online(key)->log(), range.begin, status.message());
+                ++work_[key].refusals;
                 work_[key].unreadable_until = shard_.env().clock.now() + kUnreadablePause;
                 return end_step(key, try_later());
             }

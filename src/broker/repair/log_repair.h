@@ -61,6 +61,7 @@ class LogRepair {
         /// The device has refused to read the first suspect. It is read again from then on.
         Instant unreadable_until{};
         size_t checks = 0;
+        size_t refusals = 0;
     };
     struct Search {
         Key key;

@@ -213,8 +213,11 @@ void LogScrubber::expire_set_aside() {
     };
     expiry_timer_.cancel();
     const auto percent = static_cast<uint64_t>(shard_.config().number("log.set.aside.max.percent"));
-    const WallMs oldest{shard_.env().clock.wall().value -
-                        shard_.config().number("log.set.aside.retention.ms")};
+    // While a log is damaged, a file that was set aside may be the last copy of its records.
+    const WallMs oldest{health_.damaged.empty()
+                            ? shard_.env().clock.wall().value -
+                                  shard_.config().number("log.set.aside.retention.ms")
+                            : 0};
     auto all = std::make_shared<std::vector<OfDirectory>>();
     for (const auto& dir : shard_.log_dirs().dirs()) {
         const uint64_t total = dir->space.measured().total_bytes;
