@@ -27,11 +27,11 @@ class ChunkReader {
     /// Fewer bytes at the end of the file. They are valid until the next call.
     Result<ByteView> read(uint64_t position, size_t bytes) {
         if (position + bytes > start_ + chunk_.size()) {
-            start_ = position;
-            chunk_.resize(std::min<uint64_t>(std::max(bytes, kCheckChunkBytes), size_ - position));
-            MILLRACE_TRY_ASSIGN(const size_t got,
-                                file_.read_at(position, {chunk_.data(), chunk_.size()}));
-            chunk_.resize(got);
+            Status status = fill(position, std::max(bytes, ahead_bytes_));
+            // The batches before an unreadable block are intact, so they are read one by one.
+            if (status.errc() == Errc::IoError && std::exchange(ahead_bytes_, 0) > bytes)
+                status = fill(position, bytes);
+            MILLRACE_TRY(status);
         }
         const size_t skipped = position - start_;
         return ByteView(chunk_.data() + skipped, std::min(bytes, chunk_.size() - skipped));
@@ -50,8 +50,17 @@ class ChunkReader {
     }
 
   private:
+    Status fill(uint64_t position, size_t bytes) {
+        start_ = position;
+        chunk_.resize(std::min<uint64_t>(bytes, size_ - position));
+        const Result<size_t> got = file_.read_at(position, {chunk_.data(), chunk_.size()});
+        chunk_.resize(got.ok() ? *got : 0);
+        return got.status();
+    }
+
     env::File& file_;
     uint64_t size_;
+    size_t ahead_bytes_ = kCheckChunkBytes;
     uint64_t start_ = 0;
     std::vector<uint8_t> chunk_;
 };
@@ -100,9 +109,9 @@ class LogChecker {
         MILLRACE_TRY_ASSIGN(const uint64_t size, (*file)->size());
         if (size == 0 || size > kEpochFileBytesMax) return {};
         ChunkReader reader(**file, size);
-        MILLRACE_TRY_ASSIGN(const ByteView bytes, reader.read(0, size));
-        auto epochs =
-            storage::LeaderEpochs::from_text(std::string(bytes.data, bytes.data + bytes.size));
+        const Result<ByteView> bytes = reader.read(0, size);
+        if (!bytes.ok()) return bytes.status().errc() == Errc::IoError ? Status() : bytes.status();
+        auto epochs = storage::LeaderEpochs::from_text(bytes->text());
         if (epochs.ok()) epochs_ = *std::move(epochs);
         return {};
     }
@@ -130,7 +139,14 @@ class LogChecker {
         MILLRACE_TRY_ASSIGN(const uint64_t size, file->size());
         ChunkReader reader(*file, size);
         while (at_.position < size) {
-            MILLRACE_TRY_ASSIGN(const ByteView bytes, reader.batch_at(at_.position));
+            const Result<ByteView> read = reader.batch_at(at_.position);
+            if (read.status().errc() == Errc::IoError) {
+                found_.may_miss_voters = true;
+                note(Kind::Refused, at_, "the batch cannot be read: " + read.status().message());
+                break;
+            }
+            MILLRACE_TRY(read.status());
+            const ByteView bytes = *read;
             if (bytes.empty()) {
                 note_gap("no whole batch starts here");
                 break;
@@ -266,11 +282,16 @@ Result<LogCheck> check_log(env::FileSystem& files, const std::string& directory,
     return LogChecker(files, directory, known_epoch).run();
 }
 
+Status as_damage(const Status& read, const std::string& path) {
+    if (read.errc() != Errc::IoError) return read;
+    return {Errc::Corrupt, fmt::format("{} cannot be read: {}", path, read.message())};
+}
+
 Status check_snapshot(env::FileSystem& files, const std::string& path) {
     MILLRACE_TRY_ASSIGN(const auto reader, storage::MetadataSnapshotReader::open(files, path));
     Buffer last;
     while (true) {
-        MILLRACE_TRY_ASSIGN(std::optional<Buffer> batch, reader->next());
+        MILLRACE_TRY_ASSIGN(std::optional<Buffer> batch, as_damage(reader->next(), path));
         if (!batch) break;
         last = *std::move(batch);
     }

@@ -34,6 +34,7 @@ struct LogFault {
         Unreadable,  // bytes are wrong or missing; above the synced mark this is a torn tail
         Misplaced,   // a batch with a valid checksum has a wrong offset or epoch
         Doubtful,    // an unknown format, or an epoch that only another file contradicts
+        Refused,     // the device cannot read the batch; this is never a torn tail
     };
     Kind kind = Kind::Unreadable;
     LogPlace place;  // everything before it is intact
@@ -54,7 +55,16 @@ struct LogCheck {
 Result<LogCheck> check_log(env::FileSystem& files, const std::string& directory,
                            std::optional<LeaderEpoch> known_epoch);
 
-/// Reads all of a snapshot. Corrupt: a batch is damaged, or the footer is missing.
+/// Bytes that the device refuses to read are damage of that file, like bytes that are wrong: this
+/// turns the IoError of a read into Corrupt.
+Status as_damage(const Status& read, const std::string& path);
+template <class T>
+Result<T> as_damage(Result<T> read, const std::string& path) {
+    if (read.ok()) return read;
+    return as_damage(read.status(), path);
+}
+
+/// Reads all of a snapshot. Corrupt: a batch is damaged or unreadable, or the footer is missing.
 Status check_snapshot(env::FileSystem& files, const std::string& path);
 
 }  // namespace millrace::quorum

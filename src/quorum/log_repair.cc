@@ -42,6 +42,8 @@ class LogRepair {
         if (fault.kind == LogFault::Kind::Unreadable && !fault.was_synced) return {};
         MILLRACE_TRY(inspect_snapshots());
         if (has_other_voters()) return give_up_from(fault.place, fault.text);
+        // These may be the only copy, and a later read may succeed.
+        if (fault.kind == LogFault::Kind::Refused) return {Errc::IoError, fault.text};
         if (fault.kind != LogFault::Kind::Misplaced) return {};  // loading reports it
         if (fault.was_synced)
             return synced_records_error(directory_, fault.text, fault.place.offset);

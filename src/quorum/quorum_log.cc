@@ -154,6 +154,11 @@ storage::EpochEnd QuorumLog::mark_at(Offset end) const {
 Status QuorumLog::write_mark(const storage::EpochEnd& mark, MarkDurability durability) {
     mark_due_ = env_.clock.now() + kMarkInterval;
     if (mark_ == mark) return {};
+    if (!mark_.has_value()) {
+        // A write to a part of an unreadable block does not make it readable.
+        const Status removed = env_.files.remove(synced_mark_path(directory_));
+        if (removed.errc() != Errc::NotFound) MILLRACE_TRY(removed);
+    }
     MILLRACE_TRY(write_synced_mark(env_.files, directory_, mark, durability));
     mark_ = mark;
     return {};
@@ -267,7 +272,7 @@ Result<std::vector<StoredBatch>> QuorumLog::read(Offset from, Offset end, size_t
     if (outcome.error != ErrorCode::None) {
         return {Errc::Corrupt, fmt::format("{}: offset {} cannot be read", directory_, from.value)};
     }
-    MILLRACE_TRY_ASSIGN(const Buffer bytes, outcome.records.flatten());
+    MILLRACE_TRY_ASSIGN(const Buffer bytes, as_damage(outcome.records.flatten(), directory_));
     record::BatchIterator walk(bytes.view());
     while (walk.next()) {
         const record::BatchView view = walk.batch();
@@ -280,7 +285,7 @@ Result<std::vector<StoredBatch>> QuorumLog::read(Offset from, Offset end, size_t
             input.start_offset = view.base_offset();
             input.max_bytes = 1;
             MILLRACE_TRY_ASSIGN(storage::ReadOutcome holder, log_->read(input));
-            MILLRACE_TRY_ASSIGN(const Buffer held, holder.records.flatten());
+            MILLRACE_TRY_ASSIGN(const Buffer held, as_damage(holder.records.flatten(), directory_));
             if (held.text().starts_with(bytes.text().substr(walk.start(), view.size_bytes()))) base = view.base_offset();
         }
         if (const char* fault = is_intact ? fault_of(view, base) : "a bad checksum") {
@@ -315,7 +320,7 @@ Result<QuorumLog::OpenSnapshot> QuorumLog::open_snapshot(const raft::SnapshotId&
     const std::string path =
         directory_ + "/" + storage::metadata_snapshot_file_name(to_storage(id));
     MILLRACE_TRY_ASSIGN(opened.reader, storage::MetadataSnapshotReader::open(env_.files, path));
-    MILLRACE_TRY_ASSIGN(const std::optional<Buffer> first, opened.reader->next());
+    MILLRACE_TRY_ASSIGN(const std::optional<Buffer> first, as_damage(opened.reader->next(), path));
     if (!first.has_value()) return {Errc::Corrupt, path + " is empty"};
     auto header = decode_snapshot_header(record::BatchView(first->view()));
     if (!header.ok()) return {header.status().errc(), path + ": " + header.status().message()};

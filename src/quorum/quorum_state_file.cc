@@ -8,6 +8,7 @@
 #include <memory>
 
 #include "millrace/env/disk.h"
+#include "quorum/log_check.h"
 
 namespace millrace::quorum {
 
@@ -155,7 +156,7 @@ Result<std::optional<raft::ElectionState>> read_quorum_state(env::FileSystem& fi
     std::string text(size, '\0');
     MILLRACE_TRY_ASSIGN(
         const size_t got,
-        (*file)->read_at(0, {reinterpret_cast<uint8_t*>(text.data()), text.size()}));
+        as_damage((*file)->read_at(0, {reinterpret_cast<uint8_t*>(text.data()), text.size()}), directory + kFileName));
     text.resize(got);
     auto state = parse_quorum_state(text);
     if (!state.ok()) {

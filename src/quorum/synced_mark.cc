@@ -55,10 +55,10 @@ Result<std::optional<storage::EpochEnd>> read_synced_mark(env::FileSystem& files
         return file.status();
     }
     std::string text(kFileBytes, '\0');
-    MILLRACE_TRY_ASSIGN(
-        const size_t got,
-        (*file)->read_at(0, {reinterpret_cast<uint8_t*>(text.data()), text.size()}));
-    text.resize(got);
+    const Result<size_t> got =
+        (*file)->read_at(0, {reinterpret_cast<uint8_t*>(text.data()), text.size()});
+    if (!got.ok() && got.status().errc() != Errc::IoError) return got.status();
+    text.resize(got.ok() ? *got : 0);
     const std::optional<storage::EpochEnd> mark = parse(text);
     if (!mark.has_value()) {
         log_warn(kLog,

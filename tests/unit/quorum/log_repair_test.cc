@@ -70,6 +70,18 @@ struct DamagedLog {
             byte += batches[i].size();
         disk.flip_bit(segment(offset / 3 * 3), byte, bit);
     }
+    /// Until another file takes its name.
+    void refuse_reads(const std::string& refused) {
+        disk.set_hook(
+            [refused, gone = false](support::DiskOp op,
+                                    const std::string& path) mutable -> std::optional<Status> {
+                using support::DiskOp;
+                const bool replaces = op == DiskOp::Rename && path.starts_with(refused);
+                gone = gone || replaces || (op == DiskOp::Remove && path == refused);
+                if (gone || op != DiskOp::Read || path != refused) return std::nullopt;
+                return Status(Errc::IoError, "Input/output error");
+            });
+    }
     Status open() {
         log.reset();
         background.drop_all();
@@ -124,6 +136,42 @@ TEST(LogRepair, FindsASegmentThatIsEmptiedCutOrMissing) {
             ASSERT_TRUE(cut.disk.remove(cut.folder + "/leader-epoch-checkpoint").ok());
             cut.expect_start(base + 1);
         }
+    }
+}
+
+TEST(LogRepair, ASegmentThatTheDeviceRefusesIsFetchedAgain) {
+    for (const size_t base : {0U, 3U, 6U}) {
+        DamagedLog w;
+        w.mark(1, 3);  // it is no torn tail above the mark either
+        w.refuse_reads(w.segment(base));
+        w.expect_start(base);
+    }
+}
+
+TEST(LogRepair, TheOnlyVoterKeepsASegmentThatTheDeviceRefuses) {
+    DamagedLog w({NodeId(1)});
+    w.mark(1, 3);
+    w.refuse_reads(w.segment(6));
+    EXPECT_NE(w.open().message().find(w.segment(6)), std::string::npos);
+    w.disk.set_hook(nullptr);
+    w.expect_start(DamagedLog::kEnd, Participation::Full);
+}
+
+TEST(LogRepair, NoOtherFileThatTheDeviceRefusesIsALoss) {
+    const auto closed_log = [](DamagedLog& w) {
+        w.snapshot_at_4();
+        w.expect_start(DamagedLog::kEnd, Participation::Full);
+        EXPECT_TRUE(w.log->close(w.clock.wall()).ok());
+        return w.disk.list(w.folder).value();
+    };
+    DamagedLog listed;
+    for (const env::DirectoryEntry& entry : closed_log(listed)) {
+        if (entry.name.ends_with(".log")) continue;
+        SCOPED_TRACE(entry.name);
+        DamagedLog w;
+        closed_log(w);
+        w.refuse_reads(w.folder + "/" + entry.name);
+        w.expect_start(DamagedLog::kEnd, Participation::Full);
     }
 }
 

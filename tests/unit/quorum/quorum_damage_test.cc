@@ -64,6 +64,17 @@ TEST(QuorumDamage, TheOnlyVoterOutlivesAFlipInAnyByteOfItsLog) {
     }
 }
 
+TEST(QuorumDamage, TheOnlyVoterOutlivesASegmentThatTheDeviceRefuses) {
+    ScrubbedVoter voter;
+    voter.disk.set_hook([](support::DiskOp op, const std::string& path) -> std::optional<Status> {
+        if (op != support::DiskOp::Read || path != kFirstSegment) return std::nullopt;
+        return Status(Errc::IoError, "Input/output error");
+    });
+    voter.run(seconds(3));
+    EXPECT_EQ(voter.snapshots, 1);
+    EXPECT_EQ(voter.records_after_crash(), "abc");
+}
+
 TEST(QuorumDamage, AnIdleVoterWritesItsDamagedSnapshotAgain) {
     ScrubbedVoter voter;
     voter.write_snapshot();
