@@ -24,6 +24,27 @@ TEST(SimDisk, ReadsWhatWasWritten) {
     EXPECT_EQ(file->descriptor(), -1);
 }
 
+TEST(SimDisk, AnUnreadablePageFailsUntilItIsWrittenOrCutOff) {
+    SimDisk disk;
+    disk.put("/f", std::string(10'000, 'x'));
+    disk.make_unreadable("/f", 5000);
+    auto file = make(disk, "/f");
+    uint8_t bytes[2];
+    EXPECT_TRUE(file->read_at(4094, {bytes, 2}).ok());
+    EXPECT_EQ(file->read_at(4095, {bytes, 2}).status().errc(), Errc::IoError);
+    EXPECT_TRUE(file->read_at(8192, {bytes, 2}).ok());
+    EXPECT_FALSE(file->in_memory(0, 10'000));
+    Status loaded;
+    file->load_async(0, 10'000, [&](Status status) { loaded = std::move(status); });
+    disk.run_posted();
+    EXPECT_EQ(loaded.errc(), Errc::IoError);
+    ASSERT_TRUE(file->write_at(4096, ByteView("y")).ok());
+    EXPECT_FALSE(disk.has_unreadable_page("/f"));
+    disk.make_unreadable("/f", 9000);
+    ASSERT_TRUE(file->truncate(100).ok() && file->truncate(10'000).ok());
+    EXPECT_FALSE(disk.has_unreadable_page("/f"));
+}
+
 TEST(SimDisk, CrashKeepsSyncedDropsTheRest) {
     SimDisk disk;
     Rng rng(1);
