@@ -18,6 +18,7 @@ namespace millrace::sim {
 
 namespace {
 constexpr uint64_t kOwnStream = 0x9e3779b97f4a7c15ULL;  // the other phases draw as if this were not
+constexpr uint64_t kListingStream = 0x6c697374ULL;
 const std::string kMetadataFolder = "/d0/__cluster_metadata-0";
 constexpr const char* kSyncedMark = "/synced-below.deleted";
 Rot* listening = nullptr;  // the log's sink is a plain function
@@ -30,7 +31,7 @@ bool ends_with_any(const std::string& name, std::initializer_list<const char*> s
 
 Rot::Rot(World& world, Process& process, Model& model, Nemesis& nemesis, uint64_t seed)
     : world_(world), process_(process), model_(model), nemesis_(nemesis), rng_(seed ^ kOwnStream),
-      client_(world, process, "reader") {
+      lists_files_(Rng(seed ^ kListingStream).chance(1, 4)), client_(world, process, "reader") {
     client_.timeouts_fail = true;
     client_.timeout = seconds(20);
 }
@@ -122,6 +123,44 @@ bool Rot::pick() {
     return true;
 }
 
+void Rot::list_files(const std::string& folder, std::vector<Victim>& files) {
+    const auto entries = world_.disk().list(folder);
+    if (!entries.ok()) return;
+    for (const env::DirectoryEntry& entry : *entries) {
+        const std::string path = folder + "/" + entry.name;
+        if (entry.is_directory) list_files(path, files);
+        if (!world_.disk().peek(path, 0, 1).empty()) files.push_back({path, nullptr, 0, 0, 0});
+    }
+}
+
+/// Leaves to pick() the files that hold records or a log's identity, and the commonest others.
+bool Rot::pick_listed() {
+    std::vector<Victim> files;
+    for (const std::string& dir : process_.log_dirs()) list_files(dir, files);
+    std::erase_if(files, [](const Victim& file) {
+        return ends_with_any(file.path, {".log", ".metadata", ".checkpoint", ".index", ".timeindex",
+                                         ".snapshot", "leader-epoch-checkpoint"});
+    });
+    if (files.empty()) return false;
+    victim_ = files[rng_.below(files.size())];
+    victim_.byte = rng_.below(world_.disk().contents(victim_.path).size());
+    return true;
+}
+
+/// No other node can say what its identity or its vote was, so it may refuse to start.
+bool Rot::start_with_listed() {
+    start();
+    if (process_.up()) {
+        Verifier(world_, process_, model_, "after a flipped bit").verify();
+        return true;
+    }
+    const std::string name = victim_.path.substr(victim_.path.rfind('/') + 1);
+    const bool named = process_.last_error().find(name) != std::string::npos;
+    world_.check(named && (name == "meta.properties" || name == "quorum-state"), "I9",
+                 "the node does not start, and says: " + process_.last_error());
+    return false;
+}
+
 bool Rot::is_known_as_synced() {
     if (victim_.topic != nullptr || !victim_.path.ends_with(".log")) return false;
     const std::string mark = world_.disk().contents(kMetadataFolder + kSyncedMark);
@@ -137,13 +176,13 @@ void Rot::start() {
                      seconds(60));
 }
 
-void Rot::strike() {
+bool Rot::strike() {
     if (rng_.chance(1, 2)) {  // else the files are those of a clean stop
         nemesis_.start_process();
         world_.run_until([this] { return process_.up(); }, seconds(60));
         process_.kill(Crash::Process);
     }
-    if (!pick()) return;
+    if (!(lists_files_ ? pick_listed() : pick())) return false;
     const int bit = static_cast<int>(rng_.below(8));
     world_.title += " rot=" + victim_.path + ":" + std::to_string(victim_.byte) + "." + std::to_string(bit);
     world_.say("bit " + std::to_string(bit) + " of byte " + std::to_string(victim_.byte) + " of " +
@@ -151,12 +190,13 @@ void Rot::strike() {
     world_.disk().flip_bit(victim_.path, victim_.byte, bit);
     const bool known_as_synced = is_known_as_synced();
     listen();
+    if (lists_files_) return start_with_listed();
     start();
     if (!process_.up()) {
         const bool named = process_.last_error().find(victim_folder()) != std::string::npos;
         world_.check(victim_.topic == nullptr && named, "I9",
                      "the node does not start, and says: " + process_.last_error());
-        return;
+        return false;
     }
     // Seed 121: all topics were behind the last snapshot. Only what the last start wrote may be cut
     // like a torn tail, and nobody misses that.
@@ -167,6 +207,7 @@ void Rot::strike() {
     if (!harmless) model_.rotten.insert(victim_folder());
     Verifier(world_, process_, model_, "after a flipped bit").verify();
     if (!harmless) read_damaged();
+    return harmless && victim_.topic != nullptr;
 }
 
 void Rot::lost(int64_t offset, const std::string& why) {

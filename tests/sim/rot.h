@@ -2,7 +2,7 @@
 //
 // What a client is told must still be what was written, or it must be told that it is not: by an
 // error, or by the checksum of the batch. What is missing must be in the node's log, by name.
-// Kafka's formats leave some bits without any protection; those are not flipped (README.md).
+// A quarter of the seeds flip a bit in any other file that a listing finds, which must cost nothing.
 #pragma once
 
 #include <cstdint>
@@ -24,7 +24,8 @@ class Rot {
     Rot& operator=(const Rot&) = delete;
 
     /// REQUIRES: the node is down after a clean stop, no client works.
-    void strike();
+    /// True if the node runs and has lost nothing.
+    bool strike();
 
   private:
     struct Victim {
@@ -35,6 +36,9 @@ class Rot {
         int64_t offset = 0;  // of the batch that is hit, if it is one
     };
     bool pick();
+    void list_files(const std::string& folder, std::vector<Victim>& files);
+    bool pick_listed();
+    bool start_with_listed();
     std::vector<Victim> files_of_partitions();
     std::vector<Victim> files_of_metadata();
     /// A byte of a random batch that its length, magic or checksum protects.
@@ -54,6 +58,7 @@ class Rot {
     Model& model_;
     Nemesis& nemesis_;
     Rng rng_;
+    bool lists_files_;
     Client client_;
     Victim victim_;
     std::vector<std::string> reports_;  // what the node has logged as a warning or worse

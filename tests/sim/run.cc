@@ -105,7 +105,7 @@ class Run {
             admin_.act();
         }
         verify_all();
-        Rot(world_, process_, model_, nemesis_, seed_).strike();
+        if (Rot rot(world_, process_, model_, nemesis_, seed_); rot.strike()) load_.verify("after a flipped bit");
         return {world_.hash(),        world_.events(),        model_.acked_records,
                 model_.read_records,  load_.commits(),       process_.incarnation(), world_.now().nanos / 1'000'000};
     }
