@@ -26,7 +26,14 @@ target_compile_options(millrace_share_sim PRIVATE -Og)
 target_link_libraries(millrace_share_sim PUBLIC millrace_api millrace_node millrace_test_support)
 
 # And those of --damage.
-add_library(millrace_damage_sim STATIC damage/faults.cc damage/run.cc damage/stream.cc)
+add_library(millrace_damage_sim STATIC damage/faults.cc damage/file_faults.cc damage/ledger.cc damage/run.cc
+            damage/stream.cc)
+# The names of the faults are those of the sweep on real nodes: the first word of each line that is no comment.
+set(faults_file "${CMAKE_SOURCE_DIR}/tests/chaos/faults.txt")
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${faults_file}")
+file(READ "${faults_file}" file_faults)
+string(REGEX REPLACE "[ #][^\n]*" "" file_faults "${file_faults}")
+string(REGEX REPLACE "\n+" " " file_faults "${file_faults}")
 millrace_unity(millrace_damage_sim)
 target_compile_options(millrace_damage_sim PRIVATE -Og)
 target_link_libraries(millrace_damage_sim PUBLIC millrace_tiered_sim millrace_api millrace_node millrace_test_support)
@@ -61,6 +68,7 @@ add_executable(millrace_sim main.cc run.cc world.cc process.cc connection.cc con
                zoo_doors.cc coverage.cc plan_client.cc plan_watch.cc dedup_load.cc volumes.cc)
 set_source_files_properties(main.cc PROPERTIES COMPILE_DEFINITIONS
                             MILLRACE_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
+set_property(SOURCE main.cc APPEND PROPERTY COMPILE_DEFINITIONS MILLRACE_FILE_FAULTS="${file_faults}")
 millrace_unity(millrace_sim main.cc)
 target_compile_options(millrace_sim PRIVATE -O1)
 # net's connections and links run unchanged, on the event loop of stand_in/.

@@ -133,6 +133,14 @@ constexpr CoveredRow kCoveredRows[] = {
     {"zombie-commits", kManySeeds},
     {"not-ready", kManySeeds},
     {"warm-up-reports", kManySeeds},
+    {"two-files", kFewSeeds},
+    {"two-nodes", kFewSeeds},
+    {"file-and-power-cut", kFewSeeds},
+    {"damaged-leaders", kFewSeeds},
+    {"aborts-listed", kFewSeeds},
+    {"tombstones-removed", kFewSeeds},
+    {"deletions-acked", kFewSeeds},
+    {"starts-refused", kManySeeds},
 };
 static_assert(std::size(kCoveredRows) == static_cast<size_t>(Covered::Count));
 

@@ -139,6 +139,15 @@ enum class Covered : uint8_t {
     ZombieCommit,
     NotReady,
     WarmupReport,
+    // Damaged files.
+    TwoFiles,
+    TwoNodes,
+    FileAndPowerCut,
+    DamagedLeader,
+    AbortListed,
+    TombstoneRemoved,
+    DeletionAcked,
+    StartRefused,
     Count,
 };
 

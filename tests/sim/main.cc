@@ -15,11 +15,15 @@
 #include <vector>
 
 #include "millrace/base/assert.h"
+#include "sim/damage/file_faults.h"
 #include "sim/run.h"
 #include "sim/tables/run.h"
 #include "sim/world.h"
 
 namespace millrace::sim {
+
+const char* damage::file_fault_names() { return MILLRACE_FILE_FAULTS; }
+
 namespace {
 
 constexpr int kExitUsage = 2;
@@ -212,6 +216,7 @@ int run_seeds(const std::vector<Seed>& seeds, Options options, const std::string
     const bool only_tiered = options.tiered;
     const bool only_share = options.share;
     const bool only_repair = options.repair;
+    const bool only_damage = options.damage;
     for (const Seed& seed : seeds) {
         options.balancer = seed.balancer;
         options.tables = seed.tables;
@@ -234,7 +239,8 @@ int run_seeds(const std::vector<Seed>& seeds, Options options, const std::string
     const std::string missing =
         only_tiered     ? total.missing(seeds.size(), Covered::SegmentUploaded, Covered::BrokerStaysLost)
         : only_repair   ? total.missing(seeds.size(), Covered::BrokerStaysLost, Covered::Delivered)
-        : only_share    ? total.missing(seeds.size(), Covered::Delivered, Covered::Count)
+        : only_share    ? total.missing(seeds.size(), Covered::Delivered, Covered::TwoFiles)
+        : only_damage   ? total.missing(seeds.size(), Covered::TwoFiles, Covered::Count)
         : only_balancer ? total.missing(seeds.size(), Covered::PlanDone, Covered::SegmentUploaded)
                         : "";
     if (!missing.empty()) {

@@ -52,11 +52,26 @@ std::string folder_of(Process& node, const std::string& partition) {
     return "";
 }
 
-std::string batches_in(Process& node, const std::string& folder) {
-    std::string all;
-    for (const auto& [path, bytes] : files_below(node, folder)) {
-        if (path.ends_with(".log")) all += bytes;
+int64_t base_offset_of(const std::string& segment) {
+    return std::stoll(segment.substr(segment.rfind('/') + 1));
+}
+
+std::vector<std::string> segments_in(Process& node, const std::string& folder, int64_t from) {
+    std::vector<std::string> paths;
+    const auto entries = node.disk().list(folder);
+    if (folder.empty() || !entries.ok()) return paths;
+    for (const env::DirectoryEntry& entry : *entries) {
+        if (!entry.name.ends_with(".log")) continue;
+        if (base_offset_of(entry.name) <= from) paths.clear();
+        paths.push_back(folder + "/" + entry.name);
     }
+    return paths;
+}
+
+std::string batches_in(Process& node, const std::string& folder, int64_t from) {
+    std::string all;
+    for (const std::string& path : segments_in(node, folder, from))
+        all += node.disk().contents(path);
     return all;
 }
 
@@ -73,11 +88,12 @@ void Faults::flip(Process& node, const std::string& path, uint64_t byte, int bit
     if (node.state() != Process::State::Down) node.disk().evict(path, kLoads);
 }
 
-void Faults::flip_in_batch(Process& node, const std::string& folder, int64_t offset) {
+void Faults::flip_in_batch(Process& node, const std::string& folder, int64_t offset,
+                           int64_t limit) {
     const std::vector<StoredBatch> batches = stored_batches(node, folder);
     const auto batch =
         std::ranges::find_if(batches, [&](const StoredBatch& one) { return one.end > offset; });
-    if (batch == batches.end()) return;
+    if (batch == batches.end() || batch->base >= limit) return;
     const size_t byte = rng_.below(rng_.chance(2, 3) ? record::kCrcAt : batch->size);
     const auto bit = static_cast<int>(rng_.below(8));
     if (byte == record::kLengthAt - 1 && batch + 1 != batches.end()) {
@@ -88,6 +104,22 @@ void Faults::flip_in_batch(Process& node, const std::string& folder, int64_t off
     }
     say(node, fmt::format("in the batch at offset {}, byte {}", batch->base, byte));
     flip(node, batch->path, batch->position + byte, bit);
+}
+
+void Faults::flip_in_file(Process& node, const std::string& path) {
+    const std::string folder = path.substr(0, path.rfind('/'));
+    std::vector<StoredBatch> batches;
+    if (path.ends_with(".log") && !path.ends_with(".aside.log"))
+        batches = stored_batches(node, folder);
+    std::erase_if(batches, [&](const StoredBatch& batch) { return batch.path != path; });
+    if (!batches.empty())
+        return flip_in_batch(node, folder, batches[rng_.below(batches.size())].base);
+    // The low bits turn a digit into another one.
+    const auto bit = static_cast<int>(rng_.below(rng_.chance(1, 2) ? 3 : 8));
+    const std::string bytes = node.disk().contents(path);
+    // Most of a journal or of an active index is zeros that nobody reads.
+    const size_t last = bytes.find_last_not_of('\0');
+    flip(node, path, rng_.below(last == std::string::npos ? bytes.size() : last + 1), bit);
 }
 
 void Faults::damage_journals(Process& node) {
@@ -115,7 +147,7 @@ void Faults::damage_log(Process& node, const std::string& folder) {
     const StoredBatch& batch = where == 0   ? batches.front()
                                : where == 1 ? batches.back()
                                             : batches[rng_.below(batches.size())];
-    const uint64_t kind = rng_.below(12);
+    const uint64_t kind = rng_.below(9);
     if (kind < 4) return flip_in_batch(node, folder, batch.base);
     if (kind < 7) {
         const size_t size =
@@ -123,32 +155,11 @@ void Faults::damage_log(Process& node, const std::string& folder) {
         say(node, fmt::format("{} is cut to {} bytes", batch.path, size));
         return node.disk().put(batch.path, node.disk().peek(batch.path, 0, size));
     }
-    if (kind < 9) {
-        const std::string prefix =
-            kind == 7 ? batch.path : batch.path.substr(0, batch.path.size() - 3);
-        say(node, prefix + "* is missing");
-        for (const auto& [path, bytes] : files_below(node, folder)) {
-            if (path.starts_with(prefix)) node.disk().erase_folder(path);
-        }
-        return;
+    const std::string prefix = kind == 7 ? batch.path : batch.path.substr(0, batch.path.size() - 3);
+    say(node, prefix + "* is missing");
+    for (const auto& [path, bytes] : files_below(node, folder)) {
+        if (path.starts_with(prefix)) node.disk().erase_folder(path);
     }
-    static constexpr const char* kSuffixes[] = {
-        ".index",           ".timeindex",        ".txnindex", ".snapshot", ".checkpoint",
-        "epoch-checkpoint", "offset-checkpoint", ".deleted",  ".metadata"};
-    const std::string suffix = kSuffixes[rng_.below(std::size(kSuffixes))];
-    Files files = files_below(
-        node, suffix == "offset-checkpoint" ? folder.substr(0, folder.rfind('/')) : folder);
-    std::erase_if(files, [&](const auto& file) {
-        // Only those of segments have more than one dot.
-        const bool is_deleted = suffix == ".deleted" && std::ranges::count(file.first, '.') > 1;
-        return file.second.empty() || !file.first.ends_with(suffix) || is_deleted;
-    });
-    if (files.empty()) return;
-    const auto& [path, bytes] =
-        *std::next(files.begin(), static_cast<std::ptrdiff_t>(rng_.below(files.size())));
-    // The low bits turn a digit into another one.
-    const auto bit = static_cast<int>(rng_.below(rng_.chance(1, 2) ? 3 : 8));
-    flip(node, path, rng_.below(bytes.size()), bit);
 }
 
 }  // namespace millrace::sim::damage

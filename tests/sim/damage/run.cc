@@ -17,7 +17,7 @@
 #include "millrace/wire/gen/create_topics_response.h"
 #include "millrace/wire/gen/describe_cluster_request.h"
 #include "sim/crowd.h"
-#include "sim/damage/faults.h"
+#include "sim/damage/file_faults.h"
 #include "sim/damage/stream.h"
 #include "sim/group_load.h"
 #include "sim/liar.h"
@@ -29,10 +29,28 @@ namespace damage {
 namespace {
 
 constexpr int kBrokers = 4;
-constexpr int kEpisodes = 3;
+constexpr int kEpisodes = 2;
 constexpr Duration kHealTimeMax = seconds(90);
+/// The second cleaning removes the tombstones that the first one kept.
+constexpr Duration kTwoCleanings = milliseconds(2000);
+constexpr const char* kMetadataPartition = "__cluster_metadata-0";
 
 bool has_tiered_topic(uint64_t seed) { return seed % 3 == 1; }
+/// A scrubber would often find the damage before a client or the cleaner meets it. Without one,
+/// damage may stay unseen, so such a seed has one episode and its files are not compared.
+bool has_scrubber(uint64_t seed) { return seed % 2 == 0; }
+
+bool touches_metadata(const std::string& path) {
+    const std::string relative = relative_path(path);
+    return relative.starts_with(kMetadataPartition) || relative == "meta.properties" ||
+           (relative.empty() && !path.starts_with(kDataDirectory));
+}
+
+/// No other replica can say what these files held, so the node may end with an error that names it.
+bool may_stop_node(const FileFault& fault) {
+    return fault.path.ends_with("/meta.properties") || fault.path.ends_with("/quorum-state") ||
+           fault.partition() == storage::kJournalGuard;
+}
 
 ClusterOptions draw_options(uint64_t seed, int shards, const GroupOptions& groups) {
     Rng rng(seed);
@@ -50,6 +68,7 @@ ClusterOptions draw_options(uint64_t seed, int shards, const GroupOptions& group
         {"log.index.interval.bytes", "400"},
         {"log.initial.task.delay.ms", "300"},
         {"log.cleaner.backoff.ms", "900"},
+        {"log.cleaner.min.cleanable.ratio", rng.chance(2, 3) ? "0.01" : "0.5"},
         {"log.segment.delete.delay.ms", "500"},
         {"log.flush.offset.checkpoint.interval.ms", rng.chance(1, 2) ? "900" : "60000"},
         {"replica.high.watermark.checkpoint.interval.ms", rng.chance(1, 2) ? "500" : "5000"},
@@ -62,8 +81,11 @@ ClusterOptions draw_options(uint64_t seed, int shards, const GroupOptions& group
     };
     for (const auto& [key, value] : own)
         options.config[key] = value;
-    // A follower that was away then copies the compacted log again.
-    if (seed % 4 == 3) options.config["log.cleaner.delete.retention.ms"] = "1000";
+    // Tombstones and markers go, and a follower that was away copies the compacted log again.
+    if (rng.chance(2, 3)) options.config["log.cleaner.delete.retention.ms"] = "1000";
+    if (!has_scrubber(seed)) options.config["log.scrub.bytes.per.second"] = "0";
+    // The streams write their markers themselves.
+    if (!groups.on) options.config["transaction.partition.verification.enable"] = "false";
     if (!has_tiered_topic(seed)) return options;
     options.config.insert({{"remote.log.storage.system.enable", "true"},
                            {"remote.log.storage.url", "file:///bucket"},
@@ -78,11 +100,14 @@ class DamageRun {
     DamageRun(uint64_t seed, const ClusterOptions& options, const GroupOptions& groups,
               const PlantedFault* fault)
         : world(seed),
+          has_scrubber_(has_scrubber(seed)),
+          has_groups_(groups.on),
           rng_(world.rng().fork()),
           meddler_(fault != nullptr && fault->make != nullptr ? fault->make() : nullptr),
           cluster_(world, options, seed),
           admin_(world, cluster_, "admin"),
           faults_(world),
+          file_faults_(world),
           groups_(world, cluster_, groups) {
         for (Process* node : cluster_.all_servers())
             node->meddler = meddler_.get();
@@ -102,22 +127,44 @@ class DamageRun {
 
   private:
     Process& any_broker() { return cluster_.node(static_cast<int>(rng_.between(1, kBrokers))); }
+    Process& another_broker(const Process& first) {
+        return cluster_.node(
+            1 + (first.site().number + static_cast<int>(rng_.below(kBrokers - 1))) % kBrokers);
+    }
     Stream& any_stream() { return streams_[rng_.below(streams_.size())]; }
     const metadata::Image& image() { return cluster_.node(1).image(); }
     void wait(const std::function<std::string()>& obstacle);
     void create(const std::string& topic, metadata::ConfigMap configs);
     int64_t local_start(int number, const Stream& stream);
+    void reassign(const Stream& stream, std::vector<int32_t> replicas);
     void move();
+    std::string prefer(const Process& node);
     void check_leaders();
+    void on_fatal(Process& node);
     void end(Process& node, bool cleanly);
     void crash_all();
+    void stop_all(const Process& last);
+    void take_down(Process& victim);
     void start_all();
-    void harm(Process& node, const Files& old_copy, bool with_metadata);
+    const Files& older_copy(const Process& node);
+    void harm(Process& node, bool with_metadata);
+    void harm_copies(Process& victim, Process& second);
+    void flip_in_each_replica();
+    void strike(Process& node, const FileFaults::Filter& allows);
+    void strike_beside(Process& node, const FileFault& first);
+    void harm_two_files(Process& victim);
+    void harm_two_nodes(Process& victim, Process& second);
+    void harm_with_power_cut(Process& victim);
     void episode();
     std::string unrest();
-    void heal();
-    void compare(const Stream& stream, int64_t acked);
+    void reread();
+    void read_from(const Process& node);
+    void await_scrubs();
+    void heal(const std::vector<Process*>& damaged);
+    void compare(Stream& stream, int64_t acked);
 
+    bool has_scrubber_;
+    bool has_groups_;
     Rng rng_;
     std::unique_ptr<Meddler> meddler_;
     Coverage coverage_;
@@ -125,9 +172,11 @@ class DamageRun {
     Cluster cluster_;
     Client admin_;
     Faults faults_;
+    FileFaults file_faults_;
     GroupLoad groups_;
     std::deque<Stream> streams_;
-    std::map<std::string, LeaderEpoch> led_epochs_;
+    std::map<int, std::vector<Files>> copies_;  // by broker, from times without damage
+    std::vector<FileFault> struck_;             // in this episode
     std::vector<std::string> partitions_;
 };
 
@@ -153,48 +202,90 @@ void DamageRun::create(const std::string& topic, metadata::ConfigMap configs) {
         admin_.call_now<wire::CreateTopicsResponse>(request, 7);
         return image().topics.find(topic) != nullptr ? "" : topic + " cannot be created";
     });
-    streams_.emplace_back(world, cluster_, topic);
+    const bool compacted = topic == "compacted";
+    streams_.emplace_back(world, cluster_, coverage_, topic,
+                          Stream::Options{compacted, !has_groups_ && rng_.chance(3, 4),
+                                          !compacted && rng_.chance(2, 3)});
 }
 
 /// By the name of the first segment. Only the store has the records before it.
 int64_t DamageRun::local_start(int number, const Stream& stream) {
-    if (stream.topic() != "tiered") return 0;
+    if (stream.topic() != "tiered") return stream.kept_from();
     Process& node = cluster_.node(number);
-    for (const auto& [path, bytes] : files_below(node, folder_of(node, "tiered-0"))) {
-        if (path.ends_with(".log")) return std::stoll(path.substr(path.rfind('/') + 1));
-    }
-    return 0;
+    const std::vector<std::string> segments =
+        segments_in(node, folder_of(node, stream.partition()));
+    return std::max(stream.kept_from(), segments.empty() ? 0 : base_offset_of(segments.front()));
 }
 
-void DamageRun::move() {
+void DamageRun::reassign(const Stream& stream, std::vector<int32_t> replicas) {
     wire::AlterPartitionReassignmentsRequest request;
-    request.topics.emplace_back().name = any_stream().topic();
-    const auto first = static_cast<int32_t>(rng_.below(kBrokers));
-    request.topics[0].partitions.emplace_back().replicas = {1 + first, 1 + (first + 1) % kBrokers,
-                                                            1 + (first + 2) % kBrokers};
-    world.say(
-        fmt::format("{} moves to three brokers from {} on", request.topics[0].name, 1 + first));
+    request.topics.emplace_back().name = stream.topic();
+    request.topics[0].partitions.emplace_back().replicas = std::move(replicas);
     admin_.call_now<wire::AlterPartitionReassignmentsResponse>(request, 0);
 }
 
-/// D1: the log of a new leader reaches as far as the acknowledgements.
+void DamageRun::move() {
+    const Stream& stream = any_stream();
+    const auto first = static_cast<int32_t>(rng_.below(kBrokers));
+    world.say(fmt::format("{} moves to three brokers from {} on", stream.topic(), 1 + first));
+    reassign(stream, {1 + first, 1 + (first + 1) % kBrokers, 1 + (first + 2) % kBrokers});
+}
+
+/// Makes the node the preferred leader of its replicas, and names one that it does not lead yet.
+std::string DamageRun::prefer(const Process& node) {
+    const NodeId id(node.site().number);
+    std::string obstacle;
+    for (const Stream& stream : streams_) {
+        if (!cluster_.node(1).up()) return "node 1 is not up";
+        const metadata::PartitionImage& state =
+            *image().topics.partition(stream.topic(), PartitionIndex(0));
+        if (!state.has_replica(id)) continue;
+        if (state.leader != id)
+            obstacle = fmt::format("node {} does not lead {}", id.value, stream.topic());
+        if (state.replicas.front() == id || state.is_reassigning()) continue;
+        std::vector<int32_t> replicas{id.value};
+        for (const NodeId other : state.replicas) {
+            if (other != id) replicas.push_back(other.value);
+        }
+        reassign(stream, std::move(replicas));
+    }
+    return obstacle;
+}
+
 void DamageRun::check_leaders() {
     const auto number = static_cast<int>(world.running() >> 32U);
     if (number < 1 || cluster_.node(number).state() == Process::State::Down) return;
     Process& node = cluster_.node(number);
-    world.check(!node.fatal(), "D4", node.last_error());
+    if (node.fatal()) return on_fatal(node);
     if (!node.up()) return;
-    for (const Stream& stream : streams_) {
+    for (Stream& stream : streams_) {
         const metadata::TopicImage* topic = node.image().topics.find(stream.topic());
         broker::Partition* here =
             topic == nullptr ? nullptr : node.partition(topic->id, PartitionIndex(0));
-        if (here == nullptr || !here->is_leader() ||
-            here->leader_epoch() <= led_epochs_[stream.topic()])
-            continue;
-        led_epochs_[stream.topic()] = here->leader_epoch();
-        world.check(here->log().log_end_offset().value >= stream.acked(), "D1",
-                    fmt::format("{}: node {} leads with {} of {} records", stream.topic(), number,
-                                here->log().log_end_offset().value, stream.acked()));
+        if (here != nullptr && here->is_leader() && here->leader_epoch() > stream.leader_epoch())
+            stream.on_leader(number, here->leader_epoch(), here->log().log_end_offset().value);
+    }
+}
+
+/// The operator restores the file that the error names, and starts the node again.
+void DamageRun::on_fatal(Process& node) {
+    while (node.fatal()) {
+        const auto named = std::ranges::find_if(struck_, [&](const FileFault& fault) {
+            const std::string name = relative_path(fault.path);
+            return fault.node == node.site().number && may_stop_node(fault) &&
+                   node.last_error().find(name.substr(
+                       0, name.size() - (name.ends_with('/') ? 1 : 0))) != std::string::npos;
+        });
+        if (named == struck_.end()) {
+            world.fail(kExitSafety, "D4",
+                       fmt::format("node {} ends: {}", node.site().number, node.last_error()));
+        }
+        coverage_.add(Covered::StartRefused);
+        world.say("the operator restores " + named->path);
+        node.kill(Crash::Process);
+        FileFaults::restore(node, *named);
+        struck_.erase(named);
+        node.start();
     }
 }
 
@@ -210,93 +301,90 @@ void DamageRun::crash_all() {
         end(*node, false);
 }
 
+void DamageRun::stop_all(const Process& last) {
+    for (int i = 0; i < kBrokers; ++i)
+        end(cluster_.node(1 + (last.site().number + i) % kBrokers), true);
+}
+
+void DamageRun::take_down(Process& victim) {
+    const uint64_t how = rng_.below(4);
+    if (how < 2) return end(victim, how == 0);
+    how == 2 ? crash_all() : stop_all(victim);
+}
+
 void DamageRun::start_all() {
     const auto first = static_cast<int>(rng_.below(static_cast<uint64_t>(cluster_.size())));
     for (int i = 0; i < cluster_.size(); ++i) {
         Process& node = cluster_.node(1 + (first + i) % cluster_.size());
         if (node.state() != Process::State::Down) continue;
-        const Status formatted = node.format();
-        world.check(formatted.ok(), "D4", formatted.to_string());
+        // Only an empty disk is formatted.
+        const auto is_empty = [&](const std::string& path) { return !node.disk().list(path).ok(); };
+        if (std::ranges::any_of(node.log_dirs(), is_empty)) {
+            const Status formatted = node.format();
+            world.check(formatted.ok(), "D4", formatted.to_string());
+        }
         world.say(fmt::format("node {} starts", node.site().number));
         node.start();
-        world.check(!node.fatal(), "D4", node.last_error());
-        world.run_for(milliseconds(rng_.between(0, rng_.chance(1, 5) ? 4000 : 100)));
+        on_fatal(node);
+        world.run_for(milliseconds(rng_.between(0, rng_.chance(1, 8) ? 3000 : 100)));
     }
 }
 
-void DamageRun::harm(Process& node, const Files& old_copy, bool with_metadata) {
-    const auto say = [&](const std::string& what) {
+const Files& DamageRun::older_copy(const Process& node) {
+    const std::vector<Files>& copies = copies_.at(node.site().number);
+    return copies[rng_.below(copies.size())];
+}
+
+/// A fault of a disk, or of most partitions at once.
+void DamageRun::harm(Process& node, bool with_metadata) {
+    const auto say = [&](const char* what) {
         world.say(fmt::format("damage: node {}: {}", node.site().number, what));
+        world.title += fmt::format(" {}:{}", node.site().number, what);
     };
-    const uint64_t kind = rng_.below(15);
-    if (kind >= 12) return faults_.damage_journals(node);
+    const uint64_t kind = rng_.below(12);
+    if (kind >= 9) {
+        say("journals");
+        return faults_.damage_journals(node);
+    }
     if (kind < 2) {
-        say("a disk is replaced");
+        say("disk-replaced");
         return node.config().controller_role ? node.disk().erase_folder(kDataDirectory)
                                              : node.lose_disk();
     }
     if (kind == 2) {
-        say("a directory is left out");
+        say("directory-left-out");
         return node.set_log_dirs({node.log_dirs().front()});
     }
     if (kind == 3) {
-        say("an old copy is put back");
-        node.disk().erase_folder(kDataDirectory);
-        // Checkpoints last: the simulator forbids a new folder that they already name.
-        for (const bool last : {false, true}) {
-            for (const auto& [path, bytes] : old_copy) {
-                if ((path.find("offset-checkpoint") != std::string::npos) == last)
-                    node.disk().put(path, bytes);
-                if (last || !path.ends_with(".wal")) continue;
-                // The copy has only files.
-                const Status made = node.disk().make_directories(
-                    fmt::format("{}/{}", kDataDirectory, storage::kJournalGuard));
-                world.check(made.ok(), "D4", made.to_string());
-            }
-        }
-        return;
+        say("old-directory");
+        return put_back(node, older_copy(node), std::string(kDataDirectory) + "/");
     }
-    if (kind == 4 && with_metadata)
-        faults_.damage_log(node, folder_of(node, "__cluster_metadata-0"));
+    say(kind == 5 ? "folders-missing" : "segments");
+    if (kind == 4 && with_metadata) faults_.damage_log(node, folder_of(node, kMetadataPartition));
     for (const std::string& partition : partitions_) {
         const std::string folder = folder_of(node, partition);
         if (folder.empty() || rng_.chance(1, 3)) continue;
-        if (kind == 5) say(folder + " is missing");
+        if (kind == 5) world.say("damage: " + folder + " is missing");
         kind == 5 ? node.disk().erase_folder(folder) : faults_.damage_log(node, folder);
     }
 }
 
-void DamageRun::episode() {
-    Process& victim = any_broker();
-    Process& second = any_broker();
-    const Files old_copy = files_below(victim, kDataDirectory);
-    const Files second_copy = files_below(second, kDataDirectory);
-    world.run_for(milliseconds(rng_.between(100, 2500)));
+void DamageRun::harm_copies(Process& victim, Process& second) {
     const uint64_t kind = rng_.below(8);
     if (kind < 3) {
         crash_all();
-        harm(victim, old_copy, true);
-        if (kind == 0 && &second != &victim) harm(second, second_copy, false);
+        harm(victim, true);
+        if (kind == 0) harm(second, false);
     } else if (kind == 3) {
-        for (int i = 0; i < kBrokers; ++i)
-            end(cluster_.node(1 + (second.site().number + i) % kBrokers), true);
-        harm(victim, old_copy, true);
+        stop_all(any_broker());
+        harm(victim, true);
     } else if (kind < 6) {
         if (rng_.chance(1, 2)) move();
         end(victim, rng_.chance(1, 2));
-        harm(victim, old_copy, true);
+        harm(victim, true);
     } else {
-        // Each replica in another place, while it runs or not.
         if (kind == 6) crash_all();
-        Stream& stream = any_stream();
-        stream.ignore_current_fetch();
-        for (int n = 1; n <= kBrokers; ++n) {
-            const std::string folder = folder_of(cluster_.node(n), stream.topic() + "-0");
-            const int64_t offset = stream.topic() == "tiered" ? stream.acked() - 7 * n
-                                                              : stream.acked() * n / (kBrokers + 1);
-            if (folder.empty() || offset < local_start(n, stream)) continue;
-            faults_.flip_in_batch(cluster_.node(n), folder, offset);
-        }
+        flip_in_each_replica();
     }
     start_all();
     if (rng_.chance(1, 3)) move();
@@ -313,7 +401,124 @@ void DamageRun::episode() {
         node->set_log_dirs({node->log_dirs().front(), kDataDirectory});
         start_all();
     }
-    heal();
+}
+
+/// Each in another place, while it runs or not.
+void DamageRun::flip_in_each_replica() {
+    Stream& stream = any_stream();
+    world.title += " flips:" + stream.topic();
+    stream.ignore_current_fetch();
+    const int64_t step =
+        stream.topic() == "tiered" ? 7 : (stream.acked() - stream.kept_from()) / (kBrokers + 1);
+    for (int n = 1; n <= kBrokers; ++n) {
+        const std::string folder = folder_of(cluster_.node(n), stream.partition());
+        const int64_t offset = stream.acked() - step * n;
+        if (folder.empty() || offset < local_start(n, stream)) continue;
+        faults_.flip_in_batch(cluster_.node(n), folder, offset, offset + step);
+    }
+}
+
+void DamageRun::strike(Process& node, const FileFaults::Filter& allows) {
+    const std::optional<FileFault> fault = file_faults_.strike(node, older_copy(node), allows);
+    if (!fault) return;
+    world.title += " " + fault->text();
+    struck_.push_back(*fault);
+}
+
+/// Another file, most often one that bears on the same partition.
+void DamageRun::strike_beside(Process& node, const FileFault& first) {
+    const bool is_near = !first.partition().empty() && rng_.chance(3, 4);
+    const bool with_checkpoints = rng_.chance(1, 3);
+    // A majority of the controllers keeps its metadata log.
+    const bool spares_metadata = node.site().number != first.node && touches_metadata(first.path) &&
+                                 node.config().controller_role &&
+                                 cluster_.node(first.node).config().controller_role;
+    strike(node, [&](const std::string& path) {
+        if (relative_path(path) == relative_path(first.path)) return false;
+        if (spares_metadata && touches_metadata(path)) return false;
+        const std::string partition = FileFault{0, "", path, ""}.partition();
+        return !is_near || partition == first.partition() ||
+               (with_checkpoints && partition.empty());
+    });
+}
+
+bool any_file(const std::string& /*path*/) { return true; }
+
+void DamageRun::harm_two_files(Process& victim) {
+    coverage_.add(Covered::TwoFiles);
+    take_down(victim);
+    strike(victim, any_file);
+    strike_beside(victim, FileFault(struck_.back()));
+    start_all();
+}
+
+/// The third replica is in sync throughout, so it has every committed record.
+void DamageRun::harm_two_nodes(Process& victim, Process& second) {
+    coverage_.add(Covered::TwoNodes);
+    const uint64_t how = rng_.below(5);
+    if (how < 2) {
+        crash_all();
+    } else if (how < 4) {
+        end(second, rng_.chance(1, 2));
+        // A clean stop needs a majority of the controllers.
+        const bool has_quorum =
+            !victim.config().controller_role || !second.config().controller_role;
+        end(victim, has_quorum && rng_.chance(1, 2));
+    }
+    strike(victim, any_file);
+    strike_beside(second, FileFault(struck_.back()));
+    start_all();
+}
+
+/// The power fails before the damage, or while the node works it off.
+void DamageRun::harm_with_power_cut(Process& victim) {
+    coverage_.add(Covered::FileAndPowerCut);
+    const auto cut_power = [&] {
+        const bool everywhere = rng_.chance(2, 3);
+        world.title +=
+            everywhere ? " power-cut" : fmt::format(" {}:power-cut", victim.site().number);
+        for (Process* node : cluster_.all_servers()) {
+            if (everywhere || node == &victim) node->kill(Crash::Machine);
+        }
+    };
+    const bool cuts_first = rng_.chance(1, 2);
+    cuts_first ? cut_power() : take_down(victim);
+    strike(victim, any_file);
+    if (cuts_first) return start_all();
+    if (rng_.chance(1, 3)) {
+        victim.start();
+        on_fatal(victim);
+    } else {
+        start_all();
+    }
+    const uint64_t step = victim.disk().steps() + rng_.below(uint64_t{8} << rng_.below(8));
+    world.run_until([&] { return victim.disk().steps() >= step; }, seconds(3));
+    cut_power();
+    start_all();
+}
+
+void DamageRun::episode() {
+    Process& victim = any_broker();
+    Process& second = another_broker(victim);
+    struck_.clear();
+    world.title += " |";
+    for (Process* node : {&victim, &second})
+        copies_[node->site().number].push_back(copy_of(*node));
+    // It takes the lead as soon as it is in sync again.
+    prefer(victim);
+    world.run_for(milliseconds(rng_.between(100, 2500)));
+    const uint64_t kind = rng_.below(8);
+    if (kind < 3) {
+        harm_two_files(victim);
+    } else if (kind < 5) {
+        harm_two_nodes(victim, second);
+        return heal({&victim, &second});
+    } else if (kind < 6 || !has_scrubber_) {
+        harm_with_power_cut(victim);
+    } else {
+        harm_copies(victim, second);
+    }
+    heal({&victim});
 }
 
 std::string DamageRun::unrest() {
@@ -339,43 +544,72 @@ std::string DamageRun::unrest() {
     return "";
 }
 
-void DamageRun::heal() {
-    wait([this] { return unrest(); });
-    std::vector<int64_t> acked;
-    acked.reserve(streams_.size());
+void DamageRun::reread() {
+    for (Stream& stream : streams_)
+        stream.reread();
     for (const Stream& stream : streams_)
-        acked.push_back(stream.acked());
+        wait([&] { return stream.obstacle(); });
+}
+
+void DamageRun::read_from(const Process& node) {
+    wait([&] { return prefer(node); });
+    coverage_.add(Covered::DamagedLeader);
+    reread();
+}
+
+void DamageRun::await_scrubs() {
     const auto scrubs = [this](int n) {
         return broker::log_health(cluster_.node(n).node().shard()).scrubs;
     };
     std::map<int, uint64_t> before;
     for (int n = 1; n <= kBrokers; ++n)
         before[n] = scrubs(n);
-    // Without a scrubber, as much time passes.
+    // If a planted fault has switched the scrubber off, as much time passes.
     const Instant end = world.now() + seconds(15);
     for (int n = 1; n <= kBrokers; ++n)
         wait([&] { return scrubs(n) > before[n] + 1 || world.now() > end ? "" : "no scrub"; });
+}
+
+void DamageRun::heal(const std::vector<Process*>& damaged) {
     wait([this] { return unrest(); });
-    for (size_t i = 0; i < streams_.size(); ++i)
+    std::vector<int64_t> acked;
+    acked.reserve(streams_.size());
+    for (const Stream& stream : streams_)
+        acked.push_back(stream.acked());
+    const Instant cleaned = world.now() + kTwoCleanings;
+    for (const Process* node : damaged)
+        read_from(*node);
+    if (has_scrubber_) await_scrubs();
+    world.run_for(std::max(cleaned - world.now(), Duration()));
+    wait([this] { return unrest(); });
+    reread();
+    wait([this] { return unrest(); });
+    for (size_t i = 0; has_scrubber_ && i < streams_.size(); ++i)
         compare(streams_[i], acked[i]);
 }
 
-void DamageRun::compare(const Stream& stream, int64_t acked) {
-    std::string other;
+void DamageRun::compare(Stream& stream, int64_t acked) {
+    std::optional<std::string> other;
     for (const NodeId id : image().topics.partition(stream.topic(), PartitionIndex(0))->replicas) {
         Process& node = cluster_.node(id.value);
-        const std::string batches = batches_in(node, folder_of(node, stream.topic() + "-0"));
-        stream.check_replica(fmt::format("node {}", id.value), ByteView(batches),
-                             local_start(id.value, stream), acked);
+        const std::string folder = folder_of(node, stream.partition());
+        const int64_t start = local_start(id.value, stream);
+        for (const std::string& segment : segments_in(node, folder, start)) {
+            world.check(!node.disk().has_unreadable_page(segment), "D3",
+                        fmt::format("node {} cannot read {}", id.value, segment));
+        }
+        stream.check_replica(node, start, acked);
         if (stream.topic() != "plain") continue;
-        size_t size = 0;
+        const std::string batches = batches_in(node, folder, start);
+        std::string kept;
         for (record::BatchIterator walk{ByteView(batches)};
-             walk.next() && walk.header().last_offset().value < acked;)
-            size = walk.valid_bytes();
-        world.check(other.empty() || other.compare(0, size, batches, 0, size) == 0, "D3",
+             walk.next() && walk.header().last_offset().value < acked;) {
+            if (walk.header().base_offset().value >= start) kept += walk.stored().text();
+        }
+        world.check(other.value_or(kept) == kept, "D3",
                     fmt::format("{}: the bytes of node {} differ from another replica's",
                                 stream.topic(), id.value));
-        other = batches;
+        other = kept;
     }
 }
 
@@ -391,25 +625,33 @@ RunReport DamageRun::run() {
     }
     groups_.expect_stale_answers(true);
     groups_.begin();
-    wait([this] {
-        const auto is_short = [](const Stream& stream) { return stream.acked() < 60; };
-        return std::ranges::any_of(streams_, is_short) ? "nothing is produced" : unrest();
-    });
-    for (int i = 0; i < kEpisodes; ++i)
+    const auto await_records = [this](int64_t count) {
+        wait([&] {
+            const auto is_short = [&](const Stream& stream) { return stream.acked() < count; };
+            return std::ranges::any_of(streams_, is_short) ? "nothing is produced" : unrest();
+        });
+    };
+    await_records(25);
+    for (int n = 1; n <= kBrokers; ++n)
+        copies_[n].push_back(copy_of(cluster_.node(n)));
+    await_records(70);
+    for (int i = 0; i < (has_scrubber_ ? kEpisodes : 1); ++i)
         episode();
     RunReport report;
-    for (Stream& stream : streams_) {
+    for (Stream& stream : streams_)
         stream.finish();
-        wait(
-            [&] { return stream.finished() ? "" : stream.topic() + " cannot be written or read"; });
+    for (const Stream& stream : streams_) {
+        wait([&] { return stream.obstacle(); });
         report.acked_records += static_cast<uint64_t>(stream.acked());
     }
+    reread();
     Model unused(world);
     Crowd(world, cluster_, unused).drain(groups_);
-    world.run_for(seconds(1));
+    if (has_groups_) world.run_for(seconds(1));
     groups_.expect_stale_answers(false);
     groups_.verify("after healing");
     report.commits = groups_.commits();
+    report.coverage = coverage_;
     report.hash = world.hash();
     report.events = world.events();
     report.virtual_ms = world.now().nanos / 1'000'000;
@@ -447,7 +689,7 @@ std::vector<PlantedFault> damage_faults() {
     };
     return {found_by("D1", {"log-ends-equal", "an election does not compare the logs",
                             damage::log_ends_equal}),
-            found_by("D3", {"repair-skips", "a repair leaves out the first missing batches",
+            found_by("D2", {"repair-skips", "a repair leaves out the first missing batches",
                             damage::repair_skips}),
             found_by("D3", {"never-scrubbed",
                             "damage that nobody reads stays",
