@@ -6,6 +6,8 @@
 #include <algorithm>
 
 #include "millrace/broker/log_dirs.h"
+#include "millrace/broker/log_health.h"
+#include "millrace/broker/tier_port.h"
 #include "millrace/env/clock.h"
 #include "millrace/quorum/quorum_driver.h"
 
@@ -36,6 +38,19 @@ NodeId active_controller(const quorum::QuorumStatus& status, const std::set<Node
     return settled && has_majority && !away.contains(status.leader_id) ? status.leader_id : kNoNode;
 }
 
+size_t incomplete_partitions(broker::Shard& control) {
+    std::set<TopicPartition> found;
+    for (const auto& [key, replica] : broker::log_health(control).damaged) {
+        const auto* state = control.image().topics.partition(key.first, key.second);
+        if (replica.impaired && state != nullptr && state->leader == control.config().node_id)
+            found.insert(replica.partition);
+    }
+    if (control.tier != nullptr) {
+        for (const auto& one : control.tier->unreadable_partitions()) found.insert(one.partition);
+    }
+    return found.size();
+}
+
 }  // namespace
 
 PartitionHealth partition_health(broker::Shard& control) {
@@ -55,7 +70,7 @@ PartitionHealth partition_health(broker::Shard& control) {
 
 bool ClusterHealth::healthy() const {
     return controller != kNoNode && controllers_away.empty() && brokers_down < brokers && partitions.offline == 0 &&
-           partitions.under_replicated == 0 && !disk_full;
+           partitions.under_replicated == 0 && !disk_full && incomplete == 0;
 }
 
 std::string ClusterHealth::headline() const {
@@ -65,12 +80,14 @@ std::string ClusterHealth::headline() const {
     if (brokers_down > 0) text += fmt::format(" · {} of {} brokers down", brokers_down, brokers);
     if (partitions.under_replicated > 0) text += fmt::format(" · {} under-replicated", partitions.under_replicated);
     if (partitions.offline > 0) text += fmt::format(" · {} offline", partitions.offline);
+    if (incomplete > 0) text += fmt::format(" · {} with unavailable records", incomplete);
     return disk_full ? text + " · a log directory of this node is full" : text;
 }
 
 ClusterHealth cluster_health(broker::Shard& control, const std::set<NodeId>& silent) {
     ClusterHealth health;
     health.partitions = partition_health(control);
+    health.incomplete = incomplete_partitions(control);
     health.disk_full = control.log_dirs().any_full();
     for (const auto& [id, broker] : control.image().cluster.brokers) {
         health.brokers += 1;

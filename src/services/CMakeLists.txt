@@ -1,6 +1,6 @@
 find_package(nlohmann_json REQUIRED)
 millrace_floor(services
-    SOURCES tier/tier_loader.cc tier/tier_read_jobs.cc tier/tier_reads.cc
+    SOURCES tier/tier_fetch_job.cc tier/tier_loader.cc tier/tier_read_jobs.cc tier/tier_reads.cc
            tier/tier_read_shards.cc tier/tier_read_views.cc
     SELDOM dedup_status.cc group_survey.cc service_host.cc share_status.cc
            plans/grant_store.cc plans/plan_leader.cc plans/plan_log.cc plans/plan_run.cc plans/plan_runner.cc
@@ -11,7 +11,7 @@ millrace_floor(services
            lake/table_book.cc lake/table_service.cc
            lake/registry_relay.cc lake/registry_service.cc lake/schema_parser.cc lake/schemas_topic.cc
            tier/tier_metadata_reader.cc tier/tier_metadata_topic.cc tier/tier_mounts.cc tier/tier_service.cc
-           tier/tier_pace.cc
+           tier/tier_health.cc tier/tier_pace.cc
            tier/tier_deletions.cc tier/tier_expiry.cc tier/tier_leading.cc tier/tier_status.cc tier/tier_sweep.cc
            tier/tier_uploads.cc tier/tier_backups.cc
            tier/tier_continuations.cc tier/tier_ownership.cc tier/tier_presence.cc tier/tier_switch_off.cc

@@ -5,6 +5,7 @@
 
 #include "millrace/broker/log_health.h"
 #include "millrace/broker/shard.h"
+#include "millrace/broker/tier_port.h"
 #include "millrace/env/clock.h"
 
 namespace millrace::services {
@@ -54,6 +55,7 @@ class LogHealthService final : public Service {
     }
     /// Of the topics that the caller may describe. An empty `topic` stands for all.
     nlohmann::json damaged_replicas(const ServiceCall& call, std::string_view topic) const;
+    nlohmann::json unreadable_remote(const ServiceCall& call, std::string_view topic) const;
     std::string status(const ServiceCall& call) const;
     void give_up(const ServiceCall& call, Respond respond);
 
@@ -63,7 +65,9 @@ class LogHealthService final : public Service {
 void LogHealthService::on_call(ServiceCall call, Respond respond) {
     if (call.name == "log.giveup") return give_up(call, std::move(respond));
     if (call.name == "log.damage") {
-        const nlohmann::json body{{"version", 1}, {"damaged", damaged_replicas(call, call.body)}};
+        const nlohmann::json body{{"version", 1},
+                                  {"damaged", damaged_replicas(call, call.body)},
+                                  {"unreadableRemote", unreadable_remote(call, call.body)}};
         return respond({ErrorCode::None, log_json_text(body)});
     }
     const bool reads = call.name != "log.status";
@@ -113,7 +117,25 @@ nlohmann::json LogHealthService::damaged_replicas(const ServiceCall& call,
                         {"missing", offset_ranges_json(replica.missing)},
                         {"unavailable", offset_ranges_json(replica.unavailable)},
                         {"silentReplicas", broker_ids_json(replica.silent)},
-                        {"lacksSpace", replica.lacks_space}});
+                        {"lacksSpace", replica.lacks_space},
+                        {"impaired", replica.impaired}});
+    }
+    return list;
+}
+
+nlohmann::json LogHealthService::unreadable_remote(const ServiceCall& call,
+                                                   std::string_view topic) const {
+    nlohmann::json list = nlohmann::json::array();
+    if (control_.tier == nullptr) return list;
+    for (const broker::UnreadablePartition& one : control_.tier->unreadable_partitions()) {
+        if (list.size() == kLogStatusItemsMax) break;
+        const std::string& name = one.partition.topic;
+        if ((topic.empty() || name == topic) &&
+            call.may_see(security::Operation::Describe, security::ResourceType::Topic, name)) {
+            list.push_back({{"topic", name},
+                            {"partition", one.partition.partition.value},
+                            {"problem", one.problem}});
+        }
     }
     return list;
 }
@@ -129,6 +151,7 @@ std::string LogHealthService::status(const ServiceCall& call) const {
         {"scrubbing", health.scrubbed_at != kNoTimestamp},
         {"scrubAgeMs", health.has_scrubbed ? nlohmann::json(scrub_age_ms()) : nlohmann::json()}};
     all["damaged"] = damaged_replicas(call, "");
+    all["unreadableRemote"] = unreadable_remote(call, "");
     all["setAside"] = all["leaderless"] = nlohmann::json::array();
     const auto shows = [&](const char* list, const std::string& topic) {
         return all[list].size() < kLogStatusItemsMax &&

@@ -5,6 +5,6 @@ millrace_floor(tiering
            read_buffer.cc stored_bytes.cc
            deleter.cc expiry.cc status.cc sweeper.cc upload_source.cc uploader.cc
            backups.cc bucket.cc restore.cc restore_chain.cc restore_source.cc verify.cc
-           audit.cc continuation.cc ownership.cc presence.cc switch_off.cc
+           audit.cc continuation.cc ownership.cc presence.cc switch_off.cc transaction_walk.cc
     DEPS base env record wire security storage metadata
     LIBRARIES nlohmann_json::nlohmann_json)

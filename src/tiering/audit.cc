@@ -15,6 +15,10 @@ bool store_checks_content(std::string_view location) {
            location.starts_with("gs://");
 }
 
+bool is_unreadable(const env::ObjectResponse& response) {
+    return response.outcome == env::ObjectOutcome::Unavailable && !response.tag.empty();
+}
+
 SegmentAudit::SegmentAudit(RemotePartition partition, RemoteSegment segment, Options options)
     : partition_(std::move(partition)), segment_(std::move(segment)), options_(std::move(options)) {
     if (options_.damage) options_.reads_content = true;
@@ -23,7 +27,7 @@ SegmentAudit::SegmentAudit(RemotePartition partition, RemoteSegment segment, Opt
 uint64_t SegmentAudit::range_bytes() const {
     const uint64_t grain = opened_->grain();
     return std::min(std::max(grain, kRangeBytes / grain * grain),
-                    static_cast<uint64_t>(segment_.size) - position_);
+                    static_cast<uint64_t>(segment_.size) - file_->position());
 }
 
 std::vector<env::ObjectRequest> SegmentAudit::begin_round() {
@@ -34,7 +38,7 @@ std::vector<env::ObjectRequest> SegmentAudit::begin_round() {
         for (const ObjectKind kind : {ObjectKind::Log, ObjectKind::Indexes})
             requests.push_back(env::ObjectRequest::head(object_key(partition_, segment_, kind)));
     } else if (next_ == ObjectKind::Log) {
-        const StoredRange range = opened_->stored_range(position_, range_bytes());
+        const StoredRange range = opened_->stored_range(file_->position(), range_bytes());
         requests.front().offset = range.position;
         requests.front().length = range.size;
     }
@@ -56,13 +60,18 @@ void SegmentAudit::end_round() {
         const env::ObjectResponse& response = exchange.response;
         if (response.outcome == env::ObjectOutcome::NotFound) {
             result_ = {AuditResult::Kind::Missing};
-        } else if (!response.ok()) {
+        } else if (!response.ok() && !is_unreadable(response)) {
             result_ = {AuditResult::Kind::Unknown, response.problem, response.fix};
             return;
         }
     }
     if (result_) return;
     const auto& [request, response, data] = round.front();
+    if (!response.ok()) {
+        // The device may recover without a write, so no stamp of the objects may match this one.
+        stamp_ = "unreadable";
+        return suspect(next_, response.problem);
+    }
     const uint64_t rest = response.size - std::min(response.size, request.offset);
     if (data.size() != std::min(rest, request.length.value_or(rest))) return begin_pass();
     read_crc_ = crc32c_extend(read_crc_, data);
@@ -112,8 +121,7 @@ void SegmentAudit::check_sizes(const std::vector<Exchange>& round) {
         OpenedSegment::open(round[0].data.view(), segment_, options_.cipher);
     if (!opened.ok()) return refuse(opened.status());
     opened_ = *std::move(opened);
-    // The segment may once have been compacted, so neither gaps nor epochs prove damage.
-    if (!manifest->log_crc) batches_.emplace(segment_.start, segment_.end, Offset(INT64_MAX));
+    file_.emplace(*manifest, segment_);
     next_ = ObjectKind::Indexes;
 }
 
@@ -123,29 +131,15 @@ void SegmentAudit::check_indexes(const Buffer& stored) {
         if (!index.ok()) return suspect(ObjectKind::Indexes, index.status().message());
     }
     next_ = ObjectKind::Log;
-    if (segment_.size == 0) end_log();
+    if (file_->has_passed()) result_ = {AuditResult::Kind::Intact};
 }
 
 void SegmentAudit::check_range(const Buffer& stored) {
-    const Result<Buffer> bytes = opened_->records(position_, range_bytes(), stored);
+    const Result<Buffer> bytes = opened_->records(file_->position(), range_bytes(), stored);
     if (!bytes.ok()) return suspect(ObjectKind::Log, bytes.status().message());
-    if (!batches_) {
-        file_crc_ = crc32c_extend(file_crc_, *bytes);
-    } else if (const Status status = batches_->add(bytes->view()); !status.ok()) {
-        return suspect(ObjectKind::Log, status.message());
-    }
-    position_ += bytes->size();
-    if (position_ == static_cast<uint64_t>(segment_.size)) end_log();
-}
-
-void SegmentAudit::end_log() {
-    if (batches_) {
-        if (const Status status = batches_->finish(); !status.ok())
-            return suspect(ObjectKind::Log, status.message());
-    } else if (file_crc_ != opened_->manifest().log_crc) {
-        return suspect(ObjectKind::Log, "it has a wrong checksum");
-    }
-    result_ = {AuditResult::Kind::Intact};
+    file_->add(bytes->view());
+    if (!file_->status().ok()) return suspect(ObjectKind::Log, file_->status().message());
+    if (file_->has_passed()) result_ = {AuditResult::Kind::Intact};
 }
 
 void SegmentAudit::suspect(ObjectKind kind, std::string_view problem) {
@@ -166,9 +160,7 @@ void SegmentAudit::begin_pass() {
     next_ = ObjectKind::Manifest;
     stamp_.clear();
     opened_.reset();
-    batches_.reset();
-    position_ = 0;
-    file_crc_ = 0;
+    file_.reset();
     read_crc_ = 0;
 }
 

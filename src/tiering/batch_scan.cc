@@ -8,6 +8,7 @@
 #include "millrace/base/crc32c.h"
 #include "millrace/base/endian.h"
 #include "millrace/record/batch_iterator.h"
+#include "millrace/record/control_record.h"
 #include "millrace/record/legacy_message.h"
 
 namespace millrace::tiering {
@@ -43,7 +44,7 @@ class BatchWalk {
         while (!end)
             end = step();
         scan_.end = taken_ > 0 ? Scan::End::Found : *end;
-        if (taken_ > 0) gather_records();
+        if (taken_ > 0 && !request_.lists_transactions) gather_records();
         return std::move(scan_);
     }
 
@@ -153,15 +154,35 @@ class BatchWalk {
         }
         taken_ += stored.size;
         scan_.transactional = scan_.transactional || header.is_transactional();
+        if (request_.lists_transactions && header.is_transactional()) list_step(stored, header);
+        changes_epochs_ = changes_epochs_ || served_epoch(header) != header.leader_epoch();
         return std::nullopt;
+    }
+
+    void list_step(ByteView stored, const record::BatchView& header) {
+        using Kind = TransactionStep::Kind;
+        Kind kind = Kind::Batch;
+        if (header.is_control()) {
+            const auto marker = record::read_end_txn_batch(record::BatchView(stored));
+            if (!marker) return;  // compaction has removed it, after all its batches
+            kind = marker->commit ? Kind::Commit : Kind::Abort;
+        }
+        scan_.steps.push_back({header.producer_id(), header.base_offset(), kind});
+    }
+
+    LeaderEpoch served_epoch(const record::BatchView& header) const {
+        if (request_.foreign) return kNoLeaderEpoch;
+        const LeaderEpoch own = header.leader_epoch();
+        if (!request_.corrects_epochs || own == kNoLeaderEpoch) return own;
+        return epoch_at(request_.segment.epochs.view(), header.base_offset()).value_or(own);
     }
 
     std::optional<Scan::End> search(record::BatchIterator& batches, WallMs time, ByteView head) {
         if (batches.header().max_timestamp() < time) return std::nullopt;
-        const LeaderEpoch epoch = batches.header().leader_epoch();
+        const LeaderEpoch epoch = served_epoch(batches.header());
         const Result<bool> found =
             record::any_record(batches.batch(), [&](WallMs timestamp, Offset offset) {
-                scan_.record = {timestamp, offset, request_.foreign ? kNoLeaderEpoch : epoch};
+                scan_.record = {timestamp, offset, epoch};
                 return timestamp >= time && offset >= request_.from && offset < request_.upper;
             });
         if (!found.ok()) return problem(Scan::End::Damaged, "a batch has unreadable records", head);
@@ -170,7 +191,7 @@ class BatchWalk {
 
     void gather_records() {
         const uint64_t begin = scan_.first.position - request_.at.position;
-        if (!request_.foreign) {
+        if (!changes_epochs_) {
             return visit_chain(bytes_, begin, taken_,
                                [&](const Buffer& buffer, uint64_t from, uint64_t size) {
                                    scan_.records.append(buffer.slice(from, size));
@@ -184,7 +205,8 @@ class BatchWalk {
         for (record::BatchIterator batches(copy.view()); batches.next();) {
             if (batches.is_legacy()) continue;
             record::stamp_leader_epoch(
-                {copy.mutable_data() + batches.start(), batches.stored().size}, kNoLeaderEpoch);
+                {copy.mutable_data() + batches.start(), batches.stored().size},
+                served_epoch(batches.header()));
         }
         scan_.records.append(std::move(copy));
     }
@@ -193,6 +215,7 @@ class BatchWalk {
     const ScanRequest& request_;
     Scan scan_;
     uint64_t taken_ = 0;
+    bool changes_epochs_ = false;
     Buffer joined_;
 };
 

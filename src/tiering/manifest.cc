@@ -144,7 +144,11 @@ void read_index_ranges(ManifestFields& fields, const ManifestFields::Value& inde
                        Manifest& manifest) {
     for (size_t kind = 0; kind < kIndexKinds; ++kind) {
         const auto& range = ManifestFields::member(indexes, kIndexMembers[kind]);
-        if (kind == kTransactionIndex && range.is_null()) return;
+        if (kind == kTransactionIndex && range.is_null()) {
+            // A damaged name must not pass for a segment without aborted transactions.
+            return fields.require(indexes.contains(kIndexMembers[kind]) || indexes.size() == kind,
+                                  kIndexMembers[kind]);
+        }
         manifest.indexes[kind] = {fields.size(range, "position"), fields.size(range, "size")};
         const uint64_t size = manifest.indexes[kind].size;
         fields.require(!manifest.encryption || size == 0 || size >= kEncryptionOverheadBytes,
@@ -324,6 +328,10 @@ Result<Manifest> parse_manifest(std::string_view json) {
     if (!root.is_object()) return {Errc::Corrupt, "the manifest is not a JSON object"};
     ManifestFields fields;
     if (fields.text(root, "version") != "1" && fields.fault() == nullptr) {
+        Manifest other;
+        const auto& described = ManifestFields::member(root, "remoteLogSegmentMetadata");
+        read_own_members(fields, ManifestFields::member(described, "millrace"), json, other);
+        if (fields.fault() != nullptr) return {Errc::Corrupt, "the manifest has a wrong checksum"};
         return {Errc::Unsupported, "the manifest's version is not 1"};
     }
     Manifest manifest;

@@ -3,6 +3,8 @@
 
 #include <algorithm>
 
+#include "millrace/tiering/expiry.h"
+
 namespace millrace::tiering {
 
 const RemoteSegment* SegmentWalk::next(const Catalog& catalog, OffsetRange range,
@@ -62,6 +64,29 @@ std::vector<OffsetRange> missing_offsets(const LeaderView& view) {
         ranges.back().until = bounds[i + 1];
     }
     return ranges;
+}
+
+Offset first_unexpired(const LeaderView& view, bool mounted) {
+    if (!mounted) return inherited_log_start(view);
+    const auto& segments = view.catalog.segments();
+    return std::max(view.log_start, segments.empty() ? view.local_start : segments.front().start);
+}
+
+std::optional<UnreadableRange> first_unreadable(const LeaderView& view, bool mounted) {
+    const Lineage lineage = view.lineage();
+    const auto& segments = view.catalog.segments();
+    for (Offset at = first_unexpired(view, mounted); at < view.local_start;) {
+        const RemoteSegment* segment = view.catalog.holding(at, lineage);
+        if (segment == nullptr) {
+            const auto later = std::ranges::upper_bound(segments, at, {}, &RemoteSegment::start);
+            const Offset until = later == segments.end() ? view.local_start : later->start;
+            return UnreadableRange{{at, std::min(until, view.local_start)}, false};
+        }
+        const Offset until = std::min(agreed_until(*segment, lineage, at), view.local_start);
+        if (segment->missing) return UnreadableRange{{at, until}, true};
+        at = until;
+    }
+    return std::nullopt;
 }
 
 }  // namespace millrace::tiering

@@ -2,6 +2,7 @@
 #include "millrace/tiering/read_buffer.h"
 
 #include <algorithm>
+#include <iterator>
 
 namespace millrace::tiering {
 
@@ -44,6 +45,18 @@ void CachedSegment::keep_cursor(Offset offset, const ReadCursor& cursor) {
     std::erase_if(cursors, is_replaced);
     if (cursors.size() >= ReadBuffer::kCursorsMax) cursors.erase(cursors.begin());
     cursors.push_back(cursor);
+}
+
+ScanPlace CachedSegment::place_for(Offset offset, Offset start) const {
+    const auto after = places.upper_bound(offset);
+    if (after == places.begin()) return {0, start};
+    return {std::prev(after)->second, std::prev(after)->first};
+}
+
+void CachedSegment::keep_place(const ScanPlace& place) {
+    const uint64_t last = places.empty() ? 0 : places.rbegin()->second;
+    if (place.offset != kNoOffset && place.position >= last + ReadBuffer::kPlaceDistanceBytes)
+        places.emplace(place.offset, place.position);
 }
 
 uint32_t ReadBuffer::next_window(uint32_t window, bool waited) {
@@ -237,6 +250,7 @@ void ReadBuffer::forget(CachedSegment& segment) {
     while (!segment.pieces.empty())
         drop(*segment.pieces.begin()->second);
     segment.cursors.clear();
+    segment.places.clear();
     segment.aborts = {};
     ++segment.generation;
 }
@@ -251,6 +265,15 @@ bool ReadBuffer::confirms(CachedSegment& segment, uint64_t fingerprint, Instant 
     segment.doubts.emplace_back(fingerprint, now);
     forget(segment);
     return false;
+}
+
+void ReadBuffer::note_missing(CachedSegment& segment, bool missing) {
+    if (!std::exchange(segment.was_missing, missing) || missing) return;
+    forget(segment);
+    segment.doubts.clear();
+    segment.check.reset();
+    segment.check_again_at = Instant{INT64_MIN};
+    segment.lacks_index = false;
 }
 
 void ReadBuffer::expire(Instant now) {

@@ -5,10 +5,48 @@
 #include <utility>
 
 #include "millrace/base/crc32c.h"
+#include "millrace/base/endian.h"
 #include "millrace/record/compression.h"
 #include "millrace/storage/index_bytes.h"
 
 namespace millrace::tiering {
+
+namespace {
+
+/// A timestamp, then an offset relative to the segment's start.
+constexpr size_t kTimeEntryBytes = 12;
+
+int64_t entry_time(ByteView times, size_t entry) {
+    return load_big<int64_t>(times.data + entry * kTimeEntryBytes);
+}
+
+/// The index of a closed segment ends with its largest timestamp. Bytes from another place do not.
+bool is_time_index_of(ByteView times, const RemoteSegment& segment) {
+    return !times.empty() && times.size % kTimeEntryBytes == 0 &&
+           entry_time(times, times.size / kTimeEntryBytes - 1) == segment.max_timestamp.value;
+}
+
+/// No record up to this offset has `time` or a later timestamp. A scan cannot confirm that, so two
+/// neighbouring entries must both say it.
+Offset last_offset_before(ByteView times, Offset start, WallMs time) {
+    size_t low = 0;
+    for (size_t high = times.size / kTimeEntryBytes; low < high;) {
+        const size_t middle = low + (high - low) / 2;
+        if (entry_time(times, middle) < time.value) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    if (low < 2) return start;
+    const auto by_entry = [&](size_t entry) {
+        return storage::indexed_offset(times.sub(entry * kTimeEntryBytes, kTimeEntryBytes), start,
+                                       time);
+    };
+    return std::min(by_entry(low - 2), by_entry(low - 1));
+}
+
+}  // namespace
 
 Result<OpenedSegment> OpenedSegment::open(ByteView manifest, const RemoteSegment& segment,
                                           std::shared_ptr<const env::SegmentCipher> cipher) {
@@ -87,19 +125,42 @@ Result<Buffer> OpenedSegment::index(IndexKind kind, const Buffer& stored, uint64
     return bytes;
 }
 
-std::optional<IndexedPlace> OpenedSegment::locate(const Buffer& indexes, Offset start, Offset from,
-                                                  Offset last, std::optional<WallMs> time) const {
+IndexedPlace OpenedSegment::locate(const Buffer& indexes, const RemoteSegment& segment, Offset from,
+                                   Offset last, std::optional<WallMs> time) const {
+    const Offset start = segment.start;
     if (time) {
         const Result<Buffer> times = index(IndexKind::Timestamp, indexes);
-        if (!times.ok()) return std::nullopt;
-        from = std::max(from, std::min(last, storage::indexed_offset(times->view(), start, *time)));
+        if (times.ok() &&
+            (can_check(IndexKind::Timestamp) || is_time_index_of(times->view(), segment))) {
+            from = std::max(from, std::min(last, last_offset_before(times->view(), start, *time)));
+        }
     }
     const Result<Buffer> offsets = index(IndexKind::Offset, indexes);
-    if (!offsets.ok()) return std::nullopt;
+    if (!offsets.ok()) return {from, std::nullopt};
     // One batch earlier: it vouches for the offset of the first wanted one.
     const uint64_t position =
         from > start ? storage::indexed_position(offsets->view(), start, from - 1) : 0;
-    return IndexedPlace{from, {position, position == 0 ? start : kNoOffset}};
+    return {from, ScanPlace{position, position == 0 ? start : kNoOffset}};
+}
+
+/// The segment may once have been compacted, so neither gaps nor epochs prove damage. The catalog
+/// of a mounted topic may have only a part of it.
+FileCheck::FileCheck(const Manifest& manifest, const RemoteSegment& segment)
+    : size_(static_cast<uint64_t>(segment.size)),
+      expected_crc_(manifest.log_crc),
+      batches_(segment.start, std::max(segment.end, manifest.segment.end), Offset(INT64_MAX)) {}
+
+void FileCheck::add(ByteView bytes) {
+    if (!status_.ok()) return;
+    position_ += bytes.size;
+    if (expected_crc_) {
+        crc_ = crc32c_extend(crc_, bytes);
+        if (position_ == size_ && crc_ != *expected_crc_)
+            status_ = {Errc::Corrupt, "it has a wrong checksum"};
+        return;
+    }
+    status_ = batches_.add(bytes);
+    if (position_ == size_ && status_.ok()) status_ = batches_.finish();
 }
 
 }  // namespace millrace::tiering

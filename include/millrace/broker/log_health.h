@@ -35,6 +35,7 @@ struct DamagedReplica {
     /// The replicas that did not answer then.
     std::vector<NodeId> silent{};
     bool lacks_space = false;
+    bool impaired = false;  // some reads or appends fail until it is repaired
 };
 
 struct LogHealth {

@@ -40,6 +40,12 @@ struct ReplicaStart {
 /// By topic, why its tiering must stay on. It may have other topics than those that were asked for.
 using SwitchOffRefusals = std::map<std::string, std::string>;
 
+/// A partition that this node leads, and whose remote records cannot all be read.
+struct UnreadablePartition {
+    TopicPartition partition;
+    std::string problem;
+};
+
 class TierPort {
   public:
     virtual ~TierPort() = default;
@@ -58,6 +64,8 @@ class TierPort {
                                   Reply<SwitchOffRefusals> reply) = 0;
     /// Replies soon after the look-up's deadline at the latest.
     virtual void find_offset(RemoteLookup lookup, Reply<OffsetLookup> reply) = 0;
+    /// A store that does not respond makes no partition count.
+    virtual std::vector<UnreadablePartition> unreadable_partitions() { return {}; }
 };
 
 }  // namespace millrace::broker

@@ -15,13 +15,14 @@
 
 #include "millrace/env/object_store.h"
 #include "millrace/tiering/keys.h"
-#include "millrace/tiering/segment_check.h"
 #include "millrace/tiering/stored_bytes.h"
 
 namespace millrace::tiering {
 
 /// S3 and Azure keep checksums of what they store. A directory does not.
 bool store_checks_content(std::string_view location);
+/// Whether a directory has found the object, and its device has then refused to read the bytes.
+bool is_unreadable(const env::ObjectResponse& response);
 
 struct AuditResult {
     enum class Kind : uint8_t {
@@ -75,7 +76,6 @@ class SegmentAudit {
     void check_sizes(const std::vector<Exchange>& round);
     void check_indexes(const Buffer& stored);
     void check_range(const Buffer& stored);
-    void end_log();
     void suspect(ObjectKind kind, std::string_view problem);
     void begin_pass();
 
@@ -92,9 +92,7 @@ class SegmentAudit {
     ObjectKind next_ = ObjectKind::Manifest;
     std::string stamp_;
     std::optional<OpenedSegment> opened_;
-    std::optional<SegmentCheck> batches_;  // if the manifest has no checksum of the file
-    uint64_t position_ = 0;                // in the segment file
-    uint32_t file_crc_ = 0;
+    std::optional<FileCheck> file_;
     uint32_t read_crc_ = 0;  // of all that the store has sent
 };
 

@@ -33,10 +33,23 @@ struct ScanRequest {
     uint64_t max_bytes = 0;
     bool min_one_batch = false;
     uint64_t usual_batch_bytes_max = UINT64_MAX;
-    /// Accept what would be Odd. It was read twice, as from a segment that was once compacted.
+    /// Accept what would be Odd, as in a segment that was once compacted. It has passed a
+    /// FileCheck.
     bool irregular = false;
     /// The segment is another cluster's. Its leader epochs are not checked, and are returned as -1.
     bool foreign = false;
+    /// With `irregular`: no checksum covers the leader epochs, so those of `segment` are returned.
+    bool corrects_epochs = false;
+    /// Scan::steps are wanted instead of Scan::records.
+    bool lists_transactions = false;
+};
+
+/// A transactional batch or a marker.
+struct TransactionStep {
+    enum class Kind : uint8_t { Batch, Commit, Abort };
+    ProducerId producer;
+    Offset offset;
+    Kind kind = Kind::Batch;
 };
 
 struct Scan {
@@ -54,6 +67,7 @@ struct Scan {
     uint64_t needed_bytes = 0;
     BufferChain records;         // whole batches
     bool transactional = false;  // some of `records` are
+    std::vector<TransactionStep> steps;
     storage::TimestampOffset record;
     const char* problem = "";
     uint64_t fingerprint = 0;  // equal if the same problem is met again

@@ -4,6 +4,7 @@
 // does, and begins at that branch's last uploaded offset.
 #pragma once
 
+#include <string_view>
 #include <vector>
 
 #include "millrace/storage/log_tier.h"
@@ -23,5 +24,11 @@ std::vector<EpochEntry> recorded_epochs(const Catalog& catalog, const RemoteSegm
 /// A log that ends at `end`, and starts with the first segment that has any of its records.
 storage::LogBeginning continued_log(const Catalog& catalog, std::vector<EpochEntry> epochs,
                                     Offset end);
+
+/// The epochs up to the end of `last`, from its leader-epoch-checkpoint that has no checksum. If
+/// the segments' records contradict that text, they supply the epochs. Corrupt: they have a gap, or
+/// several branches. Linear in the catalog.
+Result<storage::LeaderEpochs> confirmed_epochs(const Catalog& catalog, const RemoteSegment& last,
+                                               std::string_view checkpoint);
 
 }  // namespace millrace::tiering

@@ -7,6 +7,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <set>
 #include <utility>
 #include <vector>
@@ -40,5 +41,16 @@ class SegmentWalk {
 bool has_missing_segment(const LeaderView& view, Offset from, Offset until);
 /// The log's offsets that only missing segments have, ascending. Linear in the catalog.
 std::vector<OffsetRange> missing_offsets(const LeaderView& view);
+
+/// The log start, or the later offset that it is about to move to because segments have expired.
+Offset first_unexpired(const LeaderView& view, bool mounted);
+
+struct UnreadableRange {
+    OffsetRange range;
+    bool has_segment = false;  // a missing one
+};
+/// The first offsets below the local start that no segment has, or only a missing one. Linear in
+/// the catalog.
+std::optional<UnreadableRange> first_unreadable(const LeaderView& view, bool mounted);
 
 }  // namespace millrace::tiering

@@ -19,6 +19,7 @@
 #include "millrace/base/time.h"
 #include "millrace/tiering/batch_scan.h"
 #include "millrace/tiering/stored_bytes.h"
+#include "millrace/tiering/transaction_walk.h"
 
 namespace millrace::tiering {
 
@@ -74,6 +75,15 @@ struct AbortSearch {
     size_t segments = 0;
     bool complete = false;
     std::vector<RemoteAbort> aborts;
+    bool is_unsure = false;  // an index was unusable or has no checksum, so the batches decide
+};
+
+/// How far the batches were read for a segment whose AbortSearch is unsure.
+struct DerivedAborts {
+    LeaderEpoch leader_epoch = kNoLeaderEpoch;  // as in AbortSearch
+    TransactionWalk walk;
+    Uuid segment_id{};  // that `place` is in
+    ScanPlace place{};
 };
 
 struct CachedSegment {
@@ -85,8 +95,22 @@ struct CachedSegment {
     uint64_t grain = 0;       // of its ranges
     uint64_t generation = 0;  // rises with each forget()
     bool irregular = false;   // see ScanRequest
+    bool was_missing = false;
     Instant used;
 
+    // These outlast forget(), because they may take many requests:
+    std::optional<DerivedAborts> derived;
+    std::optional<FileCheck> check;  // before it counts as `irregular`
+    std::string damage;              // that the last check has found
+    Instant check_again_at{INT64_MIN};
+
+    bool lacks_index = false;  // its offset index is unusable
+    /// Then these stand in: the positions of offsets, at least kPlaceDistanceBytes apart.
+    std::map<Offset, uint64_t> places;
+
+    /// The last place at or below `offset`. `start` is the segment's.
+    ScanPlace place_for(Offset offset, Offset start) const;
+    void keep_place(const ScanPlace& place);
     /// Where a scan for `offset` can begin without the index, and the reader's window.
     std::optional<ReadCursor> cursor_for(Offset offset) const;
     void keep_cursor(Offset offset, const ReadCursor& cursor);
@@ -99,6 +123,8 @@ class ReadBuffer {
     static constexpr size_t kPiecesMax = 16'384;
     static constexpr size_t kCursorsMax = 32;  // of a segment
     static constexpr size_t kDoubtsMax = 8;    // of a segment
+    /// So a segment has at most 2,048 places.
+    static constexpr uint64_t kPlaceDistanceBytes = uint64_t{1} << 20;
     /// A piece that was used within this time does not give way to read-ahead.
     static constexpr Duration kFresh = seconds(2);
     static constexpr Duration kIdleMax = seconds(30);
@@ -135,6 +161,8 @@ class ReadBuffer {
     void forget(CachedSegment& segment);
     /// True if the problem was met before in other bytes. Otherwise the segment is forgotten.
     bool confirms(CachedSegment& segment, uint64_t fingerprint, Instant now);
+    /// Drops all that damaged objects have left, once the segment is no longer missing.
+    void note_missing(CachedSegment& segment, bool missing);
     void expire(Instant now);
 
     /// The window after an answer. It grows only while the reader has to wait for the store.

@@ -13,12 +13,13 @@
 #include "millrace/env/segment_cipher.h"
 #include "millrace/tiering/batch_scan.h"
 #include "millrace/tiering/manifest.h"
+#include "millrace/tiering/segment_check.h"
 
 namespace millrace::tiering {
 
 struct IndexedPlace {
-    Offset from;  // no wanted record is below it
-    ScanPlace place;
+    Offset from;                     // no wanted record is below it
+    std::optional<ScanPlace> place;  // nothing: the offset index is damaged
 };
 
 /// Immutable; any thread may use it. Methods fail with Corrupt.
@@ -37,10 +38,14 @@ class OpenedSegment {
     Result<Buffer> records(uint64_t position, uint64_t size, const Buffer& stored) const;
     /// `stored` are bytes of the object .indexes from `position` on.
     Result<Buffer> index(IndexKind kind, const Buffer& stored, uint64_t position = 0) const;
+    /// Whether index() notices damage. Kafka's plugin writes no checksums, but may encrypt.
+    bool can_check(IndexKind kind) const {
+        return manifest_.index_crcs || (cipher_ && manifest_.index(kind).size > 0);
+    }
     /// Where a scan begins for the first record in [from, last], or the first one with `time` or a
-    /// later timestamp. `start` is the segment's. Nothing: the object `indexes` is damaged.
-    std::optional<IndexedPlace> locate(const Buffer& indexes, Offset start, Offset from,
-                                       Offset last, std::optional<WallMs> time) const;
+    /// later timestamp. The scan must confirm the place.
+    IndexedPlace locate(const Buffer& indexes, const RemoteSegment& segment, Offset from,
+                        Offset last, std::optional<WallMs> time) const;
 
   private:
     Result<Buffer> chunk(uint32_t number, Buffer stored) const;
@@ -48,6 +53,28 @@ class OpenedSegment {
     Manifest manifest_;
     std::shared_ptr<const env::SegmentCipher> cipher_;  // null unless it is encrypted
     env::SegmentKey key_;
+};
+
+/// Compares a whole segment file with the manifest's checksum. Without one, it checks the batches'
+/// checksums and the order of their offsets.
+class FileCheck {
+  public:
+    FileCheck(const Manifest& manifest, const RemoteSegment& segment);
+
+    /// The bytes from position() on. They are ignored after a failure.
+    void add(ByteView bytes);
+    uint64_t position() const { return position_; }
+    bool has_passed() const { return position_ == size_ && status_.ok(); }
+    /// Corrupt as soon as damage is found.
+    const Status& status() const { return status_; }
+
+  private:
+    uint64_t size_;
+    std::optional<uint32_t> expected_crc_;
+    SegmentCheck batches_;
+    uint64_t position_ = 0;
+    uint32_t crc_ = 0;
+    Status status_;
 };
 
 }  // namespace millrace::tiering

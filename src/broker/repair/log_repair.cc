@@ -136,6 +136,7 @@ void LogRepair::publish(const Key& key, bool repaired) {
                                  shown_ranges(work.last.unavailable, start),
                                  {work.last.silent.begin(), work.last.silent.end()},
                                  work.lacks_space};
+        replica->impaired = storage::damage_of(partition->log()).impairs();
     }
     shard_.shards().tell(kControlShard, [key, replica, repaired](Shard& control) {
         LogRepair& node = control.log_repair();

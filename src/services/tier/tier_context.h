@@ -112,6 +112,9 @@ class TierContext {
     virtual std::string why_not_ready(const TierReplica& replica) const = 0;
     /// A read has found an object of the segment with this offset missing or damaged.
     virtual void on_object_suspect(const tiering::PartitionId& id, Offset offset) = 0;
+    /// A client's read has failed at this offset. With an empty `problem`, one has passed it since.
+    virtual void on_read_failed(const tiering::PartitionId& id, Offset offset,
+                                std::string problem) = 0;
 
     /// Appends the record to the metadata topic. Records of one partition are appended in the order
     /// of the calls. `done` runs once in a later event, after the catalog has the record. It is

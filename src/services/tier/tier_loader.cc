@@ -9,6 +9,7 @@
 #include "millrace/broker/shard.h"
 #include "millrace/broker/shards.h"
 #include "millrace/env/clock.h"
+#include "millrace/tiering/audit.h"
 #include "millrace/tiering/keys.h"
 
 namespace millrace::services {
@@ -78,6 +79,7 @@ void TierLoader::arm_expiry() {
     expiry_.arm(shard_.env().timers, time_now() + kReadExpiryPause, [this] {
         buffer_.expire(time_now());
         views_.expire();
+        std::erase_if(failures_, [this](auto& one) { return views_.last(one.first) == nullptr; });
         send_counts_soon();
         if (!buffer_.empty() || !views_.empty()) arm_expiry();
     });
@@ -129,6 +131,27 @@ void TierLoader::suspect(const tiering::PartitionId& id, Offset offset) {
     shard_.shards().tell(broker::kControlShard,
                          [home = setup_.home, id, offset](broker::Shard& control) {
                              if (control.tier != nullptr) home->on_object_suspect(id, offset);
+                         });
+}
+
+void TierLoader::note_failure(const tiering::PartitionId& id, Offset offset,
+                              const std::string& problem) {
+    failures_[id] = offset;
+    send_failure(id, offset, problem);
+}
+
+void TierLoader::note_success(const tiering::PartitionId& id, Offset first, Offset last) {
+    const auto failure = failures_.find(id);
+    if (failure == failures_.end() || failure->second < first || failure->second > last) return;
+    failures_.erase(failure);
+    send_failure(id, kNoOffset, {});
+}
+
+void TierLoader::send_failure(const tiering::PartitionId& id, Offset offset,
+                              const std::string& problem) {
+    shard_.shards().tell(broker::kControlShard,
+                         [home = setup_.home, id, offset, problem](broker::Shard& control) {
+                             if (control.tier != nullptr) home->on_read_failed(id, offset, problem);
                          });
 }
 
@@ -306,6 +329,10 @@ void TierLoader::on_response(uint64_t id, const env::ObjectResponse& response, B
     if (response.outcome == env::ObjectOutcome::NotFound) {
         suspect(load.partition.id(), load.segment.start);
         return fail(id, ReadPiece::State::Broken, "the object is missing");
+    }
+    if (tiering::is_unreadable(response)) {
+        suspect(load.partition.id(), load.segment.start);
+        return fail(id, ReadPiece::State::Broken, response.problem);
     }
     if (!response.ok()) {
         return fail(

@@ -88,6 +88,10 @@ class TierLoader {
     void note_fetching();
     /// An object of the segment with this offset is missing or damaged.
     void suspect(const tiering::PartitionId& id, Offset offset);
+    /// A client's read has failed at this offset. The node's health says so.
+    void note_failure(const tiering::PartitionId& id, Offset offset, const std::string& problem);
+    /// A client's read has passed the offsets from `first` to `last`.
+    void note_success(const tiering::PartitionId& id, Offset first, Offset last);
 
   private:
     using StoredPtr = std::shared_ptr<const tiering::OpenedSegment>;
@@ -118,6 +122,7 @@ class TierLoader {
     void fail(uint64_t id, tiering::ReadPiece::State state, const std::string& problem);
     void end(uint64_t id);
     void arm_expiry();
+    void send_failure(const tiering::PartitionId& id, Offset offset, const std::string& problem);
     TopicReadCounts& counts_of(const tiering::RemotePartition& partition);
     void send_counts_soon();
     void send_counts();
@@ -128,6 +133,7 @@ class TierLoader {
     ReplicaViews views_;
     tiering::ReadBuffer buffer_;
     std::map<uint64_t, Load> loads_;
+    std::map<tiering::PartitionId, Offset> failures_;  // the last one of partitions with a view
     uint64_t last_load_ = 0;
     ReadReport unsent_;
     Instant burst_free_at_{INT64_MIN};

@@ -7,6 +7,7 @@
 #include <memory>
 
 #include "millrace/env/clock.h"
+#include "millrace/tiering/audit.h"
 #include "millrace/tiering/backups.h"
 #include "millrace/tiering/status.h"
 
@@ -58,7 +59,8 @@ void TierOwnership::read_next() {
 void TierOwnership::on_read(const env::ObjectResponse& response, Buffer data) {
     using Found = tiering::OwnerSearch::Found;
     const bool gone = response.outcome == env::ObjectOutcome::NotFound;
-    if (gone || response.outcome == env::ObjectOutcome::Invalid) {
+    if (gone || response.outcome == env::ObjectOutcome::Invalid ||
+        tiering::is_unreadable(response)) {
         search_.on_read(gone ? Found::Gone : Found::Unreadable);
         return read_next();
     }

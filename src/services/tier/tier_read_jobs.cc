@@ -1,13 +1,14 @@
-// src/services/tier/tier_read_jobs.cc: Fetch, look-ups by time and a new replica's start.
+// src/services/tier/tier_read_jobs.cc: scans, look-ups by time and a new replica's start.
 #include "services/tier/tier_read_jobs.h"
 
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <tuple>
 #include <utility>
 
+#include "millrace/tiering/continuation.h"
 #include "millrace/tiering/keys.h"
+#include "millrace/tiering/presence.h"
 
 namespace millrace::services {
 
@@ -20,21 +21,23 @@ using tiering::Scan;
 /// Requested beyond the answer, for the batches between an index entry and the first wanted one.
 constexpr uint64_t kScanSlackBytes = uint64_t{16} << 10;
 constexpr uint64_t kTimeScanBytes = uint64_t{256} << 10;
-/// One partition's answer has at most so many ranges, whatever the request allows.
-constexpr uint64_t kAnswerRangesMax = 2;
-/// Batches outside transactions need no list of aborts, so no more segments are searched for it.
-constexpr size_t kNeedlessAbortSegmentsMax = 16;
 constexpr uint64_t kIndexFingerprint = UINT64_MAX;
+Result<Buffer> confirmed_checkpoint(const tiering::Catalog& catalog, const RemoteSegment& segment,
+                                    const Buffer& stored) {
+    MILLRACE_TRY_ASSIGN(const auto epochs,
+                        tiering::confirmed_epochs(catalog, segment, stored.text()));
+    return Buffer::copy_of(epochs.to_text());
+}
 
-std::string object_problem(const ReadTarget& target, tiering::ObjectKind kind,
-                           std::string_view problem) {
+}  // namespace
+
+std::string ReadJob::object_problem(const ReadTarget& target, tiering::ObjectKind kind,
+                                    std::string_view problem) {
     const ReplicaView& replica = target.replica;
     return fmt::format("{}: {}",
                        replica.store->location(object_key(replica.stored_as, target.segment, kind)),
                        problem);
 }
-
-}  // namespace
 
 void ReadJob::advance() {
     if (done_ || computing_) return;
@@ -53,6 +56,7 @@ void ReadJob::advance() {
         error_ = ErrorCode::KafkaStorageError;
         done_ = true;
     }
+    if (done_) on_done();
     // Others may need the room that this one holds while it waits for room itself.
     if (wait.retry_at != Instant::never()) wait.pinned.resize(kept_pins_);
 }
@@ -89,10 +93,13 @@ void ReadJob::compute(MoveFunction<void()> work, MoveFunction<void()> done) {
 }
 
 bool ReadJob::is_confirmed(const ReadTarget& target, uint64_t fingerprint) {
-    if (loader_.buffer().confirms(target.cached, fingerprint, loader_.time_now())) {
-        loader_.suspect(id_, target.segment.start);
-        return true;
-    }
+    if (!recurs(target, fingerprint)) return false;
+    loader_.suspect(id_, target.segment.start);
+    return true;
+}
+
+bool ReadJob::recurs(const ReadTarget& target, uint64_t fingerprint) {
+    if (loader_.buffer().confirms(target.cached, fingerprint, loader_.time_now())) return true;
     again_ = true;
     if (++rereads_ > kRereadsMax) {
         fail(target.replica,
@@ -112,43 +119,87 @@ Offset ScanJob::stretch_end(const RemoteSegment& segment) const {
     return std::min(span_.upper, tiering::agreed_until(segment, lineage(), at_));
 }
 
+void ScanJob::on_done() {
+    const tiering::PartitionId id{span_.topic_id, span_.partition};
+    if (error() == ErrorCode::None) return loader_.note_success(id, span_.from, at_);
+    loader_.note_failure(id, at_, wait.problem);
+}
+
 void ScanJob::restart() {
     place_.reset();
     scan_.reset();
     needed_bytes_ = 0;
+    passed_bytes_ = 0;
     kept_pins_ = 0;
     wait.pinned.clear();
 }
 
-void ScanJob::move_to(Offset offset) {
+void ScanJob::move_to(Offset offset, std::optional<tiering::ScanPlace> place) {
     at_ = offset;
+    restart();
+    place_ = place;
+}
+
+void ScanJob::move_to(Offset offset, const ReadTarget& target,
+                      std::optional<tiering::ScanPlace> place) {
+    follow(target);
+    move_to(offset, place);
+}
+
+/// Drops what the job knows of another segment, or of bytes that were forgotten.
+void ScanJob::follow(const ReadTarget& target) {
+    loader_.buffer().note_missing(target.cached, target.segment.missing);
+    if (segment_id_ == target.segment.id && generation_ == target.cached.generation) return;
+    segment_id_ = target.segment.id;
+    generation_ = target.cached.generation;
+    index_failed_ = false;
+    checks_file_ = false;
+    checked_.reset();
     restart();
 }
 
 Scan* ScanJob::scan(const ReadTarget& target) {
-    if (segment_id_ != target.segment.id || generation_ != target.cached.generation) {
-        segment_id_ = target.segment.id;
-        generation_ = target.cached.generation;
-        restart();
-    }
+    follow(target);
     if (scan_) judge(target);
     if (is_done() || again_) return nullptr;
     if (scan_) return &*scan_;
-    if (!place_ && !wanted_.time) {
-        if (const auto cursor = target.cached.cursor_for(at_)) {
+    const auto stored = loader_.manifest(target, wait);
+    if (!wait.problem.empty()) return nullptr;
+    if (checks_file_) {
+        if (stored) check_file(target, stored);
+    } else if (!place_) {
+        find_place(target, stored);
+    } else if (stored) {
+        scan_from_place(target, stored);
+    }
+    return nullptr;
+}
+
+/// `stored` is null while the manifest is on its way.
+void ScanJob::find_place(const ReadTarget& target,
+                         const std::shared_ptr<const tiering::OpenedSegment>& stored) {
+    tiering::CachedSegment& cached = target.cached;
+    if (!wanted_.time) {
+        if (const auto cursor = cached.cursor_for(at_)) {
             window_ = cursor->window;
             if (cursor->first.position != UINT64_MAX) place_ = cursor->first;
         }
         if (at_ == target.segment.start) place_ = {0, at_};
     }
-    const auto stored = loader_.manifest(target, wait);
-    if (!place_) {
+    if (!place_ && !cached.lacks_index && !index_failed_) {
         std::optional<Buffer> indexes = loader_.indexes(target, wait);
-        if (stored && indexes) locate(target, stored, *std::move(indexes));
+        if (stored && indexes) return locate(target, stored, *std::move(indexes));
+        if (std::exchange(wait.problem, {}).empty()) return;
+        index_failed_ = true;
+    }
+    if (index_failed_ && !std::exchange(cached.lacks_index, true))
+        loader_.suspect({span_.topic_id, span_.partition}, target.segment.start);
+    if (!place_) place_ = cached.place_for(at_, target.segment.start);
+    if (index_failed_) {
+        again_ = true;  // without the wait for the indexes
     } else if (stored) {
         scan_from_place(target, stored);
     }
-    return nullptr;
 }
 
 /// Leaves `scan_` only if it is an answer.
@@ -157,41 +208,82 @@ void ScanJob::judge(const ReadTarget& target) {
     if (end == Scan::End::More) {
         const tiering::ScanPlace next = scan_->next;
         const uint64_t needed = scan_->needed_bytes;
-        restart();
-        place_ = next;
+        const uint64_t passed = passed_bytes_ + (next.position - place_->position);
+        move_to(at_, next);
         needed_bytes_ = needed;
+        passed_bytes_ = passed;
+        if (target.cached.lacks_index) target.cached.keep_place(next);
         return;
     }
     if (end != Scan::End::Odd && end != Scan::End::Damaged) return;
     const Scan bad = *std::move(scan_);
     restart();
     if (end == Scan::End::Odd && target.cached.irregular) return;
-    if (!is_confirmed(target, bad.fingerprint)) return;
-    if (end == Scan::End::Odd) {
-        target.cached.irregular = true;
-    } else if (bad.fingerprint == kIndexFingerprint) {
-        fail(target.replica, object_problem(target, tiering::ObjectKind::Indexes, bad.problem));
+    if (!recurs(target, bad.fingerprint)) return;
+    if (bad.next.offset == kNoOffset) {
+        // Only the offset index says that a batch begins there.
+        index_failed_ = true;
+    } else if (end == Scan::End::Odd) {
+        checks_file_ = true;
     } else {
+        loader_.suspect({span_.topic_id, span_.partition}, target.segment.start);
         fail(target.replica,
              object_problem(target, tiering::ObjectKind::Log,
                             fmt::format("{} at byte {}", bad.problem, bad.next.position)));
     }
 }
 
+/// No batch's checksum covers its offset and its epoch. So a gap or another epoch is believed only
+/// after a check of the whole file. Jobs take turns at it, one range at a time.
+void ScanJob::check_file(const ReadTarget& target,
+                         const std::shared_ptr<const tiering::OpenedSegment>& stored) {
+    tiering::CachedSegment& cached = target.cached;
+    if (const auto checked = std::exchange(checked_, std::nullopt)) {
+        restart();
+        if (cached.check && cached.check->position() < checked->position()) cached.check = checked;
+    }
+    if (loader_.time_now() < cached.check_again_at) return fail(target.replica, cached.damage);
+    if (!cached.check) cached.check.emplace(stored->manifest(), target.segment);
+    if (cached.check->has_passed() || stored->manifest().encryption) {
+        cached.irregular = true;
+        checks_file_ = false;
+        again_ = true;
+        return;
+    }
+    if (const Status status = cached.check->status(); !status.ok()) {
+        cached.damage = object_problem(target, tiering::ObjectKind::Log, status.message());
+        cached.check_again_at = loader_.time_now() + tiering::ReadBuffer::kDoubtAge;
+        cached.check.reset();
+        loader_.buffer().forget(cached);
+        loader_.suspect({span_.topic_id, span_.partition}, target.segment.start);
+        return fail(target.replica, cached.damage);
+    }
+    const uint64_t from = cached.check->position();
+    const uint64_t size =
+        std::min(loader_.buffer().range_bytes(), static_cast<uint64_t>(target.segment.size) - from);
+    std::optional<BufferChain> bytes = loader_.records(target, stored, {from, size}, true, wait);
+    if (!bytes) return;
+    kept_pins_ = wait.pinned.size();
+    const auto check = std::make_shared<tiering::FileCheck>(*cached.check);
+    compute(
+        [check, bytes = *std::move(bytes)] {
+            for (const ChainPiece& piece : bytes.pieces())
+                check->add(piece.memory.view());
+        },
+        [this, check] { checked_ = *check; });
+}
+
 void ScanJob::locate(const ReadTarget& target, std::shared_ptr<const tiering::OpenedSegment> stored,
                      Buffer indexes) {
-    const auto found = std::make_shared<std::optional<tiering::IndexedPlace>>();
+    const auto found = std::make_shared<tiering::IndexedPlace>();
     compute([found, stored = std::move(stored), indexes = std::move(indexes),
-             start = target.segment.start, from = at_, last = stretch_end(target.segment) - 1,
-             time = wanted_.time] { *found = stored->locate(indexes, start, from, last, time); },
+             segment = target.segment, from = at_, last = stretch_end(target.segment) - 1,
+             time = wanted_.time] { *found = stored->locate(indexes, segment, from, last, time); },
             [this, found] {
-                if (*found) {
-                    at_ = (*found)->from;
-                    place_ = (*found)->place;
-                    return;
-                }
+                at_ = found->from;
+                place_ = found->place;
+                if (place_) return;
                 scan_.emplace().end = Scan::End::Damaged;
-                scan_->problem = "an index is damaged";
                 scan_->fingerprint = kIndexFingerprint;
             });
 }
@@ -201,7 +293,11 @@ void ScanJob::scan_from_place(const ReadTarget& target,
     const auto file_end = static_cast<uint64_t>(target.segment.size);
     const uint64_t from = std::min(place_->position, file_end);
     const uint64_t slack = place_->offset == at_ ? 0 : kScanSlackBytes;
-    const uint64_t usual = wanted_.time ? kTimeScanBytes : wanted_.max_bytes + slack;
+    // A search by time is long only without a usable time index. Its reads then grow.
+    const uint64_t usual =
+        wanted_.time
+            ? std::max(kTimeScanBytes, std::min(passed_bytes_, loader_.buffer().range_bytes()))
+            : wanted_.max_bytes + slack;
     const uint64_t size = std::min(std::max(usual, needed_bytes_), file_end - from);
     std::optional<BufferChain> bytes =
         loader_.records(target, stored, {from, size}, !wanted_.time, wait);
@@ -219,139 +315,14 @@ void ScanJob::scan_from_place(const ReadTarget& target,
     request.from = at_;
     request.upper = stretch_end(target.segment);
     request.irregular = target.cached.irregular;
+    request.corrects_epochs =
+        request.irregular && !stored->manifest().log_crc && !stored->manifest().encryption;
     request.foreign = target.replica.mounted;
     kept_pins_ = wait.pinned.size();
     const auto result = std::make_shared<Scan>();
     compute([result, bytes = *std::move(bytes),
              request = std::move(request)] { *result = tiering::scan_batches(bytes, request); },
             [this, result] { scan_ = std::move(*result); });
-}
-
-// --- Fetch
-
-FetchJob::FetchJob(TierLoader& loader, broker::RemoteRead read, int64_t max_bytes)
-    : ScanJob(loader, std::move(read.span)), read_committed_(read.read_committed) {
-    answer_.aborted = std::move(read.aborted);
-    wanted_.max_bytes = std::min(static_cast<uint64_t>(std::max<int64_t>(max_bytes, 0)),
-                                 kAnswerRangesMax * loader.buffer().range_bytes());
-    wanted_.min_one_batch = read.local_bytes_before == 0;
-}
-
-int64_t FetchJob::expected_bytes() const {
-    return static_cast<int64_t>(std::min(wanted_.max_bytes, segment_bytes_));
-}
-
-void FetchJob::go_on(const ReplicaView& replica) {
-    // It expired meanwhile. The partition says so in its next answer.
-    if (span_.from < replica.log_start) return finish();
-    if (at_ >= span_.upper) {
-        const auto epoch =
-            replica.mounted ? std::nullopt : tiering::epoch_at(lineage().epochs, span_.from);
-        answer_.records.append(
-            tiering::empty_batch(span_.from, span_.upper, epoch.value_or(kNoLeaderEpoch)));
-        return finish();
-    }
-    const RemoteSegment* const segment = replica.catalog->holding(at_, lineage());
-    if (segment == nullptr) return fail_for_lack_of(replica, at_);
-    segment_bytes_ = static_cast<uint64_t>(segment->size);
-    const ReadTarget target = loader_.target(replica, *segment);
-    Scan* const found = scan(target);
-    if (found == nullptr) return;
-    if (found->end == Scan::End::Exhausted) {
-        move_to(stretch_end(*segment));
-        again_ = true;
-        return;
-    }
-    if (found->end == Scan::End::Found) {
-        if (read_committed_ && !collect_aborts(target, *found)) return;
-        answered_from_ = *segment;
-        cursor_ = {found->first, found->next, tiering::ReadBuffer::next_window(window_, waited_)};
-        answer_.records = std::move(found->records);
-    }
-    finish();
-}
-
-/// The search is for the whole segment, so that its later fetches find it done.
-bool FetchJob::collect_aborts(const ReadTarget& target, const Scan& found) {
-    tiering::AbortSearch& search = target.cached.aborts;
-    const Offset upper = tiering::agreed_until(target.segment, lineage(), at_);
-    if (search.leader_epoch != span_.leader_epoch || search.upper != upper) {
-        search = {span_.leader_epoch, upper, target.segment.start, 0, false, {}};
-    }
-    for (size_t passed = 0; !search.complete && search.next < span_.local_start; ++passed) {
-        if (!found.transactional && search.segments >= kNeedlessAbortSegmentsMax) break;
-        if (passed == kSegmentsInARowMax) {
-            yield();
-            return false;
-        }
-        const bool is_own = search.segments == 0;
-        const RemoteSegment* const segment =
-            is_own ? &target.segment : target.replica.catalog->holding(search.next, lineage());
-        if (segment == nullptr) {
-            if (!found.transactional) break;
-            fail_for_lack_of(target.replica, search.next);
-            return false;
-        }
-        const Offset until =
-            is_own ? upper : tiering::agreed_until(*segment, lineage(), search.next);
-        if (!segment->txn_index_empty) {
-            const ReadTarget other = loader_.target(target.replica, *segment);
-            wait.pinned.resize(kept_pins_);
-            const std::optional<Buffer> index = loader_.aborts(other, wait);
-            if (!index) {
-                if (found.transactional || wait.problem.empty()) return false;
-                wait.problem.clear();
-                break;
-            }
-            const Result<bool> complete =
-                tiering::collect_aborts(index->view(), search.next, until, upper, search.aborts);
-            if (!complete.ok()) {
-                if (is_confirmed(other, kIndexFingerprint)) {
-                    fail(target.replica, object_problem(other, tiering::ObjectKind::Indexes,
-                                                        complete.status().message()));
-                }
-                return false;
-            }
-            search.complete = *complete;
-        }
-        search.next = until;
-        ++search.segments;
-    }
-    auto& aborted = answer_.aborted;
-    for (const tiering::RemoteAbort& abort : search.aborts) {
-        if (abort.marker >= at_) aborted.push_back(abort.transaction);
-    }
-    std::erase_if(aborted, [&](const auto& one) { return one.first_offset >= found.next.offset; });
-    std::sort(aborted.begin(), aborted.end(), [](const auto& a, const auto& b) {
-        return std::tie(a.first_offset, a.producer_id) < std::tie(b.first_offset, b.producer_id);
-    });
-    aborted.erase(std::unique(aborted.begin(), aborted.end()), aborted.end());
-    return true;
-}
-
-broker::RemoteRecords FetchJob::deliver() {
-    wait.pinned.clear();
-    if (!answered_from_) answer_.aborted.clear();
-    const ReplicaView* const replica = loader_.views().last({span_.topic_id, span_.partition});
-    if (replica == nullptr || size() == 0) return std::move(answer_);
-    loader_.count_fetch(replica->name, size());
-    if (!answered_from_) return std::move(answer_);
-
-    tiering::CachedSegment& cached = loader_.target(*replica, *answered_from_).cached;
-    cached.keep_cursor(at_, cursor_);
-    loader_.buffer().pass(cached, cursor_.first.position, cursor_.next.position);
-    const Offset next = cursor_.next.offset;
-    if (next >= stretch_end(*answered_from_) && next < span_.upper) {
-        if (const RemoteSegment* const segment = replica->catalog->holding(next, lineage())) {
-            // The window goes with the reader.
-            const tiering::ScanPlace place{segment->start == next ? 0 : UINT64_MAX, next};
-            tiering::CachedSegment& following = loader_.target(*replica, *segment).cached;
-            if (!following.cursor_for(next)) {
-                following.keep_cursor(next, {place, place, cursor_.window});
-            }
-        }
-    }
-    return std::move(answer_);
 }
 
 // --- ListOffsets
@@ -370,20 +341,26 @@ broker::OffsetLookup TimeJob::answer() const {
     return failed;
 }
 
-/// Null: `at_` has passed some offsets that no segment has.
-const RemoteSegment* TimeJob::next_segment(const ReplicaView& replica) {
-    const tiering::Catalog& catalog = *replica.catalog;
-    if (const RemoteSegment* const segment = catalog.holding(at_, lineage())) return segment;
-    const auto later = std::ranges::upper_bound(catalog.segments(), at_, {}, &RemoteSegment::start);
-    move_to(later == catalog.segments().end() ? span_.upper : later->start);
-    return nullptr;
+/// No segment has `at_`. Unless it has expired, the wanted record may be there.
+void TimeJob::pass_expired(const ReplicaView& replica) {
+    const Offset kept =
+        tiering::first_unexpired({.catalog = *replica.catalog,
+                                  .log_start = std::max(span_.from, replica.log_start),
+                                  .local_start = span_.local_start,
+                                  .high_watermark = span_.local_start,
+                                  .log_end = span_.log_end,
+                                  .epochs = span_.epochs},
+                                 replica.mounted);
+    if (kept <= at_) return fail_for_lack_of(replica, at_);
+    move_to(kept);
+    again_ = true;
 }
 
 void TimeJob::go_on(const ReplicaView& replica) {
     for (size_t passed = 0; at_ < span_.upper; ++passed) {
         if (passed == kSegmentsInARowMax) return yield();
-        const RemoteSegment* const segment = next_segment(replica);
-        if (segment == nullptr) continue;
+        const RemoteSegment* const segment = replica.catalog->holding(at_, lineage());
+        if (segment == nullptr) return pass_expired(replica);
         if (!wanted_.time && segment->max_timestamp > largest_) {
             largest_ = segment->max_timestamp;
             largest_at_ = at_;
@@ -473,8 +450,11 @@ void ReplicaStartJob::go_on(const ReplicaView& replica) {
     // A mounted topic has none of the other cluster's leader epochs.
     const std::string own_epochs = replica.mounted ? "0\n1\n0 0\n" : "";
     compute(
-        [start, own_epochs, stored = std::move(stored), indexes = *std::move(indexes)] {
-            const Result<Buffer> epochs = stored->index(IndexKind::LeaderEpoch, indexes);
+        [start, own_epochs, stored = std::move(stored), indexes = *std::move(indexes),
+         catalog = replica.catalog, segment] {
+            Result<Buffer> epochs = stored->index(IndexKind::LeaderEpoch, indexes);
+            if (epochs.ok() && own_epochs.empty() && !stored->can_check(IndexKind::LeaderEpoch))
+                epochs = confirmed_checkpoint(*catalog, *segment, *epochs);
             const Result<Buffer> snapshot = stored->index(IndexKind::ProducerSnapshot, indexes);
             if (!epochs.ok() || !snapshot.ok()) {
                 start->error = ErrorCode::KafkaStorageError;

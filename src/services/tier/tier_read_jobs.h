@@ -9,9 +9,11 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 
 #include "millrace/broker/tier_port.h"
 #include "millrace/broker/tier_reads.h"
+#include "millrace/tiering/keys.h"
 #include "services/tier/tier_loader.h"
 
 namespace millrace::services {
@@ -42,6 +44,11 @@ class ReadJob : public std::enable_shared_from_this<ReadJob> {
 
   protected:
     virtual void go_on(const ReplicaView& replica) = 0;
+    /// Once, when it is done.
+    virtual void on_done() {}
+    /// The problem after the object's location.
+    static std::string object_problem(const ReadTarget& target, tiering::ObjectKind kind,
+                                      std::string_view problem);
     void finish() { done_ = true; }
     void fail(const ReplicaView& replica, std::string problem);
     /// No segment has the offset. A view that is older than the job is renewed first.
@@ -51,6 +58,8 @@ class ReadJob : public std::enable_shared_from_this<ReadJob> {
     /// `work` owns what it uses. `done` runs unless the job has ended.
     void compute(MoveFunction<void()> work, MoveFunction<void()> done);
     /// The segment's bytes have a problem. False: they are read again.
+    bool recurs(const ReadTarget& target, uint64_t fingerprint);
+    /// The same, and the objects are checked if it does.
     bool is_confirmed(const ReadTarget& target, uint64_t fingerprint);
 
     TierLoader& loader_;
@@ -73,10 +82,13 @@ class ScanJob : public ReadJob {
     ScanJob(TierLoader& loader, broker::RemoteSpan span);
     tiering::Lineage lineage() const { return {span_.epochs, span_.log_end}; }
     /// The end of what the replica has in that segment from `at_` on.
-    Offset stretch_end(const tiering::RemoteSegment& segment) const;
+    virtual Offset stretch_end(const tiering::RemoteSegment& segment) const;
     /// Null until a scan from `at_` has ended as Found, TooLarge or Exhausted.
     tiering::Scan* scan(const ReadTarget& target);
-    void move_to(Offset offset);
+    /// `place` is in the segment of the last scan.
+    void move_to(Offset offset, std::optional<tiering::ScanPlace> place = std::nullopt);
+    /// For a place in any segment.
+    void move_to(Offset offset, const ReadTarget& target, std::optional<tiering::ScanPlace> place);
 
     broker::RemoteSpan span_;
     Offset at_;
@@ -85,7 +97,13 @@ class ScanJob : public ReadJob {
     bool waited_ = false;  // for records
 
   private:
+    void on_done() override;
     void restart();
+    void follow(const ReadTarget& target);
+    void check_file(const ReadTarget& target,
+                    const std::shared_ptr<const tiering::OpenedSegment>& stored);
+    void find_place(const ReadTarget& target,
+                    const std::shared_ptr<const tiering::OpenedSegment>& stored);
     void judge(const ReadTarget& target);
     void locate(const ReadTarget& target, std::shared_ptr<const tiering::OpenedSegment> stored,
                 Buffer indexes);
@@ -96,7 +114,29 @@ class ScanJob : public ReadJob {
     uint64_t generation_ = 0;
     std::optional<tiering::ScanPlace> place_;
     uint64_t needed_bytes_ = 0;
+    uint64_t passed_bytes_ = 0;  // since the last restart
     std::optional<tiering::Scan> scan_;
+    bool index_failed_ = false;
+    bool checks_file_ = false;
+    std::optional<tiering::FileCheck> checked_;  // after the last range
+};
+
+/// Reads on until the markers of a segment's transactions below `wanted` are known, or the local
+/// segments begin. The result is the segment's CachedSegment::derived, which all readers share.
+class TransactionJob final : public ScanJob {
+  public:
+    TransactionJob(TierLoader& loader, broker::RemoteSpan span, tiering::RemoteSegment segment,
+                   Offset upper, Offset wanted);
+
+  private:
+    void go_on(const ReplicaView& replica) override;
+    void on_done() override {}
+    Offset stretch_end(const tiering::RemoteSegment& segment) const override;
+
+    tiering::RemoteSegment segment_;
+    Offset upper_;
+    Offset wanted_offset_;
+    Uuid scanned_id_;
 };
 
 class FetchJob final : public ScanJob {
@@ -111,12 +151,15 @@ class FetchJob final : public ScanJob {
   private:
     void go_on(const ReplicaView& replica) override;
     bool collect_aborts(const ReadTarget& target, const tiering::Scan& found);
+    bool search_indexes(const ReadTarget& target, const tiering::Scan& found);
+    void await_transactions();
 
     bool read_committed_;
     broker::RemoteRecords answer_;  // `aborted` begins as the local ones
     uint64_t segment_bytes_ = 0;
     std::optional<tiering::RemoteSegment> answered_from_;
     tiering::ReadCursor cursor_;
+    std::shared_ptr<TransactionJob> transactions_;
 };
 
 class TimeJob final : public ScanJob {
@@ -126,7 +169,7 @@ class TimeJob final : public ScanJob {
 
   private:
     void go_on(const ReplicaView& replica) override;
-    const tiering::RemoteSegment* next_segment(const ReplicaView& replica);
+    void pass_expired(const ReplicaView& replica);
 
     broker::OffsetLookup answer_;
     int64_t local_largest_;

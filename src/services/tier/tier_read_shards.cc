@@ -144,6 +144,11 @@ void TierReadShards::on_object_suspect(const tiering::PartitionId& id, Offset of
     if (!stopped_ && context_.replica(id) != nullptr) context_.on_object_suspect(id, offset);
 }
 
+void TierReadShards::on_read_failed(const tiering::PartitionId& id, Offset offset,
+                                    std::string problem) {
+    if (!stopped_) context_.on_read_failed(id, offset, std::move(problem));
+}
+
 // --- counts and the rate
 
 bool TierReadShards::hosts_topic(const Uuid& topic_id) const {

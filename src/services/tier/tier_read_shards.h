@@ -52,6 +52,7 @@ class TierReadShards final : public TierPart {
     void take_back(const std::vector<tiering::PartitionId>& ids, uint32_t index);
     void on_report(const ReadReport& report, uint32_t index);
     void on_object_suspect(const tiering::PartitionId& id, Offset offset);
+    void on_read_failed(const tiering::PartitionId& id, Offset offset, std::string problem);
 
     void start() override;
     void stop() override;

@@ -21,6 +21,7 @@
 #include "services/tier/tier_catalog_call.h"
 #include "services/tier/tier_context.h"
 #include "services/tier/tier_continuations.h"
+#include "services/tier/tier_health.h"
 #include "services/tier/tier_metadata_reader.h"
 #include "services/tier/tier_metadata_topic.h"
 #include "services/tier/tier_mounts.h"
@@ -99,6 +100,10 @@ class TierService final : public Service, public TierContext, public broker::Tie
     void find_offset(broker::RemoteLookup lookup, Reply<broker::OffsetLookup> reply) override {
         reads_->find_offset(std::move(lookup), std::move(reply));
     }
+    std::vector<broker::UnreadablePartition> unreadable_partitions() override {
+        if (phase_ == Phase::Stopped) return {};
+        return health_->unreadable();
+    }
 
     // TierContext
     broker::Shard& shard() override { return context_.shard; }
@@ -111,6 +116,9 @@ class TierService final : public Service, public TierContext, public broker::Tie
     std::string why_not_ready(const TierReplica& replica) const override;
     void on_object_suspect(const PartitionId& id, Offset offset) override {
         presence_->doubt(id, offset);
+    }
+    void on_read_failed(const PartitionId& id, Offset offset, std::string problem) override {
+        health_->on_read_failed(id, offset, std::move(problem));
     }
     void write(tiering::SegmentRecord record, MoveFunction<void(WriteOutcome)> done) override;
     std::vector<PartitionIndex> led_metadata_partitions() const override;
@@ -192,6 +200,7 @@ class TierService final : public Service, public TierContext, public broker::Tie
     TierReadShards* reads_ = nullptr;
     TierMounts* mounts_ = nullptr;
     TierPresence* presence_ = nullptr;
+    TierHealth* health_ = nullptr;
     Lifetime alive_;
 };
 
@@ -204,11 +213,13 @@ void TierService::add_parts() {
     presence_ = add(std::make_unique<TierPresence>(
         *this, [this](const PartitionId& id, const Uuid& segment_id, bool missing) {
             reader_of(id)->set_missing(id, segment_id, missing);
+            if (!missing) health_->on_read_failed(id, kNoOffset, {});
             refresh(replicas_.at(id));
             on_catalog(id);
         }));
     const TierContinuations* continuations =
         add(std::make_unique<TierContinuations>(*this, *reads_));
+    health_ = add(std::make_unique<TierHealth>(*this, *continuations));
     TierOwnership* ownership = add(std::make_unique<TierOwnership>(*this));
     add_leading_parts(*this, {*presence_, *continuations, *ownership}, parts_);
     add(make_tier_backups(*this, *ownership));
@@ -579,6 +590,7 @@ void TierService::follow_switch(const metadata::ConfigTarget& target) {
 void TierService::on_catalog(const PartitionId& id) {
     Tracking& tracking = tracking_.at(id);
     reads_->on_catalog(id);
+    health_->on_catalog(id);
     tracking.inspections = 0;
     tracking.inspect_timer.cancel();
     TierReplica& replica = replicas_.at(id);

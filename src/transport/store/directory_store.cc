@@ -147,7 +147,10 @@ class DirectoryCall {
         if (may_be_applied_) outcome = ObjectOutcome::Unclear;
         std::string problem =
             fmt::format("cannot {} {}: {}", action_, url_.location(request_.key), status.message());
-        return env::ObjectResponse::failure(outcome, std::move(problem), std::move(fix));
+        auto failed = env::ObjectResponse::failure(outcome, std::move(problem), std::move(fix));
+        // The tag tells an unreadable object from a store that is away.
+        if (unreadable_) failed.tag = response_.tag;
+        return failed;
     }
 
     Status go_on() const {
@@ -229,8 +232,10 @@ class DirectoryCall {
         }
         uint8_t* into = transfer_.into_buffer ? transfer_.data.mutable_data()
                                               : reinterpret_cast<uint8_t*>(response_.bytes.data());
-        MILLRACE_TRY_ASSIGN(const size_t read, file.read_at(request_.offset, {into, size}));
-        return read == size ? Status() : Status(Errc::IoError, "the file ends too early");
+        const Result<size_t> read = file.read_at(request_.offset, {into, size});
+        unreadable_ = read.status().errc() == Errc::IoError;
+        MILLRACE_TRY(read.status());
+        return *read == size ? Status() : Status(Errc::IoError, "the file ends too early");
     }
 
     /// Opens the key's folder, and creates what is missing of it.
@@ -430,6 +435,7 @@ class DirectoryCall {
     env::ObjectResponse response_;
     const char* action_ = "read";
     bool missing_ = false;
+    bool unreadable_ = false;
     bool may_be_applied_ = false;
 };
 

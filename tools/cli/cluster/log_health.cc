@@ -5,7 +5,9 @@
 
 #include <algorithm>
 #include <iostream>
+#include <set>
 #include <thread>
+#include <utility>
 
 #include "cli/client/service_call.h"
 #include "cli/cluster/doctor_checks.h"
@@ -98,6 +100,20 @@ Finding damage_finding(const Json& broker, const Json& replica) {
     return finding;
 }
 
+/// Release 1.0.0 does not report them.
+Json unreadable_remote_of(const Json& report) {
+    return report.value("unreadableRemote", Json::array());
+}
+
+Finding remote_finding(const Json& partition) {
+    const std::string topic = partition.at("topic");
+    return {
+        Grade::Problem,
+        fmt::format("{}-{} has remote records that are unavailable: {}", topic,
+                    partition.at("partition").dump(), partition.at("problem").get<std::string>()),
+        "See which objects to recover: millrace tier status " + topic};
+}
+
 Finding leaderless_finding(const Json& partition) {
     const std::string topic = partition.at("topic");
     const std::string index = partition.at("partition").dump();
@@ -123,6 +139,8 @@ Findings log_findings(const Json& statuses) {
         const std::string broker = status.at("broker").dump();
         for (const Json& replica : status.at("damaged"))
             findings.push_back(damage_finding(status.at("broker"), replica));
+        for (const Json& partition : unreadable_remote_of(status))
+            findings.push_back(remote_finding(partition));
         for (const Json& partition : status.at("leaderless")) {
             if (&status == &statuses.front() && partition.at("hasOnlineReplica") == true)
                 findings.push_back(leaderless_finding(partition));
@@ -237,7 +255,10 @@ void give_up_log_offsets(Context& context, const GiveUpOptions& options) {
 }  // namespace
 
 int64_t count_incomplete_partitions(Client& client, const std::vector<int32_t>& brokers) {
-    int64_t count = 0;
+    std::set<std::pair<std::string, int32_t>> partitions;
+    const auto add = [&partitions](const Json& one) {
+        partitions.emplace(one.at("topic").get<std::string>(), one.at("partition").get<int32_t>());
+    };
     for (const int32_t broker : brokers) {
         Json report;
         try {
@@ -250,10 +271,13 @@ int64_t count_incomplete_partitions(Client& client, const std::vector<int32_t>& 
         client.renew();
         if (report.is_null()) continue;
         for (const Json& replica : report.at("damaged")) {
-            if (replica.at("leader") == true && !replica.at("unavailable").empty()) ++count;
+            const bool fails = replica.value("impaired", !replica.at("unavailable").empty());
+            if (replica.at("leader") == true && fails) add(replica);
         }
+        for (const Json& partition : unreadable_remote_of(report))
+            add(partition);
     }
-    return count;
+    return static_cast<int64_t>(partitions.size());
 }
 
 std::string incomplete_partitions_text(int64_t count) {

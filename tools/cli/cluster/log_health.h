@@ -9,8 +9,9 @@
 
 namespace millrace::cli {
 
-/// The partitions whose leader lacks offsets that no reachable replica has. It leaves out topics
-/// that the user may not describe, and brokers that do not respond or do not know the call.
+/// The partitions whose leader cannot serve all records, because of damage in its log or in the
+/// store. It leaves out topics that the user may not describe, and brokers that do not respond or
+/// do not know the call.
 int64_t count_incomplete_partitions(Client& client, const std::vector<int32_t>& brokers);
 /// "1 partition with unavailable records"
 std::string incomplete_partitions_text(int64_t count);

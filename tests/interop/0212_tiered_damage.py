@@ -1,0 +1,150 @@
+#!/usr/bin/env python3
+# tests/interop/0212_tiered_damage.py: damaged objects give no wrong answer, and `health` says what cannot be read.
+"""Indexes that Kafka uploaded, offsets and epochs outside the checksums, and blocks that cannot be read."""
+
+import importlib
+import json
+import os
+import unittest.mock
+
+import object_stores
+import tiered
+from cluster import SECONDS, batches_of, list_offset
+from harness import ROOT, check_equal, check_in, command, main, wait_for
+from tiered import PREFIX, SEGMENT_RECORDS, time_at
+
+import wire
+
+reads = importlib.import_module("0145_tiered_reads")
+UNHEALTHY = 10  # an exit code
+
+
+def flipped(content, at, mask=1):
+    changed = bytearray(content)
+    changed[at] ^= mask
+    return bytes(changed)
+
+
+def flip_in(index, at, mask=1):
+    """`at` counts from the start of that index, or from its end if it is negative."""
+
+    def harm(content, ranges):
+        place = ranges[index]
+        return flipped(content, place["position"] + at % place["size"], mask) if place and place["size"] else content
+
+    return harm
+
+
+def wait_for_health(cluster, code):
+    wait_for(lambda: cluster.run("health", code=None)[0] == code, f"exit code {code} of health", SECONDS)
+
+
+def committed_answers(cluster):
+    with wire.Connection(cluster.nodes[1].port, SECONDS) as connection:
+        fetches = [reads.settled(connection, "plain", offset, committed=True) for offset in (29, 23, 13, 10, 7, 0)]
+        times = [list_offset(connection, "plain", 0, time)[:3] for time in (1798281507279, 1798285131871)]
+    # A transaction that began in an earlier segment may be listed from the first batch of this one.
+    return times, [(a.error, a.batches, [(p, max(first, a.batches[0][0])) for p, first in a.aborted]) for a in fetches]
+
+
+def test_damaged_indexes_of_kafka_change_no_answer(world):
+    store = object_stores.directory(world)
+    cluster = tiered.start(world, store, url=store.url("some/prefix"))
+    reads.adopt_golden_topic(cluster)
+    wanted = committed_answers(cluster)
+    intact = {path: path.read_bytes() for path in store.path.glob("some/prefix/plain-*/0/*.indexes")}
+    harms = {
+        "the producer": flip_in("transaction", 9, 2),
+        "the first offset": flip_in("transaction", 17, 8),
+        "the marker": flip_in("transaction", 25, 64),
+        "a position": flip_in("offset", 7, 4),
+        "an offset by time": flip_in("timestamp", 11, 8),
+        "zeros": lambda content, _: bytes(len(content)),
+        "a half": lambda content, _: content[: len(content) // 2],
+    }
+    for name, harm in harms.items():
+        cluster.nodes[1].stop()
+        for path, content in intact.items():
+            ranges = json.loads(path.with_suffix(".rsm-manifest").read_text())["segmentIndexes"]
+            path.write_bytes(harm(content, ranges))
+        cluster.start(1)
+        check_equal(committed_answers(cluster), wanted, f"the answers with damage to {name}")
+
+
+def tiered_topic(world):
+    cluster = tiered.start(world)
+    tiered.create(cluster, "t")
+    tiered.write(cluster, "t", 3)
+    tiered.wait_until_tiered(cluster, "t")
+    middle = tiered.segments(cluster, "t")[1]
+    return cluster, {suffix: cluster.store.path / PREFIX / middle.key(suffix) for suffix in tiered.SUFFIXES}
+
+
+def check_unreadable(cluster, offset=SEGMENT_RECORDS):
+    with wire.Connection(cluster.nodes[1].port, SECONDS) as connection:
+        check_equal(reads.settled(connection, "t", offset).error, reads.STORAGE_ERROR, "the error of a fetch")
+    check_in("1 partition with unavailable records", cluster.run("health", code=UNHEALTHY))
+
+
+def test_health_follows_the_objects(world):
+    cluster, paths = tiered_topic(world)
+    batch = len(next(batches_of(paths["log"].read_bytes()))[2])
+    for suffix, harm, offset in (
+        ("log", lambda content: flipped(content, batch + 7, 2), 25),  # the second batch claims offset 27
+        ("log", lambda content: flipped(content, 15), 20),  # a leader epoch
+        ("rsm-manifest", lambda content: b"", 20),
+    ):
+        content = paths[suffix].read_bytes()
+        paths[suffix].write_bytes(harm(content))
+        cluster.restart(1)
+        check_unreadable(cluster, offset)
+        tiered.wait_for_status_text(cluster, "offsets 20 to 39")
+        check_in("intact objects of offsets 20 to 39", cluster.run("log", "status", code=UNHEALTHY))
+        paths[suffix].write_bytes(content)
+        wait_for_health(cluster, 0)
+        tiered.check_records(cluster, "t")
+
+    paths["indexes"].unlink()
+    cluster.restart(1)
+    check_equal(cluster.offset("t", time_at(35)), 35, "a look-up by time without indexes")
+    with wire.Connection(cluster.nodes[1].port, SECONDS) as connection:
+        check_equal(reads.settled(connection, "t", 32).batches[0], (30, 34), "a fetch without indexes")
+    wait_for_health(cluster, UNHEALTHY)
+
+
+def restart_with_unreadable_block(cluster, path):
+    """The first block of the file."""
+    library = cluster.nodes[1].directory / "unreadable_block.so"
+    command(["cc", "-shared", "-fPIC", "-o", library, ROOT / "tests/chaos/unreadable_block.c", "-ldl"])
+    variables = {"LD_PRELOAD": str(library), "ASAN_OPTIONS": "verify_asan_link_order=0"}
+    cluster.nodes[1].stop()
+    with unittest.mock.patch.dict(
+        os.environ, variables, UNREADABLE_BLOCKS=f"{path.stat().st_dev} {path.stat().st_ino} 0"
+    ):
+        cluster.start(1)
+
+
+def test_an_unreadable_object_is_not_taken_for_an_outage(world):
+    cluster, paths = tiered_topic(world)
+    restart_with_unreadable_block(cluster, paths["log"])
+    check_unreadable(cluster)
+    tiered.wait_for_status_text(cluster, "Input/output error")
+    copy = paths["log"].with_suffix(".copy")
+    copy.write_bytes(paths["log"].read_bytes())
+    copy.rename(paths["log"])
+    wait_for_health(cluster, 0)
+    tiered.check_records(cluster, "t")
+
+
+def test_an_unreadable_segment_of_the_only_replica_is_not_healthy(world):
+    cluster = tiered.start(world)
+    tiered.create(cluster, "t", remote_storage_enable=None)
+    tiered.write(cluster, "t", 3)
+    restart_with_unreadable_block(cluster, cluster.nodes[1].data / "t-0" / f"{SEGMENT_RECORDS:020}.log")
+    with wire.Connection(cluster.nodes[1].port, SECONDS) as connection:
+        check_equal(reads.settled(connection, "t", SEGMENT_RECORDS).batches, [], "the batches of that segment")
+    check_in("1 partition with unavailable records", cluster.run("health", code=UNHEALTHY))
+
+
+if __name__ == "__main__":
+    main()
