@@ -274,7 +274,10 @@ MetaPropertiesEnsemble MetaPropertiesEnsemble::load(env::FileSystem& files,
         } else if (properties.status().errc() == Errc::NotFound) {
             ensemble.empty_log_dirs.insert(log_dir);
         } else {
-            ensemble.error_log_dirs[log_dir] = properties.status();
+            const Status& failure = properties.status();
+            const bool names_file = failure.message().find("meta.properties") != std::string::npos;
+            ensemble.error_log_dirs[log_dir] =
+                names_file ? failure : Status(failure.errc(), log_dir + "/meta.properties: " + failure.message());
         }
     }
     return ensemble;

@@ -3,6 +3,7 @@
 #include <set>
 
 #include "millrace/base/error_code.h"
+#include "millrace/storage/marker_files.h"
 #include "millrace/wire/gen/describe_producers_request.h"
 #include "millrace/wire/gen/describe_producers_response.h"
 #include "millrace/wire/gen/fetch_request.h"
@@ -277,8 +278,11 @@ void Verifier::verify_folders(World& world, Model& model, const std::vector<std:
             world.check(of_groups || allowed.contains(entry.name), "I26", dir + "/" + entry.name + " was left");
             world.check(seen.insert(entry.name).second, "I26", entry.name + " is there twice");
             auto files = world.disk().list(dir + "/" + entry.name);
+            int start_marks = 0;
             for (const env::DirectoryEntry& file : *files) {
                 if (file.name.find("-below.") != std::string::npos) continue;  // they only end so
+                if (file.name == storage::marker_name(storage::Marker::Digests)) continue;
+                if (file.name.starts_with(storage::marker_name(storage::Marker::Start)) && ++start_marks == 1) continue;
                 if (entry.name == "__cluster_metadata-0" && file.name.ends_with(".deleted")) continue;  // see run.cc
                 const bool left = file.name.ends_with(".deleted") || file.name.ends_with(".swap") ||
                                   file.name.ends_with(".cleaned") || file.name.ends_with(".tmp");

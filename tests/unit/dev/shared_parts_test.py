@@ -16,6 +16,7 @@ ANYWHERE = {
     "auto bytes = record::decompress_all(codec, batch.payload());": "record_reader.h",
     "static Result<BatchRecords> open(const BatchView& batch, uint64_t limit = kMax);": "no default limit",
     "if (*type == record::ControlType::Abort) aborted_.erase(producer);": "abort_filter.h",
+    'files.remove(folder + "/damaged-offsets");': "log_markers.h",
     "#include <regex>": "java_regex.h",
     "const std::regex pattern(text);": "java_regex.h",
     "curl.setopt(handle, CURLOPT_URL, url);": "http_client.h",
