@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <array>
+#include <type_traits>
 
 #include "millrace/base/crc32c.h"
 #include "millrace/base/log.h"
@@ -55,7 +56,11 @@ struct Stored {
 template <class Value>
 std::optional<Value> value_of(std::string_view text) {
     auto value = Value::from_text(text);
-    return value ? std::optional(*std::move(value)) : std::nullopt;
+    if constexpr (std::is_same_v<decltype(value), Result<Value>>) {
+        return value.ok() ? std::optional(*std::move(value)) : std::nullopt;
+    } else {
+        return value;
+    }
 }
 
 template <class Value>

@@ -18,7 +18,7 @@
 namespace millrace::storage {
 
 enum class DigestsAt : uint8_t {
-    Change,     // does nothing during a load
+    Change,  // does nothing during a load
     LoadEnd,
     RepairEnd,  // before the file of damaged offsets loses its last ones
 };

@@ -132,7 +132,8 @@ void LogRepair::publish(const Key& key, bool repaired) {
         storage::OffsetRanges unread = damage.missing;
         for (const storage::OffsetRange& range : damage.outdated.all())
             unread.add(range);
-        replica = DamagedReplica{partition->name(), shown_ranges(unread, start),
+        replica = DamagedReplica{partition->name(),
+                                 shown_ranges(unread, start),
                                  shown_ranges(work.last.unavailable, start),
                                  {work.last.silent.begin(), work.last.silent.end()},
                                  work.lacks_space};
@@ -238,8 +239,7 @@ void LogRepair::drop_unreadable(const Key& key, Partition& partition) {
         Partition* here = online(key);
         // The only copy waits for a second attempt, in case its device was away.
         const bool has_waited = is_alone ? work_[key].refusals > 1 : check >= kUnreadableChecksMax;
-        if ((!intact && !has_waited) || here == nullptr ||
-            here->log().generation() != generation ||
+        if ((!intact && !has_waited) || here == nullptr || here->log().generation() != generation ||
             !storage::damage_of(here->log()).suspects.contains(base)) {
             return end_step(key, try_later());
         }
