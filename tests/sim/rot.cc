@@ -11,6 +11,7 @@
 #include "millrace/broker/partition.h"
 #include "millrace/broker/shard.h"
 #include "millrace/record/batch_iterator.h"
+#include "millrace/storage/meta_properties.h"
 #include "millrace/wire/gen/fetch_request.h"
 #include "millrace/wire/gen/fetch_response.h"
 
@@ -151,6 +152,9 @@ bool Rot::pick_listed() {
 bool Rot::start_with_listed() {
     start();
     if (process_.up()) {
+        // As in Kafka, a second directory whose meta.properties does not parse stays offline.
+        const auto identities = storage::MetaPropertiesEnsemble::load(world_.disk(), process_.log_dirs());
+        if (victim_.path.ends_with("/meta.properties") && !identities.error_log_dirs.empty()) return false;
         Verifier(world_, process_, model_, "after a flipped bit").verify();
         return true;
     }
