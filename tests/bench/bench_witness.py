@@ -13,6 +13,7 @@ import wire
 
 SEGMENTS = 1000
 PARTITIONS = 10_000
+PARTITIONS_A_TOPIC = 2_500  # the controller refuses one topic of all the partitions
 PARTITIONS_A_REQUEST = 500
 TRANSACTION_MEBIBYTES = 512
 ABORTS_A_LOAD = 20
@@ -90,11 +91,12 @@ def starts(bench):
     show(f"start with {SEGMENTS} segments in s", bench.alternate(brokers, start_seconds))
     records = wire.batch([b"value"])
     for broker in brokers.values():
-        topic = bench.topic(broker, PARTITIONS)
-        with wire.Connection(broker.port, timeout=60) as connection:
-            for first in range(0, PARTITIONS, PARTITIONS_A_REQUEST):
-                errors = connection.produce_many(topic, records, range(first, first + PARTITIONS_A_REQUEST))
-                assert not any(errors.values()), errors
+        for _ in range(PARTITIONS // PARTITIONS_A_TOPIC):
+            topic = bench.topic(broker, PARTITIONS_A_TOPIC)
+            with wire.Connection(broker.port, timeout=60) as connection:
+                for first in range(0, PARTITIONS_A_TOPIC, PARTITIONS_A_REQUEST):
+                    errors = connection.produce_many(topic, records, range(first, first + PARTITIONS_A_REQUEST))
+                    assert not any(errors.values()), errors
     show(f"and with {PARTITIONS} partitions in s", bench.alternate(brokers, start_seconds))
 
 
