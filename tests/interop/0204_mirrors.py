@@ -171,7 +171,7 @@ def test_failover_and_failback(world):
     check_equal([line.split()[-1] for line in wanted], list("abdc"), "the committed records, sorted as text")
 
     first.start(*first.nodes)
-    first.wait_until_in_sync("t")
+    first.wait_until_all_in_sync()  # or node 3 may be the only in-sync replica of the group's offsets
     first.nodes[3].stop()
     check_in("t loses 1 offset", back.create("--dry-run", action="failback"))
     back.create("--yes", action="failback")
