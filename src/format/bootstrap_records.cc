@@ -24,7 +24,10 @@ Result<std::vector<metadata::Record>> read_records(env::FileSystem& files,
         return reader.status();
     }
     while (true) {
-        MILLRACE_TRY_ASSIGN(std::optional<Buffer> batch, (*reader)->next());
+        Result<std::optional<Buffer>> read = (*reader)->next();
+        // An unreadable block is damage of this file, like a wrong checksum.
+        if (read.status().errc() == Errc::IoError) return Status(Errc::Corrupt, read.status().message());
+        MILLRACE_TRY_ASSIGN(std::optional<Buffer> batch, std::move(read));
         if (!batch) return records;
         const record::BatchView view(*batch);
         if (view.is_control()) continue;

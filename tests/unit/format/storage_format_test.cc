@@ -130,6 +130,9 @@ TEST(StorageFormat, TheRecordsComeBackFromEitherFile) {
     EXPECT_EQ(read_bootstrap_records(disk, "/a")->size(), 6u) << "the defaults";
     put(disk, "/a/bootstrap.checkpoint", bootstrap);
     EXPECT_EQ(names(*read_bootstrap_records(disk, "/a")), kGiven);
+    // A node whose metadata log has records starts without a corrupt file.
+    disk.make_unreadable("/a/bootstrap.checkpoint", 0);
+    EXPECT_EQ(read_bootstrap_records(disk, "/a").status().errc(), Errc::Corrupt);
 }
 
 TEST(StorageFormat, StaticQuorumHasAFirstSnapshotWithoutVoters) {
