@@ -121,16 +121,44 @@ Status Log::State::collect_aborted(size_t segment, uint64_t end_position, Offset
     return collect_checked_aborts(*this, segment, fetch_offset, upper, out);
 }
 
+namespace {
+
+/// Look-ups by time read headers without their checksums. So a segment is checked if its time index has another
+/// largest timestamp than its batches.
+Status confirm_largest_time(Log::State& s, size_t index) {
+    Segment& segment = *s.segments[index];
+    MILLRACE_TRY_ASSIGN(const TimeIndexEntry largest, segment.largest_timestamp());
+    const WallMs indexed = segment.times().last().timestamp;
+    const bool is_sealed = index + 1 < s.segments.size();
+    const bool differs = is_sealed ? indexed != largest.timestamp : indexed > largest.timestamp;
+    const bool is_misplaced = largest.offset < segment.base() || largest.offset >= s.end_of_segment(index);
+    if (!s.heals || !(differs || is_misplaced) || segment.unchecked.from >= segment.unchecked.to) return {};
+    return s.check_batches(index, segment.base(), UINT64_MAX);
+}
+
+/// The batches that the answer rests on are checked too.
+Result<std::optional<TimestampOffset>> checked_time(Log::State& s, size_t index, Result<Segment::TimeScan> scan) {
+    MILLRACE_TRY(scan.status());
+    if (s.heals && scan->from < s.written_end()) MILLRACE_TRY(s.check_batches(index, scan->from, scan->end_position));
+    return scan->found;
+}
+
+}  // namespace
+
 Result<std::optional<TimestampOffset>> Log::offset_for_timestamp(WallMs target,
                                                                   MissingBytes* missing) {
     State& s = *state_;
     MILLRACE_TRY(s.alive());
     const LookUp look_up(s.home, missing);
-    for (const auto& segment : s.segments) {
+    for (size_t i = 0; i < s.segments.size(); ++i) {
+        const auto& segment = s.segments[i];
         if (segment->size_bytes() == 0) continue;
+        MILLRACE_TRY(confirm_largest_time(s, i));
         MILLRACE_TRY_ASSIGN(const WallMs largest, segment->largest_timestamp_or_modified());
         if (largest < target) continue;
-        return segment->find_timestamp(target, s.log_start);
+        // Its records of that time may all lie below the log start.
+        MILLRACE_TRY_ASSIGN(const auto found, checked_time(s, i, segment->find_timestamp(target, s.log_start)));
+        if (found) return found;
     }
     return std::optional<TimestampOffset>{};
 }
@@ -139,20 +167,22 @@ Result<std::optional<TimestampOffset>> Log::max_timestamp(MissingBytes* missing)
     State& s = *state_;
     MILLRACE_TRY(s.alive());
     const LookUp look_up(s.home, missing);
-    Segment* youngest = nullptr;
+    std::optional<size_t> youngest;
     TimeIndexEntry largest;
-    for (const auto& segment : s.segments) {
+    for (size_t i = 0; i < s.segments.size(); ++i) {
+        const auto& segment = s.segments[i];
         if (segment->size_bytes() == 0) continue;
+        MILLRACE_TRY(confirm_largest_time(s, i));
         MILLRACE_TRY_ASSIGN(const TimeIndexEntry entry, segment->largest_timestamp());
         if (entry.timestamp <= largest.timestamp) continue;
         largest = entry;
-        youngest = segment.get();
+        youngest = i;
     }
-    if (youngest == nullptr) {
+    if (!youngest) {
         // No record knows its time: as in Kafka the first one stands for all of them.
-        return s.segments.front()->find_record_at(kNoTimestamp, s.segments.front()->base());
+        return checked_time(s, 0, s.segments.front()->find_record_at(kNoTimestamp, s.segments.front()->base()));
     }
-    return youngest->find_record_at(largest.timestamp, largest.offset);
+    return checked_time(s, *youngest, s.segments[*youngest]->find_record_at(largest.timestamp, largest.offset));
 }
 
 }  // namespace millrace::storage

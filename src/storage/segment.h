@@ -105,10 +105,16 @@ class Segment {
     Result<WallMs> first_batch_timestamp();
     /// The largest for retention: file modification time when there is no record timestamp.
     Result<WallMs> largest_timestamp_or_modified();
+    /// The answer of a look-up by time. It rests on the batches from an offset to a position.
+    struct TimeScan {
+        std::optional<TimestampOffset> found;
+        uint64_t end_position = 0;
+        Offset from{0};
+    };
     /// First record with timestamp >= target and offset >= from.
-    Result<std::optional<TimestampOffset>> find_timestamp(WallMs target, Offset from);
+    Result<TimeScan> find_timestamp(WallMs target, Offset from);
     /// First record of the batch that ends at `batch_last` with exactly this timestamp.
-    Result<std::optional<TimestampOffset>> find_record_at(WallMs timestamp, Offset batch_last);
+    Result<TimeScan> find_record_at(WallMs timestamp, Offset batch_last);
 
     // --- cut
     /// Drops batches from the one that holds `offset` on; durable on return. Returns the new end
@@ -150,8 +156,7 @@ class Segment {
     Result<TimeIndexEntry> largest_timestamp_to_index();
     /// find() from an index entry's position on. False: the entry is wrong.
     Result<bool> find_from(uint64_t from, Offset offset, std::optional<BatchPlace>& place);
-    Result<std::optional<TimestampOffset>> scan_records(uint64_t from, uint64_t end, WallMs target,
-                                                        Offset from_offset, bool exact);
+    Result<TimeScan> scan_records(uint64_t from, uint64_t end, WallMs target, Offset from_offset, bool exact);
     FileHome& home_;
     Offset base_;
     uint64_t size_bytes_ = 0;

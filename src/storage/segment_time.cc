@@ -48,9 +48,8 @@ Result<WallMs> Segment::largest_timestamp_or_modified() {
     return info->modified;
 }
 
-Result<std::optional<TimestampOffset>> Segment::scan_records(uint64_t from, uint64_t end,
-                                                             WallMs target, Offset from_offset,
-                                                             bool exact) {
+Result<Segment::TimeScan> Segment::scan_records(uint64_t from, uint64_t end, WallMs target, Offset from_offset,
+                                                bool exact) {
     MILLRACE_TRY_ASSIGN(LookUpFile file, look_up_file());
     BatchScanner scanner(file, from, end, BatchScanner::kLookupChunkBytes);
     while (true) {
@@ -58,11 +57,11 @@ Result<std::optional<TimestampOffset>> Segment::scan_records(uint64_t from, uint
         if (!more && scanner.end() != record::WalkEnd::Clean) {
             return Status(Errc::Corrupt, fmt::format("{}: no batch at position {}", log_path(), scanner.valid_end()));
         }
-        if (!more) return std::optional<TimestampOffset>{};
+        if (!more) return TimeScan{std::nullopt, end};
         const record::BatchView header = scanner.header();
         if (header.max_timestamp() < target || header.last_offset() < from_offset) continue;
         // Format 0 has no times to compare, not even the one that says "none".
-        if (exact && header.magic() == record::kMagicV0) return std::optional<TimestampOffset>{};
+        if (exact && header.magic() == record::kMagicV0) return TimeScan{std::nullopt, end};
         Buffer bytes = Buffer::allocate(scanner.size_bytes());
         MILLRACE_TRY_ASSIGN(const size_t got, read_stored(file, scanner.position(),
                                                            {bytes.mutable_data(), bytes.size()}));
@@ -86,23 +85,26 @@ Result<std::optional<TimestampOffset>> Segment::scan_records(uint64_t from, uint
             return true;
         });
         if (!any.ok()) return unreadable(any.status());
-        if (*any) return found;
+        if (*any) return TimeScan{found, scanner.valid_end()};
     }
 }
 
-Result<std::optional<TimestampOffset>> Segment::find_timestamp(WallMs target, Offset from) {
-    if (size_bytes_ == 0) return std::optional<TimestampOffset>{};
+Result<Segment::TimeScan> Segment::find_timestamp(WallMs target, Offset from) {
+    if (size_bytes_ == 0) return TimeScan{};
     MILLRACE_TRY_ASSIGN(const TimeIndexEntry entry, time_before(*this, target));
-    MILLRACE_TRY_ASSIGN(const uint64_t place, position_before(*this, std::max(entry.offset, from)));
-    return scan_records(place, size_bytes_, target, from, false);
+    const Offset begin = std::max(entry.offset, from);
+    MILLRACE_TRY_ASSIGN(const uint64_t place, position_before(*this, begin));
+    Result<TimeScan> scan = scan_records(place, size_bytes_, target, from, false);
+    if (scan.ok()) scan->from = begin;
+    return scan;
 }
 
-Result<std::optional<TimestampOffset>> Segment::find_record_at(WallMs timestamp,
-                                                               Offset batch_last) {
+Result<Segment::TimeScan> Segment::find_record_at(WallMs timestamp, Offset batch_last) {
     MILLRACE_TRY_ASSIGN(const auto place, find(batch_last));
-    if (!place) return std::optional<TimestampOffset>{};
-    return scan_records(place->position, place->position + place->size_bytes, timestamp, base_,
-                        true);
+    if (!place) return TimeScan{std::nullopt, size_bytes_, base_};
+    Result<TimeScan> scan = scan_records(place->position, place->position + place->size_bytes, timestamp, base_, true);
+    if (scan.ok()) scan->from = batch_last;
+    return scan;
 }
 
 }  // namespace millrace::storage
