@@ -1,6 +1,7 @@
 // src/storage/earlier_producers.cc: producer state from one log to another.
 #include "millrace/storage/earlier_producers.h"
 
+#include "millrace/record/batch_iterator.h"
 #include "storage/log_state.h"
 #include "storage/producer_snapshot.h"
 
@@ -18,6 +19,22 @@ Buffer producers_below(const Log& log, Offset offset) {
         if (entry.batch_count > 0) earlier.restore(id, entry);
     }
     return encode_producer_snapshot(&earlier);
+}
+
+Result<Buffer> replay_producers(ByteView snapshot, ByteView batches) {
+    ProducerState state;
+    if (!snapshot.empty()) {
+        MILLRACE_TRY_ASSIGN(const auto entries, decode_producer_snapshot(snapshot));
+        for (const auto& [id, entry] : entries)
+            state.restore(id, entry);
+    }
+    for (record::BatchIterator walk(batches); walk.next();) {
+        if (walk.is_legacy() || !walk.header().has_producer_id()) continue;
+        const record::BatchView batch = walk.batch();
+        const auto marker = batch.is_control() ? record::read_end_txn_batch(batch) : std::nullopt;
+        state.apply(state.check({batch, marker, ProducerState::Source::Replication, false, {}, 0}));
+    }
+    return encode_producer_snapshot(&state);
 }
 
 Status adopt_producers(Log& log, ByteView snapshot) {

@@ -10,10 +10,6 @@
 namespace millrace::tiering {
 namespace {
 
-bool can_be_continued(const RemoteSegment& segment) {
-    return segment.finished() && segment.sweep == SweepStage::None;
-}
-
 /// A segment has no epochs below the log start of the time of its upload.
 Offset first_with_epoch(const RemoteSegment& segment) {
     return std::max(segment.start, segment.epochs.front().start_offset);
@@ -107,6 +103,10 @@ Result<storage::LeaderEpochs> confirmed_epochs(const Catalog& catalog, const Rem
     return epochs;
 }
 
+bool can_be_continued(const RemoteSegment& segment) {
+    return segment.finished() && segment.sweep == SweepStage::None;
+}
+
 LeaderEpoch last_epoch_of(const RemoteSegment& segment) {
     return epoch_at(segment.epochs.view(), segment.end).value_or(segment.epochs.back().epoch);
 }
@@ -137,6 +137,17 @@ std::vector<EpochEntry> recorded_epochs(const Catalog& catalog, const RemoteSegm
         if (epoch <= last_epoch_of(last)) epochs.assign(epoch, start);
     }
     return epochs.entries();
+}
+
+const RemoteSegment* segment_before(const Catalog& catalog, Offset end, const Lineage& lineage) {
+    const RemoteSegment* best = nullptr;
+    for (const RemoteSegment& segment : catalog.segments()) {
+        if (!can_be_continued(segment) || segment.end >= end ||
+            epoch_at(lineage.epochs, segment.end) != last_epoch_of(segment))
+            continue;
+        if (best == nullptr || segment.end > best->end) best = &segment;
+    }
+    return best;
 }
 
 storage::LogBeginning continued_log(const Catalog& catalog, std::vector<EpochEntry> epochs,

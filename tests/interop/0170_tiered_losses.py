@@ -4,11 +4,15 @@
 
 import os
 import shutil
+import struct
+import time
 
 import object_stores
 import tiered
 from cluster import DEDICATED, LATEST, SECONDS, TIERED_END, batches_of, wait_for_value
+from coordinators import Client
 from harness import check_equal, check_in, long_only, main, wait_for
+from mirrors import shown
 from tiered import METADATA_TOPIC, PREFIX, SEGMENT_RECORDS
 
 import wire
@@ -61,6 +65,39 @@ def test_an_empty_leader_continues_after_the_remote_segments(world):
     replace_disk(cluster, 2)
     check_equal(cluster.offset("t", LATEST), 4 * SEGMENT_RECORDS, "the log end without the last indexes")
     cluster.store.put(key, indexes)
+    wait_until_ok(cluster)
+
+
+def test_an_empty_leader_knows_the_open_transactions_without_the_last_snapshot(world):
+    cluster = tiered.start(world, brokers=2, controllers=DEDICATED)
+    tiered.create(cluster, "t", replicas=[[2]], **{"segment.ms": 60_000})
+    with Client(world, cluster.nodes[2]) as leader:
+        number = wait_for(lambda: max(leader.coordinator("aborted", 1), 0), "a coordinator")
+        with Client(world, cluster.nodes[number]) as client:
+            producer = wait_for(lambda: client.init_producer("aborted"), "a producer id")
+            client.begin_and_write("aborted", producer, "t", leader)
+            cluster.produce("t", wire.batch([b"rolls"], timestamp=int(time.time() + 600) * 1000))
+            client.ask(26, 1, wire.string("aborted") + struct.pack(">qhb", *producer, 0))  # EndTxn
+    wait_for_value(lambda: cluster.offset("t", TIERED_END), 0, "the tiered end")
+    (segment,) = tiered.segments(cluster, "t")
+    keys = [f"{PREFIX}/{segment.key(suffix)}" for suffix in ("indexes", "rsm-manifest")]
+    contents = [cluster.store.get(key) for key in keys]
+
+    cluster.store.remove(keys[0])
+    replace_disk(cluster, 2)
+    check_equal(cluster.offset("t", LATEST), 2, "the log end after the abort marker")
+    check_equal(shown(cluster, "t", "read_committed"), [], "the committed records")
+
+    cluster.store.remove(keys[1])
+    replace_disk(cluster, 2)
+    order = "log give-up t --partition 0 --first 0 --last 0"
+    tiered.wait_for_status_text(cluster, order, "t")
+    cluster.run("health", code=UNHEALTHY)
+    cluster.run(*order.split()[:-1], "1", "--yes", code=1)
+    cluster.run(*order.split(), "--yes")
+    check_equal(cluster.offset("t", LATEST), 1, "the log end without the producer state")
+    for key, content in zip(keys, contents):
+        cluster.store.put(key, content)
     wait_until_ok(cluster)
 
 

@@ -25,6 +25,8 @@ struct ReplicaStartQuery {
     LeaderEpoch epoch = kNoLeaderEpoch;
     /// Segments that the leader's log does not contain: their last epoch, and EndOffset + 1.
     std::vector<storage::EpochEnd> rejected;
+    /// A segment that lacks one of its objects may still have its indexes.
+    bool accepts_missing = false;
 };
 
 struct ReplicaStart {
@@ -66,6 +68,12 @@ class TierPort {
     virtual void find_offset(RemoteLookup lookup, Reply<OffsetLookup> reply) = 0;
     /// A store that does not respond makes no partition count.
     virtual std::vector<UnreadablePartition> unreadable_partitions() { return {}; }
+    /// The order to an empty leader to go on without the producer state of these lost remote
+    /// offsets. False: it does not wait for them.
+    virtual bool give_up(const Uuid& /*topic_id*/, PartitionIndex /*partition*/, Offset /*first*/,
+                         Offset /*last*/) {
+        return false;
+    }
 };
 
 }  // namespace millrace::broker

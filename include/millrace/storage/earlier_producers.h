@@ -10,6 +10,8 @@ namespace millrace::storage {
 
 /// Each producer's last batch below `offset`, in the format of a .snapshot file.
 Buffer producers_below(const Log& log, Offset offset);
+/// The snapshot after these batches, from the one before them. An empty one has no producers.
+Result<Buffer> replay_producers(ByteView snapshot, ByteView batches);
 /// Does nothing unless the log was just emptied and the snapshot is readable. Waits for the device.
 Status adopt_producers(Log& log, ByteView snapshot);
 

@@ -15,12 +15,16 @@ namespace millrace::tiering {
 using LogBeginning = storage::LogBeginning;
 using LeaderEpochs = storage::LeaderEpochs;
 
+/// Whether it is finished and not being deleted. It may be missing from the store.
+bool can_be_continued(const RemoteSegment& segment);
 /// The epoch of the segment's last record.
 LeaderEpoch last_epoch_of(const RemoteSegment& segment);
 /// Null if no earlier leader has finished a segment. It may be missing from the store.
 const RemoteSegment* segment_to_continue(const Catalog& catalog, LeaderEpoch leader_epoch);
 /// The epochs up to the end of `last`, for a segment whose own indexes are missing.
 std::vector<EpochEntry> recorded_epochs(const Catalog& catalog, const RemoteSegment& last);
+/// Of that branch's segments, the one whose last record is the latest below `end`. Null if none is.
+const RemoteSegment* segment_before(const Catalog& catalog, Offset end, const Lineage& lineage);
 /// A log that ends at `end`, and starts with the first segment that has any of its records.
 storage::LogBeginning continued_log(const Catalog& catalog, std::vector<EpochEntry> epochs,
                                     Offset end);

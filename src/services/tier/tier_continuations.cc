@@ -1,9 +1,13 @@
 // src/services/tier/tier_continuations.cc: the driver of tiering/continuation.h.
 #include "services/tier/tier_continuations.h"
 
+#include <fmt/core.h>
+
 #include <utility>
 
 #include "millrace/env/clock.h"
+#include "millrace/record/batch_iterator.h"
+#include "millrace/storage/earlier_producers.h"
 #include "millrace/tiering/continuation.h"
 #include "services/tier/tier_ask.h"
 
@@ -33,19 +37,117 @@ void TierContinuations::find(const tiering::PartitionId& id) {
     const tiering::RemoteSegment* last =
         tiering::segment_to_continue(catalog, attempt.leader_epoch);
     if (last == nullptr) return begin(id, std::nullopt);
-    if (last->missing) {
-        return begin(id, tiering::continued_log(catalog, tiering::recorded_epochs(catalog, *last),
-                                                last->end + 1));
+    attempt.lost.reset();
+    if (last->missing) attempt.lost = {last->start, last->end + 1};
+    if (!last->missing ||
+        (attempt.derivation && attempt.derivation->beginning.offset != last->end + 1))
+        attempt.derivation.reset();
+    if (last->missing && !attempt.derivation) {
+        attempt.derivation = {tiering::continued_log(
+            catalog, tiering::recorded_epochs(catalog, *last), last->end + 1)};
     }
-    reads_.find_replica_start({id.topic_id, id.index, last->end, tiering::last_epoch_of(*last), {}},
-                              Reply<broker::ReplicaStart>([this, id, alive = attempt.alive.watch()](
-                                                              broker::ReplicaStart found) {
-                                  if (alive) on_found(id, std::move(found));
-                              }));
+    if (attempt.derivation && attempt.is_given_up) {
+        tiering::LogBeginning beginning = attempt.derivation->beginning;
+        // An earlier snapshot has transactions that were committed later, and they would be
+        // aborted.
+        beginning.producer_snapshot = {};
+        return begin(id, std::move(beginning));
+    }
+    read_snapshot(id, *last);
+}
+
+bool TierContinuations::give_up(const tiering::PartitionId& id, Offset first, Offset last) {
+    const auto found = attempts_.find(id);
+    if (found == attempts_.end()) return false;
+    Attempt& attempt = found->second;
+    if (!attempt.lost || attempt.lost->begin != first || attempt.lost->end - 1 != last)
+        return false;
+    log_warn(kLeadingLog, "{}: the producer state at offset {} is given up",
+             context_.replica(id)->name.to_string(), attempt.lost->end.value);
+    attempt.is_given_up = true;
+    return true;
+}
+
+void TierContinuations::read_snapshot(const tiering::PartitionId& id,
+                                      const tiering::RemoteSegment& segment) {
+    auto on_answer = [this, id, end = segment.end, is_missing = segment.missing,
+                      alive = attempts_.at(id).alive.watch()](broker::ReplicaStart found) {
+        if (!alive) return;
+        const std::optional<Derivation>& derivation = attempts_.at(id).derivation;
+        if (found.error == ErrorCode::None) return on_found(id, std::move(found));
+        if (!is_missing || !derivation) return retry(id, found.reason);
+        derivation->next == kNoOffset ? derive_from_before(id, end) : read_batches(id);
+    };
+    reads_.find_replica_start(
+        {id.topic_id, id.index, segment.end, tiering::last_epoch_of(segment), {}, segment.missing},
+        Reply<broker::ReplicaStart>(std::move(on_answer)));
+}
+
+void TierContinuations::derive_from_before(const tiering::PartitionId& id, Offset end) {
+    Derivation& derivation = *attempts_.at(id).derivation;
+    const tiering::LogBeginning& beginning = derivation.beginning;
+    const tiering::RemoteSegment* before = tiering::segment_before(
+        *context_.replica(id)->catalog, end, {beginning.epochs, beginning.offset});
+    if (before != nullptr) return read_snapshot(id, *before);
+    derivation.next = std::max(beginning.log_start, Offset(0));
+    read_batches(id);
+}
+
+void TierContinuations::read_batches(const tiering::PartitionId& id) {
+    Attempt& attempt = attempts_.at(id);
+    const auto& [beginning, next] = *attempt.derivation;
+    if (next >= beginning.offset) return begin(id, beginning);
+    broker::RemoteFetch fetch;
+    broker::RemoteRead& read = fetch.reads.emplace_back();
+    read.span = {id.topic_id,          id.index,         next,
+                 beginning.offset,     beginning.offset, beginning.offset,
+                 attempt.leader_epoch, beginning.epochs};
+    fetch.max_bytes = read.max_bytes = kReadBytes;
+    fetch.deadline = context_.shard().env().clock.now() + kReadTimeout;
+    fetch.deadline_with_records = fetch.deadline;
+    using Answers = std::vector<broker::RemoteRecords>;
+    reads_.fetch(std::move(fetch),
+                 Reply<Answers>([this, id, alive = attempt.alive.watch()](const Answers& answers) {
+                     if (alive) on_batches(id, answers.at(0));
+                 }));
+}
+
+void TierContinuations::on_batches(const tiering::PartitionId& id,
+                                   const broker::RemoteRecords& read) {
+    Attempt& attempt = attempts_.at(id);
+    Derivation& derivation = *attempt.derivation;
+    const Result<Buffer> batches = read.records.flatten();
+    Offset end = derivation.next;
+    for (record::BatchIterator walk(batches.ok() ? batches->view() : ByteView()); walk.next();)
+        end = walk.header().next_offset();
+    if (read.error != ErrorCode::None || end <= derivation.next) {
+        const storage::OffsetRange& lost = *attempt.lost;
+        return retry(id, fmt::format("the producer state needs the batches from offset {}, which "
+                                     "cannot be read. Recover the objects, or let its open "
+                                     "transactions count as committed: millrace log give-up {} "
+                                     "--partition {} --first {} "
+                                     "--last {}",
+                                     derivation.next.value, context_.replica(id)->state.name.topic,
+                                     id.index.value, lost.begin.value, lost.end.value - 1));
+    }
+    Buffer& snapshot = derivation.beginning.producer_snapshot;
+    Result<Buffer> replayed = storage::replay_producers(snapshot.view(), batches->view());
+    if (!replayed.ok()) {
+        attempt.derivation.reset();
+        return retry(id, replayed.status().message());
+    }
+    snapshot = *std::move(replayed);
+    derivation.next = end;
+    read_batches(id);
 }
 
 void TierContinuations::on_found(const tiering::PartitionId& id, broker::ReplicaStart found) {
-    if (found.error != ErrorCode::None) return retry(id, found.reason);
+    if (auto& derivation = attempts_.at(id).derivation;
+        derivation && found.end < derivation->beginning.offset) {
+        derivation->beginning.producer_snapshot = std::move(found.producer_snapshot);
+        derivation->next = found.end;
+        return read_batches(id);
+    }
     const auto epochs = tiering::LeaderEpochs::from_text(found.epoch_checkpoint.text());
     if (!epochs.ok()) return retry(id, epochs.status().message());
     tiering::LogBeginning beginning =

@@ -1,5 +1,8 @@
 // src/services/tier/tier_continuations.h: begins the log of an empty leader after its remote
 // segments.
+//
+// It needs the producer state at their end, or an open transaction would pass for committed. If the
+// last segment has lost its snapshot, the state is derived from an earlier one and the batches.
 #pragma once
 
 #include <map>
@@ -7,6 +10,7 @@
 #include <string>
 
 #include "millrace/env/timer.h"
+#include "millrace/storage/offset_ranges.h"
 #include "millrace/tiering/continuation.h"
 #include "services/tier/tier_leading.h"
 #include "services/tier/tier_read_shards.h"
@@ -16,29 +20,45 @@ namespace millrace::services {
 class TierContinuations final : public TierPart {
   public:
     static constexpr Duration kRetryDelay = seconds(1);
+    static constexpr Duration kReadTimeout = seconds(10);
+    static constexpr int64_t kReadBytes = int64_t{4} << 20;
 
     TierContinuations(TierContext& context, TierReadShards& reads)
         : context_(context), reads_(reads) {}
 
     /// Why the last attempt failed; empty if none did.
     std::string problem_of(const tiering::PartitionId& id) const;
+    /// See broker::TierPort::give_up.
+    bool give_up(const tiering::PartitionId& id, Offset first, Offset last);
 
     void stop() override { attempts_.clear(); }
     void on_replica(const TierReplica& replica) override;
     void on_replica_gone(const tiering::PartitionId& id) override { attempts_.erase(id); }
 
   private:
+    struct Derivation {
+        tiering::LogBeginning beginning;  // its snapshot is that of `next`
+        Offset next = kNoOffset;          // none yet: a snapshot is sought
+    };
     /// Exists while the replica awaits the store in one leader epoch, and its catalog is ready.
     struct Attempt {
         explicit Attempt(LeaderEpoch epoch) : leader_epoch(epoch) {}
         LeaderEpoch leader_epoch;
         std::string problem;
+        std::optional<Derivation> derivation;
+        /// The offsets of the last segment, while it lacks an object.
+        std::optional<storage::OffsetRange> lost;
+        bool is_given_up = false;
         env::Timer timer;
         Lifetime alive;
     };
 
     void find(const tiering::PartitionId& id);
+    void read_snapshot(const tiering::PartitionId& id, const tiering::RemoteSegment& segment);
     void on_found(const tiering::PartitionId& id, broker::ReplicaStart found);
+    void derive_from_before(const tiering::PartitionId& id, Offset end);
+    void read_batches(const tiering::PartitionId& id);
+    void on_batches(const tiering::PartitionId& id, const broker::RemoteRecords& read);
     void begin(const tiering::PartitionId& id, std::optional<tiering::LogBeginning> beginning);
     void retry(const tiering::PartitionId& id, const std::string& problem);
 

@@ -414,14 +414,18 @@ const RemoteSegment* ReplicaStartJob::choose(const tiering::Catalog& catalog) co
     for (size_t i = catalog.first_reaching(query_.offset);
          i < segments.size() && segments[i].start <= query_.offset; ++i) {
         const RemoteSegment& segment = segments[i];
-        if (!segment.dependable() || !segment.contains(query_.offset)) continue;
+        const bool is_usable =
+            query_.accepts_missing ? tiering::can_be_continued(segment) : segment.dependable();
+        if (!is_usable || !segment.contains(query_.offset)) continue;
         if (tiering::epoch_at(segment.epochs.view(), query_.offset) != query_.epoch) continue;
         const auto names_it = [&segment](const auto& rejected) {
             return rejected.end_offset == segment.end + 1 &&
                    rejected.epoch == tiering::epoch_at(segment.epochs.view(), segment.end);
         };
         if (std::ranges::any_of(query_.rejected, names_it)) continue;
-        if (best == nullptr || segment.end < best->end) best = &segment;
+        if (best == nullptr ||
+            std::pair(segment.end, segment.missing) < std::pair(best->end, best->missing))
+            best = &segment;
     }
     return best;
 }

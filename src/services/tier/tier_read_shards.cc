@@ -59,6 +59,18 @@ void TierReadShards::ask(const tiering::PartitionId& id, Work work, Reply<Answer
         });
 }
 
+void TierReadShards::fetch(broker::RemoteFetch fetch,
+                           Reply<std::vector<broker::RemoteRecords>> reply) {
+    const tiering::PartitionId id{fetch.reads.at(0).span.topic_id, fetch.reads[0].span.partition};
+    ask(
+        id,
+        [fetch = std::move(fetch)](TierReads& reads,
+                                   Reply<std::vector<broker::RemoteRecords>> back) mutable {
+            reads.fetch(std::move(fetch), std::move(back));
+        },
+        std::move(reply));
+}
+
 void TierReadShards::find_offset(broker::RemoteLookup lookup, Reply<broker::OffsetLookup> reply) {
     const tiering::PartitionId id{lookup.span.topic_id, lookup.span.partition};
     ask(

@@ -40,6 +40,7 @@ class TierReadShards final : public TierPart {
 
     explicit TierReadShards(TierContext& context);
 
+    void fetch(broker::RemoteFetch fetch, Reply<std::vector<broker::RemoteRecords>> reply);
     void find_offset(broker::RemoteLookup lookup, Reply<broker::OffsetLookup> reply);
     void find_replica_start(const broker::ReplicaStartQuery& query,
                             Reply<broker::ReplicaStart> reply);

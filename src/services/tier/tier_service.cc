@@ -104,6 +104,11 @@ class TierService final : public Service, public TierContext, public broker::Tie
         if (phase_ == Phase::Stopped) return {};
         return health_->unreadable();
     }
+    bool give_up(const Uuid& topic_id, PartitionIndex partition, Offset first,
+                 Offset last) override {
+        return phase_ != Phase::Stopped &&
+               continuations_->give_up({topic_id, partition}, first, last);
+    }
 
     // TierContext
     broker::Shard& shard() override { return context_.shard; }
@@ -200,6 +205,7 @@ class TierService final : public Service, public TierContext, public broker::Tie
     TierReadShards* reads_ = nullptr;
     TierMounts* mounts_ = nullptr;
     TierPresence* presence_ = nullptr;
+    TierContinuations* continuations_ = nullptr;
     TierHealth* health_ = nullptr;
     Lifetime alive_;
 };
@@ -217,11 +223,10 @@ void TierService::add_parts() {
             refresh(replicas_.at(id));
             on_catalog(id);
         }));
-    const TierContinuations* continuations =
-        add(std::make_unique<TierContinuations>(*this, *reads_));
-    health_ = add(std::make_unique<TierHealth>(*this, *continuations));
+    continuations_ = add(std::make_unique<TierContinuations>(*this, *reads_));
+    health_ = add(std::make_unique<TierHealth>(*this, *continuations_));
     TierOwnership* ownership = add(std::make_unique<TierOwnership>(*this));
-    add_leading_parts(*this, {*presence_, *continuations, *ownership}, parts_);
+    add_leading_parts(*this, {*presence_, *continuations_, *ownership}, parts_);
     add(make_tier_backups(*this, *ownership));
 }
 

@@ -440,7 +440,6 @@ void Operator::hide_object(Story& /*story*/) { stage_.store.hide_an_object(); }
 
 /// One object each of some segments, or of all.
 void Operator::lose_objects(Story& story) {
-    if (story.topic->unclean) return;
     const bool all = rng_.chance(1, 4);
     for (auto& [id, segment] : story.segments) {
         if (!segment.remote.finished() || !segment.lost_key.empty()) continue;

@@ -8,6 +8,7 @@
 
 #include "millrace/broker/partition.h"
 #include "millrace/record/batch_iterator.h"
+#include "millrace/storage/log_damage.h"
 #include "sim/read_committed.h"
 
 namespace millrace::sim::tiered {
@@ -286,6 +287,8 @@ void Watch::check_replica(int node, broker::Partition& partition, Story& story) 
                  fmt::format("node {} has epoch {} for {}", node, epoch_at(batch->base),
                              batch->text()));
         }
+        // Until its repair has replayed the producers, it refuses their batches.
+        if (storage::damage_of(log).unreplayed.next(storage::kOffsetMax - 1)) continue;
         const record::BatchView view = batch->view();
         if (!view.has_producer_id() || !checked.insert(view.producer_id()).second) continue;
         const bool open = view.is_transactional() && !batch->commit;

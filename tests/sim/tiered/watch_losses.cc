@@ -8,14 +8,21 @@
 
 namespace millrace::sim::tiered {
 
+namespace {
+/// After an unclean election, a replica may have another batch at that offset.
+bool is_on_branch_of(broker::Partition& replica, const Batch& batch) {
+    return replica.log().leader_epochs().epoch_at(Offset(batch.base)) == LeaderEpoch(batch.epoch);
+}
+}  // namespace
+
 std::vector<const Batch*> Watch::lost_batches(Story& story, int node) {
-    std::map<int64_t, int> lost_copies;
+    std::map<const Batch*, int> lost_copies;
     std::vector<const Batch*> lost;
     for (const auto& [id, segment] : story.segments) {
         if (!store_.is_lost(segment.lost_key) || store_.has_shown(node, segment.lost_key)) continue;
         for (const Batch* batch : segment.batches) {
             if (batch->next <= std::max(story.log_start, story.forfeited)) continue;
-            if (++lost_copies[batch->base] == batch->copies) lost.push_back(batch);
+            if (++lost_copies[batch] == batch->copies) lost.push_back(batch);
         }
     }
     return lost;
@@ -24,6 +31,7 @@ std::vector<const Batch*> Watch::lost_batches(Story& story, int node) {
 void Watch::check_deleted_locally(int node, Story& story, int64_t from, int64_t until) {
     for (const Batch* batch : lost_batches(story, node)) {
         if (batch->base < from || batch->next > until) continue;
+        if (story.topic->unclean && !is_on_branch_of(*replica(node, story), *batch)) continue;
         fail("T11", story,
              fmt::format("node {} has deleted {}, which the store has lost", node, batch->text()));
     }
@@ -35,6 +43,7 @@ std::string Watch::unrepaired() {
             for (int node = 1; node <= cluster_.size(); ++node) {
                 broker::Partition* copy = replica(node, *story);
                 if (copy == nullptr || !copy->is_tiered()) continue;
+                if (story->topic->unclean && !is_on_branch_of(*copy, *batch)) continue;
                 const storage::Log& log = copy->log();
                 const Offset closed_end = log.active_segment_base();
                 if (batch->base < log.local_start_offset().value ||
