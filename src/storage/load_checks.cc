@@ -12,11 +12,12 @@
 namespace millrace::storage {
 namespace {
 constexpr LogChannel kLoadLog{"storage"};
+constexpr size_t kForgottenHolesMax = 10'000;  // in one segment
 }  // namespace
 
 Status LoadChecks::begin(Log::State& log, Offset durable_below,
                          const std::optional<GapsBelow>& gaps,
-                         const std::optional<SegmentDigests>& digests) {
+                         const std::optional<SegmentDigests>& digests, bool epochs_were_lost) {
     log_ = &log;
     if (!input_.heals) return {};
     log.heals = true;
@@ -36,13 +37,17 @@ Status LoadChecks::begin(Log::State& log, Offset durable_below,
                         log.markers.load_damage(log.home, digests && digests->is_damaged));
     // An earlier attempt may have replaced the file.
     damage_is_whole_ = damage_is_whole_ && is_whole;
-    return check_start();
+    return check_start(epochs_were_lost);
 }
 
-Offset LoadChecks::log_start() const {
+Offset LoadChecks::log_start(bool epochs_rebuilt) const {
+    const bool is_marked = input_.heals && log_->markers.start();
+    if (epochs_rebuilt) return is_marked ? Offset(0) : input_.log_start;
+    // After a crash of Apache Kafka, only the checkpoint may have a lone replica's start.
+    const bool needs_epochs = input_.replicated || input_.clean || is_marked;
     const auto first = stored_epochs_.earliest();
-    return first && input_.replicated ? std::min(input_.log_start, first->start_offset)
-                                      : input_.log_start;
+    return first && needs_epochs ? std::min(input_.log_start, first->start_offset)
+                                 : input_.log_start;
 }
 
 /// Records are deleted only on the word of two files. Any one of the three may be damaged or old.
@@ -62,8 +67,13 @@ Status LoadChecks::check_lone_start(bool epochs_began_later) {
     if (!input_.heals) return {};
     const auto& mark = s.markers.start();
     const bool is_marked = mark && mark->log_start == s.log_start;
-    const bool needs_mark = mark || s.config->tiered || s.log_start > s.segments.front()->base();
+    const bool needs_mark =
+        mark || s.config->tiered || s.log_start > Offset(0) || s.segments.size() > 1;
     if (needs_mark && !is_marked) MILLRACE_TRY(s.mark_start(s.log_start));
+    if (!input_.replicated && input_.log_start > s.log_start) {
+        log_error(kLoadLog, "{}: no other file confirms the log start offset {} of the checkpoint",
+                  input_.directory, input_.log_start.value);
+    }
     // After a crash the replica is not eligible anyway, and the files may differ without damage.
     if (!input_.clean || !input_.replicated) return {};
     if (input_.log_start <= s.log_start && (!epochs_began_later || is_marked)) return {};
@@ -74,16 +84,34 @@ Status LoadChecks::check_lone_start(bool epochs_began_later) {
     return s.store_damage(std::move(damage));
 }
 
-/// The leader epochs give up a segment's offsets before retention deletes it.
-Status LoadChecks::check_start() {
+/// Of the first segment that the digests list. Nothing unless they list the present first one too.
+std::optional<Offset> LoadChecks::listed_first_base() const {
+    if (!digests_ || digests_->find(log_->segments.front()->base()) == nullptr) return std::nullopt;
+    return digests_->segments.front().base;
+}
+
+/// Where the local segments of a tiered log began. Nothing if no file says so.
+std::optional<Offset> LoadChecks::uploaded_end() const {
+    // Also if tiering was switched off while the broker was down.
+    if (const auto& mark = log_->markers.tier()) return mark->first_segment;
+    if (!log_->config->tiered) return Offset(0);
+    // Old digests name segments that were uploaded, which local retention then removes again.
+    return listed_first_base();
+}
+
+/// The leader epochs and the start mark give up a segment's offsets before retention deletes it.
+Status LoadChecks::check_start(bool epochs_were_lost) {
     const auto first = stored_epochs_.earliest();
     const bool tiered = log_->config->tiered;
-    if (!first || !input_.replicated || (tiered && !log_->markers.tier())) return {};
-    // Also if tiering was switched off while the broker was down.
-    const Offset uploaded_end =
-        log_->markers.tier() ? log_->markers.tier()->first_segment : Offset(0);
+    // Epochs that were read from the batches cannot tell of a lost segment, but the mark can.
+    const bool lacks_epochs = epochs_were_lost && !tiered && log_->markers.start();
+    const std::optional<Offset> uploaded = uploaded_end();
+    if (!input_.replicated || !uploaded || (!first && !lacks_epochs)) return {};
+    Offset began = lacks_epochs ? Offset(0) : first->start_offset;
+    // The epochs of a copy of a compacted log begin with its first batch, after a gap.
+    if (!log_->config->cleanup_delete) began = std::min(began, listed_first_base().value_or(began));
     const Offset marked = log_->markers.start() ? log_->markers.start()->log_start : Offset(0);
-    const OffsetRange lost{std::max({first->start_offset, input_.log_start, uploaded_end, marked}),
+    const OffsetRange lost{std::max({began, input_.log_start, *uploaded, marked}),
                            log_->segments.front()->base()};
     if (lost.empty()) return {};
     MILLRACE_TRY(note_missing(lost, !tiered));
@@ -252,6 +280,46 @@ Status LoadChecks::finish() {
                 s.suspect(i, "it has offsets that were missing");
         }
     }
+    return input_.replicated ? note_uncommitted_gaps() : Status{};
+}
+
+/// No other replica may have the missing offsets above the high watermark.
+Status LoadChecks::note_uncommitted_gaps() {
+    const Offset high_watermark = bounds_.stored_end;
+    LogDamage damage = log_->known_damage();
+    OffsetRanges uncommitted = damage.missing;
+    uncommitted.remove({Offset(0), high_watermark});
+    if (uncommitted.empty()) return {};
+    // A retry of their producer must not pass for a duplicate.
+    damage.unreplayed.add({uncommitted.all().front().begin, kOffsetMax});
+    // After a crash, the checkpoint is older than some acknowledgements.
+    if (input_.clean && high_watermark > Offset(0)) {
+        for (const OffsetRange& range : uncommitted.all())
+            damage.presumed.add(range);
+    }
+    return log_->store_damage(std::move(damage));
+}
+
+/// Adds the gaps between the segment's batches that no compaction explains.
+Status LoadChecks::find_holes(size_t index, OffsetRanges& found) const {
+    Segment& segment = *log_->segments[index];
+    CheckedBatches::Options options;
+    options.size = segment.size_bytes();
+    options.offsets = {segment.base(), log_->end_of_segment(index)};
+    options.checksums = false;
+    MILLRACE_TRY_ASSIGN(const auto file, segment.log_file());
+    CheckedBatches walk(*file, options);
+    const Offset dense = log_->dense_from(index);
+    for (size_t holes = 0; holes < kForgottenHolesMax;) {
+        const Offset expected = walk.next_offset();
+        const Result<bool> more = walk.next();
+        if (more.status().errc() != Errc::Corrupt) MILLRACE_TRY(more.status());
+        if (!more.ok() || !*more) break;
+        const record::BatchView header = walk.batch().header();
+        if (!leaves_hole(header, expected, dense)) continue;
+        found.add({expected, header.base_offset()});
+        ++holes;
+    }
     return {};
 }
 
@@ -260,10 +328,16 @@ Status LoadChecks::find_forgotten_damage() {
     Log::State& s = *log_;
     if (s.log_end == s.local_start) return {};
     bool may_have_gaps = false;
+    LogDamage with_holes = s.known_damage();
     for (size_t i = 0; i < s.segments.size(); ++i) {
         const Offset base = s.segments[i]->base();
         may_have_gaps = may_have_gaps || s.dense_from(i) > std::max(base, s.local_start);
-        const Status checked = s.check_batches(i, base, UINT64_MAX);
+        MILLRACE_TRY(find_holes(i, with_holes.missing));
+    }
+    const bool knew_of_gaps = !s.known_damage().missing.empty();
+    MILLRACE_TRY(s.store_damage(std::move(with_holes)));
+    for (size_t i = 0; i < s.segments.size(); ++i) {
+        const Status checked = s.check_batches(i, s.segments[i]->base(), UINT64_MAX);
         if (checked.errc() != Errc::Corrupt) MILLRACE_TRY(checked);
         if (!checked.ok()) s.suspect(i, checked.message());
     }
@@ -276,7 +350,7 @@ Status LoadChecks::find_forgotten_damage() {
     if (!may_have_gaps || !input_.replicated) return {};
     OffsetRanges all;
     all.add({s.segments.front()->base(), s.log_end});
-    return doubt_log(s.known_damage().missing.empty() ? all : OffsetRanges());
+    return doubt_log(knew_of_gaps ? OffsetRanges() : all);
 }
 
 /// A value and its tombstone must come from one replica, so the whole log is copied again.

@@ -18,7 +18,7 @@ class LoadChecks {
 
     /// Begins an attempt, when the segments are listed and the small files are read.
     Status begin(Log::State& log, Offset durable_below, const std::optional<GapsBelow>& gaps,
-                 const std::optional<SegmentDigests>& digests);
+                 const std::optional<SegmentDigests>& digests, bool epochs_were_lost);
     /// Whether the attempt failed only because files were changed, and another one is to follow.
     bool wants_another_attempt() {
         log_ = nullptr;
@@ -39,8 +39,8 @@ class LoadChecks {
     Status check_gap(size_t index, Offset end);
     /// When the log end is known.
     Status check_end();
-    /// The checkpoint's, as far as the leader epochs confirm it.
-    Offset log_start() const;
+    /// The checkpoint's, as far as the leader epochs confirm it. Rebuilt ones confirm nothing.
+    Offset log_start(bool epochs_rebuilt) const;
     /// The start mark's, as far as another file confirms it.
     Offset marked_start() const;
     /// When the log start is known. `epochs_began_later`: than the batches that it has now.
@@ -50,8 +50,12 @@ class LoadChecks {
     Status check_witnesses(std::vector<Offset> rebuilt);
 
   private:
-    Status check_start();
+    std::optional<Offset> listed_first_base() const;
+    std::optional<Offset> uploaded_end() const;
+    Status check_start(bool epochs_were_lost);
     Status check_last_batches();
+    Status note_uncommitted_gaps();
+    Status find_holes(size_t index, OffsetRanges& found) const;
     Status find_forgotten_damage();
     Status doubt_log(const OffsetRanges& outdated);
     Status note_missing(OffsetRange range, bool presumed);

@@ -62,7 +62,7 @@ class LogLoader {
         MILLRACE_TRY(read_gaps_below());
         judge_synced();
         MILLRACE_TRY(read_digests());
-        MILLRACE_TRY(checks_.begin(s, durable_below_, gaps_, digests_));
+        MILLRACE_TRY(checks_.begin(s, durable_below_, gaps_, digests_, epochs_lost_));
         MILLRACE_TRY(confirm_first_snapshot());
         MILLRACE_TRY(repair_indexes());
         MILLRACE_TRY(input_.clean ? find_end() : recover());
@@ -157,6 +157,7 @@ class LogLoader {
     Offset durable_below_;
     Offset synced_below_{0};  // what Input::synced says, once it is believed
     std::vector<Offset> bases_;
+    bool epochs_lost_ = false;  // also those of a log without batches
     bool epochs_rebuilt_ = false;
     FoundMarkers found_;
     std::optional<GapsBelow> gaps_;
@@ -330,6 +331,12 @@ Status LogLoader::load_epochs() {
             epochs_confirmed_ = mark && !is_stale;
             return is_stale && !input_.heals ? state_->mark_tier(state_->first_base(), &*text) : Status{};
         }
+    }
+    epochs_lost_ = true;
+    // Tiering was switched off. New epochs remove its mark, and the uploaded segments would then pass for lost.
+    const std::optional<StartMark> start = state_->markers.start();
+    if (mark && !input_.config->tiered && start && start->log_start < mark->first_segment) {
+        MILLRACE_TRY(state_->markers.set_start(state_->home, state_->sync, StartMark{mark->first_segment}));
     }
     MILLRACE_TRY_ASSIGN(const bool has_remote, load_remote_epochs());
     if (empty && !has_remote && (!text || text->empty())) return {};
@@ -687,7 +694,7 @@ Status LogLoader::settle_start() {
     Offset first = s.segments.front()->base();
     // The epochs follow a tiered log's start at once, its checkpoint later.
     if (const auto oldest = s.epochs.earliest(); oldest && s.config->tiered) first = std::min(first, oldest->start_offset);
-    s.log_start = std::max(first, epochs_rebuilt_ ? input_.log_start : checks_.log_start());
+    s.log_start = std::max(first, checks_.log_start(epochs_rebuilt_));
     s.log_start = std::max(s.log_start, checks_.marked_start());
     if (s.log_end < s.log_start) {
         log_warn(kChannel,

@@ -388,8 +388,9 @@ std::vector<CheckpointEntry> LogStore::log_starts() const {
     std::vector<CheckpointEntry> entries;
     inner_->for_all([&](const TopicPartition& partition, const Log& log) {
         if (!log.state().checkpointed) return;
-        // Of a tiered partition Kafka knows the start by this line alone.
-        if (log.config().tiered || log.log_start_offset() > log.state().segments.front()->base()) {
+        // Of a tiered partition Kafka knows the start by this line alone. It writes no line for a start at the first
+        // segment's base, but without one, an older copy of the folder would lower that start unnoticed.
+        if (log.config().tiered || log.log_start_offset() > Offset(0)) {
             entries.push_back({partition, log.log_start_offset()});
         }
     });

@@ -62,6 +62,7 @@ Status Log::State::truncate_fully(Offset offset, WallMs now) {
     batches_end = offset;
     high_watermark = offset;
     epochs.clear();
+    MILLRACE_TRY(mark_start(offset));
     MILLRACE_TRY(write_epochs());
     markers.on_not_cleaned(Offset(0));
     MILLRACE_TRY(store_digests(*this));
@@ -178,7 +179,9 @@ Status Log::State::rebuild_producers(Offset end, WallMs now, LaterSnapshots late
 }
 
 Status Log::State::mark_start(Offset offset) {
-    if (!heals || offset == Offset(0)) return markers.set_start(home, sync, std::nullopt);
+    // A log of one segment at offset 0 has no earlier one to lose.
+    const bool is_trivial = offset == Offset(0) && segments.size() < 2;
+    if (!heals || is_trivial) return markers.set_start(home, sync, std::nullopt);
     return markers.set_start(home, sync, StartMark{offset, epochs.epoch_at(offset - 1).value_or(kNoLeaderEpoch)});
 }
 

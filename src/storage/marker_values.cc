@@ -170,8 +170,8 @@ std::optional<StartMark> StartMark::parse(std::string_view file_name) {
     if (!parse_numbers(numbers.substr(0, numbers.rfind('.')), '.', {&mark.log_start.value, &epoch}))
         return std::nullopt;
     mark.epoch = LeaderEpoch(static_cast<int32_t>(epoch));
-    return mark.log_start.value > 0 && mark.file_name() == file_name ? std::optional(mark)
-                                                                     : std::nullopt;
+    return mark.log_start.value >= 0 && mark.file_name() == file_name ? std::optional(mark)
+                                                                      : std::nullopt;
 }
 
 }  // namespace millrace::storage

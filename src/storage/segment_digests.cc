@@ -44,11 +44,11 @@ Listing listing_of(const std::optional<GapsBelow>& gaps, const Segment& segment)
 
 Status store_digests(Log::State& log, DigestsAt at) {
     if (!log.heals || (log.keeper == nullptr && at != DigestsAt::LoadEnd)) return {};
-    const bool is_wanted =
-        log.met_transactions || log.config->cleanup_compact || log.config->tiered;
+    const LogDamage& damage = log.known_damage();
+    const bool is_wanted = log.met_transactions || log.config->cleanup_compact ||
+                           log.config->tiered || has_stored_offsets(damage);
     if (!log.markers.has_digests() && (!is_wanted || log.log_end == log.segments.front()->base()))
         return {};
-    const LogDamage& damage = log.known_damage();
     SegmentDigests digests{log.markers.cleaned_to(), log.met_transactions,
                            has_stored_offsets(damage) && at != DigestsAt::RepairEnd};
     for (size_t i = 0; i < log.segments.size(); ++i) {

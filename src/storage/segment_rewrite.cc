@@ -84,7 +84,7 @@ struct EpochRun {
 };
 
 /// `old`, changed so that it agrees with the runs.
-LeaderEpochs agree_with(const LeaderEpochs& old, const std::vector<EpochRun>& runs) {
+LeaderEpochs agree_with(const LeaderEpochs& old, const std::vector<EpochRun>& runs, Offset start) {
     LeaderEpochs next;
     auto entry = old.entries().begin();
     const auto take_until = [&](Offset end, LeaderEpoch highest) {
@@ -99,7 +99,7 @@ LeaderEpochs agree_with(const LeaderEpochs& old, const std::vector<EpochRun>& ru
         take_until(run.offsets.end, kNoLeaderEpoch);
     }
     take_until(kOffsetMax, LeaderEpoch(INT32_MAX));
-    next.truncate_from_start(old.earliest()->start_offset);
+    next.truncate_from_start(start);
     return next;
 }
 
@@ -374,8 +374,8 @@ Status Rewrite::replace(Log::State& log, size_t index) {
     holes_.remove(patch_.range);
     for (const OffsetRange& range : holes_.all()) {
         lost_.add(range);
-        // Without that marker, another broker may have copied the log from a compacted one.
-        if (!log.markers.gaps_below()) damage.presumed.add(range);
+        // Apache Kafka or an earlier release may have copied the log from a compacted one.
+        damage.presumed.add(range);
     }
     lost_.remove(patch_.range);
     for (const OffsetRange& range : lost_.all())
@@ -384,9 +384,11 @@ Status Rewrite::replace(Log::State& log, size_t index) {
         damage.doubted.add(range);
     if (patched_markers_) damage.unreplayed.add(offsets_);
     // The other replica may have compacted more or less, so a value and its tombstone must come
-    // from the same one.
+    // from the same one. After a crash, the high watermark may lie below what was compacted.
     if (config_->cleanup_compact && noted_.overlaps(patch_.range)) {
-        damage.doubted.add({log.segments.front()->base(), log.high_watermark});
+        const Offset cleaned = std::min(log.markers.dense_from(), log.log_end);
+        damage.doubted.add({log.segments.front()->base(),
+                            std::max({log.high_watermark, patch_.range.end, cleaned})});
     }
     const auto rename = [&]() -> Status {
         MILLRACE_TRY(log.store_damage(damage));
@@ -442,16 +444,22 @@ Status Rewrite::correct_epochs(Log::State& log, Segment& segment) {
         return contradicts(log.epochs, run.offsets.begin, run.epoch) ||
                contradicts(log.epochs, run.offsets.end - 1, run.epoch);
     };
-    if (std::ranges::none_of(runs_, differs)) return {};
+    const Offset known_from =
+        log.epochs.earliest().value_or(EpochEntry{{}, kOffsetMax}).start_offset;
+    // The file was lost together with the first segment, and a patch has brought that back.
+    const bool begins_late = !patch_.range.empty() && !runs_.empty() &&
+                             std::max(runs_.front().offsets.begin, log.log_start) < known_from;
+    if (!begins_late && std::ranges::none_of(runs_, differs)) return {};
     // Old releases of Kafka could write falling epochs. And a loaded log never gains a later epoch.
+    const auto latest = log.epochs.latest();
     const LeaderEpoch highest =
-        bounds_.stored_end == kNoOffset ? log.epochs.latest()->epoch : bounds_.epoch_max;
+        bounds_.stored_end == kNoOffset && latest ? latest->epoch : bounds_.epoch_max;
     segment.has_odd_epochs =
         !std::ranges::is_sorted(runs_, {}, &EpochRun::epoch) || runs_.back().epoch > highest;
     if (segment.has_odd_epochs) return {};
     log_warn(kRewriteLog, "{}: correcting leader-epoch-checkpoint from the batches",
              segment.log_path());
-    log.epochs = agree_with(log.epochs, runs_);
+    log.epochs = agree_with(log.epochs, runs_, begins_late ? log.log_start : known_from);
     return log.write_epochs();
 }
 

@@ -13,6 +13,7 @@
 #include "millrace/broker/partition.h"
 #include "millrace/broker/shard.h"
 #include "millrace/broker/shards.h"
+#include "millrace/broker/tier_port.h"
 #include "millrace/env/background.h"
 
 namespace millrace::broker {
@@ -24,6 +25,8 @@ constexpr Backoff kRepairPause{milliseconds(50), seconds(5)};
 constexpr Duration kUnreadablePause = seconds(600);
 /// So often another replica is asked for an intact copy before unreadable bytes become missing.
 constexpr size_t kUnreadableChecksMax = 4;
+/// So long a compacted log waits for a replica that is away, if those in sync are being repaired.
+constexpr Duration kUnmixedSourceWait = seconds(600);
 constexpr size_t kShownRangesMax = 100;
 
 Status try_later() { return {Errc::Cancelled, "not now"}; }
@@ -273,6 +276,12 @@ void LogRepair::search(const Key& key, Partition& partition) {
                       "{}: no reachable replica has the offsets {}; see `millrace log status`",
                       partition.name().to_string(), work.round.unavailable.to_string());
         }
+        const Instant now = shard_.env().clock.now();
+        if (const size_t mixed = work.round.mixed.size(); mixed > 0) {
+            const bool are_all = mixed + 1 >= state.replicas.size();
+            work.accepts_mixed_at =
+                std::min(work.accepts_mixed_at, are_all ? now : now + kUnmixedSourceWait);
+        }
         work.last = std::exchange(work.round, {});
         return end_step(key, try_later());
     }
@@ -291,8 +300,11 @@ void LogRepair::search(const Key& key, Partition& partition) {
     goal.lowest = range->begin <= log.local_start_offset() ? Offset(0) : range->begin;
     goal.compacted = log.config().cleanup_compact;
     goal.epochs = log.leader_epochs();
-    search_.emplace(
-        Search{key, partition.directory_id(), log.generation(), PatchSearch(std::move(goal))});
+    // A copy of a log that was patched from another may have a value without its tombstone.
+    const bool refuses_mixed =
+        work.round.of_doubts && goal.compacted && shard_.env().clock.now() < work.accepts_mixed_at;
+    search_.emplace(Search{key, partition.directory_id(), log.generation(), refuses_mixed,
+                           PatchSearch(std::move(goal))});
     ask();
 }
 
@@ -307,13 +319,15 @@ void LogRepair::ask() {
         Search ended = *std::exchange(search_, std::nullopt);
         return on_searched(ended);
     }
-    read_replica(client(), machine.source(),
-                 {search_->key.first, search_->key.second, machine.position()},
-                 [this](const ReplicaBatches& answer) {
-                     search_->machine.on_answer(answer);
-                     ask();
-                     check_invariants();
-                 });
+    read_replica(
+        client(), machine.source(),
+        {search_->key.first, search_->key.second, machine.position(), search_->refuses_mixed},
+        [this](const ReplicaBatches& answer) {
+            if (answer.is_mixed) work_[search_->key].round.mixed.insert(search_->machine.source());
+            search_->machine.on_answer(answer);
+            ask();
+            check_invariants();
+        });
 }
 
 void LogRepair::on_searched(Search& search) {
@@ -346,16 +360,27 @@ void LogRepair::on_searched(Search& search) {
             damage.doubted.remove(absent);
     } else if (work.given_up.contains(absent) ||
                (all_answered && damage.presumed.contains(absent))) {
-        log_warn(kRepairLog, "{}: no replica has offsets {}-{}; they are a gap from now on",
-                 partition->name().to_string(), absent.begin.value, absent.end.value - 1);
-        patch.pad_to(absent.end, log.leader_epochs());
-        return rewrite(key, *partition, std::move(patch));
+        return close_gap(key, *partition, absent);
     } else {
         work.round.unavailable.add(absent);
     }
     work.round.next = absent.end;
     work.round.silent.insert(search.machine.silent().begin(), search.machine.silent().end());
     end_step(key, storage::store_damage(log, damage));
+}
+
+void LogRepair::close_gap(const Key& key, Partition& partition, storage::OffsetRange gap) {
+    storage::Log& log = partition.log();
+    log_warn(kRepairLog, "{}: no replica has offsets {}-{}; they are a gap from now on",
+             partition.name().to_string(), gap.begin.value, gap.end.value - 1);
+    // Nothing says that the log ever began there, so a batch would lower its start.
+    if (gap.begin <= log.log_start_offset() && !log.leader_epochs().epoch_at(gap.begin) &&
+        gap.end <= log.high_watermark()) {
+        return end_step(key, log.advance_start(gap.end).status());
+    }
+    storage::Patch patch{{gap.begin, gap.begin}};
+    patch.pad_to(gap.end, log.leader_epochs());
+    rewrite(key, partition, std::move(patch));
 }
 
 void LogRepair::rewrite(const Key& key, Partition& partition, storage::Patch patch) {
@@ -407,6 +432,9 @@ void give_up_offsets(Shard& control, const TopicPartition& partition, DamagedRep
         return respond({ErrorCode::UnknownTopicOrPartition, "there is no such partition"});
     }
     const LogRepair::Key key{control.image().topics.find(partition.topic)->id, partition.partition};
+    if (control.tier != nullptr &&
+        control.tier->give_up(key.first, key.second, Offset(range.first), Offset(range.last)))
+        return respond({});
     control.shards().call<wire::ServiceResponse>(
         control.shards().owner(key.first, key.second),
         [key, range](Shard& shard) -> wire::ServiceResponse {

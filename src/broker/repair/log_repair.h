@@ -50,12 +50,15 @@ class LogRepair {
         bool of_doubts = false;
         storage::OffsetRanges unavailable;
         std::set<NodeId> silent;
+        std::set<NodeId> mixed;  // see ReplicaBatches::is_mixed
     };
     struct Work {
         Round round;
         Round last;
         storage::OffsetRanges given_up;
         Instant due{};
+        /// From then on, a compacted log no longer waits for a replica that is not mixed.
+        Instant accepts_mixed_at = Instant::never();
         int64_t failures = 0;  // in a row
         bool lacks_space = false;
         /// The device has refused to read the first suspect. It is read again from then on.
@@ -67,6 +70,7 @@ class LogRepair {
         Key key;
         Uuid directory;
         uint32_t generation = 0;
+        bool refuses_mixed = false;
         PatchSearch machine;
     };
 
@@ -79,6 +83,7 @@ class LogRepair {
     void search(const Key& key, Partition& partition);
     void ask();
     void on_searched(Search& search);
+    void close_gap(const Key& key, Partition& partition, storage::OffsetRange gap);
     void rewrite(const Key& key, Partition& partition, storage::Patch patch);
     void end_step(const Key& key, const Status& status);
     /// After each event. It reads only this object's own state, never a peer's answer or a log.

@@ -19,6 +19,8 @@ struct ReplicaBatches {
     Offset lacks_until = storage::kOffsetMax;
     /// It knows that its gaps are no damage.
     bool confirms_gaps = false;
+    /// It has not answered, because it may mix the batches of several cleanings itself.
+    bool is_mixed = false;
 };
 
 class PatchSearch {

@@ -70,12 +70,15 @@ void read_here(Shard& shard, const ReplicaRead& wanted, size_t loads,
     Partition* partition = shard.partition(wanted.topic_id, wanted.partition);
     if (partition == nullptr || partition->offline()) return refuse();
     storage::Log& log = partition->log();
-    const auto hole = storage::damage_of(log).missing.next(wanted.offset);
+    const storage::LogDamage& damage = storage::damage_of(log);
+    if (wanted.refuses_mixed && !(damage.missing.empty() && damage.doubted.empty()))
+        return owed->reply.send({ErrorCode::KafkaStorageError, "the replica is being repaired"});
+    const auto hole = damage.missing.next(wanted.offset);
     if (wanted.offset < log.local_start_offset())
         return owed->reply.send(log_read_response(log.local_start_offset()));
     if (wanted.offset >= log.log_end_offset())
         return owed->reply.send(log_read_response(storage::kOffsetMax));
-    for (const auto& lacking : {hole, storage::damage_of(log).outdated.next(wanted.offset)}) {
+    for (const auto& lacking : {hole, damage.outdated.next(wanted.offset)}) {
         if (lacking && lacking->begin <= wanted.offset)
             return owed->reply.send(log_read_response(lacking->end));
     }
@@ -108,6 +111,7 @@ std::string request_body(const ReplicaRead& wanted) {
     writer.uuid(wanted.topic_id);
     writer.i32(wanted.partition.value);
     writer.i64(wanted.offset.value);
+    if (wanted.refuses_mixed) writer.i8(1);
     return std::string(writer.finish_flat().text());
 }
 
@@ -155,19 +159,22 @@ void check_replica(ClusterClient& client, NodeId replica, const ReplicaRead& fro
 
 void read_replica(ClusterClient& client, NodeId replica, const ReplicaRead& wanted,
                   MoveFunction<void(ReplicaBatches)> done) {
-    client.call_service(replica, {kLogReadCall, request_body(wanted)}, kReplicaReadTimeout,
-                        [&client, replica, wanted, then = std::move(done)](
-                            const Result<wire::ServiceResponse>& response) mutable {
-                            if (cannot_ever_answer(response))
-                                return fetch_from_replica(client, replica, wanted, std::move(then));
-                            if (!response.ok() || response->error != ErrorCode::None)
-                                return then({});
-                            wire::Reader reader(Buffer::copy_of(response->body));
-                            const bool known = reader.i8() == kLogReadVersion;
-                            const Offset lacks_until(reader.i64());
-                            if (!known || !reader.ok()) return then({});
-                            then({true, reader.raw(reader.remaining()), lacks_until, true});
-                        });
+    client.call_service(
+        replica, {kLogReadCall, request_body(wanted)}, kReplicaReadTimeout,
+        [&client, replica, wanted,
+         then = std::move(done)](const Result<wire::ServiceResponse>& response) mutable {
+            if (cannot_ever_answer(response))
+                return fetch_from_replica(client, replica, wanted, std::move(then));
+            if (!response.ok()) return then({});
+            if (response->error != ErrorCode::None) {
+                return then({.is_mixed = response->error == ErrorCode::KafkaStorageError});
+            }
+            wire::Reader reader(Buffer::copy_of(response->body));
+            const bool known = reader.i8() == kLogReadVersion;
+            const Offset lacks_until(reader.i64());
+            if (!known || !reader.ok()) return then({});
+            then({true, reader.raw(reader.remaining()), lacks_until, true});
+        });
 }
 
 void read_producers(ClusterClient& client, NodeId replica, const ReplicaRead& wanted,
@@ -185,7 +192,8 @@ void answer_log_read(Shard& control, const wire::ServiceRequest& request,
                      MoveFunction<void(wire::ServiceResponse)> respond) {
     wire::Reader reader{ByteView(request.body)};
     const bool known = reader.i8() == kLogReadVersion;
-    const ReplicaRead wanted{reader.uuid(), PartitionIndex(reader.i32()), Offset(reader.i64())};
+    const ReplicaRead wanted{reader.uuid(), PartitionIndex(reader.i32()), Offset(reader.i64()),
+                             reader.remaining() > 0 && reader.i8() == 1};
     if (!known || !reader.ok() || wanted.partition.value < 0)
         return respond({ErrorCode::InvalidRequest, "malformed request"});
     control.shards().ask<wire::ServiceResponse>(

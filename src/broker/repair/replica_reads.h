@@ -2,8 +2,10 @@
 //
 // The service call log.read gives checked batches up to the log end, and says what the replica
 // lacks.
-//   request:  int8 version 1, topic id, int32 partition, int64 offset
+//   request:  int8 version 1, topic id, int32 partition, int64 offset, and optionally int8 1
 //   response: int8 version 1, int64 next offset that it may have, batches
+// With the last byte, a replica that has missing or doubted offsets answers KAFKA_STORAGE_ERROR.
+// Release 1.0.0 ignores that byte.
 // Apache Kafka and older releases get a Fetch instead, which ends at their high watermark.
 // log.producers has the same request. Its response is a producer snapshot of the batches below the
 // offset.
@@ -20,6 +22,7 @@ struct ReplicaRead {
     Uuid topic_id;
     PartitionIndex partition;
     Offset offset;
+    bool refuses_mixed = false;
 };
 
 void read_replica(ClusterClient& client, NodeId replica, const ReplicaRead& wanted,

@@ -115,7 +115,8 @@ std::optional<FileFault> FileFaults::strike(Process& node, const Files& older,
         }
         if (paths.empty()) continue;
         const std::string path = draw_path(paths);
-        FileFault fault{node.site().number, name, path, present.at(path)};
+        FileFault fault{node.site().number, name, path, present.at(path),
+                        node.state() != Process::State::Down};
         world_.say("damage: " + fault.text());
         apply(node, fault, older);
         return fault;

@@ -21,6 +21,7 @@ struct FileFault {
     std::string name;  // in faults.txt
     std::string path;  // that of a folder ends in a slash
     std::string bytes_before;
+    bool is_under_running_node = false;
 
     /// "topic-0" for a partition's folder and its files; empty for the log directory's own files.
     std::string partition() const;

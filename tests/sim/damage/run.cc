@@ -10,12 +10,16 @@
 #include "millrace/broker/log_health.h"
 #include "millrace/broker/partition.h"
 #include "millrace/storage/journal.h"
+#include "millrace/storage/log_damage.h"
+#include "millrace/storage/meta_properties.h"
 #include "millrace/wire/gen/alter_partition_reassignments_request.h"
 #include "millrace/wire/gen/alter_partition_reassignments_response.h"
 #include "millrace/wire/gen/broker_heartbeat_request.h"
 #include "millrace/wire/gen/create_topics_request.h"
 #include "millrace/wire/gen/create_topics_response.h"
 #include "millrace/wire/gen/describe_cluster_request.h"
+#include "millrace/wire/gen/elect_leaders_request.h"
+#include "millrace/wire/gen/elect_leaders_response.h"
 #include "sim/crowd.h"
 #include "sim/damage/file_faults.h"
 #include "sim/damage/stream.h"
@@ -31,6 +35,7 @@ namespace {
 constexpr int kBrokers = 4;
 constexpr int kEpisodes = 2;
 constexpr Duration kHealTimeMax = seconds(90);
+constexpr Duration kOperatorDelay = seconds(20);
 /// The second cleaning removes the tombstones that the first one kept.
 constexpr Duration kTwoCleanings = milliseconds(2000);
 constexpr const char* kMetadataPartition = "__cluster_metadata-0";
@@ -140,7 +145,10 @@ class DamageRun {
     void move();
     std::string prefer(const Process& node);
     void check_leaders();
+    bool restarts_after_unreadable_metadata(Process& node);
     void on_fatal(Process& node);
+    void restore_directory_ids();
+    void elect_without_unloaded_logs();
     void end(Process& node, bool cleanly);
     void crash_all();
     void stop_all(const Process& last);
@@ -176,13 +184,17 @@ class DamageRun {
     GroupLoad groups_;
     std::deque<Stream> streams_;
     std::map<int, std::vector<Files>> copies_;  // by broker, from times without damage
-    std::vector<FileFault> struck_;             // in this episode
+    std::vector<FileFault> struck_;             // in this episode, or able to stop a node
     std::vector<std::string> partitions_;
 };
 
 void DamageRun::wait(const std::function<std::string()>& obstacle) {
     for (const Instant end = world.now() + kHealTimeMax; !obstacle().empty();
          world.run_for(milliseconds(100))) {
+        if (end - world.now() <= kHealTimeMax - kOperatorDelay) {
+            restore_directory_ids();
+            elect_without_unloaded_logs();
+        }
         if (world.now() >= end) world.fail(kExitLiveness, "D4", obstacle());
     }
 }
@@ -267,9 +279,25 @@ void DamageRun::check_leaders() {
     }
 }
 
+/// A running node ends if it cannot read a metadata record that it has not applied yet. The next
+/// start repairs the log without an operator.
+bool DamageRun::restarts_after_unreadable_metadata(Process& node) {
+    const auto fault = std::ranges::find_if(struck_, [&](const FileFault& one) {
+        return one.node == node.site().number && one.is_under_running_node &&
+               one.partition() == kMetadataPartition && one.path.ends_with(".log") &&
+               node.last_error().find(one.path) != std::string::npos;
+    });
+    if (fault == struck_.end()) return false;
+    fault->is_under_running_node = false;
+    node.kill(Crash::Process);
+    node.start();
+    return true;
+}
+
 /// The operator restores the file that the error names, and starts the node again.
 void DamageRun::on_fatal(Process& node) {
     while (node.fatal()) {
+        if (restarts_after_unreadable_metadata(node)) continue;
         const auto named = std::ranges::find_if(struck_, [&](const FileFault& fault) {
             const std::string name = relative_path(fault.path);
             return fault.node == node.site().number && may_stop_node(fault) &&
@@ -286,6 +314,43 @@ void DamageRun::on_fatal(Process& node) {
         FileFaults::restore(node, *named);
         struck_.erase(named);
         node.start();
+    }
+}
+
+/// A second log directory without its identity stays offline, and a partition may wait for it.
+void DamageRun::restore_directory_ids() {
+    const auto keeps_offline = [this](const FileFault& fault) {
+        Process& node = cluster_.node(fault.node);
+        return fault.path.ends_with("/meta.properties") && node.up() &&
+               !storage::MetaPropertiesEnsemble::load(node.disk(), node.log_dirs())
+                    .error_log_dirs.empty();
+    };
+    const auto fault = std::ranges::find_if(struck_, keeps_offline);
+    if (fault == struck_.end()) return;
+    Process& node = cluster_.node(fault->node);
+    world.say("the operator restores " + fault->path);
+    node.kill(Crash::Process);
+    FileFaults::restore(node, *fault);
+    struck_.erase(fault);
+    node.start();
+    on_fatal(node);
+}
+
+/// A log that has lost both files about its remote segments cannot report its end to an election.
+void DamageRun::elect_without_unloaded_logs() {
+    for (int n = 1; n <= kBrokers; ++n) {
+        Process& node = cluster_.node(n);
+        const auto* topic = node.up() ? node.image().topics.find("tiered") : nullptr;
+        if (topic == nullptr || topic->partition(PartitionIndex(0))->has_leader()) continue;
+        broker::Partition* here = node.partition(topic->id, PartitionIndex(0));
+        if (here == nullptr || !storage::needs_new_copy(here->log())) continue;
+        world.say("the operator orders an unclean election of tiered");
+        wire::ElectLeadersRequest request;
+        request.election_type = 1;
+        auto& wanted = request.topic_partitions.emplace().emplace_back();
+        wanted.topic = "tiered";
+        wanted.partitions = {0};
+        admin_.call_now<wire::ElectLeadersResponse>(request, 2);
     }
 }
 
@@ -419,9 +484,15 @@ void DamageRun::flip_in_each_replica() {
 }
 
 void DamageRun::strike(Process& node, const FileFaults::Filter& allows) {
-    const std::optional<FileFault> fault = file_faults_.strike(node, older_copy(node), allows);
+    std::optional<FileFault> fault = file_faults_.strike(node, older_copy(node), allows);
     if (!fault) return;
     world.title += " " + fault->text();
+    std::erase_if(struck_, [&](const FileFault& earlier) {
+        if (earlier.node != fault->node || earlier.path != fault->path) return false;
+        // The node never writes that file again, so it may still be damaged.
+        if (earlier.path.ends_with("/meta.properties")) fault->bytes_before = earlier.bytes_before;
+        return true;
+    });
     struck_.push_back(*fault);
 }
 
@@ -500,7 +571,8 @@ void DamageRun::harm_with_power_cut(Process& victim) {
 void DamageRun::episode() {
     Process& victim = any_broker();
     Process& second = another_broker(victim);
-    struck_.clear();
+    // Such a fault may show only at a later start.
+    std::erase_if(struck_, [](const FileFault& fault) { return !may_stop_node(fault); });
     world.title += " |";
     for (Process* node : {&victim, &second})
         copies_[node->site().number].push_back(copy_of(*node));

@@ -56,6 +56,7 @@ class LogWorld {
     std::unique_ptr<LogStore> store;
     Log* log = nullptr;
     LoadReport report;
+    bool is_only_replica = false;
     std::vector<Status> failures;
 
     LogWorld() { config->segment_index_bytes = 4096; }
@@ -88,7 +89,8 @@ class LogWorld {
         input.partition = partition;
         input.config = config;
         input.clean = from.clean;
-        input.heals = input.replicated = from.heals;
+        input.heals = from.heals;
+        input.replicated = from.heals && !is_only_replica;
         input.recovery_point = Offset(from.recovery_point);
         input.log_start = Offset(from.log_start);
         input.high_watermark = Offset(from.high_watermark);

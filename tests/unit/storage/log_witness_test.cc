@@ -3,6 +3,8 @@
 
 #include <cstdlib>
 
+#include "millrace/storage/earlier_producers.h"
+#include "millrace/storage/log_seed.h"
 #include "millrace/storage/set_aside.h"
 #include "unit/storage/witness_world.h"
 
@@ -143,11 +145,6 @@ TEST_P(EveryFile, WithAnotherLeavesTheLogRight) {
             done += fmt::format("{} {}; ", name, static_cast<int>(fault));
             ++faults;
         }
-        // Without its first segment and the file that names it, only other replicas know better.
-        const std::string first = log.files.lower_bound("0")->first.substr(0, 20) + ".log 0";
-        const char* const witness = log.w.config->tiered ? "tier-mark" : "leader-epoch";
-        if (done.find(first) != std::string::npos && done.find(witness) != std::string::npos)
-            continue;
         EXPECT_EQ(log.judge(), "") << "seed " << seed << ": " << done;
     }
 }
@@ -292,6 +289,162 @@ TEST(Witness, TheLogStartSurvivesTheLossOfItsCheckpointAndOfItsEpochs) {
     }
 }
 
+TEST(Witness, ALostFirstSegmentIsNoticedWithoutTheFileThatNamesIt) {
+    for (const LogKind kind : {LogKind::Plain, LogKind::Compacted, LogKind::Tiered}) {
+        SavedLog log(kind, true);
+        const std::string first = log.files.lower_bound("0")->first.substr(0, 20) + ".log";
+        for (const auto& [name, bytes] : log.files) {
+            if (name == first ||
+                name.starts_with(kind == LogKind::Tiered ? marker_name(Marker::Tier) : "leader")) {
+                ASSERT_TRUE(log.w.world.disk.remove(WitnessWorld::path(name)).ok());
+            }
+        }
+        ASSERT_TRUE(log.w.load(log.w.from).ok());
+        EXPECT_EQ(log.w.log->log_start_offset(), log.start);
+        EXPECT_TRUE(damage_of(*log.w.log).missing.contains({log.local_start, log.local_start + 1}));
+    }
+}
+
+TEST(Witness, ALogThatBeganLateLacksNothingWithoutItsEpochs) {
+    WitnessWorld w;
+    w.begin();
+    ASSERT_TRUE(w.log->truncate_fully_and_start_at(Offset(50), w.now()).ok());
+    w.put("k");
+    w.shut_down(false);
+    w.from.log_start = 0;
+    w.world.disk.put(WitnessWorld::path("leader-epoch-checkpoint"), "");
+    ASSERT_TRUE(w.load(w.from).ok());
+    EXPECT_EQ(w.log->log_start_offset(), Offset(50));
+    EXPECT_EQ(damage_of(*w.log), LogDamage());
+}
+
+/// The records "0" to "5", with a segment that begins at offset 3.
+void write_two_segments(WitnessWorld& w) {
+    w.begin();
+    for (int i = 0; i < 6; ++i) {
+        w.put(std::to_string(i));
+        w.world.clock.advance(seconds(1));
+        if (i == 2) w.roll();
+    }
+}
+
+TEST(Witness, AnOlderFolderDoesNotUndoADeletionOfWholeSegments) {
+    WitnessWorld w;
+    write_two_segments(w);
+    const Files older = w.shut_down(true);
+    ASSERT_TRUE(w.load(w.from).ok() && w.log->advance_start(Offset(3)).ok() &&
+                w.log->delete_old_segments(w.now()).ok());
+    w.shut_down(true);
+    w.restore(older);
+    ASSERT_TRUE(w.load(w.from).ok());
+    EXPECT_TRUE(damage_of(*w.log).lost_end);
+}
+
+TEST(Witness, ATimeOfDeletedRecordsIsFoundInTheNextSegment) {
+    WitnessWorld w;
+    const WallMs first = w.now();
+    write_two_segments(w);
+    ASSERT_TRUE(w.log->advance_start(Offset(3)).ok());
+    EXPECT_EQ(w.log->offset_for_timestamp(first)->value_or(TimestampOffset{}).offset, Offset(3));
+}
+
+TEST(Witness, NoFlipInABatchHeaderChangesALookUpByTime) {
+    WitnessWorld w;
+    const WallMs first = w.now();
+    write_two_segments(w);
+    const Files files = w.shut_down(true);
+    const std::string name = WitnessWorld::name_of(0, SegmentFile::Log);
+    for (size_t byte = 0; byte < files.at(name).size(); ++byte) {
+        for (int64_t offset = 0; offset <= 6; ++offset) {
+            w.restore(files);
+            w.world.disk.flip_bit(WitnessWorld::path(name), byte, static_cast<int>(byte % 8));
+            ASSERT_TRUE(w.load(w.from).ok());
+            const auto found = offset == 6
+                                   ? w.log->max_timestamp()
+                                   : w.log->offset_for_timestamp({first.value + offset * 1000});
+            if (!damage_of(*w.log).impairs() && found.ok()) {
+                EXPECT_EQ(found->value_or(TimestampOffset{}).offset.value,
+                          std::min<int64_t>(offset, 5))
+                    << "byte " << byte;
+            }
+        }
+    }
+}
+
+TEST(Witness, LostOffsetsAboveTheHighWatermarkVoidTheProducerState) {
+    for (const int64_t high_watermark : {1, 3}) {
+        WitnessWorld w;
+        write_two_segments(w);
+        w.shut_down(true);
+        w.from.high_watermark = high_watermark;
+        w.world.disk.put(WitnessWorld::path(WitnessWorld::name_of(0, SegmentFile::Log)), "");
+        ASSERT_TRUE(w.load(w.from).ok());
+        EXPECT_EQ(damage_of(*w.log).unreplayed.contains({Offset(1), kOffsetMax}),
+                  high_watermark == 1);
+        EXPECT_EQ(damage_of(*w.log).presumed.to_string(), high_watermark == 1 ? "1-2" : "");
+    }
+}
+
+TEST(Witness, AfterACrashTheHighWatermarkExcusesNoGap) {
+    WitnessWorld w;
+    write_two_segments(w);
+    w.shut_down(false);
+    w.from.high_watermark = 1;
+    w.world.disk.put(WitnessWorld::path(WitnessWorld::name_of(0, SegmentFile::Log)), "");
+    ASSERT_TRUE(w.load(w.from).ok());
+    EXPECT_EQ(damage_of(*w.log).missing.to_string(), "0-2");
+    EXPECT_TRUE(damage_of(*w.log).presumed.empty());
+}
+
+TEST(Witness, ALogOfAnEarlierReleaseLacksNothingWithoutItsEpochs) {
+    SavedLog log(LogKind::Plain, true);
+    for (const auto& [name, bytes] : log.files) {
+        if (name.starts_with(marker_name(Marker::Start)) || name.starts_with("leader")) {
+            ASSERT_TRUE(log.w.world.disk.remove(WitnessWorld::path(name)).ok());
+        }
+    }
+    log.w.from.log_start = 0;
+    ASSERT_TRUE(log.w.load(log.w.from).ok());
+    EXPECT_GT(log.w.log->log_start_offset(), Offset(0));
+    EXPECT_EQ(damage_of(*log.w.log), LogDamage());
+}
+
+TEST(Witness, ASwitchOffOfTieringLeavesNoGapWithoutTheEpochs) {
+    SavedLog log(LogKind::Tiered, false);
+    log.w.config->tiered = false;
+    log.w.world.disk.put(WitnessWorld::path("leader-epoch-checkpoint"), "");
+    ASSERT_TRUE(log.w.load(log.w.from).ok());
+    EXPECT_EQ(log.w.log->log_start_offset(), log.local_start);
+    EXPECT_EQ(damage_of(*log.w.log), LogDamage());
+}
+
+TEST(Witness, TheCheckpointAloneDeletesNoRecordOfTheOnlyReplica) {
+    for (const bool cleanly : {false, true}) {
+        for (const bool loses_epochs : {false, true}) {
+            SavedLog log(LogKind::Plain, cleanly);
+            log.w.is_only_replica = true;
+            log.w.from.log_start = 24;
+            if (loses_epochs)
+                log.w.world.disk.put(WitnessWorld::path("leader-epoch-checkpoint"), "");
+            ASSERT_TRUE(log.w.load(log.w.from).ok());
+            EXPECT_EQ(log.w.log->log_start_offset(), Offset(8));
+        }
+    }
+}
+
+TEST(Witness, ALookUpOfDeferredBatchesReadsNoEarlierOnes) {
+    WitnessWorld w;
+    w.config->index_interval_bytes = 0;
+    w.begin();
+    w.put("written");
+    const int64_t later = w.now().value + 1000;
+    for (int64_t i = 0; i < 3; ++i)
+        ASSERT_TRUE(w.append_deferred({.timestamp = later + i}).ok());
+    EXPECT_EQ(
+        count_reads(w, ".log", [&] { EXPECT_EQ((*w.log->max_timestamp())->offset, Offset(3)); }),
+        0U);
+}
+
 TEST(Witness, OneFileAloneDeletesNoRecordAndTheLeaderDecides) {
     SavedLog log(LogKind::Plain, true);
     log.w.from.log_start = 12;
@@ -371,11 +524,11 @@ TEST(Witness, LostDamagedOffsetsHideNoGap) {
         EXPECT_EQ(w.committed(), std::nullopt);
         ASSERT_TRUE(rewrite_suspects(w).ok());
         EXPECT_EQ(damage_of(*w.log).missing.to_string(), "3-3");
+        EXPECT_TRUE(damage_of(*w.log).presumed.empty());
     }
 }
 
-TEST(Witness, GapsThatAFollowerHasCopiedAreNoDamage) {
-    WitnessWorld w;
+void copy_with_gaps(WitnessWorld& w) {
     w.begin();
     for (const int64_t offset : {0, 4, 9}) {
         Buffer batch = make_batch({.key = "k"});
@@ -384,7 +537,99 @@ TEST(Witness, GapsThatAFollowerHasCopiedAreNoDamage) {
         ASSERT_TRUE(w.log->append_as_follower(batch.view(), LeaderEpoch(0), w.now()).ok());
     }
     w.log->set_high_watermark(Offset(10));
+    w.roll();
     w.shut_down(true);
+}
+
+TEST(Witness, GapsThatAnEarlierReleaseHasCopiedAreOnlyPresumedLost) {
+    WitnessWorld w;
+    copy_with_gaps(w);
+    const std::string marker(marker_name(Marker::UnsureEpochs));
+    ASSERT_TRUE(w.world.disk.remove(WitnessWorld::path(marker)).ok());
+    ASSERT_TRUE(w.load(w.from).ok() && !w.committed() && rewrite_suspects(w).ok());
+    EXPECT_FALSE(damage_of(*w.log).missing.empty());
+    EXPECT_EQ(damage_of(*w.log).presumed, damage_of(*w.log).missing);
+}
+
+/// Puts a batch without records in the place of the first missing offsets.
+Status patch_first_gap(WitnessWorld& w) {
+    const OffsetRange gap = damage_of(*w.log).missing.all().front();
+    Patch patch{{gap.begin, gap.begin}};
+    patch.pad_to(gap.end, w.log->leader_epochs());
+    MILLRACE_TRY_ASSIGN(const auto job, SegmentRewrite::plan(*w.log, std::move(patch), w.now()));
+    job->run();
+    return job->install();
+}
+
+TEST(Witness, APatchPutsAllThatWasCompactedInDoubtWhateverTheHighWatermark) {
+    SavedLog log(LogKind::Compacted, true);
+    log.w.world.disk.put(WitnessWorld::path(WitnessWorld::name_of(0, SegmentFile::Log)), "");
+    log.w.from.high_watermark = 1;
+    ASSERT_TRUE(log.w.load(log.w.from).ok());
+    LogDamage damage = damage_of(*log.w.log);
+    damage.doubted = {};
+    ASSERT_TRUE(store_damage(*log.w.log, damage).ok() && patch_first_gap(log.w).ok());
+    EXPECT_TRUE(damage_of(*log.w.log).doubted.contains({Offset(0), *log.line}));
+}
+
+TEST(Witness, ACrashAtTheEndOfARepairBeginsNoOther) {
+    for (uint64_t steps = 0;; ++steps) {
+        SavedLog log(LogKind::Compacted, true);
+        WitnessWorld& w = log.w;
+        w.world.disk.put(WitnessWorld::path(WitnessWorld::name_of(0, SegmentFile::Log)), "");
+        ASSERT_TRUE(w.load(w.from).ok() && patch_first_gap(w).ok());
+        w.world.settle();
+        w.world.disk.halt_after(w.world.disk.steps() + steps);
+        const bool has_ended = store_damage(*w.log, LogDamage()).ok();
+        w.stop();
+        w.world.disk.kill_process();
+        w.from.clean = false;
+        const bool is_over = !w.files().contains(std::string(marker_name(Marker::Damage)));
+        ASSERT_TRUE(w.load(w.from).ok());
+        EXPECT_EQ(damage_of(*w.log).needs_repair(), !is_over) << steps;
+        if (has_ended) return;
+    }
+}
+
+TEST(Witness, AFullDiskDelaysTheDerivationOfAnIndexAndFailsNoDirectory) {
+    SavedLog log(LogKind::Plain, true);
+    WitnessWorld& w = log.w;
+    ASSERT_TRUE(w.load(w.from).ok());
+    for (const auto& [name, bytes] : log.files) {
+        if (name.ends_with(".txnindex")) w.world.disk.flip_bit(WitnessWorld::path(name), 9, 2);
+    }
+    w.world.disk.set_hook([](support::DiskOp op, const std::string&) {
+        return op == support::DiskOp::Write ? std::optional(Status(Errc::NoSpace, "full"))
+                                            : std::nullopt;
+    });
+    EXPECT_EQ(w.committed(), std::nullopt);
+    w.world.disk.set_hook(nullptr);
+    EXPECT_EQ(w.committed(), w.truth_from(log.start));
+    EXPECT_TRUE(w.failures.empty());
+}
+
+TEST(Witness, ProducersAreReplayedInParts) {
+    WitnessWorld w;
+    w.begin();
+    w.put("committed", 1);
+    w.put("open", 2);
+    w.end(1, true);
+    w.put("open", 2);
+    Buffer snapshot;
+    for (Offset at(0); at < w.log->log_end_offset(); at = at + 1) {
+        const Buffer batch = *w.log->read({at, 1, at + 1, true})->records.flatten();
+        snapshot = *replay_producers(snapshot.view(), batch.view());
+    }
+    const std::vector<SnapshotProducer> producers = *snapshot_producers(snapshot.view());
+    ASSERT_EQ(producers.size(), 2U);
+    EXPECT_EQ(producers[0].transaction_start, kNoOffset);
+    EXPECT_EQ(producers[1].transaction_start, Offset(1));
+    EXPECT_EQ(replay_producers(snapshot.view().from(1), {}).status().errc(), Errc::Corrupt);
+}
+
+TEST(Witness, GapsThatAFollowerHasCopiedAreNoDamage) {
+    WitnessWorld w;
+    copy_with_gaps(w);
     ASSERT_TRUE(w.load(w.from).ok());
     EXPECT_EQ(w.committed(), (WitnessWorld::View{{"k", 9}}));
     EXPECT_EQ(damage_of(*w.log), LogDamage());
