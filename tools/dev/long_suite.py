@@ -76,7 +76,7 @@ def mixed_clusters_pass() -> bool:
     """With earlier releases. Those that their variables do not name are built."""
     programs = {name: os.environ.get(name) or releases.program(commit) for name, commit in releases.COMMITS.items()}
     variables = [f"{name}={path}" for name, path in programs.items()]
-    tests = (DEV, "test", "--strict-skips", "--only", "^interop_(0127|0160|0171|0181|0210)_")
+    tests = (DEV, "test", "--strict-skips", "--only", "^interop_(0127|0160|0171|0181|0210|0213)_")
     return all(programs.values()) and succeeds("env", "MILLRACE_LONG=1", *variables, *tests)
 
 

@@ -7,7 +7,7 @@ import resources
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 # The variables in which the interop tests expect the programs.
-COMMITS = {"MILLRACE_RELEASED": "6c73c76", "MILLRACE_BEFORE_PLANS": "449113b"}
+COMMITS = {"MILLRACE_RELEASED": "6c73c76", "MILLRACE_BEFORE_PLANS": "449113b", "MILLRACE_1_0_0": "1100b57"}
 
 
 def program(commit: str) -> pathlib.Path | None:
