@@ -7,7 +7,7 @@ import time
 import coordinators
 from bench_damage import show
 from bench_disk import MIB, OLD, forget_pages
-from harness import wait_for
+from harness import READY_SECONDS, check, wait_for
 
 import wire
 
@@ -18,12 +18,17 @@ PARTITIONS_A_REQUEST = 500
 TRANSACTION_MEBIBYTES = 512
 ABORTS_A_LOAD = 20
 FETCH_BYTES = MIB
+POLL_SECONDS = 0.001
 
 
 def start_seconds(broker):
     broker.stop()
     began = time.monotonic()
-    broker.start()
+    broker.start(wait=False)
+    # The pauses of wait_for are a fifth of such a start.
+    while not broker.ready():
+        check(time.monotonic() - began < READY_SECONDS, "the broker does not start")
+        time.sleep(POLL_SECONDS)
     return time.monotonic() - began
 
 
