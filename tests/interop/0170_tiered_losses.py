@@ -96,7 +96,7 @@ def test_an_empty_leader_knows_the_open_transactions_without_the_last_snapshot(w
     cluster.run(*order.split()[:-1], "1", "--yes", code=1)
     cluster.run(*order.split(), "--yes")
     check_equal(cluster.offset("t", LATEST), 1, "the log end without the producer state")
-    for key, content in zip(keys, contents):
+    for key, content in zip(keys, contents, strict=True):
         cluster.store.put(key, content)
     wait_until_ok(cluster)
 

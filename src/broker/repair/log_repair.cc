@@ -316,7 +316,8 @@ void LogRepair::ask() {
         machine.on_answer({broker == nullptr});
     }
     if (machine.done()) {
-        Search ended = *std::exchange(search_, std::nullopt);
+        Search ended = std::move(*search_);
+        search_.reset();
         return on_searched(ended);
     }
     read_replica(
