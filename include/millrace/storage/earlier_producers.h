@@ -4,9 +4,13 @@
 // A replica that begins at the leader's log start needs them to recognize a retry once it leads.
 #pragma once
 
-#include "millrace/storage/log.h"
+#include "millrace/base/bytes.h"
+#include "millrace/base/ids.h"
+#include "millrace/base/result.h"
 
 namespace millrace::storage {
+
+class Log;
 
 /// Each producer's last batch below `offset`, in the format of a .snapshot file.
 Buffer producers_below(const Log& log, Offset offset);

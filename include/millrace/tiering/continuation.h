@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "millrace/storage/earlier_producers.h"
 #include "millrace/storage/log_tier.h"
 #include "millrace/tiering/catalog.h"
 
@@ -14,6 +15,7 @@ namespace millrace::tiering {
 
 using LogBeginning = storage::LogBeginning;
 using LeaderEpochs = storage::LeaderEpochs;
+using storage::replay_producers;
 
 /// Whether it is finished and not being deleted. It may be missing from the store.
 bool can_be_continued(const RemoteSegment& segment);

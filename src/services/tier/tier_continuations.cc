@@ -7,7 +7,6 @@
 
 #include "millrace/env/clock.h"
 #include "millrace/record/batch_iterator.h"
-#include "millrace/storage/earlier_producers.h"
 #include "millrace/tiering/continuation.h"
 #include "services/tier/tier_ask.h"
 
@@ -38,7 +37,7 @@ void TierContinuations::find(const tiering::PartitionId& id) {
         tiering::segment_to_continue(catalog, attempt.leader_epoch);
     if (last == nullptr) return begin(id, std::nullopt);
     attempt.lost.reset();
-    if (last->missing) attempt.lost = {last->start, last->end + 1};
+    if (last->missing) attempt.lost = {last->start, last->end};
     if (!last->missing ||
         (attempt.derivation && attempt.derivation->beginning.offset != last->end + 1))
         attempt.derivation.reset();
@@ -60,10 +59,9 @@ bool TierContinuations::give_up(const tiering::PartitionId& id, Offset first, Of
     const auto found = attempts_.find(id);
     if (found == attempts_.end()) return false;
     Attempt& attempt = found->second;
-    if (!attempt.lost || attempt.lost->begin != first || attempt.lost->end - 1 != last)
-        return false;
+    if (attempt.lost != std::pair(first, last)) return false;
     log_warn(kLeadingLog, "{}: the producer state at offset {} is given up",
-             context_.replica(id)->name.to_string(), attempt.lost->end.value);
+             context_.replica(id)->name.to_string(), last.value + 1);
     attempt.is_given_up = true;
     return true;
 }
@@ -121,17 +119,17 @@ void TierContinuations::on_batches(const tiering::PartitionId& id,
     for (record::BatchIterator walk(batches.ok() ? batches->view() : ByteView()); walk.next();)
         end = walk.header().next_offset();
     if (read.error != ErrorCode::None || end <= derivation.next) {
-        const storage::OffsetRange& lost = *attempt.lost;
+        const auto [first, last] = *attempt.lost;
         return retry(id, fmt::format("the producer state needs the batches from offset {}, which "
                                      "cannot be read. Recover the objects, or let its open "
                                      "transactions count as committed: millrace log give-up {} "
                                      "--partition {} --first {} "
                                      "--last {}",
                                      derivation.next.value, context_.replica(id)->state.name.topic,
-                                     id.index.value, lost.begin.value, lost.end.value - 1));
+                                     id.index.value, first.value, last.value));
     }
     Buffer& snapshot = derivation.beginning.producer_snapshot;
-    Result<Buffer> replayed = storage::replay_producers(snapshot.view(), batches->view());
+    Result<Buffer> replayed = tiering::replay_producers(snapshot.view(), batches->view());
     if (!replayed.ok()) {
         attempt.derivation.reset();
         return retry(id, replayed.status().message());

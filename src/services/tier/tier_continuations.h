@@ -8,9 +8,9 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "millrace/env/timer.h"
-#include "millrace/storage/offset_ranges.h"
 #include "millrace/tiering/continuation.h"
 #include "services/tier/tier_leading.h"
 #include "services/tier/tier_read_shards.h"
@@ -46,8 +46,8 @@ class TierContinuations final : public TierPart {
         LeaderEpoch leader_epoch;
         std::string problem;
         std::optional<Derivation> derivation;
-        /// The offsets of the last segment, while it lacks an object.
-        std::optional<storage::OffsetRange> lost;
+        /// The first and last offset of the last segment, while it lacks an object.
+        std::optional<std::pair<Offset, Offset>> lost;
         bool is_given_up = false;
         env::Timer timer;
         Lifetime alive;
