@@ -83,7 +83,7 @@ def test_each_release_repairs_a_compacted_log_from_the_other(world):
     for step in range(4):
         set_key(cluster, step)
     wait_for_value(lambda: len(shown(cluster, "keys")), 6, "the records after a cleaning")
-    wanted = shown(cluster, "keys")
+    wanted = [line for line in shown(cluster, "keys") if not line.endswith("last 2")]
     for damaged, others in ((1, released()), (2, THIS_BUILD)):
         for number in set(NODES) - {damaged}:
             cluster.restart(number, others)
@@ -97,8 +97,8 @@ def test_each_release_repairs_a_compacted_log_from_the_other(world):
         cluster.run("leader", "elect", "--topic", "keys", code=None)
         wait_for_value(lambda: cluster.leader("keys"), damaged, "the leader")
         check_equal(cluster.offset("keys", EARLIEST), 0, "the log start")
-        check_equal(shown(cluster, "keys")[-3:], wanted[-3:], "the last records")
-        check_equal(len(shown(cluster, "keys")), len(wanted), "the number of records")
+        # The repair closes the active segment, so the cleaner may have removed the earlier value of "last".
+        check_equal([line for line in shown(cluster, "keys") if not line.endswith("last 2")], wanted, "the records")
 
 
 if __name__ == "__main__":
