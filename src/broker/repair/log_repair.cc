@@ -374,11 +374,6 @@ void LogRepair::close_gap(const Key& key, Partition& partition, storage::OffsetR
     storage::Log& log = partition.log();
     log_warn(kRepairLog, "{}: no replica has offsets {}-{}; they are a gap from now on",
              partition.name().to_string(), gap.begin.value, gap.end.value - 1);
-    // Nothing says that the log ever began there, so a batch would lower its start.
-    if (gap.begin <= log.log_start_offset() && !log.leader_epochs().epoch_at(gap.begin) &&
-        gap.end <= log.high_watermark()) {
-        return end_step(key, log.advance_start(gap.end).status());
-    }
     storage::Patch patch{{gap.begin, gap.begin}};
     patch.pad_to(gap.end, log.leader_epochs());
     rewrite(key, partition, std::move(patch));
