@@ -292,11 +292,6 @@ Status LoadChecks::note_uncommitted_gaps() {
     if (uncommitted.empty()) return {};
     // A retry of their producer must not pass for a duplicate.
     damage.unreplayed.add({uncommitted.all().front().begin, kOffsetMax});
-    // After a crash, the checkpoint is older than some acknowledgements.
-    if (input_.clean && high_watermark > Offset(0)) {
-        for (const OffsetRange& range : uncommitted.all())
-            damage.presumed.add(range);
-    }
     return log_->store_damage(std::move(damage));
 }
 

@@ -381,7 +381,7 @@ TEST(Witness, LostOffsetsAboveTheHighWatermarkVoidTheProducerState) {
         ASSERT_TRUE(w.load(w.from).ok());
         EXPECT_EQ(damage_of(*w.log).unreplayed.contains({Offset(1), kOffsetMax}),
                   high_watermark == 1);
-        EXPECT_EQ(damage_of(*w.log).presumed.to_string(), high_watermark == 1 ? "1-2" : "");
+        EXPECT_TRUE(damage_of(*w.log).presumed.empty());
     }
 }
 
