@@ -129,7 +129,8 @@ def test_one_node(world: Any) -> None:
     check_equal(command(["kcat", "-b", server, "-C", "-t", "old", "-e", "-q", "-c", "1"]).strip(),
                 "x" * 900_000, "a record of before")
     millrace(world, server, "consume", "old", "-g", "readers", "-n", "1")
-    found = diagnosis(world, server)
+    # The broker logs the state at once, and tells the controller with its next heartbeat.
+    found = wait_for(lambda: diagnosis(world, server), "doctor to see the full disk")
     check_in("largest topics", found["found"])
     check_in("topic trim", found["do"])
     check_in("disk full", millrace(world, server, "health", code=10))
