@@ -120,7 +120,8 @@ class LogChecker {
         MILLRACE_TRY_ASSIGN(const auto mark, read_synced_mark(files_, directory_));
         mark_ = mark.value_or(kNoSyncedMark);
         synced_below_ = mark_.end_offset;
-        if (mark.has_value()) return {};
+        found_.has_mark = mark.has_value();
+        if (found_.has_mark) return {};
         MILLRACE_TRY_ASSIGN(const auto snapshots,
                             storage::list_metadata_snapshots(files_, directory_));
         if (!snapshots.empty()) synced_below_ = snapshots.back().id.end_offset;

@@ -39,7 +39,10 @@ class LogRepair {
         MILLRACE_TRY(inspect_segments());
         if (!log_.fault) return {};
         const LogFault fault = *log_.fault;
-        if (fault.kind == LogFault::Kind::Unreadable && !fault.was_synced) return {};
+        // Only the mark shows that bytes were never acknowledged.
+        const bool is_torn =
+            fault.kind == LogFault::Kind::Unreadable && !fault.was_synced && log_.has_mark;
+        if (is_torn) return {};
         MILLRACE_TRY(inspect_snapshots());
         if (has_other_voters()) return give_up_from(fault.place, fault.text);
         // These may be the only copy, and a later read may succeed.

@@ -363,10 +363,6 @@ void QuorumDriverImpl::begin_sync() {
     sync_running_ = true;
     sync_again_ = false;
     const Offset end = log_->log_end_offset();
-    // Damage above the mark counts as a torn tail, after which this node would still vote.
-    if (config_.quorum.can_become_voter && !quorum_->voters().is_only_voter(config_.quorum.local)) {
-        log_->mark_next_sync();
-    }
     log_->sync_async(
         [this, alive = alive_.watch(), generation = sync_generation_, end](const Status& status) {
             if (alive) on_synced(generation, end, status);

@@ -17,7 +17,7 @@ namespace {
 const LogChannel kLog{"quorum"};
 /// One record may be as large as a whole batch may be, plus its overhead.
 constexpr int64_t kMetadataMessageBytesMax = 64 * 1024 * 1024;
-/// The mark of what is synced follows the log at this distance.
+/// A broker's mark of what is synced follows the log at this distance.
 constexpr Duration kMarkInterval = seconds(1);
 
 storage::MetadataSnapshotId to_storage(const raft::SnapshotId& id) {
@@ -153,7 +153,8 @@ storage::EpochEnd QuorumLog::mark_at(Offset end) const {
 
 Status QuorumLog::write_mark(const storage::EpochEnd& mark, MarkDurability durability) {
     mark_due_ = env_.clock.now() + kMarkInterval;
-    if (mark_ == mark) return {};
+    // A killed process may have left the same value in the page cache only.
+    if (mark_ == mark && durability == MarkDurability::Buffered) return {};
     if (!mark_.has_value()) {
         // A write to a part of an unreadable block does not make it readable.
         const Status removed = env_.files.remove(synced_mark_path(directory_));
@@ -173,11 +174,15 @@ Status QuorumLog::unmark() {
 void QuorumLog::sync_async(MoveFunction<void(Status)> done) {
     log_->flush_async([this, done = std::move(done)](Status status) mutable {
         // Cancelled when the log is gone, and `this` with it.
-        if (status.ok() && log_ != nullptr &&
-            (std::exchange(marks_next_sync_, false) || env_.clock.now() >= mark_due_)) {
+        if (!status.ok() || log_ == nullptr) return done(std::move(status));
+        const bool acknowledges = config_.quorum.can_become_voter;
+        if (acknowledges || env_.clock.now() >= mark_due_) {
             status = write_mark(mark_at(log_->recovery_point()), MarkDurability::Buffered);
         }
-        done(std::move(status));
+        if (!status.ok() || !acknowledges) return done(std::move(status));
+        // Damage above the mark counts as a torn tail, after which this node would still vote.
+        // Beside the log's sync, the mark could outlive a power failure without its records.
+        sync_synced_mark(env_.files, directory_, std::move(done));
     });
 }
 

@@ -48,11 +48,9 @@ class QuorumLog : public raft::LogView {
     Status append_replicated(ByteView batches, LeaderEpoch epoch, WallMs now);
     /// Drops the end of the log, or all of it behind a snapshot that has been stored.
     Status truncate(const raft::Truncation& truncation, WallMs now);
-    /// Also marks now and then what was synced, so that a later start takes no damage there for a
-    /// torn tail.
+    /// Also marks what was synced, so that a later start takes no damage there for a torn tail.
+    /// A node that can be a voter syncs the mark before `done`; others write it now and then.
     void sync_async(MoveFunction<void(Status)> done);
-    /// The next sync to end is marked before its `done`.
-    void mark_next_sync() { marks_next_sync_ = true; }
     void set_high_watermark(Offset offset) { log_->set_high_watermark(offset); }
     /// Whole batches from `from` (a batch boundary) up to `end`, about `bytes_max` bytes.
     /// They end before a batch with a wrong checksum, offset or epoch. Corrupt: that is the first.
@@ -113,7 +111,6 @@ class QuorumLog : public raft::LogView {
     uint64_t next_unique_ = 1;
     std::optional<storage::EpochEnd> mark_;  // as the file has it
     Instant mark_due_;
-    bool marks_next_sync_ = false;
 };
 
 }  // namespace millrace::quorum

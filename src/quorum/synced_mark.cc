@@ -79,4 +79,12 @@ Status write_synced_mark(env::FileSystem& files, const std::string& directory,
     return files.sync_directory(directory);
 }
 
+void sync_synced_mark(env::FileSystem& files, const std::string& directory,
+                      MoveFunction<void(Status)> done) {
+    const auto file = files.open(synced_mark_path(directory), env::OpenMode::CreateOrOpen);
+    if (!file.ok()) return done(file.status());
+    (*file)->sync_async(
+        [open = *file, done = std::move(done)](Status status) mutable { done(std::move(status)); });
+}
+
 }  // namespace millrace::quorum

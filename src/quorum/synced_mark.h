@@ -4,7 +4,7 @@
 // its own. What lies below the mark was acknowledged: damage there is no torn tail. The offset goes
 // with the epoch of the record before it, because in Raft the two name all that comes before.
 //
-// Written in place and, as the log grows, without a sync: any older version is true as well. Its
+// Written in place: any older version is true as well, but protects fewer records. Its
 // name ends the way it does because Kafka, when it loads the log, removes every such file, and
 // Kafka does not lower the mark before it cuts the log.
 #pragma once
@@ -12,6 +12,7 @@
 #include <optional>
 #include <string>
 
+#include "millrace/base/move_function.h"
 #include "millrace/base/result.h"
 #include "millrace/storage/leader_epochs.h"
 
@@ -37,5 +38,8 @@ Result<std::optional<storage::EpochEnd>> read_synced_mark(env::FileSystem& files
                                                           const std::string& directory);
 Status write_synced_mark(env::FileSystem& files, const std::string& directory,
                          const storage::EpochEnd& mark, MarkDurability durability);
+/// Syncs the mark that was last written, without blocking. Its name must be synced already.
+void sync_synced_mark(env::FileSystem& files, const std::string& directory,
+                      MoveFunction<void(Status)> done);
 
 }  // namespace millrace::quorum

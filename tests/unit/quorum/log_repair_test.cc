@@ -212,6 +212,13 @@ TEST(LogRepair, ATornTailIsNoLoss) {
     w.expect_start(7, Participation::Full);
 }
 
+TEST(LogRepair, WithoutTheMarkNoDamageIsATornTail) {
+    DamagedLog w;
+    ASSERT_TRUE(w.disk.remove(synced_mark_path(w.folder)).ok());
+    w.flip(1, 70);
+    w.expect_start(1);
+}
+
 TEST(LogRepair, AWrongEpochAboveTheMarkIsNoTornTail) {
     DamagedLog w;
     w.mark(8, 7);

@@ -187,8 +187,28 @@ TEST(QuorumLog, AMarkThatCannotBeReadIsNoReasonToStop) {
     }
 }
 
-TEST(QuorumLog, ManyAppendsShareAMark) {
+TEST(QuorumLog, APowerFailureLeavesAVoterTheMarkOfAllThatItAcknowledged) {
+    for (const bool is_killed_first : {false, true}) {
+        LogWorld w;
+        ASSERT_TRUE(w.open().ok());
+        ASSERT_TRUE(w.append(1).ok());
+        w.config.quorum.can_become_voter = !is_killed_first;  // leaves the mark in the page cache
+        w.clock.advance(seconds(2));
+        ASSERT_TRUE(w.sync().ok());
+        if (is_killed_first) {
+            ASSERT_TRUE(w.open().ok());
+        }
+        w.kill();
+        Rng rng(1);
+        w.disk.crash(support::CrashStyle::DropUnsynced, rng);
+        w.disk.flip_bit(kLogFile, 70, 3);
+        EXPECT_EQ(w.open().errc(), Errc::Corrupt) << is_killed_first;
+    }
+}
+
+TEST(QuorumLog, ManyAppendsOfABrokerShareAMark) {
     LogWorld w;
+    w.config.quorum.can_become_voter = false;
     ASSERT_TRUE(w.open().ok());
     int writes = 0;
     int syncs = 0;
