@@ -20,15 +20,15 @@ constexpr int8_t kMagicMax = 7;
 Result<const uint8_t*> BatchScanner::window(uint64_t position, size_t size) {
     MILLRACE_ASSERT(size <= chunk_, "a window fits the chunk");
     if (position < window_start_ || position + size > window_start_ + window_size_) {
-        if (!buffer_) buffer_ = std::make_unique_for_overwrite<uint8_t[]>(chunk_);
+        if (chunk_ > sizeof small_ && !large_) large_ = std::make_unique_for_overwrite<uint8_t[]>(chunk_);
         const size_t wanted = static_cast<size_t>(std::min<uint64_t>(chunk_, end_ - position));
         window_size_ = 0;
-        MILLRACE_TRY_ASSIGN(const size_t got, read_stored(file_, position, {buffer_.get(), wanted}));
+        MILLRACE_TRY_ASSIGN(const size_t got, read_stored(file_, position, {buffer(), wanted}));
         window_start_ = position;
         window_size_ = got;
         if (got < size) return Status(Errc::Corrupt, "file is shorter than expected");
     }
-    return static_cast<const uint8_t*>(buffer_.get() + (position - window_start_));
+    return static_cast<const uint8_t*>(buffer() + (position - window_start_));
 }
 
 Result<bool> BatchScanner::next() {
@@ -106,7 +106,7 @@ Result<uint32_t> BatchScanner::crc_difference() {
 
 Result<size_t> BatchScanner::peek(MutableByteView out) {
     if (next_ < window_start_ || next_ + out.size > window_start_ + window_size_) return read_stored(file_, next_, out);
-    std::memcpy(out.data, buffer_.get() + (next_ - window_start_), out.size);
+    std::memcpy(out.data, buffer() + (next_ - window_start_), out.size);
     return out.size;
 }
 

@@ -52,17 +52,19 @@ class BatchScanner {
     Result<bool> next_other(uint64_t left);
     /// Makes [position, position + size) available; REQUIRES: size <= chunk, inside [.., end).
     Result<const uint8_t*> window(uint64_t position, size_t size);
+    uint8_t* buffer() { return large_ ? large_.get() : small_; }
 
     FileSource& file_;
     uint64_t position_ = 0;
     uint64_t next_;
     uint64_t end_;
     size_t chunk_;
-    std::unique_ptr<uint8_t[]> buffer_;
+    std::unique_ptr<uint8_t[]> large_;  // for chunks that small_ cannot hold
     uint64_t window_start_ = 0;
     size_t window_size_ = 0;
     record::WalkEnd end_reason_ = record::WalkEnd::NotReached;
     uint8_t header_[record::kBatchHeaderBytes] = {};
+    uint8_t small_[kLookupChunkBytes];  // so that a fetch's look-ups allocate nothing
 };
 
 }  // namespace millrace::storage

@@ -225,9 +225,8 @@ Result<ReadOutcome> Log::read(const ReadInput& input) {
     State& s = *state_;
     MILLRACE_TRY(s.alive());
     Result<ReadOutcome> outcome = s.read(input);
-    if (outcome.ok() || outcome.status().errc() != Errc::Corrupt) {
-        return s.settle(std::move(outcome));
-    }
+    if (outcome.ok()) return outcome;
+    if (outcome.status().errc() != Errc::Corrupt) return s.fail(outcome.status());
     // Bytes that went bad spoil this read, not the directory.
     const std::string& damage = outcome.status().message();
     if (const uint32_t told = crc32c(ByteView(damage)); std::exchange(s.told_damage, told) != told) {

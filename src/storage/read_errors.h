@@ -23,8 +23,9 @@ inline bool is_unreadable(const Status& status) {
 
 inline Result<size_t> read_stored(FileSource& file, uint64_t position, MutableByteView out) {
     Result<size_t> got = file.read_at(position, out);
+    // One return statement, so that the result is not copied on the path of a fetch.
     if (!got.ok()) [[unlikely]]
-        return as_damage(got.status());
+        got = as_damage(got.status());
     return got;
 }
 
