@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "millrace/base/log.h"
+#include "storage/batch_scanner.h"
 #include "storage/checked_batches.h"
 #include "storage/read_errors.h"
 #include "storage/segment_digests.h"
@@ -40,14 +41,27 @@ Status LoadChecks::begin(Log::State& log, Offset durable_below,
     return check_start(epochs_were_lost);
 }
 
-Offset LoadChecks::log_start(bool epochs_rebuilt) const {
-    const bool is_marked = input_.heals && log_->markers.start();
-    if (epochs_rebuilt) return is_marked ? Offset(0) : input_.log_start;
-    // After a crash of Apache Kafka, only the checkpoint may have a lone replica's start.
-    const bool needs_epochs = input_.replicated || input_.clean || is_marked;
-    const auto first = stored_epochs_.earliest();
-    return first && needs_epochs ? std::min(input_.log_start, first->start_offset)
-                                 : input_.log_start;
+Result<Offset> LoadChecks::log_start(bool epochs_rebuilt) const {
+    if (!input_.heals || input_.log_start <= Offset(0)) return input_.log_start;
+    if (const auto first = stored_epochs_.earliest(); first && !epochs_rebuilt)
+        return std::min(input_.log_start, first->start_offset);
+    MILLRACE_TRY_ASSIGN(const bool counts_alone, keeps_start_in_checkpoint_only());
+    return counts_alone ? input_.log_start : Offset(0);
+}
+
+/// A log without records has none to lose. Apache Kafka has no epochs for messages of old formats.
+Result<bool> LoadChecks::keeps_start_in_checkpoint_only() const {
+    for (const auto& segment : log_->segments) {
+        if (segment->size_bytes() == 0) continue;
+        if (log_->markers.start()) return false;
+        MILLRACE_TRY_ASSIGN(const auto file, segment->log_file());
+        BatchScanner scanner(*file, 0, segment->size_bytes(), record::kBatchHeaderBytes);
+        const Result<bool> found = scanner.next();
+        if (is_unreadable(found.status())) return false;
+        MILLRACE_TRY(found.status());
+        return *found && scanner.header().leader_epoch() == kNoLeaderEpoch;
+    }
+    return true;
 }
 
 /// Records are deleted only on the word of two files. Any one of the three may be damaged or old.
@@ -71,7 +85,9 @@ Status LoadChecks::check_lone_start(bool epochs_began_later) {
         mark || s.config->tiered || s.log_start > Offset(0) || s.segments.size() > 1;
     if (needs_mark && !is_marked) MILLRACE_TRY(s.mark_start(s.log_start));
     if (!input_.replicated && input_.log_start > s.log_start) {
-        log_error(kLoadLog, "{}: no other file confirms the log start offset {} of the checkpoint",
+        log_error(kLoadLog,
+                  "{}: no other file confirms the log start offset {} of the checkpoint. If the "
+                  "records before it were deleted, delete them again with `millrace topic trim`",
                   input_.directory, input_.log_start.value);
     }
     // After a crash the replica is not eligible anyway, and the files may differ without damage.

@@ -40,7 +40,7 @@ class LoadChecks {
     /// When the log end is known.
     Status check_end();
     /// The checkpoint's, as far as the leader epochs confirm it. Rebuilt ones confirm nothing.
-    Offset log_start(bool epochs_rebuilt) const;
+    Result<Offset> log_start(bool epochs_rebuilt) const;
     /// The start mark's, as far as another file confirms it.
     Offset marked_start() const;
     /// When the log start is known. `epochs_began_later`: than the batches that it has now.
@@ -52,6 +52,7 @@ class LoadChecks {
   private:
     std::optional<Offset> listed_first_base() const;
     std::optional<Offset> uploaded_end() const;
+    Result<bool> keeps_start_in_checkpoint_only() const;
     Status check_start(bool epochs_were_lost);
     Status check_last_batches();
     Status note_uncommitted_gaps();

@@ -95,6 +95,11 @@ class LogLoader {
     void doubt_names() {
         Log::State& s = *state_;
         if (!input_.clean || s.log_end == Offset(0)) s.sync.on_folder_doubted();
+        if (input_.clean) return;
+        // A roll at the recovery point may have come after the last flush.
+        for (const Offset at : s.snapshots) {
+            if (at >= s.sync.recovery_point()) s.sync.on_snapshot_written(at);
+        }
     }
     /// The first append needs them; there its shard would wait for the device.
     Status read_times() {
@@ -694,8 +699,8 @@ Status LogLoader::settle_start() {
     Offset first = s.segments.front()->base();
     // The epochs follow a tiered log's start at once, its checkpoint later.
     if (const auto oldest = s.epochs.earliest(); oldest && s.config->tiered) first = std::min(first, oldest->start_offset);
-    s.log_start = std::max(first, checks_.log_start(epochs_rebuilt_));
-    s.log_start = std::max(s.log_start, checks_.marked_start());
+    MILLRACE_TRY_ASSIGN(const Offset confirmed, checks_.log_start(epochs_rebuilt_));
+    s.log_start = std::max({first, confirmed, checks_.marked_start()});
     if (s.log_end < s.log_start) {
         log_warn(kChannel,
                  "{}: log end offset {} is below log start offset {}; starting with an empty log", input_.directory,

@@ -43,7 +43,7 @@ void SyncState::on_digests_written() {
 }
 
 void SyncState::on_snapshot_written(Offset at) {
-    due_.snapshots.push_back(at);
+    if (std::ranges::count(due_.snapshots, at) == 0) due_.snapshots.push_back(at);
     on_name_changed();
 }
 

@@ -544,6 +544,13 @@ TEST(JournalSimulation, KeepsItsInvariants) {
               seeds / 20);
 }
 
+/// A killed process left the snapshot of a roll at the recovery point unsynced.
+TEST(JournalSimulation, ALoadDoubtsTheSnapshotAtTheRecoveryPoint) {
+    JournalCoverage seen;
+    for (const uint64_t seed : {613U, 722U, 1713U, 2117U})
+        EXPECT_EQ(JournalRun(seed, JournalFault::None, seen).run(), "") << "seed " << seed;
+}
+
 TEST(JournalSimulation, FindsPlantedFaults) {
     for (const JournalFault fault :
          {JournalFault::NoRelease, JournalFault::NoBypassWait, JournalFault::NoCheckpointFlush}) {

@@ -432,6 +432,27 @@ TEST(Witness, TheCheckpointAloneDeletesNoRecordOfTheOnlyReplica) {
     }
 }
 
+TEST(Witness, TheCheckpointAloneDeletesNoRecordOfALogWithoutAMark) {
+    for (const bool is_only_replica : {false, true}) {
+        for (const bool cleanly : {false, true}) {
+            for (const char* const epochs : {"intact", "", "0\n0\n"}) {
+                WitnessWorld w;
+                w.is_only_replica = is_only_replica;
+                w.begin();
+                for (const char* const key : {"a", "b", "c"})
+                    w.put(key);
+                w.shut_down(cleanly);
+                w.from.log_start = 2;
+                if (epochs != std::string_view("intact"))
+                    w.world.disk.put(WitnessWorld::path("leader-epoch-checkpoint"), epochs);
+                ASSERT_TRUE(w.load(w.from).ok());
+                EXPECT_EQ(w.log->log_start_offset(), Offset(0))
+                    << is_only_replica << cleanly << epochs;
+            }
+        }
+    }
+}
+
 TEST(Witness, ALookUpOfDeferredBatchesReadsNoEarlierOnes) {
     WitnessWorld w;
     w.config->index_interval_bytes = 0;
