@@ -228,6 +228,7 @@ class LogChecker {
         // A release that knows no mark has truncated the log.
         mark_ = kNoSyncedMark;
         synced_below_ = Offset(0);
+        found_.has_mark = false;
     }
 
     /// An epoch with a single batch can only be compared with other files.

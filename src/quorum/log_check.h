@@ -48,7 +48,7 @@ struct LogCheck {
     /// From the last readable LeaderChange or Voters record, which may lie after the fault.
     std::vector<NodeId> voters;
     bool has_voters_record = false;
-    bool has_mark = false;        // a readable one
+    bool has_mark = false;        // one that is readable and fits the log
     bool may_miss_voters = true;  // a later such record may be lost
 };
 

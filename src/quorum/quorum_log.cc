@@ -142,7 +142,7 @@ Status QuorumLog::skip_to_newest_snapshot() {
     if (!ahead) return {};
     log_info(kLog, "the log ends at offset {}; continuing after snapshot {}", log_end_offset().value,
              newest.to_string());
-    MILLRACE_TRY(unmark());
+    MILLRACE_TRY(lower_mark(Offset(0)));
     return log_->truncate_fully_and_start_at(newest.end_offset, env_.clock.wall());
 }
 
@@ -165,8 +165,10 @@ Status QuorumLog::write_mark(const storage::EpochEnd& mark, MarkDurability durab
     return {};
 }
 
-Status QuorumLog::unmark() {
-    if (mark_.has_value()) MILLRACE_TRY(write_mark(kNoSyncedMark, MarkDurability::Synced));
+Status QuorumLog::lower_mark(Offset end) {
+    if (mark_.has_value() && end < mark_->end_offset) {
+        MILLRACE_TRY(write_mark(mark_at(end), MarkDurability::Synced));
+    }
     mark_due_ = Instant{};  // with the next sync
     return {};
 }
@@ -253,7 +255,7 @@ Status QuorumLog::append_replicated(ByteView batches, LeaderEpoch epoch, WallMs 
 }
 
 Status QuorumLog::truncate(const raft::Truncation& truncation, WallMs now) {
-    MILLRACE_TRY(unmark());
+    MILLRACE_TRY(lower_mark(truncation.to_snapshot.has_value() ? Offset(0) : truncation.end_offset));
     if (truncation.to_snapshot.has_value()) {
         log_info(kLog, "the metadata log continues after snapshot {}",
                  to_storage(*truncation.to_snapshot).to_string());
@@ -263,7 +265,7 @@ Status QuorumLog::truncate(const raft::Truncation& truncation, WallMs now) {
              truncation.end_offset.value);
     MILLRACE_TRY_ASSIGN(const bool cut, log_->truncate_to(truncation.end_offset, now));
     static_cast<void>(cut);
-    return {};
+    return lower_mark(log_end_offset());  // an offset inside a batch takes all of it
 }
 
 Result<std::vector<StoredBatch>> QuorumLog::read(Offset from, Offset end, size_t bytes_max) {

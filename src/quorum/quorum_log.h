@@ -99,7 +99,7 @@ class QuorumLog : public raft::LogView {
     storage::EpochEnd mark_at(Offset end) const;
     Status write_mark(const storage::EpochEnd& mark, MarkDurability durability);
     /// Before the log is cut: what comes there next would count as synced.
-    Status unmark();
+    Status lower_mark(Offset end);
     Status drop_before(const raft::SnapshotId& id, WallMs now);
 
     env::Env& env_;

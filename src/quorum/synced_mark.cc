@@ -61,10 +61,7 @@ Result<std::optional<storage::EpochEnd>> read_synced_mark(env::FileSystem& files
     text.resize(got.ok() ? *got : 0);
     const std::optional<storage::EpochEnd> mark = parse(text);
     if (!mark.has_value()) {
-        log_warn(kLog,
-                 "{} is unreadable; corruption after the newest snapshot is treated as an incomplete write and "
-                 "truncated",
-                 path);
+        log_warn(kLog, "{} is unreadable; damage cannot be told from an incomplete write", path);
     }
     return mark;
 }

@@ -167,6 +167,16 @@ TEST(QuorumLog, AMarkOfAnotherPastCountsForNothing) {
     EXPECT_EQ(w.end(), 5);
 }
 
+TEST(QuorumLog, ATruncationKeepsTheMarkOfWhatStays) {
+    LogWorld w;
+    ASSERT_TRUE(w.open().ok());
+    w.fill(6, 1);
+    ASSERT_TRUE(w.log->truncate({Offset(3), std::nullopt}, w.clock.wall()).ok());
+    w.kill();
+    w.disk.flip_bit(kLogFile, w.disk.contents(kLogFile).size() - 1, 0);
+    EXPECT_EQ(w.open().errc(), Errc::Corrupt);
+}
+
 TEST(QuorumLog, AMarkThatCannotBeReadIsNoReasonToStop) {
     LogWorld w;
     ASSERT_TRUE(w.open().ok());
