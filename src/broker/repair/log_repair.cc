@@ -298,6 +298,7 @@ void LogRepair::search(const Key& key, Partition& partition) {
         return end_step(key, {});
     }
     goal.lowest = range->begin <= log.local_start_offset() ? Offset(0) : range->begin;
+    goal.damage_end = range->end;
     goal.compacted = log.config().cleanup_compact;
     goal.epochs = log.leader_epochs();
     // A copy of a log that was patched from another may have a value without its tombstone.

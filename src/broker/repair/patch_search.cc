@@ -13,13 +13,16 @@ PatchSearch::PatchSearch(Goal goal)
       absent_until_(goal_.range.end) {
     MILLRACE_ASSERT(!goal_.range.empty() && goal_.lowest <= goal_.range.begin,
                     "there is something to search");
+    MILLRACE_ASSERT(goal_.range.end <= goal_.damage_end, "the range is damaged");
 }
 
 void PatchSearch::on_answer(const ReplicaBatches& answer) {
     MILLRACE_ASSERT(!done(), "a source was asked");
+    if (compares_history_) return compare_history(answer);
     const Offset asked = position();
     if (answer.lacks_until > asked) absent_until_ = std::min(absent_until_, answer.lacks_until);
     if (answer.answered) take(answer);
+    if (compares_history_) return;
     MILLRACE_ASSERT(goal_.lowest <= patch_.range.begin && position() <= goal_.range.end,
                     "a patch stays in its range");
     if (patch_.range.empty()) {
@@ -29,6 +32,24 @@ void PatchSearch::on_answer(const ReplicaBatches& answer) {
                patch_.bytes >= kPatchBytesMax) {
         source_ = goal_.sources.size();
     }
+}
+
+bool PatchSearch::proves_history(const record::BatchView& batch) const {
+    return goal_.epochs.epoch_at(std::max(batch.base_offset(), goal_.damage_end)) ==
+           batch.leader_epoch();
+}
+
+void PatchSearch::compare_history(const ReplicaBatches& answer) {
+    compares_history_ = false;
+    record::BatchIterator walk(answer.batches.view());
+    if (answer.answered && walk.next() && walk.valid_crc() && !walk.is_legacy() &&
+        proves_history(walk.header())) {
+        goal_.sources[source_].shares_history = true;
+        return;
+    }
+    // Its log diverges, or ends too early to tell. That shows when both are in sync.
+    silent_.push_back(source());
+    ++source_;
 }
 
 void PatchSearch::take(const ReplicaBatches& answer) {
@@ -43,10 +64,8 @@ void PatchSearch::take(const ReplicaBatches& answer) {
         const LeaderEpoch own =
             goal_.epochs.epoch_at(std::max(base, position())).value_or(batch.leader_epoch());
         if (own != batch.leader_epoch() && !walk.is_legacy() &&
-            !goal_.sources[source_].shares_history) {
-            // Its log diverges, or the epochs here are damaged too. That shows when both are in
-            // sync.
-            if (patch_.range.empty()) silent_.push_back(source());
+            !goal_.sources[source_].shares_history && !proves_history(batch)) {
+            compares_history_ = patch_.range.empty();
             return;
         }
         if (base > position() && !answer.confirms_gaps && !goal_.compacted && !walk.is_legacy()) {

@@ -2,11 +2,13 @@
 //
 // It asks one replica after the other, until one has batches at the range's begin. The patch has
 // batches of that replica only. Offset and leader epoch identify a batch, so a replica need not be
-// in sync to be a source.
+// in sync to be a source. The epochs of missing offsets may be wrong here. A source with other
+// epochs is therefore used if it has a later batch of this log: two such logs agree up to it.
 #pragma once
 
 #include <vector>
 
+#include "millrace/record/batch.h"
 #include "millrace/storage/log_damage.h"
 
 namespace millrace::broker {
@@ -34,6 +36,7 @@ class PatchSearch {
     struct Goal {
         storage::OffsetRange range;
         Offset lowest{0};  // the first batch may begin before the range, but not before this
+        Offset damage_end{0};  // at or after the range's end
         bool compacted = false;
         storage::LeaderEpochs epochs;
         std::vector<Source> sources;
@@ -43,7 +46,7 @@ class PatchSearch {
     bool done() const { return source_ == goal_.sources.size(); }
     /// Whom to ask for which offset. REQUIRES: not done().
     NodeId source() const { return goal_.sources[source_].id; }
-    Offset position() const { return patch_.range.end; }
+    Offset position() const { return compares_history_ ? goal_.damage_end : patch_.range.end; }
     void on_answer(const ReplicaBatches& answer);
 
     /// When done(). If it is empty, no source had the offsets of absent().
@@ -53,9 +56,12 @@ class PatchSearch {
 
   private:
     void take(const ReplicaBatches& answer);
+    void compare_history(const ReplicaBatches& answer);
+    bool proves_history(const record::BatchView& batch) const;
 
     Goal goal_;
     size_t source_ = 0;
+    bool compares_history_ = false;  // the source is asked for a batch after the damage
     storage::Patch patch_;
     Offset absent_until_;
     std::vector<NodeId> silent_;

@@ -1,0 +1,62 @@
+// tests/unit/broker/patch_search_test.cc: which replicas a repair believes.
+#include "broker/repair/patch_search.h"
+
+#include <gtest/gtest.h>
+
+#include <vector>
+
+#include "millrace/record/batch_builder.h"
+
+namespace millrace::broker {
+namespace {
+
+/// One batch for each offset from `from`; `epochs` has those of the whole log.
+ReplicaBatches answer_of(const std::vector<int32_t>& epochs, Offset from) {
+    std::string bytes;
+    for (Offset at = from; at.value < std::ssize(epochs); at = at + 1) {
+        record::BatchOptions options;
+        options.base_offset = at;
+        options.leader_epoch = LeaderEpoch(epochs[static_cast<size_t>(at.value)]);
+        record::BatchBuilder builder;
+        builder.start(options);
+        record::NewRecord record;
+        record.timestamp = WallMs{1};
+        builder.append(record);
+        bytes += builder.finish().text();
+    }
+    return {true, Buffer::copy_of(bytes)};
+}
+
+/// Offsets 1 to 3 are lost, and the epochs were read from the batches at 0 and 4. Returns the end
+/// of what a source that is not in sync restores.
+int64_t restored_end(const std::vector<int32_t>& epochs_of_source) {
+    PatchSearch::Goal goal;
+    goal.range = {Offset(1), Offset(4)};
+    goal.damage_end = Offset(4);
+    goal.epochs.assign(LeaderEpoch(1), Offset(0));
+    goal.epochs.assign(LeaderEpoch(5), Offset(4));
+    goal.sources = {{NodeId(2)}};
+    PatchSearch search(std::move(goal));
+    while (!search.done())
+        search.on_answer(answer_of(epochs_of_source, search.position()));
+    EXPECT_EQ(search.silent().empty(), !search.patch().range.empty());
+    return search.patch().range.end.value;
+}
+
+TEST(PatchSearch, ABatchOfALaterEpochOfThisLogIsTaken) {
+    EXPECT_EQ(restored_end({1, 1, 5, 5, 5}), 4);
+    EXPECT_EQ(restored_end({1, 5, 5}), 3);
+}
+
+TEST(PatchSearch, ALostEpochIsTakenFromAReplicaWithALaterBatchOfThisLog) {
+    EXPECT_EQ(restored_end({1, 3, 3, 3, 5}), 4);
+}
+
+TEST(PatchSearch, AReplicaThatMayDivergeIsNoSource) {
+    EXPECT_EQ(restored_end({1, 3, 3, 3, 3}), 1);
+    EXPECT_EQ(restored_end({1, 3, 3, 3, 6}), 1);
+    EXPECT_EQ(restored_end({1, 3, 3}), 1);
+}
+
+}  // namespace
+}  // namespace millrace::broker
