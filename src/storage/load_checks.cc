@@ -23,6 +23,7 @@ Status LoadChecks::begin(Log::State& log, Offset durable_below,
     if (!input_.heals) return {};
     log.heals = true;
     stored_epochs_ = log.epochs;
+    epochs_were_lost_ = epochs_were_lost;
     gaps_ = gaps;
     digests_ = digests;
     recovery_point_ = std::max(log.sync.recovery_point(), durable_below);
@@ -43,10 +44,16 @@ Status LoadChecks::begin(Log::State& log, Offset durable_below,
 
 Result<Offset> LoadChecks::log_start(bool epochs_rebuilt) const {
     if (!input_.heals || input_.log_start <= Offset(0)) return input_.log_start;
-    if (const auto first = stored_epochs_.earliest(); first && !epochs_rebuilt)
-        return std::min(input_.log_start, first->start_offset);
+    const Offset confirmed = epochs_rebuilt ? Offset(0) : confirmed_by_epochs(input_.log_start);
+    if (stored_epochs_.earliest() && !epochs_rebuilt) return confirmed;
     MILLRACE_TRY_ASSIGN(const bool counts_alone, keeps_start_in_checkpoint_only());
-    return counts_alone ? input_.log_start : Offset(0);
+    return counts_alone ? input_.log_start : confirmed;
+}
+
+Offset LoadChecks::confirmed_by_epochs(Offset start) const {
+    if (const auto first = stored_epochs_.earliest()) return std::min(start, first->start_offset);
+    // A start removes the last entry of a log whose records are all deleted.
+    return !epochs_were_lost_ && start >= log_->log_end ? start : Offset(0);
 }
 
 /// A log without records has none to lose. Apache Kafka has no epochs for messages of old formats.
@@ -71,9 +78,8 @@ Offset LoadChecks::marked_start() const {
     if (mark->log_start <= log_->log_end &&
         log_->epochs.epoch_at(mark->log_start - 1) == mark->epoch)
         return mark->log_start;
-    const Offset by_epochs =
-        stored_epochs_.earliest().value_or(EpochEntry{{}, Offset(0)}).start_offset;
-    return std::min(mark->log_start, std::max(input_.log_start, by_epochs));
+    return std::max(std::min(mark->log_start, input_.log_start),
+                    confirmed_by_epochs(mark->log_start));
 }
 
 Status LoadChecks::check_lone_start(bool epochs_began_later) {
@@ -84,7 +90,7 @@ Status LoadChecks::check_lone_start(bool epochs_began_later) {
     const bool needs_mark =
         mark || s.config->tiered || s.log_start > Offset(0) || s.segments.size() > 1;
     if (needs_mark && !is_marked) MILLRACE_TRY(s.mark_start(s.log_start));
-    if (!input_.replicated && input_.log_start > s.log_start) {
+    if ((!input_.replicated || !input_.clean) && input_.log_start > s.log_start) {
         log_error(kLoadLog,
                   "{}: no other file confirms the log start offset {} of the checkpoint. If the "
                   "records before it were deleted, delete them again with `millrace topic trim`",
@@ -216,8 +222,11 @@ Status LoadChecks::check_gap(size_t index, Offset end) {
     const OffsetRange gap{end, s.end_of_segment(index)};
     if (gap.begin > gap.end)
         return mend(index, "its last batch ends after the next segment begins");
-    if (gap.empty() || end >= bounds_.durable_below || s.known_damage().missing.contains(gap))
-        return {};
+    // Above the recovery point a gap is cut off as a torn write, unless it may be the cleaner's.
+    const bool may_be_cleaners =
+        !gaps_ && (input_.cleaned_to ? end < *input_.cleaned_to : s.config->cleanup_compact);
+    const bool is_torn = end >= bounds_.durable_below && !may_be_cleaners;
+    if (gap.empty() || is_torn || s.known_damage().missing.contains(gap)) return {};
     const bool is_certain = gaps_ && end >= gaps_->offset;
     const CleanedSegment before{s.segments[index]->base(), s.segments[index]->size_bytes(),
                                 gap.end};
@@ -308,6 +317,11 @@ Status LoadChecks::note_uncommitted_gaps() {
     if (uncommitted.empty()) return {};
     // A retry of their producer must not pass for a duplicate.
     damage.unreplayed.add({uncommitted.all().front().begin, kOffsetMax});
+    // As the leader it would wait for them, and no follower could fetch past them. An eligible
+    // replica has all committed records, so that one leads instead.
+    for (const OffsetRange& range : damage.presumed.all())
+        uncommitted.remove(range);
+    damage.lost_end = damage.lost_end || (input_.clean && !uncommitted.empty());
     return log_->store_damage(std::move(damage));
 }
 

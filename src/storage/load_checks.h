@@ -52,6 +52,7 @@ class LoadChecks {
   private:
     std::optional<Offset> listed_first_base() const;
     std::optional<Offset> uploaded_end() const;
+    Offset confirmed_by_epochs(Offset start) const;
     Result<bool> keeps_start_in_checkpoint_only() const;
     Status check_start(bool epochs_were_lost);
     Status check_last_batches();
@@ -68,6 +69,7 @@ class LoadChecks {
     LeaderEpochs stored_epochs_;
     std::optional<GapsBelow> gaps_;
     std::optional<SegmentDigests> digests_;
+    bool epochs_were_lost_ = false;
     bool damage_is_whole_ = true;
     std::set<Offset> mended_;
     std::set<std::string> removed_;

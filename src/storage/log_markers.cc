@@ -25,7 +25,7 @@ struct MarkerRow {
 constexpr std::array<MarkerRow, 9> kMarkers{{
     {"recovery-point-lowered", Durability::Synced, "the log is checked from its start"},
     {"gaps-below.deleted", Durability::Synced,
-     "assuming that all offset gaps between segments result from compaction"},
+     "only the digests tell lost records from gaps of compaction"},
     {"remote-epochs.deleted", Durability::Synced,
      "only leader-epoch-checkpoint has the epochs of the remote segments"},
     {"epochs-unsure-to", Durability::Buffered, "any leader epoch may have begun in a gap"},

@@ -2,6 +2,7 @@
 #include "storage/txn_index_check.h"
 
 #include <algorithm>
+#include <tuple>
 
 #include "millrace/base/crc32c.h"
 #include "millrace/base/log.h"
@@ -81,6 +82,16 @@ Status aim_scan(Log::State& log, TxnIndexCheck& check, size_t index) {
     }
 }
 
+/// Apache Kafka's last stable offsets depend on when a replica has fetched the markers.
+bool names_same_transactions(TxnIndex& index, const AbortScan& scan) {
+    if (index.count() != scan.entries().size() || index.is_unreadable) return false;
+    const auto stored = index.entries();
+    const auto transaction = [](const AbortedEntry& entry) {
+        return std::tuple(entry.producer_id, entry.first_offset, entry.last_offset);
+    };
+    return stored.ok() && std::ranges::equal(*stored, scan.entries(), {}, transaction, transaction);
+}
+
 Status install_index(Log::State& log, Segment& segment, const AbortScan& scan) {
     TxnIndex& index = segment.txns();
     const std::string bytes = TxnIndex::encode(scan.entries());
@@ -92,7 +103,8 @@ Status install_index(Log::State& log, Segment& segment, const AbortScan& scan) {
         if (read.errc() != Errc::Corrupt) return read;
     }
     // The cleaner keeps the entries of transactions whose batches it has removed.
-    if (log.dense_from(log.segment_index(segment.base())) > segment.base()) {
+    if (log.dense_from(log.segment_index(segment.base())) > segment.base() ||
+        names_same_transactions(index, scan)) {
         log_info(kTxnCheckLog, "{}: building it again from the batches", index.handle().path());
     } else {
         log_error(kTxnCheckLog, "{} differs from the batches; building it again",

@@ -381,6 +381,7 @@ TEST(Witness, LostOffsetsAboveTheHighWatermarkVoidTheProducerState) {
         ASSERT_TRUE(w.load(w.from).ok());
         EXPECT_EQ(damage_of(*w.log).unreplayed.contains({Offset(1), kOffsetMax}),
                   high_watermark == 1);
+        EXPECT_EQ(damage_of(*w.log).lost_end, high_watermark == 1) << "another replica leads";
         EXPECT_TRUE(damage_of(*w.log).presumed.empty());
     }
 }
@@ -451,6 +452,39 @@ TEST(Witness, TheCheckpointAloneDeletesNoRecordOfALogWithoutAMark) {
             }
         }
     }
+}
+
+/// Apache Kafka and Millrace 1.0.0 leave these files after a restart.
+TEST(Witness, AnEpochFileWithoutEntriesConfirmsThatAllRecordsAreDeleted) {
+    for (const bool cleanly : {false, true}) {
+        WitnessWorld w;
+        w.begin();
+        for (const char* const key : {"a", "b", "c"})
+            w.put(key);
+        w.shut_down(cleanly);
+        w.from.log_start = 3;
+        w.world.disk.put(WitnessWorld::path("leader-epoch-checkpoint"), "0\n0\n");
+        for (const char* const witnesses : {"checkpoint and epochs", "mark and epochs"}) {
+            ASSERT_TRUE(w.load(w.from).ok());
+            EXPECT_EQ(w.log->log_start_offset(), Offset(3)) << cleanly << witnesses;
+            EXPECT_EQ(damage_of(*w.log), LogDamage());
+            w.shut_down(cleanly);
+            w.from.log_start = 0;
+        }
+    }
+}
+
+TEST(Witness, AfterACrashALostListOfGapsHidesNoEmptiedSegment) {
+    WitnessWorld w;
+    w.config->cleanup_compact = true;
+    write_two_segments(w);
+    w.shut_down(false);
+    w.from.recovery_point = w.from.high_watermark = 0;
+    w.world.disk.put(WitnessWorld::path(WitnessWorld::name_of(0, SegmentFile::Log)), "");
+    const std::string list(marker_name(Marker::GapsBelow));
+    ASSERT_TRUE(w.world.disk.remove(WitnessWorld::path(list)).ok());
+    ASSERT_TRUE(w.load(w.from).ok());
+    EXPECT_EQ(damage_of(*w.log).missing.to_string(), "0-2");
 }
 
 TEST(Witness, ALookUpOfDeferredBatchesReadsNoEarlierOnes) {
