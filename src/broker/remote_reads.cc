@@ -46,6 +46,21 @@ void count_at_owner(Shard& here, const ReadRecords::Part& part) {
                        });
 }
 
+void fetch_at_reader(Shard& here, RemoteFetch fetch,
+                     MoveFunction<void(std::vector<RemoteRecords>)> done) {
+    using Answers = std::vector<RemoteRecords>;
+    const ReadShards readers(here);
+    here.shards().ask<Answers>(
+        readers.shard(readers.index_for(here.shards().here())),
+        [fetch = std::move(fetch)](Shard& reader, Reply<Answers> reply) mutable {
+            if (reader.remote_reads) {
+                return reader.remote_reads->fetch(std::move(fetch), std::move(reply));
+            }
+            reply.send(Answers(fetch.reads.size(), {ErrorCode::ReplicaNotAvailable, {}, {}}));
+        },
+        std::move(done));
+}
+
 void take_remote_records(Shard& here, const ReadRecords& terms, ReadRecords::Part& part,
                          RemoteRecords answer) {
     if (answer.error != ErrorCode::None) {
@@ -107,6 +122,22 @@ void Partition::read_below_local(const PartitionFetch& fetch, PartitionRead& res
     result.add_extras().remote = std::move(read);
 }
 
+void read_uploaded(Shard& owner, Partition& partition, storage::OffsetRange offsets,
+                   int64_t max_bytes, Instant deadline, MoveFunction<void(Buffer)> done) {
+    RemoteFetch fetch;
+    RemoteRead& read = fetch.reads.emplace_back();
+    read.span = remote_span(partition, offsets.begin, offsets.end);
+    read.span.upper = read.span.local_start = offsets.end;
+    fetch.max_bytes = read.max_bytes = max_bytes;
+    fetch.deadline = fetch.deadline_with_records = deadline;
+    fetch_at_reader(owner, std::move(fetch),
+                    [then = std::move(done)](const std::vector<RemoteRecords>& answers) mutable {
+                        Result<Buffer> batches = answers.at(0).records.flatten();
+                        const bool is_read = answers[0].error == ErrorCode::None && batches.ok();
+                        then(is_read ? *std::move(batches) : Buffer());
+                    });
+}
+
 void read_remote(Shard& here, const std::shared_ptr<PartitionRequest<ReadRecords>>& request,
                  Instant wanted_by) {
     using Answers = std::vector<RemoteRecords>;
@@ -129,15 +160,8 @@ void read_remote(Shard& here, const std::shared_ptr<PartitionRequest<ReadRecords
         here.env().clock.now() + milliseconds(here.dynamic_settings().remote_fetch_max_wait_ms);
     fetch.deadline_with_records = std::min(fetch.deadline, wanted_by);
     request->hold();
-    const ReadShards readers(here);
-    here.shards().ask<Answers>(
-        readers.shard(readers.index_for(here.shards().here())),
-        [fetch = std::move(fetch)](Shard& reader, Reply<Answers> reply) mutable {
-            if (reader.remote_reads) {
-                return reader.remote_reads->fetch(std::move(fetch), std::move(reply));
-            }
-            reply.send(Answers(fetch.reads.size(), {ErrorCode::ReplicaNotAvailable, {}, {}}));
-        },
+    fetch_at_reader(
+        here, std::move(fetch),
         [&here, request, places = std::move(places)](Answers answers) {
             for (size_t i = 0; i < places.size(); ++i) {
                 take_remote_records(here, request->terms, request->parts[places[i]],

@@ -361,6 +361,16 @@ Status Log::State::roll_to(Offset base, WallMs now) {
     return {};
 }
 
+Status Log::State::write_snapshot(Offset at, ByteView bytes) {
+    MILLRACE_TRY(replace_file(*home.files, home.directory,
+                              segment_file_name(at, SegmentFile::Snapshot), bytes,
+                              Durability::Synced));
+    const auto place = std::lower_bound(snapshots.begin(), snapshots.end(), at);
+    if (place == snapshots.end() || *place != at) snapshots.insert(place, at);
+    last_snapshot = snapshots.back();
+    return {};
+}
+
 Status Log::State::take_snapshot() {
     if (producers_end <= std::max(last_snapshot, Offset(0))) return {};
     const Buffer bytes = encode_producer_snapshot(producers.get());

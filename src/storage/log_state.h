@@ -148,6 +148,8 @@ struct Log::State {
     Status roll_to(Offset base, WallMs now);
     int64_t draw_jitter();
     Status take_snapshot();
+    /// At any offset, and synced.
+    Status write_snapshot(Offset at, ByteView bytes);
     ProducerState& producer_state();
     /// A batch read back from disk or replicated: producer state takes it without judging.
     Status replay_batch(const record::BatchView& batch,

@@ -21,18 +21,17 @@ namespace {
 
 constexpr LogChannel kTierChannel{"storage"};
 
-Status write_snapshot(Log::State& s, Offset at, ByteView bytes) {
-    MILLRACE_TRY(replace_file(*s.home.files, s.home.directory,
-                              segment_file_name(at, SegmentFile::Snapshot), bytes,
-                              Durability::Synced));
-    const auto place = std::lower_bound(s.snapshots.begin(), s.snapshots.end(), at);
-    if (place == s.snapshots.end() || *place != at) s.snapshots.insert(place, at);
-    s.last_snapshot = s.snapshots.back();
-    return {};
+/// Snapshots above it were taken without some batches, until a repair has replayed those.
+Offset producers_known_to(const Log::State& s) {
+    const auto unknown = s.known_damage().unreplayed.next(kOffsetMax - 1);
+    return unknown ? std::max(unknown->begin, s.segments.front()->base()) : kOffsetMax;
 }
 
 /// The producer snapshot at a segment's base. One that a crash or an operator took is made again.
+/// Busy: a repair must come first.
 Result<Buffer> snapshot_at(Log::State& s, Offset at, WallMs now) {
+    const Status unknown(Errc::Busy, "the producer state awaits a repair");
+    if (at > producers_known_to(s)) return unknown;
     const std::string path =
         join_path(s.home.directory, segment_file_name(at, SegmentFile::Snapshot));
     MILLRACE_TRY_ASSIGN(const auto text, read_replaceable_file(*s.home.files, path));
@@ -47,7 +46,8 @@ Result<Buffer> snapshot_at(Log::State& s, Offset at, WallMs now) {
     s.producers = std::move(present);
     s.producers_end = present_end;
     MILLRACE_TRY(rebuilt);
-    MILLRACE_TRY(write_snapshot(s, at, bytes.view()));
+    if (at > producers_known_to(s)) return unknown;
+    MILLRACE_TRY(s.write_snapshot(at, bytes.view()));
     return bytes;
 }
 
@@ -145,14 +145,18 @@ Result<size_t> apply_local_retention(Log::State& s, const LocalRetention& rules,
     if (found.segments > 0 && rules.due_end != nullptr) {
         *rules.due_end = s.segments[found.segments]->base();
     }
-    while (found.segments > 0 && s.segments[found.segments]->base() > rules.confirmed_end)
+    // Nothing could correct the snapshot at the first segment later.
+    const Offset end = std::min(rules.confirmed_end, producers_known_to(s));
+    while (found.segments > 0 && s.segments[found.segments]->base() > end)
         --found.segments;
     if (found.segments == 0) return size_t{0};
     const Offset first_kept = s.segments[found.segments]->base();
     MILLRACE_TRY_ASSIGN(const bool kept, keep_epochs_below(s, first_kept));
     if (!kept) return size_t{0};
-    MILLRACE_TRY_ASSIGN(const Buffer snapshot, snapshot_at(s, first_kept, rules.now));
-    MILLRACE_TRY(copy_first_snapshot(s, first_kept, snapshot.view()));
+    const Result<Buffer> snapshot = snapshot_at(s, first_kept, rules.now);
+    if (snapshot.status().errc() == Errc::Busy) return size_t{0};
+    MILLRACE_TRY(snapshot.status());
+    MILLRACE_TRY(copy_first_snapshot(s, first_kept, snapshot->view()));
     MILLRACE_TRY(s.segments.drop_oldest(s, found.segments, rules.short_of_space));
     MILLRACE_TRY(s.remove_snapshots_if([&](Offset at) { return at < first_kept; }));
     s.note_starts();
@@ -248,7 +252,7 @@ Status begin_empty(Log::State& s, Offset offset, LeaderEpochs epochs, ByteView s
     s.note_truncation(Offset(0));
     if (offset == Offset(0)) return {};
     s.epochs = std::move(epochs);
-    MILLRACE_TRY(write_snapshot(s, offset, snapshot));
+    MILLRACE_TRY(s.write_snapshot(offset, snapshot));
     MILLRACE_TRY(copy_first_snapshot(s, offset, snapshot));
     MILLRACE_TRY(s.markers.write_remote_epochs(s.home, s.epochs, offset));
     MILLRACE_TRY(s.write_epochs());
@@ -313,12 +317,12 @@ Result<bool> Log::State::confirm_first_snapshot(bool has_copy) {
         return true;
     }
     if (!has_copy && !met_transactions) {  // as in a restored log
-        MILLRACE_TRY(write_snapshot(*this, base, encode_producer_snapshot(nullptr).view()));
+        MILLRACE_TRY(write_snapshot(base, encode_producer_snapshot(nullptr).view()));
         return true;
     }
     if (!copy || copy->base != base) return false;
     log_error(kTierChannel, "{} is missing or damaged; restoring it from its copy", path);
-    MILLRACE_TRY(write_snapshot(*this, base, ByteView(copy->snapshot)));
+    MILLRACE_TRY(write_snapshot(base, ByteView(copy->snapshot)));
     return true;
 }
 

@@ -10,8 +10,11 @@
 
 #include "millrace/base/reply.h"
 #include "millrace/broker/partition_request.h"
+#include "millrace/storage/offset_ranges.h"
 
 namespace millrace::broker {
+
+class Partition;
 
 /// The offsets [from, upper) of a replica. None of them is local.
 struct RemoteSpan {
@@ -91,5 +94,9 @@ class RemoteReadPort {
 /// the request's own wait.
 void read_remote(Shard& here, const std::shared_ptr<PartitionRequest<ReadRecords>>& request,
                  Instant wanted_by);
+/// The replica's batches in the store at these offsets, for a repair. `done` runs on this
+/// shard, with no bytes if the store does not give them by the deadline.
+void read_uploaded(Shard& owner, Partition& partition, storage::OffsetRange offsets,
+                   int64_t max_bytes, Instant deadline, MoveFunction<void(Buffer)> done);
 
 }  // namespace millrace::broker

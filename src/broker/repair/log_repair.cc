@@ -121,7 +121,7 @@ void LogRepair::check_invariants() const {
             MILLRACE_ASSERT(!round->of_doubts || round->unavailable.empty(),
                             "doubted batches are never unavailable");
             MILLRACE_ASSERT(!round->silent.contains(shard_.config().node_id),
-                            "a replica does not ask itself");
+                            "a replica does not wait for itself");
         }
     }
 }
@@ -270,6 +270,9 @@ void LogRepair::search(const Key& key, Partition& partition) {
     const auto range = (work.round.of_doubts ? damage.doubted : damage.missing).next(from);
     PatchSearch::Goal goal;
     goal.sources = repair_sources(state, shard_.config().node_id, work.round.of_doubts);
+    // This replica answers from the store. That is the only source of a lone replica.
+    if (!work.round.of_doubts && partition.tiered_end())
+        goal.sources.push_back({shard_.config().node_id});
     if (!range || (goal.sources.empty() && state.replicas.size() > 1)) {
         if (work.round.unavailable != work.last.unavailable && !work.round.unavailable.empty()) {
             log_error(kRepairLog,
@@ -368,6 +371,7 @@ void LogRepair::on_searched(Search& search) {
     }
     work.round.next = absent.end;
     work.round.silent.insert(search.machine.silent().begin(), search.machine.silent().end());
+    work.round.silent.erase(shard_.config().node_id);
     end_step(key, storage::store_damage(log, damage));
 }
 

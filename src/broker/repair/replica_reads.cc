@@ -5,6 +5,8 @@
 #include "millrace/broker/partition.h"
 #include "millrace/broker/shard.h"
 #include "millrace/broker/shards.h"
+#include "millrace/broker/tier_reads.h"
+#include "millrace/env/clock.h"
 #include "millrace/env/disk.h"
 #include "millrace/record/batch_iterator.h"
 #include "millrace/storage/earlier_producers.h"
@@ -19,6 +21,7 @@ namespace {
 constexpr int8_t kLogReadVersion = 1;
 constexpr int32_t kReplicaReadBytes = 1 << 20;
 constexpr Duration kReplicaReadTimeout = seconds(5);
+constexpr Duration kStoreReadTimeout = seconds(4);  // within that of the asking replica
 constexpr control::VersionSpan kReplicaFetchVersions{13, 17};  // with topic ids
 
 ReplicaBatches batches_in(const Result<wire::FetchResponse>& response) {
@@ -62,6 +65,23 @@ struct OwedRead {
     Reply<wire::ServiceResponse> reply;
 };
 
+/// For offsets that the local log lacks. Once they are uploaded, no other replica may have them.
+void read_from_store(Shard& shard, Partition& partition, storage::OffsetRange lacking,
+                     const std::shared_ptr<OwedRead>& owed) {
+    const storage::Log& log = partition.log();
+    const Offset uploaded_end =
+        std::max(log.local_start_offset(), partition.tiered_end().value_or(TieredEnd()).last + 1);
+    const storage::OffsetRange stored{lacking.begin, std::min(lacking.end, uploaded_end)};
+    if (!partition.is_tiered() || stored.empty() || stored.begin < log.log_start_offset())
+        return owed->reply.send(log_read_response(lacking.end));
+    read_uploaded(shard, partition, stored, kReplicaReadBytes,
+                  shard.env().clock.now() + kStoreReadTimeout,
+                  [owed, lacking](const Buffer& batches) {
+                      const Offset lacks_until = batches.empty() ? lacking.end : storage::kOffsetMax;
+                      owed->reply.send(log_read_response(lacks_until, batches.view()));
+                  });
+}
+
 void read_here(Shard& shard, const ReplicaRead& wanted, size_t loads,
                const std::shared_ptr<OwedRead>& owed) {
     const auto refuse = [&] {
@@ -75,12 +95,12 @@ void read_here(Shard& shard, const ReplicaRead& wanted, size_t loads,
         return owed->reply.send({ErrorCode::KafkaStorageError, "the replica is being repaired"});
     const auto hole = damage.missing.next(wanted.offset);
     if (wanted.offset < log.local_start_offset())
-        return owed->reply.send(log_read_response(log.local_start_offset()));
+        return read_from_store(shard, *partition, {wanted.offset, log.local_start_offset()}, owed);
     if (wanted.offset >= log.log_end_offset())
         return owed->reply.send(log_read_response(storage::kOffsetMax));
     for (const auto& lacking : {hole, damage.outdated.next(wanted.offset)}) {
         if (lacking && lacking->begin <= wanted.offset)
-            return owed->reply.send(log_read_response(lacking->end));
+            return read_from_store(shard, *partition, {wanted.offset, lacking->end}, owed);
     }
     storage::ReadInput input;
     input.start_offset = wanted.offset;

@@ -1,7 +1,7 @@
 // src/broker/repair/replica_reads.h: reads batches from a replica that need not be the leader.
 //
 // The service call log.read gives checked batches up to the log end, and says what the replica
-// lacks.
+// lacks. A replica of a tiered topic reads from the store what its local log lacks.
 //   request:  int8 version 1, topic id, int32 partition, int64 offset, and optionally int8 1
 //   response: int8 version 1, int64 next offset that it may have, batches
 // With the last byte, a replica that has missing or doubted offsets answers KAFKA_STORAGE_ERROR.
