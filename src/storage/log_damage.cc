@@ -13,8 +13,10 @@
 #include "storage/checkpoint_file.h"
 #include "storage/index_trust.h"
 #include "storage/log_state.h"
+#include "storage/producer_snapshot.h"
 #include "storage/read_errors.h"
 #include "storage/segment_digests.h"
+#include "storage/txn_index_check.h"
 
 namespace millrace::storage {
 namespace {
@@ -45,6 +47,27 @@ Status settle_status(Log::State& log, Status status) {
     return status.ok() ? status : log.fail(std::move(status));
 }
 
+/// A patch of a compacted log may bring back earlier batches of a transaction that is open at the
+/// base of the next segment. The snapshot there and that segment's index must then follow.
+Status pass_open_transactions(Log::State& log, size_t next) {
+    const Offset base = log.segments[next]->base();
+    OpenTransactions open;
+    if (log.producers) {
+        for (const auto& [id, entry] : log.producers->producers()) {
+            if (entry.has_transaction()) open.emplace(id, entry.current_txn_first_offset);
+        }
+    }
+    MILLRACE_TRY_ASSIGN(const auto stored, open_at(log, base));
+    if (stored == open) return {};
+    const bool is_active = next + 1 == log.segments.size();
+    const OffsetRange offsets{base, is_active ? kOffsetMax : log.end_of_segment(next)};
+    LogDamage damage = log.known_damage();
+    // A doubted segment is replayed after its own patch.
+    if (!damage.doubted.overlaps(offsets)) damage.unreplayed.add(offsets);
+    MILLRACE_TRY(log.store_damage(std::move(damage)));
+    return log.write_snapshot(base, encode_producer_snapshot(log.producers.get()).view());
+}
+
 Status replay_range(Log::State& log, OffsetRange range, WallMs now) {
     const bool to_end = range.end == kOffsetMax;
     size_t index = log.segment_index(range.begin);
@@ -57,6 +80,8 @@ Status replay_range(Log::State& log, OffsetRange range, WallMs now) {
         if (to_end && log.known_damage().suspects.empty()) MILLRACE_TRY(log.take_snapshot());
         MILLRACE_TRY(segment.remove_txn_index());
         MILLRACE_TRY(log.replay_checked(index, log.log_end, true));
+        if (!to_end && log.config->cleanup_compact && log.known_damage().suspects.empty())
+            MILLRACE_TRY(pass_open_transactions(log, index + 1));
         if (!segment.txns().exists()) continue;
         MILLRACE_TRY_ASSIGN(const auto file, segment.txns().handle().open());
         MILLRACE_TRY(file->sync());

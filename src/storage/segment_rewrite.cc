@@ -382,7 +382,9 @@ Status Rewrite::replace(Log::State& log, size_t index) {
         damage.missing.add(range);
     for (const OffsetRange& range : restamped_.all())
         damage.doubted.add(range);
-    if (patched_markers_) damage.unreplayed.add(offsets_);
+    const bool changes_transactions =
+        config_->cleanup_compact && log.met_transactions && !patch_.range.empty();
+    if (patched_markers_ || changes_transactions) damage.unreplayed.add(offsets_);
     // The other replica may have compacted more or less, so a value and its tombstone must come
     // from the same one. After a crash, the high watermark may lie below what was compacted.
     if (config_->cleanup_compact && noted_.overlaps(patch_.range)) {

@@ -20,29 +20,11 @@ constexpr uint64_t kScanOnShardBytesMax = 1U << 20;
 /// One task in the background, so that syncs and loads get their turns.
 constexpr uint64_t kScanStepBytes = 16U << 20;
 
-using OpenTransactions = std::map<ProducerId, Offset>;
-
 Status check_pending(const Log::State& log) {
     return {Errc::Busy, log.home.directory + ": its transaction indexes are being checked"};
 }
 
 uint32_t changes_of(const Log::State& log) { return log.sync.generation() + log.segments.swaps(); }
-
-/// Nothing without a readable snapshot.
-Result<std::optional<OpenTransactions>> open_at(const Log::State& log, Offset base) {
-    std::optional<OpenTransactions> open;
-    if (std::ranges::find(log.snapshots, base) == log.snapshots.end()) return open;
-    const std::string path =
-        join_path(log.home.directory, segment_file_name(base, SegmentFile::Snapshot));
-    MILLRACE_TRY_ASSIGN(const auto text, read_replaceable_file(*log.home.files, path));
-    const auto producers = decode_producer_snapshot(text ? ByteView(*text) : ByteView());
-    if (!producers.ok()) return open;
-    open.emplace();
-    for (const auto& [id, entry] : *producers) {
-        if (entry.has_transaction()) open->emplace(id, entry.current_txn_first_offset);
-    }
-    return open;
-}
 
 TxnIndexCheck& check_of(Log::State& log) {
     if (!log.txn_check) log.txn_check = std::make_unique<TxnIndexCheck>();
@@ -288,6 +270,21 @@ void AbortScan::take(const record::BatchView& header, std::optional<record::EndT
     if (!marker->commit)
         entries_.push_back({ended->first, ended->second, header.last_offset(), stable});
     open_.erase(ended);
+}
+
+Result<std::optional<OpenTransactions>> open_at(const Log::State& log, Offset base) {
+    std::optional<OpenTransactions> open;
+    if (std::ranges::find(log.snapshots, base) == log.snapshots.end()) return open;
+    const std::string path =
+        join_path(log.home.directory, segment_file_name(base, SegmentFile::Snapshot));
+    MILLRACE_TRY_ASSIGN(const auto text, read_replaceable_file(*log.home.files, path));
+    const auto producers = decode_producer_snapshot(text ? ByteView(*text) : ByteView());
+    if (!producers.ok()) return open;
+    open.emplace();
+    for (const auto& [id, entry] : *producers) {
+        if (entry.has_transaction()) open->emplace(id, entry.current_txn_first_offset);
+    }
+    return open;
 }
 
 Status check_txn_indexes(Log::State& log, size_t first, size_t last, bool at_once) {

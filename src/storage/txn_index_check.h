@@ -16,6 +16,9 @@
 
 namespace millrace::storage {
 
+/// The first offset of each.
+using OpenTransactions = std::map<ProducerId, Offset>;
+
 /// Derives the transaction indexes of consecutive segments. It may run on any thread.
 class AbortScan {
   public:
@@ -62,6 +65,8 @@ struct TxnIndexCheck {
     Offset stable_at_snapshot = kNoOffset;
 };
 
+/// The transactions that are open at a segment's base. Nothing without a readable snapshot.
+Result<std::optional<OpenTransactions>> open_at(const Log::State& log, Offset base);
 /// Makes the indexes of these segments right. Busy: the check goes on in the background, or waits
 /// for a repair. With `at_once`, a small segment is checked inside the call, as a look-up.
 Status check_txn_indexes(Log::State& log, size_t first, size_t last, bool at_once);
