@@ -160,15 +160,14 @@ void read_remote(Shard& here, const std::shared_ptr<PartitionRequest<ReadRecords
         here.env().clock.now() + milliseconds(here.dynamic_settings().remote_fetch_max_wait_ms);
     fetch.deadline_with_records = std::min(fetch.deadline, wanted_by);
     request->hold();
-    fetch_at_reader(
-        here, std::move(fetch),
-        [&here, request, places = std::move(places)](Answers answers) {
-            for (size_t i = 0; i < places.size(); ++i) {
-                take_remote_records(here, request->terms, request->parts[places[i]],
-                                    std::move(answers[i]));
-            }
-            request->release();
-        });
+    fetch_at_reader(here, std::move(fetch),
+                    [&here, request, places = std::move(places)](Answers answers) {
+                        for (size_t i = 0; i < places.size(); ++i) {
+                            take_remote_records(here, request->terms, request->parts[places[i]],
+                                                std::move(answers[i]));
+                        }
+                        request->release();
+                    });
 }
 
 OffsetLookup local_start_of(Partition& partition) {

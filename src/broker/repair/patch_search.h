@@ -35,7 +35,7 @@ class PatchSearch {
     };
     struct Goal {
         storage::OffsetRange range;
-        Offset lowest{0};  // the first batch may begin before the range, but not before this
+        Offset lowest{0};      // the first batch may begin before the range, but not before this
         Offset damage_end{0};  // at or after the range's end
         bool compacted = false;
         storage::LeaderEpochs epochs;

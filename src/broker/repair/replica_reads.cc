@@ -21,7 +21,7 @@ namespace {
 constexpr int8_t kLogReadVersion = 1;
 constexpr int32_t kReplicaReadBytes = 1 << 20;
 constexpr Duration kReplicaReadTimeout = seconds(5);
-constexpr Duration kStoreReadTimeout = seconds(4);  // within that of the asking replica
+constexpr Duration kStoreReadTimeout = seconds(4);             // within that of the asking replica
 constexpr control::VersionSpan kReplicaFetchVersions{13, 17};  // with topic ids
 
 ReplicaBatches batches_in(const Result<wire::FetchResponse>& response) {
@@ -74,12 +74,12 @@ void read_from_store(Shard& shard, Partition& partition, storage::OffsetRange la
     const storage::OffsetRange stored{lacking.begin, std::min(lacking.end, uploaded_end)};
     if (!partition.is_tiered() || stored.empty() || stored.begin < log.log_start_offset())
         return owed->reply.send(log_read_response(lacking.end));
-    read_uploaded(shard, partition, stored, kReplicaReadBytes,
-                  shard.env().clock.now() + kStoreReadTimeout,
-                  [owed, lacking](const Buffer& batches) {
-                      const Offset lacks_until = batches.empty() ? lacking.end : storage::kOffsetMax;
-                      owed->reply.send(log_read_response(lacks_until, batches.view()));
-                  });
+    read_uploaded(
+        shard, partition, stored, kReplicaReadBytes, shard.env().clock.now() + kStoreReadTimeout,
+        [owed, lacking](const Buffer& batches) {
+            const Offset lacks_until = batches.empty() ? lacking.end : storage::kOffsetMax;
+            owed->reply.send(log_read_response(lacks_until, batches.view()));
+        });
 }
 
 void read_here(Shard& shard, const ReplicaRead& wanted, size_t loads,
