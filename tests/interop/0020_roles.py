@@ -310,6 +310,12 @@ def test_metadata_of_a_newer_version_is_refused(world):
         base, size, epoch = struct.unpack_from(">qii", known, position)
         (last_delta,) = struct.unpack_from(">i", known, position + 23)
         position += 12 + size
+
+    def rewrite(batches):
+        """Records of the last start are gone then. They were synced, and the node would say so."""
+        log.write_bytes(batches)
+        (log.parent / "synced-below.deleted").unlink()
+
     foo = b"foo.version"
     level = b"\x01\x0c\x00" + bytes([len(foo) + 1]) + foo + struct.pack(">h", 3) + b"\x00"
     for value, cause in ((b"\x01\x02\x63abc", "TopicRecord (type 2) has version 99"),
@@ -318,7 +324,7 @@ def test_metadata_of_a_newer_version_is_refused(world):
         newer = wire.batch([value])
         newer = (struct.pack(">q", base + last_delta + 1) + newer[8:12] + struct.pack(">i", epoch) +
                  newer[16:])
-        log.write_bytes(known + newer)
+        rewrite(known + newer)
         told = len(node.log.read_text())
         node.start(wait=False)
         wait_for(lambda: not node.alive(), "the node to end")
@@ -329,9 +335,7 @@ def test_metadata_of_a_newer_version_is_refused(world):
         check("is the active controller" not in said, f"it never leads: {said}")
         check(log.read_bytes().startswith(known + newer), "the log is as it was")
         node.kill()
-    # Records that were synced are gone now, and the node would say so.
-    log.write_bytes(known)
-    (log.parent / "synced-below.deleted").unlink()
+    rewrite(known)
     node.start()
 
 
