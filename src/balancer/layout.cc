@@ -413,8 +413,17 @@ bool Layout::move_back(Part& part) {
     for (const int32_t id : partition.replicas) {
         if (!has_id(partition.adding, id)) before.push_back(node_of(id));
     }
-    if (part.moved || moves_.size() >= kMovesMax || before.empty() || !may_take_place(part, before))
-        return false;
+    if (part.moved || moves_.size() >= kMovesMax || before.empty()) return false;
+    if (!may_take_place(part, before)) {
+        // A former replica is out of sync, so a new one that has caught up takes its place.
+        Set in_sync;
+        for (const int32_t id : partition.replicas) {
+            if (in_isr(partition, id) && !is_failed(part, node_of(id)))
+                in_sync.push_back(node_of(id));
+        }
+        if (in_sync.size() != before.size() || !may_take_place(part, in_sync)) return false;
+        before = std::move(in_sync);
+    }
     add_move(part, before);
     if (before.size() == part.copies) change_set(part, before);
     return true;

@@ -171,7 +171,7 @@ class Layout {
     bool move_between_dirs(Part& part, size_t node, int32_t percent);
     /// Whether the target of the partition's reassignment is less safe than its former replicas.
     bool has_unsafe_target(const Part& part) const { return !may_take_place(part, set(part)); }
-    /// Plans the way back to the replicas before a reassignment, if the ISR allows it.
+    /// Plans the way back to the replicas before a reassignment, or else to those in the ISR.
     bool move_back(Part& part);
     const std::vector<plans::PlannedMove>& moves() const { return moves_; }
     int64_t bytes_copied() const { return bytes_copied_; }

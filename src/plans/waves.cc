@@ -271,7 +271,8 @@ Waves::Outcome Waves::start(Open& one, Pass& pass) {
     if (const auto obstacle = reassignment_obstacle(move, false, pass.around))
         return wait_out(one, *obstacle, pass);
     one.obstacle_since.reset();
-    if (!one.admitted) return Outcome::Waiting;
+    // A plan that is pausing admits no move, and waits for those that have started.
+    if (!one.admitted && !one.started) return Outcome::Waiting;
     if (!pass.may_start || pass.now < one.retry_at) return Outcome::Working;
     if (!std::exchange(one.started, true) && !one.wishes.empty()) {
         // A broker that knows the directory in advance creates the replica there.
