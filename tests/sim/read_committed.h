@@ -26,11 +26,10 @@ inline std::string without_flipped_bit(const record::BatchView& batch) {
     return bytes;
 }
 
-/// Visits the batches from `next` to the high watermark, and advances `next`.
+/// Visits the batches from `next` to `end`, and advances `next`.
 template <class Visit>
-void read_committed(const support::SimDisk& disk, broker::Partition& partition, int64_t& next,
-                    const Visit& visit) {
-    const int64_t end = partition.high_watermark().value;
+void read_batches(const support::SimDisk& disk, broker::Partition& partition, int64_t& next,
+                  int64_t end, const Visit& visit) {
     for (int64_t before = -1; next < end && next != before;) {
         before = next;
         const std::string& folder = partition.log().directory();
@@ -47,6 +46,13 @@ void read_committed(const support::SimDisk& disk, broker::Partition& partition, 
             next = batch.next_offset().value;
         }
     }
+}
+
+/// The same up to the high watermark.
+template <class Visit>
+void read_committed(const support::SimDisk& disk, broker::Partition& partition, int64_t& next,
+                    const Visit& visit) {
+    read_batches(disk, partition, next, partition.high_watermark().value, visit);
 }
 
 }  // namespace millrace::sim

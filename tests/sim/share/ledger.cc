@@ -58,7 +58,9 @@ void Ledger::check_record(const Delivery& delivery) {
     const Record& record = log.records[static_cast<size_t>(delivery.offset)];
     if (delivery.value) {
         require(*delivery.value == record.value, "has another value than the log");
-        require(!group_.read_committed || record.kind == Record::Kind::Visible,
+        const bool is_decided =
+            record.kind == Record::Kind::InTransaction && record.has_commit_marker;
+        require(!group_.read_committed || record.kind == Record::Kind::Visible || is_decided,
                 "is of an open or aborted transaction");
     } else if (record.kind != Record::Kind::Marker) {
         require(logs_.may_be_compacted(delivery.partition, delivery.offset),

@@ -84,6 +84,7 @@ void Logs::look_at(Process& process, broker::Partition& leader) {
     const int32_t index = leader.name().partition.value;
     if (topic == kQueue) {
         follow(process, leader, &Logs::learn_record);
+        learn_unreplicated_commits(process, leader);
         int64_t& start = queue_.at(static_cast<size_t>(index)).start;
         start = std::max(start, leader.log().log_start_offset().value);
     } else if (topic == kDeadLetters) {
@@ -91,6 +92,26 @@ void Logs::look_at(Process& process, broker::Partition& leader) {
     } else if (topic == kShareState) {
         follow(process, leader, &Logs::learn_state);
         check_pruning(index, leader.log().log_start_offset().value);
+    }
+}
+
+/// As in Apache Kafka, a producer snapshot does not say that a marker is not replicated yet. After
+/// a restart the transaction is therefore stable at once. Its coordinator has decided it.
+void Logs::learn_unreplicated_commits(Process& process, broker::Partition& leader) {
+    QueueLog& log = queue_.at(static_cast<size_t>(leader.name().partition.value));
+    const int64_t stable = leader.log().last_stable_offset().value;
+    for (const auto& [producer, open] : log.open_transactions) {
+        if (open.empty() || std::cmp_greater_equal(open.front(), stable)) continue;
+        std::optional<bool> commits;
+        int64_t next = std::ssize(log.records);
+        read_batches(process.disk(), leader, next, leader.log().log_end_offset().value,
+                     [&, id = producer](const record::BatchView& batch) {
+                         if (!commits && batch.is_control() && batch.producer_id().value == id)
+                             commits = record::read_end_txn_batch(batch).value().commit;
+                     });
+        if (!commits.value_or(false)) continue;
+        for (const size_t at : open)
+            log.records[at].has_commit_marker = true;
     }
 }
 

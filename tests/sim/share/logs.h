@@ -21,6 +21,7 @@ struct Record {
     std::string key;
     std::string value;
     Instant committed_at{};
+    bool has_commit_marker = false;  // in a leader's log, above its high watermark
 };
 
 struct QueueLog {
@@ -67,6 +68,7 @@ class Logs {
   private:
     using Learn = void (Logs::*)(int32_t, const record::BatchView&, const record::RecordView&);
     void look_at(Process& process, broker::Partition& leader);
+    void learn_unreplicated_commits(Process& process, broker::Partition& leader);
     void follow(Process& process, broker::Partition& leader, Learn learn);
     void learn_record(int32_t partition, const record::BatchView& batch,
                       const record::RecordView& view);
