@@ -421,7 +421,9 @@ bool Layout::move_back(Part& part) {
             if (in_isr(partition, id) && !is_failed(part, node_of(id)))
                 in_sync.push_back(node_of(id));
         }
-        if (in_sync.size() != before.size() || !may_take_place(part, in_sync)) return false;
+        if (in_sync.size() != before.size() || compare(before, in_sync) == Separation::Lower ||
+            !may_take_place(part, in_sync))
+            return false;
         before = std::move(in_sync);
     }
     add_move(part, before);
