@@ -276,13 +276,10 @@ FollowResult Partition::reposition(Offset leader_start, Offset leader_end) {
 
 ErrorCode Partition::note_follower(const PartitionFetch& fetch) {
     if (!leader_) return ErrorCode::NotLeaderOrFollower;
-    // In the ISR it could be elected, and would serve records whose deletion was acknowledged without it.
-    const bool lacks_deletion =
-        fetch.log_start >= 0 && fetch.log_start < log_->log_start_offset().value && !leader_->in_isr(fetch.replica);
     const ErrorCode error = leader_->on_follower_fetch(
         host_.clock.now(),
-        {fetch.replica, Offset(fetch.fetch_offset), fetch.replica_epoch, fetch.replica_eligible && !lacks_deletion,
-         Offset(fetch.log_start)},
+        {fetch.replica, Offset(fetch.fetch_offset), fetch.replica_epoch, fetch.replica_eligible,
+         Offset(fetch.log_start), log_->log_start_offset()},
         output_);
     carry_out(output_);
     settle_deletions();

@@ -72,7 +72,7 @@ bool Leader::awaits_first_fetch() const {
 
 bool Leader::is_joining(Instant now, NodeId id, Offset fetch_offset) const {
     const auto follower = std::ranges::find(followers_, id, &Follower::id);
-    if (follower == followers_.end() || !follower->eligible || fetch_offset < follower->log_end) return false;
+    if (follower == followers_.end() || !follower->may_join() || fetch_offset < follower->log_end) return false;
     const Offset last_end = follower->leader_end_at_last_fetch;
     return caught_up(now, *follower) || (last_end != kNoOffset && fetch_offset >= last_end);
 }
@@ -119,6 +119,8 @@ ErrorCode Leader::on_follower_fetch(Instant now, const FollowerFetch& fetch,
     }
     follower.eligible = fetch.eligible;
     follower.log_start = fetch.log_start;
+    follower.lacks_deletion =
+        fetch.log_start >= Offset(0) && fetch.log_start < fetch.leader_log_start && !in_isr(fetch.id);
     // To have come where the leader was at the last fetch means to have been in sync then.
     if (fetch.fetch_offset >= log_end_) {
         follower.last_caught_up = now;
@@ -273,7 +275,7 @@ void Leader::propose(std::vector<NodeId> isr, LeaderOutput& output) {
 /// All of the log's committed part and this epoch's start: a member that lacked either could lose
 /// records that were acknowledged if it were elected.
 void Leader::maybe_expand(const Follower& follower, LeaderOutput& output) {
-    if (!proposed_isr_.empty() || in_isr(follower.id) || !follower.eligible) return;
+    if (!proposed_isr_.empty() || in_isr(follower.id) || !follower.may_join()) return;
     if (follower.log_end < high_watermark_ || follower.log_end < epoch_start_) return;
     std::vector<NodeId> larger = isr_;
     larger.push_back(follower.id);
@@ -300,7 +302,7 @@ void Leader::maybe_advance(Instant now, LeaderOutput& output) {
             // One that is as good as in sync is waited for, lest it never gets in under load.
             const Instant patience =
                 follower.last_fetch + std::max(kJoinPatience, follower.fetch_interval * 2);
-            if (!follower.eligible || !caught_up(now, follower) || patience <= now) continue;
+            if (!follower.may_join() || !caught_up(now, follower) || patience <= now) continue;
             join_wait_ends_ = std::min(join_wait_ends_, patience);
         }
         committed = follower.log_end;

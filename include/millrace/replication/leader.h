@@ -59,6 +59,7 @@ struct FollowerFetch {
     BrokerEpoch broker_epoch{-1};  // as it says itself; -1: it does not say
     bool eligible = true;       // unfenced, not stopping, and registered with that epoch
     Offset log_start = kNoOffset;  // of its own log
+    Offset leader_log_start{0};
 };
 
 /// Carried out top to bottom by the driver, then cleared.
@@ -165,10 +166,14 @@ class Leader {
         Offset log_start = kNoOffset;
         BrokerEpoch broker_epoch{-1};
         bool eligible = false;
+        bool lacks_deletion = false;  // its log starts below the leader's
         std::optional<Instant> last_caught_up;   // nothing: not in this epoch
         Instant last_fetch{};
         Duration fetch_interval{};               // between the last two
         Offset leader_end_at_last_fetch = kNoOffset;
+
+        /// In the ISR it could be elected, and would serve records whose deletion was acknowledged.
+        bool may_join() const { return eligible && !lacks_deletion; }
     };
 
     int32_t effective_min_isr() const;

@@ -43,6 +43,21 @@ TEST(Leader, AcksWaitForTheSlowestInSyncReplica) {
     EXPECT_EQ(output.acks[0].error, ErrorCode::None);
 }
 
+TEST(Leader, AReplicaJoinsOnlyWithTheLeadersLogStart) {
+    LeaderStart start = start_with({NodeId(1), NodeId(2)}, {NodeId(1)}, 1);
+    start.log_end = start.high_watermark = Offset(10);
+    Leader leader(start);
+    LeaderOutput output;
+    FollowerFetch fetch{NodeId(2), Offset(10), BrokerEpoch(1), true, Offset(0), Offset(5)};
+    leader.on_follower_fetch(Instant{0}, fetch, output);
+    EXPECT_FALSE(output.propose);
+    leader.on_eligibility(Instant{0}, NodeId(2), true, output);
+    EXPECT_FALSE(leader.is_joining(Instant{0}, NodeId(2), Offset(10)));
+    fetch.log_start = Offset(5);
+    leader.on_follower_fetch(Instant{0}, fetch, output);
+    EXPECT_TRUE(output.propose);
+}
+
 TEST(Leader, FollowersMayConfirmRecordsBeforeTheLeaderHasSyncedThem) {
     const std::vector<NodeId> all{NodeId(1), NodeId(2), NodeId(3)};
     Leader leader(start_with(all, all, 2));
