@@ -16,15 +16,25 @@ constexpr LogChannel kLoadLog{"storage"};
 constexpr size_t kForgottenHolesMax = 10'000;  // in one segment
 }  // namespace
 
+Result<std::optional<EpochEntry>> first_epoch(Segment& segment) {
+    MILLRACE_TRY_ASSIGN(const auto file, segment.log_file());
+    BatchScanner scanner(*file, 0, segment.size_bytes(), record::kBatchHeaderBytes);
+    const Result<bool> found = scanner.next();
+    if (!is_unreadable(found.status())) MILLRACE_TRY(found.status());
+    if (!found.ok() || !*found) return std::optional<EpochEntry>{};
+    const record::BatchView header = scanner.header();
+    return std::optional(EpochEntry{header.leader_epoch(), header.base_offset()});
+}
+
 Status LoadChecks::begin(Log::State& log, Offset durable_below,
                          const std::optional<GapsBelow>& gaps,
                          const std::optional<SegmentDigests>& digests, bool epochs_were_lost) {
     log_ = &log;
+    gaps_ = gaps;
     if (!input_.heals) return {};
     log.heals = true;
     stored_epochs_ = log.epochs;
     epochs_were_lost_ = epochs_were_lost;
-    gaps_ = gaps;
     digests_ = digests;
     recovery_point_ = std::max(log.sync.recovery_point(), durable_below);
     // With flush.messages=1 a replica acknowledges only what it has synced.
@@ -47,7 +57,9 @@ Result<Offset> LoadChecks::log_start(bool epochs_rebuilt) const {
     const Offset confirmed = epochs_rebuilt ? Offset(0) : confirmed_by_epochs(input_.log_start);
     if (stored_epochs_.earliest() && !epochs_rebuilt) return confirmed;
     MILLRACE_TRY_ASSIGN(const bool counts_alone, keeps_start_in_checkpoint_only());
-    return counts_alone ? input_.log_start : confirmed;
+    const Offset start = counts_alone ? input_.log_start : confirmed;
+    // The other replicas may have records after this log's end, which it must not skip.
+    return input_.replicated ? std::min(start, log_->log_end) : start;
 }
 
 Offset LoadChecks::confirmed_by_epochs(Offset start) const {
@@ -56,17 +68,13 @@ Offset LoadChecks::confirmed_by_epochs(Offset start) const {
     return !epochs_were_lost_ && start >= log_->log_end ? start : Offset(0);
 }
 
-/// A log without records has none to lose. Apache Kafka has no epochs for messages of old formats.
+/// An empty log has no record to delete. Apache Kafka has no epochs for messages of old formats.
 Result<bool> LoadChecks::keeps_start_in_checkpoint_only() const {
     for (const auto& segment : log_->segments) {
         if (segment->size_bytes() == 0) continue;
         if (log_->markers.start()) return false;
-        MILLRACE_TRY_ASSIGN(const auto file, segment->log_file());
-        BatchScanner scanner(*file, 0, segment->size_bytes(), record::kBatchHeaderBytes);
-        const Result<bool> found = scanner.next();
-        if (is_unreadable(found.status())) return false;
-        MILLRACE_TRY(found.status());
-        return *found && scanner.header().leader_epoch() == kNoLeaderEpoch;
+        MILLRACE_TRY_ASSIGN(const auto first, first_epoch(*segment));
+        return first && first->epoch == kNoLeaderEpoch;
     }
     return true;
 }
@@ -216,6 +224,11 @@ Status LoadChecks::check_sealed(size_t index) {
     return check_gap(index, *end);
 }
 
+bool LoadChecks::may_be_cleaned(Offset end) const {
+    if (gaps_) return end < gaps_->offset;
+    return input_.cleaned_to ? end < *input_.cleaned_to : log_->config->cleanup_compact;
+}
+
 Status LoadChecks::check_gap(size_t index, Offset end) {
     Log::State& s = *log_;
     if (!input_.heals || index + 1 == s.segments.size()) return {};
@@ -223,9 +236,7 @@ Status LoadChecks::check_gap(size_t index, Offset end) {
     if (gap.begin > gap.end)
         return mend(index, "its last batch ends after the next segment begins");
     // Above the recovery point a gap is cut off as a torn write, unless it may be the cleaner's.
-    const bool may_be_cleaners =
-        !gaps_ && (input_.cleaned_to ? end < *input_.cleaned_to : s.config->cleanup_compact);
-    const bool is_torn = end >= bounds_.durable_below && !may_be_cleaners;
+    const bool is_torn = end >= bounds_.durable_below && !may_be_cleaned(end);
     if (gap.empty() || is_torn || s.known_damage().missing.contains(gap)) return {};
     const bool is_certain = gaps_ && end >= gaps_->offset;
     const CleanedSegment before{s.segments[index]->base(), s.segments[index]->size_bytes(),

@@ -12,6 +12,9 @@
 
 namespace millrace::storage {
 
+/// The epoch and offset of a segment's first batch; nothing if it has no readable one.
+Result<std::optional<EpochEntry>> first_epoch(Segment& segment);
+
 class LoadChecks {
   public:
     explicit LoadChecks(const LogLoadJob::Input& input) : input_(input) {}
@@ -35,6 +38,8 @@ class LoadChecks {
     void expect_epochs(size_t index, SegmentRecovery::Options& options) const;
     /// For a sealed segment that is not recovered.
     Status check_sealed(size_t index);
+    /// Whether the cleaner may have worked on the offsets after a segment that ends at `end`.
+    bool may_be_cleaned(Offset end) const;
     /// Notes the gap after a segment whose batches end at `end`, if records were lost there.
     Status check_gap(size_t index, Offset end);
     /// When the log end is known.

@@ -128,7 +128,6 @@ class LogLoader {
     Status open_segments();
     Status load_epochs();
     Result<bool> load_remote_epochs();
-    static Result<std::optional<EpochEntry>> first_epoch(Segment& segment);
     Status read_epochs_below(Offset end);
     Result<bool> restore_early_epochs();
     Status write_restored_epochs();
@@ -430,16 +429,6 @@ Result<bool> LogLoader::load_remote_epochs() {
     return state_->epochs.latest().has_value();
 }
 
-/// The epoch and offset of a segment's first batch; nothing where there is none.
-Result<std::optional<EpochEntry>> LogLoader::first_epoch(Segment& segment) {
-    MILLRACE_TRY_ASSIGN(auto file, segment.log_file());
-    BatchScanner scanner(*file, 0, segment.size_bytes(), record::kBatchHeaderBytes);
-    MILLRACE_TRY_ASSIGN(const bool found, next_readable(scanner));
-    if (!found) return std::optional<EpochEntry>{};
-    const record::BatchView header = scanner.header();
-    return std::optional(EpochEntry{header.leader_epoch(), header.base_offset()});
-}
-
 Status LogLoader::read_epochs_below(Offset end) {
     Log::State& s = *state_;
     bool rose = false;  // the last batch began an epoch
@@ -641,9 +630,7 @@ bool LogLoader::gap_behind(size_t index, Offset end) const {
     const Log::State& s = *state_;
     if (index + 1 == s.segments.size() || s.segments[index + 1]->base() <= end) return false;
     if (s.known_damage().missing.contains({end, s.end_of_segment(index)})) return false;
-    if (gaps_) return end >= gaps_->offset;
-    if (input_.cleaned_to) return end >= *input_.cleaned_to;
-    return !s.config->cleanup_compact;
+    return !checks_.may_be_cleaned(end);
 }
 
 Status LogLoader::recover_segment(size_t index, uint64_t& done, uint64_t total, bool& cut) {

@@ -36,6 +36,19 @@ TEST(LogLegacy, IsRecoveredWholeWithoutARecoveryPoint) {
     EXPECT_EQ(w.read_all(), golden());
 }
 
+TEST(LogLegacy, WithoutEpochsTheCheckpointAloneHasTheLogStart) {
+    const std::string bytes = golden();
+    record::BatchIterator walk{ByteView(bytes)};
+    while (walk.next() && walk.header().last_offset() < Offset(8)) {}
+    for (const bool cleanly : {false, true}) {
+        LogWorld w;
+        w.world.disk.put(kLogPath, bytes.substr(0, walk.valid_bytes()));
+        ASSERT_TRUE(w.load({cleanly, 9, 3, 9, true}).ok());
+        EXPECT_EQ(w.log->latest_epoch(), kNoLeaderEpoch);
+        EXPECT_EQ(w.log->log_start_offset(), Offset(3));
+    }
+}
+
 TEST(LogLegacy, IsFoundByTime) {
     LogWorld w;
     w.config->index_interval_bytes = 100;

@@ -454,6 +454,24 @@ TEST(Witness, TheCheckpointAloneDeletesNoRecordOfALogWithoutAMark) {
     }
 }
 
+TEST(Witness, TheCheckpointAloneLetsNoReplicaSkipOffsets) {
+    for (const bool cleanly : {false, true}) {
+        for (const int64_t end : {0, 3}) {
+            WitnessWorld w;
+            w.begin();
+            for (int64_t offset = 0; offset < end; ++offset)
+                w.put("key");
+            ASSERT_TRUE(w.log->advance_start(Offset(end)).ok());
+            w.shut_down(cleanly);
+            w.world.disk.put(WitnessWorld::path("leader-epoch-checkpoint"), "0\n0\n");
+            w.from.log_start = end + 20;
+            ASSERT_TRUE(w.load(w.from).ok());
+            EXPECT_EQ(w.log->log_start_offset(), Offset(end)) << cleanly;
+            EXPECT_EQ(w.log->log_end_offset(), Offset(end)) << cleanly;
+        }
+    }
+}
+
 /// Apache Kafka and Millrace 1.0.0 leave these files after a restart.
 TEST(Witness, AnEpochFileWithoutEntriesConfirmsThatAllRecordsAreDeleted) {
     for (const bool cleanly : {false, true}) {
@@ -625,6 +643,40 @@ TEST(Witness, APatchPutsAllThatWasCompactedInDoubtWhateverTheHighWatermark) {
     damage.doubted = {};
     ASSERT_TRUE(store_damage(*log.w.log, damage).ok() && patch_first_gap(log.w).ok());
     EXPECT_TRUE(damage_of(*log.w.log).doubted.contains({Offset(0), *log.line}));
+}
+
+TEST(Witness, APatchThatBringsBackTheBeginOfATransactionCorrectsTheNextIndex) {
+    WitnessWorld source;
+    source.begin();
+    source.put("key");
+    source.put("key", 1);
+    source.put("other");
+    source.put("late", 1);
+    source.end(1, false);
+    const std::string bytes = source.read_all();
+
+    WitnessWorld w;
+    w.config->cleanup_compact = true;
+    w.begin();
+    Patch patch{{Offset(0), Offset(0)}};
+    for (record::BatchIterator walk{ByteView(bytes)}; walk.next();) {
+        const Offset end = walk.header().next_offset();
+        if (end <= Offset(3)) patch.append(Buffer::copy_of(walk.stored()), end);
+        if (end == Offset(2)) continue;  // the cleaner of this copy has removed it
+        ASSERT_TRUE(w.log->append_as_follower(walk.stored(), LeaderEpoch(0), w.now()).ok());
+        w.log->set_high_watermark(end);
+        if (end == Offset(3) || end == Offset(5)) w.roll();
+    }
+    LogDamage damage;
+    damage.doubted.add(patch.range);
+    ASSERT_TRUE(store_damage(*w.log, damage).ok());
+    const auto job = SegmentRewrite::plan(*w.log, std::move(patch), w.now());
+    ASSERT_TRUE(job.ok());
+    (*job)->run();
+    ASSERT_TRUE((*job)->install().ok());
+    for (int round = 0; round < 2 && !damage_of(*w.log).unreplayed.empty(); ++round)
+        ASSERT_TRUE(replay_repaired(*w.log, w.now()).ok());
+    EXPECT_EQ(w.committed(), source.truth);
 }
 
 TEST(Witness, ACrashAtTheEndOfARepairBeginsNoOther) {
