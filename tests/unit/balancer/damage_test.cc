@@ -179,6 +179,17 @@ TEST_F(Damage, WithoutAnyTargetTheReassignmentIsTakenBack) {
     EXPECT_EQ(repair.moves[0].to, (Ids{1, 2}));
 }
 
+TEST_F(Damage, ANewReplicaThatIsInSyncTakesThePlaceOfAFormerOneThatIsNot) {
+    Partition& p = add_topic("t", 1, {{1, 2, 3}}).partitions[0];
+    reassign(p, {1, 4, 5});
+    p.isr = {1, 2, 4};
+    broker(6).cordoned = broker(3).cordoned = true;
+    fill_disk(5, kMiB);
+    const Decision repair = next_plan();
+    ASSERT_EQ(repair.moves.size(), 1U);
+    EXPECT_EQ(sorted(repair.moves[0].to), (Ids{1, 2, 4}));
+}
+
 TEST_F(Damage, AReplacementIsNeverLessSeparatedThanTheFormerReplicas) {
     int32_t id = 0;
     for (const char* rack : {"a", "b", "c", "a", "a", "b"})

@@ -161,6 +161,17 @@ TEST(Executor, PausesBehindTheWaveAndResumes) {
     EXPECT_EQ(world.cluster.stored().phase, PlanPhase::Done);
 }
 
+TEST(Executor, APauseEndsAlsoIfAnAdoptedMoveLacksItsOrder) {
+    World world;
+    world.add(tp(0), {1, 2}, {3, 1}, 0, 300'000'000);
+    world.store();
+    ASSERT_EQ(world.cluster.reassign(tp(0), Ids{1, 3}), ErrorCode::None);
+    world.cluster.change([](StoredPlan& plan) { plan.phase = PlanPhase::Pausing; });
+    world.start();
+    ASSERT_TRUE(world.ends());
+    EXPECT_EQ(world.at(tp(0)).replicas, (Ids{3, 1}));
+}
+
 TEST(Executor, APauseBeforeTheFirstWaveMovesAndThrottlesNothing) {
     World world;
     world.add(tp(0), {1, 2}, {1, 3});
