@@ -123,18 +123,18 @@ void Partition::read_below_local(const PartitionFetch& fetch, PartitionRead& res
 }
 
 void read_uploaded(Shard& owner, Partition& partition, storage::OffsetRange offsets,
-                   int64_t max_bytes, Instant deadline, MoveFunction<void(Buffer)> done) {
+                   int64_t max_bytes, Instant deadline, MoveFunction<void(RemoteRecords)> done) {
     RemoteFetch fetch;
     RemoteRead& read = fetch.reads.emplace_back();
     read.span = remote_span(partition, offsets.begin, offsets.end);
     read.span.upper = read.span.local_start = offsets.end;
+    read.of_repair = true;
     fetch.max_bytes = read.max_bytes = max_bytes;
     fetch.deadline = fetch.deadline_with_records = deadline;
     fetch_at_reader(owner, std::move(fetch),
-                    [then = std::move(done)](const std::vector<RemoteRecords>& answers) mutable {
-                        Result<Buffer> batches = answers.at(0).records.flatten();
-                        const bool is_read = answers[0].error == ErrorCode::None && batches.ok();
-                        then(is_read ? *std::move(batches) : Buffer());
+                    [then = std::move(done)](std::vector<RemoteRecords> answers) mutable {
+                        const bool is_read = answers.at(0).error == ErrorCode::None;
+                        then(is_read ? std::move(answers[0]) : RemoteRecords());
                     });
 }
 

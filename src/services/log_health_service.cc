@@ -117,6 +117,7 @@ nlohmann::json LogHealthService::damaged_replicas(const ServiceCall& call,
                         {"missing", offset_ranges_json(replica.missing)},
                         {"unavailable", offset_ranges_json(replica.unavailable)},
                         {"silentReplicas", broker_ids_json(replica.silent)},
+                        {"awaitsStore", replica.awaits_store},
                         {"lacksSpace", replica.lacks_space},
                         {"impaired", replica.impaired}});
     }

@@ -201,6 +201,34 @@ const RemoteSegment* Catalog::holding(Offset offset, const Lineage& lineage) con
     return best;
 }
 
+const RemoteSegment* Catalog::preceding(Offset offset, const Lineage& lineage) const {
+    const auto is_continued = [&](const RemoteSegment* segment) {
+        while (segment != nullptr && !segment->epochs.empty()) {
+            const LeaderEpoch last = segment->epochs.back().epoch;
+            const auto own = std::ranges::find(lineage.epochs, last, &EpochEntry::epoch);
+            if (own != lineage.epochs.end() && own->start_offset > offset)
+                return stretch_end(lineage.epochs, own->start_offset, lineage.log_end) >
+                       segment->end;
+            segment = holding(segment->end + 1, last);
+        }
+        return false;
+    };
+    for (size_t i = first_reaching(offset); i < segments_.size(); ++i) {
+        const RemoteSegment& segment = segments_[i];
+        if (segment.start > offset) break;
+        if (segment.finished() && segment.end >= offset && is_continued(&segment)) return &segment;
+    }
+    return nullptr;
+}
+
+Offset Catalog::next_stored(Offset from) const {
+    for (size_t i = first_reaching(from); i < segments_.size(); ++i) {
+        const RemoteSegment& segment = segments_[i];
+        if (segment.finished() && segment.end >= from) return std::max(segment.start, from);
+    }
+    return Offset(INT64_MAX);
+}
+
 const RemoteSegment* Catalog::first_at_time(WallMs time, Offset from,
                                             const Lineage& lineage) const {
     for (size_t i = first_reaching(from); i < segments_.size(); ++i) {

@@ -147,5 +147,61 @@ def test_an_unreadable_segment_of_the_only_replica_is_not_healthy(world):
     check_in("1 partition with unavailable records", cluster.run("health", code=UNHEALTHY))
 
 
+def lose_an_uploaded_segment(world, brokers):
+    """Every replica loses it, and the files that could prove the loss. The store cannot be read meanwhile."""
+    cluster = tiered.start(world, brokers=brokers)
+    tiered.create(cluster, "t", replicas=[list(cluster.nodes)], local_retention_bytes=None)
+    tiered.write(cluster, "t", 3)
+    wait_for(lambda: len(tiered.segments(cluster, "t")) == 3, "three uploads", SECONDS)
+    stored = cluster.store.path / PREFIX / tiered.segments(cluster, "t")[1].key("log")
+    for node in cluster.nodes.values():
+        node.stop()
+    for node in cluster.nodes.values():
+        for path in (node.data / "t-0").iterdir():
+            if path.stem == f"{SEGMENT_RECORDS:020}" or (brokers > 1 and path.suffix == ".deleted"):
+                path.unlink()
+    hidden = stored.rename(cluster.store.path / "hidden")
+    cluster.start(*cluster.nodes)
+    for node in cluster.nodes.values():
+        wait_for(lambda n=node: "the object is missing" in n.log.read_text(), "a read of the store", SECONDS)
+
+    def all_have_asked():
+        found = [replica for status in cluster.items("log", "status", code=UNHEALTHY) for replica in status["damaged"]]
+        return [(replica["awaitsStore"], replica["silentReplicas"]) for replica in found] == [(True, [])] * brokers
+
+    wait_for(all_have_asked, "each replica to have asked the others and the store", SECONDS)
+    check_in("The object store may have them", cluster.run("doctor", code=None)[1])
+    hidden.rename(stored)
+    wait_for_health(cluster, 0)
+    tiered.check_records(cluster, "t")
+
+
+def test_the_only_replica_is_repaired_from_the_store(world):
+    lose_an_uploaded_segment(world, 1)
+
+
+def test_the_store_repairs_a_log_that_has_also_lost_its_epochs(world):
+    cluster = tiered.start(world)
+    tiered.create(cluster, "t", local_retention_bytes=None)
+    tiered.write(cluster, "t", 1)
+    cluster.restart(1)  # a new epoch begins within the second segment
+    tiered.write(cluster, "t", 3)
+    wait_for(lambda: len(tiered.segments(cluster, "t")) == 4, "four uploads", SECONDS)
+    folder = cluster.nodes[1].data / "t-0"
+    cluster.nodes[1].stop()
+    epochs = (folder / "leader-epoch-checkpoint").read_text()
+    for name in ("leader-epoch-checkpoint", f"{SEGMENT_RECORDS:020}.log", f"{2 * SEGMENT_RECORDS:020}.log"):
+        (folder / name).unlink()
+    cluster.start(1)
+    wait_for_health(cluster, 0)
+    tiered.check_records(cluster, "t")
+    restored = (folder / "leader-epoch-checkpoint").read_text()
+    check_equal(restored.splitlines()[2:4], epochs.splitlines()[2:4], "the epochs")
+
+
+def test_a_store_that_cannot_be_read_closes_no_gap(world):
+    lose_an_uploaded_segment(world, 3)
+
+
 if __name__ == "__main__":
     main()

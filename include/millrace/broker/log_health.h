@@ -35,7 +35,8 @@ struct DamagedReplica {
     /// The replicas that did not answer then.
     std::vector<NodeId> silent{};
     bool lacks_space = false;
-    bool impaired = false;  // some reads or appends fail until it is repaired
+    bool awaits_store = false;  // the object store may have the unavailable offsets
+    bool impaired = false;      // some reads or appends fail until it is repaired
 };
 
 struct LogHealth {

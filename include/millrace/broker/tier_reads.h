@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "millrace/base/reply.h"
@@ -35,6 +36,7 @@ struct RemoteRead {
     std::vector<storage::AbortedTransaction> aborted;
     int64_t max_bytes = 0;
     int64_t local_bytes_before = 0;  // of the earlier partitions of the request
+    bool of_repair = false;          // the offsets may never have been uploaded
 };
 
 struct RemoteFetch {
@@ -50,6 +52,8 @@ struct RemoteRecords {
     ErrorCode error = ErrorCode::None;
     BufferChain records;
     std::vector<storage::AbortedTransaction> aborted;
+    /// For a repair: no remote segment has an offset from the read's first one up to this one.
+    std::optional<Offset> lacks_until{};
 };
 
 struct RemoteLookup {
@@ -94,9 +98,9 @@ class RemoteReadPort {
 /// the request's own wait.
 void read_remote(Shard& here, const std::shared_ptr<PartitionRequest<ReadRecords>>& request,
                  Instant wanted_by);
-/// The replica's batches in the store at these offsets, for a repair. `done` runs on this
-/// shard, with no bytes if the store does not give them by the deadline.
+/// The replica's batches in the store at these offsets, for a repair. `done` runs on this shard.
+/// Without records and without `lacks_until`, it is unknown what the store has.
 void read_uploaded(Shard& owner, Partition& partition, storage::OffsetRange offsets,
-                   int64_t max_bytes, Instant deadline, MoveFunction<void(Buffer)> done);
+                   int64_t max_bytes, Instant deadline, MoveFunction<void(RemoteRecords)> done);
 
 }  // namespace millrace::broker

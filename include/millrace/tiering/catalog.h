@@ -71,6 +71,12 @@ class Catalog {
     /// missing, then a valid one, then the one that agrees longest. Reads must stop at
     /// agreed_until().
     const RemoteSegment* holding(Offset offset, const Lineage& lineage) const;
+    /// For a replica that has lost `offset` and its epoch: a finished segment with that offset
+    /// whose last epoch goes on, perhaps through further segments, in later records of the replica.
+    const RemoteSegment* preceding(Offset offset, const Lineage& lineage) const;
+    /// The lowest offset from `from` on that a finished segment covers, valid or not; else
+    /// INT64_MAX.
+    Offset next_stored(Offset from) const;
     /// The first valid finished segment that ends at or above `from` and whose largest timestamp
     /// is at or above `time`. Linear in the segments that it passes.
     const RemoteSegment* first_at_time(WallMs time, Offset from, const Lineage& lineage) const;

@@ -140,6 +140,7 @@ void LogRepair::publish(const Key& key, bool repaired) {
                                  shown_ranges(work.last.unavailable, start),
                                  {work.last.silent.begin(), work.last.silent.end()},
                                  work.lacks_space};
+        replica->awaits_store = work.last.awaits_store;
         replica->impaired = storage::damage_of(partition->log()).impairs();
     }
     shard_.shards().tell(kControlShard, [key, replica, repaired](Shard& control) {
@@ -271,7 +272,7 @@ void LogRepair::search(const Key& key, Partition& partition) {
     PatchSearch::Goal goal;
     goal.sources = repair_sources(state, shard_.config().node_id, work.round.of_doubts);
     // This replica answers from the store. That is the only source of a lone replica.
-    if (!work.round.of_doubts && partition.tiered_end())
+    if (!work.round.of_doubts && partition.is_tiered())
         goal.sources.push_back({shard_.config().node_id});
     if (!range || (goal.sources.empty() && state.replicas.size() > 1)) {
         if (work.round.unavailable != work.last.unavailable && !work.round.unavailable.empty()) {
@@ -347,22 +348,27 @@ void LogRepair::on_searched(Search& search) {
     storage::LogDamage damage = storage::damage_of(log);
     storage::Patch& patch = search.machine.patch();
     const storage::OffsetRange absent = search.machine.absent();
-    const bool all_answered = search.machine.silent().empty();
+    const bool all_answered = search.machine.proves_absence();
     if (!(work.round.of_doubts ? damage.doubted : damage.missing).contains(absent) ||
         !damage.suspects.empty()) {
         return end_step(key, try_later());
     }
     if (!patch.range.empty()) {
-        log_info(kRepairLog, "{}: restoring offsets {}-{} from another replica",
-                 partition->name().to_string(), patch.range.begin.value, patch.range.end.value - 1);
+        log_info(kRepairLog, "{}: restoring offsets {}-{}", partition->name().to_string(),
+                 patch.range.begin.value, patch.range.end.value - 1);
         return rewrite(key, *partition, std::move(patch));
     }
     if (work.round.of_doubts) {
         // A replica that lacks the offsets does not confirm a segment that may have deleted keys.
         const bool is_only_copy =
             shard_.image().topics.partition(key.first, key.second)->replicas.size() == 1;
-        if (all_answered && (is_only_copy || !damage.outdated.overlaps(absent)))
+        if (all_answered && (is_only_copy || !damage.outdated.overlaps(absent))) {
             damage.doubted.remove(absent);
+            // A patch before them may have brought back the first batches of their transactions.
+            const bool is_sealed = absent.end <= log.active_segment_base();
+            if (!is_only_copy && log.config().cleanup_compact)
+                damage.unreplayed.add({absent.begin, is_sealed ? absent.end : storage::kOffsetMax});
+        }
     } else if (work.given_up.contains(absent) ||
                (all_answered && damage.presumed.contains(absent))) {
         return close_gap(key, *partition, absent);
@@ -371,7 +377,10 @@ void LogRepair::on_searched(Search& search) {
     }
     work.round.next = absent.end;
     work.round.silent.insert(search.machine.silent().begin(), search.machine.silent().end());
-    work.round.silent.erase(shard_.config().node_id);
+    // This replica is asked only for the store's batches.
+    const bool is_unasked = work.round.silent.erase(shard_.config().node_id) > 0;
+    work.round.awaits_store =
+        work.round.awaits_store || is_unasked || search.machine.awaits_store();
     end_step(key, storage::store_damage(log, damage));
 }
 

@@ -50,6 +50,7 @@ class LogRepair {
         bool of_doubts = false;
         storage::OffsetRanges unavailable;
         std::set<NodeId> silent;
+        bool awaits_store = false;
         std::set<NodeId> mixed;  // see ReplicaBatches::is_mixed
     };
     struct Work {

@@ -26,7 +26,8 @@ void PatchSearch::on_answer(const ReplicaBatches& answer) {
     MILLRACE_ASSERT(goal_.lowest <= patch_.range.begin && position() <= goal_.range.end,
                     "a patch stays in its range");
     if (patch_.range.empty()) {
-        if (!answer.answered) silent_.push_back(source());
+        awaits_store_ = awaits_store_ || answer.awaits_store;
+        if (!answer.answered && !answer.awaits_store) silent_.push_back(source());
         ++source_;
     } else if (position() == asked || position() == goal_.range.end ||
                patch_.bytes >= kPatchBytesMax) {

@@ -23,6 +23,8 @@ struct ReplicaBatches {
     bool confirms_gaps = false;
     /// It has not answered, because it may mix the batches of several cleanings itself.
     bool is_mixed = false;
+    /// It has not answered, because the object store may have the offsets up to `lacks_until`.
+    bool awaits_store = false;
 };
 
 class PatchSearch {
@@ -53,6 +55,9 @@ class PatchSearch {
     storage::Patch& patch() { return patch_; }
     storage::OffsetRange absent() const { return {goal_.range.begin, absent_until_}; }
     const std::vector<NodeId>& silent() const { return silent_; }
+    bool awaits_store() const { return awaits_store_; }
+    /// Every source has said that neither its log nor the store has those offsets.
+    bool proves_absence() const { return silent_.empty() && !awaits_store_; }
 
   private:
     void take(const ReplicaBatches& answer);
@@ -65,6 +70,7 @@ class PatchSearch {
     storage::Patch patch_;
     Offset absent_until_;
     std::vector<NodeId> silent_;
+    bool awaits_store_ = false;
 };
 
 }  // namespace millrace::broker

@@ -68,17 +68,19 @@ struct OwedRead {
 /// For offsets that the local log lacks. Once they are uploaded, no other replica may have them.
 void read_from_store(Shard& shard, Partition& partition, storage::OffsetRange lacking,
                      const std::shared_ptr<OwedRead>& owed) {
-    const storage::Log& log = partition.log();
-    const Offset uploaded_end =
-        std::max(log.local_start_offset(), partition.tiered_end().value_or(TieredEnd()).last + 1);
-    const storage::OffsetRange stored{lacking.begin, std::min(lacking.end, uploaded_end)};
-    if (!partition.is_tiered() || stored.empty() || stored.begin < log.log_start_offset())
-        return owed->reply.send(log_read_response(lacking.end));
+    if (!partition.is_tiered()) return owed->reply.send(log_read_response(lacking.end));
+    if (const Offset start = partition.log().log_start_offset(); lacking.begin < start)
+        return owed->reply.send(log_read_response(std::min(start, lacking.end)));
     read_uploaded(
-        shard, partition, stored, kReplicaReadBytes, shard.env().clock.now() + kStoreReadTimeout,
-        [owed, lacking](const Buffer& batches) {
-            const Offset lacks_until = batches.empty() ? lacking.end : storage::kOffsetMax;
-            owed->reply.send(log_read_response(lacks_until, batches.view()));
+        shard, partition, lacking, kReplicaReadBytes, shard.env().clock.now() + kStoreReadTimeout,
+        [owed, lacking](const RemoteRecords& stored) {
+            const Result<Buffer> batches = stored.records.flatten();
+            if (batches.ok() && !batches->empty())
+                return owed->reply.send(log_read_response(storage::kOffsetMax, batches->view()));
+            wire::ServiceResponse response =
+                log_read_response(stored.lacks_until.value_or(lacking.end));
+            if (!stored.lacks_until) response.error = ErrorCode::OffsetNotAvailable;
+            owed->reply.send(std::move(response));
         });
 }
 
@@ -186,13 +188,15 @@ void read_replica(ClusterClient& client, NodeId replica, const ReplicaRead& want
             if (cannot_ever_answer(response))
                 return fetch_from_replica(client, replica, wanted, std::move(then));
             if (!response.ok()) return then({});
-            if (response->error != ErrorCode::None) {
+            const bool awaits_store = response->error == ErrorCode::OffsetNotAvailable;
+            if (response->error != ErrorCode::None && !awaits_store) {
                 return then({.is_mixed = response->error == ErrorCode::KafkaStorageError});
             }
             wire::Reader reader(Buffer::copy_of(response->body));
             const bool known = reader.i8() == kLogReadVersion;
             const Offset lacks_until(reader.i64());
             if (!known || !reader.ok()) return then({});
+            if (awaits_store) return then({.lacks_until = lacks_until, .awaits_store = true});
             then({true, reader.raw(reader.remaining()), lacks_until, true});
         });
 }

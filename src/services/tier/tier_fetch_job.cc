@@ -84,7 +84,9 @@ Offset TransactionJob::stretch_end(const RemoteSegment& segment) const {
 // --- Fetch
 
 FetchJob::FetchJob(TierLoader& loader, broker::RemoteRead read, int64_t max_bytes)
-    : ScanJob(loader, std::move(read.span)), read_committed_(read.read_committed) {
+    : ScanJob(loader, std::move(read.span)),
+      read_committed_(read.read_committed),
+      of_repair_(read.of_repair) {
     answer_.aborted = std::move(read.aborted);
     wanted_.max_bytes = std::min(static_cast<uint64_t>(std::max<int64_t>(max_bytes, 0)),
                                  kAnswerRangesMax * loader.buffer().range_bytes());
@@ -107,7 +109,8 @@ void FetchJob::go_on(const ReplicaView& replica) {
         return finish();
     }
     const RemoteSegment* const segment = replica.catalog->holding(at_, lineage());
-    if (segment == nullptr) return fail_for_lack_of(replica, at_);
+    if (segment == nullptr)
+        return of_repair_ ? note_absence(replica) : fail_for_lack_of(replica, at_);
     segment_bytes_ = static_cast<uint64_t>(segment->size);
     const ReadTarget target = loader_.target(replica, *segment);
     Scan* const found = scan(target);
@@ -123,6 +126,26 @@ void FetchJob::go_on(const ReplicaView& replica) {
         cursor_ = {found->first, found->next, tiering::ReadBuffer::next_window(window_, waited_)};
         answer_.records = std::move(found->records);
     }
+    finish();
+}
+
+/// The epochs of missing offsets may be wrong, so a segment with other epochs proves no absence.
+void FetchJob::note_absence(const ReplicaView& replica) {
+    if (renews(replica)) return;
+    if (at_ > span_.from) {  // a segment has shown a gap up to there
+        span_.upper = at_;
+        again_ = true;
+        return;
+    }
+    const RemoteSegment* const earlier = replica.catalog->preceding(at_, lineage());
+    if (earlier != nullptr && !std::ranges::equal(span_.epochs, earlier->epochs)) {
+        span_.epochs.assign(earlier->epochs.begin(), earlier->epochs.end());
+        span_.upper = std::min(span_.upper, earlier->end + 1);
+        again_ = true;
+        return;
+    }
+    const Offset until = std::min(replica.catalog->next_stored(at_), span_.upper);
+    if (until > at_) answer_.lacks_until = until;
     finish();
 }
 

@@ -68,11 +68,15 @@ void ReadJob::fail(const ReplicaView& replica, std::string problem) {
 }
 
 void ReadJob::fail_for_lack_of(const ReplicaView& replica, Offset offset) {
-    if (replica.serial > older_views_) {
-        return fail(replica, fmt::format("no remote segment has offset {}", offset.value));
-    }
+    if (!renews(replica))
+        fail(replica, fmt::format("no remote segment has offset {}", offset.value));
+}
+
+bool ReadJob::renews(const ReplicaView& replica) {
+    if (replica.serial > older_views_) return false;
     loader_.views().outdate(id_);
     again_ = true;
+    return true;
 }
 
 void ReadJob::wait_for_catalog() {

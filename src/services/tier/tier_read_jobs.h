@@ -53,6 +53,8 @@ class ReadJob : public std::enable_shared_from_this<ReadJob> {
     void fail(const ReplicaView& replica, std::string problem);
     /// No segment has the offset. A view that is older than the job is renewed first.
     void fail_for_lack_of(const ReplicaView& replica, Offset offset);
+    /// False if the view is not older than the job. Otherwise go_on() gets a new one.
+    bool renews(const ReplicaView& replica);
     void wait_for_catalog();
     void yield() { wait.retry_at = loader_.time_now() + milliseconds(1); }
     /// `work` owns what it uses. `done` runs unless the job has ended.
@@ -145,6 +147,7 @@ class FetchJob final : public ScanJob {
     /// What the answer will have at most, but for one large batch.
     int64_t expected_bytes() const;
     size_t size() const { return answer_.records.size(); }
+    std::optional<Offset> lacks_until() const { return answer_.lacks_until; }
     /// The records go to the consumer, so its next fetch is prepared for.
     broker::RemoteRecords deliver();
 
@@ -153,8 +156,10 @@ class FetchJob final : public ScanJob {
     bool collect_aborts(const ReadTarget& target, const tiering::Scan& found);
     bool search_indexes(const ReadTarget& target, const tiering::Scan& found);
     void await_transactions();
+    void note_absence(const ReplicaView& replica);
 
     bool read_committed_;
+    bool of_repair_;
     broker::RemoteRecords answer_;  // `aborted` begins as the local ones
     uint64_t segment_bytes_ = 0;
     std::optional<tiering::RemoteSegment> answered_from_;

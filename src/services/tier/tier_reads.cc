@@ -82,6 +82,7 @@ struct TierReads::FetchCall final : Call {
             if (!by_read[i]) continue;
             FetchJob& job = *by_read[i];
             answers[i].error = job.error();
+            answers[i].lacks_until = job.lacks_until();
             if (job.waits_for_catalog() && is_late)
                 answers[i].error = ErrorCode::ReplicaNotAvailable;
             const auto size = static_cast<int64_t>(job.size());

@@ -58,5 +58,22 @@ TEST(PatchSearch, AReplicaThatMayDivergeIsNoSource) {
     EXPECT_EQ(restored_end({1, 3, 3}), 1);
 }
 
+TEST(PatchSearch, AStoreThatIsSilentProvesNoAbsenceAndHoldsUpNoLaterOffset) {
+    for (const bool has_answered : {false, true}) {
+        PatchSearch::Goal goal;
+        goal.range = {Offset(1), Offset(9)};
+        goal.damage_end = Offset(9);
+        goal.sources = {{NodeId(2)}, {NodeId(3)}};
+        PatchSearch search(std::move(goal));
+        search.on_answer(
+            {.answered = has_answered, .lacks_until = Offset(4), .awaits_store = !has_answered});
+        search.on_answer({.answered = true});
+        ASSERT_TRUE(search.done());
+        EXPECT_EQ(search.proves_absence(), has_answered);
+        EXPECT_EQ(search.absent().end, Offset(4));
+        EXPECT_TRUE(search.silent().empty());
+    }
+}
+
 }  // namespace
 }  // namespace millrace::broker

@@ -92,6 +92,24 @@ TEST_F(TierCatalog, TheChainStopsAtAGapAndAtADeadBranch) {
     EXPECT_EQ(catalog.chain_end(Offset(0), {epochs, Offset(39)}).offset, Offset(29));
 }
 
+TEST_F(TierCatalog, ASegmentPrecedesAReplicaOnlyIfItsLastEpochGoesOnThere) {
+    upload(20, 39, {{0, 20}, {1, 25}});
+    const Uuid first = upload(20, 39, {{0, 20}, {2, 25}});
+    const Uuid second = upload(40, 59, {{2, 40}, {3, 50}});
+    const auto preceding = [&](int64_t offset, const EpochPairs& pairs) {
+        const std::vector<EpochEntry> epochs = listed_epochs(pairs);
+        const RemoteSegment* const found = catalog.preceding(Offset(offset), {epochs, Offset(80)});
+        return found == nullptr ? Uuid() : found->id;
+    };
+    EXPECT_EQ(preceding(25, {{0, 0}, {3, 60}}), first);
+    EXPECT_EQ(preceding(45, {{0, 0}, {3, 60}}), second);
+    EXPECT_EQ(preceding(25, {{0, 0}, {4, 60}}), Uuid());
+    EXPECT_EQ(preceding(25, {{0, 0}, {2, 30}, {4, 35}}), Uuid());
+    EXPECT_EQ(catalog.next_stored(Offset(5)), Offset(20));
+    EXPECT_EQ(catalog.next_stored(Offset(59)), Offset(59));
+    EXPECT_EQ(catalog.next_stored(Offset(60)), Offset(INT64_MAX));
+}
+
 TEST_F(TierCatalog, OnlyASegmentThatLeftKafkasIndexIsSuperseded) {
     const Uuid first = upload(0, 9, {{0, 0}});
     const Uuid inner = upload(10, 14, {{0, 10}});

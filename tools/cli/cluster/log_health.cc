@@ -92,6 +92,8 @@ Finding damage_finding(const Json& broker, const Json& replica) {
                                 log_list_text(unavailable), silent.empty() ? "" : "reachable ")};
     finding.remedy = silent.empty() ? "Put the segment back from a backup."
                                     : fmt::format("Bring back broker {}.", log_list_text(silent));
+    if (replica.value("awaitsStore", false))
+        finding.remedy.insert(0, "The object store may have them: see `millrace tier status`. ");
     if (replica.at("leader") == true) {
         finding.remedy += fmt::format(
             " Or lose the records: millrace log give-up {} --partition {} --first {} --last {}",
