@@ -391,7 +391,8 @@ void Shard::take_role(Partition& partition, const metadata::PartitionImage& stat
     const metadata::BrokerImage* broker = image_->cluster.broker(self);
     const bool registered = broker != nullptr && broker->incarnation == incarnation_;
     if (registered && !partition.offline()) {
-        const Status settled = settle_lost_end(partition.log(), state, self, parts_.env.clock.wall());
+        const auto followed_in = partition.followed_leader() ? std::optional(partition.leader_epoch()) : std::nullopt;
+        const Status settled = settle_lost_end(partition.log(), state, self, followed_in, parts_.env.clock.wall());
         if (!settled.ok()) partition.on_load_failed(settled);
     }
     // A replica that is offline by itself, damaged or tiered, is nowhere: the controller elects another one.

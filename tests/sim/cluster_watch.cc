@@ -285,9 +285,10 @@ void ClusterWatch::check_committed(int number, broker::Partition& partition, See
         const std::string head = disk.peek(seen.segment, seen.position, kBatchHeadBytes);
         if (head.size() < kBatchHeadBytes) {
             const std::string before = seen.segment;
+            const int64_t wanted = seen.next;
             if (!find_segment(number, partition, seen, seen.next) || seen.segment == before) {
                 fail("I7", name(number, partition) + ": no batch at offset " +
-                               std::to_string(seen.next) + " below the watermark");
+                               std::to_string(wanted) + " below the watermark");
             }
             continue;
         }

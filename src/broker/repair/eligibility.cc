@@ -43,12 +43,16 @@ bool gives_way(const storage::LogDamage& damage, const metadata::ClusterImage& c
 }
 
 Status settle_lost_end(storage::Log& log, const metadata::PartitionImage& state, NodeId self,
-                       WallMs now) {
+                       std::optional<LeaderEpoch> followed_in, WallMs now) {
     const storage::LogDamage& known = storage::damage_of(log);
     if (!known.lost_end && known.committed_end == kNoOffset) return {};
     const bool alone = state.replicas.size() == 1;
+    // It has joined the ISR and taken over in one change, as at the end of a reassignment. An
+    // election by log ends has an epoch without a leader before it.
+    const bool takes_over =
+        !known.lost_end && followed_in && followed_in->value + 1 == state.leader_epoch.value;
     // An unclean election is the order to go on without the records.
-    if (state.leader == self &&
+    if (state.leader == self && !takes_over &&
         (alone || state.recovery == metadata::LeaderRecoveryState::Recovered)) {
         MILLRACE_TRY(storage::reserve_lost_offsets(log, now));
     }

@@ -1,6 +1,8 @@
 // src/broker/repair/eligibility.h: keeps a replica that lacks records from being elected.
 #pragma once
 
+#include <optional>
+
 #include "millrace/metadata/log_end_report.h"
 #include "millrace/storage/log_damage.h"
 
@@ -14,8 +16,8 @@ bool gives_way(const storage::LogDamage& damage, const metadata::ClusterImage& c
                const metadata::PartitionImage& state, NodeId self);
 
 /// Before the replica takes its role: forgets a lost end that the controller knows of, and keeps a
-/// leader from using lost offsets again.
+/// leader from using lost offsets again. `followed_in`: the epoch of its leader so far, if any.
 Status settle_lost_end(storage::Log& log, const metadata::PartitionImage& state, NodeId self,
-                       WallMs now);
+                       std::optional<LeaderEpoch> followed_in, WallMs now);
 
 }  // namespace millrace::broker
