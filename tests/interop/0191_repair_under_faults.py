@@ -166,8 +166,9 @@ def test_drain_of_a_lost_broker_that_a_reassignment_adds(world):
 def test_a_slow_repair_goes_on_beside_a_new_plan_and_a_second_loss(world):
     slow = {"balancer.throttle.min.rate": 1024, "balancer.throttle.max.rate": 1024}
     cluster = start(world, 7, **slow)
-    create(cluster, "u", [[1, 2, 7]], 1024)
-    create(cluster, "v", [[3, 4, 6]], 1024)
+    # The first fetch passes any throttle, and has up to 1 MiB.
+    create(cluster, "u", [[1, 2, 7]], 4096)
+    create(cluster, "v", [[3, 4, 6]], 4096)
     cluster.create(plans.TOPIC, replicas=[[1]])
     cluster.nodes[7].kill()
     first = balancer.wait_for_state(cluster, "moving", goal="repair")["plan"]["id"]
