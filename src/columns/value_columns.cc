@@ -171,7 +171,7 @@ void ValueColumns::put_members(Struct& record, const Node& object, Step step, co
 }
 
 inline void ValueColumns::put_value(Place& place, const Node* value, Step step) {
-    static constexpr Node kNull;
+    static constexpr Node kNull{};
     if (value == nullptr) value = &kNull;
     if (!place.is_simple || value->tag >= Tag::Object) return put_any(place, *value, step);
     const Slot& leaf = place.leaves.front();
