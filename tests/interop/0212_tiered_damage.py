@@ -148,7 +148,7 @@ def test_an_unreadable_segment_of_the_only_replica_is_not_healthy(world):
 
 
 def lose_an_uploaded_segment(world, brokers):
-    """Every replica loses it, and the files that could prove the loss. The store cannot be read meanwhile."""
+    """The store cannot be read meanwhile. Several replicas also lose the files that could prove the loss."""
     cluster = tiered.start(world, brokers=brokers)
     tiered.create(cluster, "t", replicas=[list(cluster.nodes)], local_retention_bytes=None)
     tiered.write(cluster, "t", 3)
