@@ -90,8 +90,11 @@ def test_failed_directory_without_a_spare_broker(world):
     gone = fail_directory(bad)
     write(cluster, "t", 3, 96)  # it needs all three replicas
     cluster.wait_until_in_sync("t")
+    wait_for(lambda: own_plans(cluster)[-1]["state"] == "done", "the end of the repair", SECONDS)
     cluster.move("later", [2, 1])
 
+    # A restart may take longer than the tests' short delay. Broker 1 would then be replaced in "later".
+    cluster.configure(balancer_delay_ms=3_600_000)
     records = [cluster.read("t", index) for index in range(3)]
     cluster.nodes[1].stop()
     bad.unlink()
