@@ -155,7 +155,8 @@ Status LoadChecks::note_missing(OffsetRange range, bool presumed) {
     if (damage.missing.contains(range)) return {};
     log_error(kLoadLog, "{}: no segment has the offsets {}-{}", input_.directory, range.begin.value,
               range.end.value - 1);
-    if (presumed && !input_.replicated) return {};
+    // Only another replica or the store can tell a presumed loss from a gap of compaction.
+    if (presumed && !input_.replicated && !log_->config->tiered) return {};
     damage.missing.add(range);
     if (presumed) damage.presumed.add(range);
     return log_->store_damage(std::move(damage));

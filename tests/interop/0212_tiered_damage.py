@@ -9,7 +9,7 @@ import unittest.mock
 
 import object_stores
 import tiered
-from cluster import SECONDS, batches_of, list_offset
+from cluster import DEDICATED, SECONDS, batches_of, list_offset
 from harness import ROOT, check_equal, check_in, command, main, wait_for
 from tiered import PREFIX, SEGMENT_RECORDS, time_at
 
@@ -147,29 +147,38 @@ def test_an_unreadable_segment_of_the_only_replica_is_not_healthy(world):
     check_in("1 partition with unavailable records", cluster.run("health", code=UNHEALTHY))
 
 
+def lose_the_second_segment(nodes):
+    for node in nodes:
+        node.stop()
+    for node in nodes:
+        for path in (node.data / "t-0").iterdir():
+            if path.stem == f"{SEGMENT_RECORDS:020}" or path.suffix == ".deleted":
+                path.unlink()
+
+
+def wait_for_repairs(cluster, wanted, what):
+    """`wanted`: for each damaged replica, whether it awaits the store, and which replicas are silent."""
+
+    def reached():
+        found = [replica for status in cluster.items("log", "status", code=UNHEALTHY) for replica in status["damaged"]]
+        return [(replica["awaitsStore"], replica["silentReplicas"]) for replica in found] == wanted
+
+    wait_for(reached, what, SECONDS)
+
+
 def lose_an_uploaded_segment(world, brokers):
-    """The store cannot be read meanwhile. Several replicas also lose the files that could prove the loss."""
+    """Every replica loses it, and the files that could prove the loss. The store cannot be read meanwhile."""
     cluster = tiered.start(world, brokers=brokers)
     tiered.create(cluster, "t", replicas=[list(cluster.nodes)], local_retention_bytes=None)
     tiered.write(cluster, "t", 3)
     wait_for(lambda: len(tiered.segments(cluster, "t")) == 3, "three uploads", SECONDS)
     stored = cluster.store.path / PREFIX / tiered.segments(cluster, "t")[1].key("log")
-    for node in cluster.nodes.values():
-        node.stop()
-    for node in cluster.nodes.values():
-        for path in (node.data / "t-0").iterdir():
-            if path.stem == f"{SEGMENT_RECORDS:020}" or (brokers > 1 and path.suffix == ".deleted"):
-                path.unlink()
+    lose_the_second_segment(cluster.nodes.values())
     hidden = stored.rename(cluster.store.path / "hidden")
     cluster.start(*cluster.nodes)
     for node in cluster.nodes.values():
         wait_for(lambda n=node: "the object is missing" in n.log.read_text(), "a read of the store", SECONDS)
-
-    def all_have_asked():
-        found = [replica for status in cluster.items("log", "status", code=UNHEALTHY) for replica in status["damaged"]]
-        return [(replica["awaitsStore"], replica["silentReplicas"]) for replica in found] == [(True, [])] * brokers
-
-    wait_for(all_have_asked, "each replica to have asked the others and the store", SECONDS)
+    wait_for_repairs(cluster, [(True, [])] * brokers, "each replica to have asked the others and the store")
     check_in("The object store may have them", cluster.run("doctor", code=None)[1])
     hidden.rename(stored)
     wait_for_health(cluster, 0)
@@ -201,6 +210,21 @@ def test_the_store_repairs_a_log_that_has_also_lost_its_epochs(world):
 
 def test_a_store_that_cannot_be_read_closes_no_gap(world):
     lose_an_uploaded_segment(world, 3)
+
+
+def test_a_catalog_that_may_lag_proves_no_absence(world):
+    cluster = tiered.start(world, brokers=3, controllers=DEDICATED)
+    cluster.create(tiered.METADATA_TOPIC, replicas=[[3]], retention_ms=-1)
+    tiered.create(cluster, "t", replicas=[[1, 2]], local_retention_bytes=None, remote_log_copy_disable="true")
+    tiered.write(cluster, "t", 3)
+    lose_the_second_segment([cluster.nodes[2], cluster.nodes[1]])
+    cluster.start(1)
+    wait_for_repairs(cluster, [(False, [2])], "broker 1 to know that the store lacks the offsets")
+    cluster.nodes[3].stop()
+    wait_for_repairs(cluster, [(True, [2])], "broker 1 to doubt its catalog")
+    cluster.start(2, 3)
+    wait_for_health(cluster, 0)
+    check_in("offsets 20-39; they are a gap", cluster.nodes[1].log.read_text() + cluster.nodes[2].log.read_text())
 
 
 if __name__ == "__main__":

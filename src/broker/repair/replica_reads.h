@@ -5,12 +5,16 @@
 //   request:  int8 version 1, topic id, int32 partition, int64 offset, and optionally int8 1
 //   response: int8 version 1, int64 next offset that it may have, batches
 // If it cannot tell what the store has, that response has the error OFFSET_NOT_AVAILABLE.
+//
 // With the last byte of the request, a replica that has missing or doubted offsets answers
 // KAFKA_STORAGE_ERROR. Release 1.0.0 ignores that byte. Apache Kafka and older releases get a Fetch
-// instead, which ends at their high watermark. log.producers has the same request. Its response is
-// a producer snapshot of the batches below the offset. log.check has the same request too. Its
-// response is int8 version 1 and the int64 offset after the batches that log.read would give. It is
-// an error if that gives none.
+// instead, which ends at their high watermark.
+//
+// log.producers has the same request. Its response is a producer snapshot of the batches below the
+// offset.
+//
+// log.check has the same request too. Its response is int8 version 1 and the int64 offset after the
+// batches that log.read would give. It is an error if that gives none.
 #pragma once
 
 #include "broker/repair/patch_search.h"

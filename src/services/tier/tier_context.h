@@ -110,6 +110,10 @@ class TierContext {
     }
     /// Why a replica that is not ready waits, for operators.
     virtual std::string why_not_ready(const TierReplica& replica) const = 0;
+    /// The catalog of a ready replica has every record that was committed before this time.
+    virtual std::optional<Instant> catalog_complete_at(const tiering::PartitionId& id) const = 0;
+    /// Moves that time to the present as soon as possible. The parts then get on_replica().
+    virtual void catch_up(const tiering::PartitionId& id) = 0;
     /// A read has found an object of the segment with this offset missing or damaged.
     virtual void on_object_suspect(const tiering::PartitionId& id, Offset offset) = 0;
     /// A client's read has failed at this offset. With an empty `problem`, one has passed it since.

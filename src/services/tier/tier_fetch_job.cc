@@ -86,7 +86,8 @@ Offset TransactionJob::stretch_end(const RemoteSegment& segment) const {
 FetchJob::FetchJob(TierLoader& loader, broker::RemoteRead read, int64_t max_bytes)
     : ScanJob(loader, std::move(read.span)),
       read_committed_(read.read_committed),
-      of_repair_(read.of_repair) {
+      of_repair_(read.of_repair),
+      began_(loader.time_now()) {
     answer_.aborted = std::move(read.aborted);
     wanted_.max_bytes = std::min(static_cast<uint64_t>(std::max<int64_t>(max_bytes, 0)),
                                  kAnswerRangesMax * loader.buffer().range_bytes());
@@ -145,7 +146,13 @@ void FetchJob::note_absence(const ReplicaView& replica) {
         return;
     }
     const Offset until = std::min(replica.catalog->next_stored(at_), span_.upper);
-    if (until > at_) answer_.lacks_until = until;
+    if (until <= at_) return finish();
+    // A catalog that lags may lack an upload, and the repair would then give its offsets up.
+    if (!replica.mounted && replica.complete_at < began_) {
+        loader_.views().catch_up(replica.name.id());
+        return wait_for_catalog();
+    }
+    answer_.lacks_until = until;
     finish();
 }
 

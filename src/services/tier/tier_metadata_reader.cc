@@ -92,6 +92,10 @@ std::string TierMetadataReader::saved_path() const {
                        replay_->source().index.value);
 }
 
+TierMetadataReader::Wait TierMetadataReader::new_wait() const {
+    return {context_.shard.env().clock.now()};
+}
+
 void TierMetadataReader::load() {
     const env::Env& env = context_.shard.env();
     const auto loaded = std::make_shared<std::optional<Result<tiering::Replay>>>();
@@ -116,8 +120,8 @@ void TierMetadataReader::load() {
 
 void TierMetadataReader::begin(std::unique_ptr<tiering::Replay> replay) {
     replay_ = std::move(replay);
-    for (const auto& [id, name] : hosted_)
-        replay_->host(name);
+    for (const auto& [id, hosted] : hosted_)
+        replay_->host(hosted.name);
     replay_->keep_all(keeps_all_);
     is_loaded_ = true;
     copy_or_follow();
@@ -132,7 +136,7 @@ void TierMetadataReader::copy_or_follow() {
         return follow();
     }
     if (replay_->is_new()) {
-        for (const auto& [id, name] : hosted_)
+        for (const auto& [id, hosted] : hosted_)
             wanted.insert(id);
     }
     follower_.reset();
@@ -173,8 +177,8 @@ void TierMetadataReader::follow() {
 }
 
 void TierMetadataReader::host(const tiering::RemotePartition& name) {
-    hosted_[name.id()] = name;
-    waits_[name.id()] = {};
+    hosted_[name.id()] = {name};
+    waits_[name.id()] = new_wait();
     if (is_loaded_ && replay_->host(name)) copy_or_follow();
     ask_for_end();
 }
@@ -191,7 +195,17 @@ void TierMetadataReader::keep_all(bool all) {
 }
 
 bool TierMetadataReader::is_ready(const tiering::PartitionId& id) const {
-    return hosted_.contains(id) && !waits_.contains(id);
+    const auto found = hosted_.find(id);
+    return found != hosted_.end() && found->second.complete_at;
+}
+
+std::optional<Instant> TierMetadataReader::complete_at(const tiering::PartitionId& id) const {
+    const auto found = hosted_.find(id);
+    return found == hosted_.end() || skipped_batch_ ? std::nullopt : found->second.complete_at;
+}
+
+void TierMetadataReader::catch_up(const tiering::PartitionId& id) {
+    if (complete_at(id) && waits_.try_emplace(id, new_wait()).second) ask_for_end();
 }
 
 std::string TierMetadataReader::why_not_ready() const {
@@ -236,7 +250,7 @@ void TierMetadataReader::on_update(const broker::FollowUpdate& update) {
     if (before != read_in_ && before != kNoLeaderEpoch) {
         // After an unclean election the log may never reach the end that the last leader named.
         for (auto& [id, wait] : waits_)
-            wait = {};
+            wait = new_wait();
         ask_for_end();
     }
     if (update.caught_up) save();
@@ -256,8 +270,9 @@ void TierMetadataReader::start_over(News& news) {
     log_warn(kTierReaderLog, "{} has lost records that this broker had read; reading it again",
              followed().to_string());
     news.applied.clear();
-    for (const auto& [id, name] : hosted_) {
-        waits_[id] = {};
+    for (auto& [id, hosted] : hosted_) {
+        hosted.complete_at.reset();
+        waits_[id] = new_wait();
         news.changed.insert(id);
     }
     unsaved_ = kUnsavedRecordsMin;  // the file has the lost records
@@ -300,7 +315,7 @@ void TierMetadataReader::on_end(Result<Offset> end) {
         return;
     }
     for (auto& [id, wait] : waits_) {
-        if (wait.asked) wait = {false, *end};
+        if (wait.asked) wait = {wait.since, false, *end};
     }
     ask_for_end();
     News news;
@@ -311,9 +326,11 @@ void TierMetadataReader::on_end(Result<Offset> end) {
 void TierMetadataReader::end_waits(News& news) {
     if (!follower_ || replay_->is_truncated(reached_)) return;
     std::erase_if(waits_, [&](const auto& pair) {
-        const bool ready = pair.second.end && *pair.second.end <= reached_;
-        if (ready) news.changed.insert(pair.first);
-        return ready;
+        const auto& [id, wait] = pair;
+        if (!wait.end || *wait.end > reached_) return false;
+        hosted_.at(id).complete_at = wait.since;
+        news.changed.insert(id);
+        return true;
     });
 }
 

@@ -50,6 +50,11 @@ class TierMetadataReader {
     void keep_all(bool all);
 
     bool is_ready(const tiering::PartitionId& id) const;
+    /// The catalog has every record that was committed before this time. Nothing if that is
+    /// unknown.
+    std::optional<Instant> complete_at(const tiering::PartitionId& id) const;
+    /// Moves complete_at() to the present, once the leader has named the end. It stays ready.
+    void catch_up(const tiering::PartitionId& id);
     std::string why_not_ready() const;
     /// Whether it keeps all catalogs, and has read to the end of the log in this leader epoch.
     bool has_all_in(LeaderEpoch epoch) const { return keeps_all_ && caught_up_in_ == epoch; }
@@ -64,13 +69,19 @@ class TierMetadataReader {
     }
 
   private:
+    struct Hosted {
+        tiering::RemotePartition name;
+        std::optional<Instant> complete_at{};  // nothing until it is ready
+    };
     struct Wait {
-        bool asked = false;           // the request in flight was sent after the replica came
+        Instant since;
+        bool asked = false;           // the request in flight was sent after the wait began
         std::optional<Offset> end{};  // its answer
     };
 
     TopicPartition followed() const;
     std::string saved_path() const;
+    Wait new_wait() const;
     void load();
     void begin(std::unique_ptr<tiering::Replay> replay);
     void copy_or_follow();
@@ -93,8 +104,8 @@ class TierMetadataReader {
     bool is_loaded_ = false;
     bool is_copying_ = false;
     bool may_copy_ = true;
-    std::map<tiering::PartitionId, tiering::RemotePartition> hosted_;
-    std::map<tiering::PartitionId, Wait> waits_;  // the hosted ones that are not ready
+    std::map<tiering::PartitionId, Hosted> hosted_;
+    std::map<tiering::PartitionId, Wait> waits_;  // the hosted ones that are not ready, or catch up
     bool keeps_all_ = false;
     Offset reached_{0};  // by the present follower
     LeaderEpoch read_in_ = kNoLeaderEpoch;

@@ -160,6 +160,7 @@ class FetchJob final : public ScanJob {
 
     bool read_committed_;
     bool of_repair_;
+    Instant began_;
     broker::RemoteRecords answer_;  // `aborted` begins as the local ones
     uint64_t segment_bytes_ = 0;
     std::optional<tiering::RemoteSegment> answered_from_;

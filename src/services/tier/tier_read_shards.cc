@@ -118,7 +118,12 @@ ReplicaView TierReadShards::lend(const tiering::PartitionId& id, uint32_t index)
     view.mounted = replica->mounted;
     view.mount_url = replica->settings->topic.remote_mount_url;
     view.catalog = loan.catalog;
+    view.complete_at = context_.catalog_complete_at(id);
     return view;
+}
+
+void TierReadShards::catch_up(const tiering::PartitionId& id) {
+    if (!stopped_) context_.catch_up(id);
 }
 
 void TierReadShards::take_back(const std::vector<tiering::PartitionId>& ids, uint32_t index) {

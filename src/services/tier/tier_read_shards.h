@@ -51,6 +51,7 @@ class TierReadShards final : public TierPart {
     // From the read shard with that index:
     ReplicaView lend(const tiering::PartitionId& id, uint32_t index);
     void take_back(const std::vector<tiering::PartitionId>& ids, uint32_t index);
+    void catch_up(const tiering::PartitionId& id);
     void on_report(const ReadReport& report, uint32_t index);
     void on_object_suspect(const tiering::PartitionId& id, Offset offset);
     void on_read_failed(const tiering::PartitionId& id, Offset offset, std::string problem);

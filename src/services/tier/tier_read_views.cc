@@ -36,6 +36,12 @@ void ReplicaViews::outdate(const tiering::PartitionId& id) {
         found->second.is_current = false;
 }
 
+void ReplicaViews::catch_up(const tiering::PartitionId& id) {
+    shard_.shards().tell(broker::kControlShard, [home = setup_.home, id](broker::Shard& control) {
+        if (control.tier != nullptr) home->catch_up(id);
+    });
+}
+
 void ReplicaViews::request(const tiering::PartitionId& id) {
     shard_.shards().call<ReplicaView>(
         broker::kControlShard,

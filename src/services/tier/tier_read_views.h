@@ -33,6 +33,7 @@ struct ReplicaView {
     std::string mount_url;
     /// Null: the replica is unknown or not ready, and no other field is set.
     std::shared_ptr<const tiering::Catalog> catalog;
+    std::optional<Instant> complete_at;  // TierContext::catalog_complete_at()
 
     // Set by the read shard:
     std::shared_ptr<env::AsyncObjectStore> store;
@@ -61,6 +62,8 @@ class ReplicaViews {
     /// Views that are requested from now on have a higher serial.
     uint64_t serial() const { return serial_; }
     void outdate(const tiering::PartitionId& id);
+    /// Asks for a catalog with all that is committed now. The view is outdated when there is one.
+    void catch_up(const tiering::PartitionId& id);
     /// Returns idle views to the control shard.
     void expire();
     bool empty() const { return entries_.empty(); }

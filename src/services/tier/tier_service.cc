@@ -119,6 +119,13 @@ class TierService final : public Service, public TierContext, public broker::Tie
     Uuid random_id() override;
     const std::map<PartitionId, TierReplica>& replicas() const override { return replicas_; }
     std::string why_not_ready(const TierReplica& replica) const override;
+    std::optional<Instant> catalog_complete_at(const PartitionId& id) const override {
+        const TierMetadataReader* reader = reader_of(id);
+        return reader == nullptr ? std::nullopt : reader->complete_at(id);
+    }
+    void catch_up(const PartitionId& id) override {
+        if (TierMetadataReader* reader = reader_of(id)) reader->catch_up(id);
+    }
     void on_object_suspect(const PartitionId& id, Offset offset) override {
         presence_->doubt(id, offset);
     }
