@@ -4,7 +4,6 @@
 #include <algorithm>
 
 #include "millrace/base/log.h"
-#include "storage/batch_scanner.h"
 #include "storage/checked_batches.h"
 #include "storage/read_errors.h"
 #include "storage/segment_digests.h"
@@ -16,12 +15,16 @@ constexpr LogChannel kLoadLog{"storage"};
 constexpr size_t kForgottenHolesMax = 10'000;  // in one segment
 }  // namespace
 
+Result<bool> next_readable(BatchScanner& scanner) {
+    Result<bool> more = scanner.next();
+    return is_unreadable(more.status()) ? false : more;
+}
+
 Result<std::optional<EpochEntry>> first_epoch(Segment& segment) {
     MILLRACE_TRY_ASSIGN(const auto file, segment.log_file());
     BatchScanner scanner(*file, 0, segment.size_bytes(), record::kBatchHeaderBytes);
-    const Result<bool> found = scanner.next();
-    if (!is_unreadable(found.status())) MILLRACE_TRY(found.status());
-    if (!found.ok() || !*found) return std::optional<EpochEntry>{};
+    MILLRACE_TRY_ASSIGN(const bool found, next_readable(scanner));
+    if (!found) return std::optional<EpochEntry>{};
     const record::BatchView header = scanner.header();
     return std::optional(EpochEntry{header.leader_epoch(), header.base_offset()});
 }
@@ -52,14 +55,26 @@ Status LoadChecks::begin(Log::State& log, Offset durable_below,
     return check_start(epochs_were_lost);
 }
 
-Result<Offset> LoadChecks::log_start(bool epochs_rebuilt) const {
-    if (!input_.heals || input_.log_start <= Offset(0)) return input_.log_start;
-    const Offset confirmed = epochs_rebuilt ? Offset(0) : confirmed_by_epochs(input_.log_start);
-    if (stored_epochs_.earliest() && !epochs_rebuilt) return confirmed;
-    MILLRACE_TRY_ASSIGN(const bool counts_alone, keeps_start_in_checkpoint_only());
-    const Offset start = counts_alone ? input_.log_start : confirmed;
+Result<LoadChecks::CheckpointedStart> LoadChecks::log_start(bool epochs_rebuilt) const {
+    const Offset claimed = input_.log_start;
+    const auto first = epochs_rebuilt ? std::nullopt : stored_epochs_.earliest();
+    if (!input_.heals || claimed <= Offset(0) || (first && first->start_offset == claimed))
+        return CheckpointedStart{claimed};
+    CheckpointedStart start{epochs_rebuilt ? Offset(0) : confirmed_by_epochs(claimed)};
+    MILLRACE_TRY_ASSIGN(const auto epoch, epoch_of_first_batch());
+    if (epoch == kNoLeaderEpoch) {
+        // Messages of old formats have no epoch, so a later first epoch does not say that they
+        // are deleted. Apache Kafka keeps their log start in the checkpoint only.
+        start.is_unconfirmed = !log_->markers.start() && (!first || first->start_offset > claimed);
+        start.offset = start.is_unconfirmed ? claimed : Offset(0);
+    } else if (!first && std::ranges::all_of(log_->segments, [](const auto& segment) {
+                   return segment->size_bytes() == 0;
+               })) {
+        start.offset = claimed;  // there is no record to delete
+    }
     // The other replicas may have records after this log's end, which it must not skip.
-    return input_.replicated ? std::min(start, log_->log_end) : start;
+    if (input_.replicated && !first) start.offset = std::min(start.offset, log_->log_end);
+    return start;
 }
 
 Offset LoadChecks::confirmed_by_epochs(Offset start) const {
@@ -68,15 +83,14 @@ Offset LoadChecks::confirmed_by_epochs(Offset start) const {
     return !epochs_were_lost_ && start >= log_->log_end ? start : Offset(0);
 }
 
-/// An empty log has no record to delete. Apache Kafka has no epochs for messages of old formats.
-Result<bool> LoadChecks::keeps_start_in_checkpoint_only() const {
+/// Nothing if the log has no batch, or if the first one cannot be read.
+Result<std::optional<LeaderEpoch>> LoadChecks::epoch_of_first_batch() const {
     for (const auto& segment : log_->segments) {
         if (segment->size_bytes() == 0) continue;
-        if (log_->markers.start()) return false;
         MILLRACE_TRY_ASSIGN(const auto first, first_epoch(*segment));
-        return first && first->epoch == kNoLeaderEpoch;
+        return first ? std::optional(first->epoch) : std::nullopt;
     }
-    return true;
+    return std::optional<LeaderEpoch>();
 }
 
 /// Records are deleted only on the word of two files. Any one of the three may be damaged or old.
@@ -95,9 +109,7 @@ Status LoadChecks::check_lone_start(bool epochs_began_later) {
     if (!input_.heals) return {};
     const auto& mark = s.markers.start();
     const bool is_marked = mark && mark->log_start == s.log_start;
-    const bool needs_mark =
-        mark || s.config->tiered || s.log_start > Offset(0) || s.segments.size() > 1;
-    if (needs_mark && !is_marked) MILLRACE_TRY(s.mark_start(s.log_start));
+    if (!is_marked) MILLRACE_TRY(s.mark_start(s.log_start));
     if ((!input_.replicated || !input_.clean) && input_.log_start > s.log_start) {
         log_error(kLoadLog,
                   "{}: no other file confirms the log start offset {} of the checkpoint. If the "

@@ -6,17 +6,25 @@
 #include <set>
 
 #include "millrace/storage/log_store.h"
+#include "storage/batch_scanner.h"
 #include "storage/log_state.h"
 #include "storage/segment_recovery.h"
 #include "storage/segment_rewrite.h"
 
 namespace millrace::storage {
 
+/// An unreadable block ends the walk like any other damage, which a later check repairs.
+Result<bool> next_readable(BatchScanner& scanner);
 /// The epoch and offset of a segment's first batch; nothing if it has no readable one.
 Result<std::optional<EpochEntry>> first_epoch(Segment& segment);
 
 class LoadChecks {
   public:
+    struct CheckpointedStart {
+        Offset offset;
+        bool is_unconfirmed = false;  // no other file could have it
+    };
+
     explicit LoadChecks(const LogLoadJob::Input& input) : input_(input) {}
 
     /// Begins an attempt, when the segments are listed and the small files are read.
@@ -45,7 +53,7 @@ class LoadChecks {
     /// When the log end is known.
     Status check_end();
     /// The checkpoint's, as far as the leader epochs confirm it. Rebuilt ones confirm nothing.
-    Result<Offset> log_start(bool epochs_rebuilt) const;
+    Result<CheckpointedStart> log_start(bool epochs_rebuilt) const;
     /// The start mark's, as far as another file confirms it.
     Offset marked_start() const;
     /// When the log start is known. `epochs_began_later`: than the batches that it has now.
@@ -58,7 +66,7 @@ class LoadChecks {
     std::optional<Offset> listed_first_base() const;
     std::optional<Offset> uploaded_end() const;
     Offset confirmed_by_epochs(Offset start) const;
-    Result<bool> keeps_start_in_checkpoint_only() const;
+    Result<std::optional<LeaderEpoch>> epoch_of_first_batch() const;
     Status check_start(bool epochs_were_lost);
     Status check_last_batches();
     Status note_uncommitted_gaps();

@@ -27,12 +27,6 @@ bool is_left_over(std::string_view name) {
     return name == kLeaderEpochFile || name == kPartitionMetadataFile || parse_segment_file_name(name).has_value();
 }
 
-/// An unreadable block ends the walk like any other damage, which a later check repairs.
-Result<bool> next_readable(BatchScanner& scanner) {
-    Result<bool> more = scanner.next();
-    return is_unreadable(more.status()) ? false : more;
-}
-
 class LogLoader {
   public:
     LogLoader(env::FileSystem& files, FileCache& cache, const LogLoadJob::Input& input,
@@ -686,8 +680,13 @@ Status LogLoader::settle_start() {
     Offset first = s.segments.front()->base();
     // The epochs follow a tiered log's start at once, its checkpoint later.
     if (const auto oldest = s.epochs.earliest(); oldest && s.config->tiered) first = std::min(first, oldest->start_offset);
-    MILLRACE_TRY_ASSIGN(const Offset confirmed, checks_.log_start(epochs_rebuilt_));
-    s.log_start = std::max({first, confirmed, checks_.marked_start()});
+    MILLRACE_TRY_ASSIGN(const auto checkpointed, checks_.log_start(epochs_rebuilt_));
+    s.log_start = std::max({first, checkpointed.offset, checks_.marked_start()});
+    if (checkpointed.is_unconfirmed) {
+        log_warn(kChannel, "{}: only the checkpoint has the log start offset {}; segments before it are set aside",
+                 input_.directory, checkpointed.offset.value);
+        MILLRACE_TRY(s.segments.set_aside_below(s, s.log_start, input_.now));
+    }
     if (s.log_end < s.log_start) {
         log_warn(kChannel,
                  "{}: log end offset {} is below log start offset {}; starting with an empty log", input_.directory,

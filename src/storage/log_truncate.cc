@@ -179,8 +179,10 @@ Status Log::State::rebuild_producers(Offset end, WallMs now, LaterSnapshots late
 }
 
 Status Log::State::mark_start(Offset offset) {
-    // A log of one segment at offset 0 has no earlier one to lose.
-    const bool is_trivial = offset == Offset(0) && segments.size() < 2;
+    // A log of one segment at offset 0 has no earlier one to lose. Its epochs are a witness of that
+    // start, unless it begins with messages of an old format.
+    const bool is_trivial =
+        offset == Offset(0) && segments.size() < 2 && (log_end == offset || epochs.epoch_at(offset));
     if (!heals || is_trivial) return markers.set_start(home, sync, std::nullopt);
     return markers.set_start(home, sync, StartMark{offset, epochs.epoch_at(offset - 1).value_or(kNoLeaderEpoch)});
 }

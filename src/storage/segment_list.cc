@@ -21,6 +21,17 @@ Status leave_journal_before_replacing(Log::State& log, Offset bases_below) {
     return log.journal->release(log, bases_below);
 }
 
+Status move_aside(Log::State& log, const Segment& segment, WallMs now) {
+    if (segment.size_bytes() == 0) return {};
+    return log.home.files->rename(
+        segment.log_path(), set_aside_path(log.home.directory, log.partition, segment.base(), now));
+}
+
+Status sync_moved_aside(Log::State& log) {
+    const std::string& folder = log.home.directory;
+    return log.home.files->sync_directory(folder.substr(0, folder.rfind('/')));
+}
+
 }  // namespace
 
 void SegmentList::adopt(Entry segment) {
@@ -52,6 +63,13 @@ Status SegmentList::insert(Log::State& log, size_t index, Offset base, WallMs no
 
 Status SegmentList::drop_oldest(Log::State& log, size_t count, bool at_once) {
     return drop(log, 0, count, at_once);
+}
+
+Status SegmentList::set_aside_below(Log::State& log, Offset offset, WallMs now) {
+    const size_t count = offset > log.log_end ? size() : log.segment_index(offset);
+    for (size_t i = 0; i < count; ++i)
+        MILLRACE_TRY(move_aside(log, *segments_[i], now));
+    return count == 0 ? Status{} : sync_moved_aside(log);
 }
 
 Status SegmentList::prepare_cut(Log::State& log, Offset end) {
@@ -95,18 +113,14 @@ Status SegmentList::cut_all(Log::State& log, Offset base, WallMs now) {
 
 Status SegmentList::set_aside_from(Log::State& log, Offset offset, WallMs now) {
     MILLRACE_TRY(prepare_cut(log, offset));
-    const std::string& folder = log.home.directory;
-    for (auto at = segments_.rbegin(); at != segments_.rend() && (*at)->base() >= offset; ++at) {
-        if ((*at)->size_bytes() == 0) continue;
-        MILLRACE_TRY(log.home.files->rename(
-            (*at)->log_path(), set_aside_path(folder, log.partition, (*at)->base(), now)));
-    }
+    for (auto at = segments_.rbegin(); at != segments_.rend() && (*at)->base() >= offset; ++at)
+        MILLRACE_TRY(move_aside(log, **at, now));
     if (const size_t index = log.segment_index(offset); segments_[index]->base() == offset) {
         segments_[index]->close_files();
         MILLRACE_TRY(insert(log, index, offset, now));
         erase(index + 1, 1);
     }
-    return log.home.files->sync_directory(folder.substr(0, folder.rfind('/')));
+    return sync_moved_aside(log);
 }
 
 Status SegmentList::cut_torn(Log::State& log, size_t index, uint64_t valid_bytes) {

@@ -60,6 +60,9 @@ class SegmentList {
 
     /// `at_once`: the files do not wait for file.delete.delay.ms. If none is left, add() follows.
     Status drop_oldest(Log::State& log, size_t count, bool at_once = false);
+    /// During a load: moves the data files that a log start of `offset` drops to the log directory.
+    /// drop_oldest() or cut_all() must follow.
+    Status set_aside_below(Log::State& log, Offset offset, WallMs now);
 
     // --- cut the end
 

@@ -3,6 +3,7 @@
 #include <iterator>
 
 #include "millrace/record/legacy_message.h"
+#include "millrace/storage/set_aside.h"
 #include "storage/cleaner_filter.h"
 #include "support/source_dir.h"
 #include "unit/storage/log_fixture.h"
@@ -17,6 +18,14 @@ constexpr const char* kLogPath = "/data/t-0/00000000000000000000.log";
 std::string golden() {
     std::ifstream in(support::source_dir() + "/tests/golden/legacy/mixed.log", std::ios::binary);
     return {std::istreambuf_iterator<char>(in), std::istreambuf_iterator<char>()};
+}
+
+/// The golden log below `end`. From offset 20 on it has epochs.
+std::string golden_below(int64_t end) {
+    const std::string bytes = golden();
+    record::BatchIterator walk{ByteView(bytes)};
+    while (walk.next() && walk.header().next_offset() < Offset(end)) {}
+    return bytes.substr(0, walk.valid_bytes());
 }
 
 TEST(LogLegacy, IsRecoveredWholeWithoutARecoveryPoint) {
@@ -37,15 +46,49 @@ TEST(LogLegacy, IsRecoveredWholeWithoutARecoveryPoint) {
 }
 
 TEST(LogLegacy, WithoutEpochsTheCheckpointAloneHasTheLogStart) {
-    const std::string bytes = golden();
-    record::BatchIterator walk{ByteView(bytes)};
-    while (walk.next() && walk.header().last_offset() < Offset(8)) {}
     for (const bool cleanly : {false, true}) {
         LogWorld w;
-        w.world.disk.put(kLogPath, bytes.substr(0, walk.valid_bytes()));
+        w.world.disk.put(kLogPath, golden_below(9));
         ASSERT_TRUE(w.load({cleanly, 9, 3, 9, true}).ok());
         EXPECT_EQ(w.log->latest_epoch(), kNoLeaderEpoch);
         EXPECT_EQ(w.log->log_start_offset(), Offset(3));
+    }
+}
+
+TEST(LogLegacy, AfterTheFirstStartTheCheckpointAloneDeletesNothing) {
+    for (const int64_t end : {9, 25}) {
+        for (const int64_t flipped : {4, 16, 64}) {
+            for (const bool alone : {false, true}) {
+                SCOPED_TRACE(testing::Message() << end << " " << flipped << " " << alone);
+                LogWorld w;
+                w.is_only_replica = alone;
+                w.world.disk.put(kLogPath, golden_below(end));
+                ASSERT_TRUE(w.load({false, 0, 0, end, true}).ok());
+                ASSERT_TRUE(w.log->close(w.world.clock.wall()).ok());
+                ASSERT_TRUE(w.load({true, end, flipped, end, true}).ok());
+                EXPECT_EQ(w.log->log_start_offset(), Offset(0));
+                EXPECT_EQ(w.read_all(), golden_below(end));
+            }
+        }
+    }
+}
+
+TEST(LogLegacy, TheFirstStartSetsAsideWhatOnlyTheCheckpointDeletes) {
+    const std::string all = golden_below(20);
+    const std::string first = golden_below(9);
+    for (const auto& [start, kept] : {std::pair(3, size_t{0}), {9, first.size()}, {64, all.size()}}) {
+        SCOPED_TRACE(start);
+        LogWorld w;
+        w.is_only_replica = true;
+        w.world.disk.put(kLogPath, first);
+        w.world.disk.put("/data/t-0/00000000000000000009.log", all.substr(first.size()));
+        ASSERT_TRUE(w.load({true, 20, start, 20, true}).ok());
+        EXPECT_EQ(w.log->log_start_offset(), Offset(start));
+        const auto aside = expire_set_aside(w.world.disk, "/data", WallMs{0}, UINT64_MAX);
+        ASSERT_TRUE(aside.ok());
+        uint64_t bytes = 0;
+        for (const SetAsideFile& file : *aside) bytes += file.bytes;
+        EXPECT_EQ(bytes, kept);
     }
 }
 
