@@ -242,7 +242,7 @@ class AvroEncoder {
     }
 
     bool record(const AvroType& type, const Node& json, size_t depth) {
-        static constexpr Node kNull;
+        static constexpr Node kNull{};
         auto given = members_by_name(&json);
         std::vector<const Node*> values;
         for (const AvroField& field : type.fields) {
