@@ -130,6 +130,11 @@ void FetchJob::go_on(const ReplicaView& replica) {
     finish();
 }
 
+/// A repair that found no batches has not shown that a client could read them.
+void FetchJob::on_done() {
+    if (!of_repair_ || size() > 0 || error() != ErrorCode::None) ScanJob::on_done();
+}
+
 /// The epochs of missing offsets may be wrong, so a segment with other epochs proves no absence.
 void FetchJob::note_absence(const ReplicaView& replica) {
     if (renews(replica)) return;

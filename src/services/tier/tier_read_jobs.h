@@ -91,6 +91,8 @@ class ScanJob : public ReadJob {
     void move_to(Offset offset, std::optional<tiering::ScanPlace> place = std::nullopt);
     /// For a place in any segment.
     void move_to(Offset offset, const ReadTarget& target, std::optional<tiering::ScanPlace> place);
+    /// Tells the node's health whether the offsets could be read.
+    void on_done() override;
 
     broker::RemoteSpan span_;
     Offset at_;
@@ -99,7 +101,6 @@ class ScanJob : public ReadJob {
     bool waited_ = false;  // for records
 
   private:
-    void on_done() override;
     void restart();
     void follow(const ReadTarget& target);
     void check_file(const ReadTarget& target,
@@ -153,6 +154,7 @@ class FetchJob final : public ScanJob {
 
   private:
     void go_on(const ReplicaView& replica) override;
+    void on_done() override;
     bool collect_aborts(const ReadTarget& target, const tiering::Scan& found);
     bool search_indexes(const ReadTarget& target, const tiering::Scan& found);
     void await_transactions();
