@@ -28,7 +28,15 @@ Status Partition::become_follower(const metadata::PartitionImage& image) {
     if (!new_epoch) return {};
     leader_mark_ = leader_start_ = kNoOffset;
     // Without epochs the leader cannot tell where the logs part: only what is committed is sure.
-    if (log_->latest_epoch() == kNoLeaderEpoch && log_->log_end_offset() > log_->high_watermark()) {
+    if (followed_leader() && log_->latest_epoch() == kNoLeaderEpoch &&
+        log_->log_end_offset() > log_->high_watermark()) {
+        // The stored high watermark may be too low, so the replica must not be elected after the cut.
+        storage::LogDamage damage = storage::damage_of(*log_);
+        damage.lost_end = true;
+        if (const Status stored = storage::store_damage(*log_, damage); !stored.ok()) {
+            fail(stored);
+            return stored;
+        }
         if (cut_to(log_->high_watermark(), "the log has no leader epochs") ==
             FollowResult::Failed) {
             return {Errc::IoError, name_.to_string() + " cannot be truncated"};
@@ -68,9 +76,13 @@ FollowResult Partition::cut_to(Offset offset, const char* why) {
     }
     // Also where nothing is to be cut: an epoch without records at the end would name an epoch in
     // the next fetch that the leader never had, and be told of divergence again, for ever.
-    if (std::max(offset, log_->local_start_offset()) < log_->high_watermark()) {
-        log_warn(kLog, "{}: truncating to offset {}, below the high watermark {}: {}; the records are set aside",
-                 name_.to_string(), offset.value, log_->high_watermark().value, why);
+    // Without epochs, nothing confirms that the records above the high watermark are uncommitted.
+    const bool has_epochs = log_->latest_epoch() != kNoLeaderEpoch;
+    const Offset valued_end = has_epochs ? log_->high_watermark() : end;
+    if (std::max(offset, log_->local_start_offset()) < valued_end) {
+        log_warn(kLog, "{}: truncating to offset {}, below the {} {}: {}; the records are set aside",
+                 name_.to_string(), offset.value, has_epochs ? "high watermark" : "log end offset",
+                 valued_end.value, why);
         const uint64_t room = host_.set_aside_room(directory_id_);
         if (const Status status = storage::truncate_and_set_aside(*log_, offset, room, host_.clock.wall()); !status.ok()) {
             fail(status);
