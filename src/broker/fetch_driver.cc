@@ -396,6 +396,10 @@ void FetchDriver::take(Link& link, const FetchKey& key, const replication::Fetch
                 shard_.replication_quotas().follower.record(
                     now, static_cast<int64_t>(fetched.records.size()));
             }
+            // The records are fetched again, because only an empty log takes earlier producers.
+            if (asked.last_fetched_epoch == kNoLeaderEpoch && restores_producers(link, key) && !fetched.records.empty()) {
+                return;
+            }
             fetched.high_watermark = Offset(answer.high_watermark);
             fetched.log_start = Offset(answer.log_start_offset);
             if (answer.diverging_epoch.end_offset >= 0) {
@@ -525,18 +529,19 @@ void FetchDriver::on_tiered_start(const FetchKey& key, bool moved) {
     schedule();
 }
 
+Partition* FetchDriver::following(const FetchKey& key, NodeId leader, LeaderEpoch epoch) const {
+    const auto followed = followed_.find(key);
+    if (stopped_ || followed == followed_.end()) return nullptr;
+    return followed->second.leader == leader && followed->second.epoch == epoch ? partition(key) : nullptr;
+}
+
 /// The log may have the last intact copy of a record, so the leader first checks its own.
 void FetchDriver::copy_again(Link& link, const FetchKey& key, Offset leader_start) {
     link.machine.suspend(key);
     const replication::FetchPosition position = partition(key)->follow_position();
     auto checked = [this, alive = alive_.watch(), key, leader = link.leader, position, leader_start](bool intact) {
-        if (!alive || stopped_) return;
-        const auto followed = followed_.find(key);
-        Partition* const here = partition(key);
-        if (here == nullptr || followed == followed_.end() || followed->second.leader != leader ||
-            followed->second.epoch != position.leader_epoch) {
-            return;
-        }
+        Partition* const here = alive ? following(key, leader, position.leader_epoch) : nullptr;
+        if (here == nullptr) return;
         const bool goes = intact && !here->is_writing() && continues(position, here->follow_position());
         if (goes && here->rebuild(leader_start) == FollowResult::Failed) return;
         replication::Fetcher& machine = links_.at(leader)->machine;
@@ -616,12 +621,8 @@ void FetchDriver::ask_producers(NodeId leader, const std::shared_ptr<Offsets>& o
 }
 
 void FetchDriver::on_offsets(NodeId leader, const Offsets& offsets) {
-    const auto followed = followed_.find(offsets.key);
-    Partition* const here = partition(offsets.key);
-    if (stopped_ || here == nullptr || followed == followed_.end() ||
-        followed->second.leader != leader || followed->second.epoch != offsets.epoch) {
-        return;
-    }
+    Partition* const here = following(offsets.key, leader, offsets.epoch);
+    if (here == nullptr) return;
     FollowResult result = FollowResult::Pause;
     if (!offsets.failed) result = here->reposition(*offsets.start, *offsets.end);
     Link& link = *links_.at(leader);
@@ -634,6 +635,30 @@ void FetchDriver::on_offsets(NodeId leader, const Offsets& offsets) {
         link.machine.pause(shard_.env().clock.now(), offsets.key);
     }
     schedule();
+}
+
+/// An empty log cannot derive the producers of its deleted records, so each leader is asked once. True: the partition
+/// waits for the answer.
+bool FetchDriver::restores_producers(Link& link, const FetchKey& key) {
+    const auto followed = followed_.find(key);
+    Partition* const asking = partition(key);
+    if (followed == followed_.end() || std::exchange(followed->second.asked_producers, true)) return false;
+    if (asking->is_tiered() || !storage::lacks_earlier_producers(asking->log())) return false;
+    const metadata::BrokerImage* broker = shard_.image().cluster.broker(link.leader);
+    if (broker == nullptr || !broker->features.contains(metadata::kLogEndsFeature)) return false;
+    link.machine.suspend(key);
+    auto answered = [this, alive = alive_.watch(), key, leader = link.leader,
+                     epoch = followed->second.epoch](const std::optional<std::string>& producers) {
+        Partition* const here = alive ? following(key, leader, epoch) : nullptr;
+        if (here == nullptr || here->offline()) return;
+        const Status status = producers ? storage::adopt_producers(here->log(), ByteView(*producers)) : Status();
+        if (!status.ok()) return here->on_load_failed(status);
+        links_.at(leader)->machine.follow(key, here->follow_position());
+        schedule();
+    };
+    read_producers(shard_.log_repair().client(), link.leader,
+                   {key.topic_id, key.partition, asking->log().log_end_offset()}, std::move(answered));
+    return true;
 }
 
 }  // namespace millrace::broker

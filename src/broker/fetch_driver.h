@@ -64,6 +64,7 @@ class FetchDriver {
         NodeId leader;
         LeaderEpoch epoch;
         bool caught_up = false;  // the last answer left nothing to fetch below its high watermark
+        bool asked_producers = false;
     };
     /// What ListOffsets says of one log, while it is being asked.
     struct Offsets;
@@ -103,9 +104,12 @@ class FetchDriver {
     void ask_offset(NodeId leader, const std::shared_ptr<Offsets>& offsets, bool latest);
     void ask_producers(NodeId leader, const std::shared_ptr<Offsets>& offsets);
     void on_offsets(NodeId leader, const Offsets& offsets);
+    bool restores_producers(Link& link, const replication::FetchKey& key);
     void start_tiered(Link& link, const replication::FetchKey& key);
     void on_tiered_start(const replication::FetchKey& key, bool moved);
     Partition* partition(const replication::FetchKey& key) const;
+    /// Null unless it still follows that leader in that epoch.
+    Partition* following(const replication::FetchKey& key, NodeId leader, LeaderEpoch epoch) const;
 
     Shard& shard_;
     std::map<NodeId, std::unique_ptr<Link>> links_;

@@ -37,6 +37,11 @@ Result<Buffer> replay_producers(ByteView snapshot, ByteView batches) {
     return encode_producer_snapshot(&state);
 }
 
+bool lacks_earlier_producers(const Log& log) {
+    const Log::State& s = log.state();
+    return s.log_end > Offset(0) && s.snapshots.empty() && !s.producers && log.size_bytes() == 0;
+}
+
 Status adopt_producers(Log& log, ByteView snapshot) {
     const CheckedChange checked(log.state());
     Log::State& s = log.state();

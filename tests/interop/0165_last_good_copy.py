@@ -11,6 +11,8 @@ from cluster import APACHE_KAFKA, DEDICATED, QUICK, SECONDS, THIS_BUILD, Cluster
 from harness import check, check_equal, command, long_only, main, wait_for
 from record_fixtures import Record
 
+import wire
+
 VALUES = [f"value {n}" for n in range(50)]
 
 
@@ -189,6 +191,23 @@ def test_the_only_log_is_not_replaced_by_an_empty_one(world):
     cluster.start(1)
     cluster.run(*wait_for_advice(cluster, "lacks offsets 0-49, and no replica has them"), "--yes")
     check_equal(cluster.append("t", [Record(None, b"next")]), 50, "the next offset")
+
+
+def test_a_trimmed_log_gets_its_lost_producers_from_the_leader(world):
+    cluster = filled(world, 2)
+    retried = wire.batch([b"last"], producer=(7, 0, 0))
+    offset = cluster.produce("t", retried)
+    cluster.run("topic", "trim", "t", "--before", offset + 1, "--yes")
+    cluster.nodes[2].stop()
+    for path in (cluster.nodes[2].data / "t-0").iterdir():
+        if path.suffix in (".log", ".snapshot"):
+            path.unlink()
+    cluster.start(2)
+    wait_for(lambda: list((cluster.nodes[2].data / "t-0").glob("*.snapshot")), "the leader's producers", SECONDS)
+    cluster.wait_until_in_sync("t")
+    cluster.restart(1)
+    cluster.wait_until_in_sync("t")
+    check_equal((cluster.leader("t"), cluster.produce("t", retried)), (2, offset), "the leader and the retry's offset")
 
 
 def test_a_directory_that_was_left_out_keeps_its_records(world):

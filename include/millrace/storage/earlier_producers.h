@@ -16,6 +16,8 @@ class Log;
 Buffer producers_below(const Log& log, Offset offset);
 /// The snapshot after these batches, from the one before them. An empty one has no producers.
 Result<Buffer> replay_producers(ByteView snapshot, ByteView batches);
+/// Whether the log is empty, starts above 0, and has no snapshot of the producers before that.
+bool lacks_earlier_producers(const Log& log);
 /// Does nothing unless the log was just emptied and the snapshot is readable. Waits for the device.
 Status adopt_producers(Log& log, ByteView snapshot);
 

@@ -8,6 +8,7 @@
 #include "millrace/broker/partition.h"
 #include "millrace/broker/shard.h"
 #include "millrace/broker/shards.h"
+#include "millrace/storage/earlier_producers.h"
 
 namespace millrace::broker {
 
@@ -29,7 +30,8 @@ metadata::LogEnd end_of(const storage::Log& log) {
         end.last_epoch_start = entry.start_offset;
     }
     end.lost_records = storage::damage_of(log).lost_end;
-    end.damaged = storage::damage_of(log).needs_repair();
+    // Only a follower gets lost producers back, so an equal log that has them should lead.
+    end.damaged = storage::damage_of(log).needs_repair() || storage::lacks_earlier_producers(log);
     return end;
 }
 
