@@ -22,6 +22,8 @@ from sweep_truth import Log, Truth, Written
 PLAIN, SYNCED, TRANSACTIONAL, TIERED = "plain", "synced", "transactional", "tiered"
 # In a trial, a consumer is the first to read COMPACTED, and the cleaner is the first to read CLEANED_FIRST.
 COMPACTED, CLEANED_FIRST = "compacted", "cleaned-first"
+# No record can witness the offsets of these two.
+EMPTY, TRIMMED = "empty", "trimmed"
 WRITER, LONG_WRITER = "writer", "long-writer"
 NODES = (1, 2, 3)
 DAY_MS = 86_400_000
@@ -44,6 +46,8 @@ TOPICS = {
     COMPACTED: COMPACTION,
     CLEANED_FIRST: COMPACTION,
     TIERED: tiered.TOPIC_CONFIGS,
+    EMPTY: {},
+    TRIMMED: {},
 }
 SETTINGS = {
     **coordinator_partitions(1),
@@ -278,10 +282,14 @@ class Filler:
         for leader in (1, 2, 3, 1):  # the first epochs of the tiered logs end up in the store only
             self._lead(leader)
             self._write_segment(copy_between=leader == 2)
+            self.client.write(self.truth.partitions(TRIMMED), [(None, b"trimmed")] * 5)
         self._copy()  # before the cleaner runs
         self._compact()
         for topic, offset in ((PLAIN, 22), (SYNCED, 22), (TIERED, 3)):  # each inside a segment
             self._delete_records(topic, offset)
+        self._delete_records(TRIMMED, self.truth.logs[TRIMMED, 0].end)
+        for partition in self.truth.partitions(TRIMMED):
+            self.truth.logs[partition].last_batch = None  # a lost snapshot of deleted batches cannot be derived
         self._write_segment()
         self._write_segment(copy_between=True)
         self._leave_a_transaction_open()
