@@ -145,14 +145,20 @@ std::optional<Offset> LoadChecks::uploaded_end() const {
 Status LoadChecks::check_start(bool epochs_were_lost) {
     const auto first = stored_epochs_.earliest();
     const bool tiered = log_->config->tiered;
-    // Epochs that were read from the batches cannot tell of a lost segment, but the mark can.
-    const bool lacks_epochs = epochs_were_lost && !tiered && log_->markers.start();
+    // Epochs that were read from the batches cannot tell of a lost segment, but the mark can. The
+    // same holds for messages of old formats, which have none.
+    const auto& mark = log_->markers.start();
+    bool lacks_epochs = epochs_were_lost && !tiered && mark;
+    if (!lacks_epochs && !tiered && mark && mark->log_start < log_->segments.front()->base()) {
+        MILLRACE_TRY_ASSIGN(const auto epoch, epoch_of_first_batch());
+        lacks_epochs = epoch == kNoLeaderEpoch;
+    }
     const std::optional<Offset> uploaded = uploaded_end();
     if (!input_.replicated || !uploaded || (!first && !lacks_epochs)) return {};
     Offset began = lacks_epochs ? Offset(0) : first->start_offset;
     // The epochs of a copy of a compacted log begin with its first batch, after a gap.
     if (!log_->config->cleanup_delete) began = std::min(began, listed_first_base().value_or(began));
-    const Offset marked = log_->markers.start() ? log_->markers.start()->log_start : Offset(0);
+    const Offset marked = mark ? mark->log_start : Offset(0);
     const OffsetRange lost{std::max({began, input_.log_start, *uploaded, marked}),
                            log_->segments.front()->base()};
     if (lost.empty()) return {};

@@ -1,24 +1,32 @@
 #!/usr/bin/env python3
-# tests/interop/0214_old_messages_without_checkpoint.py: a lost high watermark deletes no messages of old formats.
-"""Such messages have no leader epoch, so a follower can only cut its log at the stored high watermark."""
+# tests/interop/0214_old_messages_and_lost_files.py: one lost file deletes no messages of old formats.
+"""Such messages have no leader epoch, which is the witness of a log's start and end otherwise."""
 
 import struct
 
-from cluster import DEDICATED, LATEST, QUICK, SECONDS, Cluster
-from harness import ROOT, check, check_equal, main, wait_for
+from cluster import DEDICATED, EARLIEST, LATEST, QUICK, SECONDS, Cluster
+from harness import ROOT, check_equal, main, wait_for
 
 CHECKPOINT = "replication-offset-checkpoint"
-LOG = f"t-0/{0:020}.log"
+SECOND_BASE = 9
 END = 20  # of the golden log's old messages
 
 
-def old_messages():
+def old_messages(end=END):
     content, at = (ROOT / "tests/golden/legacy/mixed.log").read_bytes(), 0
     while True:
         offset, size = struct.unpack_from(">qi", content, at)
-        if offset >= END:
+        if offset >= end:
             return content[:at]
         at += 12 + size
+
+
+def segment(node, base):
+    return node.data / f"t-0/{base:020}.log"
+
+
+def joined(paths):
+    return b"".join(path.read_bytes() for path in sorted(paths, key=lambda path: path.name))
 
 
 def with_old_log(world, replicas):
@@ -30,7 +38,9 @@ def with_old_log(world, replicas):
         for path in (node.data / "t-0").iterdir():
             if path.name != "partition.metadata":
                 path.unlink()
-        (node.data / LOG).write_bytes(old_messages())
+        first = old_messages(SECOND_BASE)
+        segment(node, 0).write_bytes(first)
+        segment(node, SECOND_BASE).write_bytes(old_messages()[len(first) :])
         (node.data / CHECKPOINT).write_text(f"0\n1\nt 0 {END}\n")
     cluster.start(*cluster.nodes)
     check_whole(cluster)
@@ -47,7 +57,8 @@ def check_whole(cluster):
     cluster.wait_until_in_sync("t")
     wait_for(lambda: cluster.offset("t", LATEST) == END, "the high watermark", SECONDS)
     for number, node in cluster.nodes.items():
-        check_equal((node.data / LOG).read_bytes(), old_messages(), f"the log of broker {number}")
+        check_equal(joined(node.data.glob("t-0/*.log")), old_messages(), f"the log of broker {number}")
+    check_equal(cluster.offset("t", EARLIEST), 0, "the log start offset")
 
 
 def restart_without_the_checkpoint(world, replicas):
@@ -76,9 +87,19 @@ def test_a_follower_that_has_cut_its_log_is_not_elected(world):
     cluster.pause(1)
     cluster.start(2)
     wait_for(lambda: 1 not in cluster.unfenced(), "broker 1 to be fenced", SECONDS)
-    kept = [path.read_bytes() for path in (follower.data / LOG, *follower.data.glob("*.aside.log"))]
-    check(old_messages() in kept, "broker 2 has deleted its messages")
+    kept = joined([*follower.data.glob("t-0/*.log"), *follower.data.glob("*.aside.log")])
+    check_equal(kept, old_messages(), "the messages that broker 2 has kept")
     cluster.resume(1)
+    check_whole(cluster)
+
+
+def test_the_last_leader_gets_its_first_segment_back(world):
+    cluster = with_old_log(world, [1, 2])
+    stop_all(cluster)
+    segment(cluster.nodes[1], 0).unlink()
+    cluster.start(1)
+    cluster.start(2)
+    wait_for(lambda: cluster.run("health", code=None)[0] == 0, "the repair", SECONDS)
     check_whole(cluster)
 
 
