@@ -306,7 +306,9 @@ bool QuorumMachine::learn(Instant now, LeaderEpoch epoch, NodeId leader_id,
         // it takes no part in that epoch (Kafka stops here).
         if (epoch == epoch_ && this->leader_id() == leader_id) return true;
         if (epoch == epoch_ && (role() != QuorumRole::Unattached || this->leader_id() != kNoNode)) {
-            fail(out, "a peer reports this node as the leader of an epoch that it does not lead");
+            fail(out,
+                 "a peer reports this node as the leader of an epoch that it does not lead; its "
+                 "__cluster_metadata-0/quorum-state may be an older copy");
             return false;
         }
         if (epoch > epoch_) to_unattached(now, epoch, leader_id, out);
