@@ -305,13 +305,15 @@ bool QuorumMachine::learn(Instant now, LeaderEpoch epoch, NodeId leader_id,
         // Of another one only when this node lost its disk, and with it the memory of having led:
         // it takes no part in that epoch (Kafka stops here).
         if (epoch == epoch_ && this->leader_id() == leader_id) return true;
-        if (epoch == epoch_ && (role() != QuorumRole::Unattached || this->leader_id() != kNoNode)) {
+        const bool is_prospective = role() == QuorumRole::Prospective;
+        const bool is_undecided = role() == QuorumRole::Unattached || is_prospective;
+        if (epoch == epoch_ && (!is_undecided || this->leader_id() != kNoNode)) {
             fail(out,
                  "a peer reports this node as the leader of an epoch that it does not lead; its "
-                 "__cluster_metadata-0/quorum-state may be an older copy");
+                 "__cluster_metadata-0/quorum-state may be lost or an older copy");
             return false;
         }
-        if (epoch > epoch_) to_unattached(now, epoch, leader_id, out);
+        if (epoch > epoch_ || is_prospective) to_unattached(now, epoch, leader_id, out);
         std::get<StateUnattached>(state_).leader_id = leader_id;
         persist(out);
         note_role(out);

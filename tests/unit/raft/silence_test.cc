@@ -124,6 +124,31 @@ TEST(SilentQuorumLeader, HoldsUpNoNodeAfterASlowElection) {
 }
 
 // After a few refusals the network layer delays each further request to a dead node.
+TEST(DeadQuorumLeader, ReturnsWithoutItsQuorumStateAfterItsElectionTimeout) {
+    for (uint64_t seed = 1; seed <= 20; ++seed) {
+        QuorumWorld world{3, true, seed};
+        world.auto_sync = true;
+        for (int id = 1; id <= 3; ++id)
+            world.start(id);
+        world.run(seconds(6));
+        const int leader = world.node(1).quorum->leader_id().value;
+        const LeaderEpoch led = world.node(leader).quorum->epoch();
+        world.crash(leader);
+        world.node(leader).file.reset();
+        world.cut_off = {1, 2, 3};
+        world.start(leader);
+        const Quorum& returned = *world.node(leader).quorum;
+        for (int step = 0; step < 5000 && returned.role() != QuorumRole::Prospective; ++step)
+            world.run(milliseconds(1));
+        ASSERT_EQ(returned.role(), QuorumRole::Prospective);
+        world.cut_off.clear();
+        world.run(seconds(10));
+        EXPECT_EQ(world.trace.find("FATAL"), std::string::npos) << seed;
+        EXPECT_GT(returned.epoch(), led) << seed;
+        EXPECT_NE(returned.leader_id(), kNoNode) << seed;
+    }
+}
+
 TEST(DeadQuorumLeader, HoldsUpNoObserver) {
     for (uint64_t seed = 1; seed <= 30; ++seed) {
         SCOPED_TRACE(seed);
