@@ -94,7 +94,7 @@ def wait_for_sent(ports: list[int], records: int) -> int:
         told[:] = [[a - b for a, b in zip(one, other, strict=False)] for one, other in zip(sent, again, strict=True)]
         return [records] in told
     try:
-        wait_for(is_told, "what the producer sent", 90)
+        wait_for(is_told, "what the producer sent")
     except Failure as failure:
         raise Failure(f"{failure}; the nodes say {told}") from None
     return told.index([records])
