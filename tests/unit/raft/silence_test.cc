@@ -123,7 +123,6 @@ TEST(SilentQuorumLeader, HoldsUpNoNodeAfterASlowElection) {
     }
 }
 
-// After a few refusals the network layer delays each further request to a dead node.
 TEST(DeadQuorumLeader, ReturnsWithoutItsQuorumStateAfterItsElectionTimeout) {
     for (uint64_t seed = 1; seed <= 20; ++seed) {
         QuorumWorld world{3, true, seed};
@@ -149,6 +148,7 @@ TEST(DeadQuorumLeader, ReturnsWithoutItsQuorumStateAfterItsElectionTimeout) {
     }
 }
 
+// After a few refusals the network layer delays each further request to a dead node.
 TEST(DeadQuorumLeader, HoldsUpNoObserver) {
     for (uint64_t seed = 1; seed <= 30; ++seed) {
         SCOPED_TRACE(seed);
