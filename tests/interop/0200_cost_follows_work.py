@@ -21,6 +21,8 @@ reads = importlib.import_module("0145_tiered_reads")
 
 RECORD = wire.batch([b"v"])
 RECORDS = 200
+# Periodic work sends to every shard. Also on a slow machine, a round of this many records fits between two periods.
+SHORT_ROUND = 25
 
 
 def reads_of(cluster, topic):
@@ -49,13 +51,13 @@ def deliver(producer, session, count):
         check_equal([one[:2] for one in session.receive() if one[3]], [("t", 0)], "partitions with records")
 
 
-def cheapest(count, work):
-    """The least that `count()` grows for a record, in three rounds. Periodic work falls into some."""
+def cheapest(count, work, records=RECORDS):
+    """The least that `count()` grows for a record, in several rounds. Periodic work falls into some."""
     costs = []
-    for _ in range(3):
+    for _ in range(3 * RECORDS // records):
         before = count()
         work()
-        costs.append((count() - before) / RECORDS)
+        costs.append((count() - before) / records)
     return min(costs)
 
 
@@ -85,11 +87,14 @@ def test_messages_for_a_record_do_not_grow_with_the_shards(world):
         cluster.create("t", 32)
         port = cluster.nodes[1].port
         producer, session = wire.Connection(port), FetchSession(port, {"t": range(32)})
-        messages = cheapest(
-            lambda c=cluster: sum(scale_loads.shard_messages(c)), lambda p=producer, s=session: deliver(p, s, RECORDS)
-        )
-        # Two for the produce, two for each of two reads, and one report. Reading the metrics costs two a shard.
-        check(messages < 8, f"{messages} messages for a record with {shards} shards")
+
+        def sent(cluster=cluster):
+            return sum(scale_loads.shard_messages(cluster))
+
+        of_metrics = cheapest(sent, lambda: None, SHORT_ROUND)
+        messages = cheapest(sent, lambda p=producer, s=session: deliver(p, s, SHORT_ROUND), SHORT_ROUND) - of_metrics
+        # Two for the produce, two for each of two reads, and one report.
+        check(messages < 7.25, f"{messages} messages for a record with {shards} shards")
         cluster.nodes[1].stop()
 
 
