@@ -288,8 +288,6 @@ class Filler:
         for topic, offset in ((PLAIN, 22), (SYNCED, 22), (TIERED, 3)):  # each inside a segment
             self._delete_records(topic, offset)
         self._delete_records(TRIMMED, self.truth.logs[TRIMMED, 0].end)
-        for partition in self.truth.partitions(TRIMMED):
-            self.truth.logs[partition].last_batch = None  # a lost snapshot of deleted batches cannot be derived
         self._write_segment()
         self._write_segment(copy_between=True)
         self._leave_a_transaction_open()
