@@ -70,7 +70,7 @@ PartitionHealth partition_health(broker::Shard& control) {
 
 bool ClusterHealth::healthy() const {
     return controller != kNoNode && controllers_away.empty() && brokers_down < brokers && partitions.offline == 0 &&
-           partitions.under_replicated == 0 && !disk_full && incomplete == 0;
+           partitions.under_replicated == 0 && !disk_full && incomplete == 0 && unconfirmed == 0;
 }
 
 std::string ClusterHealth::headline() const {
@@ -81,6 +81,7 @@ std::string ClusterHealth::headline() const {
     if (partitions.under_replicated > 0) text += fmt::format(" · {} under-replicated", partitions.under_replicated);
     if (partitions.offline > 0) text += fmt::format(" · {} offline", partitions.offline);
     if (incomplete > 0) text += fmt::format(" · {} with unavailable records", incomplete);
+    if (unconfirmed > 0) text += fmt::format(" · {} with unconfirmed offsets", unconfirmed);
     return disk_full ? text + " · a log directory of this node is full" : text;
 }
 
@@ -88,6 +89,7 @@ ClusterHealth cluster_health(broker::Shard& control, const std::set<NodeId>& sil
     ClusterHealth health;
     health.partitions = partition_health(control);
     health.incomplete = incomplete_partitions(control);
+    health.unconfirmed = broker::unconfirmed_leaders(control).size();
     health.disk_full = control.log_dirs().any_full();
     for (const auto& [id, broker] : control.image().cluster.brokers) {
         health.brokers += 1;

@@ -11,6 +11,7 @@
 #include "millrace/env/clock.h"
 #include "millrace/record/control_record.h"
 #include "millrace/storage/log_damage.h"
+#include "millrace/storage/unconfirmed_offsets.h"
 #include "millrace/storage/log_start_watch.h"
 
 namespace millrace::broker {
@@ -46,7 +47,8 @@ void Partition::watch_log() {
     storage::watch_log_start(*log_, [this, alive = alive_.watch()] {
         if (alive) note_change();
     });
-    if (storage::damage_of(*log_).needs_repair()) host_.on_damage(topic_id_, name_.partition);
+    if (storage::damage_of(*log_).needs_repair() || storage::unconfirmed_of(*log_).is_reported())
+        host_.on_damage(topic_id_, name_.partition);
 }
 
 Partition::~Partition() {

@@ -10,6 +10,7 @@
 #include "millrace/storage/earlier_producers.h"
 #include "millrace/storage/log_damage.h"
 #include "millrace/storage/set_aside.h"
+#include "millrace/storage/unconfirmed_offsets.h"
 
 namespace millrace::broker {
 
@@ -245,7 +246,10 @@ void Partition::follow_watermark() {
 /// The leader's high watermark and log start, as far as this log reaches.
 void Partition::follow_marks(const FetchedRecords& fetched) {
     leader_mark_ = fetched.high_watermark;
-    leader_start_ = fetched.log_start;
+    if (std::exchange(leader_start_, fetched.log_start) != fetched.log_start) {
+        const Status compared = storage::compare_unconfirmed_start(*log_, fetched.log_start);
+        if (!compared.ok()) return fail(compared);
+    }
     follow_watermark();
     follow_start();
 }

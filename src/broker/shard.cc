@@ -31,6 +31,7 @@
 #include "millrace/env/clock.h"
 #include "millrace/metadata/controller_request.h"
 #include "millrace/telemetry/client_telemetry.h"
+#include "millrace/storage/unconfirmed_offsets.h"
 
 namespace millrace::broker {
 
@@ -392,7 +393,9 @@ void Shard::take_role(Partition& partition, const metadata::PartitionImage& stat
     const bool registered = broker != nullptr && broker->incarnation == incarnation_;
     if (registered && !partition.offline()) {
         const auto followed_in = partition.followed_leader() ? std::optional(partition.leader_epoch()) : std::nullopt;
-        const Status settled = settle_lost_end(partition.log(), state, self, followed_in, parts_.env.clock.wall());
+        const WallMs now = parts_.env.clock.wall();
+        Status settled = state.leader == self ? storage::take_unconfirmed_start(partition.log(), now) : Status{};
+        if (settled.ok()) settled = settle_lost_end(partition.log(), state, self, followed_in, now);
         if (!settled.ok()) partition.on_load_failed(settled);
     }
     // A replica that is offline by itself, damaged or tiered, is nowhere: the controller elects another one.

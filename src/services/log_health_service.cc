@@ -56,6 +56,7 @@ class LogHealthService final : public Service {
     /// Of the topics that the caller may describe. An empty `topic` stands for all.
     nlohmann::json damaged_replicas(const ServiceCall& call, std::string_view topic) const;
     nlohmann::json unreadable_remote(const ServiceCall& call, std::string_view topic) const;
+    nlohmann::json unconfirmed_replicas(const ServiceCall& call, std::string_view topic) const;
     std::string status(const ServiceCall& call) const;
     void give_up(const ServiceCall& call, Respond respond);
 
@@ -67,6 +68,7 @@ void LogHealthService::on_call(ServiceCall call, Respond respond) {
     if (call.name == "log.damage") {
         const nlohmann::json body{{"version", 1},
                                   {"damaged", damaged_replicas(call, call.body)},
+                                  {"unconfirmed", unconfirmed_replicas(call, call.body)},
                                   {"unreadableRemote", unreadable_remote(call, call.body)}};
         return respond({ErrorCode::None, log_json_text(body)});
     }
@@ -124,6 +126,23 @@ nlohmann::json LogHealthService::damaged_replicas(const ServiceCall& call,
     return list;
 }
 
+nlohmann::json LogHealthService::unconfirmed_replicas(const ServiceCall& call,
+                                                      std::string_view topic) const {
+    nlohmann::json list = nlohmann::json::array();
+    for (const broker::UnconfirmedReplica* replica : broker::unconfirmed_leaders(control_)) {
+        if (list.size() == kLogStatusItemsMax) break;
+        const std::string& name = replica->partition.topic;
+        if ((topic.empty() || name == topic) &&
+            call.may_see(security::Operation::Describe, security::ResourceType::Topic, name)) {
+            list.push_back({{"topic", name},
+                            {"partition", replica->partition.partition.value},
+                            {"skipped", offset_ranges_json(replica->skipped)},
+                            {"served", offset_ranges_json(replica->served)}});
+        }
+    }
+    return list;
+}
+
 nlohmann::json LogHealthService::unreadable_remote(const ServiceCall& call,
                                                    std::string_view topic) const {
     nlohmann::json list = nlohmann::json::array();
@@ -152,6 +171,7 @@ std::string LogHealthService::status(const ServiceCall& call) const {
         {"scrubbing", health.scrubbed_at != kNoTimestamp},
         {"scrubAgeMs", health.has_scrubbed ? nlohmann::json(scrub_age_ms()) : nlohmann::json()}};
     all["damaged"] = damaged_replicas(call, "");
+    all["unconfirmed"] = unconfirmed_replicas(call, "");
     all["unreadableRemote"] = unreadable_remote(call, "");
     all["setAside"] = all["leaderless"] = nlohmann::json::array();
     const auto shows = [&](const char* list, const std::string& topic) {

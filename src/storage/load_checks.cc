@@ -39,6 +39,7 @@ Status LoadChecks::begin(Log::State& log, Offset durable_below,
     stored_epochs_ = log.epochs;
     epochs_were_lost_ = epochs_were_lost;
     digests_ = digests;
+    skipped_ = {};
     recovery_point_ = std::max(log.sync.recovery_point(), durable_below);
     // With flush.messages=1 a replica acknowledges only what it has synced.
     if (log.config->flush_messages == 1 && !log.sync.is_point_lowered()) {
@@ -65,16 +66,47 @@ Result<LoadChecks::CheckpointedStart> LoadChecks::log_start(bool epochs_rebuilt)
     if (epoch == kNoLeaderEpoch) {
         // Messages of old formats have no epoch, so a later first epoch does not say that they
         // are deleted. Apache Kafka keeps their log start in the checkpoint only.
-        start.is_unconfirmed = !log_->markers.start() && (!first || first->start_offset > claimed);
-        start.offset = start.is_unconfirmed ? claimed : Offset(0);
+        const auto& mark = log_->markers.start();
+        const bool is_contradicted =
+            (mark && mark->is_exclusive) || (first && first->start_offset < claimed);
+        start = {Offset(0), is_contradicted ? kNoOffset : claimed};
     } else if (!first && std::ranges::all_of(log_->segments, [](const auto& segment) {
                    return segment->size_bytes() == 0;
                })) {
-        start.offset = claimed;  // there is no record to delete
+        start.confirmed = claimed;  // there is no record to delete
     }
     // The other replicas may have records after this log's end, which it must not skip.
-    if (input_.replicated && !first) start.offset = std::min(start.offset, log_->log_end);
+    if (input_.replicated && !first) start.confirmed = std::min(start.confirmed, log_->log_end);
     return start;
+}
+
+Status LoadChecks::note_unconfirmed(Offset start) {
+    Log::State& s = *log_;
+    UnconfirmedOffsets next = s.markers.unconfirmed();
+    const bool had_skipped = !next.skipped.empty();
+    // An operator may have put a lost segment back.
+    for (size_t i = 0; had_skipped && i < s.segments.size(); ++i) {
+        const OffsetRange offsets{s.segments[i]->base(), s.end_of_segment(i)};
+        if (offsets.begin >= s.log_start && next.skipped.contains(offsets) &&
+            s.segments[i]->size_bytes() > record::kBatchHeaderBytes)
+            next.skipped.remove(offsets);
+    }
+    for (const OffsetRange& range : skipped_.all())
+        next.skip(range);
+    next.served.remove({s.log_end, kOffsetMax});
+    const bool takes_start = start > s.log_start && !input_.replicated;
+    if (start > s.log_start) {
+        log_warn(kLoadLog, "{}: only the checkpoint has the log start offset {}; {}",
+                 input_.directory, start.value,
+                 takes_start ? "segments before it are set aside" : "the leader decides");
+        if (takes_start) next.skip({s.log_start, start});
+        if (!takes_start) next.start = start;
+        if (!takes_start && input_.clean) MILLRACE_TRY(lose_end());
+    }
+    MILLRACE_TRY(s.store_unconfirmed(std::move(next)));
+    if (takes_start) s.log_start = start;
+    if (!takes_start && !had_skipped) return {};
+    return s.segments.set_aside_below(s, s.log_start, input_.now);
 }
 
 Offset LoadChecks::confirmed_by_epochs(Offset start) const {
@@ -104,26 +136,40 @@ Offset LoadChecks::marked_start() const {
                     confirmed_by_epochs(mark->log_start));
 }
 
-Status LoadChecks::check_lone_start(bool epochs_began_later) {
+Status LoadChecks::check_lone_start(bool epochs_began_later, bool epochs_rebuilt) {
     Log::State& s = *log_;
     if (!input_.heals) return {};
     const auto& mark = s.markers.start();
     const bool is_marked = mark && mark->log_start == s.log_start;
-    if (!is_marked) MILLRACE_TRY(s.mark_start(s.log_start));
+    if (!is_marked || (!mark->is_exclusive && s.lacks_epoch_at(s.log_start)))
+        MILLRACE_TRY(s.mark_start(s.log_start));
+    if (s.markers.unconfirmed().start != kNoOffset) return {};
     if ((!input_.replicated || !input_.clean) && input_.log_start > s.log_start) {
         log_error(kLoadLog,
                   "{}: no other file confirms the log start offset {} of the checkpoint. If the "
                   "records before it were deleted, delete them again with `millrace topic trim`",
                   input_.directory, input_.log_start.value);
     }
+    const auto first = epochs_rebuilt ? std::nullopt : stored_epochs_.earliest();
+    const bool is_outvoted = is_marked && first && first->start_offset == s.log_start;
+    if (!input_.replicated && input_.log_start > s.log_start && !is_outvoted) {
+        UnconfirmedOffsets next = s.markers.unconfirmed();
+        next.served.add({s.log_start, std::min(input_.log_start, s.log_end)});
+        MILLRACE_TRY(s.store_unconfirmed(std::move(next)));
+    }
     // After a crash the replica is not eligible anyway, and the files may differ without damage.
     if (!input_.clean || !input_.replicated) return {};
     if (input_.log_start <= s.log_start && (!epochs_began_later || is_marked)) return {};
     log_error(kLoadLog, "{}: one file has a later log start offset than {}; the leader decides",
               input_.directory, s.log_start.value);
-    LogDamage damage = s.known_damage();
+    return lose_end();
+}
+
+/// The replica then leaves the ISR, and another one leads if it can.
+Status LoadChecks::lose_end() {
+    LogDamage damage = log_->known_damage();
     damage.lost_end = true;
-    return s.store_damage(std::move(damage));
+    return log_->store_damage(std::move(damage));
 }
 
 /// Of the first segment that the digests list. Nothing unless they list the present first one too.
@@ -149,12 +195,13 @@ Status LoadChecks::check_start(bool epochs_were_lost) {
     // same holds for messages of old formats, which have none.
     const auto& mark = log_->markers.start();
     bool lacks_epochs = epochs_were_lost && !tiered && mark;
-    if (!lacks_epochs && !tiered && mark && mark->log_start < log_->segments.front()->base()) {
+    if (!lacks_epochs && !tiered && mark && mark->is_exclusive &&
+        mark->log_start < log_->segments.front()->base()) {
         MILLRACE_TRY_ASSIGN(const auto epoch, epoch_of_first_batch());
         lacks_epochs = epoch == kNoLeaderEpoch;
     }
     const std::optional<Offset> uploaded = uploaded_end();
-    if (!input_.replicated || !uploaded || (!first && !lacks_epochs)) return {};
+    if (!uploaded || (!first && !lacks_epochs)) return {};
     Offset began = lacks_epochs ? Offset(0) : first->start_offset;
     // The epochs of a copy of a compacted log begin with its first batch, after a gap.
     if (!log_->config->cleanup_delete) began = std::min(began, listed_first_base().value_or(began));
@@ -163,6 +210,8 @@ Status LoadChecks::check_start(bool epochs_were_lost) {
                            log_->segments.front()->base()};
     if (lost.empty()) return {};
     MILLRACE_TRY(note_missing(lost, !tiered));
+    // Operators remove the oldest segments to free space. The only replica then starts after them.
+    if (!input_.replicated && !tiered) return {};
     MILLRACE_TRY(log_->segments.insert(*log_, 0, lost.begin, input_.now));
     log_->log_start = log_->log_end = lost.begin;
     return {};
@@ -171,10 +220,15 @@ Status LoadChecks::check_start(bool epochs_were_lost) {
 Status LoadChecks::note_missing(OffsetRange range, bool presumed) {
     LogDamage damage = log_->known_damage();
     if (damage.missing.contains(range)) return {};
+    // Only another replica or the store can tell a presumed loss from a gap of compaction.
+    const bool is_skipped = presumed && !input_.replicated && !log_->config->tiered;
+    if (is_skipped && log_->markers.unconfirmed().accepted.contains(range)) return {};
     log_error(kLoadLog, "{}: no segment has the offsets {}-{}", input_.directory, range.begin.value,
               range.end.value - 1);
-    // Only another replica or the store can tell a presumed loss from a gap of compaction.
-    if (presumed && !input_.replicated && !log_->config->tiered) return {};
+    if (is_skipped) {
+        skipped_.add(range);
+        return {};
+    }
     damage.missing.add(range);
     if (presumed) damage.presumed.add(range);
     return log_->store_damage(std::move(damage));

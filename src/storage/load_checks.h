@@ -21,8 +21,8 @@ Result<std::optional<EpochEntry>> first_epoch(Segment& segment);
 class LoadChecks {
   public:
     struct CheckpointedStart {
-        Offset offset;
-        bool is_unconfirmed = false;  // no other file could have it
+        Offset confirmed;
+        Offset unconfirmed = kNoOffset;  // no other file could have it
     };
 
     explicit LoadChecks(const LogLoadJob::Input& input) : input_(input) {}
@@ -56,8 +56,10 @@ class LoadChecks {
     Result<CheckpointedStart> log_start(bool epochs_rebuilt) const;
     /// The start mark's, as far as another file confirms it.
     Offset marked_start() const;
+    /// When the confirmed log start is known. The only replica raises it to `start`.
+    Status note_unconfirmed(Offset start);
     /// When the log start is known. `epochs_began_later`: than the batches that it has now.
-    Status check_lone_start(bool epochs_began_later);
+    Status check_lone_start(bool epochs_began_later, bool epochs_rebuilt);
     Status finish();
     /// Last: compares the segments with their digests. `rebuilt`: bases of those with new indexes.
     Status check_witnesses(std::vector<Offset> rebuilt);
@@ -74,6 +76,7 @@ class LoadChecks {
     Status find_forgotten_damage();
     Status doubt_log(const OffsetRanges& outdated);
     Status note_missing(OffsetRange range, bool presumed);
+    Status lose_end();
 
     const LogLoadJob::Input& input_;
     Log::State* log_ = nullptr;
@@ -84,6 +87,7 @@ class LoadChecks {
     std::optional<SegmentDigests> digests_;
     bool epochs_were_lost_ = false;
     bool damage_is_whole_ = true;
+    OffsetRanges skipped_;  // for UnconfirmedOffsets
     std::set<Offset> mended_;
     std::set<std::string> removed_;
     bool again_ = false;

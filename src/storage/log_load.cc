@@ -11,6 +11,7 @@
 #include "millrace/base/log.h"
 #include "storage/checkpoint_file.h"
 #include "storage/load_checks.h"
+#include "storage/producer_snapshot.h"
 #include "storage/read_errors.h"
 #include "storage/segment_digests.h"
 #include "storage/segment_recovery.h"
@@ -194,7 +195,7 @@ Status LogLoader::settle_stages() {
         }
         MILLRACE_TRY(found_.note(state_->home, entry.name));
         const auto name = parse_segment_file_name(entry.name);
-        if (!name || entry.is_directory) continue;
+        if (!name || entry.is_directory || is_start_mark(entry.name)) continue;
         switch (name->stage) {
             case FileStage::Live: live.push_back(*name); break;
             case FileStage::Swap: swaps.push_back(*name); break;
@@ -312,6 +313,7 @@ Status LogLoader::open_segments() {
 Status LogLoader::load_epochs() {
     MILLRACE_TRY_ASSIGN(auto text, read_replaceable_file(files_, join_path(input_.directory, kLeaderEpochFile)));
     state_->markers.adopt(found_);
+    if (input_.heals && found_.has(Marker::Unconfirmed)) MILLRACE_TRY(state_->markers.load_unconfirmed(state_->home));
     const std::optional<TierMark> mark = state_->markers.tier();
     if (text && mark && mark->correct(*text)) {
         log_error(kChannel, "{}: correcting a flipped bit in leader-epoch-checkpoint", input_.directory);
@@ -404,7 +406,12 @@ Status LogLoader::confirm_first_snapshot() {
     if (input_.replicated) return lose_remote_state("open transactions");
     log_error(kChannel, "{}: the snapshot at its first segment is lost; a transaction that was open there is forgotten",
               input_.directory);
-    return {};
+    const Offset base = s.segments.front()->base();
+    UnconfirmedOffsets unconfirmed = s.markers.unconfirmed();
+    unconfirmed.served.add({oldest->start_offset, base});
+    // Not trimmed yet, because the log start is not known.
+    MILLRACE_TRY(s.markers.store_unconfirmed(s.home, std::move(unconfirmed)));
+    return s.write_snapshot(base, encode_producer_snapshot(nullptr).view());
 }
 
 Status LogLoader::read_digests() {
@@ -681,12 +688,8 @@ Status LogLoader::settle_start() {
     // The epochs follow a tiered log's start at once, its checkpoint later.
     if (const auto oldest = s.epochs.earliest(); oldest && s.config->tiered) first = std::min(first, oldest->start_offset);
     MILLRACE_TRY_ASSIGN(const auto checkpointed, checks_.log_start(epochs_rebuilt_));
-    s.log_start = std::max({first, checkpointed.offset, checks_.marked_start()});
-    if (checkpointed.is_unconfirmed) {
-        log_warn(kChannel, "{}: only the checkpoint has the log start offset {}; segments before it are set aside",
-                 input_.directory, checkpointed.offset.value);
-        MILLRACE_TRY(s.segments.set_aside_below(s, s.log_start, input_.now));
-    }
+    s.log_start = std::max({first, checkpointed.confirmed, checks_.marked_start()});
+    MILLRACE_TRY(checks_.note_unconfirmed(checkpointed.unconfirmed));
     if (s.log_end < s.log_start) {
         log_warn(kChannel,
                  "{}: log end offset {} is below log start offset {}; starting with an empty log", input_.directory,
@@ -700,7 +703,7 @@ Status LogLoader::settle_start() {
     s.note_starts();
     const bool from_end = s.epochs.truncate_from_end(s.log_end);
     MILLRACE_TRY_ASSIGN(const bool restored, restore_early_epochs());
-    MILLRACE_TRY(checks_.check_lone_start(restored));
+    MILLRACE_TRY(checks_.check_lone_start(restored, epochs_rebuilt_));
     const bool from_start = s.epochs.truncate_from_start(s.log_start);
     s.epochs.forget_deleted();  // the file may be older than a delete_all_records
     return from_end || restored || from_start ? s.write_epochs() : Status{};

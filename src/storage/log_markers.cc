@@ -22,7 +22,7 @@ struct MarkerRow {
 
 /// In the order of Marker. Kafka removes the files that end in `.deleted` as it loads a log, so
 /// these exist only while Kafka has not had the directory.
-constexpr std::array<MarkerRow, 9> kMarkers{{
+constexpr std::array<MarkerRow, 10> kMarkers{{
     {"recovery-point-lowered", Durability::Synced, "the log is checked from its start"},
     {"gaps-below.deleted", Durability::Synced,
      "only the digests tell lost records from gaps of compaction"},
@@ -34,6 +34,7 @@ constexpr std::array<MarkerRow, 9> kMarkers{{
      "transaction indexes are derived from the batches, and the log is cleaned from its start"},
     {"remote-producers.deleted", Durability::Buffered,
      "only the first segment's snapshot has the producers of the remote segments"},
+    {"unconfirmed-offsets.deleted", Durability::Synced, "all offsets are reported as unconfirmed"},
     {"tier-mark-v1.", Durability::Buffered, ""},
     {"log-start-v1.", Durability::Buffered, ""},
 }};
@@ -307,6 +308,29 @@ Status LogMarkers::note_lost_end(env::FileSystem& files, const std::string& fold
     LogDamage damage = std::move(stored.value).value_or(LogDamage());
     damage.lost_end = true;
     return write_marker(home, Marker::Damage, damage);
+}
+
+// --- unconfirmed offsets
+
+const UnconfirmedOffsets& LogMarkers::unconfirmed() const {
+    static const UnconfirmedOffsets none;
+    return unconfirmed_ ? *unconfirmed_ : none;
+}
+
+Status LogMarkers::load_unconfirmed(const FileHome& home) {
+    MILLRACE_TRY_ASSIGN(auto stored, read_marker<UnconfirmedOffsets>(home, Marker::Unconfirmed));
+    if (!stored.value) stored.value.emplace().served.add({Offset(0), kOffsetMax});
+    unconfirmed_ = std::make_unique<UnconfirmedOffsets>(*std::move(stored.value));
+    return {};
+}
+
+Status LogMarkers::store_unconfirmed(const FileHome& home, UnconfirmedOffsets next) {
+    const bool is_none = next == UnconfirmedOffsets();
+    Status stored = is_none ? remove_marker(home, Marker::Unconfirmed)
+                            : write_marker(home, Marker::Unconfirmed, next);
+    unconfirmed_ = is_none ? nullptr : std::make_unique<UnconfirmedOffsets>(std::move(next));
+    // A log must open on a full disk, because only then retention frees space.
+    return stored.errc() == Errc::NoSpace ? Status{} : stored;
 }
 
 // --- digests and producers

@@ -8,6 +8,7 @@
 
 #include "millrace/storage/log_damage.h"
 #include "millrace/storage/marker_files.h"
+#include "millrace/storage/unconfirmed_offsets.h"
 #include "storage/file_cache.h"
 #include "storage/marker_values.h"
 #include "storage/sync_state.h"
@@ -96,6 +97,13 @@ class LogMarkers {
     /// Sets LogDamage::lost_end for a log that is not loaded.
     static Status note_lost_end(env::FileSystem& files, const std::string& folder);
 
+    // --- decisions without a second witness
+
+    const UnconfirmedOffsets& unconfirmed() const;
+    /// If the file is unreadable, all offsets count as served without a witness.
+    Status load_unconfirmed(const FileHome& home);
+    Status store_unconfirmed(const FileHome& home, UnconfirmedOffsets next);
+
     // --- digests of the segments
 
     /// The cleaner has seen all records below it, whatever its checkpoint says.
@@ -138,6 +146,7 @@ class LogMarkers {
     Offset epochs_kept_below_{0};
     Offset epochs_unsure_to_ = kNoOffset;
     std::unique_ptr<LogDamage> damage_;
+    std::unique_ptr<UnconfirmedOffsets> unconfirmed_;
     std::optional<TierMark> tier_;
     std::optional<StartMark> start_;
     Offset cleaned_to_{0};

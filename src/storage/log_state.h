@@ -182,6 +182,8 @@ struct Log::State {
     Result<size_t> apply_retention(WallMs now, MissingBytes* missing, bool keep_active);
     /// While the leader epochs still have the offsets below it.
     Status mark_start(Offset offset);
+    /// As for a message of an old format.
+    bool lacks_epoch_at(Offset offset) const;
     Status raise_log_start(Offset offset);
 
     // log_damage.cc
@@ -192,6 +194,7 @@ struct Log::State {
     /// From there on, a gap in this segment means lost records that nobody has noted.
     Offset dense_from(size_t index) const;
     Status store_damage(LogDamage next);
+    Status store_unconfirmed(UnconfirmedOffsets next);
     /// Forgets the damage outside the log.
     Status trim_damage();
     void suspect(size_t index, std::string_view reason);

@@ -63,6 +63,7 @@ Status Log::State::truncate_fully(Offset offset, WallMs now) {
     high_watermark = offset;
     epochs.clear();
     MILLRACE_TRY(mark_start(offset));
+    MILLRACE_TRY(store_unconfirmed(markers.unconfirmed()));
     MILLRACE_TRY(write_epochs());
     markers.on_not_cleaned(Offset(0));
     MILLRACE_TRY(store_digests(*this));
@@ -184,7 +185,12 @@ Status Log::State::mark_start(Offset offset) {
     const bool is_trivial =
         offset == Offset(0) && segments.size() < 2 && (log_end == offset || epochs.epoch_at(offset));
     if (!heals || is_trivial) return markers.set_start(home, sync, std::nullopt);
-    return markers.set_start(home, sync, StartMark{offset, epochs.epoch_at(offset - 1).value_or(kNoLeaderEpoch)});
+    const LeaderEpoch before = epochs.epoch_at(offset - 1).value_or(kNoLeaderEpoch);
+    return markers.set_start(home, sync, StartMark{offset, before, before == kNoLeaderEpoch && lacks_epoch_at(offset)});
+}
+
+bool Log::State::lacks_epoch_at(Offset offset) const {
+    return offset < log_end && !epochs.epoch_at(offset) && !markers.was_copied_with_gaps();
 }
 
 Status Log::State::raise_log_start(Offset offset) {
@@ -194,6 +200,7 @@ Status Log::State::raise_log_start(Offset offset) {
     note_starts();
     if (high_watermark < log_start) update_high_watermark(log_start);
     if (producers) producers->on_log_start(offset);
+    MILLRACE_TRY(store_unconfirmed(markers.unconfirmed()));
     if (epochs.truncate_from_start(offset)) return write_epochs();
     return {};
 }

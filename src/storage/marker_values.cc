@@ -8,6 +8,7 @@
 
 #include "millrace/base/crc32c.h"
 #include "storage/checkpoint_file.h"
+#include "storage/file_names.h"
 #include "storage/producer_snapshot.h"
 
 namespace millrace::storage {
@@ -158,10 +159,18 @@ std::optional<RemoteProducers> RemoteProducers::from_text(std::string_view text)
 }
 
 std::string StartMark::file_name() const {
+    // No repair rewrites a snapshot, so the name is free.
+    if (is_exclusive)
+        return segment_file_name(log_start, SegmentFile::Snapshot, FileStage::Rewritten);
     return fmt::format("{}{}.{}.deleted", marker_name(Marker::Start), log_start.value, epoch.value);
 }
 
 std::optional<StartMark> StartMark::parse(std::string_view file_name) {
+    if (file_name.ends_with(".snapshot.rewritten.deleted")) {
+        const auto name = parse_segment_file_name(file_name);
+        if (!name || name->base < Offset(0)) return std::nullopt;
+        return StartMark{name->base, kNoLeaderEpoch, true};
+    }
     const size_t prefix = marker_name(Marker::Start).size();
     if (!file_name.starts_with(marker_name(Marker::Start))) return std::nullopt;
     StartMark mark;
@@ -173,5 +182,7 @@ std::optional<StartMark> StartMark::parse(std::string_view file_name) {
     return mark.log_start.value >= 0 && mark.file_name() == file_name ? std::optional(mark)
                                                                       : std::nullopt;
 }
+
+bool is_start_mark(std::string_view file_name) { return StartMark::parse(file_name).has_value(); }
 
 }  // namespace millrace::storage

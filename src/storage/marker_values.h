@@ -67,6 +67,9 @@ struct StartMark {
     /// Of the last deleted record. It tells a mark of this log from one that an earlier release has
     /// left behind when it cut the log.
     LeaderEpoch epoch = kNoLeaderEpoch;
+    /// No leader epoch follows this log start, so nothing would tell that another release has moved
+    /// it. The file then has a name that Millrace 1.0.0 and earlier remove too.
+    bool is_exclusive = false;
     std::string file_name() const;
     static std::optional<StartMark> parse(std::string_view file_name);
     friend bool operator==(const StartMark&, const StartMark&) = default;

@@ -6,6 +6,7 @@
 #include "millrace/base/crc32c.h"
 #include "millrace/metadata/log_end_report.h"
 #include "millrace/storage/log_damage.h"
+#include "millrace/storage/unconfirmed_offsets.h"
 #include "storage/marker_values.h"
 
 using namespace millrace;  // NOLINT(google-build-using-namespace)
@@ -40,8 +41,9 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     check_round_trip<storage::UnsureEpochs>(bytes.text());
     check_round_trip<storage::RemoteProducers>(bytes.text());
     // With the right checksum, so that the lines are reached.
-    check_round_trip<storage::SegmentDigests>(std::string(bytes.text()) +
-                                              std::to_string(crc32c(bytes)) + "\n");
+    const std::string checked = std::string(bytes.text()) + std::to_string(crc32c(bytes)) + "\n";
+    check_round_trip<storage::SegmentDigests>(checked);
+    check_round_trip<storage::UnconfirmedOffsets>(checked);
     const std::string name =
         std::string(storage::marker_name(storage::Marker::Start)).append(bytes.text());
     const auto mark = storage::StartMark::parse(name);

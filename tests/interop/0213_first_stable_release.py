@@ -3,6 +3,7 @@
 """MILLRACE_1_0_0 is the path of that release's program. It keeps neither digests nor marks of the log start, so they
 are out of date when this build gets the directories back."""
 
+import importlib
 import os
 
 import tiered
@@ -11,6 +12,8 @@ from harness import Broker, check_equal, main, skip, wait_for
 from mirrors import shown
 from record_fixtures import Record
 from tiered_clients import Transactions
+
+old_formats = importlib.import_module("0214_old_messages_and_lost_files")
 
 NODES = (1, 2, 3)
 KEYS = {"cleanup.policy": "compact", "min.cleanable.dirty.ratio": 0.01, "segment.ms": tiered.SEGMENT_MS}
@@ -99,6 +102,15 @@ def test_each_release_repairs_a_compacted_log_from_the_other(world):
         check_equal(cluster.offset("keys", EARLIEST), 0, "the log start")
         # The repair closes the active segment, so the cleaner may have removed the earlier value of "last".
         check_equal([line for line in shown(cluster, "keys") if not line.endswith("last 2")], wanted, "the records")
+
+
+def test_its_trim_of_old_messages_outlasts_the_next_upgrade(world):
+    program = released()
+    cluster = old_formats.with_old_log(world, [1])
+    cluster.restart(1, program)
+    cluster.run("topic", "trim", "t", "--before", 5, "--yes")
+    cluster.restart(1, THIS_BUILD)
+    wait_for_value(lambda: cluster.offset("t", EARLIEST), 5, "the log start")
 
 
 if __name__ == "__main__":

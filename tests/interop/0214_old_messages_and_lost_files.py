@@ -4,11 +4,12 @@
 
 import struct
 
-from cluster import DEDICATED, EARLIEST, LATEST, QUICK, SECONDS, Cluster
-from harness import ROOT, check_equal, main, wait_for
+from cluster import DEDICATED, EARLIEST, LATEST, QUICK, SECONDS, Cluster, wait_for_value
+from harness import ROOT, check_equal, check_in, main, wait_for
 
 CHECKPOINT = "replication-offset-checkpoint"
 SECOND_BASE = 9
+TRIMMED = 16
 END = 20  # of the golden log's old messages
 
 
@@ -29,12 +30,13 @@ def joined(paths):
     return b"".join(path.read_bytes() for path in sorted(paths, key=lambda path: path.name))
 
 
-def with_old_log(world, replicas):
+def from_kafka(world, replicas, starts):
+    """A stopped cluster. `starts`: the brokers whose checkpoints have a log start offset."""
     world.only_millrace()
     cluster = Cluster(world, len(replicas), controllers=DEDICATED, **QUICK)
     cluster.create("t", replicas=[replicas], retention_ms=-1, min_insync_replicas=len(replicas))
     stop_all(cluster)
-    for node in cluster.nodes.values():
+    for number, node in cluster.nodes.items():
         for path in (node.data / "t-0").iterdir():
             if path.name != "partition.metadata":
                 path.unlink()
@@ -42,6 +44,13 @@ def with_old_log(world, replicas):
         segment(node, 0).write_bytes(first)
         segment(node, SECOND_BASE).write_bytes(old_messages()[len(first) :])
         (node.data / CHECKPOINT).write_text(f"0\n1\nt 0 {END}\n")
+        if number in starts:
+            (node.data / "log-start-offset-checkpoint").write_text(f"0\n1\nt 0 {TRIMMED}\n")
+    return cluster
+
+
+def with_old_log(world, replicas):
+    cluster = from_kafka(world, replicas, ())
     cluster.start(*cluster.nodes)
     check_whole(cluster)
     return cluster
@@ -101,6 +110,42 @@ def test_the_last_leader_gets_its_first_segment_back(world):
     cluster.start(2)
     wait_for(lambda: cluster.run("health", code=None)[0] == 0, "the repair", SECONDS)
     check_whole(cluster)
+
+
+def test_a_log_start_in_the_checkpoint_of_the_last_leader_alone_deletes_nothing(world):
+    cluster = from_kafka(world, [1, 2], starts=[1])
+    cluster.start(1, 2)
+    check_whole(cluster)
+    cluster.nodes[2].stop()
+    wait_for_value(lambda: cluster.leader("t", 0, 1), 1, "the leader")
+    cluster.start(2)
+    check_whole(cluster)
+    cluster.run("health", "--wait", f"{SECONDS}s")
+
+
+def take_the_log_start(world, replicas):
+    cluster = from_kafka(world, replicas, starts=replicas)
+    cluster.start(*replicas)
+    cluster.wait_until_in_sync("t")
+    check_equal(cluster.offset("t", EARLIEST), TRIMMED, "the log start offset")
+    finding = f"t-0 skips offsets 0-{TRIMMED - 1}"
+    wait_for(lambda: finding in cluster.run("log", "status", code=None)[1], "the finding", SECONDS)
+    check_in("1 partition with unconfirmed offsets", cluster.run("health", code=None)[1])
+    leader = cluster.nodes[cluster.leader("t")]
+    check_equal(joined([*leader.data.glob("t-0/*.log"), *leader.data.glob("*.aside.log")]), old_messages(), "its bytes")
+    cluster.run("log", "give-up", "t", "--partition", 0, "--first", 0, "--last", TRIMMED - 1, "--yes")
+    stop_all(cluster)
+    cluster.start(*replicas)
+    cluster.run("health", "--wait", f"{SECONDS}s")
+    check_equal(cluster.offset("t", EARLIEST), TRIMMED, "the log start offset after a restart")
+
+
+def test_the_only_replica_takes_the_log_start_of_kafka_and_says_so(world):
+    take_the_log_start(world, [1])
+
+
+def test_a_leader_takes_the_log_start_that_all_replicas_have_from_kafka(world):
+    take_the_log_start(world, [1, 2])
 
 
 if __name__ == "__main__":

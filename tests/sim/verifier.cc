@@ -282,7 +282,7 @@ void Verifier::verify_folders(World& world, Model& model, const std::vector<std:
             for (const env::DirectoryEntry& file : *files) {
                 if (file.name.find("-below.") != std::string::npos) continue;  // they only end so
                 if (file.name == storage::marker_name(storage::Marker::Digests)) continue;
-                if (file.name.starts_with(storage::marker_name(storage::Marker::Start)) && ++start_marks == 1) continue;
+                if (storage::is_start_mark(file.name) && ++start_marks == 1) continue;
                 if (entry.name == "__cluster_metadata-0" && file.name.ends_with(".deleted")) continue;  // see run.cc
                 const bool left = file.name.ends_with(".deleted") || file.name.ends_with(".swap") ||
                                   file.name.ends_with(".cleaned") || file.name.ends_with(".tmp");

@@ -39,6 +39,13 @@ struct DamagedReplica {
     bool impaired = false;      // some reads or appends fail until it is repaired
 };
 
+/// See storage::UnconfirmedOffsets.
+struct UnconfirmedReplica {
+    TopicPartition partition;
+    std::vector<DamagedReplica::Range> skipped{};
+    std::vector<DamagedReplica::Range> served{};
+};
+
 struct LogHealth {
     struct SetAside {
         std::string topic;
@@ -46,6 +53,7 @@ struct LogHealth {
         uint64_t bytes = 0;
     };
     std::map<std::pair<Uuid, PartitionIndex>, DamagedReplica> damaged;
+    std::map<std::pair<Uuid, PartitionIndex>, UnconfirmedReplica> unconfirmed;
     std::vector<SetAside> set_aside;
     // Since the start:
     uint64_t repairs = 0;
@@ -58,13 +66,16 @@ struct LogHealth {
     bool has_scrubbed = false;
 };
 
-/// These four take the control shard.
+/// These five take the control shard.
 const LogHealth& log_health(Shard& control);
+/// Those of LogHealth::unconfirmed that this broker leads.
+std::vector<const UnconfirmedReplica*> unconfirmed_leaders(Shard& control);
 void answer_log_read(Shard& control, const wire::ServiceRequest& request,
                      MoveFunction<void(wire::ServiceResponse)> respond);
 void report_damage(Shard& control, const Uuid& topic_id, PartitionIndex partition, Offset offset,
                    const std::string& reason);
-/// The offsets become a gap, unless a replica has them after all. They must all be missing here.
+/// The offsets become a gap, unless a replica has them after all. They must all be missing here,
+/// or else include unconfirmed ones, which are then accepted.
 void give_up_offsets(Shard& control, const TopicPartition& partition, DamagedReplica::Range range,
                      MoveFunction<void(wire::ServiceResponse)> respond);
 

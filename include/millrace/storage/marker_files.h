@@ -19,12 +19,15 @@ enum class Marker : uint8_t {
     Damage,  // its value is LogDamage
     Digests,
     RemoteProducers,
+    Unconfirmed,  // its value is UnconfirmedOffsets
     Tier,
     Start,
 };
 
 /// For a marker whose value is in its name, the part before the value.
 std::string_view marker_name(Marker marker);
+/// That marker has two forms.
+bool is_start_mark(std::string_view file_name);
 
 /// A sealed segment before or after a swap of the cleaner.
 struct CleanedSegment {

@@ -15,6 +15,7 @@
 #include "millrace/broker/shards.h"
 #include "millrace/broker/tier_port.h"
 #include "millrace/env/background.h"
+#include "millrace/storage/unconfirmed_offsets.h"
 
 namespace millrace::broker {
 
@@ -27,6 +28,8 @@ constexpr Duration kUnreadablePause = seconds(600);
 constexpr size_t kUnreadableChecksMax = 4;
 /// So long a compacted log waits for a replica that is away, if those in sync are being repaired.
 constexpr Duration kUnmixedSourceWait = seconds(600);
+/// A replica that is removed or moved does not withdraw its unconfirmed offsets itself.
+constexpr Duration kUnconfirmedPause = seconds(5);
 constexpr size_t kShownRangesMax = 100;
 
 Status try_later() { return {Errc::Cancelled, "not now"}; }
@@ -67,6 +70,7 @@ void LogRepair::stop() {
     alive_.end();
     scrubber_.reset();
     timer_.cancel();
+    unconfirmed_timer_.cancel();
     if (client_) client_->stop();
 }
 
@@ -95,6 +99,7 @@ void LogRepair::take_notes() {
         Partition* partition = online(key);
         if (partition == nullptr) continue;
         shard_.take_role(*partition, *shard_.image().topics.partition(key.first, key.second));
+        publish_unconfirmed(key);
         if (!storage::damage_of(partition->log()).needs_repair()) continue;
         work_[key].due = shard_.env().clock.now();
         publish(key);
@@ -152,6 +157,31 @@ void LogRepair::publish(const Key& key, bool repaired) {
     });
 }
 
+void LogRepair::publish_unconfirmed(const Key& key) {
+    std::optional<UnconfirmedReplica> replica;
+    if (Partition* partition = online(key)) {
+        const storage::UnconfirmedOffsets& offsets = storage::unconfirmed_of(partition->log());
+        if (offsets.is_reported()) {
+            replica = {partition->name(), shown_ranges(offsets.skipped, Offset(0)),
+                       shown_ranges(offsets.served, Offset(0))};
+        }
+    }
+    if (!replica && unconfirmed_.erase(key) == 0) return;
+    const bool is_new = replica && unconfirmed_.insert(key).second;
+    shard_.shards().tell(kControlShard, [key, replica, is_new](Shard& control) {
+        LogRepair& node = control.log_repair();
+        node.health_.unconfirmed.erase(key);
+        if (replica) node.health_.unconfirmed.emplace(key, *replica);
+        if (is_new && node.scrubber_) node.scrubber_->expire_set_aside_soon();
+    });
+    if (!replica || stopped_ || unconfirmed_timer_.is_armed()) return;
+    unconfirmed_timer_.arm(shard_.env().timers, shard_.env().clock.now() + kUnconfirmedPause,
+                           [this] {
+                               for (const Key& published : std::set<Key>(unconfirmed_))
+                                   publish_unconfirmed(published);
+                           });
+}
+
 void LogRepair::on_set_aside() {
     shard_.shards().tell(kControlShard, [](Shard& control) {
         LogRepair& node = control.log_repair();
@@ -170,7 +200,14 @@ bool LogRepair::give_up(const Key& key, storage::OffsetRange range) {
         if (!stored.ok()) partition->on_load_failed(stored);
         return stored.ok();
     }
-    if (!damage.missing.contains(range)) return false;
+    if (!damage.missing.contains(range)) {
+        storage::UnconfirmedOffsets offsets = storage::unconfirmed_of(partition->log());
+        if (!offsets.accept(range)) return false;
+        const Status stored = storage::store_unconfirmed(partition->log(), offsets);
+        if (!stored.ok()) partition->on_load_failed(stored);
+        publish_unconfirmed(key);  // before the response
+        return stored.ok();
+    }
     work_[key].given_up.add(range);
     on_damage(key);
     check_invariants();
@@ -358,11 +395,15 @@ void LogRepair::on_searched(Search& search) {
                  patch.range.begin.value, patch.range.end.value - 1);
         return rewrite(key, *partition, std::move(patch));
     }
+    const bool is_only_copy =
+        shard_.image().topics.partition(key.first, key.second)->replicas.size() == 1;
+    storage::UnconfirmedOffsets unconfirmed = storage::unconfirmed_of(log);
     if (work.round.of_doubts) {
         // A replica that lacks the offsets does not confirm a segment that may have deleted keys.
-        const bool is_only_copy =
-            shard_.image().topics.partition(key.first, key.second)->replicas.size() == 1;
         if (all_answered && (is_only_copy || !damage.outdated.overlaps(absent))) {
+            if (damage.outdated.overlaps(absent)) unconfirmed.served.add(absent);
+            if (const Status noted = storage::store_unconfirmed(log, unconfirmed); !noted.ok())
+                return end_step(key, noted);
             damage.doubted.remove(absent);
             // A patch before them may have brought back the first batches of their transactions.
             const bool is_sealed = absent.end <= log.active_segment_base();
@@ -371,7 +412,9 @@ void LogRepair::on_searched(Search& search) {
         }
     } else if (work.given_up.contains(absent) ||
                (all_answered && damage.presumed.contains(absent))) {
-        return close_gap(key, *partition, absent);
+        if (is_only_copy && !work.given_up.contains(absent)) unconfirmed.skip(absent);
+        const Status noted = storage::store_unconfirmed(log, unconfirmed);
+        return noted.ok() ? close_gap(key, *partition, absent) : end_step(key, noted);
     } else {
         work.round.unavailable.add(absent);
     }
@@ -426,6 +469,16 @@ void LogRepair::rewrite(const Key& key, Partition& partition, storage::Patch pat
 }
 
 const LogHealth& log_health(Shard& control) { return control.log_repair().health(); }
+
+std::vector<const UnconfirmedReplica*> unconfirmed_leaders(Shard& control) {
+    std::vector<const UnconfirmedReplica*> found;
+    for (const auto& [key, replica] : log_health(control).unconfirmed) {
+        const auto* state = control.image().topics.partition(key.first, key.second);
+        if (state != nullptr && state->leader == control.config().node_id)
+            found.push_back(&replica);
+    }
+    return found;
+}
 
 void report_damage(Shard& control, const Uuid& topic_id, PartitionIndex partition, Offset offset,
                    const std::string& reason) {

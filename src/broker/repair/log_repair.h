@@ -35,7 +35,7 @@ class LogRepair {
     void on_damage(const Key& key);
     /// A follower has set committed records aside.
     void on_set_aside();
-    /// False if they are not all missing.
+    /// False if they are not all missing, and none is unconfirmed.
     bool give_up(const Key& key, storage::OffsetRange range);
 
     /// For calls to other replicas.
@@ -78,6 +78,7 @@ class LogRepair {
     Partition* online(const Key& key);
     void take_notes();
     void publish(const Key& key, bool repaired = false);
+    void publish_unconfirmed(const Key& key);
     void schedule();
     void step(const Key& key);
     void drop_unreadable(const Key& key, Partition& partition);
@@ -94,11 +95,13 @@ class LogRepair {
     std::unique_ptr<ClusterClient> client_;  // made when it is first needed
     std::unique_ptr<LogScrubber> scrubber_;  // of the control shard
     std::set<Key> noted_;
+    std::set<Key> unconfirmed_;  // as published
     std::map<Key, Work> work_;
     std::optional<Search> search_;
     bool busy_ = false;
     bool stopped_ = false;
     env::Timer timer_;
+    env::Timer unconfirmed_timer_;
     LogHealth health_;
     Lifetime alive_;
 };

@@ -3,7 +3,9 @@
 #include <iterator>
 
 #include "millrace/record/legacy_message.h"
+#include "millrace/storage/log_damage.h"
 #include "millrace/storage/set_aside.h"
+#include "millrace/storage/unconfirmed_offsets.h"
 #include "storage/cleaner_filter.h"
 #include "support/source_dir.h"
 #include "unit/storage/log_fixture.h"
@@ -51,8 +53,25 @@ TEST(LogLegacy, WithoutEpochsTheCheckpointAloneHasTheLogStart) {
         w.world.disk.put(kLogPath, golden_below(9));
         ASSERT_TRUE(w.load({cleanly, 9, 3, 9, true}).ok());
         EXPECT_EQ(w.log->latest_epoch(), kNoLeaderEpoch);
+        EXPECT_EQ(damage_of(*w.log).lost_end, cleanly);
+        // The next checkpoint has the lower offset.
+        ASSERT_TRUE(w.log->close(w.world.clock.wall()).ok());
+        ASSERT_TRUE(w.load({true, 9, 0, 9, true}).ok());
+        ASSERT_TRUE(compare_unconfirmed_start(*w.log, Offset(3)).ok());
+        ASSERT_TRUE(take_unconfirmed_start(*w.log, w.world.clock.wall()).ok());
         EXPECT_EQ(w.log->log_start_offset(), Offset(3));
+        EXPECT_EQ(unconfirmed_of(*w.log).skipped.to_string(), "0-2");
     }
+}
+
+TEST(LogLegacy, AnotherLeaderRefutesTheCheckpoint) {
+    LogWorld w;
+    w.world.disk.put(kLogPath, golden_below(9));
+    ASSERT_TRUE(w.load({true, 9, 3, 9, true}).ok());
+    ASSERT_TRUE(compare_unconfirmed_start(*w.log, Offset(0)).ok());
+    ASSERT_TRUE(take_unconfirmed_start(*w.log, w.world.clock.wall()).ok());
+    EXPECT_EQ(w.log->log_start_offset(), Offset(0));
+    EXPECT_EQ(unconfirmed_of(*w.log), UnconfirmedOffsets());
 }
 
 TEST(LogLegacy, AfterTheFirstStartTheCheckpointAloneDeletesNothing) {
@@ -68,6 +87,7 @@ TEST(LogLegacy, AfterTheFirstStartTheCheckpointAloneDeletesNothing) {
                 ASSERT_TRUE(w.load({true, end, flipped, end, true}).ok());
                 EXPECT_EQ(w.log->log_start_offset(), Offset(0));
                 EXPECT_EQ(w.read_all(), golden_below(end));
+                EXPECT_EQ(unconfirmed_of(*w.log).served.empty(), !alone);
             }
         }
     }
@@ -89,6 +109,7 @@ TEST(LogLegacy, TheFirstStartSetsAsideWhatOnlyTheCheckpointDeletes) {
         uint64_t bytes = 0;
         for (const SetAsideFile& file : *aside) bytes += file.bytes;
         EXPECT_EQ(bytes, kept);
+        EXPECT_TRUE(unconfirmed_of(*w.log).skipped.contains({Offset(0), Offset(start)}));
     }
 }
 

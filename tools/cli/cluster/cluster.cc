@@ -142,8 +142,8 @@ void show_cluster(Context& context, size_t names_max) {
     for (const ClusterBroker& broker : state.brokers) {
         if (broker.answers) up.push_back(broker.id);
     }
-    const int64_t incomplete = count_incomplete_partitions(client, up);
-    const bool healthy = is_healthy(state, shortage) && incomplete == 0;
+    const LogProblems logs = count_log_problems(client, up);
+    const bool healthy = is_healthy(state, shortage) && !logs.any();
     report_leaderless(context, state.quorum);
     if (context.json()) {
         const auto of_quorum = [&state](Json value) { return state.quorum.known ? value : Json(nullptr); };
@@ -175,9 +175,9 @@ void show_cluster(Context& context, size_t names_max) {
                                  state.quorum.epoch);
     }
     std::string verdict = headline(state, shortage, spread);
-    if (incomplete > 0) {
+    if (logs.any()) {
         verdict = is_healthy(state, shortage) ? "DEGRADED    " : verdict + " · ";
-        verdict += incomplete_partitions_text(incomplete);
+        verdict += logs.text();
     }
     std::cout << '\n' << paragraph(verdict, 12) << broker_status_line(state) << '\n';
     print_tables(state, domains);
@@ -262,8 +262,8 @@ bool print_health(Context& context, const HealthOptions& options, bool last,
     std::vector<int32_t> asked;
     if (!options.local && (serving || last)) asked = ids_of(metadata.brokers);
     for (const int32_t broker : disks.silent) std::erase(asked, broker);
-    const int64_t incomplete = count_incomplete_partitions(client, asked);
-    const bool healthy = serving && incomplete == 0;
+    const LogProblems logs = count_log_problems(client, asked);
+    const bool healthy = serving && !logs.any();
     const size_t down = options.local ? 0 : fenced_brokers(client);
     const std::string missing =
         down == 0 ? "" : fmt::format("{} of {} brokers down · ", down, down + metadata.brokers.size());
@@ -276,7 +276,7 @@ bool print_health(Context& context, const HealthOptions& options, bool last,
         state =
             fmt::format("{} of {} required brokers up", metadata.brokers.size(), std::max(options.brokers, 1));
     }
-    if (incomplete > 0) state = (serving ? missing : state + " · ") + incomplete_partitions_text(incomplete);
+    if (logs.any()) state = (serving ? missing : state + " · ") + logs.text();
     if ((!healthy && !last) || options.quiet) return healthy;
     progress.clear();
     report_leaderless(context, quorum);
@@ -309,14 +309,15 @@ bool print_health(Context& context, const HealthOptions& options, bool last,
                                             {"offlinePartitions", shortage.offline},
                                             {"underReplicatedPartitions",
                                              shortage.under_replicated},
-                                            {"incompletePartitions", incomplete},
+                                            {"incompletePartitions", logs.incomplete},
+                                            {"unconfirmedPartitions", logs.unconfirmed},
                                             {"fullDirectories",
                                              unknowns.log_dirs && full.empty() ? Json(nullptr) : Json(full.size())},
                                             {"unknown", unknowns.keys()}}}));
     } else {
         std::cout << (healthy ? unknowns.healthy_text() : "DEGRADED    " + state) << '\n'
                   << broker_status_line(marked);
-        if (incomplete > 0) std::cout << advised("see: millrace log status\n");
+        if (logs.any()) std::cout << advised("see: millrace log status\n");
         for (const FullDisk& disk : full)
             std::cout << paragraph("disk full: " + disk.text(), 2) << "fix: " << advised(disk.cure()) << '\n';
     }

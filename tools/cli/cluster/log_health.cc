@@ -102,9 +102,32 @@ Finding damage_finding(const Json& broker, const Json& replica) {
     return finding;
 }
 
-/// Release 1.0.0 does not report them.
+/// Release 1.0.0 reports neither of these two.
+Json unconfirmed_of(const Json& report) { return report.value("unconfirmed", Json::array()); }
+
 Json unreadable_remote_of(const Json& report) {
     return report.value("unreadableRemote", Json::array());
+}
+
+void add_unconfirmed_findings(const Json& partition, Findings& findings) {
+    const std::string topic = partition.at("topic");
+    const std::string index = partition.at("partition").dump();
+    const auto add = [&](const Json& ranges, const char* verb, const char* doubt,
+                         const char* advice) {
+        if (ranges.empty()) return;
+        findings.push_back(
+            {Grade::Problem,
+             fmt::format("{}-{} {} offsets {}, but {}", topic, index, verb, log_list_text(ranges),
+                         doubt),
+             fmt::format("{} To accept the log as it is: millrace log give-up {} --partition {} "
+                         "--first {} --last {}",
+                         advice, topic, index, ranges.front().at("first").dump(),
+                         ranges.back().at("last").dump())});
+    };
+    add(partition.at("skipped"), "skips", "nothing confirms that their records were deleted",
+        "If they were not, look for them in a backup and in the files that were set aside.");
+    add(partition.at("served"), "serves", "some of their records may be deleted or aborted",
+        "The broker's log has the reason. `millrace topic trim` deletes records again.");
 }
 
 Finding remote_finding(const Json& partition) {
@@ -143,6 +166,8 @@ Findings log_findings(const Json& statuses) {
             findings.push_back(damage_finding(status.at("broker"), replica));
         for (const Json& partition : unreadable_remote_of(status))
             findings.push_back(remote_finding(partition));
+        for (const Json& partition : unconfirmed_of(status))
+            add_unconfirmed_findings(partition, findings);
         for (const Json& partition : status.at("leaderless")) {
             if (&status == &statuses.front() && partition.at("hasOnlineReplica") == true)
                 findings.push_back(leaderless_finding(partition));
@@ -227,7 +252,7 @@ void give_up_log_offsets(Context& context, const GiveUpOptions& options) {
     const std::string what = fmt::format("offsets {}-{} of {}-{}", options.first, options.last,
                                          options.topic, options.partition);
     const char* const advice = "See which offsets are missing: millrace log status";
-    confirm(context, fmt::format("give up {}? Their records are lost for good.", what));
+    confirm(context, fmt::format("give up {}? Missing records are lost for good.", what));
     Client client(context);
     int32_t leader = -1;
     const auto topic = client.topic(options.topic);
@@ -256,7 +281,8 @@ void give_up_log_offsets(Context& context, const GiveUpOptions& options) {
 
 }  // namespace
 
-int64_t count_incomplete_partitions(Client& client, const std::vector<int32_t>& brokers) {
+LogProblems count_log_problems(Client& client, const std::vector<int32_t>& brokers) {
+    int64_t unconfirmed = 0;
     std::set<std::pair<std::string, int32_t>> partitions;
     const auto add = [&partitions](const Json& one) {
         partitions.emplace(one.at("topic").get<std::string>(), one.at("partition").get<int32_t>());
@@ -278,12 +304,17 @@ int64_t count_incomplete_partitions(Client& client, const std::vector<int32_t>& 
         }
         for (const Json& partition : unreadable_remote_of(report))
             add(partition);
+        unconfirmed += static_cast<int64_t>(unconfirmed_of(report).size());
     }
-    return static_cast<int64_t>(partitions.size());
+    return {static_cast<int64_t>(partitions.size()), unconfirmed};
 }
 
-std::string incomplete_partitions_text(int64_t count) {
-    return counted(count, "partition") + " with unavailable records";
+std::string LogProblems::text() const {
+    std::string text;
+    if (incomplete > 0) text = counted(incomplete, "partition") + " with unavailable records";
+    if (incomplete > 0 && unconfirmed > 0) text += " · ";
+    if (unconfirmed > 0) text += counted(unconfirmed, "partition") + " with unconfirmed offsets";
+    return text;
 }
 
 void check_logs(Client& client, const ClusterState& state, Findings& findings) {
@@ -327,7 +358,7 @@ void add_log_health_commands(Command log, Context& context) {
     status.callback([&context] { show_log_status(context); });
 
     Command command = log.add_subcommand(
-        "give-up", "Turn offsets that no replica has into a gap, so that consumers go on");
+        "give-up", "Turn offsets that no replica has into a gap, or accept unconfirmed offsets");
     auto options = std::make_shared<GiveUpOptions>();
     command.add_option("topic", options->topic, "Topic name").required();
     command.add_option("--partition", options->partition, "Partition number").required();

@@ -9,11 +9,20 @@
 
 namespace millrace::cli {
 
-/// The partitions whose leader cannot serve all records, because of damage in its log or in the
-/// store. It leaves out topics that the user may not describe, and brokers that do not respond or
-/// do not know the call.
-int64_t count_incomplete_partitions(Client& client, const std::vector<int32_t>& brokers);
-/// "1 partition with unavailable records"
-std::string incomplete_partitions_text(int64_t count);
+struct LogProblems {
+    /// Partitions whose leader cannot serve all records, because of damage in its log or in the
+    /// store.
+    int64_t incomplete = 0;
+    /// Partitions whose leader may skip lost records or serve deleted ones.
+    int64_t unconfirmed = 0;
+
+    bool any() const { return incomplete > 0 || unconfirmed > 0; }
+    /// "1 partition with unavailable records"
+    std::string text() const;
+};
+
+/// It leaves out topics that the user may not describe, and brokers that do not respond or do not
+/// know the call.
+LogProblems count_log_problems(Client& client, const std::vector<int32_t>& brokers);
 
 }  // namespace millrace::cli

@@ -1,0 +1,49 @@
+// include/millrace/storage/unconfirmed_offsets.h: what a log had to decide without a second
+// witness.
+//
+// Such a log serves its readers as Apache Kafka would. It is reported until an operator accepts it.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "millrace/base/result.h"
+#include "millrace/base/time.h"
+#include "millrace/storage/offset_ranges.h"
+
+namespace millrace::storage {
+
+class Log;
+
+struct UnconfirmedOffsets {
+    /// Readers skip them, although their records may have been lost and not deleted.
+    OffsetRanges skipped;
+    /// Readers get their records, although some may be deleted or aborted.
+    OffsetRanges served;
+    /// Gaps that an operator has accepted. Each start finds them again.
+    OffsetRanges accepted;
+    /// A later log start that only the checkpoint has. Another leader is to decide on it.
+    Offset start = kNoOffset;
+
+    bool is_reported() const { return !skipped.empty() || !served.empty(); }
+    void skip(OffsetRange range);
+    /// False: none of these offsets is reported.
+    bool accept(OffsetRange range);
+    /// Forgets what would be deleted by now in any case.
+    void trim(Offset log_start);
+    std::string to_text() const;
+    static std::optional<UnconfirmedOffsets> from_text(std::string_view text);
+    friend bool operator==(const UnconfirmedOffsets&, const UnconfirmedOffsets&) = default;
+};
+
+const UnconfirmedOffsets& unconfirmed_of(const Log& log);
+/// Stores a changed copy of unconfirmed_of(). Waits for the device.
+Status store_unconfirmed(Log& log, const UnconfirmedOffsets& offsets);
+/// A leader with an earlier log start refutes UnconfirmedOffsets::start.
+Status compare_unconfirmed_start(Log& log, Offset leader_start);
+/// For a replica that leads although no other has confirmed UnconfirmedOffsets::start. The segments
+/// before that offset are set aside.
+Status take_unconfirmed_start(Log& log, WallMs now);
+
+}  // namespace millrace::storage

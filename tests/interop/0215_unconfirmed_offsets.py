@@ -1,0 +1,90 @@
+#!/usr/bin/env python3
+# tests/interop/0215_unconfirmed_offsets.py: the only replica says what it had to decide without a witness.
+"""It goes on serving, as Apache Kafka does, but `health` is DEGRADED until an operator accepts the log."""
+
+import shutil
+
+import tiered
+from cluster import EARLIEST, QUICK, SECONDS, Cluster, wait_for_value
+from harness import check_equal, check_in, main, wait_for
+from mirrors import shown
+from record_fixtures import Record
+
+UNHEALTHY = 10
+VERDICT = "DEGRADED    1 partition with unconfirmed offsets"
+
+
+def write(cluster, first, count):
+    """Each record begins a segment."""
+    for step in range(first, first + count):
+        cluster.append("t", [Record(b"key", b"%d" % step)], timestamp=tiered.time_at(step * tiered.SEGMENT_RECORDS))
+
+
+def with_segments(world, **configs):
+    world.only_millrace()
+    cluster = Cluster(world, 1, **QUICK, log_cleaner_backoff_ms=200)
+    cluster.create("t", segment_ms=tiered.SEGMENT_MS, retention_ms=-1, **configs)
+    write(cluster, 0, 4)
+    return cluster
+
+
+def accept(cluster, finding):
+    """Runs the command that `log status` advises."""
+    wait_for(lambda: VERDICT in cluster.run("health", code=None)[1], "the verdict", SECONDS)
+    cluster.restart(1)
+    wait_for(lambda: VERDICT in cluster.run("health", code=None)[1], "the verdict after a restart", SECONDS)
+    check_equal(cluster.items("health", code=UNHEALTHY)[0]["unconfirmedPartitions"], 1, "the count")
+    check_in(finding, str(cluster.items("doctor", code=UNHEALTHY)))
+    status = cluster.run("log", "status", code=UNHEALTHY)
+    check_in(finding, status)
+    cluster.run("log", "give-up", *status.split("millrace log give-up ")[1].split()[:7], "--yes")
+    cluster.run("health")
+    cluster.restart(1)
+    cluster.run("health", "--wait", f"{SECONDS}s")
+    cluster.run("log", "status")
+
+
+def test_its_first_segment_is_lost(world):
+    cluster = with_segments(world)
+    (cluster.nodes[1].stop().data / f"t-0/{0:020}.log").unlink()
+    cluster.start(1)
+    accept(cluster, "t-0 skips offsets 0-0")
+    check_equal((cluster.offset("t", EARLIEST), len(shown(cluster, "t"))), (1, 3), "the log start and the records")
+
+
+def test_a_segment_is_lost_with_the_file_that_would_tell(world):
+    cluster = with_segments(world)
+    folder = cluster.nodes[1].stop().data / "t-0"
+    for name in (f"{1:020}.log", "gaps-below.deleted"):
+        (folder / name).unlink()
+    cluster.start(1)
+    accept(cluster, "t-0 skips offsets 1-1")
+    check_equal(len(shown(cluster, "t")), 3, "the records")
+
+
+def test_a_compacted_segment_is_an_older_copy(world):
+    cluster = with_segments(world)
+    first = cluster.nodes[1].data / f"t-0/{0:020}.log"
+    older = shutil.copy(first, cluster.nodes[1].data.parent / "older.log")
+    cluster.run("topic", "alter", "t", "-c", "cleanup.policy=compact")
+    wait_for_value(lambda: len(shown(cluster, "t")), 2, "the records after a cleaning")
+    cluster.nodes[1].stop()
+    shutil.copy(older, first)
+    cluster.start(1)
+    accept(cluster, "t-0 serves offsets 0-")
+
+
+def test_the_first_local_segment_of_a_tiered_log_is_lost_before_its_upload(world):
+    cluster = tiered.start(world, brokers=1)
+    tiered.create(
+        cluster, "t", replicas=[[1]], remote_log_copy_disable="true", local_retention_ms=-2, local_retention_bytes=-2
+    )
+    write(cluster, 0, 4)
+    (cluster.nodes[1].stop().data / f"t-0/{0:020}.log").unlink()
+    cluster.start(1)
+    wait_for(lambda: "t-0 on broker 1 lacks offsets 0-0" in cluster.run("log", "status", code=None)[1], "it", SECONDS)
+    cluster.run("health", code=UNHEALTHY)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,93 @@
+// tests/unit/storage/unconfirmed_offsets_test.cc: what the only replica cannot ask anybody about.
+#include "millrace/storage/unconfirmed_offsets.h"
+
+#include "unit/storage/witness_world.h"
+
+namespace millrace::storage {
+namespace {
+
+/// Segments at 0, 3, 6 and 9, of the only replica.
+struct LoneLog : WitnessWorld {
+    LoneLog() {
+        is_only_replica = true;
+        begin();
+        for (int i = 1; i <= 10; ++i) {
+            put(std::to_string(i));
+            if (i % 3 == 0) roll();
+        }
+        shut_down(true);
+    }
+    void lose(const std::string& name) { ASSERT_TRUE(world.disk.remove(path(name)).ok()); }
+    void restart() {
+        shut_down(true);
+        ASSERT_TRUE(load(from).ok());
+    }
+    const UnconfirmedOffsets& found() const { return unconfirmed_of(*log); }
+};
+
+TEST(Unconfirmed, ALostFirstSegmentIsReportedUntilTheLogStartMovesOn) {
+    LoneLog w;
+    w.lose(LoneLog::name_of(0, SegmentFile::Log));
+    ASSERT_TRUE(w.load(w.from).ok());
+    w.restart();
+    EXPECT_EQ(w.log->log_start_offset(), Offset(3));
+    EXPECT_EQ(w.found().skipped.to_string(), "0-2");
+    ASSERT_TRUE(w.log->advance_start(Offset(4)).ok());
+    EXPECT_EQ(w.found(), UnconfirmedOffsets());
+    EXPECT_FALSE(w.files().contains(std::string(marker_name(Marker::Unconfirmed))));
+}
+
+TEST(Unconfirmed, AGapWithoutItsWitnessIsReportedUntilItIsAccepted) {
+    LoneLog w;
+    w.lose(LoneLog::name_of(3, SegmentFile::Log));
+    w.lose(std::string(marker_name(Marker::GapsBelow)));
+    ASSERT_TRUE(w.load(w.from).ok());
+    w.restart();
+    UnconfirmedOffsets offsets = w.found();
+    EXPECT_EQ(offsets.skipped.to_string(), "3-5");
+    EXPECT_FALSE(offsets.accept({Offset(6), Offset(9)}));
+    ASSERT_TRUE(offsets.accept({Offset(0), Offset(10)}));
+    EXPECT_EQ(offsets.accepted.to_string(), "3-5");
+    ASSERT_TRUE(store_unconfirmed(*w.log, offsets).ok());
+    w.restart();
+    EXPECT_FALSE(w.found().is_reported());
+}
+
+TEST(Unconfirmed, ASegmentThatIsPutBackEndsTheReport) {
+    LoneLog w;
+    const std::string name = LoneLog::name_of(3, SegmentFile::Log);
+    const std::string bytes = w.files().at(name);
+    w.lose(name);
+    w.lose(std::string(marker_name(Marker::GapsBelow)));
+    ASSERT_TRUE(w.load(w.from).ok());
+    EXPECT_TRUE(w.found().is_reported());
+    w.shut_down(true);
+    w.world.disk.put(LoneLog::path(name), bytes);
+    ASSERT_TRUE(w.load(w.from).ok());
+    EXPECT_EQ(w.found(), UnconfirmedOffsets());
+}
+
+TEST(Unconfirmed, ALaterLogStartInTheCheckpointIsReportedUnlessTwoFilesRefuteIt) {
+    for (const bool loses_epochs : {false, true}) {
+        LoneLog w;
+        w.from.log_start = 4;
+        if (loses_epochs) w.lose("leader-epoch-checkpoint");
+        ASSERT_TRUE(w.load(w.from).ok());
+        EXPECT_EQ(w.log->log_start_offset(), Offset(0));
+        EXPECT_EQ(w.found().served.to_string(), loses_epochs ? "0-3" : "");
+        ASSERT_TRUE(w.log->advance_start(Offset(4)).ok());
+        EXPECT_EQ(w.found(), UnconfirmedOffsets());
+    }
+}
+
+TEST(Unconfirmed, ADamagedReportIsNotForgotten) {
+    for (const char* const text : {"", "1\nstart -1\nskipped 3 6\n7\n"}) {
+        LoneLog w;
+        w.world.disk.put(LoneLog::path(std::string(marker_name(Marker::Unconfirmed))), text);
+        ASSERT_TRUE(w.load(w.from).ok());
+        EXPECT_EQ(w.found().served.to_string(), "0-9");
+    }
+}
+
+}  // namespace
+}  // namespace millrace::storage
