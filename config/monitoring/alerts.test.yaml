@@ -355,6 +355,7 @@ tests:
     input_series:
       - {series: 'millrace_log_repairs_total{job="millrace", instance="a"}', values: "0x5 1x10"}
       - {series: 'millrace_log_unrepairable_replicas{job="millrace", instance="a"}', values: "0x5 1x10"}
+      - {series: 'millrace_log_unconfirmed_replicas{job="millrace", instance="a"}', values: "0x5 1x10"}
       - {series: 'millrace_log_committed_truncations_total{job="millrace", instance="a"}', values: "0x5 1x10"}
       - {series: 'millrace_log_scrub_age_seconds{job="millrace", instance="a"}', values: "0x5 3000000x10"}
     alert_rule_test:
@@ -366,6 +367,14 @@ tests:
             exp_annotations:
               summary: "a has found a damaged replica"
               fix: "Check the disk. See the repair: millrace log status"
+      - {eval_time: 4m, alertname: OffsetsUnconfirmed}
+      - eval_time: 12m
+        alertname: OffsetsUnconfirmed
+        exp_alerts:
+          - exp_labels: {severity: warning, job: millrace, instance: a}
+            exp_annotations:
+              summary: "a may skip lost records or serve deleted ones"
+              fix: "See the offsets and the choices: millrace log status"
       - {eval_time: 4m, alertname: RecordsUnavailable}
       - eval_time: 12m
         alertname: RecordsUnavailable

@@ -286,6 +286,13 @@ groups:
           summary: "{{ $labels.instance }} lacks records that no reachable replica has"
           fix: "See the offsets and the choices: millrace log status"
 
+      - alert: OffsetsUnconfirmed
+        expr: millrace_log_unconfirmed_replicas{job="millrace"} > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} may skip lost records or serve deleted ones"
+          fix: "See the offsets and the choices: millrace log status"
+
       - alert: CommittedRecordsSetAside
         expr: increase(millrace_log_committed_truncations_total{job="millrace"}[1h]) > 0
           or (millrace_log_committed_truncations_total{job="millrace"} > 0

@@ -89,7 +89,7 @@ ClusterHealth cluster_health(broker::Shard& control, const std::set<NodeId>& sil
     ClusterHealth health;
     health.partitions = partition_health(control);
     health.incomplete = incomplete_partitions(control);
-    health.unconfirmed = broker::unconfirmed_leaders(control).size();
+    health.unconfirmed = broker::unconfirmed_replicas(control).size();
     health.disk_full = control.log_dirs().any_full();
     for (const auto& [id, broker] : control.image().cluster.brokers) {
         health.brokers += 1;

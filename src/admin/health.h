@@ -37,7 +37,7 @@ struct ClusterHealth {
     size_t brokers_down = 0;
     bool disk_full = false;  // of this node
     size_t incomplete = 0;   // partitions that this node leads, and cannot serve all records of
-    size_t unconfirmed = 0;  // those that it leads with unconfirmed offsets
+    size_t unconfirmed = 0;  // its replicas with unconfirmed offsets
 
     bool healthy() const;
     /// "HEALTHY", or "DEGRADED" and why.

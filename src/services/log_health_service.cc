@@ -129,7 +129,7 @@ nlohmann::json LogHealthService::damaged_replicas(const ServiceCall& call,
 nlohmann::json LogHealthService::unconfirmed_replicas(const ServiceCall& call,
                                                       std::string_view topic) const {
     nlohmann::json list = nlohmann::json::array();
-    for (const broker::UnconfirmedReplica* replica : broker::unconfirmed_leaders(control_)) {
+    for (const broker::UnconfirmedReplica* replica : broker::unconfirmed_replicas(control_)) {
         if (list.size() == kLogStatusItemsMax) break;
         const std::string& name = replica->partition.topic;
         if ((topic.empty() || name == topic) &&
@@ -217,6 +217,9 @@ void LogHealthService::add_metrics(std::vector<ServiceMetric>& out) const {
         health.damaged.size());
     add("millrace_log_unrepairable_replicas",
         "Replicas that lack offsets which no reachable replica has", unrepairable);
+    add("millrace_log_unconfirmed_replicas",
+        "Replicas that may skip lost records or serve deleted ones",
+        broker::unconfirmed_replicas(control_).size());
     add("millrace_log_repairs_total", "Damaged replicas that were repaired", health.repairs);
     add("millrace_log_committed_truncations_total", "Truncations below a replica's high watermark",
         health.committed_truncations);

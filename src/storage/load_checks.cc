@@ -83,9 +83,9 @@ Result<LoadChecks::CheckpointedStart> LoadChecks::log_start(bool epochs_rebuilt)
 Status LoadChecks::note_unconfirmed(Offset start) {
     Log::State& s = *log_;
     UnconfirmedOffsets next = s.markers.unconfirmed();
-    const bool had_skipped = !next.skipped.empty();
+    const bool is_put_back = next.skipped.overlaps({s.segments.front()->base(), s.log_start});
     // An operator may have put a lost segment back.
-    for (size_t i = 0; had_skipped && i < s.segments.size(); ++i) {
+    for (size_t i = 0; i < s.segments.size(); ++i) {
         const OffsetRange offsets{s.segments[i]->base(), s.end_of_segment(i)};
         if (offsets.begin >= s.log_start && next.skipped.contains(offsets) &&
             s.segments[i]->size_bytes() > record::kBatchHeaderBytes)
@@ -105,7 +105,7 @@ Status LoadChecks::note_unconfirmed(Offset start) {
     }
     MILLRACE_TRY(s.store_unconfirmed(std::move(next)));
     if (takes_start) s.log_start = start;
-    if (!takes_start && !had_skipped) return {};
+    if (!takes_start && !is_put_back) return {};
     return s.segments.set_aside_below(s, s.log_start, input_.now);
 }
 
@@ -150,15 +150,17 @@ Status LoadChecks::check_lone_start(bool epochs_began_later, bool epochs_rebuilt
                   "records before it were deleted, delete them again with `millrace topic trim`",
                   input_.directory, input_.log_start.value);
     }
-    const auto first = epochs_rebuilt ? std::nullopt : stored_epochs_.earliest();
-    const bool is_outvoted = is_marked && first && first->start_offset == s.log_start;
-    if (!input_.replicated && input_.log_start > s.log_start && !is_outvoted) {
+    if (!input_.replicated) {
+        const auto first = epochs_rebuilt ? std::nullopt : stored_epochs_.earliest();
+        const bool is_outvoted = is_marked && first && first->start_offset == s.log_start;
+        Offset later = is_outvoted ? s.log_start : input_.log_start;
+        if (epochs_began_later && first && !is_marked) later = std::max(later, first->start_offset);
         UnconfirmedOffsets next = s.markers.unconfirmed();
-        next.served.add({s.log_start, std::min(input_.log_start, s.log_end)});
-        MILLRACE_TRY(s.store_unconfirmed(std::move(next)));
+        next.served.add({s.log_start, std::min(later, s.log_end)});
+        return s.store_unconfirmed(std::move(next));
     }
     // After a crash the replica is not eligible anyway, and the files may differ without damage.
-    if (!input_.clean || !input_.replicated) return {};
+    if (!input_.clean) return {};
     if (input_.log_start <= s.log_start && (!epochs_began_later || is_marked)) return {};
     log_error(kLoadLog, "{}: one file has a later log start offset than {}; the leader decides",
               input_.directory, s.log_start.value);
@@ -209,6 +211,10 @@ Status LoadChecks::check_start(bool epochs_were_lost) {
     const OffsetRange lost{std::max({began, input_.log_start, *uploaded, marked}),
                            log_->segments.front()->base()};
     if (lost.empty()) return {};
+    // The only replica cannot replay them without their snapshot, so it reads them from the store.
+    if (!input_.replicated && tiered && began < lost.begin &&
+        !std::ranges::binary_search(log_->snapshots, lost.begin))
+        return {};
     MILLRACE_TRY(note_missing(lost, !tiered));
     // Operators remove the oldest segments to free space. The only replica then starts after them.
     if (!input_.replicated && !tiered) return {};

@@ -11,7 +11,6 @@
 #include "millrace/base/log.h"
 #include "storage/checkpoint_file.h"
 #include "storage/load_checks.h"
-#include "storage/producer_snapshot.h"
 #include "storage/read_errors.h"
 #include "storage/segment_digests.h"
 #include "storage/segment_recovery.h"
@@ -406,12 +405,10 @@ Status LogLoader::confirm_first_snapshot() {
     if (input_.replicated) return lose_remote_state("open transactions");
     log_error(kChannel, "{}: the snapshot at its first segment is lost; a transaction that was open there is forgotten",
               input_.directory);
-    const Offset base = s.segments.front()->base();
     UnconfirmedOffsets unconfirmed = s.markers.unconfirmed();
-    unconfirmed.served.add({oldest->start_offset, base});
+    unconfirmed.served.add({oldest->start_offset, s.segments.front()->base()});
     // Not trimmed yet, because the log start is not known.
-    MILLRACE_TRY(s.markers.store_unconfirmed(s.home, std::move(unconfirmed)));
-    return s.write_snapshot(base, encode_producer_snapshot(nullptr).view());
+    return s.markers.store_unconfirmed(s.home, std::move(unconfirmed));
 }
 
 Status LogLoader::read_digests() {

@@ -325,12 +325,14 @@ Status LogMarkers::load_unconfirmed(const FileHome& home) {
 }
 
 Status LogMarkers::store_unconfirmed(const FileHome& home, UnconfirmedOffsets next) {
+    if (next == unconfirmed() && !unconfirmed_unsaved_) return {};
     const bool is_none = next == UnconfirmedOffsets();
     Status stored = is_none ? remove_marker(home, Marker::Unconfirmed)
                             : write_marker(home, Marker::Unconfirmed, next);
     unconfirmed_ = is_none ? nullptr : std::make_unique<UnconfirmedOffsets>(std::move(next));
     // A log must open on a full disk, because only then retention frees space.
-    return stored.errc() == Errc::NoSpace ? Status{} : stored;
+    unconfirmed_unsaved_ = stored.errc() == Errc::NoSpace;
+    return unconfirmed_unsaved_ ? Status{} : stored;
 }
 
 // --- digests and producers

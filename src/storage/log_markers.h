@@ -102,6 +102,7 @@ class LogMarkers {
     const UnconfirmedOffsets& unconfirmed() const;
     /// If the file is unreadable, all offsets count as served without a witness.
     Status load_unconfirmed(const FileHome& home);
+    /// On a full disk only the value in memory changes, and the next call tries again.
     Status store_unconfirmed(const FileHome& home, UnconfirmedOffsets next);
 
     // --- digests of the segments
@@ -153,6 +154,7 @@ class LogMarkers {
     uint32_t digests_crc_ = 0;  // of the file; 0: there is none
     bool copied_with_gaps_ = false;
     bool cleaned_unlisted_ = false;
+    bool unconfirmed_unsaved_ = false;
 };
 
 }  // namespace millrace::storage

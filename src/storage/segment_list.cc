@@ -45,7 +45,9 @@ Status SegmentList::add(Log::State& log, Offset base, WallMs now, bool folder_ne
     MILLRACE_TRY(segment->create(*log.config, folder_new));
     segments_.push_back(std::move(segment));
     log.sync.on_name_changed();
-    if (size() == 2 && !log.markers.start()) MILLRACE_TRY(log.mark_start(log.log_start));
+    // A copy was marked while it was empty, before its first message showed an old format.
+    if (size() == 2 && (!log.markers.start() || log.lacks_epoch_at(log.log_start)))
+        MILLRACE_TRY(log.mark_start(log.log_start));
     return log.mark_tier(log.first_base());
 }
 

@@ -84,9 +84,9 @@ std::optional<UnconfirmedOffsets> UnconfirmedOffsets::from_text(std::string_view
 
 Status Log::State::store_unconfirmed(UnconfirmedOffsets next) {
     next.trim(log_start);
-    if (next == markers.unconfirmed()) return {};
+    const bool changes = next != markers.unconfirmed();
     MILLRACE_TRY(markers.store_unconfirmed(home, std::move(next)));
-    if (damage_listener) damage_listener();
+    if (changes && damage_listener) damage_listener();
     return {};
 }
 

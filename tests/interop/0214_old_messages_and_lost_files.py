@@ -30,11 +30,11 @@ def joined(paths):
     return b"".join(path.read_bytes() for path in sorted(paths, key=lambda path: path.name))
 
 
-def from_kafka(world, replicas, starts):
+def from_kafka(world, replicas, starts, **configs):
     """A stopped cluster. `starts`: the brokers whose checkpoints have a log start offset."""
     world.only_millrace()
     cluster = Cluster(world, len(replicas), controllers=DEDICATED, **QUICK)
-    cluster.create("t", replicas=[replicas], retention_ms=-1, min_insync_replicas=len(replicas))
+    cluster.create("t", replicas=[replicas], retention_ms=-1, **configs)
     stop_all(cluster)
     for number, node in cluster.nodes.items():
         for path in (node.data / "t-0").iterdir():
@@ -50,7 +50,7 @@ def from_kafka(world, replicas, starts):
 
 
 def with_old_log(world, replicas):
-    cluster = from_kafka(world, replicas, ())
+    cluster = from_kafka(world, replicas, (), min_insync_replicas=len(replicas))
     cluster.start(*cluster.nodes)
     check_whole(cluster)
     return cluster
@@ -108,7 +108,8 @@ def test_the_last_leader_gets_its_first_segment_back(world):
     segment(cluster.nodes[1], 0).unlink()
     cluster.start(1)
     cluster.start(2)
-    wait_for(lambda: cluster.run("health", code=None)[0] == 0, "the repair", SECONDS)
+    wait_for(lambda: "t-0 is repaired" in cluster.nodes[1].log.read_text(), "the repair", SECONDS)
+    cluster.run("health", "--wait", f"{SECONDS}s")
     check_whole(cluster)
 
 
@@ -128,11 +129,15 @@ def take_the_log_start(world, replicas):
     cluster.start(*replicas)
     cluster.wait_until_in_sync("t")
     check_equal(cluster.offset("t", EARLIEST), TRIMMED, "the log start offset")
-    finding = f"t-0 skips offsets 0-{TRIMMED - 1}"
+    finding = f"skips offsets 0-{TRIMMED - 1}"
     wait_for(lambda: finding in cluster.run("log", "status", code=None)[1], "the finding", SECONDS)
     check_in("1 partition with unconfirmed offsets", cluster.run("health", code=None)[1])
     leader = cluster.nodes[cluster.leader("t")]
     check_equal(joined([*leader.data.glob("t-0/*.log"), *leader.data.glob("*.aside.log")]), old_messages(), "its bytes")
+    if len(replicas) > 1:
+        cluster.restart(cluster.leader("t"))
+        cluster.wait_until_in_sync("t")
+        check_in("unconfirmed offsets", cluster.run("health", code=None)[1], "health with another leader")
     cluster.run("log", "give-up", "t", "--partition", 0, "--first", 0, "--last", TRIMMED - 1, "--yes")
     stop_all(cluster)
     cluster.start(*replicas)

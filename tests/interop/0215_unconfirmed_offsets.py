@@ -2,8 +2,6 @@
 # tests/interop/0215_unconfirmed_offsets.py: the only replica says what it had to decide without a witness.
 """It goes on serving, as Apache Kafka does, but `health` is DEGRADED until an operator accepts the log."""
 
-import shutil
-
 import tiered
 from cluster import EARLIEST, QUICK, SECONDS, Cluster, wait_for_value
 from harness import check_equal, check_in, main, wait_for
@@ -14,17 +12,17 @@ UNHEALTHY = 10
 VERDICT = "DEGRADED    1 partition with unconfirmed offsets"
 
 
-def write(cluster, first, count):
-    """Each record begins a segment."""
-    for step in range(first, first + count):
+def write(cluster, steps):
+    """Each step begins a segment."""
+    for step in steps:
         cluster.append("t", [Record(b"key", b"%d" % step)], timestamp=tiered.time_at(step * tiered.SEGMENT_RECORDS))
 
 
-def with_segments(world, **configs):
+def with_segments(world):
     world.only_millrace()
-    cluster = Cluster(world, 1, **QUICK, log_cleaner_backoff_ms=200)
-    cluster.create("t", segment_ms=tiered.SEGMENT_MS, retention_ms=-1, **configs)
-    write(cluster, 0, 4)
+    cluster = Cluster(world, 1, **QUICK)
+    cluster.create("t", segment_ms=tiered.SEGMENT_MS, retention_ms=-1)
+    write(cluster, range(4))
     return cluster
 
 
@@ -35,6 +33,7 @@ def accept(cluster, finding):
     wait_for(lambda: VERDICT in cluster.run("health", code=None)[1], "the verdict after a restart", SECONDS)
     check_equal(cluster.items("health", code=UNHEALTHY)[0]["unconfirmedPartitions"], 1, "the count")
     check_in(finding, str(cluster.items("doctor", code=UNHEALTHY)))
+    check_equal(cluster.metrics(1)["millrace_log_unconfirmed_replicas"], 1, "the metric")
     status = cluster.run("log", "status", code=UNHEALTHY)
     check_in(finding, status)
     cluster.run("log", "give-up", *status.split("millrace log give-up ")[1].split()[:7], "--yes")
@@ -48,7 +47,7 @@ def test_its_first_segment_is_lost(world):
     cluster = with_segments(world)
     (cluster.nodes[1].stop().data / f"t-0/{0:020}.log").unlink()
     cluster.start(1)
-    accept(cluster, "t-0 skips offsets 0-0")
+    accept(cluster, "t-0 on broker 1 skips offsets 0-0")
     check_equal((cluster.offset("t", EARLIEST), len(shown(cluster, "t"))), (1, 3), "the log start and the records")
 
 
@@ -58,20 +57,24 @@ def test_a_segment_is_lost_with_the_file_that_would_tell(world):
     for name in (f"{1:020}.log", "gaps-below.deleted"):
         (folder / name).unlink()
     cluster.start(1)
-    accept(cluster, "t-0 skips offsets 1-1")
+    accept(cluster, "t-0 on broker 1 skips offsets 1-1")
     check_equal(len(shown(cluster, "t")), 3, "the records")
 
 
 def test_a_compacted_segment_is_an_older_copy(world):
-    cluster = with_segments(world)
+    world.only_millrace()
+    cluster = Cluster(world, 1, **QUICK, log_cleaner_backoff_ms=200)
+    cluster.create("t", cleanup_policy="compact", segment_bytes=1 << 20, min_cleanable_dirty_ratio=0)
     first = cluster.nodes[1].data / f"t-0/{0:020}.log"
-    older = shutil.copy(first, cluster.nodes[1].data.parent / "older.log")
-    cluster.run("topic", "alter", "t", "-c", "cleanup.policy=compact")
-    wait_for_value(lambda: len(shown(cluster, "t")), 2, "the records after a cleaning")
+    older = b""
+    for step in range(4):  # too large for the cleaner to join two segments
+        cluster.append("t", [Record(b"large %d" % step, b"x" * 600_000), Record(b"key", b"%d" % step)])
+        older = older or wait_for(first.read_bytes, "the first batch", SECONDS)
+        wait_for_value(lambda: len(shown(cluster, "t")), step + (3 if step else 2), "the records after a cleaning")
     cluster.nodes[1].stop()
-    shutil.copy(older, first)
+    first.write_bytes(older)
     cluster.start(1)
-    accept(cluster, "t-0 serves offsets 0-")
+    accept(cluster, "t-0 on broker 1 serves offsets 0-1")
 
 
 def test_the_first_local_segment_of_a_tiered_log_is_lost_before_its_upload(world):
@@ -79,11 +82,34 @@ def test_the_first_local_segment_of_a_tiered_log_is_lost_before_its_upload(world
     tiered.create(
         cluster, "t", replicas=[[1]], remote_log_copy_disable="true", local_retention_ms=-2, local_retention_bytes=-2
     )
-    write(cluster, 0, 4)
+    write(cluster, range(4))
     (cluster.nodes[1].stop().data / f"t-0/{0:020}.log").unlink()
     cluster.start(1)
     wait_for(lambda: "t-0 on broker 1 lacks offsets 0-0" in cluster.run("log", "status", code=None)[1], "it", SECONDS)
     cluster.run("health", code=UNHEALTHY)
+
+
+def test_the_first_local_segment_of_a_tiered_log_is_lost_with_its_snapshot(world):
+    cluster = tiered.start(world, brokers=1)
+    tiered.create(cluster, "t", replicas=[[1]])
+    write(cluster, range(3))
+    tiered.wait_until_tiered(cluster, "t")
+    cluster.run(
+        "topic",
+        "alter",
+        "t",
+        "-c",
+        "remote.log.copy.disable=true",
+        "-c",
+        "local.retention.ms=-2",
+        "-c",
+        "local.retention.bytes=-2",
+    )
+    write(cluster, range(3, 6))
+    for path in cluster.nodes[1].stop().data.glob(f"t-0/{2:020}.*"):
+        path.unlink()
+    cluster.start(1)
+    wait_for(lambda: "with unavailable records" in cluster.run("health", code=None)[1], "the verdict", SECONDS)
 
 
 if __name__ == "__main__":

@@ -68,8 +68,8 @@ struct LogHealth {
 
 /// These five take the control shard.
 const LogHealth& log_health(Shard& control);
-/// Those of LogHealth::unconfirmed that this broker leads.
-std::vector<const UnconfirmedReplica*> unconfirmed_leaders(Shard& control);
+/// Those of LogHealth::unconfirmed that this broker still has.
+std::vector<const UnconfirmedReplica*> unconfirmed_replicas(Shard& control);
 void answer_log_read(Shard& control, const wire::ServiceRequest& request,
                      MoveFunction<void(wire::ServiceResponse)> respond);
 void report_damage(Shard& control, const Uuid& topic_id, PartitionIndex partition, Offset offset,

@@ -160,7 +160,11 @@ void LogRepair::publish(const Key& key, bool repaired) {
 void LogRepair::publish_unconfirmed(const Key& key) {
     std::optional<UnconfirmedReplica> replica;
     if (Partition* partition = online(key)) {
-        const storage::UnconfirmedOffsets& offsets = storage::unconfirmed_of(partition->log());
+        const storage::UnconfirmedOffsets offsets = storage::unconfirmed_of(partition->log());
+        // It writes only if the disk was full before.
+        if (const Status stored = storage::store_unconfirmed(partition->log(), offsets);
+            !stored.ok())
+            return partition->on_load_failed(stored);
         if (offsets.is_reported()) {
             replica = {partition->name(), shown_ranges(offsets.skipped, Offset(0)),
                        shown_ranges(offsets.served, Offset(0))};
@@ -202,7 +206,7 @@ bool LogRepair::give_up(const Key& key, storage::OffsetRange range) {
     }
     if (!damage.missing.contains(range)) {
         storage::UnconfirmedOffsets offsets = storage::unconfirmed_of(partition->log());
-        if (!offsets.accept(range)) return false;
+        if (damage.missing.overlaps(range) || !offsets.accept(range)) return false;
         const Status stored = storage::store_unconfirmed(partition->log(), offsets);
         if (!stored.ok()) partition->on_load_failed(stored);
         publish_unconfirmed(key);  // before the response
@@ -470,11 +474,11 @@ void LogRepair::rewrite(const Key& key, Partition& partition, storage::Patch pat
 
 const LogHealth& log_health(Shard& control) { return control.log_repair().health(); }
 
-std::vector<const UnconfirmedReplica*> unconfirmed_leaders(Shard& control) {
+std::vector<const UnconfirmedReplica*> unconfirmed_replicas(Shard& control) {
     std::vector<const UnconfirmedReplica*> found;
     for (const auto& [key, replica] : log_health(control).unconfirmed) {
         const auto* state = control.image().topics.partition(key.first, key.second);
-        if (state != nullptr && state->leader == control.config().node_id)
+        if (state != nullptr && state->has_replica(control.config().node_id))
             found.push_back(&replica);
     }
     return found;

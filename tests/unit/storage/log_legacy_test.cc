@@ -113,6 +113,23 @@ TEST(LogLegacy, TheFirstStartSetsAsideWhatOnlyTheCheckpointDeletes) {
     }
 }
 
+TEST(LogLegacy, ANewCopyNoticesThatItsFirstSegmentIsLost) {
+    LogWorld w;
+    w.config->segment_bytes = 200;
+    ASSERT_TRUE(w.create().ok());
+    watch_for_damage(*w.log, nullptr);
+    const WallMs now = w.world.clock.wall();
+    ASSERT_TRUE(w.log->truncate_fully_and_start_at(Offset(9), now).ok());
+    const std::string bytes = golden_below(20).substr(golden_below(9).size());
+    ASSERT_TRUE(w.log->append_as_follower(ByteView(bytes), LeaderEpoch(3), now).ok());
+    ASSERT_GT(w.log->segment_count(), 1U);
+    ASSERT_TRUE(w.log->close(now).ok());
+    ASSERT_TRUE(w.world.disk.remove("/data/t-0/00000000000000000009.log").ok());
+    ASSERT_TRUE(w.load({true, 20, 0, 20, true}).ok());
+    EXPECT_EQ(w.log->log_start_offset(), Offset(9));
+    EXPECT_TRUE(damage_of(*w.log).missing.contains({Offset(9), Offset(10)}));
+}
+
 TEST(LogLegacy, IsFoundByTime) {
     LogWorld w;
     w.config->index_interval_bytes = 100;

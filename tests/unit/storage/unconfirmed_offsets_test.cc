@@ -1,6 +1,7 @@
 // tests/unit/storage/unconfirmed_offsets_test.cc: what the only replica cannot ask anybody about.
 #include "millrace/storage/unconfirmed_offsets.h"
 
+#include "storage/marker_values.h"
 #include "unit/storage/witness_world.h"
 
 namespace millrace::storage {
@@ -78,6 +79,18 @@ TEST(Unconfirmed, ALaterLogStartInTheCheckpointIsReportedUnlessTwoFilesRefuteIt)
         ASSERT_TRUE(w.log->advance_start(Offset(4)).ok());
         EXPECT_EQ(w.found(), UnconfirmedOffsets());
     }
+}
+
+TEST(Unconfirmed, ALaterLogStartInTheEpochsAloneIsReported) {
+    LoneLog w;
+    w.lose(StartMark{Offset(0)}.file_name());
+    const std::string name = "leader-epoch-checkpoint";
+    std::string text = w.files().at(name);
+    text[text.size() - 2] = '4';
+    w.world.disk.put(LoneLog::path(name), text);
+    ASSERT_TRUE(w.load(w.from).ok());
+    EXPECT_EQ(w.log->log_start_offset(), Offset(0));
+    EXPECT_EQ(w.found().served.to_string(), "0-3");
 }
 
 TEST(Unconfirmed, ADamagedReportIsNotForgotten) {

@@ -38,6 +38,20 @@ Json log_report_of(Client& client, int32_t broker, const wire::ServiceRequest& r
     return status;
 }
 
+/// Also null for a broker that does not respond. An empty `topic` stands for all.
+Json damage_report_of(Client& client, int32_t broker, const std::string& topic) {
+    Json report;
+    try {
+        client.renew(kLogDamageWaitMs);
+        report = log_report_of(client, broker, {"log.damage", topic});
+    } catch (const Failure& failure) {
+        if (failure.exit_code == kInterrupted) throw;
+        client.forget_connections();
+    }
+    client.renew();
+    return report;
+}
+
 /// `absent` gets a line for each broker that is left out.
 Json log_statuses(Client& client, const ClusterState& state, std::vector<std::string>& absent) {
     Json all = Json::array();
@@ -109,7 +123,8 @@ Json unreadable_remote_of(const Json& report) {
     return report.value("unreadableRemote", Json::array());
 }
 
-void add_unconfirmed_findings(const Json& partition, Findings& findings) {
+void add_unconfirmed_findings(const std::string& broker, const Json& partition,
+                              Findings& findings) {
     const std::string topic = partition.at("topic");
     const std::string index = partition.at("partition").dump();
     const auto add = [&](const Json& ranges, const char* verb, const char* doubt,
@@ -117,8 +132,8 @@ void add_unconfirmed_findings(const Json& partition, Findings& findings) {
         if (ranges.empty()) return;
         findings.push_back(
             {Grade::Problem,
-             fmt::format("{}-{} {} offsets {}, but {}", topic, index, verb, log_list_text(ranges),
-                         doubt),
+             fmt::format("{}-{} on broker {} {} offsets {}, but {}", topic, index, broker, verb,
+                         log_list_text(ranges), doubt),
              fmt::format("{} To accept the log as it is: millrace log give-up {} --partition {} "
                          "--first {} --last {}",
                          advice, topic, index, ranges.front().at("first").dump(),
@@ -167,7 +182,7 @@ Findings log_findings(const Json& statuses) {
         for (const Json& partition : unreadable_remote_of(status))
             findings.push_back(remote_finding(partition));
         for (const Json& partition : unconfirmed_of(status))
-            add_unconfirmed_findings(partition, findings);
+            add_unconfirmed_findings(broker, partition, findings);
         for (const Json& partition : status.at("leaderless")) {
             if (&status == &statuses.front() && partition.at("hasOnlineReplica") == true)
                 findings.push_back(leaderless_finding(partition));
@@ -248,6 +263,20 @@ bool is_still_missing(const Json& status, const GiveUpOptions& options) {
     return false;
 }
 
+/// A former leader keeps its report of unconfirmed offsets. False: no follower has accepted any.
+bool accept_on_followers(Client& client, const std::vector<int32_t>& followers,
+                         const GiveUpOptions& options, const Json& order) {
+    const auto is_meant = [&](const Json& one) { return one.at("partition") == options.partition; };
+    bool accepted = false;
+    for (const int32_t broker : followers) {
+        const Json report = damage_report_of(client, broker, options.topic);
+        if (report.is_null() || std::ranges::none_of(unconfirmed_of(report), is_meant)) continue;
+        const auto response = call_service(client, broker, {"log.giveup", order.dump()});
+        accepted = accepted || (response && response->error == ErrorCode::None);
+    }
+    return accepted;
+}
+
 void give_up_log_offsets(Context& context, const GiveUpOptions& options) {
     const std::string what = fmt::format("offsets {}-{} of {}-{}", options.first, options.last,
                                          options.topic, options.partition);
@@ -255,9 +284,13 @@ void give_up_log_offsets(Context& context, const GiveUpOptions& options) {
     confirm(context, fmt::format("give up {}? Missing records are lost for good.", what));
     Client client(context);
     int32_t leader = -1;
+    std::vector<int32_t> followers;
     const auto topic = client.topic(options.topic);
     for (const auto& partition : topic.partitions) {
-        if (partition.partition_index == options.partition) leader = partition.leader_id;
+        if (partition.partition_index != options.partition) continue;
+        leader = partition.leader_id;
+        followers.assign(partition.isr_nodes.begin(), partition.isr_nodes.end());
+        std::erase(followers, leader);
     }
     if (leader < 0)
         throw Failure{kNotFound, "the partition does not exist or has no leader", advice};
@@ -266,14 +299,18 @@ void give_up_log_offsets(Context& context, const GiveUpOptions& options) {
                     {"partition", options.partition},
                     {"first", options.first},
                     {"last", options.last}};
+    const bool accepted = accept_on_followers(client, followers, options, body);
     const auto response = call_service(client, leader, {"log.giveup", body.dump()});
-    if (!response || response->error == ErrorCode::OffsetOutOfRange) {
+    const bool refused = !response || response->error == ErrorCode::OffsetOutOfRange;
+    if (refused && !accepted) {
         throw Failure{kFailed, fmt::format("the leader does not report all {} as missing", what),
                       advice};
     }
-    check_error(wire_error(response->error), response->body, "topic " + options.topic);
+    if (!refused)
+        check_error(wire_error(response->error), response->body, "topic " + options.topic);
     // The client's deadline ends the wait.
-    while (is_still_missing(log_report_of(client, leader, {"log.damage", options.topic}), options))
+    while (!refused &&
+           is_still_missing(log_report_of(client, leader, {"log.damage", options.topic}), options))
         std::this_thread::sleep_for(kGiveUpPoll);
     if (context.json()) return print_items("GivenUpOffsets", Json::array({body}));
     std::cout << fmt::format("gave up {}\n", what);
@@ -282,31 +319,25 @@ void give_up_log_offsets(Context& context, const GiveUpOptions& options) {
 }  // namespace
 
 LogProblems count_log_problems(Client& client, const std::vector<int32_t>& brokers) {
-    int64_t unconfirmed = 0;
-    std::set<std::pair<std::string, int32_t>> partitions;
-    const auto add = [&partitions](const Json& one) {
+    using Partitions = std::set<std::pair<std::string, int32_t>>;
+    Partitions incomplete;
+    Partitions unconfirmed;
+    const auto add = [](Partitions& partitions, const Json& one) {
         partitions.emplace(one.at("topic").get<std::string>(), one.at("partition").get<int32_t>());
     };
     for (const int32_t broker : brokers) {
-        Json report;
-        try {
-            client.renew(kLogDamageWaitMs);
-            report = log_report_of(client, broker, {"log.damage", ""});
-        } catch (const Failure& failure) {
-            if (failure.exit_code == kInterrupted) throw;
-            client.forget_connections();
-        }
-        client.renew();
+        const Json report = damage_report_of(client, broker, "");
         if (report.is_null()) continue;
         for (const Json& replica : report.at("damaged")) {
             const bool fails = replica.value("impaired", !replica.at("unavailable").empty());
-            if (replica.at("leader") == true && fails) add(replica);
+            if (replica.at("leader") == true && fails) add(incomplete, replica);
         }
         for (const Json& partition : unreadable_remote_of(report))
-            add(partition);
-        unconfirmed += static_cast<int64_t>(unconfirmed_of(report).size());
+            add(incomplete, partition);
+        for (const Json& partition : unconfirmed_of(report))
+            add(unconfirmed, partition);
     }
-    return {static_cast<int64_t>(partitions.size()), unconfirmed};
+    return {std::ssize(incomplete), std::ssize(unconfirmed)};
 }
 
 std::string LogProblems::text() const {

@@ -13,7 +13,7 @@ struct LogProblems {
     /// Partitions whose leader cannot serve all records, because of damage in its log or in the
     /// store.
     int64_t incomplete = 0;
-    /// Partitions whose leader may skip lost records or serve deleted ones.
+    /// Partitions with a replica that may skip lost records or serve deleted ones.
     int64_t unconfirmed = 0;
 
     bool any() const { return incomplete > 0 || unconfirmed > 0; }
