@@ -129,8 +129,9 @@ Result<std::optional<LeaderEpoch>> LoadChecks::epoch_of_first_batch() const {
 Offset LoadChecks::marked_start() const {
     const auto& mark = log_->markers.start();
     if (!input_.heals || !mark) return Offset(0);
+    // No other release leaves an exclusive mark behind, and an older copy of one is lower.
     if (mark->log_start <= log_->log_end &&
-        log_->epochs.epoch_at(mark->log_start - 1) == mark->epoch)
+        (mark->is_exclusive || log_->epochs.epoch_at(mark->log_start - 1) == mark->epoch))
         return mark->log_start;
     return std::max(std::min(mark->log_start, input_.log_start),
                     confirmed_by_epochs(mark->log_start));

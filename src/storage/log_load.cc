@@ -406,7 +406,9 @@ Status LogLoader::confirm_first_snapshot() {
     log_error(kChannel, "{}: the snapshot at its first segment is lost; a transaction that was open there is forgotten",
               input_.directory);
     UnconfirmedOffsets unconfirmed = s.markers.unconfirmed();
-    unconfirmed.served.add({oldest->start_offset, s.segments.front()->base()});
+    const OffsetRange remote{oldest->start_offset, s.segments.front()->base()};
+    if (!unconfirmed.accepted.contains(remote)) unconfirmed.served.add(remote);
+    unconfirmed.accepted.add(remote);  // the next start finds the same loss
     // Not trimmed yet, because the log start is not known.
     return s.markers.store_unconfirmed(s.home, std::move(unconfirmed));
 }

@@ -390,9 +390,9 @@ std::vector<CheckpointEntry> LogStore::log_starts() const {
         if (!log.state().checkpointed) return;
         // Of a tiered partition Kafka knows the start by this line alone. It writes no line for a start at the first
         // segment's base, but without one, an older copy of the folder would lower that start unnoticed.
-        if (log.config().tiered || log.log_start_offset() > Offset(0)) {
-            entries.push_back({partition, log.log_start_offset()});
-        }
+        // Apache Kafka must find an undecided log start again if it gets the directory back.
+        const Offset start = std::max(log.log_start_offset(), unconfirmed_of(log).start);
+        if (log.config().tiered || start > Offset(0)) entries.push_back({partition, start});
     });
     return entries;
 }

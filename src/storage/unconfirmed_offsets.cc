@@ -104,6 +104,15 @@ Status store_unconfirmed(Log& log, const UnconfirmedOffsets& offsets) {
 Status compare_unconfirmed_start(Log& log, Offset leader_start) {
     if (leader_start < Offset(0) || unconfirmed_of(log).start <= leader_start) return {};
     UnconfirmedOffsets next = unconfirmed_of(log);
+    // The leader's checkpoint may be the damaged one.
+    const OffsetRange disputed{std::max(leader_start, log.log_start_offset()),
+                               std::min(next.start, log.log_end_offset())};
+    if (!disputed.empty()) {
+        log_error(kUnconfirmedLog,
+                  "{}: the checkpoint had the log start offset {}, but the leader has {}",
+                  log.partition().to_string(), next.start.value, leader_start.value);
+    }
+    next.served.add(disputed);
     next.start = kNoOffset;
     return store_unconfirmed(log, next);
 }

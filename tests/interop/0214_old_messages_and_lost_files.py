@@ -121,7 +121,16 @@ def test_a_log_start_in_the_checkpoint_of_the_last_leader_alone_deletes_nothing(
     wait_for_value(lambda: cluster.leader("t", 0, 1), 1, "the leader")
     cluster.start(2)
     check_whole(cluster)
+    check_in(f"on broker 1 serves offsets 0-{TRIMMED - 1}", cluster.run("log", "status", code=None)[1])
+    cluster.run("log", "give-up", "t", "--partition", 0, "--first", 0, "--last", TRIMMED - 1, "--yes")
     cluster.run("health", "--wait", f"{SECONDS}s")
+
+
+def test_an_undecided_log_start_stays_in_the_checkpoint(world):
+    cluster = from_kafka(world, [1, 2], starts=[1, 2])
+    cluster.start(1)
+    data = cluster.nodes[1].stop().data
+    check_in(f"t 0 {TRIMMED}\n", (data / "log-start-offset-checkpoint").read_text())
 
 
 def take_the_log_start(world, replicas):

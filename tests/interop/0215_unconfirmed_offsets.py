@@ -112,5 +112,17 @@ def test_the_first_local_segment_of_a_tiered_log_is_lost_with_its_snapshot(world
     wait_for(lambda: "with unavailable records" in cluster.run("health", code=None)[1], "the verdict", SECONDS)
 
 
+def test_a_tiered_log_has_lost_its_open_transactions(world):
+    cluster = tiered.start(world, brokers=1)
+    tiered.create(cluster, "t", replicas=[[1]])
+    write(cluster, range(3))
+    tiered.wait_until_tiered(cluster, "t")
+    folder = cluster.nodes[1].stop().data / "t-0"
+    (folder / f"{2:020}.snapshot").unlink()
+    (folder / "remote-producers.deleted").write_text("damaged")
+    cluster.start(1)
+    accept(cluster, "t-0 on broker 1 serves offsets 0-1")
+
+
 if __name__ == "__main__":
     main()

@@ -21,7 +21,7 @@ struct UnconfirmedOffsets {
     OffsetRanges skipped;
     /// Readers get their records, although some may be deleted or aborted.
     OffsetRanges served;
-    /// Gaps that an operator has accepted. Each start finds them again.
+    /// Each start finds their loss again, and does not add them to the two above.
     OffsetRanges accepted;
     /// A later log start that only the checkpoint has. Another leader is to decide on it.
     Offset start = kNoOffset;
@@ -40,7 +40,7 @@ struct UnconfirmedOffsets {
 const UnconfirmedOffsets& unconfirmed_of(const Log& log);
 /// Stores a changed copy of unconfirmed_of(). Waits for the device.
 Status store_unconfirmed(Log& log, const UnconfirmedOffsets& offsets);
-/// A leader with an earlier log start refutes UnconfirmedOffsets::start.
+/// A leader with an earlier log start prevails over UnconfirmedOffsets::start. That is reported.
 Status compare_unconfirmed_start(Log& log, Offset leader_start);
 /// For a replica that leads although no other has confirmed UnconfirmedOffsets::start. The segments
 /// before that offset are set aside.

@@ -64,14 +64,24 @@ TEST(LogLegacy, WithoutEpochsTheCheckpointAloneHasTheLogStart) {
     }
 }
 
-TEST(LogLegacy, AnotherLeaderRefutesTheCheckpoint) {
+TEST(LogLegacy, AnotherLeaderPrevailsOverTheCheckpoint) {
     LogWorld w;
     w.world.disk.put(kLogPath, golden_below(9));
     ASSERT_TRUE(w.load({true, 9, 3, 9, true}).ok());
     ASSERT_TRUE(compare_unconfirmed_start(*w.log, Offset(0)).ok());
     ASSERT_TRUE(take_unconfirmed_start(*w.log, w.world.clock.wall()).ok());
     EXPECT_EQ(w.log->log_start_offset(), Offset(0));
-    EXPECT_EQ(unconfirmed_of(*w.log), UnconfirmedOffsets());
+    EXPECT_EQ(unconfirmed_of(*w.log).served.to_string(), "0-2");
+}
+
+TEST(LogLegacy, TheMarkKeepsTheLogStartWithoutTheCheckpoint) {
+    LogWorld w;
+    w.world.disk.put(kLogPath, golden_below(9));
+    ASSERT_TRUE(w.load({true, 9, 0, 9, true}).ok());
+    ASSERT_TRUE(w.log->advance_start(Offset(3)).ok());
+    ASSERT_TRUE(w.log->close(w.world.clock.wall()).ok());
+    ASSERT_TRUE(w.load({true, 9, 0, 9, true}).ok());
+    EXPECT_EQ(w.log->log_start_offset(), Offset(3));
 }
 
 TEST(LogLegacy, AfterTheFirstStartTheCheckpointAloneDeletesNothing) {
