@@ -56,7 +56,7 @@ Status remove_deleted_files(env::FileSystem& files, const std::string& directory
         MILLRACE_TRY_ASSIGN(const auto entries, files.list(path));
         for (const env::DirectoryEntry& entry : entries) {
             const auto name = parse_segment_file_name(entry.name);
-            if (name &&
+            if (name && !is_start_mark(entry.name) &&
                 (folder.kind == PartitionFolderKind::Delete || name->stage == FileStage::Deleted)) {
                 MILLRACE_TRY(files.remove(join_path(path, entry.name)));
             }

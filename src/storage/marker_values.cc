@@ -14,6 +14,10 @@
 namespace millrace::storage {
 namespace {
 
+/// Every release removes a deleted snapshot at a start, and no log reaches these offsets.
+constexpr int64_t kExclusiveMarkBase = 9'100'000'000'000'000'000;
+constexpr int64_t kExclusiveMarkOffsets = 100'000'000'000'000'000;
+
 bool take_number_line(std::string_view& text, int64_t& out) {
     std::string_view line;
     return next_line(text, line) && parse_number(line, out);
@@ -159,17 +163,19 @@ std::optional<RemoteProducers> RemoteProducers::from_text(std::string_view text)
 }
 
 std::string StartMark::file_name() const {
-    // No repair rewrites a snapshot, so the name is free.
-    if (is_exclusive)
-        return segment_file_name(log_start, SegmentFile::Snapshot, FileStage::Rewritten);
+    if (is_exclusive && log_start.value < kExclusiveMarkOffsets) {
+        return segment_file_name(log_start + kExclusiveMarkBase, SegmentFile::Snapshot,
+                                 FileStage::Deleted);
+    }
     return fmt::format("{}{}.{}.deleted", marker_name(Marker::Start), log_start.value, epoch.value);
 }
 
 std::optional<StartMark> StartMark::parse(std::string_view file_name) {
-    if (file_name.ends_with(".snapshot.rewritten.deleted")) {
+    if (file_name.ends_with(".snapshot.deleted")) {
         const auto name = parse_segment_file_name(file_name);
-        if (!name || name->base < Offset(0)) return std::nullopt;
-        return StartMark{name->base, kNoLeaderEpoch, true};
+        const int64_t start = name ? name->base.value - kExclusiveMarkBase : -1;
+        if (start < 0 || start >= kExclusiveMarkOffsets) return std::nullopt;
+        return StartMark{Offset(start), kNoLeaderEpoch, true};
     }
     const size_t prefix = marker_name(Marker::Start).size();
     if (!file_name.starts_with(marker_name(Marker::Start))) return std::nullopt;

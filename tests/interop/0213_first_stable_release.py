@@ -104,13 +104,20 @@ def test_each_release_repairs_a_compacted_log_from_the_other(world):
         check_equal([line for line in shown(cluster, "keys") if not line.endswith("last 2")], wanted, "the records")
 
 
-def test_its_trim_of_old_messages_outlasts_the_next_upgrade(world):
-    program = released()
+def trim_old_messages_under(world, program):
     cluster = old_formats.with_old_log(world, [1])
     cluster.restart(1, program)
     cluster.run("topic", "trim", "t", "--before", 5, "--yes")
     cluster.restart(1, THIS_BUILD)
     wait_for_value(lambda: cluster.offset("t", EARLIEST), 5, "the log start")
+
+
+def test_its_trim_of_old_messages_outlasts_the_next_upgrade(world):
+    trim_old_messages_under(world, released())
+
+
+def test_so_does_a_trim_under_the_release_before_it(world):
+    trim_old_messages_under(world, Program(path=os.environ.get("MILLRACE_RELEASED") or skip("no MILLRACE_RELEASED")))
 
 
 if __name__ == "__main__":
