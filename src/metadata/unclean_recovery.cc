@@ -19,7 +19,10 @@ NodeId most_complete(const CommandContext& context, const PartitionKey& key,
     const Image& image = context.image();
     const PartitionImage& partition = *image.topics.partition(key.topic, key.index);
     const auto merit = [&](NodeId node, const LogEnd& log) {
-        return std::tuple(can_lead(image.cluster, partition, node), log.start, !log.damaged);
+        // Such a log would delete or lack records as the leader. Another one may be unfenced next.
+        const bool is_last_choice = log.lost_records && log.damaged;
+        return std::tuple(!is_last_choice, can_lead(image.cluster, partition, node), log.start,
+                          !log.damaged);
     };
     NodeId best = kNoNode;
     LogEnd best_log;

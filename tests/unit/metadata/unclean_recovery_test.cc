@@ -65,11 +65,12 @@ class UncleanRecovery : public testing::Test, public ControllerFixture {
         log.lost_records = lost;
         return report(id, log);
     }
-    int32_t report(int32_t id, LogEnd log) {
+    int32_t report(int32_t id, LogEnd log, bool stays_fenced = false) {
         log.topic_id = controller.image().topics.find("t")->id;
         log.partition = PartitionIndex(0);
-        log.leader_epoch = log.damaged ? kNoLeaderEpoch : partition("t").leader_epoch;
-        auto request = heartbeat(id);
+        const bool has_end = !log.damaged || log.lost_records;
+        log.leader_epoch = has_end ? partition("t").leader_epoch : kNoLeaderEpoch;
+        auto request = heartbeat(id, stays_fenced);
         request.unknown_tags.add(encode_log_ends({log}));
         run<wire::BrokerHeartbeatResponse>(request);
         return partition("t").leader.value;
@@ -107,6 +108,19 @@ TEST_F(UncleanRecovery, ACleanStopDoesNotKeepAReplicaWithLostRecordsEligible) {
     EXPECT_EQ(report(3, 10, true), -1);
     EXPECT_EQ(report(1, 50), -1);
     EXPECT_EQ(report(2, 50), 1);
+}
+
+TEST_F(UncleanRecovery, ADamagedLogWaitsForAnEqualOneThatIsStillFenced) {
+    for (const int32_t id : {1, 2, 3})
+        restart(id);
+    LogEnd log;
+    log.end = Offset(50);
+    report(2, log, true);
+    report(3, 10);
+    LogEnd damaged = log;
+    damaged.damaged = damaged.lost_records = true;
+    EXPECT_EQ(report(1, damaged), -1);
+    EXPECT_EQ(report(2, log), 2);
 }
 
 TEST_F(UncleanRecovery, KafkaLeadsAsTheLastLeader) {
