@@ -33,8 +33,8 @@ metadata::LogEnd end_of(const storage::Log& log) {
     end.lost_records = storage::damage_of(log).lost_end;
     // Only a follower gets lost producers back, so an equal log that has them should lead.
     end.damaged = storage::damage_of(log).needs_repair() || storage::lacks_earlier_producers(log);
-    // So should one that would delete nothing on the word of one file.
-    end.damaged = end.damaged || storage::unconfirmed_of(log).start != kNoOffset;
+    // As the leader it would delete records on the word of one file, so it is the last choice.
+    if (storage::unconfirmed_of(log).start != kNoOffset) end.damaged = end.lost_records = true;
     return end;
 }
 
