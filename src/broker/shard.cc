@@ -31,7 +31,6 @@
 #include "millrace/env/clock.h"
 #include "millrace/metadata/controller_request.h"
 #include "millrace/telemetry/client_telemetry.h"
-#include "millrace/storage/unconfirmed_offsets.h"
 
 namespace millrace::broker {
 
@@ -394,7 +393,7 @@ void Shard::take_role(Partition& partition, const metadata::PartitionImage& stat
     if (registered && !partition.offline()) {
         const auto followed_in = partition.followed_leader() ? std::optional(partition.leader_epoch()) : std::nullopt;
         const WallMs now = parts_.env.clock.wall();
-        Status settled = state.leader == self ? storage::take_unconfirmed_start(partition.log(), now) : Status{};
+        Status settled = settle_log_start(partition.log(), state, self, now);
         if (settled.ok()) settled = settle_lost_end(partition.log(), state, self, followed_in, now);
         if (!settled.ok()) partition.on_load_failed(settled);
     }

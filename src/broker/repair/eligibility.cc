@@ -69,6 +69,14 @@ Status settle_lost_end(storage::Log& log, const metadata::PartitionImage& state,
     return storage::store_damage(log, damage);
 }
 
+Status settle_log_start(storage::Log& log, const metadata::PartitionImage& state, NodeId self,
+                        WallMs now) {
+    if (state.leader == self) return storage::take_unconfirmed_start(log, now);
+    // The leader may have admitted it before answering its first fetch, but not with a lower start.
+    const bool in_sync = state.has_leader() && state.in_isr(self);
+    return in_sync ? storage::compare_unconfirmed_start(log, log.log_start_offset()) : Status{};
+}
+
 LogEnds log_ends_to_report(Shard& shard) {
     LogEnds ends;
     const NodeId self = shard.config().node_id;

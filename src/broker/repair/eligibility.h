@@ -20,4 +20,8 @@ bool gives_way(const storage::LogDamage& damage, const metadata::ClusterImage& c
 Status settle_lost_end(storage::Log& log, const metadata::PartitionImage& state, NodeId self,
                        std::optional<LeaderEpoch> followed_in, WallMs now);
 
+/// Also before it takes its role: decides on a log start offset that only its checkpoint has.
+Status settle_log_start(storage::Log& log, const metadata::PartitionImage& state, NodeId self,
+                        WallMs now);
+
 }  // namespace millrace::broker
