@@ -62,8 +62,13 @@ Status pass_open_transactions(Log::State& log, size_t next) {
     const bool is_active = next + 1 == log.segments.size();
     const OffsetRange offsets{base, is_active ? kOffsetMax : log.end_of_segment(next)};
     LogDamage damage = log.known_damage();
-    // A doubted segment is replayed after its own patch.
-    if (!damage.doubted.overlaps(offsets)) damage.unreplayed.add(offsets);
+    const auto is_new = [&](const auto& one) { return !stored || !stored->contains(one.first); };
+    if (!damage.doubted.overlaps(offsets)) {
+        damage.unreplayed.add(offsets);
+    } else if (std::ranges::any_of(open, is_new)) {
+        // It is replayed after its own patch. Until then, its first offset holds readers back.
+        damage.unreplayed.add({base, base + 1});
+    }
     MILLRACE_TRY(log.store_damage(std::move(damage)));
     return log.write_snapshot(base, encode_producer_snapshot(log.producers.get()).view());
 }
@@ -377,6 +382,21 @@ Status reserve_lost_offsets(Log& log, WallMs now) {
     MILLRACE_TRY(settle_status(s, s.roll_to(end, now)));
     s.update_high_watermark(end);
     return log.flush_blocking();
+}
+
+bool is_replay_due(const Log& log) {
+    const Log::State& s = log.state();
+    const LogDamage& damage = s.known_damage();
+    if (!damage.missing.empty() || damage.unreplayed.empty()) return false;
+    const OffsetRange range = damage.unreplayed.all().front();
+    if (!s.config->cleanup_compact || range.end == kOffsetMax || !damage.doubted.overlaps(range))
+        return true;
+    // This replica's cleaner may have removed the marker of a transaction that a patch brought
+    // back.
+    const bool is_half_copied = damage.doubted.all().front().begin > s.local_start;
+    const bool is_held =
+        range.end == range.begin + 1 && range.end < s.end_of_segment(s.segment_index(range.begin));
+    return !is_half_copied && !is_held;
 }
 
 Status replay_repaired(Log& log, WallMs now) {

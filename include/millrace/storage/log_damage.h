@@ -62,6 +62,8 @@ Status store_damage(Log& log, const LogDamage& damage);
 /// For a replica that is to lead: the offsets up to LogDamage::committed_end become missing, so
 /// that they are not used again.
 Status reserve_lost_offsets(Log& log, WallMs now);
+/// False also while the doubted batches of those offsets have to be replaced first.
+bool is_replay_due(const Log& log);
 /// Works off LogDamage::unreplayed, or finds a suspect. Waits for the device.
 /// REQUIRES: no missing offsets, no suspects and no deferred bytes.
 Status replay_repaired(Log& log, WallMs now);

@@ -265,7 +265,7 @@ void LogRepair::step(const Key& key) {
         return drop_unreadable(key, *partition);
     if (!damage.suspects.empty())
         return rewrite(key, *partition, {{*damage.suspects.begin(), *damage.suspects.begin()}});
-    if (damage.missing.empty() && !damage.unreplayed.empty()) {
+    if (storage::is_replay_due(log)) {
         return end_step(key, storage::replay_repaired(log, shard_.env().clock.wall()));
     }
     search(key, *partition);
