@@ -684,33 +684,31 @@ TEST(Witness, ATransactionThatAPatchBringsBackIsNotReadBeforeItsMarkerIsCopied) 
     source.begin();
     source.put("key");
     source.put("key", 1);
-    source.end(1, false);
     source.put("other");
+    source.end(1, false);
+    source.put("last");
     const std::string bytes = source.read_all();
 
     WitnessWorld w;
     w.config->cleanup_compact = true;
     w.begin();
-    std::array patches{Patch{{Offset(0), Offset(0)}}, Patch{{Offset(2), Offset(2)}}};
+    std::array patches{Patch{{Offset(0), Offset(0)}}, Patch{{Offset(3), Offset(3)}}};
     for (record::BatchIterator walk{ByteView(bytes)}; walk.next();) {
         const Offset end = walk.header().next_offset();
-        patches[end > Offset(2) ? 1 : 0].append(Buffer::copy_of(walk.stored()), end);
+        patches[end > Offset(3) ? 1 : 0].append(Buffer::copy_of(walk.stored()), end);
         // The cleaner of this copy has removed the record and its marker.
-        const bool is_kept = !walk.header().is_transactional();
-        Patch kept{{walk.header().base_offset(), walk.header().base_offset()}};
-        kept.pad_to(end, source.log->leader_epochs());
-        const ByteView stored = is_kept ? walk.stored() : kept.batches.front().view();
-        ASSERT_TRUE(w.log->append_as_follower(stored, LeaderEpoch(0), w.now()).ok());
+        if (walk.header().is_transactional()) continue;
+        ASSERT_TRUE(w.log->append_as_follower(walk.stored(), LeaderEpoch(0), w.now()).ok());
         w.log->set_high_watermark(end);
-        if (end.value % 2 == 0) w.roll();
+        if (end > Offset(1)) w.roll();
     }
     LogDamage damage;
-    damage.doubted.add({Offset(0), Offset(4)});
+    damage.doubted.add({Offset(0), Offset(5)});
     ASSERT_TRUE(store_damage(*w.log, damage).ok());
     for (Patch& patch : patches) {
-        const bool is_last = patch.range.end == Offset(4);
+        const bool is_last = patch.range.end == Offset(5);
         const auto job = SegmentRewrite::plan(*w.log, std::move(patch), w.now());
-        ASSERT_TRUE(job.ok());
+        ASSERT_TRUE(job.ok()) << job.status().message();
         (*job)->run();
         ASSERT_TRUE((*job)->install().ok());
         for (int round = 0; round < 3 && is_replay_due(*w.log); ++round)
