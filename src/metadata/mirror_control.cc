@@ -162,6 +162,11 @@ class MirrorCommand {
     }
 
     ApiError plan_topic(const MirrorStep& step, size_t place) {
+        // A resync and the mirror's own search for topics may both add it.
+        const auto known = mirror_of(context_.image().configs.topic(step.topic));
+        if (known && known->link == change_.link && known->origin == step.origin &&
+            !known->is_writable())
+            return {};
         if (internal_topics::is_reserved_name(step.topic) || step.number < 1 ||
             step.number > kPartitionsPerRequestMax ||
             !new_topics_.emplace(step.topic, place).second) {

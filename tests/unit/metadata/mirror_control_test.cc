@@ -52,6 +52,15 @@ TEST_F(MirrorControl, StoresLongCredentialsAndOnlyValidConfigs) {
     EXPECT_FALSE(controller.image().configs.topic("t").contains("no.such.key"));
 }
 
+TEST_F(MirrorControl, ATopicMayBeAddedTwiceFromTheSameOrigin) {
+    const Uuid id = step(Kind::Pause).topic_id;
+    MirrorStep addition{Kind::AddTopic, "t", {}, 2, {"source", {}}};
+    EXPECT_EQ(submit(addition), ErrorCode::None);
+    EXPECT_EQ(step(Kind::Pause).topic_id, id);
+    addition.origin.topic_id = id;
+    EXPECT_EQ(submit(addition), ErrorCode::TopicAlreadyExists);
+}
+
 TEST_F(MirrorControl, ClientsCanNeitherChangeNorDropItsConfigs) {
     const Requester client{"User:alice", "", false, true, ""};
     submit(step(Kind::Stop), client);
