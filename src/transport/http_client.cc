@@ -349,7 +349,13 @@ objects::HttpResponse HttpClient::exchange(const objects::HttpRequest& request,
         path_in_memory(key_, options_.key_pem)};
     objects::HttpResponse response =
         HttpExchange(request, options_, cancelled_, transfer).run(handle, files);
-    keep_handle(handle);
+    // MinIO closes the connection after it has refused an upload, and does not announce that.
+    // Nobody could tell whether the next write on that connection was applied.
+    if (request.method == "PUT" && response.status >= 400) {
+        loaded_curl().cleanup(handle);
+    } else {
+        keep_handle(handle);
+    }
     return response;
 }
 

@@ -196,6 +196,21 @@ def check_passing_faults(world, store):
     check(times[1] - times[0] >= 1, "the client ignored Retry-After")
 
 
+def check_connection_after_a_refusal(world, store):
+    """MinIO closes it a moment later, which would leave the outcome of the next write unclear."""
+    exchanges = []
+
+    def respond(request):
+        response = request.forward(store.port)
+        exchanges.append((request.client_port, response[0]))
+        return response
+
+    store_check(world, store.url("refusal", Mock(world, respond).url), store.environment)
+    refused = [status for _, status in exchanges].index(412)
+    check_equal(exchanges[refused][0], exchanges[refused - 1][0], "the connection after a success")
+    check(exchanges[refused + 1][0] != exchanges[refused][0], "the connection of a refused upload was used again")
+
+
 def check_lasting_faults(world, store):
     proxy = Mock(world, None)
     url = store.url("faults", proxy.url)
@@ -239,6 +254,7 @@ def test_minio(world):
     check_s3_permissions(world, store)
     check_aws_identities(world, store)
     check_passing_faults(world, store)
+    check_connection_after_a_refusal(world, store)
     check_lasting_faults(world, store)
 
 

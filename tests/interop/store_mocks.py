@@ -19,6 +19,7 @@ class Request:
     target: str
     headers: email.message.Message
     body: bytes
+    client_port: int = 0
 
     @property
     def path(self):
@@ -53,7 +54,7 @@ class Mock:
 
             def serve(self):
                 body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
-                request = Request(self.command, self.path, self.headers, body)
+                request = Request(self.command, self.path, self.headers, body, self.client_address[1])
                 mock.requests.append(request)
                 response = mock.respond(request)
                 if response is None:
