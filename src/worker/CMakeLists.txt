@@ -14,5 +14,8 @@ target_include_directories(millrace-table PRIVATE "${CMAKE_SOURCE_DIR}/src")
 # Named here for its link options, which decide whose libcrypto is loaded first.
 target_link_libraries(millrace-table PRIVATE millrace_worker lib::arrow millrace_commit)
 # Arrow and OpenSSL must call their own versions of these libraries, not the ones in the program.
-target_link_options(millrace-table PRIVATE LINKER:--exclude-libs=ALL)
+# Clang's sanitizers are static libraries that those must see.
+if(NOT (MILLRACE_SANITIZE AND CMAKE_CXX_COMPILER_ID STREQUAL "Clang"))
+    target_link_options(millrace-table PRIVATE LINKER:--exclude-libs=ALL)
+endif()
 set_target_properties(millrace-table PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}")
