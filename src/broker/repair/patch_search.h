@@ -17,7 +17,7 @@ namespace millrace::broker {
 struct ReplicaBatches {
     bool answered = false;
     Buffer batches{};
-    /// Without batches: the next offset that it may have.
+    /// Without batches: the next offset that it may have, or kNoOffset if it cannot tell.
     Offset lacks_until = storage::kOffsetMax;
     /// It knows that its gaps are no damage.
     bool confirms_gaps = false;
@@ -25,6 +25,8 @@ struct ReplicaBatches {
     bool is_mixed = false;
     /// It has not answered, because the object store may have the offsets up to `lacks_until`.
     bool awaits_store = false;
+    /// The offsets up to `lacks_until` are below its log start offset.
+    bool is_deleted = false;
 };
 
 class PatchSearch {
@@ -57,10 +59,13 @@ class PatchSearch {
     const std::vector<NodeId>& silent() const { return silent_; }
     bool awaits_store() const { return awaits_store_; }
     /// Every source has said that neither its log nor the store has those offsets.
-    bool proves_absence() const { return silent_.empty() && !awaits_store_; }
+    bool proves_absence() const { return silent_.empty() && !awaits_store_ && !may_be_present_; }
+    /// A source has deleted those offsets or has a gap there. Otherwise all may have lost them.
+    bool explains_absence() const { return is_explained_; }
 
   private:
-    void take(const ReplicaBatches& answer);
+    /// True if the batches show a gap at position().
+    bool take(const ReplicaBatches& answer);
     void compare_history(const ReplicaBatches& answer);
     bool proves_history(const record::BatchView& batch) const;
 
@@ -71,6 +76,8 @@ class PatchSearch {
     Offset absent_until_;
     std::vector<NodeId> silent_;
     bool awaits_store_ = false;
+    bool may_be_present_ = false;
+    bool is_explained_ = false;
 };
 
 }  // namespace millrace::broker

@@ -19,6 +19,7 @@ namespace millrace::broker {
 
 namespace {
 constexpr int8_t kLogReadVersion = 1;
+constexpr std::string_view kDeletedMark = "\1";
 constexpr int32_t kReplicaReadBytes = 1 << 20;
 constexpr Duration kReplicaReadTimeout = seconds(5);
 constexpr Duration kStoreReadTimeout = seconds(4);             // within that of the asking replica
@@ -29,7 +30,9 @@ ReplicaBatches batches_in(const Result<wire::FetchResponse>& response) {
         response->responses[0].partitions.size() != 1)
         return {};
     const auto& answer = response->responses[0].partitions[0];
-    if (answer.error_code == static_cast<int16_t>(ErrorCode::OffsetOutOfRange)) return {true};
+    // Its log may start at any later offset.
+    if (answer.error_code == static_cast<int16_t>(ErrorCode::OffsetOutOfRange))
+        return {.answered = true, .lacks_until = kNoOffset};
     Result<Buffer> batches = answer.records ? answer.records->flatten() : Buffer();
     if (answer.error_code != 0 || !batches.ok() || batches->empty()) return {};
     return {true, *std::move(batches)};
@@ -68,9 +71,10 @@ struct OwedRead {
 /// For offsets that the local log lacks. Once they are uploaded, no other replica may have them.
 void read_from_store(Shard& shard, Partition& partition, storage::OffsetRange lacking,
                      const std::shared_ptr<OwedRead>& owed) {
-    if (!partition.is_tiered()) return owed->reply.send(log_read_response(lacking.end));
     if (const Offset start = partition.log().log_start_offset(); lacking.begin < start)
-        return owed->reply.send(log_read_response(std::min(start, lacking.end)));
+        return owed->reply.send(
+            log_read_response(std::min(start, lacking.end), ByteView(kDeletedMark)));
+    if (!partition.is_tiered()) return owed->reply.send(log_read_response(lacking.end));
     read_uploaded(
         shard, partition, lacking, kReplicaReadBytes, shard.env().clock.now() + kStoreReadTimeout,
         [owed, lacking](const RemoteRecords& stored) {
@@ -100,10 +104,14 @@ void read_here(Shard& shard, const ReplicaRead& wanted, size_t loads,
         return read_from_store(shard, *partition, {wanted.offset, log.local_start_offset()}, owed);
     if (wanted.offset >= log.log_end_offset())
         return owed->reply.send(log_read_response(storage::kOffsetMax));
-    for (const auto& lacking : {hole, damage.outdated.next(wanted.offset)}) {
-        if (lacking && lacking->begin <= wanted.offset)
-            return read_from_store(shard, *partition, {wanted.offset, lacking->end}, owed);
+    if (hole && hole->begin <= wanted.offset) {
+        // A suspect may be a segment that an operator has put back.
+        if (!damage.suspects.empty()) return refuse();
+        return read_from_store(shard, *partition, {wanted.offset, hole->end}, owed);
     }
+    // These batches may be the last copy, so they must not count as absent.
+    if (damage.outdated.contains({wanted.offset, wanted.offset + 1}))
+        return owed->reply.send(log_read_response(kNoOffset));
     storage::ReadInput input;
     input.start_offset = wanted.offset;
     input.max_bytes = kReplicaReadBytes;
@@ -197,6 +205,8 @@ void read_replica(ClusterClient& client, NodeId replica, const ReplicaRead& want
             const Offset lacks_until(reader.i64());
             if (!known || !reader.ok()) return then({});
             if (awaits_store) return then({.lacks_until = lacks_until, .awaits_store = true});
+            if (reader.remaining() == kDeletedMark.size())
+                return then({.answered = true, .lacks_until = lacks_until, .is_deleted = true});
             then({true, reader.raw(reader.remaining()), lacks_until, true});
         });
 }

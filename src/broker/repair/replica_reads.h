@@ -3,7 +3,9 @@
 // The service call log.read gives checked batches up to the log end, and says what the replica
 // lacks. A replica of a tiered topic reads from the store what its local log lacks.
 //   request:  int8 version 1, topic id, int32 partition, int64 offset, and optionally int8 1
-//   response: int8 version 1, int64 next offset that it may have, batches
+//   response: int8 version 1, int64 next offset that it may have (-1: it cannot tell), batches
+// For offsets below its log start offset, the byte 1 takes the place of the batches. Release 1.0.0
+// ignores that byte, and does not send it.
 // If it cannot tell what the store has, that response has the error OFFSET_NOT_AVAILABLE.
 //
 // With the last byte of the request, a replica that has missing or doubted offsets answers

@@ -58,6 +58,49 @@ TEST(PatchSearch, AReplicaThatMayDivergeIsNoSource) {
     EXPECT_EQ(restored_end({1, 3, 3}), 1);
 }
 
+/// Offsets 2 to 8 are lost, and the only source gives this answer.
+PatchSearch search_with(const ReplicaBatches& answer) {
+    PatchSearch::Goal goal;
+    goal.range = {Offset(2), Offset(9)};
+    goal.lowest = Offset(2);
+    goal.damage_end = Offset(9);
+    goal.sources = {{NodeId(2), true}};
+    PatchSearch search(std::move(goal));
+    search.on_answer(answer);
+    EXPECT_TRUE(search.done() && search.patch().range.empty());
+    return search;
+}
+
+TEST(PatchSearch, ABatchThatDoesNotFitProvesNoAbsence) {
+    for (const int64_t base : {1, 2}) {
+        record::BatchOptions options;
+        options.base_offset = Offset(base);
+        record::BatchBuilder builder;
+        builder.start(options);
+        for (int i = 0; i < (base == 1 ? 3 : 8); ++i)
+            builder.append(record::NewRecord());
+        const PatchSearch search = search_with({true, builder.finish()});
+        EXPECT_FALSE(search.proves_absence()) << base;
+        EXPECT_EQ(search.absent().end, Offset(base == 1 ? 4 : 9));
+    }
+}
+
+TEST(PatchSearch, AnOffsetOutOfRangeProvesNothingAboutLaterOnes) {
+    EXPECT_FALSE(search_with({.answered = true, .lacks_until = kNoOffset}).proves_absence());
+}
+
+TEST(PatchSearch, OnlyADeletionOrAGapExplainsAnAbsence) {
+    const PatchSearch lost = search_with({.answered = true});
+    EXPECT_TRUE(lost.proves_absence());
+    EXPECT_FALSE(lost.explains_absence());
+    const ReplicaBatches deleted{.answered = true, .lacks_until = Offset(4), .is_deleted = true};
+    for (const ReplicaBatches& answer : {deleted, answer_of({0, 0, 0, 0, 0}, Offset(4))}) {
+        const PatchSearch search = search_with(answer);
+        EXPECT_TRUE(search.proves_absence() && search.explains_absence());
+        EXPECT_EQ(search.absent().end, Offset(4));
+    }
+}
+
 TEST(PatchSearch, AStoreThatIsSilentProvesNoAbsenceAndHoldsUpNoLaterOffset) {
     for (const bool has_answered : {false, true}) {
         PatchSearch::Goal goal;
