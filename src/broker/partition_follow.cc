@@ -292,9 +292,10 @@ FollowResult Partition::reposition(Offset leader_start, Offset leader_end) {
 
 ErrorCode Partition::note_follower(const PartitionFetch& fetch) {
     if (!leader_) return ErrorCode::NotLeaderOrFollower;
+    const bool lacks_report = storage::unconfirmed_of(*log_).is_reported() && host_.awaits_report(*this, fetch.replica);
     const ErrorCode error = leader_->on_follower_fetch(
         host_.clock.now(),
-        {fetch.replica, Offset(fetch.fetch_offset), fetch.replica_epoch, fetch.replica_eligible,
+        {fetch.replica, Offset(fetch.fetch_offset), fetch.replica_epoch, fetch.replica_eligible && !lacks_report,
          Offset(fetch.log_start), log_->log_start_offset()},
         output_);
     carry_out(output_);

@@ -148,6 +148,14 @@ PartitionRead Partition::read_records(const PartitionFetch& fetch) {
             result.add_extras().missing = std::move(read->missing);
             return result;
         }
+        if (input.verify && fetch.replica.value >= 0 && !read->records.empty() &&
+            input.start_offset < storage::damage_of(*log_).mixed_end) [[unlikely]] {
+            // That replica would pass for an intact source of this one's repair. It waits if there is another.
+            const bool waits = leader_->isr().size() > 1 && storage::withholds_transactions(*log_);
+            const Status noted = waits ? Status{} : storage::report_mixed(*log_);
+            if (!noted.ok()) fail(noted);
+            if (waits || !noted.ok()) read->error = ErrorCode::KafkaStorageError;
+        }
         if (read->error == ErrorCode::None && fetch.replica.value >= 0 && fetch.progress) {
             read->error = note_follower(fetch);
         }

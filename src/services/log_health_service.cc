@@ -42,6 +42,7 @@ class LogHealthService final : public Service {
     void stop() override {}
     bool serves(std::string_view name) const override {
         return name == "log.status" || name == "log.damage" || name == "log.giveup" ||
+               name == "log.accept" || name == broker::kLogUnconfirmedCall ||
                name == broker::kLogReadCall || name == broker::kLogCheckCall ||
                name == broker::kLogProducersCall;
     }
@@ -64,7 +65,8 @@ class LogHealthService final : public Service {
 };
 
 void LogHealthService::on_call(ServiceCall call, Respond respond) {
-    if (call.name == "log.giveup") return give_up(call, std::move(respond));
+    if (call.name == "log.giveup" || call.name == "log.accept")
+        return give_up(call, std::move(respond));
     if (call.name == "log.damage") {
         const nlohmann::json body{{"version", 1},
                                   {"damaged", damaged_replicas(call, call.body)},
@@ -77,6 +79,8 @@ void LogHealthService::on_call(ServiceCall call, Respond respond) {
                                    : security::Operation::Describe)) {
         return respond({ErrorCode::ClusterAuthorizationFailed, "Cluster authorization failed."});
     }
+    if (call.name == broker::kLogUnconfirmedCall)
+        return broker::answer_unconfirmed(control_, call.body, std::move(respond));
     if (reads) return broker::answer_log_read(control_, {call.name, call.body}, std::move(respond));
     respond({ErrorCode::None, status(call)});
 }
@@ -97,9 +101,9 @@ void LogHealthService::give_up(const ServiceCall& call, Respond respond) {
     if (!call.may(security::Operation::Delete, security::ResourceType::Topic, partition.topic)) {
         return respond({ErrorCode::TopicAuthorizationFailed, "Topic authorization failed."});
     }
-    broker::give_up_offsets(control_, partition,
-                            {body["first"].get<int64_t>(), body["last"].get<int64_t>()},
-                            std::move(respond));
+    const auto order = call.name == "log.accept" ? broker::accept_offsets : broker::give_up_offsets;
+    order(control_, partition, {body["first"].get<int64_t>(), body["last"].get<int64_t>()},
+          std::move(respond));
 }
 
 nlohmann::json LogHealthService::damaged_replicas(const ServiceCall& call,
@@ -121,6 +125,8 @@ nlohmann::json LogHealthService::damaged_replicas(const ServiceCall& call,
                         {"silentReplicas", broker_ids_json(replica.silent)},
                         {"awaitsStore", replica.awaits_store},
                         {"lacksSpace", replica.lacks_space},
+                        {"withheld", offset_ranges_json(replica.withheld)},
+                        {"lacksSource", replica.lacks_source},
                         {"impaired", replica.impaired}});
     }
     return list;

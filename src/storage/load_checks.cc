@@ -53,6 +53,9 @@ Status LoadChecks::begin(Log::State& log, Offset durable_below,
                         log.markers.load_damage(log.home, digests && digests->is_damaged));
     // An earlier attempt may have replaced the file.
     damage_is_whole_ = damage_is_whole_ && is_whole;
+    const std::vector<OffsetRange>& doubted = log.known_damage().doubted.all();
+    if (!mixed_end_) mixed_end_ = doubted.empty() ? kNoOffset : doubted.back().end;
+    log.markers.assume_mixed(*mixed_end_);
     return check_start(epochs_were_lost);
 }
 
@@ -466,7 +469,9 @@ Status LoadChecks::find_forgotten_damage() {
     if (!may_have_gaps || !input_.replicated) return {};
     OffsetRanges all;
     all.add({s.segments.front()->base(), s.log_end});
-    return doubt_log(knew_of_gaps ? OffsetRanges() : all);
+    MILLRACE_TRY(doubt_log(knew_of_gaps ? OffsetRanges() : all));
+    s.markers.assume_mixed(s.log_end);
+    return {};
 }
 
 /// A value and its tombstone must come from one replica, so the whole log is copied again.

@@ -87,7 +87,8 @@ class LoadChecks {
     std::optional<SegmentDigests> digests_;
     bool epochs_were_lost_ = false;
     bool damage_is_whole_ = true;
-    OffsetRanges skipped_;  // for UnconfirmedOffsets
+    std::optional<Offset> mixed_end_;  // by the doubts from before this load
+    OffsetRanges skipped_;             // for UnconfirmedOffsets
     std::set<Offset> mended_;
     std::set<std::string> removed_;
     bool again_ = false;

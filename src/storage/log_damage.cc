@@ -43,6 +43,10 @@ bool has_transactions(const Log::State& log) {
            (log.producers && std::ranges::any_of(log.producers->producers(), ended_one));
 }
 
+bool is_mixed_with_transactions(const Log::State& log) {
+    return log.known_damage().is_mixed() && log.config->cleanup_compact && has_transactions(log);
+}
+
 Status settle_status(Log::State& log, Status status) {
     return status.ok() ? status : log.fail(std::move(status));
 }
@@ -62,13 +66,8 @@ Status pass_open_transactions(Log::State& log, size_t next) {
     const bool is_active = next + 1 == log.segments.size();
     const OffsetRange offsets{base, is_active ? kOffsetMax : log.end_of_segment(next)};
     LogDamage damage = log.known_damage();
-    const auto is_new = [&](const auto& one) { return !stored || !stored->contains(one.first); };
-    if (!damage.doubted.overlaps(offsets)) {
-        damage.unreplayed.add(offsets);
-    } else if (std::ranges::any_of(open, is_new)) {
-        // It is replayed after its own patch. Until then, its first offset holds readers back.
-        damage.unreplayed.add({base, base + 1});
-    }
+    // A doubted segment is replayed after its own patch.
+    if (!damage.doubted.overlaps(offsets)) damage.unreplayed.add(offsets);
     MILLRACE_TRY(log.store_damage(std::move(damage)));
     return log.write_snapshot(base, encode_producer_snapshot(log.producers.get()).view());
 }
@@ -182,6 +181,7 @@ Status Log::State::store_damage(LogDamage next) {
         settled.remove(range);
     for (const OffsetRange& range : settled.all())
         next.outdated.remove(range);
+    if (next.doubted.empty()) next.mixed_end = kNoOffset;
     if (next == known_damage()) return {};
     // First, or after a crash the repaired segments would pass for older copies, and the file of
     // damaged offsets for lost.
@@ -251,6 +251,9 @@ bool Log::State::lacks_producers() const {
 }
 
 Offset Log::State::readable_end(const ReadInput& input) const {
+    if (input.aborted_transactions && markers.damage()->doubted.next(input.start_offset) &&
+        is_mixed_with_transactions(*this))
+        return input.start_offset;
     const auto hole = markers.damage()->missing.next(input.start_offset);
     // The marker that aborts an earlier batch may be among the missing ones.
     const bool unsure = input.aborted_transactions &&
@@ -384,19 +387,19 @@ Status reserve_lost_offsets(Log& log, WallMs now) {
     return log.flush_blocking();
 }
 
-bool is_replay_due(const Log& log) {
-    const Log::State& s = log.state();
-    const LogDamage& damage = s.known_damage();
-    if (!damage.missing.empty() || damage.unreplayed.empty()) return false;
-    const OffsetRange range = damage.unreplayed.all().front();
-    if (!s.config->cleanup_compact || range.end == kOffsetMax || !damage.doubted.overlaps(range))
-        return true;
-    // This replica's cleaner may have removed the marker of a transaction that a patch brought
-    // back.
-    const bool is_half_copied = damage.doubted.all().front().begin > s.local_start;
-    const bool is_held =
-        range.end == range.begin + 1 && range.end < s.end_of_segment(s.segment_index(range.begin));
-    return !is_half_copied && !is_held;
+bool withholds_transactions(const Log& log) { return is_mixed_with_transactions(log.state()); }
+
+Status report_mixed(Log& log) {
+    if (!withholds_transactions(log)) return {};
+    const LogDamage& damage = damage_of(log);
+    const Offset end = std::max(damage.mixed_end, damage.doubted.all().back().end);
+    UnconfirmedOffsets next = unconfirmed_of(log);
+    next.served.add({log.log_start_offset(), std::min(end, log.log_end_offset())});
+    if (next == unconfirmed_of(log)) return {};
+    log_error(kDamageLog,
+              "{}: no intact replica is left for the copy; a transaction may lack its marker",
+              log.partition().to_string());
+    return store_unconfirmed(log, next);
 }
 
 Status replay_repaired(Log& log, WallMs now) {

@@ -296,6 +296,10 @@ Status LogMarkers::store_damage(const FileHome& home, LogDamage next, bool log_i
     return {};
 }
 
+void LogMarkers::assume_mixed(Offset end) {
+    if (damage_ && !damage_->doubted.empty()) damage_->mixed_end = end;
+}
+
 bool LogMarkers::add_suspect(Offset base) {
     if (!damage_) damage_ = std::make_unique<LogDamage>();
     return damage_->suspects.insert(base).second;

@@ -94,6 +94,8 @@ class LogMarkers {
     Status store_damage(const FileHome& home, LogDamage next, bool log_is_new);
     /// False: it was one already.
     bool add_suspect(Offset base);
+    /// Sets LogDamage::mixed_end, which no file has, if offsets are doubted.
+    void assume_mixed(Offset end);
     /// Sets LogDamage::lost_end for a log that is not loaded.
     static Status note_lost_end(env::FileSystem& files, const std::string& folder);
 

@@ -93,6 +93,11 @@ Status Log::State::read_into(ReadOutcome& outcome, const ReadInput& input) {
     if ((unchecked || input.verify || start < segment.base()) && heals) [[unlikely]] {
         // Nothing is available also if the batch here has too high an offset.
         MILLRACE_TRY(check_read(start, from, available == 0 ? input.max_bytes : bytes));
+        // The check may have met the log's first transaction.
+        if (markers.damage() != nullptr && readable_end(input) <= start) {
+            outcome.error = ErrorCode::KafkaStorageError;
+            return {};
+        }
     }
     if (bytes > 0) outcome.records.append(FileSlice{std::move(file), from.position, bytes});
     // Bytes from before the start have just been checked, so a transaction among them has been met.

@@ -387,7 +387,10 @@ Status Rewrite::replace(Log::State& log, size_t index) {
     if (patched_markers_ || changes_transactions) damage.unreplayed.add(offsets_);
     // The other replica may have compacted more or less, so a value and its tombstone must come
     // from the same one. After a crash, the high watermark may lie below what was compacted.
-    if (config_->cleanup_compact && noted_.overlaps(patch_.range)) {
+    const bool mixes = config_->cleanup_compact && !patch_.range.empty() && !patch_.is_gap;
+    const bool begins_to_mix = mixes && !damage.is_mixed();
+    if (mixes) damage.mixed_end = std::max(damage.mixed_end, patch_.range.end);
+    if (begins_to_mix || (config_->cleanup_compact && noted_.overlaps(patch_.range))) {
         const Offset cleaned = std::min(log.markers.dense_from(), log.log_end);
         damage.doubted.add({log.segments.front()->base(),
                             std::max({log.high_watermark, patch_.range.end, cleaned})});

@@ -15,6 +15,7 @@ namespace millrace::storage {
 namespace {
 
 constexpr LogChannel kUnconfirmedLog{"storage"};
+constexpr size_t kMergedRangesMax = 1000;
 
 struct UnconfirmedKind {
     std::string_view name;
@@ -35,6 +36,17 @@ void drop_ranges_below(OffsetRanges& ranges, Offset offset) {
 
 void UnconfirmedOffsets::skip(OffsetRange range) {
     if (!range.empty() && !accepted.contains(range)) skipped.add(range);
+}
+
+void UnconfirmedOffsets::merge(const UnconfirmedOffsets& other) {
+    for (const OffsetRange& range : other.skipped.all())
+        skip(range);
+    for (const OffsetRange& range : other.served.all())
+        served.add(range);
+    for (OffsetRanges* ranges : {&skipped, &served}) {
+        if (ranges->all().size() > kMergedRangesMax)
+            ranges->add({ranges->all().front().begin, ranges->all().back().end});
+    }
 }
 
 bool UnconfirmedOffsets::accept(OffsetRange range) {

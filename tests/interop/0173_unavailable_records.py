@@ -3,11 +3,14 @@
 """`health`, `cluster`, `doctor`, `log status` and `log give-up`, also for a user with ACLs on one prefix."""
 
 import json
+import shutil
 import time
 
 from cluster import DEDICATED, QUICK, SECONDS, Cluster, batches_of, wait_for_value
 from harness import check, check_equal, check_in, main, wait_for
 from record_fixtures import Record
+
+from wire import crc32c
 
 UNHEALTHY = 10  # an exit code
 TOPICS = ("team-a", "secret")
@@ -69,6 +72,60 @@ def test_log_status_names_the_brokers_that_it_leaves_out(world):
     _, out, err = cluster.run("log", "status", "-o", "json", code=None)
     check_equal([status["broker"] for status in json.loads(out)["items"]], [1], "the reports")
     check_in(note, err)
+
+
+def with_a_half_copied_log(world, replicas):
+    """A compacted log on broker 1. Broker 2 is down."""
+    world.only_millrace()
+    cluster = Cluster(world, 3, **QUICK)
+    cluster.create("t", replicas=[replicas], cleanup_policy="compact")
+    cluster.kcat("-P", "-t", "t", "-K", ":", "-X", "transactional.id=writer", stdin="key:value\n")
+    wait_for_value(lambda: len(cluster.records("t")), 2, "the record and its marker")
+    cluster.nodes[2].stop()
+    text = b"1\nend 0 -1\ndoubted 1 2\n"
+    (cluster.nodes[1].stop().data / "t-0/damaged-offsets").write_bytes(text + b"%d\n" % crc32c(text))
+    cluster.start(1)
+    return cluster
+
+
+def with_a_waiting_log(world):
+    cluster = with_a_half_copied_log(world, [1, 2])
+    finding = "t-0 on broker 1 makes read_committed consumers wait"
+    wait_for(lambda: finding in cluster.run("log", "status", code=None)[1], "the finding", SECONDS)
+    check_in("1 partition with unavailable records", cluster.run("health", code=None)[1])
+    return cluster
+
+
+def wait_for_the_report(cluster):
+    wait_for(lambda: "t-0 is repaired" in cluster.nodes[1].log.read_text(), "the repair", SECONDS)
+    check_in("t-0 on broker 1 serves offsets 0-1", cluster.run("log", "status", code=None)[1])
+
+
+def test_a_half_copied_log_is_served_on_an_order(world):
+    cluster = with_a_waiting_log(world)
+    check_equal(len(cluster.records("t")), 2, "what read_uncommitted gets")
+    cluster.run(*give_up("t"))
+    check_equal(cluster.consume("t"), ["value"], "what read_committed gets")
+    cluster.start(2)
+    wait_for(lambda: "t-0 is repaired" in cluster.nodes[1].log.read_text(), "the repair", SECONDS)
+
+
+def test_a_half_copied_log_is_finished_when_its_source_returns(world):
+    cluster = with_a_waiting_log(world)
+    cluster.start(2)
+    cluster.run("health", "--wait", f"{SECONDS}s")
+    check_equal(cluster.consume("t"), ["value"], "what read_committed gets")
+
+
+def test_a_half_copied_log_is_the_only_replica(world):
+    wait_for_the_report(with_a_half_copied_log(world, [1]))
+
+
+def test_a_half_copied_log_is_finished_from_its_own_copy(world):
+    cluster = with_a_waiting_log(world)
+    shutil.rmtree(cluster.nodes[2].data / "t-0")
+    cluster.start(2)
+    wait_for_the_report(cluster)
 
 
 if __name__ == "__main__":

@@ -223,6 +223,8 @@ def test_a_catalog_that_may_lag_proves_no_absence(world):
     cluster.nodes[3].stop()
     wait_for_repairs(cluster, [(True, [2])], "broker 1 to doubt its catalog")
     cluster.start(2, 3)
+    wait_for(lambda: "skips offsets 20-39" in cluster.run("log", "status", code=None)[1], "the report", SECONDS)
+    cluster.run("log", "give-up", "t", "--partition", 0, "--first", 20, "--last", 39, "--yes")
     wait_for_health(cluster, 0)
     check_in("offsets 20-39; they are a gap", cluster.nodes[1].log.read_text() + cluster.nodes[2].log.read_text())
 

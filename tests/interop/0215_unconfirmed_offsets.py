@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
-# tests/interop/0215_unconfirmed_offsets.py: the only replica says what it had to decide without a witness.
+# tests/interop/0215_unconfirmed_offsets.py: a replica says what it had to decide without a witness.
 """It goes on serving, as Apache Kafka does, but `health` is DEGRADED until an operator accepts the log."""
+
+import json
 
 import tiered
 from cluster import EARLIEST, QUICK, SECONDS, Cluster, wait_for_value
@@ -18,10 +20,10 @@ def write(cluster, steps):
         cluster.append("t", [Record(b"key", b"%d" % step)], timestamp=tiered.time_at(step * tiered.SEGMENT_RECORDS))
 
 
-def with_segments(world):
+def with_segments(world, brokers=1, **options):
     world.only_millrace()
-    cluster = Cluster(world, 1, **QUICK)
-    cluster.create("t", segment_ms=tiered.SEGMENT_MS, retention_ms=-1)
+    cluster = Cluster(world, brokers, **QUICK, **options)
+    cluster.create("t", replicas=[[1]], segment_ms=tiered.SEGMENT_MS, retention_ms=-1)
     write(cluster, range(4))
     return cluster
 
@@ -49,6 +51,59 @@ def test_its_first_segment_is_lost(world):
     cluster.start(1)
     accept(cluster, "t-0 on broker 1 skips offsets 0-0")
     check_equal((cluster.offset("t", EARLIEST), len(shown(cluster, "t"))), (1, 3), "the log start and the records")
+
+
+def reporting(cluster):
+    """The brokers that report unconfirmed offsets."""
+    statuses = json.loads(cluster.run("log", "status", "-o", "json", code=None)[1])["items"]
+    return [status["broker"] for status in statuses if status["unconfirmed"]]
+
+
+def test_the_report_follows_the_replica(world):
+    cluster = with_segments(world, 3, log_dirs=2)
+    cluster.nodes[1].stop()
+    (folder,) = (home / "t-0" for home in cluster.log_dirs(1) if (home / "t-0").exists())
+    (folder / f"{0:020}.log").unlink()
+    cluster.start(1)
+    wait_for_value(lambda: reporting(cluster), [1], "the report")
+
+    (other,) = set(cluster.log_dirs(1)) - {folder.parent}
+    rows = [{"topic": "t", "partition": 0, "replicas": [1], "log_dirs": [str(other)]}]
+    (path := world.folder / "directory.json").write_text(json.dumps({"version": 1, "partitions": rows}))
+    cluster.script("reassign-partitions", "--execute", "--reassignment-json-file", path)
+    wait_for(lambda: (other / "t-0").exists() and not folder.exists(), "the other log directory", SECONDS)
+    cluster.restart(1)
+    wait_for_value(lambda: reporting(cluster), [1], "the report in the other log directory")
+
+    for replicas in ([2], [1, 3]):
+        cluster.move("t", replicas)
+        check_equal(reporting(cluster), replicas, "the reports at the end of the reassignment")
+    cluster.run("log", "give-up", "t", "--partition", 0, "--first", 0, "--last", 0, "--yes")
+    check_equal(reporting(cluster), [], "the reports after the order")
+
+
+def test_all_replicas_lose_their_first_segment(world):
+    cluster = with_segments(world, 3)
+    cluster.move("t", [1, 2])
+    for number in (2, 1):
+        (cluster.nodes[number].stop().data / f"t-0/{0:020}.log").unlink()
+    cluster.start(1, 2)
+    wait_for_value(lambda: reporting(cluster), [1, 2], "the reports")
+    check_in("skips offsets 0-0", cluster.run("log", "status", code=UNHEALTHY))
+
+
+def test_a_refused_order_accepts_nothing(world):
+    cluster = with_segments(world, 3)
+    (cluster.nodes[1].stop().data / f"t-0/{0:020}.log").unlink()
+    cluster.start(1)
+    cluster.move("t", [1, 2])
+    for number in (2, 1):
+        (cluster.nodes[number].stop().data / f"t-0/{2:020}.log").unlink()
+    cluster.start(1, 2)
+    wait_for(lambda: "with unavailable records" in cluster.run("health", code=None)[1], "the verdict", SECONDS)
+    wait_for_value(lambda: reporting(cluster), [1, 2], "the reports")
+    code, _, error = cluster.run("log", "give-up", "t", "--partition", 0, "--first", 0, "--last", 2, "--yes", code=None)
+    check_equal((code, reporting(cluster)), (1, [1, 2]), f"the exit code and the reports: {error}")
 
 
 def test_a_segment_is_lost_with_the_file_that_would_tell(world):

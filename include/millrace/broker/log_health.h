@@ -22,6 +22,8 @@ class Shard;
 inline constexpr const char* kLogReadCall = "log.read";
 inline constexpr const char* kLogCheckCall = "log.check";
 inline constexpr const char* kLogProducersCall = "log.producers";
+/// The call by which a replica gives its unconfirmed offsets to another one.
+inline constexpr const char* kLogUnconfirmedCall = "log.unconfirmed";
 
 struct DamagedReplica {
     struct Range {
@@ -37,6 +39,9 @@ struct DamagedReplica {
     bool lacks_space = false;
     bool awaits_store = false;  // the object store may have the unavailable offsets
     bool impaired = false;      // some reads or appends fail until it is repaired
+    /// read_committed fetches wait until these offsets are copied from an in-sync replica.
+    std::vector<Range> withheld{};
+    bool lacks_source = false;  // the last attempt of that copy found no such replica
 };
 
 /// See storage::UnconfirmedOffsets.
@@ -66,7 +71,7 @@ struct LogHealth {
     bool has_scrubbed = false;
 };
 
-/// These five take the control shard.
+/// These take the control shard.
 const LogHealth& log_health(Shard& control);
 /// Those of LogHealth::unconfirmed that this broker still has.
 std::vector<const UnconfirmedReplica*> unconfirmed_replicas(Shard& control);
@@ -75,9 +80,14 @@ void answer_log_read(Shard& control, const wire::ServiceRequest& request,
 void report_damage(Shard& control, const Uuid& topic_id, PartitionIndex partition, Offset offset,
                    const std::string& reason);
 /// The offsets become a gap, unless a replica has them after all. They must all be missing here,
-/// or else include unconfirmed ones, which are then accepted.
+/// or else all wait for a copy; they are then served as they are.
 void give_up_offsets(Shard& control, const TopicPartition& partition, DamagedReplica::Range range,
                      MoveFunction<void(wire::ServiceResponse)> respond);
+/// Ends this replica's report of the unconfirmed offsets in the range.
+void accept_offsets(Shard& control, const TopicPartition& partition, DamagedReplica::Range range,
+                    MoveFunction<void(wire::ServiceResponse)> respond);
+void answer_unconfirmed(Shard& control, const std::string& request,
+                        MoveFunction<void(wire::ServiceResponse)> respond);
 
 using LogEnds = std::vector<metadata::LogEnd>;
 /// Of this shard's partitions that have no leader, have lost records or are damaged.

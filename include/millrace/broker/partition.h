@@ -82,6 +82,8 @@ struct PartitionHost {
     MoveFunction<void(const Uuid&, PartitionIndex)> on_tiered_replica_gone = [](const Uuid&, PartitionIndex) {};
     /// storage::damage_of() has changed; it may only take a note.
     MoveFunction<void(const Uuid&, PartitionIndex)> on_damage = [](const Uuid&, PartitionIndex) {};
+    /// Whether that replica must get this one's report of unconfirmed offsets before it joins the ISR.
+    MoveFunction<bool(const Partition&, NodeId)> awaits_report = [](const Partition&, NodeId) { return false; };
     /// Committed records are to be set aside in that directory: how many bytes may be copied.
     MoveFunction<uint64_t(const Uuid& directory)> set_aside_room = [](const Uuid&) { return UINT64_MAX; };
     /// Calls `done` when the checkpoint files have the present offsets. May be empty.

@@ -35,7 +35,11 @@ struct LogDamage {
     std::set<Offset> suspects;
     /// The part of `doubted` that may have deleted keys, and is not read. It is not stored.
     OffsetRanges outdated;
+    /// Some batches below it are from another replica, and others are still doubted. In a compacted
+    /// log, a transaction may then lack its marker. It is not stored: a start assumes the worst.
+    Offset mixed_end = kNoOffset;
 
+    bool is_mixed() const { return mixed_end != kNoOffset; }
     /// Whether some reads or appends fail.
     bool impairs() const {
         return !missing.empty() || !unreplayed.empty() || !suspects.empty() || !outdated.empty();
@@ -62,8 +66,11 @@ Status store_damage(Log& log, const LogDamage& damage);
 /// For a replica that is to lead: the offsets up to LogDamage::committed_end become missing, so
 /// that they are not used again.
 Status reserve_lost_offsets(Log& log, WallMs now);
-/// False also while the doubted batches of those offsets have to be replaced first.
-bool is_replay_due(const Log& log);
+/// Whether read_committed fetches of the doubted offsets wait, because the log is mixed.
+bool withholds_transactions(const Log& log);
+/// For a log that withholds transactions, and whose copy cannot set them right any more: its
+/// offsets are reported as unconfirmed. Does nothing for another log. Waits for the device.
+Status report_mixed(Log& log);
 /// Works off LogDamage::unreplayed, or finds a suspect. Waits for the device.
 /// REQUIRES: no missing offsets, no suspects and no deferred bytes.
 Status replay_repaired(Log& log, WallMs now);
@@ -84,6 +91,8 @@ struct Patch {
     size_t bytes = 0;
     /// What the device refuses to read becomes missing, and the old file is set aside.
     bool drops_unreadable = false;
+    /// No replica has the offsets, so the patch says nothing about another replica's cleaner.
+    bool is_gap = false;
 
     /// Extends the range to `end` with a batch without records.
     void pad_to(Offset end, const LeaderEpochs& epochs);

@@ -28,6 +28,8 @@ struct UnconfirmedOffsets {
 
     bool is_reported() const { return !skipped.empty() || !served.empty(); }
     void skip(OffsetRange range);
+    /// Adds what another replica reports. Very many ranges become one that includes them all.
+    void merge(const UnconfirmedOffsets& other);
     /// False: none of these offsets is reported.
     bool accept(OffsetRange range);
     /// Forgets what would be deleted by now in any case.

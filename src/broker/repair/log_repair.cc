@@ -28,21 +28,9 @@ constexpr Duration kUnreadablePause = seconds(600);
 constexpr size_t kUnreadableChecksMax = 4;
 /// So long a compacted log waits for a replica that is away, if those in sync are being repaired.
 constexpr Duration kUnmixedSourceWait = seconds(600);
-/// A replica that is removed or moved does not withdraw its unconfirmed offsets itself.
-constexpr Duration kUnconfirmedPause = seconds(5);
 constexpr size_t kShownRangesMax = 100;
 
 Status try_later() { return {Errc::Cancelled, "not now"}; }
-
-std::vector<DamagedReplica::Range> shown_ranges(storage::OffsetRanges ranges, Offset start) {
-    ranges.remove({Offset(0), start});
-    std::vector<DamagedReplica::Range> shown;
-    for (const storage::OffsetRange& range : ranges.all()) {
-        if (shown.size() < kShownRangesMax)
-            shown.push_back({range.begin.value, range.end.value - 1});
-    }
-    return shown;
-}
 
 /// In-sync replicas come first. Doubted batches are replaced only by theirs.
 std::vector<PatchSearch::Source> repair_sources(const metadata::PartitionImage& state, NodeId self,
@@ -57,7 +45,17 @@ std::vector<PatchSearch::Source> repair_sources(const metadata::PartitionImage& 
 }
 }  // namespace
 
-LogRepair::LogRepair(Shard& shard) : shard_(shard) {}
+std::vector<DamagedReplica::Range> shown_ranges(storage::OffsetRanges ranges, Offset start) {
+    ranges.remove({Offset(0), start});
+    std::vector<DamagedReplica::Range> shown;
+    for (const storage::OffsetRange& range : ranges.all()) {
+        if (shown.size() < kShownRangesMax)
+            shown.push_back({range.begin.value, range.end.value - 1});
+    }
+    return shown;
+}
+
+LogRepair::LogRepair(Shard& shard) : shard_(shard), unconfirmed_(shard, *this) {}
 LogRepair::~LogRepair() { stop(); }
 
 void LogRepair::start() {
@@ -70,7 +68,7 @@ void LogRepair::stop() {
     alive_.end();
     scrubber_.reset();
     timer_.cancel();
-    unconfirmed_timer_.cancel();
+    unconfirmed_.stop();
     if (client_) client_->stop();
 }
 
@@ -99,7 +97,7 @@ void LogRepair::take_notes() {
         Partition* partition = online(key);
         if (partition == nullptr) continue;
         shard_.take_role(*partition, *shard_.image().topics.partition(key.first, key.second));
-        publish_unconfirmed(key);
+        unconfirmed_.update(key);
         if (!storage::damage_of(partition->log()).needs_repair()) continue;
         work_[key].due = shard_.env().clock.now();
         publish(key);
@@ -146,7 +144,10 @@ void LogRepair::publish(const Key& key, bool repaired) {
                                  {work.last.silent.begin(), work.last.silent.end()},
                                  work.lacks_space};
         replica->awaits_store = work.last.awaits_store;
-        replica->impaired = storage::damage_of(partition->log()).impairs();
+        if (storage::withholds_transactions(partition->log()))
+            replica->withheld = shown_ranges(damage.doubted, start);
+        replica->impaired = damage.impairs() || !replica->withheld.empty();
+        replica->lacks_source = work.last.of_doubts && work.failures > 0;
     }
     shard_.shards().tell(kControlShard, [key, replica, repaired](Shard& control) {
         LogRepair& node = control.log_repair();
@@ -157,33 +158,13 @@ void LogRepair::publish(const Key& key, bool repaired) {
     });
 }
 
-void LogRepair::publish_unconfirmed(const Key& key) {
-    std::optional<UnconfirmedReplica> replica;
-    if (Partition* partition = online(key)) {
-        const storage::UnconfirmedOffsets offsets = storage::unconfirmed_of(partition->log());
-        // It writes only if the disk was full before.
-        if (const Status stored = storage::store_unconfirmed(partition->log(), offsets);
-            !stored.ok())
-            return partition->on_load_failed(stored);
-        if (offsets.is_reported()) {
-            replica = {partition->name(), shown_ranges(offsets.skipped, Offset(0)),
-                       shown_ranges(offsets.served, Offset(0))};
-        }
-    }
-    if (!replica && unconfirmed_.erase(key) == 0) return;
-    const bool is_new = replica && unconfirmed_.insert(key).second;
-    shard_.shards().tell(kControlShard, [key, replica, is_new](Shard& control) {
+void LogRepair::publish_unconfirmed(const Key& key, std::optional<UnconfirmedReplica> replica) {
+    shard_.shards().tell(kControlShard, [key, report = std::move(replica)](Shard& control) {
         LogRepair& node = control.log_repair();
-        node.health_.unconfirmed.erase(key);
-        if (replica) node.health_.unconfirmed.emplace(key, *replica);
-        if (is_new && node.scrubber_) node.scrubber_->expire_set_aside_soon();
+        const bool was_known = node.health_.unconfirmed.erase(key) > 0;
+        if (report) node.health_.unconfirmed.emplace(key, *report);
+        if (!was_known && node.scrubber_) node.scrubber_->expire_set_aside_soon();
     });
-    if (!replica || stopped_ || unconfirmed_timer_.is_armed()) return;
-    unconfirmed_timer_.arm(shard_.env().timers, shard_.env().clock.now() + kUnconfirmedPause,
-                           [this] {
-                               for (const Key& published : std::set<Key>(unconfirmed_))
-                                   publish_unconfirmed(published);
-                           });
 }
 
 void LogRepair::on_set_aside() {
@@ -198,18 +179,16 @@ bool LogRepair::give_up(const Key& key, storage::OffsetRange range) {
     Partition* partition = online(key);
     if (partition == nullptr) return false;
     storage::LogDamage damage = storage::damage_of(partition->log());
-    if (damage.outdated.contains(range)) {  // the order is to serve its own batches
+    if (!damage.missing.contains(range)) {
+        const bool ends_wait = storage::withholds_transactions(partition->log()) &&
+                               damage.doubted.contains(range) && !damage.missing.overlaps(range);
+        if (!ends_wait && !damage.outdated.contains(range)) return false;
+        // The order is to serve its own batches.
+        if (ends_wait) damage.mixed_end = kNoOffset;
         damage.outdated.remove(range);
         const Status stored = storage::store_damage(partition->log(), damage);
         if (!stored.ok()) partition->on_load_failed(stored);
-        return stored.ok();
-    }
-    if (!damage.missing.contains(range)) {
-        storage::UnconfirmedOffsets offsets = storage::unconfirmed_of(partition->log());
-        if (damage.missing.overlaps(range) || !offsets.accept(range)) return false;
-        const Status stored = storage::store_unconfirmed(partition->log(), offsets);
-        if (!stored.ok()) partition->on_load_failed(stored);
-        publish_unconfirmed(key);  // before the response
+        publish(key);  // before the response
         return stored.ok();
     }
     work_[key].given_up.add(range);
@@ -265,7 +244,7 @@ void LogRepair::step(const Key& key) {
         return drop_unreadable(key, *partition);
     if (!damage.suspects.empty())
         return rewrite(key, *partition, {{*damage.suspects.begin(), *damage.suspects.begin()}});
-    if (storage::is_replay_due(log)) {
+    if (damage.missing.empty() && !damage.unreplayed.empty()) {
         return end_step(key, storage::replay_repaired(log, shard_.env().clock.wall()));
     }
     search(key, *partition);
@@ -394,6 +373,12 @@ void LogRepair::on_searched(Search& search) {
         !damage.suspects.empty()) {
         return end_step(key, try_later());
     }
+    // The batches stay as they are, or their source may be mixed too.
+    const bool stays = all_answered && !search.machine.explains_absence();
+    if (work.round.of_doubts && (patch.range.empty() ? stays : !search.refuses_mixed)) {
+        if (const Status noted = storage::report_mixed(log); !noted.ok())
+            return end_step(key, noted);
+    }
     if (!patch.range.empty()) {
         log_info(kRepairLog, "{}: restoring offsets {}-{}", partition->name().to_string(),
                  patch.range.begin.value, patch.range.end.value - 1);
@@ -411,12 +396,13 @@ void LogRepair::on_searched(Search& search) {
             damage.doubted.remove(absent);
             // A patch before them may have brought back the first batches of their transactions.
             const bool is_sealed = absent.end <= log.active_segment_base();
-            if (!is_only_copy && log.config().cleanup_compact)
+            if ((!is_only_copy || damage.is_mixed()) && log.config().cleanup_compact)
                 damage.unreplayed.add({absent.begin, is_sealed ? absent.end : storage::kOffsetMax});
         }
     } else if (work.given_up.contains(absent) ||
                (all_answered && damage.presumed.contains(absent))) {
-        if (is_only_copy && !work.given_up.contains(absent)) unconfirmed.skip(absent);
+        if (!work.given_up.contains(absent) && !search.machine.explains_absence())
+            unconfirmed.skip(absent);
         const Status noted = storage::store_unconfirmed(log, unconfirmed);
         return noted.ok() ? close_gap(key, *partition, absent) : end_step(key, noted);
     } else {
@@ -436,6 +422,7 @@ void LogRepair::close_gap(const Key& key, Partition& partition, storage::OffsetR
     log_warn(kRepairLog, "{}: no replica has offsets {}-{}; they are a gap from now on",
              partition.name().to_string(), gap.begin.value, gap.end.value - 1);
     storage::Patch patch{{gap.begin, gap.begin}};
+    patch.is_gap = true;
     patch.pad_to(gap.end, log.leader_epochs());
     rewrite(key, partition, std::move(patch));
 }
@@ -473,16 +460,6 @@ void LogRepair::rewrite(const Key& key, Partition& partition, storage::Patch pat
 }
 
 const LogHealth& log_health(Shard& control) { return control.log_repair().health(); }
-
-std::vector<const UnconfirmedReplica*> unconfirmed_replicas(Shard& control) {
-    std::vector<const UnconfirmedReplica*> found;
-    for (const auto& [key, replica] : log_health(control).unconfirmed) {
-        const auto* state = control.image().topics.partition(key.first, key.second);
-        if (state != nullptr && state->has_replica(control.config().node_id))
-            found.push_back(&replica);
-    }
-    return found;
-}
 
 void report_damage(Shard& control, const Uuid& topic_id, PartitionIndex partition, Offset offset,
                    const std::string& reason) {

@@ -10,6 +10,7 @@
 #include <set>
 
 #include "broker/repair/patch_search.h"
+#include "broker/repair/unconfirmed_reports.h"
 #include "millrace/base/lifetime.h"
 #include "millrace/broker/log_health.h"
 #include "millrace/env/timer.h"
@@ -19,6 +20,9 @@ namespace millrace::broker {
 class ClusterClient;
 class LogScrubber;
 class Partition;
+
+/// The first ranges from `start` on, for a report.
+std::vector<DamagedReplica::Range> shown_ranges(storage::OffsetRanges ranges, Offset start);
 
 class LogRepair {
   public:
@@ -35,9 +39,14 @@ class LogRepair {
     void on_damage(const Key& key);
     /// A follower has set committed records aside.
     void on_set_aside();
-    /// False if they are not all missing, and none is unconfirmed.
+    /// False unless they are all missing, or all wait for a copy.
     bool give_up(const Key& key, storage::OffsetRange range);
 
+    UnconfirmedReports& unconfirmed() { return unconfirmed_; }
+    /// Null unless this broker has that replica, and it is online.
+    Partition* online(const Key& key);
+    /// Replaces the partition's entry in health().
+    void publish_unconfirmed(const Key& key, std::optional<UnconfirmedReplica> replica);
     /// For calls to other replicas.
     ClusterClient& client();
     /// Of the whole node, on the control shard.
@@ -75,10 +84,8 @@ class LogRepair {
         PatchSearch machine;
     };
 
-    Partition* online(const Key& key);
     void take_notes();
     void publish(const Key& key, bool repaired = false);
-    void publish_unconfirmed(const Key& key);
     void schedule();
     void step(const Key& key);
     void drop_unreadable(const Key& key, Partition& partition);
@@ -95,13 +102,12 @@ class LogRepair {
     std::unique_ptr<ClusterClient> client_;  // made when it is first needed
     std::unique_ptr<LogScrubber> scrubber_;  // of the control shard
     std::set<Key> noted_;
-    std::set<Key> unconfirmed_;  // as published
+    UnconfirmedReports unconfirmed_;
     std::map<Key, Work> work_;
     std::optional<Search> search_;
     bool busy_ = false;
     bool stopped_ = false;
     env::Timer timer_;
-    env::Timer unconfirmed_timer_;
     LogHealth health_;
     Lifetime alive_;
 };

@@ -669,6 +669,7 @@ TEST(Witness, APatchThatBringsBackTheBeginOfATransactionCorrectsTheNextIndex) {
     }
     LogDamage damage;
     damage.doubted.add(patch.range);
+    damage.mixed_end = patch.range.end;
     ASSERT_TRUE(store_damage(*w.log, damage).ok());
     const auto job = SegmentRewrite::plan(*w.log, std::move(patch), w.now());
     ASSERT_TRUE(job.ok());
@@ -711,10 +712,83 @@ TEST(Witness, ATransactionThatAPatchBringsBackIsNotReadBeforeItsMarkerIsCopied) 
         ASSERT_TRUE(job.ok()) << job.status().message();
         (*job)->run();
         ASSERT_TRUE((*job)->install().ok());
-        for (int round = 0; round < 3 && is_replay_due(*w.log); ++round)
+        for (int round = 0; round < 3 && !damage_of(*w.log).unreplayed.empty(); ++round)
             ASSERT_TRUE(replay_repaired(*w.log, w.now()).ok());
         EXPECT_EQ(w.committed(), is_last ? std::optional(source.truth) : std::nullopt);
     }
+}
+
+/// Two replicas have cleaned one history differently. Each offset is a segment of the one that is
+/// repaired, and they are copied from the other in any order.
+TEST(Witness, AMixedLogServesNoAbortedRecordWhateverTheOrderOfItsCopy) {
+    WitnessWorld source;
+    source.begin();
+    source.put("key", 1);
+    source.end(1, false);
+    source.put("key", 1);
+    source.end(1, true);
+    const std::string bytes = source.read_all();
+    const auto fill = [&](WitnessWorld& w, bool is_cleaned) {
+        w.config->cleanup_compact = true;
+        w.begin();
+        for (record::BatchIterator walk{ByteView(bytes)}; walk.next();) {
+            const Offset end = walk.header().next_offset();
+            Patch gap{{end - 1, end - 1}};
+            gap.pad_to(end, source.log->leader_epochs());
+            const ByteView batch =
+                is_cleaned && end <= Offset(2) ? gap.batches[0].view() : walk.stored();
+            ASSERT_TRUE(w.log->append_as_follower(batch, LeaderEpoch(0), w.now()).ok());
+            w.log->set_high_watermark(end);
+            w.roll();
+        }
+    };
+    for (const bool is_cleaned : {false, true}) {
+        WitnessWorld other;
+        fill(other, !is_cleaned);
+        const std::string copied = other.read_all();
+        std::array order{0, 1, 2, 3};
+        do {
+            WitnessWorld w;
+            fill(w, is_cleaned);
+            for (const int offset : order) {
+                Patch patch{{Offset(offset), Offset(offset)}};
+                for (record::BatchIterator walk{ByteView(copied)}; walk.next();) {
+                    if (walk.header().base_offset() == Offset(offset))
+                        patch.append(Buffer::copy_of(walk.stored()), Offset(offset + 1));
+                }
+                const auto job = SegmentRewrite::plan(*w.log, std::move(patch), w.now());
+                ASSERT_TRUE(job.ok()) << job.status().message();
+                (*job)->run();
+                ASSERT_TRUE((*job)->install().ok());
+                for (int round = 0; round < 5 && !damage_of(*w.log).unreplayed.empty(); ++round)
+                    ASSERT_TRUE(replay_repaired(*w.log, w.now()).ok());
+                if (offset == order[1]) {
+                    w.shut_down(true);
+                    ASSERT_TRUE(w.load(w.from).ok());
+                }
+                const bool is_last = offset == order.back();
+                EXPECT_EQ(withholds_transactions(*w.log), !is_last);
+                EXPECT_EQ(w.committed(), is_last ? std::optional(source.truth) : std::nullopt)
+                    << is_cleaned << testing::PrintToString(order) << offset;
+            }
+        } while (std::ranges::next_permutation(order).found);
+    }
+}
+
+TEST(Witness, ABatchThatALoadRestampsMakesNoLogMixed) {
+    WitnessWorld w;
+    w.config->cleanup_compact = true;
+    w.begin();
+    w.put("key", 1);
+    w.end(1, true);
+    const std::string name = WitnessWorld::name_of(0, SegmentFile::Log);
+    std::string bytes = w.shut_down(false).at(name);
+    constexpr size_t kLowByteOfEpoch = 15;
+    bytes[kLowByteOfEpoch] ^= 4;
+    w.world.disk.put(WitnessWorld::path(name), bytes);
+    ASSERT_TRUE(w.load(w.from).ok());
+    ASSERT_FALSE(damage_of(*w.log).doubted.empty());
+    EXPECT_FALSE(withholds_transactions(*w.log));
 }
 
 TEST(Witness, ACrashAtTheEndOfARepairBeginsNoOther) {

@@ -93,6 +93,21 @@ TEST(Unconfirmed, ALaterLogStartInTheEpochsAloneIsReported) {
     EXPECT_EQ(w.found().served.to_string(), "0-3");
 }
 
+TEST(Unconfirmed, AnotherReplicasReportIsMergedWithinALimit) {
+    UnconfirmedOffsets other;
+    other.skip({Offset(0), Offset(5)});
+    UnconfirmedOffsets own = other;
+    ASSERT_TRUE(own.accept({Offset(0), Offset(5)}));
+    own.merge(other);
+    EXPECT_FALSE(own.is_reported());
+    other.start = Offset(7);
+    for (int64_t offset = 10; offset < 4000; offset += 2)
+        other.served.add({Offset(offset), Offset(offset + 1)});
+    own.merge(other);
+    EXPECT_EQ(own.served.to_string(), "10-3998");
+    EXPECT_EQ(own.start, kNoOffset);
+}
+
 TEST(Unconfirmed, ADamagedReportIsNotForgotten) {
     for (const char* const text : {"", "1\nstart -1\nskipped 3 6\n7\n"}) {
         LoneLog w;

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <iostream>
+#include <optional>
 #include <set>
 #include <thread>
 #include <utility>
@@ -18,6 +19,7 @@ namespace {
 
 constexpr size_t kLogFindingsMax = 10;
 constexpr std::chrono::milliseconds kGiveUpPoll{100};
+constexpr int kAcceptRoundsMax = 5;
 /// `health` leaves out a broker that does not respond by then.
 constexpr int kLogDamageWaitMs = 2'000;
 constexpr const char* kLogStatusGrant = "Grant the user DESCRIBE on the cluster.";
@@ -38,12 +40,12 @@ Json log_report_of(Client& client, int32_t broker, const wire::ServiceRequest& r
     return status;
 }
 
-/// Also null for a broker that does not respond. An empty `topic` stands for all.
-Json damage_report_of(Client& client, int32_t broker, const std::string& topic) {
-    Json report;
+/// Nothing if the broker does not respond. An empty `topic` stands for all.
+std::optional<Json> damage_report_of(Client& client, int32_t broker, const std::string& topic) {
+    std::optional<Json> report;
     try {
         client.renew(kLogDamageWaitMs);
-        report = log_report_of(client, broker, {"log.damage", topic});
+        report.emplace(log_report_of(client, broker, {"log.damage", topic}));
     } catch (const Failure& failure) {
         if (failure.exit_code == kInterrupted) throw;
         client.forget_connections();
@@ -97,6 +99,18 @@ Finding damage_finding(const Json& broker, const Json& replica) {
     if (replica.at("lacksSpace") == true) {
         return {Grade::Problem, name + " is damaged, and its disk has no room for the repair",
                 "Free the space of one segment."};
+    }
+    // Release 1.0.0 reports neither of these two.
+    const Json withheld = replica.value("withheld", Json::array());
+    if (!withheld.empty() && replica.value("lacksSource", false) && replica.at("leader") == true) {
+        return {Grade::Problem,
+                fmt::format("{} makes read_committed consumers wait, because no in-sync replica "
+                            "can give it offsets {}",
+                            name, log_list_text(withheld)),
+                fmt::format("Bring back another replica. Or risk that they get aborted records: "
+                            "millrace log give-up {} --partition {} --first {} --last {}",
+                            topic, index, withheld[0].at("first").dump(),
+                            withheld[0].at("last").dump())};
     }
     if (unavailable.empty())
         return {Grade::Warning, name + " is damaged and is being repaired",
@@ -251,28 +265,49 @@ struct GiveUpOptions {
     int64_t last = 0;
 };
 
-bool is_still_missing(const Json& status, const GiveUpOptions& options) {
-    if (status.is_null()) return true;
-    for (const Json& replica : status.at("damaged")) {
+bool overlaps_order(const Json& replicas, std::initializer_list<const char*> lists,
+                    const GiveUpOptions& options) {
+    for (const Json& replica : replicas) {
         if (replica.at("topic") != options.topic || replica.at("partition") != options.partition)
             continue;
-        for (const Json& range : replica.at("missing")) {
-            if (range.at("first") <= options.last && range.at("last") >= options.first) return true;
+        for (const char* list : lists) {
+            for (const Json& range : replica.value(list, Json::array())) {
+                if (range.at("first") <= options.last && range.at("last") >= options.first)
+                    return true;
+            }
         }
     }
     return false;
 }
 
-/// A former leader keeps its report of unconfirmed offsets. False: no follower has accepted any.
-bool accept_on_followers(Client& client, const std::vector<int32_t>& followers,
-                         const GiveUpOptions& options, const Json& order) {
-    const auto is_meant = [&](const Json& one) { return one.at("partition") == options.partition; };
+bool is_still_reported(Client& client, int32_t leader, std::initializer_list<const char*> lists,
+                       const GiveUpOptions& options) {
+    const Json report = log_report_of(client, leader, {"log.damage", options.topic});
+    return report.is_null() || overlaps_order(report.at("damaged"), lists, options);
+}
+
+/// False: no replica that responds reports these offsets as unconfirmed.
+bool accept_on_replicas(Client& client, const std::vector<int32_t>& replicas,
+                        const std::vector<int32_t>& isr, const GiveUpOptions& options,
+                        const Json& order) {
     bool accepted = false;
-    for (const int32_t broker : followers) {
-        const Json report = damage_report_of(client, broker, options.topic);
-        if (report.is_null() || std::ranges::none_of(unconfirmed_of(report), is_meant)) continue;
-        const auto response = call_service(client, broker, {"log.giveup", order.dump()});
-        accepted = accepted || (response && response->error == ErrorCode::None);
+    int32_t silent = -1;
+    for (const int32_t broker : replicas) {
+        const std::optional<Json> report = damage_report_of(client, broker, options.topic);
+        if (!report && std::ranges::count(isr, broker) > 0) silent = broker;
+        if (!report || report->is_null() ||
+            !overlaps_order(unconfirmed_of(*report), {"skipped", "served"}, options))
+            continue;
+        const auto response = call_service(client, broker, {"log.accept", order.dump()});
+        check_error(wire_error(response ? response->error : ErrorCode::UnsupportedVersion),
+                    response ? response->body : "", "topic " + options.topic);
+        accepted = true;
+    }
+    if (accepted && silent >= 0) {
+        throw Failure{
+            kFailed,
+            fmt::format("broker {} does not respond, and may still report the offsets", silent),
+            "Repeat the command if `millrace log status` shows them again."};
     }
     return accepted;
 }
@@ -284,13 +319,14 @@ void give_up_log_offsets(Context& context, const GiveUpOptions& options) {
     confirm(context, fmt::format("give up {}? Missing records are lost for good.", what));
     Client client(context);
     int32_t leader = -1;
-    std::vector<int32_t> followers;
+    std::vector<int32_t> replicas;
+    std::vector<int32_t> isr;
     const auto topic = client.topic(options.topic);
     for (const auto& partition : topic.partitions) {
         if (partition.partition_index != options.partition) continue;
         leader = partition.leader_id;
-        followers.assign(partition.isr_nodes.begin(), partition.isr_nodes.end());
-        std::erase(followers, leader);
+        replicas.assign(partition.replica_nodes.begin(), partition.replica_nodes.end());
+        isr.assign(partition.isr_nodes.begin(), partition.isr_nodes.end());
     }
     if (leader < 0)
         throw Failure{kNotFound, "the partition does not exist or has no leader", advice};
@@ -299,19 +335,25 @@ void give_up_log_offsets(Context& context, const GiveUpOptions& options) {
                     {"partition", options.partition},
                     {"first", options.first},
                     {"last", options.last}};
-    const bool accepted = accept_on_followers(client, followers, options, body);
     const auto response = call_service(client, leader, {"log.giveup", body.dump()});
     const bool refused = !response || response->error == ErrorCode::OffsetOutOfRange;
-    if (refused && !accepted) {
+    if (!refused)
+        check_error(wire_error(response->error), response->body, "topic " + options.topic);
+    if (refused &&
+        (!response || is_still_reported(client, leader, {"missing", "withheld"}, options) ||
+         !accept_on_replicas(client, replicas, isr, options, body))) {
         throw Failure{kFailed, fmt::format("the leader does not report all {} as missing", what),
                       advice};
     }
-    if (!refused)
-        check_error(wire_error(response->error), response->body, "topic " + options.topic);
     // The client's deadline ends the wait.
-    while (!refused &&
-           is_still_missing(log_report_of(client, leader, {"log.damage", options.topic}), options))
+    while (is_still_reported(client, leader, {"missing"}, options))
         std::this_thread::sleep_for(kGiveUpPoll);
+    // A replica may get the report again from one that has not accepted it yet.
+    for (int round = 1; accept_on_replicas(client, replicas, isr, options, body); ++round) {
+        if (round == kAcceptRoundsMax)
+            throw Failure{kFailed, what + " are still reported as unconfirmed",
+                          "Repeat the command."};
+    }
     if (context.json()) return print_items("GivenUpOffsets", Json::array({body}));
     std::cout << fmt::format("gave up {}\n", what);
 }
@@ -326,7 +368,7 @@ LogProblems count_log_problems(Client& client, const std::vector<int32_t>& broke
         partitions.emplace(one.at("topic").get<std::string>(), one.at("partition").get<int32_t>());
     };
     for (const int32_t broker : brokers) {
-        const Json report = damage_report_of(client, broker, "");
+        const Json report = damage_report_of(client, broker, "").value_or(Json());
         if (report.is_null()) continue;
         for (const Json& replica : report.at("damaged")) {
             const bool fails = replica.value("impaired", !replica.at("unavailable").empty());
@@ -384,7 +426,7 @@ void check_logs(Client& client, const ClusterState& state, Findings& findings) {
 void add_log_health_commands(Command log, Context& context) {
     Command status = log.add_subcommand(
         "status",
-        "Show damaged replicas, repairs and scrubs; exit code 10 if records are unavailable");
+        "Show damaged replicas, repairs and scrubs; exit code 10 if an operator must act");
     add_connection_options(status, context);
     status.callback([&context] { show_log_status(context); });
 
