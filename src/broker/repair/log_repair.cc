@@ -302,7 +302,10 @@ void LogRepair::search(const Key& key, Partition& partition) {
         }
         const Instant now = shard_.env().clock.now();
         if (const size_t mixed = work.round.mixed.size(); mixed > 0) {
-            const bool are_all = mixed + 1 >= state.replicas.size();
+            // A new replica can only become a copy of those.
+            const auto is_new = [&](NodeId id) { return !state.in_isr(id); };
+            const auto copies = static_cast<size_t>(std::ranges::count_if(state.adding, is_new));
+            const bool are_all = mixed + copies + 1 >= state.replicas.size();
             work.accepts_mixed_at =
                 std::min(work.accepts_mixed_at, are_all ? now : now + kUnmixedSourceWait);
         }
