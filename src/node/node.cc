@@ -198,6 +198,11 @@ Status Node::Impl::start() {
                quorum->status().log_end_offset > Offset(0)) {
         log_warn(kLog, "{}; ignoring the file, because the metadata log already has records",
                  bootstrap.status().message());
+    } else if (bootstrap.status().errc() == Errc::Corrupt) {
+        // With the defaults it would begin a cluster without the users that it was formatted with.
+        return {Errc::Corrupt, bootstrap.status().message() +
+                                   "; the metadata log is empty, so the node may need this file. "
+                                   "Copy it from another node of the cluster"};
     } else {
         return bootstrap.status();
     }

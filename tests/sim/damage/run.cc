@@ -51,10 +51,12 @@ bool touches_metadata(const std::string& path) {
            (relative.empty() && !path.starts_with(kDataDirectory));
 }
 
+bool is_bootstrap(const FileFault& fault) { return fault.path.ends_with("/bootstrap.checkpoint"); }
+
 /// No other replica can say what these files held, so the node may end with an error that names it.
 bool may_stop_node(const FileFault& fault) {
     return fault.path.ends_with("/meta.properties") || fault.path.ends_with("/quorum-state") ||
-           fault.partition() == storage::kJournalGuard;
+           fault.partition() == storage::kJournalGuard || is_bootstrap(fault);
 }
 
 ClusterOptions draw_options(uint64_t seed, int shards, const GroupOptions& groups) {
@@ -300,6 +302,9 @@ void DamageRun::on_fatal(Process& node) {
         if (restarts_after_unreadable_metadata(node)) continue;
         const auto named = std::ranges::find_if(struck_, [&](const FileFault& fault) {
             const std::string name = relative_path(fault.path);
+            if (is_bootstrap(fault) &&
+                node.last_error().find("the metadata log is empty") == std::string::npos)
+                return false;
             return fault.node == node.site().number && may_stop_node(fault) &&
                    node.last_error().find(name.substr(
                        0, name.size() - (name.ends_with('/') ? 1 : 0))) != std::string::npos;
@@ -490,7 +495,8 @@ void DamageRun::strike(Process& node, const FileFaults::Filter& allows) {
     std::erase_if(struck_, [&](const FileFault& earlier) {
         if (earlier.node != fault->node || earlier.path != fault->path) return false;
         // The node never writes that file again, so it may still be damaged.
-        if (earlier.path.ends_with("/meta.properties")) fault->bytes_before = earlier.bytes_before;
+        if (earlier.path.ends_with("/meta.properties") || is_bootstrap(earlier))
+            fault->bytes_before = earlier.bytes_before;
         return true;
     });
     struck_.push_back(*fault);
