@@ -285,6 +285,10 @@ class JournalRun {
         if (!works((*rewrite)->install())) return;
         if (!damage_of(*p.log).unreplayed.empty()) works(replay_repaired(*p.log, w_.clock.wall()));
         ++coverage_.repairs;
+        // The batches were its own, so a compacted log needs no copy of the others.
+        LogDamage damage = damage_of(*p.log);
+        if (std::exchange(damage.doubted, {}).empty() || p.log->failed()) return;
+        works(store_damage(*p.log, damage));
     }
     void begin_at(PartitionModel& p, Offset offset) {
         const LogBeginning beginning{
