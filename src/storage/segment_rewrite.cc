@@ -83,8 +83,9 @@ struct EpochRun {
     OffsetRange offsets;
 };
 
-/// `old`, changed so that it agrees with the runs.
-LeaderEpochs agree_with(const LeaderEpochs& old, const std::vector<EpochRun>& runs, Offset start) {
+/// `old`, changed so that it agrees with the runs of a segment that ends at `segment_end`.
+LeaderEpochs agree_with(const LeaderEpochs& old, const std::vector<EpochRun>& runs, Offset start,
+                        Offset segment_end) {
     LeaderEpochs next;
     auto entry = old.entries().begin();
     const auto take_until = [&](Offset end, LeaderEpoch highest) {
@@ -98,6 +99,14 @@ LeaderEpochs agree_with(const LeaderEpochs& old, const std::vector<EpochRun>& ru
         next.assign(run.epoch, run.offsets.begin);
         take_until(run.offsets.end, kNoLeaderEpoch);
     }
+    take_until(segment_end, LeaderEpoch(INT32_MAX));
+    // If `old` has the last run's epoch, the next one was right and only began too early. Without
+    // it, a leader would tell its followers to truncate the records of that epoch.
+    const bool knew_last =
+        std::ranges::count(old.entries(), runs.back().epoch, &EpochEntry::epoch) > 0;
+    const LeaderEpoch following = old.epoch_at(segment_end).value_or(kNoLeaderEpoch);
+    if (knew_last && segment_end != kOffsetMax && following > next.latest()->epoch)
+        next.assign(following, segment_end);
     take_until(kOffsetMax, LeaderEpoch(INT32_MAX));
     next.truncate_from_start(start);
     return next;
@@ -464,7 +473,8 @@ Status Rewrite::correct_epochs(Log::State& log, Segment& segment) {
     if (segment.has_odd_epochs) return {};
     log_warn(kRewriteLog, "{}: correcting leader-epoch-checkpoint from the batches",
              segment.log_path());
-    log.epochs = agree_with(log.epochs, runs_, begins_late ? log.log_start : known_from);
+    log.epochs =
+        agree_with(log.epochs, runs_, begins_late ? log.log_start : known_from, offsets_.end);
     return log.write_epochs();
 }
 

@@ -317,6 +317,33 @@ TEST(LogDamage, DamagedEpochsAreCorrectedFromTheBatches) {
     }
 }
 
+/// A leader that lacks an epoch tells its followers to truncate the records of that epoch.
+TEST(LogDamage, AnEpochWithAWrongStartSurvivesEachStepOfItsCorrection) {
+    for (int start = 1; start < 40; ++start) {
+        SCOPED_TRACE(start);
+        DamagedLog w;
+        w.world.disk.put("/data/t-0/leader-epoch-checkpoint",
+                         "0\n2\n2 0\n5 " + std::to_string(start) + "\n");
+        ASSERT_TRUE(w.open().ok());
+        const auto knows_it = [&] {
+            return w.log->leader_epochs().epoch_at(Offset(39)) == LeaderEpoch(5);
+        };
+        for (Offset at(0); at < Offset(40); at = patch_limit(*w.log, at)) {
+            ASSERT_TRUE(w.rewrite({{at, at}}).ok());
+            EXPECT_TRUE(knows_it()) << at.value;
+            while (const auto range = damage_of(*w.log).doubted.next(Offset(0))) {
+                Patch patch{{range->begin, range->begin}};
+                patch.append(w.original(range->begin, range->end), range->end);
+                ASSERT_TRUE(w.rewrite(std::move(patch)).ok());
+                EXPECT_TRUE(knows_it()) << at.value;
+            }
+        }
+        for (Offset at(0); at < Offset(40); at = at + 2)
+            EXPECT_EQ(w.log->leader_epochs().epoch_at(at), LeaderEpoch(at < Offset(16) ? 2 : 5));
+        EXPECT_EQ(w.read_all(), w.intact);
+    }
+}
+
 TEST(LogDamage, ADamagedTransactionIndexIsRebuilt) {
     DamagedLog w;
     w.config->transaction_verification = false;
