@@ -152,7 +152,7 @@ Status LogCompaction::Inner::swap() {
     ++group;
     refresh_last_records(log);
     phase = group == groups.size() ? Phase::Done : Phase::Clean;
-    if (!gaps_below) log.markers.on_cleaned_unlisted();
+    if (!gaps_below) log.markers.on_cleaned_unlisted(false);
     if (phase == Phase::Done) log.markers.on_cleaned(end_offset);
     const Status stored = store_digests(log);
     return stored.ok() ? stored : log.fail(stored);

@@ -44,7 +44,7 @@ bool has_transactions(const Log::State& log) {
 }
 
 bool is_mixed_with_transactions(const Log::State& log) {
-    return log.known_damage().is_mixed() && log.config->cleanup_compact && has_transactions(log);
+    return log.known_damage().is_mixed() && log.may_be_compacted() && has_transactions(log);
 }
 
 Status settle_status(Log::State& log, Status status) {
@@ -84,7 +84,7 @@ Status replay_range(Log::State& log, OffsetRange range, WallMs now) {
         if (to_end && log.known_damage().suspects.empty()) MILLRACE_TRY(log.take_snapshot());
         MILLRACE_TRY(segment.remove_txn_index());
         MILLRACE_TRY(log.replay_checked(index, log.log_end, true));
-        if (!to_end && log.config->cleanup_compact && log.known_damage().suspects.empty())
+        if (!to_end && log.may_be_compacted() && log.known_damage().suspects.empty())
             MILLRACE_TRY(pass_open_transactions(log, index + 1));
         if (!segment.txns().exists()) continue;
         MILLRACE_TRY_ASSIGN(const auto file, segment.txns().handle().open());
@@ -175,6 +175,10 @@ Offset Log::State::dense_from(size_t index) const {
     return std::max(local_start, markers.gaps_below().value_or(Offset(0)));
 }
 
+bool Log::State::may_be_compacted() const {
+    return config->cleanup_compact || markers.was_compacted(local_start);
+}
+
 Status Log::State::store_damage(LogDamage next) {
     OffsetRanges settled = next.outdated;
     for (const OffsetRange& range : next.doubted.all())
@@ -259,7 +263,8 @@ Offset Log::State::readable_end(const ReadInput& input) const {
     const bool unsure = input.aborted_transactions &&
                         (hole || markers.damage()->unreplayed.next(input.start_offset)) &&
                         (lacks_producers() || has_transactions(*this));
-    const auto outdated = markers.damage()->outdated.next(input.start_offset);
+    const auto outdated =
+        input.takes_outdated ? std::nullopt : markers.damage()->outdated.next(input.start_offset);
     return unsure ? input.start_offset
                   : std::min(hole.value_or(kNoRange).begin, outdated.value_or(kNoRange).begin);
 }
@@ -386,6 +391,10 @@ Status reserve_lost_offsets(Log& log, WallMs now) {
     s.update_high_watermark(end);
     return log.flush_blocking();
 }
+
+bool may_be_compacted(const Log& log) { return log.state().may_be_compacted(); }
+
+Offset cleaned_below(const Log& log) { return log.state().markers.cleaned_below(); }
 
 bool withholds_transactions(const Log& log) { return is_mixed_with_transactions(log.state()); }
 

@@ -514,7 +514,7 @@ Status LogLoader::read_gaps_below() {
     if (found_.has(Marker::GapsBelow)) {
         MILLRACE_TRY_ASSIGN(gaps_, state_->markers.load_gaps(state_->home));
     }
-    if (input_.cleaned_to && (!gaps_ || gaps_->offset == Offset(0))) state_->markers.on_cleaned_unlisted();
+    if (input_.cleaned_to && (!gaps_ || gaps_->offset == Offset(0))) state_->markers.on_cleaned_unlisted(!input_.heals);
     if (found_.has(Marker::UnsureEpochs)) MILLRACE_TRY(state_->markers.load_unsure_epochs(state_->home));
     // All below was synced before the cleaner came, whatever the checkpoint still says.
     if (gaps_) durable_below_ = std::max(durable_below_, gaps_->offset);

@@ -259,6 +259,13 @@ Status LogMarkers::doubt_epochs_to(const FileHome& home, Offset offset) {
     return write_marker(home, Marker::UnsureEpochs, UnsureEpochs{offset});
 }
 
+Status LogMarkers::allow_gaps(const FileHome& home) {
+    if (std::exchange(copied_with_gaps_, true)) return {};
+    const std::string text = UnsureEpochs{epochs_unsure_to_}.to_text();
+    return replace_file(*home.files, home.directory, marker_name(Marker::UnsureEpochs),
+                        ByteView(text), Durability::Synced);
+}
+
 // --- damage
 
 Result<bool> LogMarkers::load_damage(const FileHome& home, bool was_damaged) {

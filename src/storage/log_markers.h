@@ -3,6 +3,7 @@
 // Nothing else reads or writes these files. Owner: Log::State.
 #pragma once
 
+#include <algorithm>
 #include <memory>
 #include <optional>
 
@@ -53,6 +54,12 @@ class LogMarkers {
     Offset dense_from() const { return gaps_below_.value_or(gaps_unknown_below_); }
     /// Whether segments may have gaps anywhere, also above gaps_below().
     bool may_have_gaps() const { return copied_with_gaps_ || cleaned_unlisted_; }
+    /// This replica's cleaner may have changed the batches below it.
+    Offset cleaned_below() const { return std::max(gaps_below_.value_or(Offset(0)), cleaned_to_); }
+    /// Whether a file tells of compaction, here or on another replica, from `start` on.
+    bool was_compacted(Offset start) const {
+        return copied_with_gaps_ || (cleaned_unlisted_ && !is_moved_) || cleaned_below() > start;
+    }
     Result<std::optional<GapsBelow>> load_gaps(const FileHome& home);
     /// After a repair: these segments take the place of those that the cleaner has left.
     Status list_cleaned(const FileHome& home, std::vector<CleanedSegment> sealed);
@@ -84,6 +91,8 @@ class LogMarkers {
     Offset epochs_unsure_to() const { return epochs_unsure_to_; }
     Status load_unsure_epochs(const FileHome& home);
     Status doubt_epochs_to(const FileHome& home, Offset offset);
+    /// The log may have gaps that its own cleaner has not made. Waits for the device.
+    Status allow_gaps(const FileHome& home);
 
     // --- damage
 
@@ -140,7 +149,11 @@ class LogMarkers {
     void on_cleaned(Offset end) { cleaned_to_ = end; }
     void on_not_cleaned(Offset from) { cleaned_to_ = std::min(cleaned_to_, from); }
     /// A cleaner has had the log, and has left no word of its gaps.
-    void on_cleaned_unlisted() { cleaned_unlisted_ = true; }
+    /// That is only assumed of a log that `is_moved` here from another log directory.
+    void on_cleaned_unlisted(bool is_moved) {
+        cleaned_unlisted_ = true;
+        is_moved_ = is_moved;
+    }
     void on_emptied() { gaps_unknown_below_ = Offset(0); }
 
   private:
@@ -156,6 +169,7 @@ class LogMarkers {
     uint32_t digests_crc_ = 0;  // of the file; 0: there is none
     bool copied_with_gaps_ = false;
     bool cleaned_unlisted_ = false;
+    bool is_moved_ = false;
     bool unconfirmed_unsaved_ = false;
 };
 

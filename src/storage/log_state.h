@@ -193,6 +193,7 @@ struct Log::State {
     uint64_t written_bytes(size_t index) const;
     /// From there on, a gap in this segment means lost records that nobody has noted.
     Offset dense_from(size_t index) const;
+    bool may_be_compacted() const;
     Status store_damage(LogDamage next);
     Status store_unconfirmed(UnconfirmedOffsets next);
     /// Forgets the damage outside the log.

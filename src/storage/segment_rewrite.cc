@@ -378,7 +378,7 @@ Status Rewrite::replace(Log::State& log, size_t index) {
     log.met_transactions = log.met_transactions || met_transactions_;
     if (holes_.all().size() > kHolesMax) {
         holes_ = {};
-        MILLRACE_TRY(log.markers.doubt_epochs_to(log.home, log.markers.epochs_unsure_to()));
+        MILLRACE_TRY(log.markers.allow_gaps(log.home));
     }
     holes_.remove(patch_.range);
     for (const OffsetRange& range : holes_.all()) {
@@ -391,15 +391,17 @@ Status Rewrite::replace(Log::State& log, size_t index) {
         damage.missing.add(range);
     for (const OffsetRange& range : restamped_.all())
         damage.doubted.add(range);
-    const bool changes_transactions =
-        config_->cleanup_compact && log.met_transactions && !patch_.range.empty();
+    const bool is_compacted = patch_.is_compacted || log.may_be_compacted();
+    const bool changes_transactions = is_compacted && log.met_transactions && !patch_.range.empty();
     if (patched_markers_ || changes_transactions) damage.unreplayed.add(offsets_);
     // The other replica may have compacted more or less, so a value and its tombstone must come
     // from the same one. After a crash, the high watermark may lie below what was compacted.
-    const bool mixes = config_->cleanup_compact && !patch_.range.empty() && !patch_.is_gap;
+    const bool mixes = is_compacted && !patch_.range.empty() && !patch_.is_gap;
     const bool begins_to_mix = mixes && !damage.is_mixed();
     if (mixes) damage.mixed_end = std::max(damage.mixed_end, patch_.range.end);
-    if (begins_to_mix || (config_->cleanup_compact && noted_.overlaps(patch_.range))) {
+    // The copy may outlast the policy, and this replica's cleaner may have left no file.
+    if (mixes) MILLRACE_TRY(log.markers.allow_gaps(log.home));
+    if (begins_to_mix || (is_compacted && noted_.overlaps(patch_.range))) {
         const Offset cleaned = std::min(log.markers.dense_from(), log.log_end);
         damage.doubted.add({log.segments.front()->base(),
                             std::max({log.high_watermark, patch_.range.end, cleaned})});

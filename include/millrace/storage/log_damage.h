@@ -66,6 +66,11 @@ Status store_damage(Log& log, const LogDamage& damage);
 /// For a replica that is to lead: the offsets up to LogDamage::committed_end become missing, so
 /// that they are not used again.
 Status reserve_lost_offsets(Log& log, WallMs now);
+/// Whether a cleaner may have removed records, here or on the replica that they were copied from.
+/// That outlasts a change of cleanup.policy.
+bool may_be_compacted(const Log& log);
+/// This replica's own cleaner may have changed the batches below it.
+Offset cleaned_below(const Log& log);
 /// Whether read_committed fetches of the doubted offsets wait, because the log is mixed.
 bool withholds_transactions(const Log& log);
 /// For a log that withholds transactions, and whose copy cannot set them right any more: its
@@ -93,6 +98,8 @@ struct Patch {
     bool drops_unreadable = false;
     /// No replica has the offsets, so the patch says nothing about another replica's cleaner.
     bool is_gap = false;
+    /// The cleaner of its source has seen these batches, even if this replica's never ran.
+    bool is_compacted = false;
 
     /// Extends the range to `end` with a batch without records.
     void pad_to(Offset end, const LeaderEpochs& epochs);

@@ -98,6 +98,7 @@ struct ReadInput {
     bool may_wait = true;
     /// Checks the batches, also those that this process has written or checked before (log_damage.h).
     bool verify = false;
+    bool takes_outdated = false;  // see LogDamage::outdated
 };
 
 struct ReadOutcome {

@@ -742,7 +742,9 @@ TEST(Witness, AMixedLogServesNoAbortedRecordWhateverTheOrderOfItsCopy) {
             w.roll();
         }
     };
-    for (const bool is_cleaned : {false, true}) {
+    // The policy may change to `delete` before any step, or never.
+    for (int variant = 0; variant < 10; ++variant) {
+        const bool is_cleaned = variant % 2 == 1;
         WitnessWorld other;
         fill(other, !is_cleaned);
         const std::string copied = other.read_all();
@@ -750,8 +752,11 @@ TEST(Witness, AMixedLogServesNoAbortedRecordWhateverTheOrderOfItsCopy) {
         do {
             WitnessWorld w;
             fill(w, is_cleaned);
+            int steps = 0;
             for (const int offset : order) {
+                if (steps++ == variant / 2) w.config->cleanup_compact = false;
                 Patch patch{{Offset(offset), Offset(offset)}};
+                patch.is_compacted = variant / 2 == 0;
                 for (record::BatchIterator walk{ByteView(copied)}; walk.next();) {
                     if (walk.header().base_offset() == Offset(offset))
                         patch.append(Buffer::copy_of(walk.stored()), Offset(offset + 1));
@@ -769,7 +774,7 @@ TEST(Witness, AMixedLogServesNoAbortedRecordWhateverTheOrderOfItsCopy) {
                 const bool is_last = offset == order.back();
                 EXPECT_EQ(withholds_transactions(*w.log), !is_last);
                 EXPECT_EQ(w.committed(), is_last ? std::optional(source.truth) : std::nullopt)
-                    << is_cleaned << testing::PrintToString(order) << offset;
+                    << variant << testing::PrintToString(order) << offset;
             }
         } while (std::ranges::next_permutation(order).found);
     }
