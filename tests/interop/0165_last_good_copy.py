@@ -2,6 +2,7 @@
 # tests/interop/0165_last_good_copy.py: empty and damaged replicas are restored from the others.
 """Elections by log ends, repairs, the scrubber, `log status`, `log give-up` and records that are set aside."""
 
+import itertools
 import os
 import re
 import shutil
@@ -162,6 +163,66 @@ def test_a_compacted_replica_keeps_its_log_until_the_leaders_is_intact(world):
     check("replicating the partition again" in cluster.nodes[2].log.read_text(), "the log was not copied again")
 
 
+def test_a_topic_that_is_compacted_no_more_gets_no_deleted_key_back(world):
+    world.only_millrace()
+    by_node = {1: {"log.cleaner.enable": "false"}}
+    cluster = Cluster(world, 2, controllers=DEDICATED, by_node=by_node, **QUICK, log_cleaner_backoff_ms=200)
+    compaction = {"cleanup_policy": "compact", "delete_retention_ms": 0, "min_cleanable_dirty_ratio": 0}
+    cluster.create("t", replicas=[[1, 2]], segment_ms=60_000, **compaction)
+    times = itertools.count(int(time.time() * 1000) - 3_600_000, 120_000)  # each begins a segment
+    cluster.append("t", [Record(b"deleted", b"value"), Record(b"first", b"value")], timestamp=next(times))
+    cluster.append("t", [Record(b"second", b"value"), Record(b"deleted", None)], timestamp=next(times))
+    for key in (b"third", b"fourth"):
+        cluster.append("t", [Record(key, b"value")], timestamp=next(times))
+        end = cluster.local_segments(1, "t")[-1]
+        wait_for(lambda end=end: f"cleaned up to {end}:" in cluster.nodes[2].log.read_text(), "a cleaning", SECONDS)
+    cluster.run("topic", "alter", "t", "-c", "cleanup.policy=delete")
+    cluster.nodes[1].stop()
+    check(b"deleted" not in stored(cluster, 2), "the cleaner has left the key")
+    os.truncate(segment(cluster, 1, 2), 0)
+    cluster.start(1)
+    wait_for(lambda: "t-0 is repaired" in cluster.nodes[1].log.read_text(), "the repair", SECONDS)
+    cluster.wait_until_in_sync("t")
+    cluster.nodes[2].stop()
+    keys = [record.key for record in cluster.records("t").values()]
+    check_equal(keys, [b"first", b"second", b"third", b"fourth"], "what broker 1 serves")
+
+
+def take_the_older_copy(world, leader, finding):
+    """Broker 1 has lost the first segment of a compacted log, and broker 2 has it from before a cleaning."""
+    world.only_millrace()
+    cluster = Cluster(world, 2, controllers=DEDICATED, **QUICK, log_cleaner_backoff_ms=200)
+    compaction = {"cleanup_policy": "compact", "min_cleanable_dirty_ratio": 0}
+    cluster.create("t", replicas=[[leader, 3 - leader]], segment_bytes=1 << 20, **compaction)
+    older = b""
+
+    def are_cleaned(end):
+        return end == 0 or all(f"t-0: cleaned up to {end}:" in cluster.nodes[n].log.read_text() for n in (1, 2))
+
+    for step in range(4):  # too large for the cleaner to join two segments
+        cluster.append("t", [Record(b"large %d" % step, b"x" * 600_000), Record(b"key", b"%d" % step)])
+        older = older or wait_for(segment(cluster, leader, 0).read_bytes, "the first batch", SECONDS)
+        wait_for(lambda end=2 * step: are_cleaned(end), "a cleaning", SECONDS)
+    cluster.nodes[3 - leader].stop()
+    cluster.nodes[leader].stop()
+    os.truncate(segment(cluster, 1, 0), 0)
+    segment(cluster, 2, 0).write_bytes(older)
+    cluster.start(leader)
+    cluster.start(3 - leader)
+    wait_for(lambda: "broker 2 has an older copy" in cluster.run("log", "status", code=None)[1], "the copy", SECONDS)
+    cluster.run(*wait_for_advice(cluster, finding), "--yes")
+    cluster.run("health", "--wait", f"{SECONDS}s")
+    check_equal([len(value) for value in cluster.consume("t")].count(600_000), 4, "the large records")
+
+
+def test_an_order_takes_the_older_copy_of_a_follower(world):
+    take_the_older_copy(world, 1, "lacks offsets 0-1; broker 2 has an older copy")
+
+
+def test_an_order_serves_the_older_copy_of_the_leader(world):
+    take_the_older_copy(world, 2, "has an older copy of offsets 0-1")
+
+
 def test_fewer_replicas_wait_for_the_repair_of_the_one_that_stays(world):
     cluster = filled(world, 2)
     for number in (2, 1):
@@ -236,6 +297,21 @@ def test_kafka_is_a_source_and_opens_the_repaired_directory(world):
     cluster.wait_until_in_sync("t")
     cluster.nodes[2].stop()
     check_equal(cluster.consume("t"), VALUES, "what Kafka serves from the directory")
+
+
+@long_only
+def test_kafka_is_a_source_of_what_follows_its_log_start_and_its_damage(world):
+    cluster = filled(world, 2, program={1: THIS_BUILD, 2: APACHE_KAFKA, DEDICATED[0]: THIS_BUILD})
+    cluster.nodes[2].stop()
+    cluster.nodes[1].stop()
+    for base in (0, 10, 30):
+        os.truncate(segment(cluster, 1, base), 0)
+    for base in (0, 30, 40):  # Kafka cannot catch up, so broker 1 keeps the lead
+        for path in segment(cluster, 2, base).parent.glob(f"{base:020}.*"):
+            path.unlink()
+    flip(cluster, 2, 13, 65)
+    cluster.start(1, 2)
+    wait_for_advice(cluster, "t-0 on broker 1 lacks offsets 0-9, 13-13, 30-39,")
 
 
 if __name__ == "__main__":

@@ -42,6 +42,10 @@ struct DamagedReplica {
     /// read_committed fetches wait until these offsets are copied from an in-sync replica.
     std::vector<Range> withheld{};
     bool lacks_source = false;  // the last attempt of that copy found no such replica
+    /// Replicas that have unavailable offsets in an older copy of a compacted segment.
+    std::vector<NodeId> outdated{};
+    /// Replicas that have unavailable offsets in a batch that reaches beyond the missing ones.
+    std::vector<NodeId> overlapping{};
 };
 
 /// See storage::UnconfirmedOffsets.

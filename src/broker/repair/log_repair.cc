@@ -144,6 +144,10 @@ void LogRepair::publish(const Key& key, bool repaired) {
                                  {work.last.silent.begin(), work.last.silent.end()},
                                  work.lacks_space};
         replica->awaits_store = work.last.awaits_store;
+        for (const auto& [id, obstacle] : work.last.holders) {
+            const bool is_outdated = obstacle == PatchSearch::Obstacle::Outdated;
+            (is_outdated ? replica->outdated : replica->overlapping).push_back(id);
+        }
         if (storage::withholds_transactions(partition->log()))
             replica->withheld = shown_ranges(damage.doubted, start);
         replica->impaired = damage.impairs() || !replica->withheld.empty();
@@ -192,6 +196,7 @@ bool LogRepair::give_up(const Key& key, storage::OffsetRange range) {
         return stored.ok();
     }
     work_[key].given_up.add(range);
+    work_[key].overruled = work_[key].last.holders;
     on_damage(key);
     check_invariants();
     return true;
@@ -297,7 +302,7 @@ void LogRepair::search(const Key& key, Partition& partition) {
     if (!range || (goal.sources.empty() && state.replicas.size() > 1)) {
         if (work.round.unavailable != work.last.unavailable && !work.round.unavailable.empty()) {
             log_error(kRepairLog,
-                      "{}: no reachable replica has the offsets {}; see `millrace log status`",
+                      "{}: no reachable replica gives the offsets {}; see `millrace log status`",
                       partition.name().to_string(), work.round.unavailable.to_string());
         }
         const Instant now = shard_.env().clock.now();
@@ -313,7 +318,8 @@ void LogRepair::search(const Key& key, Partition& partition) {
         return end_step(key, try_later());
     }
     const Offset begin = std::max(from, range->begin);
-    goal.range = {begin, std::min(range->end, storage::patch_limit(log, begin))};
+    goal.highest = std::min(range->end, storage::patch_limit(log, begin));
+    goal.range = {begin, goal.highest};
     // What happens if nobody has the offsets is the same for the whole goal.
     for (const auto& part : {work.given_up.next(begin), damage.presumed.next(begin)}) {
         if (part)
@@ -327,12 +333,15 @@ void LogRepair::search(const Key& key, Partition& partition) {
     goal.lowest = range->begin <= log.local_start_offset() ? Offset(0) : range->begin;
     goal.damage_end = range->end;
     goal.compacted = log.config().cleanup_compact;
+    goal.was_compacted = storage::may_be_compacted(log);
+    goal.of_doubts = work.round.of_doubts;
+    if (!work.round.of_doubts && work.given_up.contains(goal.range)) goal.order = work.overruled;
     goal.epochs = log.leader_epochs();
     // A copy of a log that was patched from another may have a value without its tombstone.
     const bool refuses_mixed =
-        work.round.of_doubts && goal.compacted && shard_.env().clock.now() < work.accepts_mixed_at;
-    search_.emplace(Search{key, partition.directory_id(), log.generation(), refuses_mixed,
-                           PatchSearch(std::move(goal))});
+        goal.of_doubts && goal.was_compacted && shard_.env().clock.now() < work.accepts_mixed_at;
+    search_.emplace(Search{key, partition.directory_id(), log.generation(), partition.name().topic,
+                           refuses_mixed, PatchSearch(std::move(goal))});
     ask();
 }
 
@@ -348,15 +357,16 @@ void LogRepair::ask() {
         search_.reset();
         return on_searched(ended);
     }
-    read_replica(
-        client(), machine.source(),
-        {search_->key.first, search_->key.second, machine.position(), search_->refuses_mixed},
-        [this](const ReplicaBatches& answer) {
-            if (answer.is_mixed) work_[search_->key].round.mixed.insert(search_->machine.source());
-            search_->machine.on_answer(answer);
-            ask();
-            check_invariants();
-        });
+    ReplicaRead wanted{search_->key.first, search_->key.second, machine.position()};
+    wanted.topic = search_->topic;
+    if (search_->refuses_mixed) wanted.terms = ReplicaRead::Terms::Unmixed;
+    if (machine.takes_outdated()) wanted.terms = ReplicaRead::Terms::AlsoOutdated;
+    read_replica(client(), machine.source(), wanted, [this](const ReplicaBatches& answer) {
+        if (answer.is_mixed) work_[search_->key].round.mixed.insert(search_->machine.source());
+        search_->machine.on_answer(answer);
+        ask();
+        check_invariants();
+    });
 }
 
 void LogRepair::on_searched(Search& search) {
@@ -393,23 +403,26 @@ void LogRepair::on_searched(Search& search) {
     if (work.round.of_doubts) {
         // A replica that lacks the offsets does not confirm a segment that may have deleted keys.
         if (all_answered && (is_only_copy || !damage.outdated.overlaps(absent))) {
-            if (damage.outdated.overlaps(absent)) unconfirmed.served.add(absent);
+            if (damage.outdated.overlaps(absent) ||
+                (search.machine.is_undecided() && damage.is_mixed()))
+                unconfirmed.served.add(absent);
             if (const Status noted = storage::store_unconfirmed(log, unconfirmed); !noted.ok())
                 return end_step(key, noted);
             damage.doubted.remove(absent);
             // A patch before them may have brought back the first batches of their transactions.
             const bool is_sealed = absent.end <= log.active_segment_base();
-            if ((!is_only_copy || damage.is_mixed()) && log.config().cleanup_compact)
+            if ((!is_only_copy || damage.is_mixed()) && storage::may_be_compacted(log))
                 damage.unreplayed.add({absent.begin, is_sealed ? absent.end : storage::kOffsetMax});
         }
-    } else if (work.given_up.contains(absent) ||
-               (all_answered && damage.presumed.contains(absent))) {
-        if (!work.given_up.contains(absent) && !search.machine.explains_absence())
+    } else if (search.machine.is_given_up() || (all_answered && damage.presumed.contains(absent))) {
+        if (!search.machine.is_given_up() && !search.machine.explains_absence())
             unconfirmed.skip(absent);
         const Status noted = storage::store_unconfirmed(log, unconfirmed);
         return noted.ok() ? close_gap(key, *partition, absent) : end_step(key, noted);
     } else {
         work.round.unavailable.add(absent);
+        work.round.holders.insert(search.machine.holders().begin(), search.machine.holders().end());
+        if (search.machine.voids_order()) work.given_up.remove(absent);
     }
     work.round.next = absent.end;
     work.round.silent.insert(search.machine.silent().begin(), search.machine.silent().end());

@@ -59,6 +59,7 @@ class LogRepair {
         bool of_doubts = false;
         storage::OffsetRanges unavailable;
         std::set<NodeId> silent;
+        PatchSearch::Holders holders;
         bool awaits_store = false;
         std::set<NodeId> mixed;  // see ReplicaBatches::is_mixed
     };
@@ -66,6 +67,7 @@ class LogRepair {
         Round round;
         Round last;
         storage::OffsetRanges given_up;
+        PatchSearch::Holders overruled;  // those that were reported at the last order
         Instant due{};
         /// From then on, a compacted log no longer waits for a replica that is not mixed.
         Instant accepts_mixed_at = Instant::never();
@@ -80,6 +82,7 @@ class LogRepair {
         Key key;
         Uuid directory;
         uint32_t generation = 0;
+        std::string topic;
         bool refuses_mixed = false;
         PatchSearch machine;
     };

@@ -6,6 +6,8 @@
 // epochs is therefore used if it has a later batch of this log: two such logs agree up to it.
 #pragma once
 
+#include <map>
+#include <optional>
 #include <vector>
 
 #include "millrace/record/batch.h"
@@ -17,7 +19,8 @@ namespace millrace::broker {
 struct ReplicaBatches {
     bool answered = false;
     Buffer batches{};
-    /// Without batches: the next offset that it may have, or kNoOffset if it cannot tell.
+    /// Without batches: the next offset that it may have. kNoOffset: it has the offset, but only in
+    /// an outdated segment.
     Offset lacks_until = storage::kOffsetMax;
     /// It knows that its gaps are no damage.
     bool confirms_gaps = false;
@@ -27,11 +30,17 @@ struct ReplicaBatches {
     bool awaits_store = false;
     /// The offsets up to `lacks_until` are below its log start offset.
     bool is_deleted = false;
+    /// Its own cleaner has seen the first of the batches.
+    bool is_cleaned = false;
 };
 
 class PatchSearch {
   public:
     static constexpr size_t kPatchBytesMax = 64U << 20;
+
+    /// Why the records that a replica has are not taken.
+    enum class Obstacle : uint8_t { Outdated, Overlapping };
+    using Holders = std::map<NodeId, Obstacle>;
 
     struct Source {
         NodeId id;
@@ -39,11 +48,16 @@ class PatchSearch {
     };
     struct Goal {
         storage::OffsetRange range;
-        Offset lowest{0};      // the first batch may begin before the range, but not before this
-        Offset damage_end{0};  // at or after the range's end
-        bool compacted = false;
+        Offset lowest{0};        // the first batch may begin before the range, but not before this
+        Offset highest{0};       // the last batch may end after the range, but not after this
+        Offset damage_end{0};    // at or after both ends
+        bool compacted = false;  // every source's gaps count as legitimate
+        bool was_compacted = false;  // those that a source confirms do
+        bool of_doubts = false;      // this replica has batches in the range
         storage::LeaderEpochs epochs;
         std::vector<Source> sources;
+        /// An operator has given the range up, while these holders were known.
+        std::optional<Holders> order;
     };
 
     explicit PatchSearch(Goal goal);
@@ -51,21 +65,32 @@ class PatchSearch {
     /// Whom to ask for which offset. REQUIRES: not done().
     NodeId source() const { return goal_.sources[source_].id; }
     Offset position() const { return compares_history_ ? goal_.damage_end : patch_.range.end; }
+    /// Whether that source is to give the batches of an outdated segment.
+    bool takes_outdated() const { return is_overruled(source(), Obstacle::Outdated); }
     void on_answer(const ReplicaBatches& answer);
 
     /// When done(). If it is empty, no source had the offsets of absent().
     storage::Patch& patch() { return patch_; }
     storage::OffsetRange absent() const { return {goal_.range.begin, absent_until_}; }
     const std::vector<NodeId>& silent() const { return silent_; }
+    const Holders& holders() const { return holders_; }
     bool awaits_store() const { return awaits_store_; }
     /// Every source has said that neither its log nor the store has those offsets.
     bool proves_absence() const { return silent_.empty() && !awaits_store_ && !may_be_present_; }
+    /// An order makes them a gap. It waits for a replica whose outdated segment it is to take.
+    bool is_given_up() const;
+    /// A replica has them that was not reported at the time of the order.
+    bool voids_order() const;
     /// A source has deleted those offsets or has a gap there. Otherwise all may have lost them.
     bool explains_absence() const { return is_explained_; }
+    /// The source's gap may be its cleaner's or its loss. The doubted batches stay, although their
+    /// tombstones may be gone.
+    bool is_undecided() const { return is_undecided_; }
 
   private:
     /// True if the batches show a gap at position().
     bool take(const ReplicaBatches& answer);
+    bool is_overruled(NodeId holder, Obstacle obstacle) const;
     void compare_history(const ReplicaBatches& answer);
     bool proves_history(const record::BatchView& batch) const;
 
@@ -77,7 +102,9 @@ class PatchSearch {
     std::vector<NodeId> silent_;
     bool awaits_store_ = false;
     bool may_be_present_ = false;
+    Holders holders_;
     bool is_explained_ = false;
+    bool is_undecided_ = false;
 };
 
 }  // namespace millrace::broker

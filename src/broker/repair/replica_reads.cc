@@ -12,6 +12,8 @@
 #include "millrace/storage/earlier_producers.h"
 #include "millrace/wire/gen/fetch_request.h"
 #include "millrace/wire/gen/fetch_response.h"
+#include "millrace/wire/gen/list_offsets_request.h"
+#include "millrace/wire/gen/list_offsets_response.h"
 #include "millrace/wire/reader.h"
 #include "millrace/wire/writer.h"
 
@@ -20,22 +22,48 @@ namespace millrace::broker {
 namespace {
 constexpr int8_t kLogReadVersion = 1;
 constexpr std::string_view kDeletedMark = "\1";
+constexpr Offset kCleanedMark{storage::kOffsetMax.value - 1};
 constexpr int32_t kReplicaReadBytes = 1 << 20;
 constexpr Duration kReplicaReadTimeout = seconds(5);
 constexpr Duration kStoreReadTimeout = seconds(4);             // within that of the asking replica
 constexpr control::VersionSpan kReplicaFetchVersions{13, 17};  // with topic ids
+constexpr control::VersionSpan kReplicaListVersions{1, 7};
+constexpr int32_t kDebuggingReplica = -2;  // a follower answers it too
+constexpr int64_t kLogStartTimestamp = -2;
 
-ReplicaBatches batches_in(const Result<wire::FetchResponse>& response) {
+/// For an offset that is out of the replica's range: it may have later ones.
+void ask_for_log_start(ClusterClient& client, NodeId replica, const ReplicaRead& wanted,
+                       MoveFunction<void(ReplicaBatches)> done) {
+    wire::ListOffsetsRequest request;
+    request.replica_id = kDebuggingReplica;
+    request.topics.emplace_back().name = wanted.topic;
+    auto& entry = request.topics.back().partitions.emplace_back();
+    entry.partition_index = wanted.partition.value;
+    entry.timestamp = kLogStartTimestamp;
+    client.call<wire::ListOffsetsResponse>(
+        replica, std::move(request), {kReplicaListVersions, kReplicaReadTimeout},
+        [offset = wanted.offset,
+         then = std::move(done)](const Result<wire::ListOffsetsResponse>& response) mutable {
+            if (!response.ok() || response->topics.size() != 1 ||
+                response->topics[0].partitions.size() != 1)
+                return then({});
+            const auto& answer = response->topics[0].partitions[0];
+            const Offset start(answer.offset);
+            if (answer.error_code != 0 || start < Offset(0)) return then({});
+            then({.answered = true, .lacks_until = start > offset ? start : storage::kOffsetMax});
+        });
+}
+
+/// Nothing if the offset is out of the replica's range.
+std::optional<ReplicaBatches> batches_in(const Result<wire::FetchResponse>& response) {
     if (!response.ok() || response->responses.size() != 1 ||
         response->responses[0].partitions.size() != 1)
-        return {};
+        return ReplicaBatches();
     const auto& answer = response->responses[0].partitions[0];
-    // Its log may start at any later offset.
-    if (answer.error_code == static_cast<int16_t>(ErrorCode::OffsetOutOfRange))
-        return {.answered = true, .lacks_until = kNoOffset};
+    if (answer.error_code == static_cast<int16_t>(ErrorCode::OffsetOutOfRange)) return std::nullopt;
     Result<Buffer> batches = answer.records ? answer.records->flatten() : Buffer();
-    if (answer.error_code != 0 || !batches.ok() || batches->empty()) return {};
-    return {true, *std::move(batches)};
+    if (answer.error_code != 0 || !batches.ok() || batches->empty()) return ReplicaBatches();
+    return ReplicaBatches{true, *std::move(batches)};
 }
 
 void fetch_from_replica(ClusterClient& client, NodeId replica, const ReplicaRead& wanted,
@@ -49,8 +77,10 @@ void fetch_from_replica(ClusterClient& client, NodeId replica, const ReplicaRead
     entry.partition_max_bytes = kReplicaReadBytes;
     client.call<wire::FetchResponse>(
         replica, std::move(request), {kReplicaFetchVersions, kReplicaReadTimeout},
-        [then = std::move(done)](const Result<wire::FetchResponse>& response) mutable {
-            then(batches_in(response));
+        [&client, replica, wanted,
+         then = std::move(done)](const Result<wire::FetchResponse>& response) mutable {
+            if (auto batches = batches_in(response)) return then(*std::move(batches));
+            ask_for_log_start(client, replica, wanted, std::move(then));
         });
 }
 
@@ -97,7 +127,8 @@ void read_here(Shard& shard, const ReplicaRead& wanted, size_t loads,
     if (partition == nullptr || partition->offline()) return refuse();
     storage::Log& log = partition->log();
     const storage::LogDamage& damage = storage::damage_of(log);
-    if (wanted.refuses_mixed && !(damage.missing.empty() && damage.doubted.empty()))
+    if (wanted.terms == ReplicaRead::Terms::Unmixed &&
+        !(damage.missing.empty() && damage.doubted.empty()))
         return owed->reply.send({ErrorCode::KafkaStorageError, "the replica is being repaired"});
     const auto hole = damage.missing.next(wanted.offset);
     if (wanted.offset < log.local_start_offset())
@@ -109,10 +140,11 @@ void read_here(Shard& shard, const ReplicaRead& wanted, size_t loads,
         if (!damage.suspects.empty()) return refuse();
         return read_from_store(shard, *partition, {wanted.offset, hole->end}, owed);
     }
-    // These batches may be the last copy, so they must not count as absent.
-    if (damage.outdated.contains({wanted.offset, wanted.offset + 1}))
-        return owed->reply.send(log_read_response(kNoOffset));
     storage::ReadInput input;
+    input.takes_outdated = wanted.terms == ReplicaRead::Terms::AlsoOutdated;
+    // These batches may be the last copy, so they must not count as absent.
+    if (!input.takes_outdated && damage.outdated.contains({wanted.offset, wanted.offset + 1}))
+        return owed->reply.send(log_read_response(kNoOffset));
     input.start_offset = wanted.offset;
     input.max_bytes = kReplicaReadBytes;
     input.upper_bound = log.log_end_offset();
@@ -132,7 +164,9 @@ void read_here(Shard& shard, const ReplicaRead& wanted, size_t loads,
     const Result<Buffer> batches = read.ok() ? read->records.flatten() : read.status();
     if (!batches.ok()) partition->on_read_failed(batches.status());
     if (!batches.ok() || batches->empty()) return refuse();
-    owed->reply.send(log_read_response(storage::kOffsetMax, batches->view()));
+    const bool is_cleaned = wanted.offset < storage::cleaned_below(log);
+    owed->reply.send(
+        log_read_response(is_cleaned ? kCleanedMark : storage::kOffsetMax, batches->view()));
 }
 
 std::string request_body(const ReplicaRead& wanted) {
@@ -141,7 +175,7 @@ std::string request_body(const ReplicaRead& wanted) {
     writer.uuid(wanted.topic_id);
     writer.i32(wanted.partition.value);
     writer.i64(wanted.offset.value);
-    if (wanted.refuses_mixed) writer.i8(1);
+    if (wanted.terms != ReplicaRead::Terms::Intact) writer.i8(static_cast<int8_t>(wanted.terms));
     return std::string(writer.finish_flat().text());
 }
 
@@ -207,7 +241,11 @@ void read_replica(ClusterClient& client, NodeId replica, const ReplicaRead& want
             if (awaits_store) return then({.lacks_until = lacks_until, .awaits_store = true});
             if (reader.remaining() == kDeletedMark.size())
                 return then({.answered = true, .lacks_until = lacks_until, .is_deleted = true});
-            then({true, reader.raw(reader.remaining()), lacks_until, true});
+            then({.answered = true,
+                  .batches = reader.raw(reader.remaining()),
+                  .lacks_until = lacks_until,
+                  .confirms_gaps = true,
+                  .is_cleaned = lacks_until == kCleanedMark});
         });
 }
 
@@ -227,7 +265,7 @@ void answer_log_read(Shard& control, const wire::ServiceRequest& request,
     wire::Reader reader{ByteView(request.body)};
     const bool known = reader.i8() == kLogReadVersion;
     const ReplicaRead wanted{reader.uuid(), PartitionIndex(reader.i32()), Offset(reader.i64()),
-                             reader.remaining() > 0 && reader.i8() == 1};
+                             ReplicaRead::Terms(reader.remaining() > 0 ? reader.i8() : 0)};
     if (!known || !reader.ok() || wanted.partition.value < 0)
         return respond({ErrorCode::InvalidRequest, "malformed request"});
     control.shards().ask<wire::ServiceResponse>(

@@ -2,15 +2,17 @@
 //
 // The service call log.read gives checked batches up to the log end, and says what the replica
 // lacks. A replica of a tiered topic reads from the store what its local log lacks.
-//   request:  int8 version 1, topic id, int32 partition, int64 offset, and optionally int8 1
-//   response: int8 version 1, int64 next offset that it may have (-1: it cannot tell), batches
+//   request:  int8 version 1, topic id, int32 partition, int64 offset, and optionally int8 1 or 2
+//   response: int8 version 1, int64 next offset that it may have (-1: it is outdated), batches
 // For offsets below its log start offset, the byte 1 takes the place of the batches. Release 1.0.0
 // ignores that byte, and does not send it.
+// With batches, the offset is the highest one, or one less if its cleaner has seen them.
 // If it cannot tell what the store has, that response has the error OFFSET_NOT_AVAILABLE.
 //
-// With the last byte of the request, a replica that has missing or doubted offsets answers
-// KAFKA_STORAGE_ERROR. Release 1.0.0 ignores that byte. Apache Kafka and older releases get a Fetch
-// instead, which ends at their high watermark.
+// If the last byte of the request is 1, a replica that has missing or doubted offsets answers
+// KAFKA_STORAGE_ERROR. If it is 2, a replica also gives the batches of an outdated segment. Release
+// 1.0.0 ignores that byte. Apache Kafka and older releases get a Fetch instead, which ends at their
+// high watermark, and a ListOffsets for their log start if the offset is out of range.
 //
 // log.producers has the same request. Its response is a producer snapshot of the batches below the
 // offset.
@@ -28,7 +30,8 @@ struct ReplicaRead {
     Uuid topic_id;
     PartitionIndex partition;
     Offset offset;
-    bool refuses_mixed = false;
+    enum class Terms : int8_t { Intact, Unmixed, AlsoOutdated } terms = Terms::Intact;
+    std::string topic{};  // only for read_replica()
 };
 
 void read_replica(ClusterClient& client, NodeId replica, const ReplicaRead& wanted,

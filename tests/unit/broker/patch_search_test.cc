@@ -59,34 +59,147 @@ TEST(PatchSearch, AReplicaThatMayDivergeIsNoSource) {
 }
 
 /// Offsets 2 to 8 are lost, and the only source gives this answer.
-PatchSearch search_with(const ReplicaBatches& answer) {
+PatchSearch search_with(const ReplicaBatches& answer,
+                        std::optional<PatchSearch::Holders> order = {}) {
     PatchSearch::Goal goal;
     goal.range = {Offset(2), Offset(9)};
     goal.lowest = Offset(2);
     goal.damage_end = Offset(9);
     goal.sources = {{NodeId(2), true}};
+    goal.order = std::move(order);
     PatchSearch search(std::move(goal));
     search.on_answer(answer);
     EXPECT_TRUE(search.done() && search.patch().range.empty());
     return search;
 }
 
+ReplicaBatches one_batch(int64_t base, int records) {
+    record::BatchOptions options;
+    options.base_offset = Offset(base);
+    record::BatchBuilder builder;
+    builder.start(options);
+    for (int i = 0; i < records; ++i)
+        builder.append(record::NewRecord());
+    return {true, builder.finish()};
+}
+
+const PatchSearch::Holders kOutdated{{NodeId(2), PatchSearch::Obstacle::Outdated}};
+const PatchSearch::Holders kOverlapping{{NodeId(2), PatchSearch::Obstacle::Overlapping}};
+
 TEST(PatchSearch, ABatchThatDoesNotFitProvesNoAbsence) {
     for (const int64_t base : {1, 2}) {
-        record::BatchOptions options;
-        options.base_offset = Offset(base);
-        record::BatchBuilder builder;
-        builder.start(options);
-        for (int i = 0; i < (base == 1 ? 3 : 8); ++i)
-            builder.append(record::NewRecord());
-        const PatchSearch search = search_with({true, builder.finish()});
+        const PatchSearch search = search_with(one_batch(base, base == 1 ? 3 : 8));
         EXPECT_FALSE(search.proves_absence()) << base;
+        EXPECT_EQ(search.holders(), kOverlapping);
         EXPECT_EQ(search.absent().end, Offset(base == 1 ? 4 : 9));
     }
 }
 
-TEST(PatchSearch, AnOffsetOutOfRangeProvesNothingAboutLaterOnes) {
-    EXPECT_FALSE(search_with({.answered = true, .lacks_until = kNoOffset}).proves_absence());
+TEST(PatchSearch, ADamagedBatchOfTheSourceHidesNoLaterOne) {
+    const std::string whole(one_batch(2, 3).batches.text());
+    constexpr size_t kFirstCheckedByte = 21;
+    for (size_t at = kFirstCheckedByte; at < whole.size(); ++at) {
+        std::string bytes = whole;
+        bytes[at] ^= 4;
+        const PatchSearch search = search_with({true, Buffer::copy_of(bytes)});
+        EXPECT_FALSE(search.proves_absence());
+        EXPECT_TRUE(search.holders().empty());
+        EXPECT_EQ(search.absent().end, Offset(5)) << at;
+    }
+}
+
+TEST(PatchSearch, NorDoesDamageThatNoChecksumCovers) {
+    const std::string whole =
+        std::string(one_batch(2, 3).batches.text()).append(one_batch(5, 4).batches.text());
+    constexpr size_t kInBaseOffset = 6;
+    constexpr size_t kInLength = 8;
+    constexpr size_t kMagic = 16;
+    for (const size_t at : {kInBaseOffset, kInLength, kMagic}) {
+        std::string bytes = whole;
+        bytes[at] ^= 0x40;
+        const PatchSearch search = search_with({true, Buffer::copy_of(bytes)});
+        EXPECT_FALSE(search.proves_absence()) << at;
+        EXPECT_LE(search.absent().end, Offset(5)) << at;
+    }
+}
+
+TEST(PatchSearch, AGapThatNobodyConfirmsReplacesNoBatchOfAnEarlierCompactedLog) {
+    for (const bool is_confirmed : {false, true}) {
+        PatchSearch::Goal goal;
+        goal.range = {Offset(2), Offset(9)};
+        goal.damage_end = Offset(9);
+        goal.was_compacted = goal.of_doubts = true;
+        goal.sources = {{NodeId(2), true}, {NodeId(3), true}};
+        PatchSearch search(std::move(goal));
+        ReplicaBatches answer = one_batch(6, 3);
+        answer.confirms_gaps = is_confirmed;
+        search.on_answer(answer);
+        ASSERT_TRUE(search.done());
+        EXPECT_EQ(search.patch().range.end, Offset(is_confirmed ? 9 : 2));
+        EXPECT_EQ(search.is_undecided(), !is_confirmed);
+        EXPECT_EQ(search.absent().end, Offset(9));
+    }
+}
+
+TEST(PatchSearch, AnOutdatedSegmentProvesNoAbsence) {
+    const PatchSearch search = search_with({.answered = true, .lacks_until = kNoOffset});
+    EXPECT_FALSE(search.proves_absence());
+    EXPECT_EQ(search.holders(), kOutdated);
+}
+
+TEST(PatchSearch, AnOrderCountsOnlyAgainstTheHoldersThatWereReported) {
+    const PatchSearch::Holders none;
+    EXPECT_FALSE(search_with({.answered = true}).is_given_up());
+    EXPECT_TRUE(search_with({.answered = true}, none).is_given_up());
+    EXPECT_TRUE(search_with({}, none).is_given_up());
+    EXPECT_FALSE(search_with({.answered = true, .lacks_until = kNoOffset}, none).is_given_up());
+    EXPECT_FALSE(search_with(one_batch(1, 3), none).is_given_up());
+    EXPECT_TRUE(search_with(one_batch(1, 3), kOutdated).is_given_up());
+    EXPECT_TRUE(search_with(one_batch(1, 3), kOverlapping).is_given_up());
+    EXPECT_TRUE(search_with(one_batch(1, 3), none).voids_order());
+    EXPECT_FALSE(search_with(one_batch(1, 3)).voids_order()) << "an order may have come meanwhile";
+}
+
+TEST(PatchSearch, AnOrderWaitsForTheOutdatedSegmentOfASilentReplica) {
+    const PatchSearch search = search_with({}, kOutdated);
+    EXPECT_FALSE(search.is_given_up() || search.voids_order());
+}
+
+/// Offsets 2 to 8 are lost, and 2 to 3 are given up.
+PatchSearch search_after_order(const PatchSearch::Holders& known) {
+    PatchSearch::Goal goal;
+    goal.range = {Offset(2), Offset(4)};
+    goal.highest = goal.damage_end = Offset(9);
+    goal.sources = {{NodeId(2), true}, {NodeId(3), true}};
+    goal.order = known;
+    return PatchSearch(std::move(goal));
+}
+
+TEST(PatchSearch, AnOrderForAPartOfABatchLosesNoneOfIt) {
+    PatchSearch search = search_after_order({});
+    search.on_answer(one_batch(2, 5));
+    ASSERT_TRUE(search.done());
+    EXPECT_EQ(search.patch().range, (storage::OffsetRange{Offset(2), Offset(7)}));
+}
+
+TEST(PatchSearch, AnOrderTakesAnOutdatedSegmentAfterAllOthers) {
+    PatchSearch search = search_after_order(kOutdated);
+    EXPECT_EQ(search.source(), NodeId(3));
+    EXPECT_FALSE(search.takes_outdated());
+    search.on_answer({.answered = true});
+    EXPECT_TRUE(search.takes_outdated());
+}
+
+TEST(PatchSearch, ALogThatWasNeverCompactedTakesOnlyTheGapsOfACleaner) {
+    for (const bool is_cleaned : {false, true}) {
+        PatchSearch search = search_after_order({});
+        ReplicaBatches answer = one_batch(3, 2);
+        answer.confirms_gaps = true;
+        answer.is_cleaned = is_cleaned;
+        search.on_answer(answer);
+        EXPECT_EQ(search.patch().is_compacted, is_cleaned);
+        EXPECT_EQ(search.done(), is_cleaned) << "the next replica may have the records";
+    }
 }
 
 TEST(PatchSearch, OnlyADeletionOrAGapExplainsAnAbsence) {

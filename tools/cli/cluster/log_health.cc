@@ -96,36 +96,62 @@ Finding damage_finding(const Json& broker, const Json& replica) {
     const std::string name = fmt::format("{}-{} on broker {}", topic, index, broker.dump());
     const Json& unavailable = replica.at("unavailable");
     const Json& silent = replica.at("silentReplicas");
+    const auto order = [&](const Json& ranges) {
+        return fmt::format("millrace log give-up {} --partition {} --first {} --last {}", topic,
+                           index, ranges[0].at("first").dump(), ranges[0].at("last").dump());
+    };
     if (replica.at("lacksSpace") == true) {
         return {Grade::Problem, name + " is damaged, and its disk has no room for the repair",
                 "Free the space of one segment."};
     }
     // Release 1.0.0 reports neither of these two.
     const Json withheld = replica.value("withheld", Json::array());
-    if (!withheld.empty() && replica.value("lacksSource", false) && replica.at("leader") == true) {
+    const bool cannot_copy = replica.value("lacksSource", false) && replica.at("leader") == true;
+    if (!withheld.empty() && cannot_copy) {
         return {Grade::Problem,
                 fmt::format("{} makes read_committed consumers wait, because no in-sync replica "
                             "can give it offsets {}",
                             name, log_list_text(withheld)),
-                fmt::format("Bring back another replica. Or risk that they get aborted records: "
-                            "millrace log give-up {} --partition {} --first {} --last {}",
-                            topic, index, withheld[0].at("first").dump(),
-                            withheld[0].at("last").dump())};
+                "Bring back another replica. Or risk that they get aborted records: " +
+                    order(withheld)};
+    }
+    // While it copies doubted offsets, those that it does not serve are outdated ones.
+    if (const Json& missing = replica.at("missing"); !missing.empty() && cannot_copy) {
+        return {
+            Grade::Problem,
+            fmt::format("{} has an older copy of offsets {}, and no in-sync replica can give it "
+                        "the present one",
+                        name, log_list_text(missing)),
+            "Bring back another replica. Or risk that deleted keys are back: " + order(missing)};
     }
     if (unavailable.empty())
         return {Grade::Warning, name + " is damaged and is being repaired",
                 "Watch it: millrace log status"};
+    const std::string outdated = log_list_text(replica.value("outdatedReplicas", Json::array()));
+    const std::string overlapping =
+        log_list_text(replica.value("overlappingReplicas", Json::array()));
     Finding finding{Grade::Problem,
-                    fmt::format("{} lacks offsets {}, and no {}replica has them", name,
-                                log_list_text(unavailable), silent.empty() ? "" : "reachable ")};
+                    fmt::format("{} lacks offsets {}", name, log_list_text(unavailable))};
     finding.remedy = silent.empty() ? "Put the segment back from a backup."
                                     : fmt::format("Bring back broker {}.", log_list_text(silent));
+    if (outdated.empty() && overlapping.empty())
+        finding.found +=
+            fmt::format(", and no {}replica has them", silent.empty() ? "" : "reachable ");
+    if (!outdated.empty())
+        finding.found += fmt::format(
+            "; broker {} has an older copy of some, in which deleted keys may be back", outdated);
+    if (!overlapping.empty()) {
+        finding.found += fmt::format(
+            "; broker {} has some in a batch that also covers other offsets of this replica",
+            overlapping);
+        finding.remedy += " Read that batch with `millrace log dump --print-data-log`.";
+    }
     if (replica.value("awaitsStore", false))
         finding.remedy.insert(0, "The object store may have them: see `millrace tier status`. ");
     if (replica.at("leader") == true) {
-        finding.remedy += fmt::format(
-            " Or lose the records: millrace log give-up {} --partition {} --first {} --last {}",
-            topic, index, unavailable[0].at("first").dump(), unavailable[0].at("last").dump());
+        finding.remedy += outdated.empty() ? " Or lose the records: "
+                                           : " Or take the older copy and lose the rest: ";
+        finding.remedy += order(unavailable);
     }
     return finding;
 }
