@@ -115,6 +115,7 @@ class LogMarkers {
     Status load_unconfirmed(const FileHome& home);
     /// On a full disk only the value in memory changes, and the next call tries again.
     Status store_unconfirmed(const FileHome& home, UnconfirmedOffsets next);
+    bool is_unconfirmed_saved() const { return !unconfirmed_unsaved_; }
 
     // --- digests of the segments
 

@@ -106,6 +106,8 @@ const UnconfirmedOffsets& unconfirmed_of(const Log& log) {
     return log.state().markers.unconfirmed();
 }
 
+bool is_unconfirmed_saved(const Log& log) { return log.state().markers.is_unconfirmed_saved(); }
+
 Status store_unconfirmed(Log& log, const UnconfirmedOffsets& offsets) {
     Log::State& s = log.state();
     MILLRACE_TRY(s.alive());

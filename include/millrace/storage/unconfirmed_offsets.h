@@ -42,6 +42,8 @@ struct UnconfirmedOffsets {
 const UnconfirmedOffsets& unconfirmed_of(const Log& log);
 /// Stores a changed copy of unconfirmed_of(). Waits for the device.
 Status store_unconfirmed(Log& log, const UnconfirmedOffsets& offsets);
+/// False while a full disk keeps unconfirmed_of() only in memory.
+bool is_unconfirmed_saved(const Log& log);
 /// A leader with an earlier log start prevails over UnconfirmedOffsets::start. That is reported.
 Status compare_unconfirmed_start(Log& log, Offset leader_start);
 /// For a replica that leads although no other has confirmed UnconfirmedOffsets::start. The segments

@@ -156,7 +156,11 @@ ErrorCode UnconfirmedReports::take(const Key& key, const storage::UnconfirmedOff
         return ErrorCode::ReplicaNotAvailable;
     storage::UnconfirmedOffsets merged = storage::unconfirmed_of(partition->log());
     merged.merge(offsets);
-    return store(key, *partition, merged);
+    const ErrorCode error = store(key, *partition, merged);
+    // The sender may be removed once this replica has the report.
+    const bool is_kept =
+        error != ErrorCode::None || storage::is_unconfirmed_saved(partition->log());
+    return is_kept ? error : ErrorCode::KafkaStorageError;
 }
 
 ErrorCode UnconfirmedReports::accept(const Key& key, storage::OffsetRange range) {

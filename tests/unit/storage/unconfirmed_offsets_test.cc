@@ -54,6 +54,24 @@ TEST(Unconfirmed, AGapWithoutItsWitnessIsReportedUntilItIsAccepted) {
     EXPECT_FALSE(w.found().is_reported());
 }
 
+TEST(Unconfirmed, AReportOnAFullDiskIsNotSavedUntilAWriteSucceeds) {
+    LoneLog w;
+    ASSERT_TRUE(w.load(w.from).ok());
+    UnconfirmedOffsets offsets;
+    offsets.served.add({Offset(3), Offset(6)});
+    w.world.disk.set_hook([](support::DiskOp op, const std::string&) {
+        return op == support::DiskOp::Write ? std::optional(Status(Errc::NoSpace, "full"))
+                                            : std::nullopt;
+    });
+    ASSERT_TRUE(store_unconfirmed(*w.log, offsets).ok());
+    EXPECT_FALSE(is_unconfirmed_saved(*w.log));
+    w.world.disk.set_hook(nullptr);
+    ASSERT_TRUE(store_unconfirmed(*w.log, offsets).ok());
+    EXPECT_TRUE(is_unconfirmed_saved(*w.log));
+    w.restart();
+    EXPECT_EQ(w.found(), offsets);
+}
+
 TEST(Unconfirmed, ASegmentThatIsPutBackEndsTheReport) {
     LoneLog w;
     const std::string name = LoneLog::name_of(3, SegmentFile::Log);
