@@ -103,6 +103,9 @@ def wait_for_sent(ports: list[int], records: int) -> int:
 def producer(world: World, servers: str, records: int) -> subprocess.Popen[bytes]:
     """Java's, at its defaults. It lives until its input ends: one that closes may keep its last word to itself."""
     arguments = jvm("org.apache.kafka.tools.ConsoleProducer", "--bootstrap-server", servers, "--topic", "t")
+    # The tool's own timeout is 1.5 s, and includes the loading of the classes for the first push. After a timeout,
+    # the client pushes nothing for five minutes.
+    arguments += ["--request-timeout-ms", "30000"]
     process = subprocess.Popen(arguments, stdin=subprocess.PIPE, preexec_fn=die_with_parent)  # noqa: PLW1509
     world.at_end(process.kill)
     assert process.stdin
