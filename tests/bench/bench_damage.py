@@ -15,9 +15,9 @@ MEBIBYTES = 1024
 PARTITIONS = 4
 
 
-def show(what, results):
+def show(what, results, digits=3):
     for name, values in results.items():
-        print(f"{what}, {name}: {' '.join(f'{value:.3g}' for value in sorted(values))}", flush=True)
+        print(f"{what}, {name}: {' '.join(f'{value:.{digits}g}' for value in sorted(values))}", flush=True)
 
 
 def restarts(bench):

@@ -1,13 +1,15 @@
 # tests/bench/bench_witness.py: `dev bench witness BINARY`; what the checks of a log's other files cost.
 """BINARY is a release without these checks. Each line has the values of all rounds."""
 
+import re
+import shlex
 import struct
 import time
 
 import coordinators
 from bench_damage import show
 from bench_disk import MIB, OLD, forget_pages
-from harness import READY_SECONDS, check, wait_for
+from harness import READY_SECONDS, check, check_equal, command, wait_for
 
 import wire
 
@@ -19,6 +21,7 @@ TRANSACTION_MEBIBYTES = 512
 ABORTS_A_LOAD = 20
 FETCH_BYTES = MIB
 POLL_SECONDS = 0.001
+COUNTED_REQUESTS = 2000
 
 
 def start_seconds(broker):
@@ -105,8 +108,51 @@ def starts(bench):
     show(f"and with {PARTITIONS} partitions in s", bench.alternate(brokers, start_seconds))
 
 
+def under_callgrind(bench, kind):
+    broker = bench.new(kind, shards="1").format()
+    program = shlex.quote(str(broker.millrace or broker.world.millrace))
+    broker.millrace = broker.directory / "counted"
+    broker.millrace.write_text(
+        f'#!/bin/sh\nexec valgrind --tool=callgrind --callgrind-out-file=counts {program} "$@"\n'
+    )
+    broker.millrace.chmod(0o755)
+    return broker.start()
+
+
+def instructions_of(broker, request):
+    """Of the whole process in user space, for each request."""
+    request(0)
+    command(["vgdb", f"--pid={broker.process.pid}", "zero"])
+    for number in range(COUNTED_REQUESTS):
+        request(number)
+    command(["vgdb", f"--pid={broker.process.pid}", "dump"])
+    [dump] = broker.directory.glob("counts.*")
+    total = int(re.search(r"^summary: (\d+)", dump.read_text(), re.M)[1])
+    dump.unlink()
+    return total / COUNTED_REQUESTS / 1000
+
+
+def instructions(bench):
+    brokers = bench.use("counted", lambda kind: under_callgrind(bench, kind))
+    topics = {broker: bench.topic(broker, 1) for broker in brokers.values()}
+    records = wire.batch([bytes(1024)])
+    requests = {
+        "produce": lambda connection, topic, _: connection.produce(topic, records),
+        "fetch": lambda connection, topic, offset: connection.fetch(topic, offset, max_bytes=16 * len(records)),
+    }
+    for name, ask in requests.items():
+
+        def thousands(broker, name=name, ask=ask):
+            with wire.Connection(broker.port) as connection:
+                return instructions_of(broker, lambda n: check_equal(ask(connection, topics[broker], n)[0], 0, name))
+
+        show(f"thousand instructions of a {name}", bench.alternate(brokers, thousands, 3), digits=4)
+
+
 def run(bench):
     bench.measuring = "damage"
+    instructions(bench)
+    bench.drop_all()
     cold_transactions(bench)
     bench.drop_all()
     starts(bench)
