@@ -2,6 +2,7 @@
 # tests/interop/0165_last_good_copy.py: empty and damaged replicas are restored from the others.
 """Elections by log ends, repairs, the scrubber, `log status`, `log give-up` and records that are set aside."""
 
+import contextlib
 import itertools
 import os
 import re
@@ -9,8 +10,8 @@ import shutil
 import time
 
 from cluster import APACHE_KAFKA, DEDICATED, QUICK, SECONDS, THIS_BUILD, Cluster, batches_of, wait_for_value
-from harness import check, check_equal, command, long_only, main, wait_for
-from record_fixtures import Record
+from harness import check, check_equal, check_in, command, long_only, main, wait_for
+from record_fixtures import Record, batch_of
 
 import wire
 
@@ -312,6 +313,39 @@ def test_kafka_is_a_source_of_what_follows_its_log_start_and_its_damage(world):
     flip(cluster, 2, 13, 65)
     cluster.start(1, 2)
     wait_for_advice(cluster, "t-0 on broker 1 lacks offsets 0-9, 13-13, 30-39,")
+
+
+@long_only
+def test_a_gap_of_kafka_replaces_no_record_of_a_topic_that_is_compacted_no_more(world):
+    world.only_millrace()
+    program = {1: THIS_BUILD, 2: APACHE_KAFKA, DEDICATED[0]: THIS_BUILD}
+    cluster = Cluster(world, 2, controllers=DEDICATED, program=program, **QUICK, log_cleaner_backoff_ms=200)
+    cluster.create("t", replicas=[[1, 2]], segment_ms=60_000, cleanup_policy="compact", min_cleanable_dirty_ratio=0)
+    times = itertools.count(int(time.time() * 1000) - 3_600_000, 120_000)
+
+    def append(key, value):
+        # The cleaner would keep a producer's last batch, and leave no gap.
+        cluster.produce("t", batch_of([Record(key, value.encode())], timestamp=next(times)))
+
+    def is_cleaned_by_kafka():
+        with contextlib.suppress(FileNotFoundError):  # between two renames
+            return b"replaced" not in segment(cluster, 2, 0).read_bytes()
+
+    for key, value in ((b"key", "replaced"), (b"key", VALUES[0]), (b"other", VALUES[1])):
+        append(key, value)
+    wait_for(lambda: 0 not in cluster.read("t"), "a cleaning", SECONDS)
+    wait_for(is_cleaned_by_kafka, "Kafka's cleaning", SECONDS)
+    cluster.run("topic", "alter", "t", "-c", "cleanup.policy=delete")
+    for value in VALUES[2:5]:
+        append(value.encode(), value)
+    cluster.nodes[1].stop()
+    os.truncate(segment(cluster, 1, 4), 0)
+    cluster.start(1)
+    wait_for_advice(cluster, "t-0 on broker 1 serves offsets 0-")
+    check_in("a gap that it cannot confirm", cluster.nodes[1].log.read_text())
+    cluster.wait_until_in_sync("t")
+    cluster.nodes[2].stop()
+    check_equal(cluster.consume("t"), VALUES[:5], "what broker 1 serves")
 
 
 if __name__ == "__main__":

@@ -403,9 +403,14 @@ void LogRepair::on_searched(Search& search) {
     if (work.round.of_doubts) {
         // A replica that lacks the offsets does not confirm a segment that may have deleted keys.
         if (all_answered && (is_only_copy || !damage.outdated.overlaps(absent))) {
-            if (damage.outdated.overlaps(absent) ||
-                (search.machine.is_undecided() && damage.is_mixed()))
-                unconfirmed.served.add(absent);
+            const bool is_unsure = search.machine.is_undecided() && damage.is_mixed();
+            if (is_unsure) {
+                log_error(kRepairLog,
+                          "{}: offsets {}-{} are not copied, because their source has a gap that "
+                          "it cannot confirm; deleted keys may be back",
+                          partition->name().to_string(), absent.begin.value, absent.end.value - 1);
+            }
+            if (is_unsure || damage.outdated.overlaps(absent)) unconfirmed.served.add(absent);
             if (const Status noted = storage::store_unconfirmed(log, unconfirmed); !noted.ok())
                 return end_step(key, noted);
             damage.doubted.remove(absent);
