@@ -83,14 +83,14 @@ ReplicaBatches one_batch(int64_t base, int records) {
     return {true, builder.finish()};
 }
 
-const PatchSearch::Holders kOutdated{{NodeId(2), PatchSearch::Obstacle::Outdated}};
-const PatchSearch::Holders kOverlapping{{NodeId(2), PatchSearch::Obstacle::Overlapping}};
+PatchSearch::Holders outdated() { return {{NodeId(2), PatchSearch::Obstacle::Outdated}}; }
+PatchSearch::Holders overlapping() { return {{NodeId(2), PatchSearch::Obstacle::Overlapping}}; }
 
 TEST(PatchSearch, ABatchThatDoesNotFitProvesNoAbsence) {
     for (const int64_t base : {1, 2}) {
         const PatchSearch search = search_with(one_batch(base, base == 1 ? 3 : 8));
         EXPECT_FALSE(search.proves_absence()) << base;
-        EXPECT_EQ(search.holders(), kOverlapping);
+        EXPECT_EQ(search.holders(), overlapping());
         EXPECT_EQ(search.absent().end, Offset(base == 1 ? 4 : 9));
     }
 }
@@ -144,7 +144,7 @@ TEST(PatchSearch, AGapThatNobodyConfirmsReplacesNoBatchOfAnEarlierCompactedLog) 
 TEST(PatchSearch, AnOutdatedSegmentProvesNoAbsence) {
     const PatchSearch search = search_with({.answered = true, .lacks_until = kNoOffset});
     EXPECT_FALSE(search.proves_absence());
-    EXPECT_EQ(search.holders(), kOutdated);
+    EXPECT_EQ(search.holders(), outdated());
 }
 
 TEST(PatchSearch, AnOrderCountsOnlyAgainstTheHoldersThatWereReported) {
@@ -154,14 +154,14 @@ TEST(PatchSearch, AnOrderCountsOnlyAgainstTheHoldersThatWereReported) {
     EXPECT_TRUE(search_with({}, none).is_given_up());
     EXPECT_FALSE(search_with({.answered = true, .lacks_until = kNoOffset}, none).is_given_up());
     EXPECT_FALSE(search_with(one_batch(1, 3), none).is_given_up());
-    EXPECT_TRUE(search_with(one_batch(1, 3), kOutdated).is_given_up());
-    EXPECT_TRUE(search_with(one_batch(1, 3), kOverlapping).is_given_up());
+    EXPECT_TRUE(search_with(one_batch(1, 3), outdated()).is_given_up());
+    EXPECT_TRUE(search_with(one_batch(1, 3), overlapping()).is_given_up());
     EXPECT_TRUE(search_with(one_batch(1, 3), none).voids_order());
     EXPECT_FALSE(search_with(one_batch(1, 3)).voids_order()) << "an order may have come meanwhile";
 }
 
 TEST(PatchSearch, AnOrderWaitsForTheOutdatedSegmentOfASilentReplica) {
-    const PatchSearch search = search_with({}, kOutdated);
+    const PatchSearch search = search_with({}, outdated());
     EXPECT_FALSE(search.is_given_up() || search.voids_order());
 }
 
@@ -183,7 +183,7 @@ TEST(PatchSearch, AnOrderForAPartOfABatchLosesNoneOfIt) {
 }
 
 TEST(PatchSearch, AnOrderTakesAnOutdatedSegmentAfterAllOthers) {
-    PatchSearch search = search_after_order(kOutdated);
+    PatchSearch search = search_after_order(outdated());
     EXPECT_EQ(search.source(), NodeId(3));
     EXPECT_FALSE(search.takes_outdated());
     search.on_answer({.answered = true});
