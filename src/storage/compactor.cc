@@ -205,7 +205,7 @@ Status LogCompaction::Inner::map_records(const record::BatchView& batch, bool& f
             full = true;
             return {};
         }
-        map->put(*record.key, offset);
+        map_key(*record.key, offset);
     }
     if (const Status end = records.status(); !end.ok()) {
         return {end.errc(), fmt::format("{}: records at offset {} cannot be decoded: {}",
@@ -215,13 +215,21 @@ Status LogCompaction::Inner::map_records(const record::BatchView& batch, bool& f
     return {};
 }
 
+void LogCompaction::Inner::map_key(ByteView key, Offset offset) {
+    if (const Offset earlier = offset < claimed_clean ? map->get(key) : kNoOffset; earlier != kNoOffset) {
+        const size_t index = segment_of(sources, earlier);
+        uncleaned.add({sources[index].base, end_of_source(index)});
+    }
+    map->put(key, offset);
+}
+
 Status LogCompaction::Inner::map_legacy(ByteView message, bool& full) {
     MILLRACE_TRY_ASSIGN(const record::LegacyMessage opened, record::LegacyMessage::open(message));
     for (const record::LegacyRecord& record : opened.records()) {
         if (!record.key || record.offset < plan.first_dirty) continue;
         full = map->full();
         if (full) return {};
-        map->put(records.short_key(*record.key), record.offset);
+        map_key(records.short_key(*record.key), record.offset);
     }
     return {};
 }

@@ -65,6 +65,7 @@ struct LogCompaction::Inner {
     Offset end_of_source(size_t index) const;
     Status map_next();
     Status map_records(const record::BatchView& batch, bool& full);
+    void map_key(ByteView key, Offset offset);
     Status map_legacy(ByteView message, bool& full);
     /// Before the first swap: the time at which the tombstones of the old formats end.
     Status find_old_horizon();
@@ -99,6 +100,8 @@ struct LogCompaction::Inner {
     size_t first_dirty_source = 0;
     uint64_t first_dirty_position = 0;
     LastRecords last_records;
+    Offset claimed_clean{0};  // see LogMarkers
+    OffsetRanges uncleaned;   // segments below it with a key that is repeated there
 
     FileCache cache;          // of this cleaning's own files
     FileHome live_home;

@@ -38,9 +38,11 @@ Result<CleaningPlan> plan_cleaning(Log& log, std::optional<Offset> checkpoint, W
     facts.recovery_point = s.sync.recovery_point();
     for (const auto& segment : s.segments) facts.segments.push_back(describe(*segment));
     FirstDirty dirty = first_dirty_offset(s.log_start, s.log_end, checkpoint);
+    // No cleaner leaves a checkpoint inside the active segment: that is the line of an earlier log.
+    s.markers.on_checkpoint_used(dirty.offset <= s.active().base() ? dirty.offset : Offset(0));
     // Too high a checkpoint would let a tombstone go before the values that it deletes.
     if (const Offset confirmed = std::max(s.markers.cleaned_to(), s.log_start); s.heals && dirty.offset > confirmed) {
-        dirty = {confirmed, true};
+        dirty = {confirmed, s.markers.claimed_clean() <= confirmed};  // a claim must outlast a restart
     }
     // Timestamps may cost a read each: only where a lag is asked for.
     const bool largest = s.config->min_compaction_lag_ms > 0;
@@ -98,6 +100,7 @@ Result<std::unique_ptr<LogCompaction>> LogCompaction::create(env::FileSystem& fi
     MILLRACE_TRY_ASSIGN(const auto place, s.settle_look_up(dirty.find(plan.first_dirty), missing));
     inner->first_dirty_position = place ? place->position : dirty.size_bytes();
     inner->gaps_below = s.markers.gaps_below_for(plan.first_uncleanable, s.sync.recovery_point());
+    inner->claimed_clean = s.markers.claimed_clean();
     inner->sealed = sealed_segments(s);
     inner->refresh_last_records(s);
     return std::unique_ptr<LogCompaction>(new LogCompaction(std::move(inner)));
@@ -141,6 +144,10 @@ Status LogCompaction::Inner::swap() {
     if (overtaken()) return {Errc::Cancelled, "the log changed during cleaning"};
     Log::State& log = **token;
     const CheckedChange checked(log);
+    if (!uncleaned.empty()) {
+        const Status doubted = doubt_uncleaned(log, uncleaned);
+        return doubted.ok() ? Status(Errc::Cancelled, "a segment is an older copy") : log.fail(doubted);
+    }
     if (gaps_below) {
         const Status taken = log.markers.take_prepared_gaps(log.home, *gaps_below);
         if (!taken.ok()) return log.fail(taken);

@@ -498,6 +498,13 @@ Status LoadChecks::check_witnesses(std::vector<Offset> rebuilt) {
                                     : "deleted keys may be back");
         MILLRACE_TRY(doubt_log(found.outdated));
     }
+    if (!gaps_ && (!digests_ || digests_->cleaned_to == Offset(0))) s.markers.on_lists_absent();
+    if (!digests_ && !gaps_ && input_.cleaned_to) {
+        log_info(kLoadLog,
+                 "{}: no file lists the cleaned segments, as after Apache Kafka. An older copy of "
+                 "one may go unnoticed",
+                 input_.directory);
+    }
     if (!damage_is_whole_) MILLRACE_TRY(find_forgotten_damage());
     if (!s.met_transactions) return {};
     // Now, because Apache Kafka would believe a transaction index beside whole offset indexes.

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <memory>
 #include <optional>
+#include <utility>
 
 #include "millrace/storage/log_damage.h"
 #include "millrace/storage/marker_files.h"
@@ -121,6 +122,8 @@ class LogMarkers {
 
     /// The cleaner has seen all records below it, whatever its checkpoint says.
     Offset cleaned_to() const { return cleaned_to_; }
+    /// Only the cleaner's checkpoint says that no key is repeated below it.
+    Offset claimed_clean() const { return claimed_clean_; }
     bool has_digests() const { return digests_crc_ != 0; }
     Result<std::optional<SegmentDigests>> load_digests(const FileHome& home);
     /// Writes nothing if the file has them already.
@@ -142,6 +145,7 @@ class LogMarkers {
 
     void on_bytes_changing(Offset from) {
         epochs_kept_below_ = Offset(0);
+        claimed_clean_ = std::min(claimed_clean_, from);
         on_not_cleaned(from);
     }
     void on_end_known(Offset log_end) {
@@ -155,6 +159,13 @@ class LogMarkers {
         cleaned_unlisted_ = true;
         is_moved_ = is_moved;
     }
+    /// No file lists the segments that the cleaner has left, as after Apache Kafka.
+    void on_lists_absent() { awaits_claim_ = true; }
+    /// Later checkpoints are those of this replica's own cleaner.
+    void on_checkpoint_used(Offset offset) {
+        if (std::exchange(awaits_claim_, false)) claimed_clean_ = offset;
+    }
+    void on_claim_refuted() { claimed_clean_ = Offset(0); }
     void on_emptied() { gaps_unknown_below_ = Offset(0); }
 
   private:
@@ -167,10 +178,12 @@ class LogMarkers {
     std::optional<TierMark> tier_;
     std::optional<StartMark> start_;
     Offset cleaned_to_{0};
+    Offset claimed_clean_{0};
     uint32_t digests_crc_ = 0;  // of the file; 0: there is none
     bool copied_with_gaps_ = false;
     bool cleaned_unlisted_ = false;
     bool is_moved_ = false;
+    bool awaits_claim_ = false;
     bool unconfirmed_unsaved_ = false;
 };
 

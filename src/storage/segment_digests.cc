@@ -3,10 +3,13 @@
 
 #include <algorithm>
 
+#include "millrace/base/log.h"
 #include "storage/log_state.h"
 
 namespace millrace::storage {
 namespace {
+
+constexpr LogChannel kDigestsLog{"storage"};
 
 /// Without its aborts. Nothing if the segment's end is damaged, which its repair will mend.
 Result<std::optional<SegmentDigest>> digest_of(Log::State& log, size_t index) {
@@ -109,6 +112,22 @@ Result<DigestFindings> compare_with_digests(Log::State& log,
     }
     if (gaps) log.markers.on_not_cleaned(gaps->offset);
     return found;
+}
+
+Status doubt_uncleaned(Log::State& log, const OffsetRanges& segments) {
+    log_error(kDigestsLog,
+              "{}: the segments of offsets {} have records that the cleaner has removed, according "
+              "to its checkpoint; deleted keys may be back",
+              log.partition.to_string(), segments.to_string());
+    UnconfirmedOffsets unconfirmed = log.markers.unconfirmed();
+    for (const OffsetRange& range : segments.all())
+        unconfirmed.served.add(range);
+    MILLRACE_TRY(log.store_unconfirmed(std::move(unconfirmed)));
+    LogDamage damage = log.known_damage();
+    damage.doubted.add(
+        {log.segments.front()->base(), std::max(log.high_watermark, log.markers.claimed_clean())});
+    log.markers.on_claim_refuted();
+    return log.store_damage(std::move(damage));
 }
 
 }  // namespace millrace::storage

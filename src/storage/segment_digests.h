@@ -46,4 +46,8 @@ Result<DigestFindings> compare_with_digests(Log::State& log,
                                             const std::optional<SegmentDigests>& digests,
                                             const std::optional<GapsBelow>& gaps);
 
+/// The cleaner has found keys repeated below LogMarkers::claimed_clean(), so these segments are
+/// older copies. Readers may have got them, so they are reported, and the log is copied again.
+Status doubt_uncleaned(Log::State& log, const OffsetRanges& segments);
+
 }  // namespace millrace::storage
