@@ -381,7 +381,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: millrace, instance: a}
             exp_annotations:
-              summary: "a lacks records that no reachable replica has"
+              summary: "a lacks records that no reachable replica gives"
               fix: "See the offsets and the choices: millrace log status"
       - {eval_time: 4m, alertname: CommittedRecordsSetAside}
       - eval_time: 12m

@@ -283,7 +283,7 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} lacks records that no reachable replica has"
+          summary: "{{ $labels.instance }} lacks records that no reachable replica gives"
           fix: "See the offsets and the choices: millrace log status"
 
       - alert: OffsetsUnconfirmed

@@ -224,7 +224,7 @@ void LogHealthService::add_metrics(std::vector<ServiceMetric>& out) const {
     add("millrace_log_damaged_replicas", "Replicas on this broker that are damaged",
         health.damaged.size());
     add("millrace_log_unrepairable_replicas",
-        "Replicas that lack offsets which no reachable replica has", unrepairable);
+        "Replicas that lack offsets which no reachable replica gives", unrepairable);
     add("millrace_log_unconfirmed_replicas",
         "Replicas that may skip lost records or serve deleted ones",
         broker::unconfirmed_replicas(control_).size());
