@@ -9,6 +9,7 @@
 #include "millrace/base/crc32c.h"
 #include "millrace/base/log.h"
 #include "millrace/record/batch_builder.h"
+#include "millrace/storage/presumed_gaps.h"
 #include "storage/checked_batches.h"
 #include "storage/checkpoint_file.h"
 #include "storage/index_trust.h"
@@ -167,12 +168,22 @@ uint64_t Log::State::written_bytes(size_t index) const {
     return deferred ? home.unwritten.begin().position : segments[index]->size_bytes();
 }
 
+Offset Log::State::dense_from() const {
+    if (config->cleanup_compact || markers.may_have_gaps()) return kOffsetMax;
+    return std::max(local_start, markers.gaps_below().value_or(Offset(0)));
+}
+
 Offset Log::State::dense_from(size_t index) const {
     const OffsetRange offsets{segments[index]->base(), end_of_segment(index)};
-    if (config->cleanup_compact || markers.may_have_gaps() ||
-        known_damage().missing.overlaps(offsets))
-        return kOffsetMax;
-    return std::max(local_start, markers.gaps_below().value_or(Offset(0)));
+    return known_damage().missing.overlaps(offsets) ? kOffsetMax : dense_from();
+}
+
+bool Log::State::has_many_gaps(size_t index) const {
+    const auto is_here = [&](OffsetRange one) {
+        return one.begin >= segments[index]->base() && one.end <= end_of_segment(index);
+    };
+    return static_cast<size_t>(std::ranges::count_if(known_damage().missing.all(), is_here)) >
+           kClosedGapsMax;
 }
 
 bool Log::State::may_be_compacted() const {
@@ -292,7 +303,7 @@ Status Log::State::check_batches(size_t index, Offset from, uint64_t stop) {
     const char* problem = nullptr;
     uint64_t checked_from =
         options.from == 0 ? 0 : UINT64_MAX;  // nothing confirms the first batch's offset
-    const Offset dense = dense_from(index);
+    const Offset dense = dense_from();
     while (problem == nullptr) {
         const Offset expected = checked_from == UINT64_MAX ? kOffsetMax : walk.next_offset();
         MILLRACE_TRY_ASSIGN(const bool more, walk.next());
@@ -301,7 +312,11 @@ Status Log::State::check_batches(size_t index, Offset from, uint64_t stop) {
         checked_from = std::min(checked_from, walk.position());
         const record::BatchView header = walk.batch().header();
         met_transactions = met_transactions || header.is_transactional();
-        if (leaves_hole(header, expected, dense)) problem = kHoleProblem;
+        if (leaves_hole(header, expected, dense) &&
+            !known_damage().missing.overlaps({expected, header.base_offset()})) {
+            problem = kHoleProblem;
+            if (has_many_gaps(index)) return {Errc::Corrupt, segment.log_path() + ": " + problem};
+        }
         if (!segment.has_odd_epochs &&
             contradicts(epochs, header.base_offset(), header.leader_epoch())) {
             problem = "the batch's leader epoch differs from that in leader-epoch-checkpoint";
@@ -318,7 +333,11 @@ Status Log::State::check_batches(size_t index, Offset from, uint64_t stop) {
 Status Log::State::check_read(Offset start, const Located& from, uint64_t bytes) {
     for (size_t i = segment_index(start); i < from.segment; ++i)
         MILLRACE_TRY(check_batches(i, start, UINT64_MAX));
-    return check_batches(from.segment, start, from.position + bytes);
+    Status checked = check_batches(from.segment, start, from.position + bytes);
+    // A gap that is not noted yet makes no suspect, or a reader's retries would delay the repair.
+    const bool waits = checked.errc() == Errc::Corrupt && has_many_gaps(from.segment) &&
+                       checked.message().ends_with(kHoleProblem);
+    return waits ? Status(Errc::Busy, checked.message()) : checked;
 }
 
 Status Log::State::replay_checked(size_t index, Offset end, bool indexes) {

@@ -191,8 +191,12 @@ struct Log::State {
     Status note_epoch_after_gap(LeaderEpoch epoch, Offset base);
     Offset end_of_segment(size_t index) const;
     uint64_t written_bytes(size_t index) const;
+    /// From there on, a gap means lost records.
+    Offset dense_from() const;
     /// From there on, a gap in this segment means lost records that nobody has noted.
     Offset dense_from(size_t index) const;
+    /// So many ranges of this segment are missing that further gaps are not noted.
+    bool has_many_gaps(size_t index) const;
     bool may_be_compacted() const;
     Status store_damage(LogDamage next);
     Status store_unconfirmed(UnconfirmedOffsets next);

@@ -8,6 +8,7 @@
 
 #include "millrace/base/log.h"
 #include "millrace/record/legacy_message.h"
+#include "millrace/storage/presumed_gaps.h"
 #include "millrace/storage/set_aside.h"
 #include "storage/checked_batches.h"
 #include "storage/read_errors.h"
@@ -20,8 +21,6 @@ constexpr LogChannel kRewriteLog{"storage"};
 constexpr size_t kRewriteOpenFiles = 4;
 /// A patch behind so many bytes gets a segment of its own, or each patch would copy all before it.
 constexpr uint64_t kAppendedToBytesMax = 32U << 20;
-/// A segment with more gaps was copied from a log that had been compacted.
-constexpr size_t kHolesMax = 16;
 constexpr SegmentFile kRewrittenFiles[] = {SegmentFile::Log, SegmentFile::Index,
                                            SegmentFile::TimeIndex};
 
@@ -128,7 +127,8 @@ class Rewrite final : public SegmentRewrite {
           now_(now),
           aside_path_(set_aside_path(log.home.directory, log.partition, offsets_.begin, now)),
           noted_(log.known_damage().missing),
-          dense_from_(log.dense_from(index)),
+          dense_from_(log.dense_from()),
+          had_many_gaps_(log.has_many_gaps(index)),
           cache_(kRewriteOpenFiles),
           home_{&files_, &cache_, log.home.directory, FileStage::Rewritten},
           segment_(home_, offsets_.begin, now, 0) {}
@@ -147,6 +147,7 @@ class Rewrite final : public SegmentRewrite {
     }
     Status write_segment();
     Status copy_intact(FileSource& file, uint64_t size);
+    void note_hole(OffsetRange hole);
     Status keep_batch(FileSource& file, CheckedBatches& walk);
     Result<bool> has_wrong_epoch(CheckedBatches& walk);
     Result<std::optional<LeaderEpoch>> epoch_between_neighbours(CheckedBatches& walk) const;
@@ -170,6 +171,7 @@ class Rewrite final : public SegmentRewrite {
     std::string aside_path_;
     OffsetRanges noted_;  // as missing, before this rewrite
     Offset dense_from_;
+    bool had_many_gaps_;
 
     FileCache cache_;
     FileHome home_;
@@ -186,6 +188,7 @@ class Rewrite final : public SegmentRewrite {
     OffsetRanges restamped_;
     std::vector<EpochRun> runs_;
     std::set<uint64_t> dropped_pages_;
+    bool has_unnoted_holes_ = false;
     bool patched_markers_ = false;
     bool met_transactions_ = false;
 };
@@ -228,9 +231,8 @@ Status Rewrite::copy_intact(FileSource& file, uint64_t size) {
             const record::BatchView header = walk.batch().header();
             if (std::exchange(in_damage, false)) {
                 lost_.add({expected, header.base_offset()});
-            } else if (leaves_hole(header, expected, dense_from_) &&
-                       holes_.all().size() <= kHolesMax) {
-                holes_.add({expected, header.base_offset()});
+            } else if (leaves_hole(header, expected, dense_from_)) {
+                note_hole({expected, header.base_offset()});
             }
             MILLRACE_TRY(keep_batch(file, walk));
         } else if (walk.problem() != nullptr) {
@@ -243,6 +245,15 @@ Status Rewrite::copy_intact(FileSource& file, uint64_t size) {
             return {};
         }
     }
+}
+
+/// Reads fail at those that are left out, and the rewrite for a noted one finds them.
+void Rewrite::note_hole(OffsetRange hole) {
+    if (has_unnoted_holes_ || noted_.overlaps(hole) ||
+        (hole.begin >= patch_.range.begin && hole.end <= patch_.range.end))
+        return;
+    has_unnoted_holes_ = had_many_gaps_ || holes_.all().size() > kClosedGapsMax;
+    if (!has_unnoted_holes_) holes_.add(hole);
 }
 
 /// One batch that contradicts the stored epochs is wrong. Several in a row are right.
@@ -376,10 +387,6 @@ Status Rewrite::install() {
 Status Rewrite::replace(Log::State& log, size_t index) {
     LogDamage damage = log.known_damage();
     log.met_transactions = log.met_transactions || met_transactions_;
-    if (holes_.all().size() > kHolesMax) {
-        holes_ = {};
-        MILLRACE_TRY(log.markers.allow_gaps(log.home));
-    }
     holes_.remove(patch_.range);
     for (const OffsetRange& range : holes_.all()) {
         lost_.add(range);
@@ -414,6 +421,7 @@ Status Rewrite::replace(Log::State& log, size_t index) {
     const SegmentList::Replacement by{index, 1, segment_.size_bytes(), false, now_};
     MILLRACE_TRY(log.segments.replace(log, by, rename).status());
     Segment& segment = *log.segments[index];
+    if (has_unnoted_holes_) segment.unchecked = {0, segment.size_bytes()};
     log.note_truncation(offsets_.begin);
     MILLRACE_TRY(correct_epochs(log, segment));
 

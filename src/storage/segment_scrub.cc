@@ -182,7 +182,8 @@ Result<Offset> Scrub::finish() {
     MILLRACE_TRY(status_);
     if (log->markers.damage() != nullptr) return end();
     log->met_transactions = log->met_transactions || met_transactions_;
-    segment.unchecked.remove(0, options_.size);
+    // It has not looked for gaps if some were noted when it began.
+    if (dense_from_ <= log->dense_from(index)) segment.unchecked.remove(0, options_.size);
     if (aborts_unreadable_ || (aborts_ && !aborts_->agrees())) {
         log_error(kScrubLog, "{}: its transaction index is damaged", segment.log_path());
         segment.txns().distrust();

@@ -9,7 +9,17 @@ import re
 import shutil
 import time
 
-from cluster import APACHE_KAFKA, DEDICATED, QUICK, SECONDS, THIS_BUILD, Cluster, batches_of, wait_for_value
+from cluster import (
+    APACHE_KAFKA,
+    DEDICATED,
+    QUICK,
+    SECONDS,
+    THIS_BUILD,
+    Cluster,
+    batches_of,
+    set_program,
+    wait_for_value,
+)
 from harness import check, check_equal, check_in, command, long_only, main, wait_for
 from record_fixtures import Record, batch_of
 
@@ -52,7 +62,7 @@ def wait_for_advice(cluster, text):
 
     def advice():
         _, out, _ = cluster.run("doctor", "-o", "json", code=None)
-        return re.search(re.escape(text) + r'.*?millrace ([^"]+)"', out, re.S)
+        return re.search(re.escape(text) + r'.*? millrace ([^"]+)"', out, re.S)
 
     return wait_for(advice, f"doctor to say: {text}", SECONDS)[1].split()
 
@@ -211,7 +221,10 @@ def take_the_older_copy(world, leader, finding):
     cluster.start(leader)
     cluster.start(3 - leader)
     wait_for(lambda: "broker 2 has an older copy" in cluster.run("log", "status", code=None)[1], "the copy", SECONDS)
-    cluster.run(*wait_for_advice(cluster, finding), "--yes")
+    order = wait_for_advice(cluster, finding)
+    check_in("deleted or aborted records may be served", cluster.run(*order, "--yes", code=None)[2])
+    check_in("unconfirmed offsets", cluster.run("health", code=None)[1])
+    cluster.run(*wait_for_advice(cluster, "serves offsets 0-1"), "--yes")
     cluster.run("health", "--wait", f"{SECONDS}s")
     check_equal([len(value) for value in cluster.consume("t")].count(600_000), 4, "the large records")
 
@@ -222,6 +235,46 @@ def test_an_order_takes_the_older_copy_of_a_follower(world):
 
 def test_an_order_serves_the_older_copy_of_the_leader(world):
     take_the_older_copy(world, 2, "has an older copy of offsets 0-1")
+
+
+def with_many_gaps(world, damaged):
+    """The first segment of these replicas lacks 20 single batches. Broker 1 leads, and broker 2 is down."""
+    world.only_millrace()
+    cluster = Cluster(world, 2, controllers=DEDICATED, **QUICK, log_scrub_interval_ms=200)
+    cluster.create("t", replicas=[[1, 2]], segment_ms=60_000)
+    begin = int(time.time() * 1000) - 3_600_000
+    for n, value in enumerate(VALUES):
+        cluster.append("t", [Record(None, value.encode())], timestamp=begin + n // 45 * 120_000)
+    for number in (2, 1):
+        cluster.nodes[number].stop()
+    for number in damaged:
+        path = segment(cluster, number, 0)
+        path.write_bytes(b"".join(batch for n, _, batch in batches_of(path.read_bytes()) if n % 2 == 0 or n > 40))
+    cluster.start(1)
+    wait_for_advice(cluster, "t-0 on broker 1 lacks offsets 1-1, 3-3,")
+    return cluster
+
+
+def test_many_gaps_of_one_replica_are_filled(world):
+    cluster = with_many_gaps(world, [1])
+    cluster.start(2)
+    wait_for(lambda: stored(cluster, 1) == stored(cluster, 2), "equal replicas", SECONDS)
+    cluster.run("health", "--wait", f"{SECONDS}s")
+    check_equal(cluster.consume("t"), VALUES, "the records")
+
+
+def test_many_gaps_of_all_replicas_are_reported(world):
+    cluster = with_many_gaps(world, [1, 2])
+    cluster.start(2)
+    wait_for_advice(cluster, "skips offsets 1-1, 3-3,")
+    check_equal(cluster.consume("t"), VALUES[:40:2] + VALUES[40:], "the records")
+
+
+def test_one_order_ends_the_wait_for_many_gaps(world):
+    cluster = with_many_gaps(world, [1])
+    cluster.run("log", "give-up", "t", "--partition", 0, "--first", 1, "--last", 1, "--yes")
+    wait_for_advice(cluster, "skips offsets 3-3, 5-5,")
+    check_equal(cluster.consume("t"), VALUES[:40:2] + VALUES[40:], "the records")
 
 
 def test_fewer_replicas_wait_for_the_repair_of_the_one_that_stays(world):
@@ -346,6 +399,39 @@ def test_a_gap_of_kafka_replaces_no_record_of_a_topic_that_is_compacted_no_more(
     cluster.wait_until_in_sync("t")
     cluster.nodes[2].stop()
     check_equal(cluster.consume("t"), VALUES[:5], "what broker 1 serves")
+
+
+@long_only
+def test_an_older_segment_in_a_directory_of_kafka_is_replaced(world):
+    world.only_millrace()
+    program = {1: APACHE_KAFKA, 2: APACHE_KAFKA, DEDICATED[0]: THIS_BUILD}
+    cluster = Cluster(world, 2, controllers=DEDICATED, program=program, **QUICK, log_cleaner_backoff_ms=200)
+    compaction = {"cleanup_policy": "compact", "delete_retention_ms": 0, "min_cleanable_dirty_ratio": 0}
+    cluster.create("t", replicas=[[1, 2]], segment_bytes=1 << 20, **compaction)
+    older = b""
+
+    def are_cleaned(end):
+        paths = (cluster.nodes[n].data / "cleaner-offset-checkpoint" for n in (1, 2))
+        return end == 0 or all(f"t 0 {end}\n" in path.read_text() for path in paths)
+
+    for step in range(5):  # too large for the cleaner to join two segments
+        third = Record(b"deleted", None if step else b"value") if step < 2 else Record(b"other", b"value")
+        cluster.append("t", [Record(b"large %d" % step, b"x" * 600_000), Record(b"key", b"%d" % step), third])
+        older = older or wait_for(segment(cluster, 1, 0).read_bytes, "the first batch", SECONDS)
+        wait_for(lambda end=3 * step: are_cleaned(end), "a cleaning", SECONDS)
+    cluster.nodes[1].stop()
+    check(b"deleted" not in stored(cluster, 1), "the cleaner has left the key")
+    segment(cluster, 1, 0).write_bytes(older)
+    set_program(cluster.nodes[1], THIS_BUILD)
+    cluster.start(1)
+    order = wait_for_advice(cluster, "t-0 on broker 1 serves offsets 0-2")
+    wait_for(lambda: "t-0 is repaired" in cluster.nodes[1].log.read_text(), "the repair", SECONDS)
+    check(b"deleted" not in stored(cluster, 1), "the deleted key is back")
+    cluster.run(*order, "--yes")
+    cluster.wait_until_in_sync("t")
+    cluster.restart(2, THIS_BUILD)
+    wait_for(lambda: "t-0: cleaned up to 12:" in cluster.nodes[2].log.read_text(), "a cleaning", SECONDS)
+    cluster.run("health", "--wait", f"{SECONDS}s")  # the intact replica gives no false alarm
 
 
 if __name__ == "__main__":

@@ -106,6 +106,7 @@ def test_a_half_copied_log_is_served_on_an_order(world):
     check_equal(len(cluster.records("t")), 2, "what read_uncommitted gets")
     cluster.run(*give_up("t"))
     check_equal(cluster.consume("t"), ["value"], "what read_committed gets")
+    check_in("t-0 on broker 1 serves offsets 0-1", cluster.run("log", "status", code=None)[1])
     cluster.start(2)
     wait_for(lambda: "t-0 is repaired" in cluster.nodes[1].log.read_text(), "the repair", SECONDS)
 

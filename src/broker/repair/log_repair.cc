@@ -15,6 +15,7 @@
 #include "millrace/broker/shards.h"
 #include "millrace/broker/tier_port.h"
 #include "millrace/env/background.h"
+#include "millrace/storage/presumed_gaps.h"
 #include "millrace/storage/unconfirmed_offsets.h"
 
 namespace millrace::broker {
@@ -31,6 +32,15 @@ constexpr Duration kUnmixedSourceWait = seconds(600);
 constexpr size_t kShownRangesMax = 100;
 
 Status try_later() { return {Errc::Cancelled, "not now"}; }
+
+/// An order about missing records does not accept that deleted ones are back.
+Status report_older_copy(storage::Log& log, storage::OffsetRange range) {
+    log_error(kRepairLog, "{}: offsets {}-{} are from an older copy; deleted keys may be back",
+              log.partition().to_string(), range.begin.value, range.end.value - 1);
+    storage::UnconfirmedOffsets unconfirmed = storage::unconfirmed_of(log);
+    unconfirmed.served.add(range);
+    return storage::store_unconfirmed(log, unconfirmed);
+}
 
 /// In-sync replicas come first. Doubted batches are replaced only by theirs.
 std::vector<PatchSearch::Source> repair_sources(const metadata::PartitionImage& state, NodeId self,
@@ -188,11 +198,15 @@ bool LogRepair::give_up(const Key& key, storage::OffsetRange range) {
                                damage.doubted.contains(range) && !damage.missing.overlaps(range);
         if (!ends_wait && !damage.outdated.contains(range)) return false;
         // The order is to serve its own batches.
+        Status stored = ends_wait ? storage::report_mixed(partition->log())
+                                  : report_older_copy(partition->log(), range);
         if (ends_wait) damage.mixed_end = kNoOffset;
         damage.outdated.remove(range);
-        const Status stored = storage::store_damage(partition->log(), damage);
+        if (stored.ok()) stored = storage::store_damage(partition->log(), damage);
         if (!stored.ok()) partition->on_load_failed(stored);
-        publish(key);  // before the response
+        // Both come before the response.
+        unconfirmed_.update(key);
+        publish(key);
         return stored.ok();
     }
     work_[key].given_up.add(range);
@@ -244,6 +258,7 @@ void LogRepair::step(const Key& key) {
     if (const Status status = storage::store_damage(log, storage::damage_of(log)); !status.ok())
         return end_step(key, status);
     const storage::LogDamage& damage = storage::damage_of(log);
+    work_[key].absent_gaps.on_step(!damage.presumed.empty());
     if (log.is_out_of_space()) return end_step(key, try_later());
     if (!damage.suspects.empty() && shard_.env().clock.now() < work_[key].unreadable_until)
         return drop_unreadable(key, *partition);
@@ -392,9 +407,14 @@ void LogRepair::on_searched(Search& search) {
         if (const Status noted = storage::report_mixed(log); !noted.ok())
             return end_step(key, noted);
     }
+    if (search.machine.is_patch_outdated()) {
+        if (const Status noted = report_older_copy(log, patch.range); !noted.ok())
+            return end_step(key, noted);
+    }
     if (!patch.range.empty()) {
         log_info(kRepairLog, "{}: restoring offsets {}-{}", partition->name().to_string(),
                  patch.range.begin.value, patch.range.end.value - 1);
+        if (damage.presumed.overlaps(patch.range)) work.absent_gaps.on_filled();
         return rewrite(key, *partition, std::move(patch));
     }
     const bool is_only_copy =
@@ -419,11 +439,14 @@ void LogRepair::on_searched(Search& search) {
             if ((!is_only_copy || damage.is_mixed()) && storage::may_be_compacted(log))
                 damage.unreplayed.add({absent.begin, is_sealed ? absent.end : storage::kOffsetMax});
         }
-    } else if (search.machine.is_given_up() || (all_answered && damage.presumed.contains(absent))) {
-        if (!search.machine.is_given_up() && !search.machine.explains_absence())
-            unconfirmed.skip(absent);
-        const Status noted = storage::store_unconfirmed(log, unconfirmed);
-        return noted.ok() ? close_gap(key, *partition, absent) : end_step(key, noted);
+    } else if (search.machine.is_given_up()) {
+        // A copy of a compacted log has too many for an order each.
+        const storage::OffsetRanges noted = storage::presumed_gaps(log, absent.begin);
+        if (noted.all().size() > storage::kClosedGapsMax && noted.contains(absent))
+            return end_step(key, accept_gaps(key, log, noted, false));
+        return close_gap(key, *partition, absent);
+    } else if (all_answered && damage.presumed.contains(absent)) {
+        return on_gap_absent(key, *partition, search.machine);
     } else {
         work.round.unavailable.add(absent);
         work.round.holders.insert(search.machine.holders().begin(), search.machine.holders().end());
@@ -436,6 +459,37 @@ void LogRepair::on_searched(Search& search) {
     work.round.awaits_store =
         work.round.awaits_store || is_unasked || search.machine.awaits_store();
     end_step(key, storage::store_damage(log, damage));
+}
+
+void LogRepair::on_gap_absent(const Key& key, Partition& partition, const PatchSearch& search) {
+    using Verdict = AbsentGaps::Verdict;
+    storage::Log& log = partition.log();
+    const storage::OffsetRange gap = search.absent();
+    const storage::OffsetRanges noted = storage::presumed_gaps(log, gap.begin);
+    const Verdict verdict = work_[key].absent_gaps.on_absent(gap, search.has_seen_gap(), noted);
+    if (verdict == Verdict::AskForNext) {
+        work_[key].round.next = gap.end;
+        return end_step(key, {});
+    }
+    if (verdict != Verdict::Close)
+        return end_step(key, accept_gaps(key, log, noted, verdict == Verdict::Accept));
+    storage::UnconfirmedOffsets unconfirmed = storage::unconfirmed_of(log);
+    if (!search.explains_absence()) unconfirmed.skip(gap);
+    const Status stored = storage::store_unconfirmed(log, unconfirmed);
+    return stored.ok() ? close_gap(key, partition, gap) : end_step(key, stored);
+}
+
+Status LogRepair::accept_gaps(const Key& key, storage::Log& log, const storage::OffsetRanges& gaps,
+                              bool has_witness) {
+    for (const storage::OffsetRange& gap : gaps.all()) {
+        work_[key].given_up.remove(gap);
+        work_[key].round.unavailable.remove(gap);
+        work_[key].last.unavailable.remove(gap);
+    }
+    MILLRACE_TRY(
+        storage::accept_gaps(log, gaps, {has_witness, work_[key].absent_gaps.may_be_patched()}));
+    unconfirmed_.update(key);  // or `health` would see neither the damage nor the report
+    return {};
 }
 
 void LogRepair::close_gap(const Key& key, Partition& partition, storage::OffsetRange gap) {

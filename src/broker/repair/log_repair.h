@@ -9,6 +9,7 @@
 #include <memory>
 #include <set>
 
+#include "broker/repair/absent_gaps.h"
 #include "broker/repair/patch_search.h"
 #include "broker/repair/unconfirmed_reports.h"
 #include "millrace/base/lifetime.h"
@@ -68,6 +69,7 @@ class LogRepair {
         Round last;
         storage::OffsetRanges given_up;
         PatchSearch::Holders overruled;  // those that were reported at the last order
+        AbsentGaps absent_gaps;
         Instant due{};
         /// From then on, a compacted log no longer waits for a replica that is not mixed.
         Instant accepts_mixed_at = Instant::never();
@@ -95,6 +97,9 @@ class LogRepair {
     void search(const Key& key, Partition& partition);
     void ask();
     void on_searched(Search& search);
+    void on_gap_absent(const Key& key, Partition& partition, const PatchSearch& search);
+    Status accept_gaps(const Key& key, storage::Log& log, const storage::OffsetRanges& gaps,
+                       bool has_witness);
     void close_gap(const Key& key, Partition& partition, storage::OffsetRange gap);
     void rewrite(const Key& key, Partition& partition, storage::Patch patch);
     void end_step(const Key& key, const Status& status);

@@ -46,6 +46,7 @@ void PatchSearch::on_answer(const ReplicaBatches& answer) {
     if (compares_history_) return;
     MILLRACE_ASSERT(goal_.lowest <= patch_.range.begin && position() <= goal_.highest,
                     "a patch stays in its range");
+    is_patch_outdated_ = !patch_.range.empty() && takes_outdated();
     if (patch_.range.empty() && shows_gap && goal_.of_doubts && goal_.was_compacted) {
         // The next source would mix a second cleaner's batches in. A compacted range has many gaps.
         is_undecided_ = true;
@@ -59,7 +60,8 @@ void PatchSearch::on_answer(const ReplicaBatches& answer) {
         may_be_present_ = may_be_present_ || (answer.answered && !lacks);
         if (answer.answered && answer.lacks_until == kNoOffset)
             holders_[source()] = Obstacle::Outdated;
-        is_explained_ = is_explained_ || shows_gap || answer.is_deleted;
+        has_seen_gap_ = has_seen_gap_ || shows_gap;
+        has_seen_deletion_ = has_seen_deletion_ || answer.is_deleted;
         ++source_;
     } else if (position() == asked || position() >= goal_.range.end ||
                patch_.bytes >= kPatchBytesMax) {

@@ -82,7 +82,11 @@ class PatchSearch {
     /// A replica has them that was not reported at the time of the order.
     bool voids_order() const;
     /// A source has deleted those offsets or has a gap there. Otherwise all may have lost them.
-    bool explains_absence() const { return is_explained_; }
+    bool explains_absence() const { return has_seen_gap_ || has_seen_deletion_; }
+    /// A source has a gap there.
+    bool has_seen_gap() const { return has_seen_gap_; }
+    /// The patch may be from an outdated segment.
+    bool is_patch_outdated() const { return is_patch_outdated_; }
     /// The source's gap may be its cleaner's or its loss. The doubted batches stay, although their
     /// tombstones may be gone.
     bool is_undecided() const { return is_undecided_; }
@@ -103,7 +107,9 @@ class PatchSearch {
     bool awaits_store_ = false;
     bool may_be_present_ = false;
     Holders holders_;
-    bool is_explained_ = false;
+    bool has_seen_gap_ = false;
+    bool has_seen_deletion_ = false;
+    bool is_patch_outdated_ = false;
     bool is_undecided_ = false;
 };
 

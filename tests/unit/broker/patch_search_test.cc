@@ -5,6 +5,7 @@
 
 #include <vector>
 
+#include "broker/repair/absent_gaps.h"
 #include "millrace/record/batch_builder.h"
 
 namespace millrace::broker {
@@ -180,6 +181,7 @@ TEST(PatchSearch, AnOrderForAPartOfABatchLosesNoneOfIt) {
     search.on_answer(one_batch(2, 5));
     ASSERT_TRUE(search.done());
     EXPECT_EQ(search.patch().range, (storage::OffsetRange{Offset(2), Offset(7)}));
+    EXPECT_FALSE(search.is_patch_outdated());
 }
 
 TEST(PatchSearch, AnOrderTakesAnOutdatedSegmentAfterAllOthers) {
@@ -188,6 +190,9 @@ TEST(PatchSearch, AnOrderTakesAnOutdatedSegmentAfterAllOthers) {
     EXPECT_FALSE(search.takes_outdated());
     search.on_answer({.answered = true});
     EXPECT_TRUE(search.takes_outdated());
+    EXPECT_FALSE(search.is_patch_outdated());
+    search.on_answer(one_batch(2, 2));
+    EXPECT_TRUE(search.is_patch_outdated());
 }
 
 TEST(PatchSearch, ALogThatWasNeverCompactedTakesOnlyTheGapsOfACleaner) {
@@ -200,6 +205,46 @@ TEST(PatchSearch, ALogThatWasNeverCompactedTakesOnlyTheGapsOfACleaner) {
         EXPECT_EQ(search.patch().is_compacted, is_cleaned);
         EXPECT_EQ(search.done(), is_cleaned) << "the next replica may have the records";
     }
+}
+
+storage::OffsetRanges odd_offsets(int64_t count) {
+    storage::OffsetRanges gaps;
+    for (int64_t n = 0; n < count; ++n)
+        gaps.add({Offset(2 * n + 1), Offset(2 * n + 2)});
+    return gaps;
+}
+
+TEST(AbsentGaps, ManyAreAcceptedOnlyAfterEachWasAskedFor) {
+    using Verdict = AbsentGaps::Verdict;
+    const storage::OffsetRanges noted = odd_offsets(17);
+    for (const bool first_has_witness : {false, true}) {
+        AbsentGaps gaps;
+        for (size_t n = 0; n < 16; ++n) {
+            EXPECT_EQ(gaps.on_absent(noted.all()[n], n > 0 || first_has_witness, noted),
+                      Verdict::AskForNext);
+        }
+        EXPECT_EQ(gaps.on_absent(noted.all()[16], true, noted),
+                  first_has_witness ? Verdict::Accept : Verdict::AcceptAndReport);
+    }
+}
+
+TEST(AbsentGaps, ARepairThatBeganBeforeARestartMayHaveFilledSome) {
+    for (const bool is_resumed : {false, true}) {
+        AbsentGaps gaps;
+        gaps.on_step(is_resumed);
+        gaps.on_step(true);
+        EXPECT_EQ(gaps.may_be_patched(), is_resumed);
+        gaps.on_filled();
+        EXPECT_TRUE(gaps.may_be_patched());
+    }
+}
+
+TEST(AbsentGaps, AFewAreClosedOneByOne) {
+    const storage::OffsetRange first{Offset(1), Offset(2)};
+    AbsentGaps gaps;
+    EXPECT_EQ(gaps.on_absent(first, true, odd_offsets(16)), AbsentGaps::Verdict::Close);
+    EXPECT_EQ(gaps.on_absent(first, true, odd_offsets(17)), AbsentGaps::Verdict::AskForNext);
+    EXPECT_EQ(gaps.on_absent(first, true, odd_offsets(17)), AbsentGaps::Verdict::Close);
 }
 
 TEST(PatchSearch, OnlyADeletionOrAGapExplainsAnAbsence) {

@@ -5,7 +5,9 @@
 
 #include "millrace/storage/earlier_producers.h"
 #include "millrace/storage/log_seed.h"
+#include "millrace/storage/presumed_gaps.h"
 #include "millrace/storage/set_aside.h"
+#include "millrace/storage/unconfirmed_offsets.h"
 #include "unit/storage/witness_world.h"
 
 namespace millrace::storage {
@@ -276,6 +278,58 @@ TEST(Witness, AnOlderSegmentIsNotReadUntilItsDoubtEnds) {
     ASSERT_TRUE(log.w.load(log.w.from).ok());
     EXPECT_TRUE(damage_of(*log.w.log).needs_repair());
     EXPECT_EQ(log.w.committed(), std::nullopt);
+}
+
+TEST(Witness, AfterKafkaTheCleanerNoticesAnOlderSegmentThatRepeatsAKey) {
+    for (const bool is_older : {false, true}) {
+        WitnessWorld w;
+        w.config->cleanup_compact = true;
+        w.begin();
+        w.put("gone");
+        w.put("changed");
+        w.put("kept");
+        w.roll();
+        w.config->segment_bytes = 100;  // the cleaner joins no two batches
+        const std::string first = WitnessWorld::name_of(0, SegmentFile::Log);
+        const std::string older = w.files().at(first);
+        w.put("gone", -1, true);
+        for (int i = 0; i < 3; ++i) {
+            w.put("changed");
+            w.roll();
+            w.clean();
+        }
+        w.put("changed");  // above the checkpoint, a key may be repeated
+        w.roll();
+        Files files = w.shut_down(true);
+        std::erase_if(files, [](const auto& file) { return file.first.ends_with(".deleted"); });
+        if (is_older) files[first] = older;
+        w.restore(files);
+        ASSERT_TRUE(w.load(w.from).ok());
+        EXPECT_FALSE(plan_cleaning(*w.log, w.cleaner_line, w.now())->checkpoint_invalid);
+        w.shut_down(true);  // before the cleaner's turn
+        ASSERT_TRUE(w.load(w.from).ok());
+        w.clean();
+        EXPECT_EQ(unconfirmed_of(*w.log).served.contains({Offset(0), Offset(3)}), is_older);
+        EXPECT_EQ(damage_of(*w.log).doubted.contains({Offset(0), Offset(8)}), is_older);
+        ASSERT_TRUE(store_damage(*w.log, LogDamage()).ok());
+        w.clean();
+        EXPECT_EQ(w.cleaner_line, Offset(8)) << "the cleaner goes on";
+    }
+}
+
+TEST(Witness, TheCheckpointOfADeletedTopicGivesNoAlarm) {
+    WitnessWorld w;
+    w.config->cleanup_compact = true;
+    w.begin();
+    w.put("key");
+    w.put("key");
+    w.shut_down(true);
+    ASSERT_TRUE(w.load(w.from).ok());
+    w.cleaner_line = Offset(2);
+    w.clean();
+    w.roll();
+    w.clean();
+    EXPECT_FALSE(unconfirmed_of(*w.log).is_reported());
 }
 
 TEST(Witness, TheLogStartSurvivesTheLossOfItsCheckpointAndOfItsEpochs) {
@@ -601,15 +655,15 @@ TEST(Witness, LostDamagedOffsetsHideNoGap) {
     }
 }
 
-void copy_with_gaps(WitnessWorld& w) {
+void copy_with_gaps(WitnessWorld& w, const std::vector<int64_t>& offsets = {0, 4, 9}) {
     w.begin();
-    for (const int64_t offset : {0, 4, 9}) {
+    for (const int64_t offset : offsets) {
         Buffer batch = make_batch({.key = "k"});
         record::stamp_base_offset({batch.mutable_data(), batch.size()}, Offset(offset));
         record::stamp_leader_epoch({batch.mutable_data(), batch.size()}, LeaderEpoch(0));
         ASSERT_TRUE(w.log->append_as_follower(batch.view(), LeaderEpoch(0), w.now()).ok());
     }
-    w.log->set_high_watermark(Offset(10));
+    w.log->set_high_watermark(w.log->log_end_offset());
     w.roll();
     w.shut_down(true);
 }
@@ -632,6 +686,55 @@ Status patch_first_gap(WitnessWorld& w) {
     MILLRACE_TRY_ASSIGN(const auto job, SegmentRewrite::plan(*w.log, std::move(patch), w.now()));
     job->run();
     return job->install();
+}
+
+/// One segment lacks the 50 odd offsets below 100, and a read has found the first.
+void find_many_gaps(WitnessWorld& w) {
+    w.config->index_interval_bytes = 1;
+    std::vector<int64_t> offsets;
+    for (int64_t offset = 0; offset <= 100; offset += 2)
+        offsets.push_back(offset);
+    copy_with_gaps(w, offsets);
+    const std::string marker(marker_name(Marker::UnsureEpochs));
+    ASSERT_TRUE(w.world.disk.remove(WitnessWorld::path(marker)).ok());
+    ASSERT_TRUE(w.load(w.from).ok() && !w.committed() && rewrite_suspects(w).ok());
+    ASSERT_EQ(presumed_gaps(*w.log, Offset(0)).all().size(), kClosedGapsMax + 1);
+}
+
+TEST(Witness, EachOfManyGapsIsAskedFor) {
+    WitnessWorld w;
+    find_many_gaps(w);
+    int patches = 0;
+    for (; damage_of(*w.log).needs_repair(); ++patches)
+        ASSERT_TRUE(patch_first_gap(w).ok());
+    EXPECT_EQ(patches, 50);
+    EXPECT_FALSE(may_be_compacted(*w.log));
+}
+
+TEST(Witness, NoReaderSkipsAGapThatIsNotNotedYet) {
+    WitnessWorld w;
+    find_many_gaps(w);
+    EXPECT_EQ(w.log->read({Offset(91), 1, Offset(101), true})->error, ErrorCode::KafkaStorageError);
+    EXPECT_TRUE(damage_of(*w.log).suspects.empty()) << "the reader does not delay the repair";
+}
+
+TEST(Witness, ManyGapsAreAcceptedInSilenceOnlyWithAWitness) {
+    for (const bool is_witness : {false, true}) {
+        WitnessWorld w;
+        find_many_gaps(w);
+        ASSERT_TRUE(accept_gaps(*w.log, presumed_gaps(*w.log, Offset(0)), {is_witness}).ok());
+        w.shut_down(true);
+        ASSERT_TRUE(w.load(w.from).ok());
+        EXPECT_EQ(w.committed(), (WitnessWorld::View{{"k", 100}}));
+        EXPECT_EQ(unconfirmed_of(*w.log).is_reported(), !is_witness);
+    }
+}
+
+TEST(Witness, ManyGapsAreReportedIfOthersWereFilled) {
+    WitnessWorld w;
+    find_many_gaps(w);
+    ASSERT_TRUE(accept_gaps(*w.log, presumed_gaps(*w.log, Offset(0)), {true, true}).ok());
+    EXPECT_EQ(unconfirmed_of(*w.log).served.to_string(), "0-100");
 }
 
 TEST(Witness, APatchPutsAllThatWasCompactedInDoubtWhateverTheHighWatermark) {

@@ -90,7 +90,9 @@ class WitnessWorld : public LogWorld {
             }
             goes_on = step->progress != LogCompaction::Progress::Done;
             if (step->progress == LogCompaction::Progress::GroupReady) {
-                ASSERT_TRUE((*job)->swap().ok());
+                const Status swapped = (*job)->swap();
+                if (damage_of(*log).needs_repair()) return (*job)->discard();
+                ASSERT_TRUE(swapped.ok());
             }
         }
         if (job.ok()) cleaner_line = (*job)->end_offset();

@@ -312,6 +312,11 @@ bool is_still_reported(Client& client, int32_t leader, std::initializer_list<con
     return report.is_null() || overlaps_order(report.at("damaged"), lists, options);
 }
 
+bool serves_unconfirmed(Client& client, int32_t leader, const GiveUpOptions& options) {
+    const Json report = log_report_of(client, leader, {"log.damage", options.topic});
+    return report.is_null() || overlaps_order(unconfirmed_of(report), {"served"}, options);
+}
+
 /// False: no replica that responds reports these offsets as unconfirmed.
 bool accept_on_replicas(Client& client, const std::vector<int32_t>& replicas,
                         const std::vector<int32_t>& isr, const GiveUpOptions& options,
@@ -342,7 +347,9 @@ void give_up_log_offsets(Context& context, const GiveUpOptions& options) {
     const std::string what = fmt::format("offsets {}-{} of {}-{}", options.first, options.last,
                                          options.topic, options.partition);
     const char* const advice = "See which offsets are missing: millrace log status";
-    confirm(context, fmt::format("give up {}? Missing records are lost for good.", what));
+    confirm(context, fmt::format("give up {}? Missing records are lost for good, and deleted or "
+                                 "aborted ones may be served.",
+                                 what));
     Client client(context);
     int32_t leader = -1;
     std::vector<int32_t> replicas;
@@ -362,20 +369,28 @@ void give_up_log_offsets(Context& context, const GiveUpOptions& options) {
                     {"first", options.first},
                     {"last", options.last}};
     const auto response = call_service(client, leader, {"log.giveup", body.dump()});
+    // A leader that runs Apache Kafka does not know the call, but a follower may have a report.
     const bool refused = !response || response->error == ErrorCode::OffsetOutOfRange;
     if (!refused)
         check_error(wire_error(response->error), response->body, "topic " + options.topic);
     if (refused &&
-        (!response || is_still_reported(client, leader, {"missing", "withheld"}, options) ||
+        ((response && is_still_reported(client, leader, {"missing", "withheld"}, options)) ||
          !accept_on_replicas(client, replicas, isr, options, body))) {
         throw Failure{kFailed, fmt::format("the leader does not report all {} as missing", what),
                       advice};
     }
     // The client's deadline ends the wait.
-    while (is_still_reported(client, leader, {"missing"}, options))
+    while (response && is_still_reported(client, leader, {"missing"}, options))
         std::this_thread::sleep_for(kGiveUpPoll);
+    // The operator has not seen that report yet.
+    const bool stays_reported = !refused && serves_unconfirmed(client, leader, options);
+    if (stays_reported) {
+        std::cerr << "warning: deleted or aborted records may be served at these offsets. To check "
+                     "and accept that, see: millrace log status\n";
+    }
     // A replica may get the report again from one that has not accepted it yet.
-    for (int round = 1; accept_on_replicas(client, replicas, isr, options, body); ++round) {
+    for (int round = 1; !stays_reported && accept_on_replicas(client, replicas, isr, options, body);
+         ++round) {
         if (round == kAcceptRoundsMax)
             throw Failure{kFailed, what + " are still reported as unconfirmed",
                           "Repeat the command."};

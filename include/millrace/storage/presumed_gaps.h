@@ -1,0 +1,31 @@
+// include/millrace/storage/presumed_gaps.h: gaps between batches that no file of the log explains.
+//
+// They are lost records, or Apache Kafka or an earlier release has copied them from a compacted
+// log. Such a copy may have millions, so a rewrite notes only a few as missing at a time.
+#pragma once
+
+#include <cstddef>
+
+#include "millrace/base/result.h"
+#include "millrace/storage/offset_ranges.h"
+
+namespace millrace::storage {
+
+class Log;
+
+/// Up to so many gaps of a segment are closed one by one, each with a rewrite.
+inline constexpr size_t kClosedGapsMax = 16;
+
+/// Those that are noted as missing, in the segment that has `offset`.
+OffsetRanges presumed_gaps(const Log& log, Offset offset);
+
+struct GapFindings {
+    /// Another replica serves these gaps too. Otherwise they are reported as unconfirmed.
+    bool has_witness = false;
+    /// Other gaps may have been filled, with values whose tombstones stay absent. That is reported.
+    bool may_be_patched = false;
+};
+/// The log counts as a copy of a compacted one from now on. Waits for the device.
+Status accept_gaps(Log& log, const OffsetRanges& gaps, GapFindings findings);
+
+}  // namespace millrace::storage

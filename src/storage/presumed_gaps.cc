@@ -1,0 +1,53 @@
+// src/storage/presumed_gaps.cc: a log with many unexplained gaps becomes a copy of a compacted one.
+#include "millrace/storage/presumed_gaps.h"
+
+#include "millrace/base/log.h"
+#include "storage/log_state.h"
+
+namespace millrace::storage {
+namespace {
+constexpr LogChannel kGapsLog{"storage"};
+}  // namespace
+
+OffsetRanges presumed_gaps(const Log& log, Offset offset) {
+    const Log::State& s = log.state();
+    const size_t index = s.segment_index(offset);
+    OffsetRanges gaps;
+    for (const OffsetRange& range : s.known_damage().presumed.all()) {
+        // One at the segment's end may stand for a lost segment.
+        if (range.begin >= s.segments[index]->base() && range.end < s.end_of_segment(index))
+            gaps.add(range);
+    }
+    return gaps;
+}
+
+Status accept_gaps(Log& log, const OffsetRanges& gaps, GapFindings findings) {
+    Log::State& s = log.state();
+    MILLRACE_TRY(s.alive());
+    LogDamage damage = s.known_damage();
+    UnconfirmedOffsets unconfirmed = s.markers.unconfirmed();
+    for (const OffsetRange& gap : gaps.all()) {
+        damage.missing.remove(gap);
+        damage.presumed.remove(gap);
+        if (!findings.has_witness) unconfirmed.skip(gap);
+    }
+    log_warn(kGapsLog,
+             "{}: a segment has {} or more gaps from offset {} on, {}. The log counts as a copy of "
+             "a compacted one, and readers skip all its gaps",
+             s.partition.to_string(), gaps.all().size(), gaps.all().front().begin.value,
+             findings.has_witness ? "like another replica" : "which no replica confirms");
+    if (findings.may_be_patched) {
+        log_error(kGapsLog, "{}: other gaps may have been filled; deleted keys may be back",
+                  s.partition.to_string());
+        unconfirmed.served.add({s.log_start, s.log_end});
+    }
+    const auto store = [&]() -> Status {
+        MILLRACE_TRY(s.store_unconfirmed(std::move(unconfirmed)));
+        MILLRACE_TRY(s.markers.allow_gaps(s.home));
+        return s.store_damage(std::move(damage));
+    };
+    Status stored = store();
+    return stored.ok() ? stored : s.fail(std::move(stored));
+}
+
+}  // namespace millrace::storage
