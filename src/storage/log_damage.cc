@@ -243,6 +243,8 @@ bool Log::State::blame(const Status& damage) {
     if (!heals || !file) return false;
     const size_t index = segment_index(file->base);
     if (segments[index]->base() != file->base) return true;  // it has been deleted since
+    // A rewrite would note no further gap, and a reader's retries would delay the repair.
+    if (damage.message().ends_with(kHoleProblem) && has_many_gaps(index)) return true;
     if (file->file != SegmentFile::TxnIndex) {
         suspect(index, damage.message());
         return true;
@@ -333,11 +335,7 @@ Status Log::State::check_batches(size_t index, Offset from, uint64_t stop) {
 Status Log::State::check_read(Offset start, const Located& from, uint64_t bytes) {
     for (size_t i = segment_index(start); i < from.segment; ++i)
         MILLRACE_TRY(check_batches(i, start, UINT64_MAX));
-    Status checked = check_batches(from.segment, start, from.position + bytes);
-    // A gap that is not noted yet makes no suspect, or a reader's retries would delay the repair.
-    const bool waits = checked.errc() == Errc::Corrupt && has_many_gaps(from.segment) &&
-                       checked.message().ends_with(kHoleProblem);
-    return waits ? Status(Errc::Busy, checked.message()) : checked;
+    return check_batches(from.segment, start, from.position + bytes);
 }
 
 Status Log::State::replay_checked(size_t index, Offset end, bool indexes) {

@@ -21,6 +21,9 @@ OffsetRanges presumed_gaps(const Log& log, Offset offset) {
     return gaps;
 }
 
+// A log keeps its digests from its first stored damage on.
+bool may_have_been_repaired(const Log& log) { return log.state().markers.has_digests(); }
+
 Status accept_gaps(Log& log, const OffsetRanges& gaps, GapFindings findings) {
     Log::State& s = log.state();
     MILLRACE_TRY(s.alive());
@@ -33,7 +36,7 @@ Status accept_gaps(Log& log, const OffsetRanges& gaps, GapFindings findings) {
     }
     log_warn(kGapsLog,
              "{}: a segment has {} or more gaps from offset {} on, {}. The log counts as a copy of "
-             "a compacted one, and readers skip all its gaps",
+             "a compacted one, and readers skip gaps that are found later too",
              s.partition.to_string(), gaps.all().size(), gaps.all().front().begin.value,
              findings.has_witness ? "like another replica" : "which no replica confirms");
     if (findings.may_be_patched) {

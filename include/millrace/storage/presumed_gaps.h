@@ -18,6 +18,8 @@ inline constexpr size_t kClosedGapsMax = 16;
 
 /// Those that are noted as missing, in the segment that has `offset`.
 OffsetRanges presumed_gaps(const Log& log, Offset offset);
+/// False if no repair has changed the log since Apache Kafka or an earlier release had it.
+bool may_have_been_repaired(const Log& log);
 
 struct GapFindings {
     /// Another replica serves these gaps too. Otherwise they are reported as unconfirmed.

@@ -33,10 +33,8 @@ class AbsentGaps {
         return has_many(witnessed_) ? Verdict::Accept : Verdict::AcceptAndReport;
     }
 
-    /// Before each step of the repair. Gaps that were noted before a restart may have been filled.
-    void on_step(bool has_presumed_gaps) {
-        may_be_patched_ = may_be_patched_.value_or(has_presumed_gaps);
-    }
+    /// Before each step of the repair. An earlier one, also before a restart, may have filled gaps.
+    void on_step(bool was_repaired) { may_be_patched_ = may_be_patched_.value_or(was_repaired); }
     void on_filled() { may_be_patched_ = true; }
     bool may_be_patched() const { return may_be_patched_.value_or(true); }
 

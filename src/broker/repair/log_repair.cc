@@ -258,7 +258,7 @@ void LogRepair::step(const Key& key) {
     if (const Status status = storage::store_damage(log, storage::damage_of(log)); !status.ok())
         return end_step(key, status);
     const storage::LogDamage& damage = storage::damage_of(log);
-    work_[key].absent_gaps.on_step(!damage.presumed.empty());
+    work_[key].absent_gaps.on_step(storage::may_have_been_repaired(log));
     if (log.is_out_of_space()) return end_step(key, try_later());
     if (!damage.suspects.empty() && shard_.env().clock.now() < work_[key].unreadable_until)
         return drop_unreadable(key, *partition);

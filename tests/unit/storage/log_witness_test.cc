@@ -697,7 +697,9 @@ void find_many_gaps(WitnessWorld& w) {
     copy_with_gaps(w, offsets);
     const std::string marker(marker_name(Marker::UnsureEpochs));
     ASSERT_TRUE(w.world.disk.remove(WitnessWorld::path(marker)).ok());
-    ASSERT_TRUE(w.load(w.from).ok() && !w.committed() && rewrite_suspects(w).ok());
+    ASSERT_TRUE(w.load(w.from).ok() && !w.committed());
+    EXPECT_FALSE(may_have_been_repaired(*w.log));
+    ASSERT_TRUE(rewrite_suspects(w).ok());
     ASSERT_EQ(presumed_gaps(*w.log, Offset(0)).all().size(), kClosedGapsMax + 1);
 }
 
@@ -708,13 +710,16 @@ TEST(Witness, EachOfManyGapsIsAskedFor) {
     for (; damage_of(*w.log).needs_repair(); ++patches)
         ASSERT_TRUE(patch_first_gap(w).ok());
     EXPECT_EQ(patches, 50);
+    w.shut_down(true);
+    ASSERT_TRUE(w.load(w.from).ok());
     EXPECT_FALSE(may_be_compacted(*w.log));
+    EXPECT_TRUE(may_have_been_repaired(*w.log));
 }
 
 TEST(Witness, NoReaderSkipsAGapThatIsNotNotedYet) {
     WitnessWorld w;
     find_many_gaps(w);
-    EXPECT_EQ(w.log->read({Offset(91), 1, Offset(101), true})->error, ErrorCode::KafkaStorageError);
+    EXPECT_EQ(w.log->read({Offset(91), 1, Offset(101), true})->error, ErrorCode::CorruptMessage);
     EXPECT_TRUE(damage_of(*w.log).suspects.empty()) << "the reader does not delay the repair";
 }
 
