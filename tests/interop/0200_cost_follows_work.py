@@ -23,6 +23,8 @@ RECORD = wire.batch([b"v"])
 RECORDS = 200
 # Periodic work sends to every shard. Also on a slow machine, a round of this many records fits between two periods.
 SHORT_ROUND = 25
+# Timers wake the control shard far more often than that, so its rounds are shorter still.
+WAKEUP_ROUND = 8
 
 
 def reads_of(cluster, topic):
@@ -116,7 +118,7 @@ def test_share_fetches_and_new_connections_do_not_pass_the_control_shard(world):
             check_equal(errors_in(sessions[partition].acknowledge((offset, offset, ACCEPT))), set(), "errors")
 
     def connect():
-        for _ in range(RECORDS):
+        for _ in range(WAKEUP_ROUND):
             with wire.Connection(port) as connection:
                 connection.metadata([])
 
@@ -125,7 +127,7 @@ def test_share_fetches_and_new_connections_do_not_pass_the_control_shard(world):
     check(total < 16, f"{total} messages for a record of a share group")
     of_control = cheapest(lambda: scale_loads.shard_messages(cluster)[0], share)
     check(of_control < 2, f"the control shard sent {of_control} messages for a record of a share group")
-    wakeups = cheapest(lambda: wakeups_of_control_shard(cluster.nodes[1]), connect)
+    wakeups = cheapest(lambda: wakeups_of_control_shard(cluster.nodes[1]), connect, WAKEUP_ROUND)
     check(wakeups < 0.5, f"the control shard woke {wakeups} times for a new connection")
 
 
@@ -177,13 +179,13 @@ def test_reads_from_the_store_do_not_pass_the_control_shard(world):
     tiered.create(cluster, "t")
     tiered.write(cluster, "t", 3)
     tiered.wait_until_tiered(cluster, "t")
-    connections = [wire.Connection(cluster.nodes[1].port) for _ in range(8)]
+    connections = [wire.Connection(cluster.nodes[1].port) for _ in range(WAKEUP_ROUND)]
 
     def read():
-        for number in range(RECORDS):
-            check_equal(reads.settled(connections[number % 8], "t", 0).batches[0][0], 0, "the first offset")
+        for connection in connections:
+            check_equal(reads.settled(connection, "t", 0).batches[0][0], 0, "the first offset")
 
-    wakeups = cheapest(lambda: wakeups_of_control_shard(cluster.nodes[1]), read)
+    wakeups = cheapest(lambda: wakeups_of_control_shard(cluster.nodes[1]), read, WAKEUP_ROUND)
     check(wakeups < 0.5, f"the control shard woke {wakeups} times for a read from the store")
     tiered.write(cluster, "t", 3)
     tiered.wait_until_tiered(cluster, "t")
