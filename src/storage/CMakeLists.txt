@@ -13,5 +13,5 @@ millrace_floor(storage
     SELDOM index_bytes.cc log_tier.cc
            journal_checkpoint.cc journal_files.cc journal_reader.cc journal_replay.cc log_seed.cc
            load_checks.cc log_damage.cc log_markers.cc marker_values.cc offset_ranges.cc read_errors.cc segment_digests.cc segment_list.cc segment_rewrite.cc segment_scrub.cc set_aside.cc
-           earlier_producers.cc presumed_gaps.cc retried_batch.cc tier_mark.cc topic_id_file.cc unconfirmed_offsets.cc
+           earlier_producers.cc log_comparison.cc presumed_gaps.cc record_cursor.cc retried_batch.cc tier_mark.cc topic_id_file.cc unconfirmed_offsets.cc
     DEPS base env record)
