@@ -154,6 +154,7 @@ Status DirectoryKeeper::begin_load(Loading& loading, size_t dir) {
         if (future || checkpoints.cleaned.contains(folder.partition)) {
             input.cleaned_to = Offset(storage::LogConfig::kForever);
         }
+        input.cleaner_checkpoint = at_or_zero(checkpoints.cleaned, folder.partition);
         input.heals = !future;
         const auto* state = topics_.image ? topics_.image->topics.partition(folder.partition.topic, folder.partition.partition) : nullptr;
         if (state != nullptr) {

@@ -12,6 +12,7 @@
 #include "millrace/env/clock.h"
 #include "millrace/env/timers.h"
 #include "millrace/storage/log_damage.h"
+#include "millrace/storage/presumed_gaps.h"
 #include "millrace/storage/unconfirmed_offsets.h"
 
 namespace millrace::broker {
@@ -484,6 +485,7 @@ bool LogDirMoves::finish(const FetchKey& key, Partition& partition, Move& move) 
     const bool promised = std::min(log.config().flush_messages, log.config().flush_ms) < storage::LogConfig::kForever;
     Status status = take_marks(partition, *move.future);
     if (status.ok()) status = storage::store_unconfirmed(*move.future, storage::unconfirmed_of(log));
+    if (status.ok()) status = storage::inherit_comparison(*move.future, log);
     if (status.ok() && promised) status = move.future->flush_blocking();
     // An epoch without records of its own is in no batch.
     const auto epoch = log.leader_epochs().latest();

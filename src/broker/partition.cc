@@ -11,8 +11,9 @@
 #include "millrace/env/clock.h"
 #include "millrace/record/control_record.h"
 #include "millrace/storage/log_damage.h"
-#include "millrace/storage/unconfirmed_offsets.h"
 #include "millrace/storage/log_start_watch.h"
+#include "millrace/storage/presumed_gaps.h"
+#include "millrace/storage/unconfirmed_offsets.h"
 
 namespace millrace::broker {
 
@@ -47,7 +48,8 @@ void Partition::watch_log() {
     storage::watch_log_start(*log_, [this, alive = alive_.watch()] {
         if (alive) note_change();
     });
-    if (storage::damage_of(*log_).needs_repair() || storage::unconfirmed_of(*log_).is_reported())
+    if (storage::damage_of(*log_).needs_repair() || storage::unconfirmed_of(*log_).is_reported() ||
+        storage::awaits_comparison(*log_))
         host_.on_damage(topic_id_, name_.partition);
 }
 

@@ -44,7 +44,7 @@ class LogHealthService final : public Service {
         return name == "log.status" || name == "log.damage" || name == "log.giveup" ||
                name == "log.accept" || name == broker::kLogUnconfirmedCall ||
                name == broker::kLogReadCall || name == broker::kLogCheckCall ||
-               name == broker::kLogProducersCall;
+               name == broker::kLogProducersCall || name == broker::kLogEndCall;
     }
     void on_call(ServiceCall call, Respond respond) override;
     void add_metrics(std::vector<ServiceMetric>& out) const override;
@@ -145,7 +145,8 @@ nlohmann::json LogHealthService::unconfirmed_replicas(const ServiceCall& call,
             list.push_back({{"topic", name},
                             {"partition", replica->partition.partition.value},
                             {"skipped", offset_ranges_json(replica->skipped)},
-                            {"served", offset_ranges_json(replica->served)}});
+                            {"served", offset_ranges_json(replica->served)},
+                            {"differing", offset_ranges_json(replica->differing)}});
         }
     }
     return list;
@@ -176,6 +177,8 @@ std::string LogHealthService::status(const ServiceCall& call) const {
         {"repairs", health.repairs},
         {"committedTruncations", health.committed_truncations},
         {"unreadableSegments", health.unreadable_segments},
+        {"uncompared", health.uncompared},
+        {"uncomparable", health.uncomparable},
         {"scrubbing", health.scrubbed_at != kNoTimestamp},
         {"scrubAgeMs", health.has_scrubbed ? nlohmann::json(scrub_age_ms()) : nlohmann::json()}};
     all["damaged"] = damaged_replicas(call, "");
@@ -228,6 +231,8 @@ void LogHealthService::add_metrics(std::vector<ServiceMetric>& out) const {
     add("millrace_log_unconfirmed_replicas",
         "Replicas that may skip lost records or serve deleted ones",
         broker::unconfirmed_replicas(control_).size());
+    add("millrace_log_uncompared_replicas",
+        "Replicas whose gaps are still to be compared with the other replicas", health.uncompared);
     add("millrace_log_repairs_total", "Damaged replicas that were repaired", health.repairs);
     add("millrace_log_committed_truncations_total", "Truncations below a replica's high watermark",
         health.committed_truncations);

@@ -483,6 +483,33 @@ Status LoadChecks::doubt_log(const OffsetRanges& outdated) {
     return log_->store_damage(std::move(damage));
 }
 
+/// Without a list of what the cleaner has left, a lost or older segment looks like its work.
+Status LoadChecks::check_cleaner_lists(const OffsetRanges& changed) {
+    Log::State& s = *log_;
+    s.markers.on_checkpoint_found(input_.cleaner_checkpoint);
+    const bool may_have_gaps = s.config->cleanup_compact || s.markers.was_copied_with_gaps();
+    const bool is_unlisted = input_.cleaned_to ? !gaps_ || gaps_->offset == Offset(0)
+                                               : !gaps_ && may_have_gaps && s.segments.size() > 1;
+    // The digests show that a segment has changed, but not whether it has lost records.
+    const bool is_unexplained =
+        digests_ ? !changed.empty() && (is_unlisted || s.markers.may_have_gaps()) : is_unlisted;
+    if (!is_unexplained || s.log_end == s.segments.front()->base()) return {};
+    log_info(kLoadLog, "{}: no file explains its gaps, as after Apache Kafka. {}", input_.directory,
+             input_.replicated ? "The log is compared with the other replicas"
+                               : "It has no other replica, so a lost or older segment may go "
+                                 "unnoticed");
+    if (input_.replicated) return s.markers.require_comparison(s.home);
+    // After a crash the digests may be old, and a repair has its own report.
+    if (!input_.clean || !mended_.empty()) return {};
+    UnconfirmedOffsets next = s.markers.unconfirmed();
+    for (const OffsetRange& range : changed.all()) {
+        log_error(kLoadLog, "{}: the segments of offsets {}-{} have changed since the stop",
+                  input_.directory, range.begin.value, range.end.value - 1);
+        next.served.add(range);
+    }
+    return s.store_unconfirmed(std::move(next));
+}
+
 Status LoadChecks::check_witnesses(std::vector<Offset> rebuilt) {
     Log::State& s = *log_;
     if (!input_.heals) return {};
@@ -499,12 +526,9 @@ Status LoadChecks::check_witnesses(std::vector<Offset> rebuilt) {
         MILLRACE_TRY(doubt_log(found.outdated));
     }
     if (!gaps_ && (!digests_ || digests_->cleaned_to == Offset(0))) s.markers.on_lists_absent();
-    if (!digests_ && !gaps_ && input_.cleaned_to) {
-        log_info(kLoadLog,
-                 "{}: no file lists the cleaned segments, as after Apache Kafka. An older copy of "
-                 "one may go unnoticed",
-                 input_.directory);
-    }
+    // Without a cleaner, a larger segment is one that an operator has put back.
+    const bool has_cleaner = s.config->cleanup_compact || input_.cleaned_to;
+    MILLRACE_TRY(check_cleaner_lists(has_cleaner ? found.changed : found.shrunk));
     if (!damage_is_whole_) MILLRACE_TRY(find_forgotten_damage());
     if (!s.met_transactions) return {};
     // Now, because Apache Kafka would believe a transaction index beside whole offset indexes.

@@ -74,6 +74,7 @@ class LoadChecks {
     Status note_uncommitted_gaps();
     Status find_holes(size_t index, OffsetRanges& found) const;
     Status find_forgotten_damage();
+    Status check_cleaner_lists(const OffsetRanges& changed);
     Status doubt_log(const OffsetRanges& outdated);
     Status note_missing(OffsetRange range, bool presumed);
     Status lose_end();

@@ -17,12 +17,12 @@ constexpr LogChannel kMarkerLog{"storage"};
 struct MarkerRow {
     std::string_view name;
     Durability durability;
-    std::string_view if_unreadable;  // empty: the value is in the name
+    std::string_view if_unreadable;  // empty: the file has no contents
 };
 
 /// In the order of Marker. Kafka removes the files that end in `.deleted` as it loads a log, so
 /// these exist only while Kafka has not had the directory.
-constexpr std::array<MarkerRow, 10> kMarkers{{
+constexpr std::array<MarkerRow, 11> kMarkers{{
     {"recovery-point-lowered", Durability::Synced, "the log is checked from its start"},
     {"gaps-below.deleted", Durability::Synced,
      "only the digests tell lost records from gaps of compaction"},
@@ -35,6 +35,7 @@ constexpr std::array<MarkerRow, 10> kMarkers{{
     {"remote-producers.deleted", Durability::Buffered,
      "only the first segment's snapshot has the producers of the remote segments"},
     {"unconfirmed-offsets.deleted", Durability::Synced, "all offsets are reported as unconfirmed"},
+    {"uncompared-v1.deleted", Durability::Buffered, ""},
     {"tier-mark-v1.", Durability::Buffered, ""},
     {"log-start-v1.", Durability::Buffered, ""},
 }};
@@ -346,6 +347,22 @@ Status LogMarkers::store_unconfirmed(const FileHome& home, UnconfirmedOffsets ne
     return unconfirmed_unsaved_ ? Status{} : stored;
 }
 
+// --- the comparison with other replicas
+
+Status LogMarkers::require_comparison(const FileHome& home) {
+    if (std::exchange(awaits_comparison_, true) && !comparison_unsaved_) return {};
+    // Not synced: no crash keeps a later name without it, such as that of the digests.
+    Status created = create_empty_marker(home, Marker::Uncompared);
+    comparison_unsaved_ = created.errc() == Errc::NoSpace;
+    return comparison_unsaved_ ? Status{} : created;
+}
+
+Status LogMarkers::end_comparison(const FileHome& home) {
+    comparison_unsaved_ = false;
+    if (!std::exchange(awaits_comparison_, false)) return {};
+    return remove_marker(home, Marker::Uncompared);
+}
+
 // --- digests and producers
 
 Result<std::optional<SegmentDigests>> LogMarkers::load_digests(const FileHome& home) {
@@ -357,6 +374,9 @@ Result<std::optional<SegmentDigests>> LogMarkers::load_digests(const FileHome& h
 
 Status LogMarkers::store_digests(const FileHome& home, SyncState& sync,
                                  const SegmentDigests& digests) {
+    // With new digests and without that marker, the next start would see no need to compare.
+    if (comparison_unsaved_) MILLRACE_TRY(require_comparison(home));
+    if (comparison_unsaved_) return {};
     const uint32_t crc = crc32c(ByteView(digests.to_text())) | 1U;
     if (crc == digests_crc_) return {};
     sync.on_digests_written();

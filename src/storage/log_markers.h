@@ -34,10 +34,11 @@ class FoundMarkers {
 
 class LogMarkers {
   public:
-    /// Takes over the markers whose values are in their names.
+    /// Takes over the markers without contents.
     void adopt(const FoundMarkers& found) {
         tier_ = found.tier_;
         start_ = found.start_;
+        awaits_comparison_ = found.has(Marker::Uncompared);
     }
 
     // --- the lowered recovery point; SyncState knows whether the file exists
@@ -118,6 +119,15 @@ class LogMarkers {
     Status store_unconfirmed(const FileHome& home, UnconfirmedOffsets next);
     bool is_unconfirmed_saved() const { return !unconfirmed_unsaved_; }
 
+    // --- the comparison with other replicas
+
+    bool awaits_comparison() const { return awaits_comparison_; }
+    /// The same as cleaned_below(), but also by the word of the cleaner's checkpoint alone.
+    Offset may_be_cleaned_below() const { return std::max(cleaned_below(), checkpointed_clean_); }
+    /// On a full disk only the value in memory changes, and store_digests() tries again.
+    Status require_comparison(const FileHome& home);
+    Status end_comparison(const FileHome& home);
+
     // --- digests of the segments
 
     /// The cleaner has seen all records below it, whatever its checkpoint says.
@@ -159,6 +169,7 @@ class LogMarkers {
         cleaned_unlisted_ = true;
         is_moved_ = is_moved;
     }
+    void on_checkpoint_found(Offset offset) { checkpointed_clean_ = offset; }
     /// No file lists the segments that the cleaner has left, as after Apache Kafka.
     void on_lists_absent() { awaits_claim_ = true; }
     /// Later checkpoints are those of this replica's own cleaner.
@@ -179,11 +190,14 @@ class LogMarkers {
     std::optional<StartMark> start_;
     Offset cleaned_to_{0};
     Offset claimed_clean_{0};
+    Offset checkpointed_clean_{0};
     uint32_t digests_crc_ = 0;  // of the file; 0: there is none
     bool copied_with_gaps_ = false;
     bool cleaned_unlisted_ = false;
     bool is_moved_ = false;
     bool awaits_claim_ = false;
+    bool awaits_comparison_ = false;
+    bool comparison_unsaved_ = false;
     bool unconfirmed_unsaved_ = false;
 };
 

@@ -36,7 +36,8 @@ Status accept_gaps(Log& log, const OffsetRanges& gaps, GapFindings findings) {
     }
     log_warn(kGapsLog,
              "{}: a segment has {} or more gaps from offset {} on, {}. The log counts as a copy of "
-             "a compacted one, and readers skip gaps that are found later too",
+             "a compacted one. Readers skip its other gaps too, which are compared with the other "
+             "replicas",
              s.partition.to_string(), gaps.all().size(), gaps.all().front().begin.value,
              findings.has_witness ? "like another replica" : "which no replica confirms");
     if (findings.may_be_patched) {
@@ -46,11 +47,34 @@ Status accept_gaps(Log& log, const OffsetRanges& gaps, GapFindings findings) {
     }
     const auto store = [&]() -> Status {
         MILLRACE_TRY(s.store_unconfirmed(std::move(unconfirmed)));
+        MILLRACE_TRY(s.markers.require_comparison(s.home));
         MILLRACE_TRY(s.markers.allow_gaps(s.home));
         return s.store_damage(std::move(damage));
     };
     Status stored = store();
     return stored.ok() ? stored : s.fail(std::move(stored));
+}
+
+bool awaits_comparison(const Log& log) { return log.state().markers.awaits_comparison(); }
+
+Offset uncleaned_from(const Log& log) {
+    return log.config().cleanup_compact ? kOffsetMax : log.state().markers.may_be_cleaned_below();
+}
+
+Status inherit_comparison(Log& copy, const Log& original) {
+    if (!awaits_comparison(original)) return {};
+    Log::State& s = copy.state();
+    MILLRACE_TRY(s.alive());
+    s.markers.on_checkpoint_found(original.state().markers.may_be_cleaned_below());
+    Status stored = s.markers.require_comparison(s.home);
+    return stored.ok() ? stored : s.fail(std::move(stored));
+}
+
+Status end_comparison(Log& log) {
+    Log::State& s = log.state();
+    MILLRACE_TRY(s.alive());
+    Status ended = s.markers.end_comparison(s.home);
+    return ended.ok() ? ended : s.fail(std::move(ended));
 }
 
 }  // namespace millrace::storage

@@ -49,7 +49,8 @@ Status store_digests(Log::State& log, DigestsAt at) {
     if (!log.heals || (log.keeper == nullptr && at != DigestsAt::LoadEnd)) return {};
     const LogDamage& damage = log.known_damage();
     const bool is_wanted = log.met_transactions || log.config->cleanup_compact ||
-                           log.config->tiered || has_stored_offsets(damage);
+                           log.config->tiered || has_stored_offsets(damage) ||
+                           log.markers.awaits_comparison();
     if (!log.markers.has_digests() && (!is_wanted || log.log_end == log.segments.front()->base()))
         return {};
     SegmentDigests digests{log.markers.cleaned_to(), log.met_transactions,
@@ -102,13 +103,24 @@ Result<DigestFindings> compare_with_digests(Log::State& log,
             found.wrong_indexes.push_back(segment.base());
         }
         if (!is_same) log.markers.on_not_cleaned(segment.base());
+        const OffsetRange offsets{segment.base(), log.end_of_segment(i)};
+        const bool is_smaller = now && now->size_bytes < known->size_bytes;
+        if (i + 1 == log.segments.size() && is_smaller && now->next_offset == known->next_offset) {
+            found.changed.add(offsets);
+            found.shrunk.add(offsets);
+        }
         if (segment.size_bytes() == 0 || i + 1 == log.segments.size()) continue;
         const Listing listing = listing_of(gaps, segment);
         // A crash in a cleaning leaves the digests behind the segments, and the list explains that.
         const bool is_unexplained = !is_same && log.end_of_segment(i) <= cleaned_to &&
                                     (listing != Listing::Has || is_list_older);
-        if (listing == Listing::Lacks || is_unexplained)
-            found.outdated.add({segment.base(), log.end_of_segment(i)});
+        if (listing == Listing::Lacks || is_unexplained) {
+            found.outdated.add(offsets);
+        } else if (!is_same && listing == Listing::Silent && digests &&
+                   !digests->segments.empty() && segment.base() < digests->segments.back().base) {
+            found.changed.add(offsets);
+            if (is_smaller) found.shrunk.add(offsets);
+        }
     }
     if (gaps) log.markers.on_not_cleaned(gaps->offset);
     return found;

@@ -38,6 +38,11 @@ struct DigestFindings {
     std::vector<Offset> wrong_indexes;
     /// Segments that are not what the cleaner has left, so they may have keys that it has deleted.
     OffsetRanges outdated;
+    /// Other segments that have changed since they were sealed.
+    OffsetRanges changed;
+    /// Those of them that are smaller now. The last segment is in both if it has lost inner
+    /// batches.
+    OffsetRanges shrunk;
 };
 
 /// During a load, when the segments and the log end are known. Vouches for the transaction indexes

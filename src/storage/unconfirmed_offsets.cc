@@ -21,9 +21,10 @@ struct UnconfirmedKind {
     std::string_view name;
     OffsetRanges UnconfirmedOffsets::*ranges;
 };
-constexpr std::array<UnconfirmedKind, 3> kUnconfirmedKinds{
+constexpr std::array<UnconfirmedKind, 4> kUnconfirmedKinds{
     {{"skipped", &UnconfirmedOffsets::skipped},
      {"served", &UnconfirmedOffsets::served},
+     {"differing", &UnconfirmedOffsets::differing},
      {"accepted", &UnconfirmedOffsets::accepted}}};
 
 /// Keeps a range whole, so that it reads the same in each report.
@@ -43,18 +44,22 @@ void UnconfirmedOffsets::merge(const UnconfirmedOffsets& other) {
         skip(range);
     for (const OffsetRange& range : other.served.all())
         served.add(range);
-    for (OffsetRanges* ranges : {&skipped, &served}) {
+    for (const OffsetRange& range : other.differing.all())
+        differing.add(range);
+    for (OffsetRanges* ranges : {&skipped, &served, &differing}) {
         if (ranges->all().size() > kMergedRangesMax)
             ranges->add({ranges->all().front().begin, ranges->all().back().end});
     }
 }
 
 bool UnconfirmedOffsets::accept(OffsetRange range) {
-    if (!skipped.overlaps(range) && !served.overlaps(range)) return false;
+    if (!skipped.overlaps(range) && !served.overlaps(range) && !differing.overlaps(range))
+        return false;
     for (const OffsetRange& gap : skipped.all())
         accepted.add({std::max(gap.begin, range.begin), std::min(gap.end, range.end)});
     skipped.remove(range);
     served.remove(range);
+    differing.remove(range);
     return true;
 }
 
@@ -62,6 +67,7 @@ void UnconfirmedOffsets::trim(Offset log_start) {
     // A range that ends at the log start may be the reason for that start.
     drop_ranges_below(skipped, log_start - 1);
     drop_ranges_below(served, log_start);
+    drop_ranges_below(differing, log_start);
     drop_ranges_below(accepted, log_start);
     if (start <= log_start) start = kNoOffset;
 }

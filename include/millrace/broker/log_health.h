@@ -21,6 +21,7 @@ class Shard;
 /// The service calls by which a replica reads or checks another one's batches and producers.
 inline constexpr const char* kLogReadCall = "log.read";
 inline constexpr const char* kLogCheckCall = "log.check";
+inline constexpr const char* kLogEndCall = "log.end";
 inline constexpr const char* kLogProducersCall = "log.producers";
 /// The call by which a replica gives its unconfirmed offsets to another one.
 inline constexpr const char* kLogUnconfirmedCall = "log.unconfirmed";
@@ -53,6 +54,7 @@ struct UnconfirmedReplica {
     TopicPartition partition;
     std::vector<DamagedReplica::Range> skipped{};
     std::vector<DamagedReplica::Range> served{};
+    std::vector<DamagedReplica::Range> differing{};
 };
 
 struct LogHealth {
@@ -64,6 +66,10 @@ struct LogHealth {
     std::map<std::pair<Uuid, PartitionIndex>, DamagedReplica> damaged;
     std::map<std::pair<Uuid, PartitionIndex>, UnconfirmedReplica> unconfirmed;
     std::vector<SetAside> set_aside;
+    /// Replicas that are still to be compared with the others.
+    uint64_t uncompared = 0;
+    /// Those of them whose attempts keep failing; all while the scrubber is off.
+    uint64_t uncomparable = 0;
     // Since the start:
     uint64_t repairs = 0;
     uint64_t committed_truncations = 0;

@@ -60,6 +60,7 @@ class LogLoadJob {
         /// damage. A log with a line in cleaner-offset-checkpoint may have them anywhere.
         /// Absent: none for a log without compact, anywhere for one with it.
         std::optional<Offset> cleaned_to;
+        Offset cleaner_checkpoint{0};  // the offset in that line
         WallMs now;
         uint64_t seed = 0;
         /// A damaged log is opened without its damaged bytes (log_damage.h).

@@ -20,6 +20,7 @@ enum class Marker : uint8_t {
     Digests,
     RemoteProducers,
     Unconfirmed,  // its value is UnconfirmedOffsets
+    Uncompared,   // has no value
     Tier,
     Start,
 };

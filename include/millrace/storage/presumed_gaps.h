@@ -27,7 +27,16 @@ struct GapFindings {
     /// Other gaps may have been filled, with values whose tombstones stay absent. That is reported.
     bool may_be_patched = false;
 };
-/// The log counts as a copy of a compacted one from now on. Waits for the device.
+/// The log counts as a copy of a compacted one from now on, and awaits a comparison. Waits for the
+/// device.
 Status accept_gaps(Log& log, const OffsetRanges& gaps, GapFindings findings);
+
+/// Readers skip gaps that only the other replicas can confirm (log_comparison.h).
+bool awaits_comparison(const Log& log);
+/// From there on, nothing says that this replica's cleaner has removed records.
+Offset uncleaned_from(const Log& log);
+/// For the copy of a log in another log directory.
+Status inherit_comparison(Log& copy, const Log& original);
+Status end_comparison(Log& log);
 
 }  // namespace millrace::storage

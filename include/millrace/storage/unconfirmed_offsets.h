@@ -21,12 +21,14 @@ struct UnconfirmedOffsets {
     OffsetRanges skipped;
     /// Readers get their records, although some may be deleted or aborted.
     OffsetRanges served;
-    /// Each start finds their loss again, and does not add them to the two above.
+    /// Two replicas give readers different records, and either may be right.
+    OffsetRanges differing;
+    /// Each start finds their loss again, and does not add them to `skipped`.
     OffsetRanges accepted;
     /// A later log start that only the checkpoint has. Another leader is to decide on it.
     Offset start = kNoOffset;
 
-    bool is_reported() const { return !skipped.empty() || !served.empty(); }
+    bool is_reported() const { return !skipped.empty() || !served.empty() || !differing.empty(); }
     void skip(OffsetRange range);
     /// Adds what another replica reports. Very many ranges become one that includes them all.
     void merge(const UnconfirmedOffsets& other);

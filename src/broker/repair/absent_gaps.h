@@ -15,13 +15,16 @@ class AbsentGaps {
   public:
     enum class Verdict : uint8_t { Close, AskForNext, Accept, AcceptAndReport };
 
-    /// `noted` has the presumed gaps of its segment. A witness is a replica that serves that gap.
+    /// `noted` has the presumed gaps of its segment.
+    static bool is_one_of_many(storage::OffsetRange gap, const storage::OffsetRanges& noted) {
+        return noted.all().size() > storage::kClosedGapsMax && noted.contains(gap);
+    }
+
+    /// A witness is a replica that serves that gap.
     Verdict on_absent(storage::OffsetRange gap, bool has_witness,
                       const storage::OffsetRanges& noted) {
         // The second time, all others have been asked for, and too few of them are absent.
-        if (noted.all().size() <= storage::kClosedGapsMax || !noted.contains(gap) ||
-            absent_.contains(gap))
-            return Verdict::Close;
+        if (!is_one_of_many(gap, noted) || absent_.contains(gap)) return Verdict::Close;
         absent_.add(gap);
         if (has_witness) witnessed_.add(gap);
         const auto has_many = [&](const storage::OffsetRanges& some) {

@@ -5,6 +5,7 @@
 
 #include "broker/directory_reports.h"
 #include "broker/repair/log_scrubber.h"
+#include "broker/repair/replica_comparer.h"
 #include "broker/repair/replica_reads.h"
 #include "millrace/base/assert.h"
 #include "millrace/base/backoff.h"
@@ -77,6 +78,7 @@ void LogRepair::stop() {
     stopped_ = true;
     alive_.end();
     scrubber_.reset();
+    comparer_.reset();
     timer_.cancel();
     unconfirmed_.stop();
     if (client_) client_->stop();
@@ -108,6 +110,7 @@ void LogRepair::take_notes() {
         if (partition == nullptr) continue;
         shard_.take_role(*partition, *shard_.image().topics.partition(key.first, key.second));
         unconfirmed_.update(key);
+        if (storage::awaits_comparison(partition->log())) compare(key);
         if (!storage::damage_of(partition->log()).needs_repair()) continue;
         work_[key].due = shard_.env().clock.now();
         publish(key);
@@ -115,6 +118,17 @@ void LogRepair::take_notes() {
     shard_.directory_reports().send();
     schedule();
     check_invariants();
+}
+
+void LogRepair::compare(const Key& key) {
+    shard_.shards().tell(kControlShard, [key](Shard& control) {
+        LogRepair& node = control.log_repair();
+        if (node.stopped_) return;
+        if (!node.comparer_)
+            node.comparer_ =
+                std::make_unique<ReplicaComparer>(control, node.client(), node.health_);
+        node.comparer_->add(key);
+    });
 }
 
 void LogRepair::check_invariants() const {
@@ -442,7 +456,7 @@ void LogRepair::on_searched(Search& search) {
     } else if (search.machine.is_given_up()) {
         // A copy of a compacted log has too many for an order each.
         const storage::OffsetRanges noted = storage::presumed_gaps(log, absent.begin);
-        if (noted.all().size() > storage::kClosedGapsMax && noted.contains(absent))
+        if (AbsentGaps::is_one_of_many(absent, noted))
             return end_step(key, accept_gaps(key, log, noted, false));
         return close_gap(key, *partition, absent);
     } else if (all_answered && damage.presumed.contains(absent)) {

@@ -21,6 +21,7 @@ namespace millrace::broker {
 class ClusterClient;
 class LogScrubber;
 class Partition;
+class ReplicaComparer;
 
 /// The first ranges from `start` on, for a report.
 std::vector<DamagedReplica::Range> shown_ranges(storage::OffsetRanges ranges, Offset start);
@@ -90,6 +91,7 @@ class LogRepair {
     };
 
     void take_notes();
+    void compare(const Key& key);
     void publish(const Key& key, bool repaired = false);
     void schedule();
     void step(const Key& key);
@@ -107,8 +109,9 @@ class LogRepair {
     void check_invariants() const;
 
     Shard& shard_;
-    std::unique_ptr<ClusterClient> client_;  // made when it is first needed
-    std::unique_ptr<LogScrubber> scrubber_;  // of the control shard
+    std::unique_ptr<ClusterClient> client_;      // made when it is first needed
+    std::unique_ptr<LogScrubber> scrubber_;      // of the control shard
+    std::unique_ptr<ReplicaComparer> comparer_;  // the same, made when it is first needed
     std::set<Key> noted_;
     UnconfirmedReports unconfirmed_;
     std::map<Key, Work> work_;

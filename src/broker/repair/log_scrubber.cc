@@ -27,12 +27,12 @@ constexpr uint64_t kScrubVisitBytes = 16U << 10;
 constexpr Duration kScrubSaveInterval = seconds(60);
 constexpr Duration kExpiryInterval = seconds(60);
 constexpr Duration kExpiryDelay = seconds(1);
+}  // namespace
 
 Duration scrub_time(uint64_t bytes, int64_t bytes_per_second) {
     return Duration{static_cast<int64_t>(std::max(bytes, kScrubVisitBytes)) * 1'000'000'000 /
                     bytes_per_second};
 }
-}  // namespace
 
 LogScrubber::LogScrubber(Shard& control, LogHealth& health)
     : shard_(control),

@@ -18,6 +18,9 @@
 
 namespace millrace::broker {
 
+/// The time that a read of so many bytes takes at the scrubber's pace.
+Duration scrub_time(uint64_t bytes, int64_t bytes_per_second);
+
 class LogScrubber {
   public:
     LogScrubber(Shard& control, LogHealth& health);

@@ -32,6 +32,8 @@ struct ReplicaBatches {
     bool is_deleted = false;
     /// Its own cleaner has seen the first of the batches.
     bool is_cleaned = false;
+    /// Only for a comparison: it has no batch from the offset on, although its log goes on to here.
+    Offset ends_with_gap_to = kNoOffset;
 };
 
 class PatchSearch {

@@ -22,6 +22,7 @@ namespace millrace::broker {
 namespace {
 constexpr int8_t kLogReadVersion = 1;
 constexpr std::string_view kDeletedMark = "\1";
+constexpr std::string_view kLastGapMark = "\2";
 constexpr Offset kCleanedMark{storage::kOffsetMax.value - 1};
 constexpr int32_t kReplicaReadBytes = 1 << 20;
 constexpr Duration kReplicaReadTimeout = seconds(5);
@@ -30,27 +31,36 @@ constexpr control::VersionSpan kReplicaFetchVersions{13, 17};  // with topic ids
 constexpr control::VersionSpan kReplicaListVersions{1, 7};
 constexpr int32_t kDebuggingReplica = -2;  // a follower answers it too
 constexpr int64_t kLogStartTimestamp = -2;
+constexpr int64_t kLogEndTimestamp = -1;
+
+void list_replica_offset(ClusterClient& client, NodeId replica, const TopicPartition& partition,
+                         int64_t timestamp, MoveFunction<void(std::optional<Offset>)> done) {
+    wire::ListOffsetsRequest request;
+    request.replica_id = kDebuggingReplica;
+    request.topics.emplace_back().name = partition.topic;
+    auto& entry = request.topics.back().partitions.emplace_back();
+    entry.partition_index = partition.partition.value;
+    entry.timestamp = timestamp;
+    client.call<wire::ListOffsetsResponse>(
+        replica, std::move(request), {kReplicaListVersions, kReplicaReadTimeout},
+        [then = std::move(done)](const Result<wire::ListOffsetsResponse>& response) mutable {
+            if (!response.ok() || response->topics.size() != 1 ||
+                response->topics[0].partitions.size() != 1)
+                return then(std::nullopt);
+            const auto& answer = response->topics[0].partitions[0];
+            if (answer.error_code != 0 || answer.offset < 0) return then(std::nullopt);
+            then(Offset(answer.offset));
+        });
+}
 
 /// For an offset that is out of the replica's range: it may have later ones.
 void ask_for_log_start(ClusterClient& client, NodeId replica, const ReplicaRead& wanted,
                        MoveFunction<void(ReplicaBatches)> done) {
-    wire::ListOffsetsRequest request;
-    request.replica_id = kDebuggingReplica;
-    request.topics.emplace_back().name = wanted.topic;
-    auto& entry = request.topics.back().partitions.emplace_back();
-    entry.partition_index = wanted.partition.value;
-    entry.timestamp = kLogStartTimestamp;
-    client.call<wire::ListOffsetsResponse>(
-        replica, std::move(request), {kReplicaListVersions, kReplicaReadTimeout},
-        [offset = wanted.offset,
-         then = std::move(done)](const Result<wire::ListOffsetsResponse>& response) mutable {
-            if (!response.ok() || response->topics.size() != 1 ||
-                response->topics[0].partitions.size() != 1)
-                return then({});
-            const auto& answer = response->topics[0].partitions[0];
-            const Offset start(answer.offset);
-            if (answer.error_code != 0 || start < Offset(0)) return then({});
-            then({.answered = true, .lacks_until = start > offset ? start : storage::kOffsetMax});
+    list_replica_offset(
+        client, replica, {wanted.topic, wanted.partition}, kLogStartTimestamp,
+        [offset = wanted.offset, then = std::move(done)](std::optional<Offset> start) mutable {
+            if (!start) return then({});
+            then({.answered = true, .lacks_until = *start > offset ? *start : storage::kOffsetMax});
         });
 }
 
@@ -62,7 +72,9 @@ std::optional<ReplicaBatches> batches_in(const Result<wire::FetchResponse>& resp
     const auto& answer = response->responses[0].partitions[0];
     if (answer.error_code == static_cast<int16_t>(ErrorCode::OffsetOutOfRange)) return std::nullopt;
     Result<Buffer> batches = answer.records ? answer.records->flatten() : Buffer();
-    if (answer.error_code != 0 || !batches.ok() || batches->empty()) return ReplicaBatches();
+    if (answer.error_code != 0 || !batches.ok() || answer.preferred_read_replica >= 0)
+        return ReplicaBatches();
+    if (batches->empty()) return ReplicaBatches{.ends_with_gap_to = Offset(answer.high_watermark)};
     return ReplicaBatches{true, *std::move(batches)};
 }
 
@@ -127,7 +139,8 @@ void read_here(Shard& shard, const ReplicaRead& wanted, size_t loads,
     if (partition == nullptr || partition->offline()) return refuse();
     storage::Log& log = partition->log();
     const storage::LogDamage& damage = storage::damage_of(log);
-    if (wanted.terms == ReplicaRead::Terms::Unmixed &&
+    const bool is_compared = wanted.terms == ReplicaRead::Terms::Compared;
+    if ((wanted.terms == ReplicaRead::Terms::Unmixed || is_compared) &&
         !(damage.missing.empty() && damage.doubted.empty()))
         return owed->reply.send({ErrorCode::KafkaStorageError, "the replica is being repaired"});
     const auto hole = damage.missing.next(wanted.offset);
@@ -163,6 +176,9 @@ void read_here(Shard& shard, const ReplicaRead& wanted, size_t loads,
     }
     const Result<Buffer> batches = read.ok() ? read->records.flatten() : read.status();
     if (!batches.ok()) partition->on_read_failed(batches.status());
+    if (is_compared && batches.ok() && batches->empty() && read->error == ErrorCode::None)
+        return owed->reply.send(
+            log_read_response(log.written_end_offset(), ByteView(kLastGapMark)));
     if (!batches.ok() || batches->empty()) return refuse();
     const bool is_cleaned = wanted.offset < storage::cleaned_below(log);
     owed->reply.send(
@@ -190,6 +206,13 @@ wire::ServiceResponse producers_here(Shard& shard, const ReplicaRead& wanted) {
         return {ErrorCode::NotLeaderOrFollower, "it does not lead"};
     return {ErrorCode::None,
             std::string(storage::producers_below(partition->log(), wanted.offset).text())};
+}
+
+wire::ServiceResponse end_here(Shard& shard, const ReplicaRead& wanted) {
+    Partition* partition = shard.partition(wanted.topic_id, wanted.partition);
+    if (partition == nullptr || partition->offline())
+        return {ErrorCode::ReplicaNotAvailable, "the replica cannot be read now"};
+    return log_read_response(partition->log().log_end_offset());
 }
 
 wire::ServiceResponse without_batches(wire::ServiceResponse read) {
@@ -239,6 +262,12 @@ void read_replica(ClusterClient& client, NodeId replica, const ReplicaRead& want
             const Offset lacks_until(reader.i64());
             if (!known || !reader.ok()) return then({});
             if (awaits_store) return then({.lacks_until = lacks_until, .awaits_store = true});
+            // Release 1.0.0 gives the same answer below its log start and for missing offsets.
+            if (wanted.terms == ReplicaRead::Terms::Compared && reader.remaining() == 0 &&
+                lacks_until != storage::kOffsetMax)
+                return ask_for_log_start(client, replica, wanted, std::move(then));
+            if (reader.remaining() == kLastGapMark.size() && response->body.ends_with(kLastGapMark))
+                return then({.ends_with_gap_to = lacks_until});
             if (reader.remaining() == kDeletedMark.size())
                 return then({.answered = true, .lacks_until = lacks_until, .is_deleted = true});
             then({.answered = true,
@@ -246,6 +275,24 @@ void read_replica(ClusterClient& client, NodeId replica, const ReplicaRead& want
                   .lacks_until = lacks_until,
                   .confirms_gaps = true,
                   .is_cleaned = lacks_until == kCleanedMark});
+        });
+}
+
+void read_log_end(ClusterClient& client, NodeId replica, const ReplicaRead& wanted,
+                  MoveFunction<void(std::optional<Offset>)> done) {
+    client.call_service(
+        replica, {kLogEndCall, request_body(wanted)}, kReplicaReadTimeout,
+        [&client, replica, wanted,
+         then = std::move(done)](const Result<wire::ServiceResponse>& response) mutable {
+            if (cannot_ever_answer(response)) {
+                return list_replica_offset(client, replica, {wanted.topic, wanted.partition},
+                                           kLogEndTimestamp, std::move(then));
+            }
+            if (!response.ok() || response->error != ErrorCode::None) return then(std::nullopt);
+            wire::Reader reader{ByteView(response->body)};
+            const bool known = reader.i8() == kLogReadVersion;
+            const Offset end(reader.i64());
+            then(known && reader.ok() ? std::optional(end) : std::nullopt);
         });
 }
 
@@ -270,9 +317,9 @@ void answer_log_read(Shard& control, const wire::ServiceRequest& request,
         return respond({ErrorCode::InvalidRequest, "malformed request"});
     control.shards().ask<wire::ServiceResponse>(
         control.shards().owner(wanted.topic_id, wanted.partition),
-        [wanted, of_producers = request.name == kLogProducersCall](
-            Shard& shard, Reply<wire::ServiceResponse> reply) {
-            if (of_producers) return reply.send(producers_here(shard, wanted));
+        [wanted, name = request.name](Shard& shard, Reply<wire::ServiceResponse> reply) {
+            if (name == kLogProducersCall) return reply.send(producers_here(shard, wanted));
+            if (name == kLogEndCall) return reply.send(end_here(shard, wanted));
             read_here(shard, wanted, 0, std::make_shared<OwedRead>(std::move(reply)));
         },
         [checks = request.name == kLogCheckCall,

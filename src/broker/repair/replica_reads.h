@@ -2,7 +2,7 @@
 //
 // The service call log.read gives checked batches up to the log end, and says what the replica
 // lacks. A replica of a tiered topic reads from the store what its local log lacks.
-//   request:  int8 version 1, topic id, int32 partition, int64 offset, and optionally int8 1 or 2
+//   request:  int8 version 1, topic id, int32 partition, int64 offset, and optionally int8 1 to 3
 //   response: int8 version 1, int64 next offset that it may have (-1: it is outdated), batches
 // For offsets below its log start offset, the byte 1 takes the place of the batches. Release 1.0.0
 // ignores that byte, and does not send it.
@@ -13,6 +13,11 @@
 // KAFKA_STORAGE_ERROR. If it is 2, a replica also gives the batches of an outdated segment. Release
 // 1.0.0 ignores that byte. Apache Kafka and older releases get a Fetch instead, which ends at their
 // high watermark, and a ListOffsets for their log start if the offset is out of range.
+//
+// The byte 3 is like 1. But if the log ends with a gap that has the offset, the response has the
+// log end, and the byte 2 in place of the batches.
+//
+// log.end has the same request. Its response is int8 version 1 and the int64 log end offset.
 //
 // log.producers has the same request. Its response is a producer snapshot of the batches below the
 // offset.
@@ -30,8 +35,8 @@ struct ReplicaRead {
     Uuid topic_id;
     PartitionIndex partition;
     Offset offset;
-    enum class Terms : int8_t { Intact, Unmixed, AlsoOutdated } terms = Terms::Intact;
-    std::string topic{};  // only for read_replica()
+    enum class Terms : int8_t { Intact, Unmixed, AlsoOutdated, Compared } terms = Terms::Intact;
+    std::string topic{};  // only for the requests that stand in for a call
 };
 
 void read_replica(ClusterClient& client, NodeId replica, const ReplicaRead& wanted,
@@ -39,6 +44,9 @@ void read_replica(ClusterClient& client, NodeId replica, const ReplicaRead& want
 /// Whether the replica has intact batches from `from` up to `end`.
 void check_replica(ClusterClient& client, NodeId replica, const ReplicaRead& from, Offset end,
                    MoveFunction<void(bool)> done);
+/// Of any release, and of Apache Kafka. Nothing if the replica does not give it.
+void read_log_end(ClusterClient& client, NodeId replica, const ReplicaRead& wanted,
+                  MoveFunction<void(std::optional<Offset>)> done);
 /// Empty if the replica cannot give them at all; nothing if it did not answer.
 void read_producers(ClusterClient& client, NodeId replica, const ReplicaRead& wanted,
                     MoveFunction<void(std::optional<std::string>)> done);

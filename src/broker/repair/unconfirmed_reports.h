@@ -32,7 +32,7 @@ class UnconfirmedReports {
     void update(const Key& key);
     /// For a log with a report: whether that replica must get it before it joins the ISR.
     bool is_awaited_by(const Key& key, NodeId replica) const;
-    /// Adds the report of another replica.
+    /// Adds the report of another replica, or of a comparison.
     ErrorCode take(const Key& key, const storage::UnconfirmedOffsets& offsets);
     ErrorCode accept(const Key& key, storage::OffsetRange range);
 

@@ -9,8 +9,10 @@
 
 #include "millrace/broker/log_health.h"
 #include "millrace/broker/partition.h"
+#include "millrace/record/batch_iterator.h"
 #include "millrace/storage/journal.h"
 #include "millrace/storage/log_damage.h"
+#include "millrace/storage/marker_files.h"
 #include "millrace/storage/meta_properties.h"
 #include "millrace/wire/gen/alter_partition_reassignments_request.h"
 #include "millrace/wire/gen/alter_partition_reassignments_response.h"
@@ -166,6 +168,7 @@ class DamageRun {
     void harm_two_nodes(Process& victim, Process& second);
     void harm_with_power_cut(Process& victim);
     void episode();
+    void forget_cleanings();
     std::string unrest();
     void reread();
     void read_from(const Process& node);
@@ -599,6 +602,30 @@ void DamageRun::episode() {
     heal({&victim});
 }
 
+/// Apache Kafka removes the files that list the cleaned segments. The comparison that follows runs
+/// beside the producers and the cleaners, and must find no difference.
+void DamageRun::forget_cleanings() {
+    const auto& state = *image().topics.partition("compacted", PartitionIndex(0));
+    Process& node = cluster_.node(state.replicas[rng_.below(state.replicas.size())].value);
+    world.title += fmt::format(" | {}:no-cleaner-lists", node.site().number);
+    end(node, true);
+    const std::string folder = folder_of(node, "compacted-0");
+    for (const storage::Marker marker : {storage::Marker::GapsBelow, storage::Marker::Digests}) {
+        static_cast<void>(  // a log that was never cleaned may lack it
+            node.disk().remove(folder + "/" + std::string(storage::marker_name(marker))));
+    }
+    start_all();
+    wait([this] { return unrest(); });
+    const auto health = [&]() -> const broker::LogHealth& {
+        return broker::log_health(node.node().shard());
+    };
+    wait([&] { return health().uncompared == 0 ? "" : "a comparison does not end"; });
+    for (const auto& [key, replica] : health().unconfirmed) {
+        world.check(replica.differing.empty(), "D3",
+                    replica.partition.to_string() + " differs from another replica");
+    }
+}
+
 std::string DamageRun::unrest() {
     for (Process* node : cluster_.all_servers()) {
         if (!node->up()) return fmt::format("node {} is not up", node->site().number);
@@ -715,6 +742,7 @@ RunReport DamageRun::run() {
     await_records(70);
     for (int i = 0; i < (has_scrubber_ ? kEpisodes : 1); ++i)
         episode();
+    if (has_scrubber_) forget_cleanings();
     RunReport report;
     for (Stream& stream : streams_)
         stream.finish();

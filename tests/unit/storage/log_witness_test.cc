@@ -732,6 +732,8 @@ TEST(Witness, ManyGapsAreAcceptedInSilenceOnlyWithAWitness) {
         ASSERT_TRUE(w.load(w.from).ok());
         EXPECT_EQ(w.committed(), (WitnessWorld::View{{"k", 100}}));
         EXPECT_EQ(unconfirmed_of(*w.log).is_reported(), !is_witness);
+        EXPECT_TRUE(awaits_comparison(*w.log)) << "nobody was asked for the other gaps";
+        EXPECT_EQ(uncleaned_from(*w.log), Offset(0));
     }
 }
 

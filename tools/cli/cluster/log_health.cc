@@ -183,6 +183,9 @@ void add_unconfirmed_findings(const std::string& broker, const Json& partition,
         "If they were not, look for them in a backup and in the files that were set aside.");
     add(partition.at("served"), "serves", "some of their records may be deleted or aborted",
         "The broker's log has the reason. `millrace topic trim` deletes records again.");
+    add(partition.value("differing", Json::array()), "has",
+        "not all replicas serve the same records there",
+        "The brokers' logs say which differ. See \"When replicas differ\" in docs/repair.md.");
 }
 
 Finding remote_finding(const Json& partition) {
@@ -234,6 +237,15 @@ Findings log_findings(const Json& statuses) {
                  "List the files: millrace log status. Read one: millrace log dump "
                  "--print-data-log FILE"});
         }
+        if (const int64_t stuck = status.value("uncomparable", int64_t{0}); stuck > 0) {
+            findings.push_back(
+                {Grade::Warning,
+                 fmt::format("broker {} cannot compare {} with the other replicas, so lost "
+                             "records may go unnoticed",
+                             broker, counted(stuck, "log")),
+                 status.at("scrubbing") == true ? "Find \"cannot be compared\" in the broker's log."
+                                                : "Set log.scrub.bytes.per.second above 0."});
+        }
         if (status.at("unreadableSegments") > 0) {
             findings.push_back({Grade::Warning,
                                 fmt::format("the scrubber of broker {} got read errors", broker),
@@ -274,6 +286,10 @@ void show_log_status(Context& context) {
     for (const Json& status : statuses) {
         table.add({status.at("broker").dump(), std::to_string(status.at("damaged").size()),
                    status.at("repairs").dump(), last_scrub_text(status)});
+        if (const int64_t left = status.value("uncompared", int64_t{0}); left > 0) {
+            notes += fmt::format("broker {} has {} left to compare with the other replicas\n",
+                                 status.at("broker").dump(), counted(left, "log"));
+        }
         for (const Json& file : status.at("setAside")) {
             files += fmt::format("set aside on broker {}: {} ({})\n", status.at("broker").dump(),
                                  file.at("path").get<std::string>(), bytes_text(file.at("bytes")));
@@ -327,7 +343,7 @@ bool accept_on_replicas(Client& client, const std::vector<int32_t>& replicas,
         const std::optional<Json> report = damage_report_of(client, broker, options.topic);
         if (!report && std::ranges::count(isr, broker) > 0) silent = broker;
         if (!report || report->is_null() ||
-            !overlaps_order(unconfirmed_of(*report), {"skipped", "served"}, options))
+            !overlaps_order(unconfirmed_of(*report), {"skipped", "served", "differing"}, options))
             continue;
         const auto response = call_service(client, broker, {"log.accept", order.dump()});
         check_error(wire_error(response ? response->error : ErrorCode::UnsupportedVersion),

@@ -1,0 +1,202 @@
+#!/usr/bin/env python3
+# tests/interop/0216_compared_replicas.py: gaps that no file explains are compared with the other replicas.
+"""A log that Apache Kafka has compacted has no list of its segments, so a lost or older one looks like compaction."""
+
+import shutil
+
+import tiered
+from cluster import (
+    APACHE_KAFKA,
+    DEDICATED,
+    QUICK,
+    SECONDS,
+    THIS_BUILD,
+    Cluster,
+    batches_of,
+    set_program,
+    wait_for_value,
+)
+from harness import check, check_equal, check_in, long_only, main, wait_for
+from record_fixtures import Record
+
+UNHEALTHY = 10
+STEPS = 5
+
+
+def segment(cluster, number, base):
+    return cluster.nodes[number].data / "t-0" / f"{base:020}.log"
+
+
+def compacted(world, program, brokers=2, **options):
+    """Each segment has two offsets. Returns the first one as it was before its key `deleted` was removed."""
+    world.only_millrace()
+    numbers = list(range(1, brokers + 1))
+    programs = dict.fromkeys(numbers, program) | {DEDICATED[0]: THIS_BUILD}
+    options |= QUICK | {"log_cleaner_backoff_ms": 200}
+    cluster = Cluster(world, brokers, controllers=DEDICATED, program=programs, **options)
+    compaction = {"cleanup_policy": "compact", "delete_retention_ms": 0, "min_cleanable_dirty_ratio": 0}
+    cluster.create("t", replicas=[numbers], segment_bytes=1 << 20, **compaction)
+    older = b""
+    for step in range(STEPS):  # too large for the cleaner to join two segments
+        second = Record(b"deleted", None if step else b"value") if step < 2 else Record(b"key", b"%d" % step)
+        cluster.append("t", [Record(b"large %d" % step, b"x" * 600_000), second])
+        older = older or wait_for(segment(cluster, 1, 0).read_bytes, "the first batch", SECONDS)
+        for number in numbers if step else []:
+            wait_for(lambda n=number, s=step: is_cleaned(cluster, n, 2 * s), "a cleaning", SECONDS)
+    check(b"deleted" not in segment(cluster, 1, 2).read_bytes(), "the cleaner has left the tombstone")
+    return cluster, older
+
+
+def is_cleaned(cluster, number, end):
+    path = cluster.nodes[number].data / "cleaner-offset-checkpoint"
+    return path.exists() and f"t 0 {end}\n" in path.read_text()
+
+
+def stop_as_kafka(cluster, number):
+    """Apache Kafka removes these files."""
+    for path in (cluster.nodes[number].stop().data / "t-0").glob("*.deleted"):
+        path.unlink()
+    set_program(cluster.nodes[number], THIS_BUILD)
+
+
+def lose_segment(cluster, number, base):
+    for path in (cluster.nodes[number].data / "t-0").glob(f"{base:020}.*"):
+        path.unlink()
+
+
+def wait_until_compared(cluster, number):
+    marker = cluster.nodes[number].data / "t-0" / "uncompared-v1.deleted"
+    wait_for(lambda: not marker.exists(), "the comparison", SECONDS)
+    wait_for_value(lambda: cluster.metrics(number)["millrace_log_uncompared_replicas"], 0, "the metric")
+
+
+def reported(cluster, number, offsets):
+    """Returns the words of the command that accepts the report."""
+    wait_until_compared(cluster, number)
+    check_in("1 partition with unconfirmed offsets", cluster.run("health", code=UNHEALTHY))
+    status = cluster.run("log", "status", code=UNHEALTHY)
+    finding = f"t-0 on broker {number} has offsets {offsets}, but not all replicas serve the same records there"
+    check_in(finding, status)
+    return status.split(finding)[1].split("millrace ")[1].split()[:9]
+
+
+def test_a_lost_segment_is_reported_and_the_replica_is_replaced(world):
+    cluster, _ = compacted(world, THIS_BUILD, 3)
+    stop_as_kafka(cluster, 1)
+    lose_segment(cluster, 1, 2)
+    cluster.start(1)
+    order = reported(cluster, 1, "2-2")
+    for other in (2, 3):
+        check_in(f"a record that only broker {other} serves", cluster.nodes[1].log.read_text())
+    shutil.rmtree(cluster.nodes[1].stop().data / "t-0")
+    cluster.run("log", "status", code=UNHEALTHY)  # the others have the report too
+    cluster.start(1)
+    cluster.wait_until_in_sync("t")
+    check(any(b"large 1" in path.read_bytes() for path in segment(cluster, 1, 0).parent.glob("*.log")), "no copy")
+    cluster.run(*order, "--yes")
+    cluster.run("health", "--wait", f"{SECONDS}s")
+
+
+def test_the_comparison_outlasts_a_restart_and_a_replica_that_is_away(world):
+    cluster, older = compacted(world, THIS_BUILD, acls=True)
+    cluster.nodes[2].stop()
+    stop_as_kafka(cluster, 1)
+    segment(cluster, 1, 0).write_bytes(older)
+    cluster.start(1)
+    cluster.restart(1)
+    waits = "broker 1 has 1 log left to compare"
+    wait_for(lambda: waits in cluster.run("log", "status", code=None)[1], "the note", SECONDS)
+    cluster.start(2)
+    reported(cluster, 1, "1-1")
+    check_in("a record that only broker 1 serves", cluster.nodes[1].log.read_text())
+
+
+def test_the_broker_logs_that_a_replica_was_removed_before_the_comparison(world):
+    cluster, _ = compacted(world, THIS_BUILD)
+    cluster.nodes[2].stop()
+    stop_as_kafka(cluster, 1)
+    cluster.start(1)
+    wait_for_value(lambda: cluster.metrics(1)["millrace_log_uncompared_replicas"], 1, "the metric")
+    cluster.move("t", [1])
+    wait_until_compared(cluster, 1)
+    check_in("t-0 was reassigned before its comparison with the replica on broker 2", cluster.nodes[1].log.read_text())
+
+
+def test_a_segment_is_replaced_after_the_comparison_and_before_the_first_cleaning(world):
+    cluster, older = compacted(world, THIS_BUILD)
+    cluster.run("config", "set", "topic", "t", "min.compaction.lag.ms=86400000")
+    stop_as_kafka(cluster, 1)
+    cluster.start(1)
+    wait_until_compared(cluster, 1)
+    cluster.run("health", "--wait", f"{SECONDS}s")
+    cluster.nodes[1].stop()
+    segment(cluster, 1, 0).write_bytes(older)
+    cluster.start(1)
+    reported(cluster, 1, "1-1")
+
+
+def test_the_only_replica_reports_a_segment_that_is_replaced_after_its_first_start(world):
+    cluster, older = compacted(world, THIS_BUILD, 1)
+    cluster.run("config", "set", "topic", "t", "min.compaction.lag.ms=86400000")
+    stop_as_kafka(cluster, 1)
+    cluster.start(1)
+    cluster.run("health", "--wait", f"{SECONDS}s")
+    cluster.nodes[1].stop()
+    segment(cluster, 1, 0).write_bytes(older)
+    cluster.start(1)
+    finding = "t-0 on broker 1 serves offsets 0-1"
+    wait_for(lambda: finding in cluster.run("log", "status", code=None)[1], "the report", SECONDS)
+
+
+def test_a_topic_that_is_compacted_no_more_loses_its_last_records(world):
+    cluster, _ = compacted(world, THIS_BUILD)
+    cluster.run("config", "set", "topic", "t", "cleanup.policy=delete")
+    for _ in range(2):
+        cluster.append("t", [Record(None, b"x" * 600_000)])
+    stop_as_kafka(cluster, 1)
+    lose_segment(cluster, 1, 10)
+    segment(cluster, 1, 12).touch()  # a roll without a later record
+    segment(cluster, 1, 11).write_bytes(b"")
+    cluster.start(1)
+    reported(cluster, 1, "10-11")
+
+
+def test_doctor_warns_of_a_comparison_that_cannot_run(world):
+    cluster, _ = compacted(world, THIS_BUILD, log_scrub_bytes_per_second=0)
+    stop_as_kafka(cluster, 1)
+    cluster.start(1)
+    warning = "broker 1 cannot compare 1 log with the other replicas"
+    wait_for(lambda: warning in cluster.run("doctor", "-o", "json", code=None)[1], "the warning", SECONDS)
+
+
+def test_gaps_after_those_that_were_accepted_are_compared(world):
+    world.only_millrace()
+    cluster = Cluster(world, 2, controllers=DEDICATED, **QUICK, log_scrub_interval_ms=200)
+    cluster.create("t", replicas=[[1, 2]], segment_ms=tiered.SEGMENT_MS, retention_ms=-1)
+    for n in range(60):
+        cluster.append("t", [Record(b"key", b"%d" % n)], timestamp=tiered.time_at(n // 55 * tiered.SEGMENT_RECORDS))
+    for number, lost in ((2, range(1, 40, 2)), (1, [*range(1, 40, 2), 50])):
+        cluster.nodes[number].stop()
+        path = segment(cluster, number, 0)
+        path.write_bytes(b"".join(batch for n, _, batch in batches_of(path.read_bytes()) if n not in lost))
+    cluster.start(1, 2)
+    wait_for(lambda: "differs from the replica" in cluster.nodes[1].log.read_text(), "the difference", SECONDS)
+    reported(cluster, 1, "50-50")
+
+
+@long_only
+def test_replicas_of_kafka_agree_until_one_has_an_older_segment(world):
+    cluster, older = compacted(world, APACHE_KAFKA, 3)
+    cluster.restart(3, THIS_BUILD)
+    wait_until_compared(cluster, 3)
+    check_equal(cluster.nodes[3].log.read_text().count("t-0 agrees with the replica"), 2, "the comparisons")
+    cluster.run("health", "--wait", f"{SECONDS}s")
+    set_program(cluster.nodes[1].stop(), THIS_BUILD)
+    segment(cluster, 1, 0).write_bytes(older)
+    cluster.start(1)
+    reported(cluster, 1, "1-1")
+    check_equal(cluster.nodes[1].log.read_text().count("t-0 differs from the replica"), 2, "the comparisons")
+
+
+if __name__ == "__main__":
+    main()
