@@ -145,6 +145,7 @@ Status LoadChecks::check_lone_start(bool epochs_began_later, bool epochs_rebuilt
     if (!input_.heals) return {};
     const auto& mark = s.markers.start();
     const bool is_marked = mark && mark->log_start == s.log_start;
+    const bool needs_no_mark = s.log_start == Offset(0) && s.segments.size() == 1;
     if (!is_marked || (!mark->is_exclusive && s.lacks_epoch_at(s.log_start)))
         MILLRACE_TRY(s.mark_start(s.log_start));
     if (s.markers.unconfirmed().start != kNoOffset) return {};
@@ -154,17 +155,22 @@ Status LoadChecks::check_lone_start(bool epochs_began_later, bool epochs_rebuilt
                   "records before it were deleted, delete them again with `millrace topic trim`",
                   input_.directory, input_.log_start.value);
     }
-    if (!input_.replicated) {
-        const auto first = epochs_rebuilt ? std::nullopt : stored_epochs_.earliest();
-        const bool is_outvoted = is_marked && first && first->start_offset == s.log_start;
-        Offset later = is_outvoted ? s.log_start : input_.log_start;
-        if (epochs_began_later && first && !is_marked) later = std::max(later, first->start_offset);
-        UnconfirmedOffsets next = s.markers.unconfirmed();
-        next.served.add({s.log_start, std::min(later, s.log_end)});
-        return s.store_unconfirmed(std::move(next));
-    }
+    const auto first = epochs_rebuilt ? std::nullopt : stored_epochs_.earliest();
+    const auto& tier = s.markers.tier();
+    const bool is_outvoted =
+        first && first->start_offset == s.log_start &&
+        (is_marked || (needs_no_mark && tier && tier->log_start == s.log_start));
+    Offset later = is_outvoted ? s.log_start : input_.log_start;
+    if (!input_.replicated && epochs_began_later && first && !is_marked)
+        later = std::max(later, first->start_offset);
+    // After a crash of all replicas the longest log leads, whatever its start. A follower's report
+    // ends as soon as it has the leader's later log start.
+    if (input_.replicated && input_.clean) later = s.log_start;
+    UnconfirmedOffsets next = s.markers.unconfirmed();
+    next.served.add({s.log_start, std::min(later, s.log_end)});
+    MILLRACE_TRY(s.store_unconfirmed(std::move(next)));
     // After a crash the replica is not eligible anyway, and the files may differ without damage.
-    if (!input_.clean) return {};
+    if (!input_.replicated || !input_.clean) return {};
     if (input_.log_start <= s.log_start && (!epochs_began_later || is_marked)) return {};
     log_error(kLoadLog, "{}: one file has a later log start offset than {}; the leader decides",
               input_.directory, s.log_start.value);
@@ -212,8 +218,10 @@ Status LoadChecks::check_start(bool epochs_were_lost) {
     // The epochs of a copy of a compacted log begin with its first batch, after a gap.
     if (!log_->config->cleanup_delete) began = std::min(began, listed_first_base().value_or(began));
     const Offset marked = mark ? mark->log_start : Offset(0);
-    const OffsetRange lost{std::max({began, input_.log_start, *uploaded, marked}),
-                           log_->segments.front()->base()};
+    const Offset needed = std::max({input_.log_start, *uploaded, marked});
+    // Before its first upload, a tiered log has no second copy of its epochs.
+    if (epochs_were_lost && tiered) began = std::min(began, needed);
+    const OffsetRange lost{std::max(began, needed), log_->segments.front()->base()};
     if (lost.empty()) return {};
     // The only replica cannot replay them without their snapshot, so it reads them from the store.
     if (!input_.replicated && tiered && began < lost.begin &&

@@ -80,6 +80,7 @@ class LogWorld {
         int64_t log_start = 0;
         int64_t high_watermark = 0;
         bool heals = false;
+        int32_t leader_epoch = INT32_MAX;
     };
     Status load(From from, const TopicPartition& partition = kT0) {
         stop();
@@ -94,6 +95,7 @@ class LogWorld {
         input.recovery_point = Offset(from.recovery_point);
         input.log_start = Offset(from.log_start);
         input.high_watermark = Offset(from.high_watermark);
+        input.leader_epoch = LeaderEpoch(from.leader_epoch);
         input.now = world.clock.wall();
         auto job = store->make_load_job(std::move(input));
         job->run();

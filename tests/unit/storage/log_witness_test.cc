@@ -14,7 +14,7 @@ namespace millrace::storage {
 namespace {
 
 using Files = WitnessWorld::Files;
-enum class LogKind : uint8_t { Plain, Compacted, Tiered };
+enum class LogKind : uint8_t { Plain, Compacted, Tiered, NotUploaded };
 
 /// Two producers with transactions that span segments, and a new epoch in each round.
 void write_round(WitnessWorld& w, int round) {
@@ -38,7 +38,7 @@ struct SavedLog {
     SavedLog(LogKind kind, bool cleanly) {
         w.config->cleanup_compact = kind == LogKind::Compacted;
         w.config->cleanup_delete = kind != LogKind::Compacted;
-        w.config->tiered = kind == LogKind::Tiered;
+        w.config->tiered = kind == LogKind::Tiered || kind == LogKind::NotUploaded;
         w.config->segment_bytes = 1000;
         w.begin();
         for (int round = 0; round < 5; ++round) {
@@ -66,10 +66,14 @@ struct SavedLog {
     /// Empty if the log is right, or knows that it needs the other replicas.
     std::string judge() {
         w.cleaner_line = line;
+        w.from.leader_epoch = w.epoch;  // as the metadata says
         const Status loaded = w.load(w.from);
         if (!loaded.ok()) return w.report.lacks_remote_state ? "" : loaded.to_string();
         // Another replica leads then, and this one fetches from it.
         if (damage_of(*w.log).lost_end) return "";
+        if (w.log->log_start_offset() < start &&
+            unconfirmed_of(*w.log).served.contains({w.log->log_start_offset(), start}))
+            return "";  // `health` says so until the leader has given its log start
         if (w.log->log_end_offset() < end && !w.from.clean) return "";  // as after a power failure
         for (int pass = 0; pass < (w.config->cleanup_compact ? 3 : 1); ++pass) {
             const auto view = w.committed();
@@ -126,6 +130,20 @@ TEST_P(EveryFile, WithEveryFaultLeavesTheLogRight) {
     }
 }
 
+TEST_P(EveryFile, LostWithTheFirstSegmentLeavesTheLogRight) {
+    SavedLog log(std::get<0>(GetParam()), std::get<1>(GetParam()));
+    const WitnessWorld::View truth = log.w.truth;
+    const std::string first = log.files.lower_bound("0")->first.substr(0, 20) + ".log";
+    for (const auto& [name, bytes] : log.files) {
+        Files left = log.files;
+        left.erase(first);
+        left.erase(name);
+        log.w.restore(left);
+        log.w.truth = truth;
+        EXPECT_EQ(log.judge(), "") << name;
+    }
+}
+
 /// MILLRACE_WITNESS_SEEDS=N runs more pairs.
 TEST_P(EveryFile, WithAnotherLeavesTheLogRight) {
     SavedLog log(std::get<0>(GetParam()), std::get<1>(GetParam()));
@@ -153,7 +171,7 @@ TEST_P(EveryFile, WithAnotherLeavesTheLogRight) {
 
 INSTANTIATE_TEST_SUITE_P(Witness, EveryFile,
                          testing::Combine(testing::Values(LogKind::Plain, LogKind::Compacted,
-                                                          LogKind::Tiered),
+                                                          LogKind::Tiered, LogKind::NotUploaded),
                                           testing::Bool()));
 
 size_t count_reads(WitnessWorld& w, std::string_view suffix, const std::function<void()>& work) {
@@ -357,6 +375,18 @@ TEST(Witness, ALostFirstSegmentIsNoticedWithoutTheFileThatNamesIt) {
         EXPECT_EQ(log.w.log->log_start_offset(), log.start);
         EXPECT_TRUE(damage_of(*log.w.log).missing.contains({log.local_start, log.local_start + 1}));
     }
+}
+
+TEST(Witness, ALogStartThatOnlyTheCheckpointHasIsReportedUntilTheLeaderGivesIt) {
+    SavedLog log(LogKind::Plain, false);
+    std::erase_if(log.files, [](const auto& file) {
+        return file.first.starts_with("leader") || is_start_mark(file.first);
+    });
+    log.w.restore(log.files);
+    ASSERT_TRUE(log.w.load(log.w.from).ok());
+    EXPECT_EQ(unconfirmed_of(*log.w.log).served.to_string(), "6-7");
+    ASSERT_TRUE(log.w.log->advance_start(log.start).ok());
+    EXPECT_FALSE(unconfirmed_of(*log.w.log).is_reported());
 }
 
 TEST(Witness, ALogThatBeganLateLacksNothingWithoutItsEpochs) {
