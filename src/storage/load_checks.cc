@@ -145,7 +145,6 @@ Status LoadChecks::check_lone_start(bool epochs_began_later, bool epochs_rebuilt
     if (!input_.heals) return {};
     const auto& mark = s.markers.start();
     const bool is_marked = mark && mark->log_start == s.log_start;
-    const bool needs_no_mark = s.log_start == Offset(0) && s.segments.size() == 1;
     if (!is_marked || (!mark->is_exclusive && s.lacks_epoch_at(s.log_start)))
         MILLRACE_TRY(s.mark_start(s.log_start));
     if (s.markers.unconfirmed().start != kNoOffset) return {};
@@ -156,13 +155,9 @@ Status LoadChecks::check_lone_start(bool epochs_began_later, bool epochs_rebuilt
                   input_.directory, input_.log_start.value);
     }
     const auto first = epochs_rebuilt ? std::nullopt : stored_epochs_.earliest();
-    const auto& tier = s.markers.tier();
-    const bool is_outvoted =
-        first && first->start_offset == s.log_start &&
-        (is_marked || (needs_no_mark && tier && tier->log_start == s.log_start));
+    const bool is_outvoted = is_marked && first && first->start_offset == s.log_start;
     Offset later = is_outvoted ? s.log_start : input_.log_start;
-    if (!input_.replicated && epochs_began_later && first && !is_marked)
-        later = std::max(later, first->start_offset);
+    if (epochs_began_later && first && !is_marked) later = std::max(later, first->start_offset);
     // After a crash of all replicas the longest log leads, whatever its start. A follower's report
     // ends as soon as it has the leader's later log start.
     if (input_.replicated && input_.clean) later = s.log_start;

@@ -377,16 +377,19 @@ TEST(Witness, ALostFirstSegmentIsNoticedWithoutTheFileThatNamesIt) {
     }
 }
 
-TEST(Witness, ALogStartThatOnlyTheCheckpointHasIsReportedUntilTheLeaderGivesIt) {
-    SavedLog log(LogKind::Plain, false);
-    std::erase_if(log.files, [](const auto& file) {
-        return file.first.starts_with("leader") || is_start_mark(file.first);
-    });
-    log.w.restore(log.files);
-    ASSERT_TRUE(log.w.load(log.w.from).ok());
-    EXPECT_EQ(unconfirmed_of(*log.w.log).served.to_string(), "6-7");
-    ASSERT_TRUE(log.w.log->advance_start(log.start).ok());
-    EXPECT_FALSE(unconfirmed_of(*log.w.log).is_reported());
+TEST(Witness, ALogStartThatOnlyOneFileHasIsReportedAfterACrashUntilTheLeaderGivesIt) {
+    for (const bool keeps_epochs : {false, true}) {
+        SavedLog log(LogKind::Plain, false);
+        std::erase_if(log.files, [&](const auto& file) {
+            return (!keeps_epochs && file.first.starts_with("leader")) || is_start_mark(file.first);
+        });
+        if (keeps_epochs) log.w.from.log_start = 0;
+        log.w.restore(log.files);
+        ASSERT_TRUE(log.w.load(log.w.from).ok());
+        EXPECT_EQ(unconfirmed_of(*log.w.log).served.to_string(), "6-7");
+        ASSERT_TRUE(log.w.log->advance_start(log.start).ok());
+        EXPECT_FALSE(unconfirmed_of(*log.w.log).is_reported());
+    }
 }
 
 TEST(Witness, ALogThatBeganLateLacksNothingWithoutItsEpochs) {
