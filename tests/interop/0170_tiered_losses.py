@@ -139,7 +139,8 @@ def test_a_loss_without_another_copy_is_reported(world):
     cluster.store.put(key, content)
     wait_until_ok(cluster)
 
-    shutil.rmtree(cluster.store.path / PREFIX)
+    # In one step. If the broker first saw single objects missing, the status would name those.
+    (cluster.store.path / PREFIX).rename(cluster.store.path / "unmounted")
     tiered.wait_for_status_text(cluster, "there is no directory")
     (cluster.store.path / PREFIX).mkdir()
     tiered.wait_for_status_text(cluster, "offsets 0 to 59")
