@@ -117,6 +117,21 @@ class GroupCoordinator::Impl {
         }
         finish(out);
     }
+    bool has_changed(const wire::OffsetCommitRequest& request,
+                     const std::map<TopicPartition, int64_t>& read) const {
+        if (context_.core.not_ready() != ErrorCode::None) return false;
+        const OffsetTable& table = context_.state().offsets_of(request.group_id);
+        for (const auto& topic : request.topics) {
+            for (const auto& partition : topic.partitions) {
+                const TopicPartition key{topic.name, PartitionIndex(partition.partition_index)};
+                const OffsetPtr* now = table.committed.find(key);
+                const auto before = read.find(key);
+                if (now != nullptr && (before == read.end() || before->second != (*now)->offset))
+                    return true;
+            }
+        }
+        return false;
+    }
     void end_transaction(const Tick& tick, RequestId id, const Marker& marker, Output& out) {
         const ErrorCode not_ready = context_.core.not_ready();
         if (not_ready != ErrorCode::None) {
@@ -341,6 +356,16 @@ void GroupCoordinator::set_replicated(bool replicated) { impl_->set_replicated(r
 void GroupCoordinator::run(const Tick& tick, RequestId id, const GroupCaller& caller,
                            GroupRequest request, Output& out) {
     impl_->run(tick, id, caller, std::move(request), out);
+}
+void GroupCoordinator::commit_unless_changed(const Tick& tick, RequestId id,
+                                             const GroupCaller& caller, GroupRequest commit,
+                                             const std::map<TopicPartition, int64_t>& read,
+                                             Output& out) {
+    if (impl_->has_changed(std::get<wire::OffsetCommitRequest>(commit), read)) {
+        out.replies.push_back({id, group_error(commit, caller.version, ErrorCode::UnknownMemberId)});
+        return;
+    }
+    impl_->run(tick, id, caller, std::move(commit), out);
 }
 void GroupCoordinator::end_transaction(const Tick& tick, RequestId id, const Marker& marker,
                                        Output& out) {

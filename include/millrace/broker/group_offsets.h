@@ -5,6 +5,7 @@
 // node does not lead the partition or is still loading it.
 #pragma once
 
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -28,9 +29,10 @@ void fetch_partition_offsets(Shard& here, const Uuid& topic_id, PartitionIndex p
                              std::vector<std::string> groups,
                              MoveFunction<void(std::optional<wire::OffsetFetchResponse>)> done);
 
-/// As an administrator does. `done` gets the first error; UNKNOWN_MEMBER_ID if the group has
-/// members.
+/// As an administrator does. `done` gets the first error. That is UNKNOWN_MEMBER_ID if the group
+/// has members, or if a client has changed one of these offsets since `read` was fetched.
 void commit_group_offsets(Shard& here, wire::OffsetCommitRequest request,
+                          std::map<TopicPartition, int64_t> read,
                           MoveFunction<void(ErrorCode)> done);
 
 /// Asks for __consumer_offsets to be created, if it does not exist.

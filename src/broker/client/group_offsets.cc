@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "millrace/broker/coordinator_host.h"
-#include "millrace/broker/coordinator_requests.h"
 #include "millrace/broker/shard.h"
 #include "millrace/broker/shards.h"
 #include "millrace/coordinator/group_request.h"
@@ -63,6 +62,23 @@ void ask_group_partition(Shard& here, const Uuid& topic_id, PartitionIndex parti
         std::move(done));
 }
 
+void commit_here(Shard& owner, wire::OffsetCommitRequest request,
+                 std::map<TopicPartition, int64_t> read, Reply<coordinator::GroupResponse> reply) {
+    constexpr int16_t kVersionWithNames = 9;
+    const auto route = owner.coordinators().group_route(request.group_id);
+    if (route.error != ErrorCode::None)
+        return reply.send(coordinator::group_error(request, kVersionWithNames, route.error));
+    owner.coordinators().run_group(
+        route.partition,
+        [commit = std::move(request), offsets = std::move(read)](
+            coordinator::GroupCoordinator& machine, const coordinator::Tick& tick,
+            coordinator::RequestId id, coordinator::GroupCoordinator::Output& out) mutable {
+            machine.commit_unless_changed(tick, id, {kVersionWithNames, "", ""}, std::move(commit),
+                                          offsets, out);
+        },
+        std::move(reply));
+}
+
 }  // namespace
 
 void list_partition_groups(Shard& here, const Uuid& topic_id, PartitionIndex partition,
@@ -112,19 +128,24 @@ void fetch_partition_offsets(Shard& here, const Uuid& topic_id, PartitionIndex p
 }
 
 void commit_group_offsets(Shard& here, wire::OffsetCommitRequest request,
+                          std::map<TopicPartition, int64_t> read,
                           MoveFunction<void(ErrorCode)> done) {
-    constexpr int16_t kVersionWithNames = 9;
-    const std::string group = request.group_id;
-    ask_group(here, group, {{kVersionWithNames, "", ""}, std::move(request)},
-              [then = std::move(done)](const coordinator::GroupResponse& answer) mutable {
-                  for (const auto& topic : std::get<wire::OffsetCommitResponse>(answer).topics) {
-                      for (const auto& partition : topic.partitions) {
-                          if (partition.error_code == 0) continue;
-                          return then(static_cast<ErrorCode>(partition.error_code));
-                      }
-                  }
-                  then(ErrorCode::None);
-              });
+    const ShardId shard = here.coordinators().shard_of(CoordinatorKind::Group, request.group_id);
+    here.shards().ask<coordinator::GroupResponse>(
+        shard,
+        [commit = std::move(request), offsets = std::move(read)](
+            Shard& owner, Reply<coordinator::GroupResponse> reply) mutable {
+            commit_here(owner, std::move(commit), std::move(offsets), std::move(reply));
+        },
+        [then = std::move(done)](const coordinator::GroupResponse& answer) mutable {
+            for (const auto& topic : std::get<wire::OffsetCommitResponse>(answer).topics) {
+                for (const auto& partition : topic.partitions) {
+                    if (partition.error_code == 0) continue;
+                    return then(static_cast<ErrorCode>(partition.error_code));
+                }
+            }
+            then(ErrorCode::None);
+        });
 }
 
 void create_offsets_topic(Shard& here) { here.coordinators().find(CoordinatorKind::Group, ""); }

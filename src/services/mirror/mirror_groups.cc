@@ -97,14 +97,17 @@ void commit_chosen(broker::Shard& shard, const wire::OffsetFetchResponse& fetche
             choice.choose(group.group_id, present, all->state.differing);
         if (chosen.empty()) continue;
         DifferingOffsets changed;
+        std::map<TopicPartition, int64_t> read;
         for (const GroupOffset& one : chosen) {
             const auto found = present.find({one.topic, one.partition});
+            if (found != present.end())
+                read[{one.topic, PartitionIndex(one.partition)}] = found->second.offset;
             if (found == present.end() || found->second.offset != one.offset)
                 changed.emplace(group.group_id, one.topic);
         }
         all->add_part();
         broker::commit_group_offsets(
-            shard, commit_request(group.group_id, chosen),
+            shard, commit_request(group.group_id, chosen), std::move(read),
             [all, shared, name = group.group_id, changed](ErrorCode error) {
                 note_commit(all->state, *shared, name, changed, error);
                 all->end_part();
