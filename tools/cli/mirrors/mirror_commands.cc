@@ -8,6 +8,7 @@
 #include <iostream>
 #include <map>
 #include <memory>
+#include <thread>
 
 #include "cli/text/shown_text.h"
 #include "millrace/base/text.h"
@@ -56,19 +57,38 @@ Failure in_wrong_state(const std::string& mirror, const Json& topic) {
                                    : topic["fix"].get<std::string>()};
 }
 
+std::vector<std::string> running_topics(MirrorClient& client, const MirrorOperands& operands) {
+    std::vector<Json> topics = chosen_topics(client.status(operands.name, false), operands.topics);
+    std::erase_if(topics, [&](const Json& topic) {
+        const bool runs = topic["state"] == "mirroring" || topic["state"] == "paused";
+        if (!runs && !operands.topics.empty()) throw in_wrong_state(operands.name, topic);
+        return !runs;
+    });
+    return mirror_topic_names(topics);
+}
+
+/// Returns the topics that it has changed.
+std::vector<std::string> change_running_topics(MirrorClient& client, const MirrorOperands& operands,
+                                               const char* action) {
+    constexpr int kAttemptsMax = 20;
+    constexpr std::chrono::milliseconds kAttemptPause(100);
+    for (int attempt = 1;; ++attempt, std::this_thread::sleep_for(kAttemptPause)) {
+        std::vector<std::string> names = running_topics(client, operands);
+        try {
+            client.call("mirror.change",
+                        {{"name", operands.name}, {"action", action}, {"topics", names}});
+            return names;
+        } catch (const Failure& failure) {
+            // A topic may have failed since the listing. The next listing leaves it out.
+            if (failure.exit_code != kConflict || attempt == kAttemptsMax) throw;
+        }
+    }
+}
+
 void pause_or_resume(const Context& context, const MirrorOperands& operands, bool pauses) {
     with_mirror_client(context, [&](MirrorClient& client) {
-        std::vector<Json> topics =
-            chosen_topics(client.status(operands.name, false), operands.topics);
-        std::erase_if(topics, [&](const Json& topic) {
-            const bool runs = topic["state"] == "mirroring" || topic["state"] == "paused";
-            if (!runs && !operands.topics.empty()) throw in_wrong_state(operands.name, topic);
-            return !runs;
-        });
-        const std::vector<std::string> names = mirror_topic_names(topics);
-        client.call(
-            "mirror.change",
-            {{"name", operands.name}, {"action", pauses ? "pause" : "resume"}, {"topics", names}});
+        const std::vector<std::string> names =
+            change_running_topics(client, operands, pauses ? "pause" : "resume");
         const Json status =
             await_mirror_topics(client, operands.name, names, [pauses](const Json& topic) {
                 return topic["state"] != (pauses ? "mirroring" : "paused");
