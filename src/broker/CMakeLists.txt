@@ -22,6 +22,7 @@ millrace_floor(broker
            quota_parts.cc
            shards.cc topic_settings.cc unserved_features.cc
            repair/eligibility.cc repair/log_repair.cc repair/log_scrubber.cc repair/patch_search.cc
-           repair/replica_comparer.cc repair/replica_reads.cc repair/unconfirmed_reports.cc
+           repair/comparison_duty.cc repair/replica_comparer.cc
+           repair/replica_reads.cc repair/unconfirmed_reports.cc
     DEPS base env record wire raft storage placement metadata quorum config replication coordinator
          telemetry format control dedup share worker_link security mirroring)

@@ -9,6 +9,7 @@
 #include "millrace/env/clock.h"
 #include "millrace/storage/earlier_producers.h"
 #include "millrace/storage/log_damage.h"
+#include "millrace/storage/presumed_gaps.h"
 #include "millrace/storage/set_aside.h"
 #include "millrace/storage/unconfirmed_offsets.h"
 
@@ -290,8 +291,17 @@ FollowResult Partition::reposition(Offset leader_start, Offset leader_end) {
     return start_anew_at(where.offset, "the leader's log starts at that offset, after the local log end offset");
 }
 
+bool Partition::is_new_replica(const PartitionFetch& fetch) const {
+    return !leader_->in_isr(fetch.replica) &&
+           (Offset(fetch.fetch_offset) <= log_->local_start_offset() || std::ranges::count(adding_, fetch.replica) > 0);
+}
+
 ErrorCode Partition::note_follower(const PartitionFetch& fetch) {
     if (!leader_) return ErrorCode::NotLeaderOrFollower;
+    if (storage::withholds_copies(*log_) && is_new_replica(fetch)) [[unlikely]] {
+        host_.on_copy_withheld(topic_id_, name_.partition);
+        return ErrorCode::KafkaStorageError;
+    }
     const bool lacks_report = storage::unconfirmed_of(*log_).is_reported() && host_.awaits_report(*this, fetch.replica);
     const ErrorCode error = leader_->on_follower_fetch(
         host_.clock.now(),

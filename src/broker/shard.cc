@@ -118,6 +118,9 @@ Shard::Shard(ShardParts parts)
     partition_host_->awaits_report = [this](const Partition& partition, NodeId replica) {
         return log_repair_->unconfirmed().is_awaited_by({partition.topic_id(), partition.name().partition}, replica);
     };
+    partition_host_->on_copy_withheld = [this](const Uuid& id, PartitionIndex index) {
+        log_repair_->compare({id, index}, true);
+    };
     partition_host_->set_aside_room = [this](const Uuid& directory) {
         log_repair_->on_set_aside();
         return parts_.log_dirs.find(directory)->space.spare_bytes();

@@ -146,7 +146,8 @@ nlohmann::json LogHealthService::unconfirmed_replicas(const ServiceCall& call,
                             {"partition", replica->partition.partition.value},
                             {"skipped", offset_ranges_json(replica->skipped)},
                             {"served", offset_ranges_json(replica->served)},
-                            {"differing", offset_ranges_json(replica->differing)}});
+                            {"differing", offset_ranges_json(replica->differing)},
+                            {"uncompared", offset_ranges_json(replica->uncompared)}});
         }
     }
     return list;

@@ -490,6 +490,7 @@ Status LoadChecks::doubt_log(const OffsetRanges& outdated) {
 Status LoadChecks::check_cleaner_lists(const OffsetRanges& changed) {
     Log::State& s = *log_;
     s.markers.on_checkpoint_found(input_.cleaner_checkpoint);
+    if (digests_ && digests_->awaits_comparison) MILLRACE_TRY(s.markers.require_comparison(s.home));
     const bool may_have_gaps = s.config->cleanup_compact || s.markers.was_copied_with_gaps();
     const bool is_unlisted = input_.cleaned_to ? !gaps_ || gaps_->offset == Offset(0)
                                                : !gaps_ && may_have_gaps && s.segments.size() > 1;
@@ -502,11 +503,13 @@ Status LoadChecks::check_cleaner_lists(const OffsetRanges& changed) {
                                : "It has no other replica, so a lost or older segment may go "
                                  "unnoticed");
     if (input_.replicated) return s.markers.require_comparison(s.home);
-    // After a crash the digests may be old, and a repair has its own report.
-    if (!input_.clean || !mended_.empty()) return {};
+    // A crash changes no sealed segment that stays one, but a repair does. That has its own report.
+    OffsetRanges replaced = changed;
+    for (const Offset base : mended_)
+        replaced.remove({base, s.end_of_segment(s.segment_index(base))});
     UnconfirmedOffsets next = s.markers.unconfirmed();
-    for (const OffsetRange& range : changed.all()) {
-        log_error(kLoadLog, "{}: the segments of offsets {}-{} have changed since the stop",
+    for (const OffsetRange& range : replaced.all()) {
+        log_error(kLoadLog, "{}: the segments of offsets {}-{} differ from their digests",
                   input_.directory, range.begin.value, range.end.value - 1);
         next.served.add(range);
     }

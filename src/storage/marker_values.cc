@@ -14,6 +14,8 @@
 namespace millrace::storage {
 namespace {
 
+constexpr std::string_view kUncomparedWord = " uncompared";
+
 /// Every release removes a deleted snapshot at a start, and no log reaches these offsets.
 constexpr int64_t kExclusiveMarkBase = 9'100'000'000'000'000'000;
 constexpr int64_t kExclusiveMarkOffsets = 100'000'000'000'000'000;
@@ -109,8 +111,8 @@ bool SegmentDigests::had_gap_after(const CleanedSegment& segment) const {
 }
 
 std::string SegmentDigests::to_text() const {
-    std::string text =
-        fmt::format("1\n{} {} {}\n", cleaned_to.value, int{has_transactions}, int{is_damaged});
+    std::string text = fmt::format("1\n{} {} {}{}\n", cleaned_to.value, int{has_transactions},
+                                   int{is_damaged}, awaits_comparison ? kUncomparedWord : "");
     for (const SegmentDigest& one : segments) {
         text += fmt::format("{} {} {} {} {}\n", one.base.value, one.size_bytes,
                             one.next_offset.value, one.aborts, one.aborts_crc);
@@ -124,10 +126,11 @@ std::optional<SegmentDigests> SegmentDigests::from_text(std::string_view text) {
     std::string_view line;
     int64_t transactions = 0;
     int64_t damaged = 0;
-    if (!take_version(rest, 1) || !next_line(rest, line) ||
-        !parse_numbers(line, ' ', {&digests.cleaned_to.value, &transactions, &damaged})) {
+    if (!take_version(rest, 1) || !next_line(rest, line)) return std::nullopt;
+    digests.awaits_comparison = line.ends_with(kUncomparedWord);
+    if (digests.awaits_comparison) line.remove_suffix(kUncomparedWord.size());
+    if (!parse_numbers(line, ' ', {&digests.cleaned_to.value, &transactions, &damaged}))
         return std::nullopt;
-    }
     digests.has_transactions = transactions != 0;
     digests.is_damaged = damaged != 0;
     for (SegmentDigest one; next_line(rest, line) && !rest.empty();

@@ -43,6 +43,7 @@ struct SegmentDigests {
     bool has_transactions = false;
     bool is_damaged = false;                // Marker::Damage has offsets
     std::vector<SegmentDigest> segments{};  // by base
+    bool awaits_comparison = false;         // Marker::Uncompared exists
 
     const SegmentDigest* find(Offset base) const;
     /// Whether the segment had this size, and no other began before its `next_base`.

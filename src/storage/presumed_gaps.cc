@@ -3,6 +3,7 @@
 
 #include "millrace/base/log.h"
 #include "storage/log_state.h"
+#include "storage/segment_digests.h"
 
 namespace millrace::storage {
 namespace {
@@ -57,6 +58,13 @@ Status accept_gaps(Log& log, const OffsetRanges& gaps, GapFindings findings) {
 
 bool awaits_comparison(const Log& log) { return log.state().markers.awaits_comparison(); }
 
+bool withholds_copies(const Log& log) {
+    if (!awaits_comparison(log)) return false;
+    // The copy gets such a report too.
+    const UnconfirmedOffsets& reported = log.state().markers.unconfirmed();
+    return reported.differing.empty() && reported.uncompared.empty();
+}
+
 Offset uncleaned_from(const Log& log) {
     return log.config().cleanup_compact ? kOffsetMax : log.state().markers.may_be_cleaned_below();
 }
@@ -67,13 +75,16 @@ Status inherit_comparison(Log& copy, const Log& original) {
     MILLRACE_TRY(s.alive());
     s.markers.on_checkpoint_found(original.state().markers.may_be_cleaned_below());
     Status stored = s.markers.require_comparison(s.home);
+    if (stored.ok()) stored = store_digests(s);
     return stored.ok() ? stored : s.fail(std::move(stored));
 }
 
 Status end_comparison(Log& log) {
     Log::State& s = log.state();
     MILLRACE_TRY(s.alive());
+    if (!s.markers.awaits_comparison()) return {};
     Status ended = s.markers.end_comparison(s.home);
+    if (ended.ok()) ended = store_digests(s);
     return ended.ok() ? ended : s.fail(std::move(ended));
 }
 

@@ -55,6 +55,7 @@ Status store_digests(Log::State& log, DigestsAt at) {
         return {};
     SegmentDigests digests{log.markers.cleaned_to(), log.met_transactions,
                            has_stored_offsets(damage) && at != DigestsAt::RepairEnd};
+    digests.awaits_comparison = log.markers.awaits_comparison();
     for (size_t i = 0; i < log.segments.size(); ++i) {
         MILLRACE_TRY_ASSIGN(std::optional<SegmentDigest> digest, digest_of(log, i));
         if (!digest) continue;

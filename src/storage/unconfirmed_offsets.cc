@@ -21,10 +21,11 @@ struct UnconfirmedKind {
     std::string_view name;
     OffsetRanges UnconfirmedOffsets::*ranges;
 };
-constexpr std::array<UnconfirmedKind, 4> kUnconfirmedKinds{
+constexpr std::array<UnconfirmedKind, 5> kUnconfirmedKinds{
     {{"skipped", &UnconfirmedOffsets::skipped},
      {"served", &UnconfirmedOffsets::served},
      {"differing", &UnconfirmedOffsets::differing},
+     {"uncompared", &UnconfirmedOffsets::uncompared},
      {"accepted", &UnconfirmedOffsets::accepted}}};
 
 /// Keeps a range whole, so that it reads the same in each report.
@@ -46,20 +47,24 @@ void UnconfirmedOffsets::merge(const UnconfirmedOffsets& other) {
         served.add(range);
     for (const OffsetRange& range : other.differing.all())
         differing.add(range);
-    for (OffsetRanges* ranges : {&skipped, &served, &differing}) {
+    for (const OffsetRange& range : other.uncompared.all())
+        uncompared.add(range);
+    for (OffsetRanges* ranges : {&skipped, &served, &differing, &uncompared}) {
         if (ranges->all().size() > kMergedRangesMax)
             ranges->add({ranges->all().front().begin, ranges->all().back().end});
     }
 }
 
 bool UnconfirmedOffsets::accept(OffsetRange range) {
-    if (!skipped.overlaps(range) && !served.overlaps(range) && !differing.overlaps(range))
+    if (!skipped.overlaps(range) && !served.overlaps(range) && !differing.overlaps(range) &&
+        !uncompared.overlaps(range))
         return false;
     for (const OffsetRange& gap : skipped.all())
         accepted.add({std::max(gap.begin, range.begin), std::min(gap.end, range.end)});
     skipped.remove(range);
     served.remove(range);
     differing.remove(range);
+    uncompared.remove(range);
     return true;
 }
 
@@ -68,6 +73,7 @@ void UnconfirmedOffsets::trim(Offset log_start) {
     drop_ranges_below(skipped, log_start - 1);
     drop_ranges_below(served, log_start);
     drop_ranges_below(differing, log_start);
+    drop_ranges_below(uncompared, log_start);
     drop_ranges_below(accepted, log_start);
     if (start <= log_start) start = kNoOffset;
 }

@@ -27,7 +27,7 @@ def segment(cluster, number, base):
     return cluster.nodes[number].data / "t-0" / f"{base:020}.log"
 
 
-def compacted(world, program, brokers=2, **options):
+def compacted(world, program, brokers=2, replicas=None, **options):
     """Each segment has two offsets. Returns the first one as it was before its key `deleted` was removed."""
     world.only_millrace()
     numbers = list(range(1, brokers + 1))
@@ -35,13 +35,14 @@ def compacted(world, program, brokers=2, **options):
     options |= QUICK | {"log_cleaner_backoff_ms": 200}
     cluster = Cluster(world, brokers, controllers=DEDICATED, program=programs, **options)
     compaction = {"cleanup_policy": "compact", "delete_retention_ms": 0, "min_cleanable_dirty_ratio": 0}
-    cluster.create("t", replicas=[numbers], segment_bytes=1 << 20, **compaction)
+    replicas = replicas or numbers
+    cluster.create("t", replicas=[replicas], segment_bytes=1 << 20, **compaction)
     older = b""
     for step in range(STEPS):  # too large for the cleaner to join two segments
         second = Record(b"deleted", None if step else b"value") if step < 2 else Record(b"key", b"%d" % step)
         cluster.append("t", [Record(b"large %d" % step, b"x" * 600_000), second])
         older = older or wait_for(segment(cluster, 1, 0).read_bytes, "the first batch", SECONDS)
-        for number in numbers if step else []:
+        for number in replicas if step else []:
             wait_for(lambda n=number, s=step: is_cleaned(cluster, n, 2 * s), "a cleaning", SECONDS)
     check(b"deleted" not in segment(cluster, 1, 2).read_bytes(), "the cleaner has left the tombstone")
     return cluster, older
@@ -103,7 +104,8 @@ def test_the_comparison_outlasts_a_restart_and_a_replica_that_is_away(world):
     stop_as_kafka(cluster, 1)
     segment(cluster, 1, 0).write_bytes(older)
     cluster.start(1)
-    cluster.restart(1)
+    (cluster.nodes[1].stop().data / "t-0" / "uncompared-v1.deleted").unlink()  # the digests have it too
+    cluster.start(1)
     waits = "broker 1 has 1 log left to compare"
     wait_for(lambda: waits in cluster.run("log", "status", code=None)[1], "the note", SECONDS)
     cluster.start(2)
@@ -111,15 +113,60 @@ def test_the_comparison_outlasts_a_restart_and_a_replica_that_is_away(world):
     check_in("a record that only broker 1 serves", cluster.nodes[1].log.read_text())
 
 
-def test_the_broker_logs_that_a_replica_was_removed_before_the_comparison(world):
+def reported_as_uncompared(cluster, number):
+    finding = f"t-0 on broker {number} may lack records within offsets 0-9, but no other replica was left"
+    wait_for(lambda: finding in cluster.run("log", "status", code=None)[1], "the report", SECONDS)
+    check_in("1 partition with unconfirmed offsets", cluster.run("health", code=UNHEALTHY))
+
+
+def test_the_only_other_replica_is_removed_before_the_comparison(world):
     cluster, _ = compacted(world, THIS_BUILD)
     cluster.nodes[2].stop()
     stop_as_kafka(cluster, 1)
     cluster.start(1)
     wait_for_value(lambda: cluster.metrics(1)["millrace_log_uncompared_replicas"], 1, "the metric")
     cluster.move("t", [1])
+    reported_as_uncompared(cluster, 1)
+    cluster.start(2)
+    cluster.run("log", "give-up", "t", "--partition", 0, "--first", 0, "--last", 9, "--yes")
+    cluster.restart(1)
     wait_until_compared(cluster, 1)
-    check_in("t-0 was reassigned before its comparison with the replica on broker 2", cluster.nodes[1].log.read_text())
+    cluster.run("health", "--wait", f"{SECONDS}s")
+
+
+def lead_without_comparison(world, lost, **options):
+    """Broker 1 leads, and broker 3 has no replica. Nothing but a copy starts or ends the comparison."""
+    cluster, _ = compacted(world, THIS_BUILD, 3, replicas=[1, 2], **options)
+    cluster.nodes[2].stop()
+    stop_as_kafka(cluster, 1)
+    for base in lost:
+        lose_segment(cluster, 1, base)
+    cluster.start(1)
+    wait_for_value(lambda: cluster.metrics(1)["millrace_log_uncompared_replicas"], 1, "the metric")
+    return cluster
+
+
+def test_a_move_waits_for_the_comparison_and_takes_its_report_along(world):
+    cluster = lead_without_comparison(world, [2], log_scrub_bytes_per_second=0)
+    cluster.start(2)
+    cluster.wait_until_in_sync("t")
+    cluster.move("t", [3])
+    reported(cluster, 3, "2-2")
+
+
+def test_a_move_of_an_intact_log_hurries_the_comparison_and_reports_nothing(world):
+    cluster = lead_without_comparison(world, [], log_scrub_bytes_per_second=1)
+    cluster.start(2)
+    cluster.wait_until_in_sync("t")
+    cluster.move("t", [3])
+    check_in("t-0 agrees with the replica on broker 2", cluster.nodes[1].log.read_text())
+    cluster.run("health", "--wait", f"{SECONDS}s")
+
+
+def test_a_move_does_not_wait_for_a_replica_that_stays_away(world):
+    cluster = lead_without_comparison(world, [2])
+    cluster.move("t", [3])
+    reported_as_uncompared(cluster, 3)
 
 
 def test_a_segment_is_replaced_after_the_comparison_and_before_the_first_cleaning(world):
@@ -135,17 +182,30 @@ def test_a_segment_is_replaced_after_the_comparison_and_before_the_first_cleanin
     reported(cluster, 1, "1-1")
 
 
-def test_the_only_replica_reports_a_segment_that_is_replaced_after_its_first_start(world):
+def replace_on_the_only_replica(world, crashes):
     cluster, older = compacted(world, THIS_BUILD, 1)
     cluster.run("config", "set", "topic", "t", "min.compaction.lag.ms=86400000")
     stop_as_kafka(cluster, 1)
     cluster.start(1)
+    end = cluster.nodes[1].kill if crashes else cluster.nodes[1].stop
+    for _ in range(2):
+        cluster.append("t", [Record(b"more", b"x" * 600_000)])
+    end()
+    cluster.start(1)
     cluster.run("health", "--wait", f"{SECONDS}s")
-    cluster.nodes[1].stop()
+    end()
     segment(cluster, 1, 0).write_bytes(older)
     cluster.start(1)
     finding = "t-0 on broker 1 serves offsets 0-1"
     wait_for(lambda: finding in cluster.run("log", "status", code=None)[1], "the report", SECONDS)
+
+
+def test_the_only_replica_reports_a_segment_that_is_replaced_after_its_first_start(world):
+    replace_on_the_only_replica(world, crashes=False)
+
+
+def test_the_only_replica_reports_it_after_a_crash_too(world):
+    replace_on_the_only_replica(world, crashes=True)
 
 
 def test_a_topic_that_is_compacted_no_more_loses_its_last_records(world):
@@ -182,6 +242,16 @@ def test_gaps_after_those_that_were_accepted_are_compared(world):
     cluster.start(1, 2)
     wait_for(lambda: "differs from the replica" in cluster.nodes[1].log.read_text(), "the difference", SECONDS)
     reported(cluster, 1, "50-50")
+
+
+@long_only
+def test_a_replica_of_kafka_waits_for_the_comparison_too(world):
+    cluster = lead_without_comparison(world, [], log_scrub_bytes_per_second=0)
+    cluster.restart(3, APACHE_KAFKA)
+    cluster.start(2)
+    cluster.wait_until_in_sync("t")
+    cluster.move("t", [3, 2])
+    check_in("t-0 agrees with the replica on broker 2", cluster.nodes[1].log.read_text())
 
 
 @long_only

@@ -55,6 +55,7 @@ struct UnconfirmedReplica {
     std::vector<DamagedReplica::Range> skipped{};
     std::vector<DamagedReplica::Range> served{};
     std::vector<DamagedReplica::Range> differing{};
+    std::vector<DamagedReplica::Range> uncompared{};
 };
 
 struct LogHealth {

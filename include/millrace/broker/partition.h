@@ -84,6 +84,8 @@ struct PartitionHost {
     MoveFunction<void(const Uuid&, PartitionIndex)> on_damage = [](const Uuid&, PartitionIndex) {};
     /// Whether that replica must get this one's report of unconfirmed offsets before it joins the ISR.
     MoveFunction<bool(const Partition&, NodeId)> awaits_report = [](const Partition&, NodeId) { return false; };
+    /// A new replica waits for a log that storage::withholds_copies().
+    MoveFunction<void(const Uuid&, PartitionIndex)> on_copy_withheld = [](const Uuid&, PartitionIndex) {};
     /// Committed records are to be set aside in that directory: how many bytes may be copied.
     MoveFunction<uint64_t(const Uuid& directory)> set_aside_room = [](const Uuid&) { return UINT64_MAX; };
     /// Calls `done` when the checkpoint files have the present offsets. May be empty.
@@ -352,6 +354,7 @@ class Partition {
     void follow_marks(const FetchedRecords& fetched);
     void follow_watermark();
     void follow_start();
+    bool is_new_replica(const PartitionFetch& fetch) const;
     ErrorCode note_follower(const PartitionFetch& fetch);
     void watch_log();
     /// Something has changed that readers get with their next response, and do not wait for.

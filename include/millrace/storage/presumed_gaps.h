@@ -33,6 +33,8 @@ Status accept_gaps(Log& log, const OffsetRanges& gaps, GapFindings findings);
 
 /// Readers skip gaps that only the other replicas can confirm (log_comparison.h).
 bool awaits_comparison(const Log& log);
+/// A new replica would take over those gaps, and nothing would tell that they are unconfirmed.
+bool withholds_copies(const Log& log);
 /// From there on, nothing says that this replica's cleaner has removed records.
 Offset uncleaned_from(const Log& log);
 /// For the copy of a log in another log directory.

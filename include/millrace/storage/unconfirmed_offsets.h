@@ -23,12 +23,16 @@ struct UnconfirmedOffsets {
     OffsetRanges served;
     /// Two replicas give readers different records, and either may be right.
     OffsetRanges differing;
+    /// Readers skip their gaps, which no file explains and no other replica was left to confirm.
+    OffsetRanges uncompared;
     /// Each start finds their loss again, and does not add them to `skipped`.
     OffsetRanges accepted;
     /// A later log start that only the checkpoint has. Another leader is to decide on it.
     Offset start = kNoOffset;
 
-    bool is_reported() const { return !skipped.empty() || !served.empty() || !differing.empty(); }
+    bool is_reported() const {
+        return !skipped.empty() || !served.empty() || !differing.empty() || !uncompared.empty();
+    }
     void skip(OffsetRange range);
     /// Adds what another replica reports. Very many ranges become one that includes them all.
     void merge(const UnconfirmedOffsets& other);

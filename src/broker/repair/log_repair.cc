@@ -110,7 +110,7 @@ void LogRepair::take_notes() {
         if (partition == nullptr) continue;
         shard_.take_role(*partition, *shard_.image().topics.partition(key.first, key.second));
         unconfirmed_.update(key);
-        if (storage::awaits_comparison(partition->log())) compare(key);
+        if (storage::awaits_comparison(partition->log())) compare(key, false);
         if (!storage::damage_of(partition->log()).needs_repair()) continue;
         work_[key].due = shard_.env().clock.now();
         publish(key);
@@ -120,14 +120,14 @@ void LogRepair::take_notes() {
     check_invariants();
 }
 
-void LogRepair::compare(const Key& key) {
-    shard_.shards().tell(kControlShard, [key](Shard& control) {
+void LogRepair::compare(const Key& key, bool is_copy_waiting) {
+    shard_.shards().tell(kControlShard, [key, is_copy_waiting](Shard& control) {
         LogRepair& node = control.log_repair();
         if (node.stopped_) return;
         if (!node.comparer_)
             node.comparer_ =
                 std::make_unique<ReplicaComparer>(control, node.client(), node.health_);
-        node.comparer_->add(key);
+        node.comparer_->add(key, is_copy_waiting);
     });
 }
 

@@ -39,6 +39,8 @@ class LogRepair {
     void stop();
     /// The log's damage has changed. It only takes a note.
     void on_damage(const Key& key);
+    /// For a log that storage::awaits_comparison().
+    void compare(const Key& key, bool is_copy_waiting);
     /// A follower has set committed records aside.
     void on_set_aside();
     /// False unless they are all missing, or all wait for a copy.
@@ -91,7 +93,6 @@ class LogRepair {
     };
 
     void take_notes();
-    void compare(const Key& key);
     void publish(const Key& key, bool repaired = false);
     void schedule();
     void step(const Key& key);

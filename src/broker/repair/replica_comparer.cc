@@ -6,7 +6,6 @@
 #include "broker/repair/log_repair.h"
 #include "broker/repair/log_scrubber.h"
 #include "broker/repair/replica_reads.h"
-#include "millrace/base/backoff.h"
 #include "millrace/base/log.h"
 #include "millrace/broker/partition.h"
 #include "millrace/broker/shard.h"
@@ -20,13 +19,12 @@ namespace {
 using storage::LogComparison;
 
 constexpr LogChannel kComparerLog{"repair"};
-constexpr Backoff kComparisonPause{milliseconds(200), seconds(60)};
+/// A turn then only looks whether other replicas are left.
+constexpr Duration kScrubberOffPause = seconds(60);
 constexpr Duration kComparisonRetryPause = milliseconds(100);
 /// A comparison waits for a replica as long as it has worked so far, within these limits.
 constexpr Duration kComparisonWaitMin = seconds(2);
 constexpr Duration kComparisonWaitMax = seconds(60);
-/// Replicas that start together cannot be compared at once, which needs no warning.
-constexpr int64_t kSilentFailuresMax = 5;
 
 LogComparison::Goal comparison_goal(const storage::Log& log) {
     const bool deletes = log.config().cleanup_delete || log.config().tiered;
@@ -48,6 +46,21 @@ ErrorCode store_difference(Shard& owner, const ReplicaComparer::Key& key,
     found.differing.add(offsets);
     return owner.log_repair().unconfirmed().take(key, found);
 }
+
+ErrorCode store_uncompared(Shard& owner, const ReplicaComparer::Key& key, Partition& partition) {
+    const storage::Log& log = partition.log();
+    if (!storage::awaits_comparison(log)) return ErrorCode::None;  // it has been replaced by a copy
+    storage::UnconfirmedOffsets found;
+    const Offset from = comparison_goal(log).allows_deletion ? log.local_start_offset() : Offset(0);
+    found.uncompared.add({from, log.log_end_offset()});
+    if (found.is_reported() && storage::withholds_copies(log)) {
+        log_error(kComparerLog,
+                  "{} has gaps that no file explains, and no other replica to compare them with; "
+                  "see `millrace log status`",
+                  partition.name().to_string());
+    }
+    return owner.log_repair().unconfirmed().take(key, found);
+}
 }  // namespace
 
 struct ReplicaComparer::OwnLog {
@@ -66,13 +79,25 @@ ReplicaComparer::ReplicaComparer(Shard& control, ClusterClient& client, LogHealt
 
 ReplicaComparer::~ReplicaComparer() { alive_.end(); }
 
-void ReplicaComparer::add(const Key& key) {
-    const auto* state = shard_.image().topics.partition(key.first, key.second);
-    if (state == nullptr || work_.contains(key)) return;
-    Work& work = work_[key];
-    work.awaited = state->replicas;
-    std::erase(work.awaited, shard_.config().node_id);
-    due_.emplace(shard_.env().clock.now(), key);
+void ReplicaComparer::add(const Key& key, bool is_copy_waiting) {
+    const metadata::TopicImage* topic = shard_.image().topics.find(key.first);
+    if (topic == nullptr) return;
+    const auto [place, is_new] = work_.try_emplace(key);
+    Work& work = place->second;
+    if (is_new) due_.emplace(work.due = shard_.env().clock.now(), key);
+    if (!is_copy_waiting) return schedule();
+    work.duty.on_copy_withheld(shard_.env().clock.now());
+    if (!std::exchange(work.has_held_copy, true)) {
+        log_info(kComparerLog,
+                 "{}-{} is compared with the other replicas before a new one copies it",
+                 topic->name, key.second.value);
+    }
+    if (job_ && job_->key == key) {
+        job_->is_urgent = true;
+    } else if (!std::exchange(work.is_urgent, true)) {
+        urgent_.push_back(key);
+    }
+    if (job_ && job_->pauses) wait({}, &ReplicaComparer::proceed);
     schedule();
 }
 
@@ -80,7 +105,8 @@ void ReplicaComparer::schedule() {
     MILLRACE_ASSERT(work_.size() == due_.size() + (job_ ? 1 : 0), "each log gets its turn");
     health_.uncompared = work_.size();
     health_.uncomparable = bytes_per_second_ == 0 ? work_.size() : warned_;
-    if (job_ || due_.empty() || bytes_per_second_ == 0) return;
+    if (job_ || due_.empty()) return;
+    if (!urgent_.empty()) return wait({}, &ReplicaComparer::begin);
     wait(due_.begin()->first - shard_.env().clock.now(), &ReplicaComparer::begin);
 }
 
@@ -95,35 +121,42 @@ bool ReplicaComparer::are_in_sync(const Key& key, NodeId other) const {
 }
 
 void ReplicaComparer::begin() {
-    const Key key = due_.extract(due_.begin()).value().second;
-    job_.emplace(Job{key});
+    const Key key = urgent_.empty() ? due_.begin()->second : urgent_.front();
+    if (!urgent_.empty()) urgent_.pop_front();
+    Work& work = work_.at(key);
+    due_.erase({work.due, key});
+    job_.emplace(Job{key, std::exchange(work.is_urgent, false)});
     job_->began = job_->progressed = shard_.env().clock.now();
     const NodeId self = shard_.config().node_id;
     const auto* state = shard_.image().topics.partition(key.first, key.second);
     if (state == nullptr) return forget();
     job_->name = {shard_.image().topics.find(key.first)->name, key.second};
-    Work& work = work_.at(key);
-    for (const NodeId id : work.awaited) {
-        if (work.compared.contains(id) || (state->has_replica(id) && state->has_replica(self)))
-            continue;
-        log_warn(kComparerLog,
-                 "{} was reassigned before its comparison with the replica on broker {}; lost "
-                 "records may go unnoticed",
-                 job_->name.to_string(), id.value);
+    // No new replica has copied this one meanwhile, so its gaps go with it.
+    if (!state->has_replica(self)) {
+        if (!work.duty.has_witness()) {
+            log_warn(kComparerLog, "{} was moved off this broker before its comparison",
+                     job_->name.to_string());
+        }
+        return forget();
     }
-    if (!state->has_replica(self)) return forget();
-    std::vector<NodeId> others = state->replicas;
-    std::erase_if(others, [&](NodeId id) { return id == self || work.compared.contains(id); });
-    work.awaited = others;
-    if (others.empty()) return conclude();
-    std::erase_if(others, [&](NodeId id) { return !are_in_sync(key, id); });
-    if (others.empty()) return end_job(kComparisonPause.after(++work.waits));
-    // A replica that cannot be read does not hold up the comparison with the next one.
-    job_->other = others[static_cast<size_t>(work.failures) % others.size()];
-    ask_for_end();
+    std::vector<ComparisonDuty::Other> others;
+    for (const NodeId id : state->replicas) {
+        if (id != self) others.push_back({id, are_in_sync(key, id)});
+    }
+    const ComparisonDuty::Turn turn = work.duty.next(job_->began, others, job_->is_urgent);
+    job_->other = turn.other;
+    switch (turn.action) {
+        case ComparisonDuty::Action::Compare:
+            if (bytes_per_second_ == 0 && !job_->is_urgent) return end_job(kScrubberOffPause);
+            return ask_for_end();
+        case ComparisonDuty::Action::Wait: return end_job(work.duty.pause());
+        case ComparisonDuty::Action::End: return conclude(false);
+        case ComparisonDuty::Action::EndUnconfirmed: return conclude(true);
+    }
 }
 
 void ReplicaComparer::proceed() {
+    job_->pauses = false;
     if (!are_in_sync(job_->key, job_->other))
         return retry(&ReplicaComparer::proceed, "one of the two is not in sync");
     LogComparison& machine = *job_->machine;
@@ -180,7 +213,7 @@ void ReplicaComparer::await_commit() {
 
 void ReplicaComparer::on_own_log(const std::optional<OwnLog>& log) {
     if (!log) return fail("this replica is offline");
-    if (!log->awaits_comparison) return conclude();  // it has been replaced by a copy
+    if (!log->awaits_comparison) return conclude(false);  // it has been replaced by a copy
     if (!job_->end) job_->end = std::max(log->end, job_->other_end);
     if (log->high_watermark < *job_->end)
         return retry(&ReplicaComparer::await_commit, "the last records are not committed");
@@ -213,6 +246,8 @@ void ReplicaComparer::on_batches(const ReplicaBatches& answer) {
     }
     job_->has_read_other = job_->has_read_other || !is_own;
     job_->progressed = shard_.env().clock.now();
+    job_->pauses = !job_->is_urgent && urgent_.empty();
+    if (!job_->pauses) return wait({}, &ReplicaComparer::proceed);
     // Each of the two replicas is read at the scrubber's pace.
     wait(scrub_time(answer.batches.size() / 2, bytes_per_second_), &ReplicaComparer::proceed);
 }
@@ -222,8 +257,7 @@ void ReplicaComparer::report() {
     if (outcome.verdict == LogComparison::Verdict::Undecided) return fail(outcome.reason);
     const auto next = [this] {
         Work& work = work_.at(job_->key);
-        work.compared.insert(job_->other);
-        work.failures = 0;
+        work.duty.on_compared(job_->other);
         warned_ -= std::exchange(work.has_warned, false) ? 1 : 0;
         end_job({});
     };
@@ -249,20 +283,24 @@ void ReplicaComparer::report() {
         });
 }
 
-void ReplicaComparer::conclude() {
+void ReplicaComparer::conclude(bool is_unconfirmed) {
     shard_.shards().call<bool>(
         shard_.shards().owner(job_->key.first, job_->key.second),
-        [key = job_->key](Shard& owner) {
+        [key = job_->key, is_unconfirmed](Shard& owner) {
             Partition* partition = owner.log_repair().online(key);
             if (partition == nullptr) return false;
+            if (is_unconfirmed && store_uncompared(owner, key, *partition) != ErrorCode::None)
+                return false;
             const Status ended = storage::end_comparison(partition->log());
             if (!ended.ok()) partition->on_load_failed(ended);
             return ended.ok();
         },
         [this, alive = alive_.watch()](bool has_ended) {
             if (!alive) return;
-            if (!has_ended) return end_job(kComparisonPause.after(++work_.at(job_->key).waits));
-            forget();
+            if (has_ended) return forget();
+            ComparisonDuty& duty = work_.at(job_->key).duty;
+            duty.on_failed();
+            end_job(duty.pause());
         });
 }
 
@@ -275,13 +313,14 @@ void ReplicaComparer::retry(Step step, std::string_view reason) {
 
 void ReplicaComparer::fail(std::string_view reason) {
     Work& work = work_.at(job_->key);
-    if (++work.failures > kSilentFailuresMax && !std::exchange(work.has_warned, true)) {
+    work.duty.on_failed();
+    if (work.duty.keeps_failing() && !std::exchange(work.has_warned, true)) {
         ++warned_;
         log_warn(kComparerLog, "{} cannot be compared with the replica on broker {} yet: {}",
                  job_->name.to_string(), job_->other.value, reason);
     }
     // The next attempt reads the same batches again, so a long one is not repeated at once.
-    end_job(std::max(kComparisonPause.after(work.failures), job_->progressed - job_->began));
+    end_job(std::max(work.duty.pause(), job_->progressed - job_->began));
 }
 
 void ReplicaComparer::forget() {
@@ -290,7 +329,8 @@ void ReplicaComparer::forget() {
 }
 
 void ReplicaComparer::end_job(Duration pause) {
-    if (work_.contains(job_->key)) due_.emplace(shard_.env().clock.now() + pause, job_->key);
+    if (const auto left = work_.find(job_->key); left != work_.end())
+        due_.emplace(left->second.due = shard_.env().clock.now() + pause, job_->key);
     job_.reset();
     schedule();
 }

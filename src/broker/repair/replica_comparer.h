@@ -5,11 +5,13 @@
 // because either replica may be the right one. Owner: the LogRepair of the control shard.
 #pragma once
 
+#include <deque>
 #include <map>
 #include <memory>
 #include <optional>
 #include <set>
 
+#include "broker/repair/comparison_duty.h"
 #include "millrace/base/lifetime.h"
 #include "millrace/broker/log_health.h"
 #include "millrace/env/timer.h"
@@ -30,19 +32,22 @@ class ReplicaComparer {
     ReplicaComparer(const ReplicaComparer&) = delete;
     ReplicaComparer& operator=(const ReplicaComparer&) = delete;
 
-    /// For a log that storage::awaits_comparison().
-    void add(const Key& key);
+    /// For a log that storage::awaits_comparison(). If a new replica waits for a copy, that log is
+    /// next, and the reads make no pauses until it is done.
+    void add(const Key& key, bool is_copy_waiting);
 
   private:
     struct Work {
-        std::set<NodeId> compared;
-        std::vector<NodeId> awaited;  // at the last attempt
-        int64_t failures = 0;         // in a row
-        int64_t waits = 0;            // for a replica to be online and in sync
+        ComparisonDuty duty;
+        Instant due{};
+        bool is_urgent = false;  // in `urgent_`
+        bool has_held_copy = false;
         bool has_warned = false;
     };
     struct Job {
         Key key;
+        bool is_urgent = false;
+        bool pauses = false;  // for the scrubber's pace
         TopicPartition name{};
         storage::LogComparison::Goal goal{};
         bool is_tiered = false;
@@ -67,7 +72,7 @@ class ReplicaComparer {
     void on_own_log(const std::optional<OwnLog>& log);
     void on_batches(const ReplicaBatches& answer);
     void report();
-    void conclude();
+    void conclude(bool is_unconfirmed);
     void retry(Step step, std::string_view reason);
     void fail(std::string_view reason);
     void forget();
@@ -80,6 +85,7 @@ class ReplicaComparer {
     int64_t bytes_per_second_;
     std::map<Key, Work> work_;
     std::set<std::pair<Instant, Key>> due_;  // all of `work_` but the job's
+    std::deque<Key> urgent_;                 // of `due_`, each once
     size_t warned_ = 0;                      // of `work_`
     std::optional<Job> job_;
     env::Timer timer_;

@@ -51,7 +51,8 @@ void UnconfirmedReports::update(const Key& key) {
         repair_.publish_unconfirmed(
             key, UnconfirmedReplica{partition->name(), shown_ranges(offsets.skipped, Offset(0)),
                                     shown_ranges(offsets.served, Offset(0)),
-                                    shown_ranges(offsets.differing, Offset(0))});
+                                    shown_ranges(offsets.differing, Offset(0)),
+                                    shown_ranges(offsets.uncompared, Offset(0))});
     }
     if (report.offsets != offsets || report.partition_epoch != state.partition_epoch)
         report.informed = {shard_.config().node_id};

@@ -621,8 +621,8 @@ void DamageRun::forget_cleanings() {
     };
     wait([&] { return health().uncompared == 0 ? "" : "a comparison does not end"; });
     for (const auto& [key, replica] : health().unconfirmed) {
-        world.check(replica.differing.empty(), "D3",
-                    replica.partition.to_string() + " differs from another replica");
+        world.check(replica.differing.empty() && replica.uncompared.empty(), "D3",
+                    replica.partition.to_string() + " does not agree with another replica");
     }
 }
 

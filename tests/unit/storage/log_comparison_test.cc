@@ -285,9 +285,30 @@ TEST(LogComparison, ALogWithoutTheCleanersListsAwaitsItUntilItHasEnded) {
     w.clean();
     restart({});
     EXPECT_TRUE(awaits_comparison(*w.log));
+    for (const Marker lost : {Marker::Uncompared, Marker::Digests, Marker::Uncompared}) {
+        restart({lost});
+        EXPECT_TRUE(withholds_copies(*w.log)) << marker_name(lost);
+    }
     ASSERT_TRUE(end_comparison(*w.log).ok());
     restart({});
     EXPECT_FALSE(awaits_comparison(*w.log));
+}
+
+TEST(LogComparison, ACopyInAnotherDirectoryAwaitsItToo) {
+    ComparedPair pair(1);
+    for (int i = 0; i < 40; ++i)
+        pair.step();
+    auto& [original, copy] = pair.worlds;
+    ASSERT_TRUE(inherit_comparison(*copy.log, *original.log).ok());
+    EXPECT_FALSE(awaits_comparison(*copy.log));
+    WitnessWorld::Files files = original.shut_down(true);
+    std::erase_if(files, [](const auto& file) { return file.first.ends_with(".deleted"); });
+    original.restore(files);
+    ASSERT_TRUE(original.load(original.from).ok());
+    ASSERT_TRUE(inherit_comparison(*copy.log, *original.log).ok());
+    copy.shut_down(false);
+    ASSERT_TRUE(copy.load(copy.from).ok());
+    EXPECT_TRUE(awaits_comparison(*copy.log));
 }
 
 }  // namespace

@@ -186,6 +186,9 @@ void add_unconfirmed_findings(const std::string& broker, const Json& partition,
     add(partition.value("differing", Json::array()), "has",
         "not all replicas serve the same records there",
         "The brokers' logs say which differ. See \"When replicas differ\" in docs/repair.md.");
+    add(partition.value("uncompared", Json::array()), "may lack records within",
+        "no other replica was left to compare it with",
+        "See \"When replicas differ\" in docs/repair.md.");
 }
 
 Finding remote_finding(const Json& partition) {
@@ -343,7 +346,8 @@ bool accept_on_replicas(Client& client, const std::vector<int32_t>& replicas,
         const std::optional<Json> report = damage_report_of(client, broker, options.topic);
         if (!report && std::ranges::count(isr, broker) > 0) silent = broker;
         if (!report || report->is_null() ||
-            !overlaps_order(unconfirmed_of(*report), {"skipped", "served", "differing"}, options))
+            !overlaps_order(unconfirmed_of(*report),
+                            {"skipped", "served", "differing", "uncompared"}, options))
             continue;
         const auto response = call_service(client, broker, {"log.accept", order.dump()});
         check_error(wire_error(response ? response->error : ErrorCode::UnsupportedVersion),
