@@ -292,8 +292,11 @@ FollowResult Partition::reposition(Offset leader_start, Offset leader_end) {
 }
 
 bool Partition::is_new_replica(const PartitionFetch& fetch) const {
-    return !leader_->in_isr(fetch.replica) &&
-           (Offset(fetch.fetch_offset) <= log_->local_start_offset() || std::ranges::count(adding_, fetch.replica) > 0);
+    if (leader_->in_isr(fetch.replica)) return false;
+    // One that lags so far would copy the gaps, and then pass for their witness.
+    const Offset from(fetch.fetch_offset);
+    return from <= log_->local_start_offset() || std::ranges::count(adding_, fetch.replica) > 0 ||
+           from < std::min(log_->active_segment_base(), leader_->epoch_start());
 }
 
 ErrorCode Partition::note_follower(const PartitionFetch& fetch) {

@@ -113,8 +113,8 @@ def test_the_comparison_outlasts_a_restart_and_a_replica_that_is_away(world):
     check_in("a record that only broker 1 serves", cluster.nodes[1].log.read_text())
 
 
-def reported_as_uncompared(cluster, number):
-    finding = f"t-0 on broker {number} may lack records within offsets 0-9, but no other replica was left"
+def reported_as_uncompared(cluster, number, offsets="0-9"):
+    finding = f"t-0 on broker {number} may lack records within offsets {offsets}, but no other replica was left"
     wait_for(lambda: finding in cluster.run("log", "status", code=None)[1], "the report", SECONDS)
     check_in("1 partition with unconfirmed offsets", cluster.run("health", code=UNHEALTHY))
 
@@ -167,6 +167,21 @@ def test_a_move_does_not_wait_for_a_replica_that_stays_away(world):
     cluster = lead_without_comparison(world, [2])
     cluster.move("t", [3])
     reported_as_uncompared(cluster, 3)
+
+
+def test_a_follower_that_would_copy_the_gap_is_no_witness(world):
+    cluster, _ = compacted(world, THIS_BUILD, 3)
+    cluster.nodes[2].stop()
+    for _ in range(3):
+        cluster.append("t", [Record(b"late", b"x" * 600_000)])
+    cluster.nodes[3].stop()
+    stop_as_kafka(cluster, 1)
+    cluster.start(1, 2)
+    withheld = "t-0 is compared with the other replicas before"
+    wait_for(lambda: withheld in cluster.nodes[1].log.read_text(), "the withheld fetch", SECONDS)
+    cluster.start(3)
+    cluster.wait_until_in_sync("t")
+    check("agrees with the replica on broker 2" not in cluster.nodes[1].log.read_text(), "broker 2 was a witness")
 
 
 def test_a_segment_is_replaced_after_the_comparison_and_before_the_first_cleaning(world):
@@ -242,6 +257,19 @@ def test_gaps_after_those_that_were_accepted_are_compared(world):
     cluster.start(1, 2)
     wait_for(lambda: "differs from the replica" in cluster.nodes[1].log.read_text(), "the difference", SECONDS)
     reported(cluster, 1, "50-50")
+
+
+def test_the_only_replica_reports_that_its_other_gaps_cannot_be_compared(world):
+    world.only_millrace()
+    cluster = Cluster(world, 1, controllers=DEDICATED, **QUICK, log_scrub_interval_ms=200)
+    cluster.create("t", segment_ms=tiered.SEGMENT_MS, retention_ms=-1)
+    for n in range(60):
+        cluster.append("t", [Record(b"key", b"%d" % n)], timestamp=tiered.time_at(n // 55 * tiered.SEGMENT_RECORDS))
+    cluster.nodes[1].stop()
+    path = segment(cluster, 1, 0)
+    path.write_bytes(b"".join(batch for n, _, batch in batches_of(path.read_bytes()) if n % 2 == 0 or n > 50))
+    cluster.start(1)
+    reported_as_uncompared(cluster, 1, "0-59")
 
 
 @long_only

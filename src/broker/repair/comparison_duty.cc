@@ -13,14 +13,17 @@ namespace {
 constexpr Backoff kComparisonPause{milliseconds(200), seconds(60)};
 /// Replicas that start together cannot be compared at once, which needs no warning.
 constexpr int64_t kSilentFailuresMax = 5;
+/// Well above a follower's replica.fetch.backoff.ms.
+constexpr Duration kCopyAskPauseMax = seconds(120);
 constexpr int64_t kAttemptsForACopy = 3;  // with each replica
 }  // namespace
 
 void ComparisonDuty::on_copy_withheld(Instant now) {
-    if (now < std::exchange(copy_asked_at_, now) + kCopyWaitMax) return;
+    if (now < std::exchange(copy_asked_at_, now) + kCopyAskPauseMax) return;
     // The last reassignment was cancelled, or another replica has led since.
     ends_at_ = Instant::never();
     attempts_ = 0;
+    is_extended_ = false;
 }
 
 ComparisonDuty::Turn ComparisonDuty::next(Instant now, const std::vector<Other>& others,
@@ -37,12 +40,16 @@ ComparisonDuty::Turn ComparisonDuty::next(Instant now, const std::vector<Other>&
     if (is_copy_waiting && (comparable.empty() || failures_ > 0)) {
         // The new replica restores the replication factor, so it waits for no second witness.
         if (has_witness()) return end;
+        // The comparison has taken up the time, and then its replica has left the ISR.
+        if (was_comparing_ && comparable.empty() && !std::exchange(is_extended_, true))
+            ends_at_ = now + kCopyWaitMax;
         // Other logs may have taken up the time.
         const bool has_tried = attempts_ >= kAttemptsForACopy * std::ssize(comparable);
         if (now >= ends_at_ && has_tried) return end;
         ends_at_ = std::min(ends_at_, now + kCopyWaitMax);
         attempts_ += comparable.empty() ? 0 : 1;
     }
+    was_comparing_ = !comparable.empty();
     if (comparable.empty()) {
         ++waits_;
         return {Action::Wait};

@@ -50,6 +50,8 @@ class ComparisonDuty {
     std::set<NodeId> compared_;
     int64_t failures_ = 0;  // in a row
     int64_t waits_ = 0;
+    bool was_comparing_ = false;  // in the last turn
+    bool is_extended_ = false;    // `ends_at_`
     Instant copy_asked_at_{};
     int64_t attempts_ = 0;                // since `ends_at_` was set
     Instant ends_at_ = Instant::never();  // if the copy still waits then

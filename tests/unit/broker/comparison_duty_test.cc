@@ -36,10 +36,19 @@ TEST(ComparisonDuty, ALaterCopyWaitsAnew) {
     const DutyOthers others{{NodeId(2), false}, {NodeId(3), false}};
     duty.on_copy_withheld({});
     EXPECT_EQ(duty.next({}, others, true).action, DutyAction::Wait);
-    const Instant later = Instant{} + kCopyWaitMax + kCopyWaitMax;
+    const Instant later = Instant{} + seconds(300);
     duty.on_copy_withheld(later);
     EXPECT_EQ(duty.next(later, others, true).action, DutyAction::Wait);
     EXPECT_EQ(duty.next(later + kCopyWaitMax, others, true).action, DutyAction::EndUnconfirmed);
+}
+
+TEST(ComparisonDuty, AReplicaThatLeavesTheIsrDuringALongComparisonIsWaitedFor) {
+    ComparisonDuty duty;
+    EXPECT_EQ(duty.next({}, {{NodeId(2), false}}, true).action, DutyAction::Wait);
+    EXPECT_EQ(duty.next({}, {{NodeId(2), true}}, true).action, DutyAction::Compare);
+    duty.on_failed();
+    EXPECT_EQ(duty.next(Instant{} + seconds(100), {{NodeId(2), false}}, true).action,
+              DutyAction::Wait);
 }
 
 TEST(ComparisonDuty, ALogThatHasQueuedForLongStillTriesEachReplica) {
@@ -63,7 +72,7 @@ TEST(ComparisonDuty, AWaitingCopyEndsItInTimeAndNeverInSilenceWithoutAWitness) {
         bool has_witness = false;
         for (int64_t second = 0;; ++second) {
             const Instant now = Instant{} + seconds(second);
-            ASSERT_LE(now, Instant{} + kCopyWaitMax + seconds(10)) << seed;
+            ASSERT_LE(now, Instant{} + kCopyWaitMax + kCopyWaitMax + seconds(10)) << seed;
             const DutyOthers others{
                 {NodeId(2), rng.chance(1, 5)}, {NodeId(3), rng.chance(1, 5)}, {NodeId(4), false}};
             duty.on_copy_withheld(now);
