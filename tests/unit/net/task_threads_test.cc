@@ -24,7 +24,10 @@ extern "C" int pthread_create(pthread_t* thread, const pthread_attr_t* attribute
         return EAGAIN;
     }
     using Create = int (*)(pthread_t*, const pthread_attr_t*, void* (*)(void*), void*);
-    static const Create create = reinterpret_cast<Create>(::dlsym(RTLD_NEXT, "pthread_create"));
+    // Clang links its sanitizers into the program, so RTLD_NEXT would pass them by.
+    static void* const sanitized = ::dlsym(RTLD_DEFAULT, "__interceptor_pthread_create");
+    static const Create create =
+        reinterpret_cast<Create>(sanitized != nullptr ? sanitized : ::dlsym(RTLD_NEXT, "pthread_create"));
     return create(thread, attributes, start, argument);
 }
 
