@@ -503,7 +503,7 @@ Status LoadChecks::check_cleaner_lists(const OffsetRanges& changed) {
                                : "It has no other replica, so a lost or older segment may go "
                                  "unnoticed");
     if (input_.replicated) return s.markers.require_comparison(s.home);
-    // A crash changes no sealed segment that stays one, but a repair does. That has its own report.
+    // A repair has its own report. A crash in a cleaning without a list looks like a replacement.
     OffsetRanges replaced = changed;
     for (const Offset base : mended_)
         replaced.remove({base, s.end_of_segment(s.segment_index(base))});
