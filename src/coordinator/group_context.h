@@ -196,6 +196,9 @@ wire::JoinGroupResponse join_refused(int16_t version, const std::string& member,
 wire::SyncGroupResponse sync_refused(ErrorCode error);
 
 // Offsets: group_offsets.cc, offset_fetch.cc, offset_expiry.cc.
+/// Whether the group would take the commit from this committer.
+bool admits_commit(GroupContext& context, const Tick& tick, const GroupCaller& caller,
+                   const wire::OffsetCommitRequest& request);
 void commit_offsets(GroupContext& context, const Tick& tick, RequestId id,
                     const GroupCaller& caller, const wire::OffsetCommitRequest& request,
                     GroupOutput& out);

@@ -117,9 +117,12 @@ class GroupCoordinator::Impl {
         }
         finish(out);
     }
-    bool has_changed(const wire::OffsetCommitRequest& request,
-                     const std::map<TopicPartition, int64_t>& read) const {
+    /// False if the commit has another error, such as that of a group with members.
+    bool would_overwrite(const Tick& tick, const GroupCaller& caller,
+                         const wire::OffsetCommitRequest& request,
+                         const std::map<TopicPartition, int64_t>& read) {
         if (context_.core.not_ready() != ErrorCode::None) return false;
+        if (!admits_commit(context_, tick, caller, request)) return false;
         const OffsetTable& table = context_.state().offsets_of(request.group_id);
         for (const auto& topic : request.topics) {
             for (const auto& partition : topic.partitions) {
@@ -361,8 +364,9 @@ void GroupCoordinator::commit_unless_changed(const Tick& tick, RequestId id,
                                              const GroupCaller& caller, GroupRequest commit,
                                              const std::map<TopicPartition, int64_t>& read,
                                              Output& out) {
-    if (impl_->has_changed(std::get<wire::OffsetCommitRequest>(commit), read)) {
-        out.replies.push_back({id, group_error(commit, caller.version, ErrorCode::UnknownMemberId)});
+    if (impl_->would_overwrite(tick, caller, std::get<wire::OffsetCommitRequest>(commit), read)) {
+        out.replies.push_back(
+            {id, group_error(commit, caller.version, ErrorCode::UnstableOffsetCommit)});
         return;
     }
     impl_->run(tick, id, caller, std::move(commit), out);

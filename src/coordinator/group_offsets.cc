@@ -201,6 +201,11 @@ int64_t expire_timestamp_ms(WallMs now, int64_t retention_ms) {
 
 }  // namespace
 
+bool admits_commit(GroupContext& context, const Tick& tick, const GroupCaller& caller,
+                   const wire::OffsetCommitRequest& request) {
+    return check_commit(context, tick, caller.version, request) == ErrorCode::None;
+}
+
 void commit_offsets(GroupContext& context, const Tick& tick, RequestId id,
                     const GroupCaller& caller, const wire::OffsetCommitRequest& request,
                     GroupOutput& out) {

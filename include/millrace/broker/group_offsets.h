@@ -30,7 +30,7 @@ void fetch_partition_offsets(Shard& here, const Uuid& topic_id, PartitionIndex p
                              MoveFunction<void(std::optional<wire::OffsetFetchResponse>)> done);
 
 /// As an administrator does. `done` gets the first error. That is UNKNOWN_MEMBER_ID if the group
-/// has members, or if a client has changed one of these offsets since `read` was fetched.
+/// has members, and UNSTABLE_OFFSET_COMMIT if one of these offsets is no longer that in `read`.
 void commit_group_offsets(Shard& here, wire::OffsetCommitRequest request,
                           std::map<TopicPartition, int64_t> read,
                           MoveFunction<void(ErrorCode)> done);

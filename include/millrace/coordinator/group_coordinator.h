@@ -132,8 +132,8 @@ class GroupCoordinator {
     /// One request, in any phase.
     void run(const Tick& tick, RequestId id, const GroupCaller& caller, GroupRequest request,
              Output& out);
-    /// An OffsetCommit that gets UNKNOWN_MEMBER_ID, as for a group with members, if one of its
-    /// offsets is no longer the one in `read`. A commit that is still being replicated counts.
+    /// An OffsetCommit that gets UNSTABLE_OFFSET_COMMIT if one of its offsets is no longer the one
+    /// in `read`. A commit that is still being replicated counts.
     void commit_unless_changed(const Tick& tick, RequestId id, const GroupCaller& caller,
                                GroupRequest commit, const std::map<TopicPartition, int64_t>& read,
                                Output& out);

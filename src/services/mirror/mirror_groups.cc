@@ -28,6 +28,7 @@ struct OffsetChoice {
 
 struct Commits {
     ServiceResponse failure;
+    std::vector<std::string> refused;  // a client has changed their offsets meanwhile
     DifferingOffsets differing;
 };
 
@@ -38,6 +39,10 @@ constexpr size_t kOffsetCallsInFlight = 16;
 
 const metadata::TopicImage* offsets_topic(const MirrorContext& context) {
     return context.shard.image().topics.find(std::string_view(internal_topics::kOffsets));
+}
+
+std::string is_changing(const std::string& group) {
+    return fmt::format("a client of the target is changing offsets of the group {}", group);
 }
 
 ServiceResponse coordinator_is_away() {
@@ -66,7 +71,13 @@ void note_commit(Commits& commits, const OffsetChoice& choice, const std::string
                  const DifferingOffsets& changed, ErrorCode error) {
     // The second says that the id belongs to a kind of group without offsets.
     if (error == ErrorCode::None || error == ErrorCode::GroupIdNotFound) return;
-    if (error != ErrorCode::UnknownMemberId) {
+    if (error == ErrorCode::UnstableOffsetCommit && choice.skips_members) {
+        commits.refused.push_back(group);
+        // Release 1.0.0 ignores that list, but warns of these.
+        commits.differing.insert(changed.begin(), changed.end());
+    } else if (error == ErrorCode::UnstableOffsetCommit) {
+        commits.failure = {error, is_changing(group)};
+    } else if (error != ErrorCode::UnknownMemberId) {
         commits.failure = {error, fmt::format("cannot commit the offsets of the group {}: {}",
                                               group, error_code_name(error))};
     } else if (choice.skips_members) {
@@ -83,7 +94,8 @@ void commit_chosen(broker::Shard& shard, const wire::OffsetFetchResponse& fetche
     const auto all =
         Gathering<Commits>::begin([then = std::move(respond)](Commits commits) mutable {
             if (commits.failure.error != ErrorCode::None) return then(std::move(commits.failure));
-            then({ErrorCode::None, mirror_body({{"differing", commits.differing}})});
+            then({ErrorCode::None,
+                  mirror_body({{"differing", commits.differing}, {"refused", commits.refused}})});
         });
     const auto shared = std::make_shared<const OffsetChoice>(choice);
     for (const auto& group : fetched.groups) {
@@ -150,8 +162,15 @@ struct OffsetFailures {
     DifferingOffsets differing;
 };
 
-void note_differing(const std::string& body, DifferingOffsets& differing) {
+void note_response(const std::string& body, OffsetFailures& failures) {
     const MirrorJson response = parse_mirror_body(body);
+    // They stay undelivered, so that the next round repeats their other offsets.
+    for (const MirrorJson& group : array_in(response, "refused")) {
+        if (!group.is_string()) continue;
+        failures.groups.insert(group.get<std::string>());
+        failures.problem = is_changing(group.get<std::string>());
+    }
+    DifferingOffsets& differing = failures.differing;
     for (const MirrorJson& pair : array_in(response, "differing")) {
         if (differing.size() < kDifferingOffsetsMax && pair.is_array() && pair.size() == 2 &&
             pair[0].is_string() && pair[1].is_string())
@@ -174,7 +193,7 @@ void make_next_call(const std::shared_ptr<OffsetCalls>& calls,
                 all->state.problem = response.ok() ? response->body : coordinator_is_away().body;
                 all->state.groups.insert(groups.begin(), groups.end());
             } else {
-                note_differing(response->body, all->state.differing);
+                note_response(response->body, all->state);
             }
             make_next_call(calls, all);
         });

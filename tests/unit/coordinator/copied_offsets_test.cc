@@ -35,7 +35,7 @@ TEST(CopiedOffsets, ACommitThatIsStillBeingReplicatedIsNotOverwritten) {
     machine.commit_unless_changed(tick, 3, caller, commit_of_all(2, 8), read, out);
     const auto refusal = std::get<wire::OffsetCommitResponse>(out.replies.back().response);
     EXPECT_EQ(ErrorCode(refusal.topics.at(0).partitions.at(0).error_code),
-              ErrorCode::UnknownMemberId);
+              ErrorCode::UnstableOffsetCommit);
     wire::OffsetCommitRequest others = commit_of_all(3, 8);
     others.topics[0].partitions.erase(others.topics[0].partitions.begin());
     machine.commit_unless_changed(tick, 4, caller, others, read, out);
@@ -50,6 +50,28 @@ TEST(CopiedOffsets, ACommitThatIsStillBeingReplicatedIsNotOverwritten) {
     for (const auto& partition : response.groups.at(0).topics.at(0).partitions)
         offsets.push_back(partition.committed_offset);
     EXPECT_EQ(offsets, (std::vector<int64_t>{9, 8, 8}));
+}
+
+TEST(CopiedOffsets, AGroupWithMembersIsRefusedAsSuchAlthoughItsOffsetsChange) {
+    const Tick tick{Instant{}, WallMs{1'700'000'000'000}};
+    const GroupCaller caller{9, "", ""};
+    GroupCoordinator machine(std::make_shared<GroupSettings>(), 1);
+    GroupCoordinator::Output out;
+    machine.on_elected(tick, LeaderEpoch(1), out);
+    machine.on_loaded(tick, Offset(0), Offset(0), out);
+    machine.run(tick, 1, caller, commit_of_all(1, 9), out);
+    wire::JoinGroupRequest join;
+    join.group_id = "g";
+    join.protocol_type = "consumer";
+    join.session_timeout_ms = join.rebalance_timeout_ms = 10'000;
+    join.protocols.emplace_back().name = "range";
+    machine.run(tick, 2, {3, "", ""}, join, out);
+
+    machine.commit_unless_changed(tick, 3, caller, commit_of_all(1, 8), {}, out);
+    machine.on_high_watermark(tick, out.append.back().end(), out);
+    const auto refusal = std::get<wire::OffsetCommitResponse>(out.replies.back().response);
+    EXPECT_EQ(ErrorCode(refusal.topics.at(0).partitions.at(0).error_code),
+              ErrorCode::UnknownMemberId);
 }
 
 }  // namespace
