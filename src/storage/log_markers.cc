@@ -40,6 +40,8 @@ constexpr std::array<MarkerRow, 11> kMarkers{{
     {"log-start-v1.", Durability::Buffered, ""},
 }};
 constexpr std::string_view kNextGapsBelowFile = "gaps-below.next.deleted";
+/// The second witness of Marker::Unconfirmed. It is empty, and exists while the log has a report.
+constexpr std::string_view kReportedFile = "reported-v1.deleted";
 
 const MarkerRow& row_of(Marker marker) { return kMarkers[static_cast<size_t>(marker)]; }
 
@@ -92,6 +94,14 @@ Status remove_marker(const FileHome& home, Marker marker) {
     return removed.errc() == Errc::NotFound ? Status{} : removed;
 }
 
+/// If the disk has no space for the mark, the next start creates it.
+Status mark_reported(const FileHome& home, bool is_reported) {
+    const std::string path = join_path(home.directory, kReportedFile);
+    Status status = is_reported ? home.files->open(path, env::OpenMode::CreateOrOpen).status()
+                                : home.files->remove(path);
+    return status.errc() == (is_reported ? Errc::NoSpace : Errc::NotFound) ? Status{} : status;
+}
+
 /// A rename needs no sync, and reaches the disk in the order of the changes that it describes.
 template <class Mark>
 Status move_mark(const FileHome& home, std::optional<Mark>& mark, const std::optional<Mark>& next) {
@@ -132,6 +142,7 @@ Status FoundMarkers::note(const FileHome& home, std::string_view file_name) {
         if (rest.empty()) present_ |= 1U << i;
         is_left_over = is_left_over || rest == kTemporarySuffix;
     }
+    if (file_name == kReportedFile) present_ |= 1U << static_cast<uint32_t>(Marker::Unconfirmed);
     if (is_left_over) return home.files->remove(join_path(home.directory, file_name));
     MILLRACE_TRY(note_mark(home, start_, file_name));
     return note_mark(home, tier_, file_name);
@@ -331,20 +342,33 @@ const UnconfirmedOffsets& LogMarkers::unconfirmed() const {
 
 Status LogMarkers::load_unconfirmed(const FileHome& home) {
     MILLRACE_TRY_ASSIGN(auto stored, read_marker<UnconfirmedOffsets>(home, Marker::Unconfirmed));
-    if (!stored.value) stored.value.emplace().served.add({Offset(0), kOffsetMax});
-    unconfirmed_ = std::make_unique<UnconfirmedOffsets>(*std::move(stored.value));
-    return {};
+    MILLRACE_TRY_ASSIGN(const auto mark,
+                        home.files->stat(join_path(home.directory, kReportedFile)));
+    const bool is_readable = stored.value.has_value();
+    unconfirmed_ = std::make_unique<UnconfirmedOffsets>(
+        std::move(stored.value).value_or(UnconfirmedOffsets()));
+    const bool is_lost = mark && !unconfirmed_->is_reported();
+    if (is_lost) {
+        log_error(kMarkerLog, "{} has lost its report; {}", marker_path(home, Marker::Unconfirmed),
+                  row_of(Marker::Unconfirmed).if_unreadable);
+    }
+    if (is_lost || !is_readable) unconfirmed_->served.add({Offset(0), kOffsetMax});
+    return !mark && unconfirmed_->is_reported() ? mark_reported(home, true) : Status{};
 }
 
 Status LogMarkers::store_unconfirmed(const FileHome& home, UnconfirmedOffsets next) {
     if (next == unconfirmed() && !unconfirmed_unsaved_) return {};
     const bool is_none = next == UnconfirmedOffsets();
-    Status stored = is_none ? remove_marker(home, Marker::Unconfirmed)
-                            : write_marker(home, Marker::Unconfirmed, next);
+    // In this order, no crash leaves the mark after the report has ended.
+    Status stored = next.is_reported() ? Status{} : mark_reported(home, false);
+    if (stored.ok())
+        stored = is_none ? remove_marker(home, Marker::Unconfirmed)
+                         : write_marker(home, Marker::Unconfirmed, next);
     unconfirmed_ = is_none ? nullptr : std::make_unique<UnconfirmedOffsets>(std::move(next));
     // A log must open on a full disk, because only then retention frees space.
     unconfirmed_unsaved_ = stored.errc() == Errc::NoSpace;
-    return unconfirmed_unsaved_ ? Status{} : stored;
+    if (!unconfirmed_unsaved_) MILLRACE_TRY(stored);
+    return unconfirmed().is_reported() ? mark_reported(home, true) : Status{};
 }
 
 // --- the comparison with other replicas

@@ -126,6 +126,29 @@ TEST(Unconfirmed, AnotherReplicasReportIsMergedWithinALimit) {
     EXPECT_EQ(own.start, kNoOffset);
 }
 
+TEST(Unconfirmed, AReportThatIsRemovedOrReplacedIsNotForgotten) {
+    const std::string name(marker_name(Marker::Unconfirmed));
+    for (const bool is_replaced : {false, true}) {
+        LoneLog w;
+        ASSERT_TRUE(w.load(w.from).ok());
+        UnconfirmedOffsets offsets;
+        offsets.served.add({Offset(3), Offset(6)});
+        ASSERT_TRUE(store_unconfirmed(*w.log, offsets).ok());
+        w.shut_down(true);
+        w.lose("reported-v1.deleted");  // the start writes it again
+        ASSERT_TRUE(w.load(w.from).ok());
+        EXPECT_EQ(w.found(), offsets);
+        w.shut_down(true);
+        w.lose(name);
+        if (is_replaced) w.world.disk.put(LoneLog::path(name), UnconfirmedOffsets().to_text());
+        ASSERT_TRUE(w.load(w.from).ok());
+        EXPECT_EQ(w.found().served.to_string(), "0-9");
+        ASSERT_TRUE(store_unconfirmed(*w.log, {}).ok());
+        w.restart();
+        EXPECT_EQ(w.found(), UnconfirmedOffsets());
+    }
+}
+
 TEST(Unconfirmed, ADamagedReportIsNotForgotten) {
     for (const char* const text : {"", "1\nstart -1\nskipped 3 6\n7\n"}) {
         LoneLog w;
