@@ -69,14 +69,18 @@ Offset uncleaned_from(const Log& log) {
     return log.config().cleanup_compact ? kOffsetMax : log.state().markers.may_be_cleaned_below();
 }
 
-Status inherit_comparison(Log& copy, const Log& original) {
-    if (!awaits_comparison(original)) return {};
-    Log::State& s = copy.state();
+Status require_comparison(Log& log) {
+    Log::State& s = log.state();
     MILLRACE_TRY(s.alive());
-    s.markers.on_checkpoint_found(original.state().markers.may_be_cleaned_below());
     Status stored = s.markers.require_comparison(s.home);
     if (stored.ok()) stored = store_digests(s);
     return stored.ok() ? stored : s.fail(std::move(stored));
+}
+
+Status inherit_comparison(Log& copy, const Log& original) {
+    if (!awaits_comparison(original)) return {};
+    copy.state().markers.on_checkpoint_found(original.state().markers.may_be_cleaned_below());
+    return require_comparison(copy);
 }
 
 Status end_comparison(Log& log) {

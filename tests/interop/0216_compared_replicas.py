@@ -184,6 +184,42 @@ def test_a_follower_that_would_copy_the_gap_is_no_witness(world):
     check("agrees with the replica on broker 2" not in cluster.nodes[1].log.read_text(), "broker 2 was a witness")
 
 
+def test_a_replica_that_is_repaired_from_this_one_is_no_witness(world):
+    cluster = lead_without_comparison(world, [2], log_scrub_bytes_per_second=0)
+    lose_segment(cluster, 2, 4)
+    cluster.start(2)
+    wait_for(lambda: "t-0 is repaired" in cluster.nodes[2].log.read_text(), "the repair", SECONDS)
+    reported_as_uncompared(cluster, 1)
+    reported_as_uncompared(cluster, 2)
+
+
+def test_a_replica_that_is_patched_from_this_one_reports_it_after_this_one_is_lost(world):
+    cluster = lead_without_comparison(world, [2])
+    lose_segment(cluster, 2, 2)
+    cluster.start(2)
+    wait_for((cluster.nodes[2].data / "t-0" / "uncompared-v1.deleted").exists, "the marker", SECONDS)
+    cluster.wait_until_in_sync("t")
+    cluster.nodes[1].stop()
+    cluster.move("t", [2, 3])
+    reported_as_uncompared(cluster, 2)
+
+
+def test_a_repair_waits_for_the_comparison_with_a_third_replica_and_reports_nothing(world):
+    cluster, _ = compacted(world, THIS_BUILD, 3, log_scrub_bytes_per_second=0)
+    cluster.nodes[2].stop()
+    for number in (3, 1):
+        stop_as_kafka(cluster, number)
+    lose_segment(cluster, 2, 4)
+    cluster.start(1, 3)
+    cluster.wait_until_in_sync("t", [1, 3])
+    cluster.start(2)
+    wait_for(lambda: "t-0 is repaired" in cluster.nodes[2].log.read_text(), "the repair", SECONDS)
+    logs = "".join(cluster.nodes[number].log.read_text() for number in (1, 3))
+    check_in("t-0 agrees with the replica", logs)
+    cluster.wait_until_in_sync("t")
+    cluster.run("health", "--wait", f"{SECONDS}s")
+
+
 def test_a_segment_is_replaced_after_the_comparison_and_before_the_first_cleaning(world):
     cluster, older = compacted(world, THIS_BUILD)
     cluster.run("config", "set", "topic", "t", "min.compaction.lag.ms=86400000")

@@ -39,6 +39,8 @@ bool withholds_copies(const Log& log);
 Offset uncleaned_from(const Log& log);
 /// For the copy of a log in another log directory.
 Status inherit_comparison(Log& copy, const Log& original);
+/// Before the log takes batches from a replica that awaits a comparison.
+Status require_comparison(Log& log);
 Status end_comparison(Log& log);
 
 }  // namespace millrace::storage

@@ -38,6 +38,8 @@ class ComparisonDuty {
     Turn next(Instant now, const std::vector<Other>& others, bool is_copy_waiting);
     /// Also if the two differ, once that is reported.
     void on_compared(NodeId other);
+    /// The log has taken batches that the earlier comparisons have not seen.
+    void on_patched() { compared_.clear(); }
     void on_failed() { ++failures_; }
 
     /// Before the next turn, unless a copy waits.

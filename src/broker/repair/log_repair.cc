@@ -310,7 +310,8 @@ void LogRepair::drop_unreadable(const Key& key, Partition& partition) {
     };
     if (others.empty()) return checked(false);
     check_replica(client(), others[check % others.size()],
-                  {key.first, key.second, std::max(base, log.log_start_offset())},
+                  {key.first, key.second, std::max(base, log.log_start_offset()),
+                   ReplicaRead::Terms::Missing},
                   storage::patch_limit(log, base), std::move(checked));
 }
 
@@ -388,6 +389,7 @@ void LogRepair::ask() {
     }
     ReplicaRead wanted{search_->key.first, search_->key.second, machine.position()};
     wanted.topic = search_->topic;
+    if (!machine.is_of_doubts()) wanted.terms = ReplicaRead::Terms::Missing;
     if (search_->refuses_mixed) wanted.terms = ReplicaRead::Terms::Unmixed;
     if (machine.takes_outdated()) wanted.terms = ReplicaRead::Terms::AlsoOutdated;
     read_replica(client(), machine.source(), wanted, [this](const ReplicaBatches& answer) {
@@ -424,6 +426,15 @@ void LogRepair::on_searched(Search& search) {
     if (search.machine.is_patch_outdated()) {
         if (const Status noted = report_older_copy(log, patch.range); !noted.ok())
             return end_step(key, noted);
+    }
+    if (!patch.range.empty() && search.machine.is_patch_uncompared()) {
+        // The source may be lost before its own comparison ends.
+        if (const Status noted = storage::require_comparison(log); !noted.ok())
+            return end_step(key, noted);
+        compare(key, false);
+        shard_.shards().tell(kControlShard, [key](Shard& control) {
+            if (const auto& comparer = control.log_repair().comparer_) comparer->begin_anew(key);
+        });
     }
     if (!patch.range.empty()) {
         log_info(kRepairLog, "{}: restoring offsets {}-{}", partition->name().to_string(),

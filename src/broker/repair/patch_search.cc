@@ -46,6 +46,7 @@ void PatchSearch::on_answer(const ReplicaBatches& answer) {
     if (compares_history_) return;
     MILLRACE_ASSERT(goal_.lowest <= patch_.range.begin && position() <= goal_.highest,
                     "a patch stays in its range");
+    is_patch_uncompared_ = is_patch_uncompared_ && !patch_.range.empty();
     is_patch_outdated_ = !patch_.range.empty() && takes_outdated();
     if (patch_.range.empty() && shows_gap && goal_.of_doubts && goal_.was_compacted) {
         // The next source would mix a second cleaner's batches in. A compacted range has many gaps.
@@ -92,6 +93,7 @@ bool PatchSearch::take(const ReplicaBatches& answer) {
     // A source may have copied its gap from a replica of Apache Kafka that had lost a segment.
     bool trusts_gaps =
         goal_.compacted || answer.is_cleaned || (answer.confirms_gaps && goal_.was_compacted);
+    const bool is_uncompared = trusts_gaps && answer.is_uncompared;
     for (record::BatchIterator walk(answer.batches.view()); position() < end && walk.next();) {
         const record::BatchView batch = walk.header();
         const Offset base = batch.base_offset();
@@ -126,6 +128,7 @@ bool PatchSearch::take(const ReplicaBatches& answer) {
             return true;
         }
         patch_.is_compacted = patch_.is_compacted || answer.is_cleaned;
+        is_patch_uncompared_ = is_patch_uncompared_ || is_uncompared;
         if (base >= end ||
             (!walk.is_legacy() && batch.record_count() == 0 && !batch.has_producer_id())) {
             patch_.pad_to(std::min(batch.next_offset(), end), goal_.epochs);

@@ -32,6 +32,8 @@ struct ReplicaBatches {
     bool is_deleted = false;
     /// Its own cleaner has seen the first of the batches.
     bool is_cleaned = false;
+    /// Its gaps have not been compared with those of another replica.
+    bool is_uncompared = false;
     /// Only for a comparison: it has no batch from the offset on, although its log goes on to here.
     Offset ends_with_gap_to = kNoOffset;
 };
@@ -69,6 +71,7 @@ class PatchSearch {
     Offset position() const { return compares_history_ ? goal_.damage_end : patch_.range.end; }
     /// Whether that source is to give the batches of an outdated segment.
     bool takes_outdated() const { return is_overruled(source(), Obstacle::Outdated); }
+    bool is_of_doubts() const { return goal_.of_doubts; }
     void on_answer(const ReplicaBatches& answer);
 
     /// When done(). If it is empty, no source had the offsets of absent().
@@ -89,6 +92,8 @@ class PatchSearch {
     bool has_seen_gap() const { return has_seen_gap_; }
     /// The patch may be from an outdated segment.
     bool is_patch_outdated() const { return is_patch_outdated_; }
+    /// The patch may have gaps or old records that only a comparison can show to be damage.
+    bool is_patch_uncompared() const { return is_patch_uncompared_; }
     /// The source's gap may be its cleaner's or its loss. The doubted batches stay, although their
     /// tombstones may be gone.
     bool is_undecided() const { return is_undecided_; }
@@ -112,6 +117,7 @@ class PatchSearch {
     bool has_seen_gap_ = false;
     bool has_seen_deletion_ = false;
     bool is_patch_outdated_ = false;
+    bool is_patch_uncompared_ = false;
     bool is_undecided_ = false;
 };
 

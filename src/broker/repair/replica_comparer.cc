@@ -89,7 +89,7 @@ void ReplicaComparer::add(const Key& key, bool is_copy_waiting) {
     work.duty.on_copy_withheld(shard_.env().clock.now());
     if (!std::exchange(work.has_held_copy, true)) {
         log_info(kComparerLog,
-                 "{}-{} is compared with the other replicas before a new one copies it",
+                 "{}-{} is compared with the other replicas before one of them copies it",
                  topic->name, key.second.value);
     }
     if (job_ && job_->key == key) {
@@ -99,6 +99,11 @@ void ReplicaComparer::add(const Key& key, bool is_copy_waiting) {
     }
     if (job_ && job_->pauses) wait({}, &ReplicaComparer::proceed);
     schedule();
+}
+
+void ReplicaComparer::begin_anew(const Key& key) {
+    if (const auto found = work_.find(key); found != work_.end()) found->second.duty.on_patched();
+    if (job_ && job_->key == key) job_->is_outdated = true;
 }
 
 void ReplicaComparer::schedule() {
@@ -257,7 +262,7 @@ void ReplicaComparer::report() {
     if (outcome.verdict == LogComparison::Verdict::Undecided) return fail(outcome.reason);
     const auto next = [this] {
         Work& work = work_.at(job_->key);
-        work.duty.on_compared(job_->other);
+        if (!job_->is_outdated) work.duty.on_compared(job_->other);
         warned_ -= std::exchange(work.has_warned, false) ? 1 : 0;
         end_job({});
     };

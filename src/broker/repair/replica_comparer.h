@@ -35,6 +35,8 @@ class ReplicaComparer {
     /// For a log that storage::awaits_comparison(). If a new replica waits for a copy, that log is
     /// next, and the reads make no pauses until it is done.
     void add(const Key& key, bool is_copy_waiting);
+    /// After add(), for a log that takes batches from a replica that is not compared either.
+    void begin_anew(const Key& key);
 
   private:
     struct Work {
@@ -52,6 +54,7 @@ class ReplicaComparer {
         storage::LogComparison::Goal goal{};
         bool is_tiered = false;
         bool has_read_other = false;
+        bool is_outdated = false;  // the log has been patched since it began
         NodeId other = kNoNode;
         Instant began{};
         Instant progressed{};

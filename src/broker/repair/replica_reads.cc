@@ -1,6 +1,7 @@
 // src/broker/repair/replica_reads.cc: both ends of log.read, and the Fetch that stands in for it.
 #include "broker/repair/replica_reads.h"
 
+#include "broker/repair/log_repair.h"
 #include "millrace/broker/log_health.h"
 #include "millrace/broker/partition.h"
 #include "millrace/broker/shard.h"
@@ -10,6 +11,7 @@
 #include "millrace/env/disk.h"
 #include "millrace/record/batch_iterator.h"
 #include "millrace/storage/earlier_producers.h"
+#include "millrace/storage/presumed_gaps.h"
 #include "millrace/wire/gen/fetch_request.h"
 #include "millrace/wire/gen/fetch_response.h"
 #include "millrace/wire/gen/list_offsets_request.h"
@@ -23,7 +25,9 @@ namespace {
 constexpr int8_t kLogReadVersion = 1;
 constexpr std::string_view kDeletedMark = "\1";
 constexpr std::string_view kLastGapMark = "\2";
-constexpr Offset kCleanedMark{storage::kOffsetMax.value - 1};
+/// With batches, these bits are missing from the highest offset.
+constexpr int64_t kCleanedBit = 1;
+constexpr int64_t kUncomparedBit = 2;
 constexpr int32_t kReplicaReadBytes = 1 << 20;
 constexpr Duration kReplicaReadTimeout = seconds(5);
 constexpr Duration kStoreReadTimeout = seconds(4);             // within that of the asking replica
@@ -153,6 +157,15 @@ void read_here(Shard& shard, const ReplicaRead& wanted, size_t loads,
         if (!damage.suspects.empty()) return refuse();
         return read_from_store(shard, *partition, {wanted.offset, hole->end}, owed);
     }
+    // A copy would take over this log's gaps, and then pass for their witness. Missing offsets need
+    // not wait, because a log that is patched with them awaits a comparison too.
+    const bool is_copied =
+        wanted.terms == ReplicaRead::Terms::Intact || wanted.terms == ReplicaRead::Terms::Unmixed;
+    const bool is_uncompared = storage::withholds_copies(log);
+    if (is_copied && is_uncompared) {
+        shard.log_repair().compare({wanted.topic_id, wanted.partition}, true);
+        return refuse();
+    }
     storage::ReadInput input;
     input.takes_outdated = wanted.terms == ReplicaRead::Terms::AlsoOutdated;
     // These batches may be the last copy, so they must not count as absent.
@@ -181,8 +194,8 @@ void read_here(Shard& shard, const ReplicaRead& wanted, size_t loads,
             log_read_response(log.written_end_offset(), ByteView(kLastGapMark)));
     if (!batches.ok() || batches->empty()) return refuse();
     const bool is_cleaned = wanted.offset < storage::cleaned_below(log);
-    owed->reply.send(
-        log_read_response(is_cleaned ? kCleanedMark : storage::kOffsetMax, batches->view()));
+    const int64_t bits = (is_cleaned ? kCleanedBit : 0) | (is_uncompared ? kUncomparedBit : 0);
+    owed->reply.send(log_read_response(storage::kOffsetMax - bits, batches->view()));
 }
 
 std::string request_body(const ReplicaRead& wanted) {
@@ -229,19 +242,19 @@ wire::ServiceResponse without_batches(wire::ServiceResponse read) {
 
 void check_replica(ClusterClient& client, NodeId replica, const ReplicaRead& from, Offset end,
                    MoveFunction<void(bool)> done) {
-    client.call_service(replica, {kLogCheckCall, request_body(from)}, kReplicaReadTimeout,
-                        [&client, replica, from, end, then = std::move(done)](
-                            const Result<wire::ServiceResponse>& response) mutable {
-                            if (!response.ok() || response->error != ErrorCode::None)
-                                return then(false);
-                            wire::Reader reader{ByteView(response->body)};
-                            const bool known = reader.i8() == kLogReadVersion;
-                            const Offset next(reader.i64());
-                            if (!known || !reader.ok() || next <= from.offset) return then(false);
-                            if (next >= end) return then(true);
-                            check_replica(client, replica, {from.topic_id, from.partition, next},
-                                          end, std::move(then));
-                        });
+    client.call_service(
+        replica, {kLogCheckCall, request_body(from)}, kReplicaReadTimeout,
+        [&client, replica, from, end,
+         then = std::move(done)](const Result<wire::ServiceResponse>& response) mutable {
+            if (!response.ok() || response->error != ErrorCode::None) return then(false);
+            wire::Reader reader{ByteView(response->body)};
+            const bool known = reader.i8() == kLogReadVersion;
+            const Offset next(reader.i64());
+            if (!known || !reader.ok() || next <= from.offset) return then(false);
+            if (next >= end) return then(true);
+            check_replica(client, replica, {from.topic_id, from.partition, next, from.terms}, end,
+                          std::move(then));
+        });
 }
 
 void read_replica(ClusterClient& client, NodeId replica, const ReplicaRead& wanted,
@@ -270,11 +283,15 @@ void read_replica(ClusterClient& client, NodeId replica, const ReplicaRead& want
                 return then({.ends_with_gap_to = lacks_until});
             if (reader.remaining() == kDeletedMark.size())
                 return then({.answered = true, .lacks_until = lacks_until, .is_deleted = true});
+            const bool has_bits =
+                lacks_until >= storage::kOffsetMax - (kCleanedBit | kUncomparedBit);
+            const int64_t bits = has_bits ? storage::kOffsetMax.value - lacks_until.value : 0;
             then({.answered = true,
                   .batches = reader.raw(reader.remaining()),
                   .lacks_until = lacks_until,
                   .confirms_gaps = true,
-                  .is_cleaned = lacks_until == kCleanedMark});
+                  .is_cleaned = (bits & kCleanedBit) != 0,
+                  .is_uncompared = (bits & kUncomparedBit) != 0});
         });
 }
 

@@ -2,11 +2,12 @@
 //
 // The service call log.read gives checked batches up to the log end, and says what the replica
 // lacks. A replica of a tiered topic reads from the store what its local log lacks.
-//   request:  int8 version 1, topic id, int32 partition, int64 offset, and optionally int8 1 to 3
+//   request:  int8 version 1, topic id, int32 partition, int64 offset, and optionally int8 1 to 4
 //   response: int8 version 1, int64 next offset that it may have (-1: it is outdated), batches
 // For offsets below its log start offset, the byte 1 takes the place of the batches. Release 1.0.0
 // ignores that byte, and does not send it.
-// With batches, the offset is the highest one, or one less if its cleaner has seen them.
+// With batches, the offset is the highest one, or one less if its cleaner has seen them. It is a
+// further two less if the log awaits its comparison.
 // If it cannot tell what the store has, that response has the error OFFSET_NOT_AVAILABLE.
 //
 // If the last byte of the request is 1, a replica that has missing or doubted offsets answers
@@ -16,6 +17,9 @@
 //
 // The byte 3 is like 1. But if the log ends with a gap that has the offset, the response has the
 // log end, and the byte 2 in place of the batches.
+//
+// A log that awaits its comparison gives batches only for the bytes 2, 3 and 4, and otherwise
+// answers REPLICA_NOT_AVAILABLE. The byte 4 says that the asking replica lacks the offsets.
 //
 // log.end has the same request. Its response is int8 version 1 and the int64 log end offset.
 //
@@ -35,7 +39,8 @@ struct ReplicaRead {
     Uuid topic_id;
     PartitionIndex partition;
     Offset offset;
-    enum class Terms : int8_t { Intact, Unmixed, AlsoOutdated, Compared } terms = Terms::Intact;
+    enum class Terms : int8_t { Intact, Unmixed, AlsoOutdated, Compared, Missing };
+    Terms terms = Terms::Intact;
     std::string topic{};  // only for the requests that stand in for a call
 };
 

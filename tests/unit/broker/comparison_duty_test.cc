@@ -31,6 +31,14 @@ TEST(ComparisonDuty, TheRemovalOfTheLastOtherReplicaIsReportedUnlessOneWasCompar
     EXPECT_EQ(duty.next({}, {}, false).action, DutyAction::End);
 }
 
+TEST(ComparisonDuty, AComparisonFromBeforeAPatchDoesNotCount) {
+    ComparisonDuty duty;
+    duty.on_compared(NodeId(2));
+    duty.on_patched();
+    EXPECT_EQ(duty.next({}, {{NodeId(2), true}}, false).action, DutyAction::Compare);
+    EXPECT_EQ(duty.next({}, {}, false).action, DutyAction::EndUnconfirmed);
+}
+
 TEST(ComparisonDuty, ALaterCopyWaitsAnew) {
     ComparisonDuty duty;
     const DutyOthers others{{NodeId(2), false}, {NodeId(3), false}};
