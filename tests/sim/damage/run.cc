@@ -778,7 +778,10 @@ std::unique_ptr<Meddler> repair_skips() {
     return lie_in<wire::DescribeClusterRequest>(Who::Nodes, [](int, auto& request) {
         Result<wire::ServiceRequest> call = wire::find_service_request(request.unknown_tags);
         if (!call.ok() || call->name != broker::kLogReadCall) return;
-        call->body.back() = static_cast<char>(call->body.back() | 7);
+        // The request has a version, a topic id, a partition and the offset, and may go on.
+        constexpr size_t kOffsetEnd = 1 + 16 + 4 + 8;
+        char& lowest = call->body.at(kOffsetEnd - 1);
+        lowest = static_cast<char>(lowest | 7);
         request.unknown_tags = {};
         request.unknown_tags.add(wire::encode_service_request(*call));
     });
