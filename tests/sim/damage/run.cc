@@ -288,9 +288,14 @@ void DamageRun::check_leaders() {
 /// start repairs the log without an operator.
 bool DamageRun::restarts_after_unreadable_metadata(Process& node) {
     const auto fault = std::ranges::find_if(struck_, [&](const FileFault& one) {
+        // If the search for the batch fails, the line before the error names the file.
+        const std::string of_search = one.path.substr(0, one.path.rfind('/')) + ": offset ";
+        const std::string error = node.last_error();
+        const bool is_named =
+            error.find(one.path) != std::string::npos ||
+            (error.find(of_search) != std::string::npos && error.ends_with(" cannot be read"));
         return one.node == node.site().number && one.is_under_running_node &&
-               one.partition() == kMetadataPartition && one.path.ends_with(".log") &&
-               node.last_error().find(one.path) != std::string::npos;
+               one.partition() == kMetadataPartition && one.path.ends_with(".log") && is_named;
     });
     if (fault == struck_.end()) return false;
     fault->is_under_running_node = false;
