@@ -337,14 +337,18 @@ void LogRepair::search(const Key& key, Partition& partition) {
         }
         const Instant now = shard_.env().clock.now();
         if (const size_t mixed = work.round.mixed.size(); mixed > 0) {
-            // A new replica can only become a copy of those.
-            const auto is_new = [&](NodeId id) { return !state.in_isr(id); };
-            const auto copies = static_cast<size_t>(std::ranges::count_if(state.adding, is_new));
-            const bool are_all = mixed + copies + 1 >= state.replicas.size();
+            // A replica that is new or held back can only become a copy of those.
+            std::set<NodeId> outside = work.held_back;
+            outside.insert(state.adding.begin(), state.adding.end());
+            std::erase_if(outside,
+                          [&](NodeId id) { return !state.has_replica(id) || state.in_isr(id); });
+            const bool are_all = mixed + outside.size() + 1 >= state.replicas.size();
             work.accepts_mixed_at =
                 std::min(work.accepts_mixed_at, are_all ? now : now + kUnmixedSourceWait);
         }
         work.last = std::exchange(work.round, {});
+        work.held_back.clear();
+        if (!work.last.mixed.empty()) find_held_back(key, partition);
         return end_step(key, try_later());
     }
     const Offset begin = std::max(from, range->begin);
@@ -373,6 +377,24 @@ void LogRepair::search(const Key& key, Partition& partition) {
     search_.emplace(Search{key, partition.directory_id(), log.generation(), partition.name().topic,
                            refuses_mixed, PatchSearch(std::move(goal))});
     ask();
+}
+
+/// A leader gives no follower the batches of a mixed log with transactions.
+void LogRepair::find_held_back(const Key& key, Partition& partition) {
+    if (!partition.is_leader() || !storage::withholds_transactions(partition.log())) return;
+    const metadata::PartitionImage& state = *shard_.image().topics.partition(key.first, key.second);
+    const Offset mixed_end = storage::damage_of(partition.log()).mixed_end;
+    ReplicaRead wanted{key.first, key.second, Offset(0)};
+    wanted.topic = partition.name().topic;
+    for (const NodeId id : state.replicas) {
+        const metadata::BrokerImage* broker = shard_.image().cluster.broker(id);
+        if (state.in_isr(id) || broker == nullptr || broker->fenced) continue;
+        read_log_end(client(), id, wanted,
+                     [this, alive = alive_.watch(), key, id, mixed_end](std::optional<Offset> end) {
+                         if (alive && end && *end < mixed_end && work_.contains(key))
+                             work_[key].held_back.insert(id);
+                     });
+    }
 }
 
 void LogRepair::ask() {

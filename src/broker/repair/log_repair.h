@@ -76,6 +76,9 @@ class LogRepair {
         Instant due{};
         /// From then on, a compacted log no longer waits for a replica that is not mixed.
         Instant accepts_mixed_at = Instant::never();
+        /// Followers that cannot join the ISR before this log is copied again; since the last
+        /// round.
+        std::set<NodeId> held_back;
         int64_t failures = 0;  // in a row
         bool lacks_space = false;
         /// The device has refused to read the first suspect. It is read again from then on.
@@ -98,6 +101,7 @@ class LogRepair {
     void step(const Key& key);
     void drop_unreadable(const Key& key, Partition& partition);
     void search(const Key& key, Partition& partition);
+    void find_held_back(const Key& key, Partition& partition);
     void ask();
     void on_searched(Search& search);
     void on_gap_absent(const Key& key, Partition& partition, const PatchSearch& search);
