@@ -61,6 +61,13 @@ ErrorCode store_uncompared(Shard& owner, const ReplicaComparer::Key& key, Partit
     }
     return owner.log_repair().unconfirmed().take(key, found);
 }
+
+void await_again(Shard& owner, const ReplicaComparer::Key& key) {
+    Partition* partition = owner.log_repair().online(key);
+    if (partition == nullptr) return;
+    const Status stored = storage::require_comparison(partition->log());
+    if (!stored.ok()) partition->on_load_failed(stored);
+}
 }  // namespace
 
 struct ReplicaComparer::OwnLog {
@@ -302,6 +309,11 @@ void ReplicaComparer::conclude(bool is_unconfirmed) {
         },
         [this, alive = alive_.watch()](bool has_ended) {
             if (!alive) return;
+            if (has_ended && job_->is_outdated) {  // a patch has overtaken this call
+                shard_.shards().tell(shard_.shards().owner(job_->key.first, job_->key.second),
+                                     [key = job_->key](Shard& owner) { await_again(owner, key); });
+                return end_job({});
+            }
             if (has_ended) return forget();
             ComparisonDuty& duty = work_.at(job_->key).duty;
             duty.on_failed();
