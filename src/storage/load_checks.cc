@@ -96,6 +96,9 @@ Status LoadChecks::note_unconfirmed(Offset start) {
     }
     for (const OffsetRange& range : skipped_.all())
         next.skip(range);
+    // A lost report stands for all offsets, and an empty log has only those that it has skipped.
+    if (s.log_start >= s.log_end && next.served.next(kOffsetMax - 1))
+        next.skip({Offset(0), s.log_start});
     next.served.remove({s.log_end, kOffsetMax});
     const bool takes_start = start > s.log_start && !input_.replicated;
     if (start > s.log_start) {

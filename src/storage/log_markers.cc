@@ -102,6 +102,17 @@ Status mark_reported(const FileHome& home, bool is_reported) {
     return status.errc() == (is_reported ? Errc::NoSpace : Errc::NotFound) ? Status{} : status;
 }
 
+/// For an addition that the disk has no space for. The old file would pass for the whole report.
+/// With the mark alone, the next start reports all offsets.
+Status remove_partial_report(const FileHome& home) {
+    MILLRACE_TRY_ASSIGN(const auto mark,
+                        home.files->stat(join_path(home.directory, kReportedFile)));
+    if (!mark) return {};
+    Status status = home.files->remove(marker_path(home, Marker::Unconfirmed));
+    if (status.errc() == Errc::NotFound) return {};
+    return status.ok() ? home.files->sync_directory(home.directory) : status;
+}
+
 /// A rename needs no sync, and reaches the disk in the order of the changes that it describes.
 template <class Mark>
 Status move_mark(const FileHome& home, std::optional<Mark>& mark, const std::optional<Mark>& next) {
@@ -359,6 +370,9 @@ Status LogMarkers::load_unconfirmed(const FileHome& home) {
 Status LogMarkers::store_unconfirmed(const FileHome& home, UnconfirmedOffsets next) {
     if (next == unconfirmed() && !unconfirmed_unsaved_) return {};
     const bool is_none = next == UnconfirmedOffsets();
+    UnconfirmedOffsets both = unconfirmed();
+    both.merge(next);
+    const bool grows = both != unconfirmed() || addition_unsaved_;
     // In this order, no crash leaves the mark after the report has ended.
     Status stored = next.is_reported() ? Status{} : mark_reported(home, false);
     if (stored.ok())
@@ -367,8 +381,10 @@ Status LogMarkers::store_unconfirmed(const FileHome& home, UnconfirmedOffsets ne
     unconfirmed_ = is_none ? nullptr : std::make_unique<UnconfirmedOffsets>(std::move(next));
     // A log must open on a full disk, because only then retention frees space.
     unconfirmed_unsaved_ = stored.errc() == Errc::NoSpace;
+    addition_unsaved_ = unconfirmed_unsaved_ && grows;
     if (!unconfirmed_unsaved_) MILLRACE_TRY(stored);
-    return unconfirmed().is_reported() ? mark_reported(home, true) : Status{};
+    if (unconfirmed().is_reported()) MILLRACE_TRY(mark_reported(home, true));
+    return addition_unsaved_ ? remove_partial_report(home) : Status{};
 }
 
 // --- the comparison with other replicas

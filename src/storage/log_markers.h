@@ -199,6 +199,7 @@ class LogMarkers {
     bool awaits_comparison_ = false;
     bool comparison_unsaved_ = false;
     bool unconfirmed_unsaved_ = false;
+    bool addition_unsaved_ = false;  // the file lacks some reported offsets
 };
 
 }  // namespace millrace::storage

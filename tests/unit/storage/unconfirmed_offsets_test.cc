@@ -72,6 +72,39 @@ TEST(Unconfirmed, AReportOnAFullDiskIsNotSavedUntilAWriteSucceeds) {
     EXPECT_EQ(w.found(), offsets);
 }
 
+TEST(Unconfirmed, AnAdditionOnAFullDiskOutlastsARestart) {
+    for (const bool adds : {true, false}) {
+        LoneLog w;
+        ASSERT_TRUE(w.load(w.from).ok());
+        UnconfirmedOffsets offsets;
+        offsets.served.add({Offset(3), Offset(6)});
+        ASSERT_TRUE(store_unconfirmed(*w.log, offsets).ok());
+        w.world.disk.set_hook([](support::DiskOp op, const std::string&) {
+            return op == support::DiskOp::Write ? std::optional(Status(Errc::NoSpace, "full"))
+                                                : std::nullopt;
+        });
+        if (adds) offsets.served.add({Offset(8), Offset(9)});
+        ASSERT_TRUE(offsets.accept({Offset(3), Offset(4)}));
+        ASSERT_TRUE(store_unconfirmed(*w.log, offsets).ok());
+        w.world.disk.set_hook(nullptr);
+        w.restart();
+        EXPECT_EQ(w.found().served.to_string(), adds ? "0-9" : "3-5");
+    }
+}
+
+TEST(Unconfirmed, AnEmptyLogThatLosesItsReportHasSkippedAllOffsets) {
+    LoneLog w;
+    ASSERT_TRUE(w.load(w.from).ok());
+    ASSERT_TRUE(w.log->advance_start(Offset(10)).ok());
+    UnconfirmedOffsets offsets;
+    offsets.skip({Offset(6), Offset(10)});
+    ASSERT_TRUE(store_unconfirmed(*w.log, offsets).ok());
+    w.shut_down(true);
+    w.lose(std::string(marker_name(Marker::Unconfirmed)));
+    ASSERT_TRUE(w.load(w.from).ok());
+    EXPECT_EQ(w.found().skipped.to_string(), "0-9");
+}
+
 TEST(Unconfirmed, ASegmentThatIsPutBackEndsTheReport) {
     LoneLog w;
     const std::string name = LoneLog::name_of(3, SegmentFile::Log);
