@@ -7,6 +7,7 @@
 #include "millrace/metadata/image.h"
 #include "millrace/record/batch_iterator.h"
 #include "millrace/replication/fetcher.h"
+#include "millrace/storage/log_damage.h"
 
 namespace millrace::broker {
 
@@ -41,6 +42,20 @@ struct CopyEnd {
 /// producers is kept, as in Kafka: mostly they were committed, and only the watermark is old.
 inline bool ends_unconfirmed(const CopyEnd& copy, LeaderEpoch log_epoch, Offset log_start) {
     return copy.offset == log_start && copy.high_watermark < copy.offset && copy.epoch != log_epoch;
+}
+
+/// Whether a leader lacks batches that would confirm `end`, its answer for the epoch `asked`. Its
+/// epochs may then be wrong, and a follower that truncates may remove the last copy of those batches.
+inline bool lacks_epoch_end(const storage::LogDamage& damage, const storage::LeaderEpochs& epochs,
+                            LeaderEpoch asked, storage::EpochEnd end) {
+    if (damage.missing.empty()) return false;
+    storage::OffsetRange around{end.end_offset - 1, end.end_offset + 1};
+    // A doubted batch may have been given the epoch of the file.
+    if (damage.doubted.overlaps(around)) return true;
+    // An epoch that the leader does not know may have begun in any gap of the one before.
+    const auto known = std::ranges::find(epochs.entries(), end.epoch, &storage::EpochEntry::epoch);
+    if (end.epoch < asked && known != epochs.entries().end()) around.begin = known->start_offset;
+    return damage.missing.overlaps(around);
 }
 
 /// The base of the first batch, where the copy has nothing from `log_start` on, the later start of

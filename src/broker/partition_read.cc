@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "broker/follow_rules.h"
 #include "broker/remote_reads.h"
 #include "millrace/base/log.h"
 #include "millrace/broker/partition.h"
@@ -55,7 +56,8 @@ std::optional<storage::EpochEnd> Partition::divergence(const PartitionFetch& fet
     }
     // If the logs seem to agree, the read itself checks the epochs of the batches at the fetch offset.
     const bool diverges = end.epoch.value < fetch.last_fetched_epoch || end.end_offset.value < fetch.fetch_offset;
-    if (diverges && !confirms_epoch_end(end.end_offset)) [[unlikely]] {
+    if (diverges && (lacks_epoch_end(storage::damage_of(*log_), log_->leader_epochs(), epoch, end) ||
+                     !confirms_epoch_end(end.end_offset))) [[unlikely]] {
         error = ErrorCode::KafkaStorageError;
         return std::nullopt;
     }

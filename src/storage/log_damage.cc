@@ -469,8 +469,8 @@ Status Log::State::note_epoch_after_gap(LeaderEpoch epoch, Offset base) {
 Result<bool> confirm_epoch_end(Log& log, Offset end) {
     Log::State& s = log.state();
     // The last batch was checked at the start, or written since.
-    if (!s.heals || end <= s.local_start || end >= s.written_end()) return true;
-    for (const Offset offset : {end - 1, end}) {
+    if (!s.heals || end < s.local_start || end >= s.written_end()) return true;
+    for (const Offset offset : {std::max(end - 1, s.local_start), end}) {
         const UncheckedBytes& unchecked = s.segments[s.segment_index(offset)]->unchecked;
         if (unchecked.from >= unchecked.to) continue;
         MILLRACE_TRY_ASSIGN(const ReadOutcome read, log.read({offset, 1, s.log_end, true}));

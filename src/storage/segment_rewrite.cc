@@ -185,7 +185,7 @@ class Rewrite final : public SegmentRewrite {
     OffsetRanges lost_;
     OffsetRanges holes_;    // without damaged bytes in their place
     OffsetRanges present_;  // although noted
-    OffsetRanges restamped_;
+    OffsetRanges doubted_;
     std::vector<EpochRun> runs_;
     std::set<uint64_t> dropped_pages_;
     bool has_unnoted_holes_ = false;
@@ -265,6 +265,14 @@ Result<bool> Rewrite::has_wrong_epoch(CheckedBatches& walk) {
     if (*epochs_.epoch_at(base) > bounds_.epoch_max) return false;
     MILLRACE_TRY_ASSIGN(const auto next, walk.successor());
     if (next) return !contradicts(epochs_, next->base, next->epoch);
+    // The file may be an older one, and the other batches of the new epoch may be the missing ones.
+    const OffsetRange before{base - 1, base};
+    if ((noted_.overlaps(before) || lost_.overlaps(before)) &&
+        header.leader_epoch() > epochs_.latest()->epoch &&
+        header.leader_epoch() <= bounds_.epoch_max && bounds_.stored_end != kNoOffset) {
+        doubted_.add({base, header.next_offset()});
+        return false;
+    }
     return base < bounds_.durable_below || header.leader_epoch() > bounds_.epoch_max ||
            header.leader_epoch() < *epochs_.epoch_at(base);
 }
@@ -317,7 +325,7 @@ Status Rewrite::keep_batch(FileSource& file, CheckedBatches& walk) {
     if (buffered.empty()) MILLRACE_TRY(file.read_at(batch.position(), copy).status());
     if (right_epoch) {
         record::stamp_leader_epoch(copy, *right_epoch);
-        restamped_.add(span);
+        doubted_.add(span);
     }
     if (noted_.overlaps(span)) present_.add(span);
     return out_.size() >= BatchScanner::kRecoveryChunkBytes ? write_out() : Status{};
@@ -396,7 +404,7 @@ Status Rewrite::replace(Log::State& log, size_t index) {
     lost_.remove(patch_.range);
     for (const OffsetRange& range : lost_.all())
         damage.missing.add(range);
-    for (const OffsetRange& range : restamped_.all())
+    for (const OffsetRange& range : doubted_.all())
         damage.doubted.add(range);
     const bool is_compacted = patch_.is_compacted || log.may_be_compacted();
     const bool changes_transactions = is_compacted && log.met_transactions && !patch_.range.empty();

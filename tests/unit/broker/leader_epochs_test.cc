@@ -6,6 +6,7 @@
 #include "millrace/broker/conditional_append.h"
 #include "millrace/broker/coordinator_host.h"
 #include "millrace/coordinator/group_request.h"
+#include "millrace/storage/log_damage.h"
 #include "unit/broker/node_world.h"
 
 namespace millrace::broker {
@@ -210,6 +211,39 @@ TEST_F(LeaderEpochs, TheWaitForAnElectionEnds) {
     change(3, kSecond, {kSecond, kSelf});
     EXPECT_EQ(overtaken->error(), ErrorCode::NotLeaderOrFollower);
     EXPECT_EQ(led_->log().log_end_offset(), Offset(0));
+}
+
+TEST_F(LeaderEpochs, NoFollowerTruncatesAtAnEpochEndThatTheLeaderLacks) {
+    create();
+    for (int i = 0; i < 8; ++i) {
+        if (i == 5) change(2, kSelf, {kSelf, kFirst});
+        send(1);
+        run(milliseconds(1));
+    }
+    const auto answer = [&](int32_t epoch, storage::OffsetRange missing,
+                            storage::OffsetRange doubted = {}) {
+        storage::LogDamage damage;
+        damage.missing.add(missing);
+        damage.doubted.add(doubted);
+        EXPECT_TRUE(storage::store_damage(led_->log(), damage).ok());
+        PartitionFetch asked;
+        asked.fetch_offset = 6;
+        asked.last_fetched_epoch = epoch;
+        asked.current_leader_epoch = state_.leader_epoch.value;
+        asked.replica = kFirst;
+        const PartitionRead read = led_->read(asked);
+        if (read.extras && read.extras->diverging) return read.extras->diverging->end_offset;
+        EXPECT_EQ(read.error, ErrorCode::KafkaStorageError);
+        return kNoOffset;
+    };
+    EXPECT_EQ(answer(0, {Offset(2), Offset(5)}), kNoOffset);
+    EXPECT_EQ(answer(0, {Offset(5), Offset(6)}), kNoOffset);
+    EXPECT_EQ(answer(0, {Offset(2), Offset(4)}, {Offset(4), Offset(5)}), kNoOffset);
+    EXPECT_EQ(answer(0, {Offset(2), Offset(4)}), Offset(5));
+    EXPECT_EQ(answer(1, {Offset(2), Offset(4)}), kNoOffset);
+    EXPECT_EQ(answer(1, {Offset(6), Offset(7)}), Offset(5));
+    // Only a follower that is in sync can end a doubt.
+    EXPECT_EQ(answer(1, {}, {Offset(4), Offset(5)}), Offset(5));
 }
 
 TEST_F(LeaderEpochs, ACoordinatorStaysWhileItsBrokerLeads) {

@@ -317,6 +317,39 @@ TEST(LogDamage, DamagedEpochsAreCorrectedFromTheBatches) {
     }
 }
 
+/// A follower in the true epoch would be told that it diverges at the log start.
+TEST(LogDamage, AFirstEpochThatHasRisenIsNotConfirmed) {
+    DamagedLog w;
+    ASSERT_TRUE(w.open().ok());
+    EXPECT_TRUE(*confirm_epoch_end(*w.log, Offset(0)));
+    w.stop();
+    w.world.disk.put("/data/t-0/leader-epoch-checkpoint", "0\n2\n3 0\n5 16\n");
+    ASSERT_TRUE(w.open().ok());
+    EXPECT_FALSE(*confirm_epoch_end(*w.log, w.log->end_offset_for(LeaderEpoch(2)).end_offset));
+}
+
+TEST(LogDamage, TheOnlyBatchAfterMissingOffsetsKeepsAnEpochThatTheFileLacks) {
+    for (const bool clean : {true, false}) {
+        DamagedLog w;
+        w.world.disk.put("/data/t-0/leader-epoch-checkpoint", "0\n1\n2 0\n");
+        for (const int64_t base : {20, 30}) {
+            for (const auto file : {SegmentFile::Log, SegmentFile::Index, SegmentFile::TimeIndex})
+                ASSERT_TRUE(w.world.disk.remove(DamagedLog::path(base, file)).ok());
+        }
+        w.world.disk.put(DamagedLog::path(10),
+                         std::string(w.original(Offset(10), Offset(14)).text()));
+        const std::string last(w.original(Offset(38), Offset(40)).text());
+        w.world.disk.put(DamagedLog::path(38), last);
+        ASSERT_TRUE(w.open(clean).ok());
+        EXPECT_EQ(w.missing(), "14-37");
+        EXPECT_EQ(damage_of(*w.log).doubted.to_string(), "38-39");
+        EXPECT_EQ(w.log->leader_epochs().to_text(), "0\n2\n2 0\n5 38\n");
+        ASSERT_TRUE(w.repair().ok());
+        EXPECT_EQ(w.log->leader_epochs().to_text(), "0\n2\n2 0\n5 16\n");
+        EXPECT_EQ(w.read_all(), w.intact);
+    }
+}
+
 /// A leader that lacks an epoch tells its followers to truncate the records of that epoch.
 TEST(LogDamage, AnEpochWithAWrongStartSurvivesEachStepOfItsCorrection) {
     for (int start = 1; start < 40; ++start) {
