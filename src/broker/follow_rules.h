@@ -7,7 +7,8 @@
 #include "millrace/metadata/image.h"
 #include "millrace/record/batch_iterator.h"
 #include "millrace/replication/fetcher.h"
-#include "millrace/storage/log_damage.h"
+#include "millrace/storage/leader_epochs.h"
+#include "millrace/storage/offset_ranges.h"
 
 namespace millrace::broker {
 
@@ -44,18 +45,19 @@ inline bool ends_unconfirmed(const CopyEnd& copy, LeaderEpoch log_epoch, Offset 
     return copy.offset == log_start && copy.high_watermark < copy.offset && copy.epoch != log_epoch;
 }
 
-/// Whether a leader lacks batches that would confirm `end`, its answer for the epoch `asked`. Its
-/// epochs may then be wrong, and a follower that truncates may remove the last copy of those batches.
-inline bool lacks_epoch_end(const storage::LogDamage& damage, const storage::LeaderEpochs& epochs,
-                            LeaderEpoch asked, storage::EpochEnd end) {
-    if (damage.missing.empty()) return false;
-    storage::OffsetRange around{end.end_offset - 1, end.end_offset + 1};
-    // A doubted batch may have been given the epoch of the file.
-    if (damage.doubted.overlaps(around)) return true;
-    // An epoch that the leader does not know may have begun in any gap of the one before.
-    const auto known = std::ranges::find(epochs.entries(), end.epoch, &storage::EpochEntry::epoch);
-    if (end.epoch < asked && known != epochs.entries().end()) around.begin = known->start_offset;
-    return damage.missing.overlaps(around);
+/// Whether a follower that is told `end` may remove offsets that its leader lacks. It may have their
+/// last copy, and without their batches nothing confirms the leader's epochs.
+inline bool may_cut_missing(const storage::OffsetRanges& missing,
+                            const storage::LeaderEpochs& epochs, storage::EpochEnd follower,
+                            storage::EpochEnd end) {
+    storage::OffsetRange removed{end.end_offset, follower.end_offset};
+    // An epoch that the leader does not know may have begun anywhere in the one before.
+    if (end.epoch < follower.epoch) {
+        const auto known =
+            std::ranges::find(epochs.entries(), end.epoch, &storage::EpochEntry::epoch);
+        if (known != epochs.entries().end()) removed.begin = known->start_offset;
+    }
+    return !removed.empty() && missing.overlaps(removed);
 }
 
 /// The base of the first batch, where the copy has nothing from `log_start` on, the later start of

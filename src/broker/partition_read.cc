@@ -56,7 +56,8 @@ std::optional<storage::EpochEnd> Partition::divergence(const PartitionFetch& fet
     }
     // If the logs seem to agree, the read itself checks the epochs of the batches at the fetch offset.
     const bool diverges = end.epoch.value < fetch.last_fetched_epoch || end.end_offset.value < fetch.fetch_offset;
-    if (diverges && (lacks_epoch_end(storage::damage_of(*log_), log_->leader_epochs(), epoch, end) ||
+    if (diverges && (may_cut_missing(storage::damage_of(*log_).missing, log_->leader_epochs(),
+                                     {epoch, Offset(fetch.fetch_offset)}, end) ||
                      !confirms_epoch_end(end.end_offset))) [[unlikely]] {
         error = ErrorCode::KafkaStorageError;
         return std::nullopt;
@@ -318,7 +319,9 @@ OffsetLookup Partition::offset_for_leader_epoch(int32_t leader_epoch,
     result.error = check_epoch(current_leader_epoch, true);
     if (result.error != ErrorCode::None) return result;
     const storage::EpochEnd end = log_->end_offset_for(LeaderEpoch(leader_epoch));
-    if (!confirms_epoch_end(end.end_offset)) {
+    // If the next epoch's first batch is missing, that epoch may have begun later.
+    if (storage::damage_of(*log_).missing.overlaps({end.end_offset, end.end_offset + 1}) ||
+        !confirms_epoch_end(end.end_offset)) {
         result.error = ErrorCode::KafkaStorageError;
         return result;
     }

@@ -22,6 +22,12 @@ metadata::LogEnd end_of(const storage::Log& log) {
     end.end = log.log_end_offset();
     for (const storage::EpochEntry& entry : log.leader_epochs().entries()) {
         if (entry.start_offset >= end.end) break;
+        // An epoch that only a doubted last batch has may be a flipped bit, and must win no
+        // election.
+        const storage::OffsetRange rest{entry.start_offset, end.end};
+        if (end.last_epoch != kNoLeaderEpoch &&
+            storage::damage_of(log).doubted.next(rest.begin) == rest)
+            break;
         if (end.last_epoch != kNoLeaderEpoch && entry.start_offset > end.high_watermark) {
             if (end.earlier_epochs.size() == metadata::kReportedEpochsMax)
                 end.earlier_epochs.erase(end.earlier_epochs.begin());

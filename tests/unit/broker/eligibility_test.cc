@@ -30,5 +30,21 @@ TEST(Eligibility, OnlyAReplicaThatTakesOverFromItsLeaderForgetsItsLostEnd) {
     EXPECT_EQ(end_as_leader(std::nullopt, true), 10);
 }
 
+TEST(Eligibility, AnEpochThatOnlyADoubtedLastBatchHasIsNotReported) {
+    storage::LogWorld w;
+    ASSERT_TRUE(w.create().ok());
+    for (const int epoch : {2, 2, 3})
+        ASSERT_TRUE(w.append({.records = 2}, epoch).ok());
+    const auto last_epoch = [&](storage::OffsetRange doubted) {
+        storage::LogDamage damage;
+        damage.doubted.add(doubted);
+        EXPECT_TRUE(storage::store_damage(*w.log, damage).ok());
+        return end_of(*w.log).last_epoch.value;
+    };
+    EXPECT_EQ(last_epoch({}), 3);
+    EXPECT_EQ(last_epoch({Offset(4), Offset(6)}), 2);
+    EXPECT_EQ(last_epoch({Offset(0), Offset(6)}), 3) << "as while a compacted log is copied again";
+}
+
 }  // namespace
 }  // namespace millrace::broker

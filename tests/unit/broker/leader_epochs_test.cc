@@ -213,21 +213,19 @@ TEST_F(LeaderEpochs, TheWaitForAnElectionEnds) {
     EXPECT_EQ(led_->log().log_end_offset(), Offset(0));
 }
 
-TEST_F(LeaderEpochs, NoFollowerTruncatesAtAnEpochEndThatTheLeaderLacks) {
+TEST_F(LeaderEpochs, NoFollowerTruncatesOffsetsThatTheLeaderLacks) {
     create();
     for (int i = 0; i < 8; ++i) {
         if (i == 5) change(2, kSelf, {kSelf, kFirst});
         send(1);
         run(milliseconds(1));
     }
-    const auto answer = [&](int32_t epoch, storage::OffsetRange missing,
-                            storage::OffsetRange doubted = {}) {
+    const auto answer = [&](int32_t epoch, storage::OffsetRange missing) {
         storage::LogDamage damage;
         damage.missing.add(missing);
-        damage.doubted.add(doubted);
         EXPECT_TRUE(storage::store_damage(led_->log(), damage).ok());
         PartitionFetch asked;
-        asked.fetch_offset = 6;
+        asked.fetch_offset = 7;
         asked.last_fetched_epoch = epoch;
         asked.current_leader_epoch = state_.leader_epoch.value;
         asked.replica = kFirst;
@@ -236,14 +234,18 @@ TEST_F(LeaderEpochs, NoFollowerTruncatesAtAnEpochEndThatTheLeaderLacks) {
         EXPECT_EQ(read.error, ErrorCode::KafkaStorageError);
         return kNoOffset;
     };
-    EXPECT_EQ(answer(0, {Offset(2), Offset(5)}), kNoOffset);
+    const auto listed = [&] {
+        return led_->offset_for_leader_epoch(0, state_.leader_epoch.value).error;
+    };
+    EXPECT_EQ(answer(0, {Offset(2), Offset(5)}), Offset(5));
+    EXPECT_EQ(listed(), ErrorCode::None);
     EXPECT_EQ(answer(0, {Offset(5), Offset(6)}), kNoOffset);
-    EXPECT_EQ(answer(0, {Offset(2), Offset(4)}, {Offset(4), Offset(5)}), kNoOffset);
-    EXPECT_EQ(answer(0, {Offset(2), Offset(4)}), Offset(5));
+    EXPECT_EQ(listed(), ErrorCode::KafkaStorageError);
+    EXPECT_EQ(answer(0, {Offset(6), Offset(7)}), kNoOffset);
+    EXPECT_EQ(answer(0, {Offset(7), Offset(8)}), Offset(5));
+    // The leader does not know epoch 1.
     EXPECT_EQ(answer(1, {Offset(2), Offset(4)}), kNoOffset);
-    EXPECT_EQ(answer(1, {Offset(6), Offset(7)}), Offset(5));
-    // Only a follower that is in sync can end a doubt.
-    EXPECT_EQ(answer(1, {}, {Offset(4), Offset(5)}), Offset(5));
+    EXPECT_EQ(answer(1, {}), Offset(5));
 }
 
 TEST_F(LeaderEpochs, ACoordinatorStaysWhileItsBrokerLeads) {
