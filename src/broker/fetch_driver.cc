@@ -42,6 +42,8 @@ constexpr int32_t kWaitMsBesideStart = 10;
 constexpr size_t kCopyingMax = 16;
 /// So long the partitions of a side request stay out of the session if it is not answered.
 constexpr Duration kSideTimeout = seconds(1);
+/// So long a replica waits before it asks its leader for the producers again.
+constexpr Duration kProducersPause = milliseconds(200);
 /// A leader's metadata is often a little older. The log mentions it from pauses of this length on.
 constexpr Duration kLagPauseLogged = milliseconds(100);
 
@@ -122,6 +124,8 @@ void FetchDriver::update(Partition& partition) {
         // An answer that comes meanwhile is of no use, and a session would not say its watermark again.
         if (partition.is_writing()) wait_for_write(link_to(*leader), key, caught_up ? kNoOffset : Offset(INT64_MAX));
         if (partition.is_tiered() && TieredStarts::asks_first(shard_, partition)) start_tiered(link_to(*leader), key);
+        // Its first fetch lets it into the ISR, and it may be elected before a later answer comes.
+        if (!is_in_sync(key) && !partition.is_writing()) restores_producers(link_to(*leader), key);
     }
     schedule();
 }
@@ -637,20 +641,34 @@ void FetchDriver::on_offsets(NodeId leader, const Offsets& offsets) {
     schedule();
 }
 
-/// An empty log cannot derive the producers of its deleted records, so each leader is asked once. True: the partition
-/// waits for the answer.
+/// An empty log cannot derive the producers of its deleted records, so each leader is asked. True: the partition
+/// waits for the answer. Outside the ISR it asks until it has one, because as the leader it would store a retry again.
 bool FetchDriver::restores_producers(Link& link, const FetchKey& key) {
     const auto followed = followed_.find(key);
     Partition* const asking = partition(key);
-    if (followed == followed_.end() || std::exchange(followed->second.asked_producers, true)) return false;
-    if (asking->is_tiered() || !storage::lacks_earlier_producers(asking->log())) return false;
+    if (followed == followed_.end() || followed->second.asked_producers) return false;
+    if (asking == nullptr || asking->offline() || asking->is_tiered()) return false;
+    if (!storage::lacks_earlier_producers(asking->log())) return false;
     const metadata::BrokerImage* broker = shard_.image().cluster.broker(link.leader);
     if (broker == nullptr || !broker->features.contains(metadata::kLogEndsFeature)) return false;
+    followed->second.asked_producers = true;
     link.machine.suspend(key);
-    auto answered = [this, alive = alive_.watch(), key, leader = link.leader,
-                     epoch = followed->second.epoch](const std::optional<std::string>& producers) {
+    auto again = [this, alive = alive_.watch(), key, leader = link.leader, epoch = followed->second.epoch] {
         Partition* const here = alive ? following(key, leader, epoch) : nullptr;
         if (here == nullptr || here->offline()) return;
+        followed_.at(key).asked_producers = false;
+        if (restores_producers(*links_.at(leader), key)) return;
+        links_.at(leader)->machine.follow(key, here->follow_position());
+        schedule();
+    };
+    auto answered = [this, alive = alive_.watch(), key, leader = link.leader, epoch = followed->second.epoch,
+                     again](const std::optional<std::string>& producers) {
+        Partition* const here = alive ? following(key, leader, epoch) : nullptr;
+        if (here == nullptr || here->offline()) return;
+        if (!producers && !is_in_sync(key)) {
+            shard_.env().timers.arm(shard_.env().clock.now() + kProducersPause, again);
+            return;
+        }
         const Status status = producers ? storage::adopt_producers(here->log(), ByteView(*producers)) : Status();
         if (!status.ok()) return here->on_load_failed(status);
         links_.at(leader)->machine.follow(key, here->follow_position());
