@@ -12,6 +12,7 @@
 #include "broker/repair/log_repair.h"
 #include "broker/repair/replica_reads.h"
 #include "broker/tiered_starts.h"
+#include "millrace/base/backoff.h"
 #include "millrace/base/log.h"
 #include "millrace/broker/shard.h"
 #include "millrace/broker/shards.h"
@@ -43,7 +44,9 @@ constexpr size_t kCopyingMax = 16;
 /// So long the partitions of a side request stay out of the session if it is not answered.
 constexpr Duration kSideTimeout = seconds(1);
 /// So long a replica waits before it asks its leader for the producers again.
-constexpr Duration kProducersPause = milliseconds(200);
+constexpr Backoff kProducersPause{milliseconds(20), seconds(5)};
+/// The pause is longest after so many failures, and the log mentions them once.
+constexpr uint8_t kProducerFailuresMax = 9;
 /// A leader's metadata is often a little older. The log mentions it from pauses of this length on.
 constexpr Duration kLagPauseLogged = milliseconds(100);
 
@@ -666,7 +669,12 @@ bool FetchDriver::restores_producers(Link& link, const FetchKey& key) {
         Partition* const here = alive ? following(key, leader, epoch) : nullptr;
         if (here == nullptr || here->offline()) return;
         if (!producers && !is_in_sync(key)) {
-            shard_.env().timers.arm(shard_.env().clock.now() + kProducersPause, again);
+            uint8_t& failures = followed_.at(key).producer_failures;
+            if (failures < kProducerFailuresMax && ++failures == kProducerFailuresMax) {
+                log_warn(kLog, "{}: broker {} does not give its producers; the replica stays out of the ISR",
+                         here->name().to_string(), leader.value);
+            }
+            shard_.env().timers.arm(shard_.env().clock.now() + kProducersPause.after(failures), again);
             return;
         }
         const Status status = producers ? storage::adopt_producers(here->log(), ByteView(*producers)) : Status();

@@ -65,6 +65,7 @@ class FetchDriver {
         LeaderEpoch epoch;
         bool caught_up = false;  // the last answer left nothing to fetch below its high watermark
         bool asked_producers = false;
+        uint8_t producer_failures = 0;
     };
     /// What ListOffsets says of one log, while it is being asked.
     struct Offsets;
