@@ -126,9 +126,12 @@ void FetchDriver::update(Partition& partition) {
         if (!caught_up) link_to(*leader).behind.insert(key);
         // An answer that comes meanwhile is of no use, and a session would not say its watermark again.
         if (partition.is_writing()) wait_for_write(link_to(*leader), key, caught_up ? kNoOffset : Offset(INT64_MAX));
-        if (partition.is_tiered() && TieredStarts::asks_first(shard_, partition)) start_tiered(link_to(*leader), key);
-        // Its first fetch lets it into the ISR, and it may be elected before a later answer comes.
-        if (!is_in_sync(key) && !partition.is_writing()) restores_producers(link_to(*leader), key);
+        if (partition.is_tiered() && TieredStarts::asks_first(shard_, partition)) {
+            start_tiered(link_to(*leader), key);
+        } else if (!is_in_sync(key)) {
+            // Its first fetch lets it into the ISR, and it may be elected before a later answer comes.
+            restores_producers(link_to(*leader), key, partition);
+        }
     }
     schedule();
 }
@@ -403,10 +406,8 @@ void FetchDriver::take(Link& link, const FetchKey& key, const replication::Fetch
                 shard_.replication_quotas().follower.record(
                     now, static_cast<int64_t>(fetched.records.size()));
             }
-            // The records are fetched again, because only an empty log takes earlier producers.
-            if (asked.last_fetched_epoch == kNoLeaderEpoch && restores_producers(link, key) && !fetched.records.empty()) {
-                return;
-            }
+            // The records are fetched again, so that the answer does not meet their write.
+            if (restores_producers(link, key, *here) && !fetched.records.empty()) return;
             fetched.high_watermark = Offset(answer.high_watermark);
             fetched.log_start = Offset(answer.log_start_offset);
             if (answer.diverging_epoch.end_offset >= 0) {
@@ -423,6 +424,8 @@ void FetchDriver::take(Link& link, const FetchKey& key, const replication::Fetch
                 const bool lags = here->log().log_end_offset().value < answer.high_watermark && !is_in_sync(key);
                 if (lags && result == FollowResult::Done) go_on_without(link, key);
             }
+            // A truncation replays the log, and the next fetch may let the replica into the ISR.
+            if (answer.diverging_epoch.end_offset >= 0 && result == FollowResult::Done) restores_producers(link, key, *here);
             if (result == FollowResult::Pause) link.machine.pause(now, key);
             if (result == FollowResult::Full) link.machine.hold(key, now + kFullPause);
             if (result == FollowResult::Failed) link.machine.suspend(key);
@@ -528,8 +531,9 @@ void FetchDriver::start_tiered(Link& link, const FetchKey& key) {
 
 void FetchDriver::on_tiered_start(const FetchKey& key, bool moved) {
     const auto followed = followed_.find(key);
-    const Partition* here = partition(key);
+    Partition* const here = partition(key);
     if (followed == followed_.end() || here == nullptr || here->offline()) return;
+    if (restores_producers(*links_.at(followed->second.leader), key, *here)) return;
     replication::Fetcher& machine = links_.at(followed->second.leader)->machine;
     machine.follow(key, here->follow_position());
     if (!moved) machine.pause(shard_.env().clock.now(), key);
@@ -634,9 +638,8 @@ void FetchDriver::on_offsets(NodeId leader, const Offsets& offsets) {
     if (!offsets.failed) result = here->reposition(*offsets.start, *offsets.end);
     Link& link = *links_.at(leader);
     if (result == FollowResult::Failed) return;
-    if (const Status status = storage::adopt_producers(here->log(), ByteView(offsets.producers)); !status.ok()) {
-        return here->on_load_failed(status);
-    }
+    const Status status = storage::adopt_producers(here->log(), offsets.start.value_or(kNoOffset), ByteView(offsets.producers));
+    if (!status.ok()) return here->on_load_failed(status);
     link.machine.follow(offsets.key, here->follow_position());
     if (result == FollowResult::Pause) {
         link.machine.pause(shard_.env().clock.now(), offsets.key);
@@ -644,28 +647,27 @@ void FetchDriver::on_offsets(NodeId leader, const Offsets& offsets) {
     schedule();
 }
 
-/// An empty log cannot derive the producers of its deleted records, so each leader is asked. True: the partition
+/// A log cannot derive the producers of records that it no longer has, so each leader is asked. True: the partition
 /// waits for the answer. Outside the ISR it asks until it has one, because as the leader it would store a retry again.
-bool FetchDriver::restores_producers(Link& link, const FetchKey& key) {
+bool FetchDriver::restores_producers(Link& link, const FetchKey& key, Partition& asking) {
+    if (asking.offline() || !storage::lacks_earlier_producers(asking.log()) || asking.is_writing()) return false;
     const auto followed = followed_.find(key);
-    Partition* const asking = partition(key);
     if (followed == followed_.end() || followed->second.asked_producers) return false;
-    if (asking == nullptr || asking->offline() || asking->is_tiered()) return false;
-    if (!storage::lacks_earlier_producers(asking->log())) return false;
     const metadata::BrokerImage* broker = shard_.image().cluster.broker(link.leader);
+    followed->second.asked_producers = broker != nullptr;
     if (broker == nullptr || !broker->features.contains(metadata::kLogEndsFeature)) return false;
-    followed->second.asked_producers = true;
     link.machine.suspend(key);
-    auto again = [this, alive = alive_.watch(), key, leader = link.leader, epoch = followed->second.epoch] {
+    const Offset below = asking.log().local_start_offset();
+    auto resume = [this, alive = alive_.watch(), key, leader = link.leader, epoch = followed->second.epoch](bool may_ask) {
         Partition* const here = alive ? following(key, leader, epoch) : nullptr;
         if (here == nullptr || here->offline()) return;
-        followed_.at(key).asked_producers = false;
-        if (restores_producers(*links_.at(leader), key)) return;
+        followed_.at(key).asked_producers = !may_ask;
+        if (restores_producers(*links_.at(leader), key, *here)) return;
         links_.at(leader)->machine.follow(key, here->follow_position());
         schedule();
     };
-    auto answered = [this, alive = alive_.watch(), key, leader = link.leader, epoch = followed->second.epoch,
-                     again](const std::optional<std::string>& producers) {
+    auto answered = [this, alive = alive_.watch(), key, leader = link.leader, epoch = followed->second.epoch, below,
+                     resume](const std::optional<std::string>& producers) {
         Partition* const here = alive ? following(key, leader, epoch) : nullptr;
         if (here == nullptr || here->offline()) return;
         if (!producers && !is_in_sync(key)) {
@@ -674,16 +676,15 @@ bool FetchDriver::restores_producers(Link& link, const FetchKey& key) {
                 log_warn(kLog, "{}: broker {} does not give its producers; the replica stays out of the ISR",
                          here->name().to_string(), leader.value);
             }
-            shard_.env().timers.arm(shard_.env().clock.now() + kProducersPause.after(failures), again);
+            shard_.env().timers.arm(shard_.env().clock.now() + kProducersPause.after(failures), [resume] { resume(true); });
             return;
         }
-        const Status status = producers ? storage::adopt_producers(here->log(), ByteView(*producers)) : Status();
+        const Status status = producers ? storage::adopt_producers(here->log(), below, ByteView(*producers)) : Status();
         if (!status.ok()) return here->on_load_failed(status);
-        links_.at(leader)->machine.follow(key, here->follow_position());
-        schedule();
+        // A leader whose answer did not help is not asked the same question again.
+        resume(!storage::lacks_earlier_producers(here->log()) || here->log().local_start_offset() != below);
     };
-    read_producers(shard_.log_repair().client(), link.leader,
-                   {key.topic_id, key.partition, asking->log().log_end_offset()}, std::move(answered));
+    read_producers(shard_.log_repair().client(), link.leader, {key.topic_id, key.partition, below}, std::move(answered));
     return true;
 }
 

@@ -105,7 +105,7 @@ class FetchDriver {
     void ask_offset(NodeId leader, const std::shared_ptr<Offsets>& offsets, bool latest);
     void ask_producers(NodeId leader, const std::shared_ptr<Offsets>& offsets);
     void on_offsets(NodeId leader, const Offsets& offsets);
-    bool restores_producers(Link& link, const replication::FetchKey& key);
+    bool restores_producers(Link& link, const replication::FetchKey& key, Partition& asking);
     void start_tiered(Link& link, const replication::FetchKey& key);
     void on_tiered_start(const replication::FetchKey& key, bool moved);
     Partition* partition(const replication::FetchKey& key) const;

@@ -11,6 +11,7 @@
 #include "millrace/env/background.h"
 #include "millrace/env/clock.h"
 #include "millrace/env/timers.h"
+#include "millrace/storage/earlier_producers.h"
 #include "millrace/storage/log_damage.h"
 #include "millrace/storage/presumed_gaps.h"
 #include "millrace/storage/unconfirmed_offsets.h"
@@ -133,7 +134,7 @@ void LogDirMoves::restart(const Partition& partition) {
     storage::Log& future = *at->second.future;
     const WallMs now = shard_.env().clock.wall();
     Status status = future.truncate_to(future.log_start_offset(), now).status();
-    if (status.ok()) status = future.truncate_fully_and_start_at(future.log_start_offset(), now);
+    if (status.ok()) status = storage::restart_with_producers(future, future.log_start_offset(), future, now);
     if (!status.ok()) fail(*at->second.to, status);
     schedule();
 }
@@ -266,7 +267,7 @@ bool LogDirMoves::align(Partition& partition, Move& move) {
             return false;
         }
     } else if (status.ok() && future.log_end_offset() < log.log_start_offset()) {
-        status = future.truncate_fully_and_start_at(log.log_start_offset(), now);
+        status = storage::restart_with_producers(future, log.log_start_offset(), log, now);
     } else if (status.ok() && ends_unconfirmed({future.latest_epoch(), future.high_watermark(), future.log_end_offset()},
                                                log.latest_epoch(), log.log_start_offset())) {
         status = future.delete_all_records(now);
@@ -378,7 +379,7 @@ bool LogDirMoves::append(Move& move, const Partition& partition, const Buffer& b
     if (const auto base = begins_within(bytes, move.future->log_start_offset(),
                                         move.future->log_end_offset())) {
         const Status status =
-            move.future->truncate_fully_and_start_at(*base, shard_.env().clock.wall());
+            storage::restart_with_producers(*move.future, *base, *move.future, shard_.env().clock.wall());
         if (!status.ok()) {
             fail(*move.to, status);
             return false;

@@ -10,6 +10,7 @@
 #include "millrace/base/log.h"
 #include "millrace/env/clock.h"
 #include "millrace/record/control_record.h"
+#include "millrace/storage/earlier_producers.h"
 #include "millrace/storage/log_damage.h"
 #include "millrace/storage/log_start_watch.h"
 #include "millrace/storage/presumed_gaps.h"
@@ -152,6 +153,10 @@ Status Partition::become_leader(const metadata::PartitionImage& image) {
     start.now = host_.clock.now();
     led_ = {start.now, start.now, leader_epoch_};
     leader_ = std::make_unique<replication::Leader>(std::move(start));
+    if (storage::lacks_earlier_producers(*log_)) {
+        log_warn(kLog, "{}: leading without the producers of the batches before offset {}; a retry of one may be stored again",
+                 name_.to_string(), log_->local_start_offset().value);
+    }
     bytes_told_ = log_->size_bytes();
     log_->set_high_watermark(leader_->high_watermark());
     host_.high_watermarks_moved = true;

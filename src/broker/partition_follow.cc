@@ -109,9 +109,8 @@ FollowResult Partition::start_anew_at(Offset offset, const char* why, bool conti
     log_info(kLog, "{}: emptying the log and restarting at offset {}: {}", name_.to_string(), offset.value, why);
     // A log that begins again at a committed offset keeps the producers before it.
     const bool committed = offset <= log_->high_watermark() && continues_log;
-    const Buffer producers = committed ? storage::producers_below(*log_, offset) : Buffer();
-    Status status = log_->truncate_fully_and_start_at(offset, host_.clock.wall());
-    if (status.ok()) status = storage::adopt_producers(*log_, producers.view());
+    const Status status = committed ? storage::restart_with_producers(*log_, offset, *log_, host_.clock.wall())
+                                    : log_->truncate_fully_and_start_at(offset, host_.clock.wall());
     if (!status.ok()) {
         fail(status);
         return FollowResult::Failed;

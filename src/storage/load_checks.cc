@@ -175,6 +175,33 @@ Status LoadChecks::check_lone_start(bool epochs_began_later, bool epochs_rebuilt
     return lose_end();
 }
 
+Status LoadChecks::keep_start_snapshot(Offset above) {
+    if (!input_.heals) return {};
+    const auto& mark = log_->markers.start();
+    const Offset start = std::max(input_.log_start, mark ? mark->log_start : Offset(0));
+    const auto after = std::ranges::upper_bound(log_->snapshots, start);
+    const Offset at = after == log_->snapshots.begin() ? kNoOffset : *std::prev(after);
+    // A recovery may have replaced the file that is kept already.
+    if (at <= std::max(above, start_snapshot_at_)) return {};
+    MILLRACE_TRY_ASSIGN(auto bytes, log_->read_snapshot(at));
+    start_snapshot_ = std::move(bytes).value_or("");
+    start_snapshot_at_ = at;
+    return {};
+}
+
+Status LoadChecks::check_earlier_producers() {
+    Log::State& s = *log_;
+    if (!input_.heals) return {};
+    const Offset first = s.segments.front()->base();
+    // The later snapshots may have been written after its loss.
+    if (first > Offset(0) && !std::ranges::binary_search(s.snapshots, first))
+        s.producers_gap = Offset(0);
+    MILLRACE_TRY(s.end_deleted_transactions());
+    // Records below the log start were committed, so no truncation has outdated that snapshot.
+    if (start_snapshot_at_ < first || start_snapshot_at_ > s.log_start) return {};
+    return s.adopt_producers(start_snapshot_at_, ByteView(start_snapshot_));
+}
+
 /// The replica then leaves the ISR, and another one leads if it can.
 Status LoadChecks::lose_end() {
     LogDamage damage = log_->known_damage();

@@ -63,6 +63,11 @@ class LoadChecks {
     Status finish();
     /// Last: compares the segments with their digests. `rebuilt`: bases of those with new indexes.
     Status check_witnesses(std::vector<Offset> rebuilt);
+    /// Before the snapshots above an offset are removed. The last one below the log start may be
+    /// all that is left of its producers.
+    Status keep_start_snapshot(Offset above);
+    /// After the producer state is loaded.
+    Status check_earlier_producers();
 
   private:
     std::optional<Offset> listed_first_base() const;
@@ -92,6 +97,8 @@ class LoadChecks {
     OffsetRanges skipped_;             // for UnconfirmedOffsets
     std::set<Offset> mended_;
     std::set<std::string> removed_;
+    Offset start_snapshot_at_ = kNoOffset;
+    std::string start_snapshot_;
     bool again_ = false;
 };
 

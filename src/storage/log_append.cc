@@ -367,19 +367,17 @@ Status Log::State::write_snapshot(Offset at, ByteView bytes) {
                               Durability::Synced));
     const auto place = std::lower_bound(snapshots.begin(), snapshots.end(), at);
     if (place == snapshots.end() || *place != at) snapshots.insert(place, at);
-    last_snapshot = snapshots.back();
     return {};
 }
 
 Status Log::State::take_snapshot() {
-    if (producers_end <= std::max(last_snapshot, Offset(0))) return {};
+    if (producers_end <= std::max(last_snapshot(), Offset(0))) return {};
     const Buffer bytes = encode_producer_snapshot(producers.get());
     const std::string path =
         join_path(home.directory, segment_file_name(producers_end, SegmentFile::Snapshot));
     MILLRACE_TRY_ASSIGN(auto file, home.files->open(path, env::OpenMode::CreateOrOpen));
     MILLRACE_TRY(file->truncate(0));
     MILLRACE_TRY(file->write_at(0, bytes.view()));
-    last_snapshot = producers_end;
     std::erase(snapshots, producers_end);
     snapshots.push_back(producers_end);
     sync.on_snapshot_written(producers_end);

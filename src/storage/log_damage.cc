@@ -81,7 +81,7 @@ Status replay_range(Log::State& log, OffsetRange range, WallMs now) {
     MILLRACE_TRY(log.rebuild_producers(log.segments[index]->base(), now, later));
     for (; index < log.segments.size() && log.segments[index]->base() < range.end; ++index) {
         Segment& segment = *log.segments[index];
-        log.producers_end = segment.base();
+        log.replay_from(segment.base());
         if (to_end && log.known_damage().suspects.empty()) MILLRACE_TRY(log.take_snapshot());
         MILLRACE_TRY(segment.remove_txn_index());
         MILLRACE_TRY(log.replay_checked(index, log.log_end, true));
@@ -91,6 +91,7 @@ Status replay_range(Log::State& log, OffsetRange range, WallMs now) {
         MILLRACE_TRY_ASSIGN(const auto file, segment.txns().handle().open());
         MILLRACE_TRY(file->sync());
     }
+    if (to_end) log.replay_from(log.log_end);
     log.producers_end = log.log_end;
     return log.home.files->sync_directory(log.home.directory);
 }
@@ -438,6 +439,7 @@ Status replay_repaired(Log& log, WallMs now) {
     std::unique_ptr<ProducerState> current = std::move(s.producers);
     MILLRACE_TRY(settle_status(s, replay_range(s, range, now)));
     if (range.end != kOffsetMax) s.producers = std::move(current);
+    MILLRACE_TRY(settle_status(s, s.end_deleted_transactions()));
     s.update_high_watermark(s.high_watermark);
     LogDamage next = s.known_damage();
     if (next.suspects.empty()) next.unreplayed.remove(range);

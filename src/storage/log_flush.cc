@@ -99,7 +99,7 @@ Status Log::State::sync_last_snapshot() const {
     if (sync.due().snapshots.empty()) return {};
     FlushWork work;
     work.files = home.files;
-    work.paths.push_back(join_path(home.directory, segment_file_name(last_snapshot, SegmentFile::Snapshot)));
+    work.paths.push_back(join_path(home.directory, segment_file_name(last_snapshot(), SegmentFile::Snapshot)));
     work.directories.push_back(home.directory);
     return work.run();
 }

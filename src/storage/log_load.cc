@@ -69,6 +69,7 @@ class LogLoader {
         s.markers.on_end_known(s.log_end);
         MILLRACE_TRY(checks_.check_witnesses(rebuilt_));
         MILLRACE_TRY(load_producers());
+        MILLRACE_TRY(checks_.check_earlier_producers());
         MILLRACE_TRY(read_times());
         s.update_high_watermark(std::max(input_.high_watermark, s.local_start));
         s.last_flush = input_.now;
@@ -305,7 +306,6 @@ Status LogLoader::open_segments() {
     if (s.segments.empty()) MILLRACE_TRY(s.segments.add(s, Offset(0), input_.now));
     s.log_start = s.segments.front()->base();
     s.log_end = s.log_start;
-    s.last_snapshot = s.snapshots.empty() ? kNoOffset : s.snapshots.back();
     return {};
 }
 
@@ -602,6 +602,7 @@ Status LogLoader::recover() {
     Log::State& s = *state_;
     report_.recovered = true;
     const size_t first = s.segment_index(s.sync.recovery_point());
+    MILLRACE_TRY(checks_.keep_start_snapshot(s.segments[first]->base()));
     // Snapshots behind the recovery point may be of a past that was truncated: not to be used.
     MILLRACE_TRY(s.rebuild_producers(s.segments[first]->base(), input_.now,
                                      Log::State::LaterSnapshots::Remove));
@@ -660,7 +661,7 @@ Status LogLoader::recover_segment(size_t index, uint64_t& done, uint64_t total, 
     }
     if (index + 1 < s.segments.size()) {
         MILLRACE_TRY(segment.seal(*s.config));
-        s.producers_end = std::max(s.producers_end, s.segments[index + 1]->base());
+        s.replay_from(std::max(s.producers_end, s.segments[index + 1]->base()));
         MILLRACE_TRY(s.take_snapshot());
     }
     return {};
@@ -693,6 +694,7 @@ Status LogLoader::settle_start() {
         log_warn(kChannel,
                  "{}: log end offset {} is below log start offset {}; starting with an empty log", input_.directory,
                  s.log_end.value, s.log_start.value);
+        MILLRACE_TRY(checks_.keep_start_snapshot(s.log_end));
         MILLRACE_TRY(s.truncate_fully(s.log_start, input_.now));
         return {};
     }

@@ -74,7 +74,7 @@ struct Log::State {
 
     std::unique_ptr<ProducerState> producers;  // null until a producer id is seen
     Offset producers_end{0};                   // state contains everything below
-    Offset last_snapshot{-1};
+    Offset producers_gap = kOffsetMax;         // the first offset that a replay did not find
     std::vector<Offset> snapshots;             // offsets of the .snapshot files, rising
 
     uint32_t writes_begun = 0;  // beside the shard
@@ -147,13 +147,27 @@ struct Log::State {
     Offset base_for(const record::BatchView& batch) const;
     Status roll_to(Offset base, WallMs now);
     int64_t draw_jitter();
+    Offset last_snapshot() const { return snapshots.empty() ? kNoOffset : snapshots.back(); }
     Status take_snapshot();
     /// At any offset, and synced.
     Status write_snapshot(Offset at, ByteView bytes);
     ProducerState& producer_state();
+    /// A replay continues at that offset. The producer state lacks what it passes over.
+    void replay_from(Offset offset) {
+        if (offset > producers_end) note_unreplayed({producers_end, offset});
+        producers_end = offset;
+    }
     /// A batch read back from disk or replicated: producer state takes it without judging.
     Status replay_batch(const record::BatchView& batch,
                         std::optional<record::EndTxnMarker> marker, Segment* index_into);
+
+    // earlier_producers.cc
+    /// Nothing if the file is missing or unreadable.
+    Result<std::optional<std::string>> read_snapshot(Offset at) const;
+    void note_unreplayed(OffsetRange offsets);
+    Status adopt_producers(Offset below, ByteView snapshot);
+    /// After a replay. A marker may have been among the deleted batches that it did not find.
+    Status end_deleted_transactions();
 
     // log_read.cc
     struct Located {

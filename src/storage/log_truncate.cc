@@ -5,6 +5,7 @@
 
 #include "millrace/base/log.h"
 #include "millrace/record/batch_iterator.h"
+#include "millrace/record/legacy_message.h"
 #include "storage/checkpoint_file.h"
 #include "storage/log_state.h"
 #include "storage/producer_snapshot.h"
@@ -41,6 +42,7 @@ Result<bool> Log::State::truncate(Offset offset, WallMs now) {
     if (epochs.truncate_from_end(log_end)) MILLRACE_TRY(write_epochs());
     MILLRACE_TRY(remove_snapshots_if([this](Offset at) { return at > log_end; }));
     MILLRACE_TRY(rebuild_producers(log_end, now, LaterSnapshots::Remove));
+    MILLRACE_TRY(end_deleted_transactions());
     update_high_watermark(high_watermark);
     MILLRACE_TRY(store_digests(*this));
     MILLRACE_TRY(home.files->sync_directory(home.directory));
@@ -55,7 +57,7 @@ Status Log::State::truncate_fully(Offset offset, WallMs now) {
     MILLRACE_TRY(remove_snapshots_if([](Offset) { return true; }));
     producers.reset();
     producers_end = offset;
-    last_snapshot = kNoOffset;
+    producers_gap = offset > Offset(0) ? Offset(0) : kOffsetMax;
     log_start = offset;
     note_starts();
     log_end = offset;
@@ -101,7 +103,6 @@ Status Log::State::remove_snapshots_if(MoveFunction<bool(Offset)> condition) {
         sync.on_snapshot_removed(at);
     }
     snapshots = std::move(kept);
-    last_snapshot = snapshots.empty() ? kNoOffset : snapshots.back();
     return {};
 }
 
@@ -118,6 +119,7 @@ Status Log::State::replay_batch(const record::BatchView& batch,
                                                    producers->stable_offset_after(done)}));
         }
     }
+    if (!record::is_legacy(batch)) replay_from(batch.base_offset());
     producers_end = batch.next_offset();
     return {};
 }
@@ -150,7 +152,7 @@ Status Log::State::rebuild_producers(Offset end, WallMs now, LaterSnapshots late
         log_warn(kChannel, "{}: {}", path, entries.status().message());
         MILLRACE_TRY(remove_snapshots_if([at](Offset bad) { return bad == at; }));
     }
-    last_snapshot = snapshots.empty() ? kNoOffset : snapshots.back();
+    if (producers_end > Offset(0) && !std::ranges::binary_search(snapshots, producers_end)) producers_gap = Offset(0);
     if (known_damage().missing.overlaps({producers_end, end})) MILLRACE_TRY(replay_later(producers_end));
     for (size_t i = segment_index(producers_end); i < segments.size() && producers_end < end; ++i) {
         Segment& segment = *segments[i];
@@ -175,7 +177,7 @@ Status Log::State::rebuild_producers(Offset end, WallMs now, LaterSnapshots late
             MILLRACE_TRY(replay_batch(scanner.header(), marker, nullptr));
         }
     }
-    producers_end = end;
+    replay_from(end);
     return {};
 }
 

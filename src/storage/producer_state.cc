@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <limits>
+#include <utility>
 
 #include "storage/retention.h"
 
@@ -251,7 +252,8 @@ void ProducerState::expire(WallMs now, int64_t expiration_ms) {
 }
 
 void ProducerState::restore(ProducerId id, const ProducerEntry& entry) {
-    producers_[id] = entry;
+    const ProducerEntry before = std::exchange(producers_[id], entry);
+    if (before.has_transaction()) ongoing_.erase(before.current_txn_first_offset);
     if (entry.has_transaction()) ongoing_[entry.current_txn_first_offset] = {id, kNoOffset};
 }
 

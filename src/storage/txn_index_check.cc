@@ -275,9 +275,7 @@ void AbortScan::take(const record::BatchView& header, std::optional<record::EndT
 Result<std::optional<OpenTransactions>> open_at(const Log::State& log, Offset base) {
     std::optional<OpenTransactions> open;
     if (std::ranges::find(log.snapshots, base) == log.snapshots.end()) return open;
-    const std::string path =
-        join_path(log.home.directory, segment_file_name(base, SegmentFile::Snapshot));
-    MILLRACE_TRY_ASSIGN(const auto text, read_replaceable_file(*log.home.files, path));
+    MILLRACE_TRY_ASSIGN(const auto text, log.read_snapshot(base));
     const auto producers = decode_producer_snapshot(text ? ByteView(*text) : ByteView());
     if (!producers.ok()) return open;
     open.emplace();

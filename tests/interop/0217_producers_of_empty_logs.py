@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 # tests/interop/0217_producers_of_empty_logs.py: a replica has its producers before it can be elected.
-"""A log whose records are all deleted has its producers only in a snapshot. As the leader, a replica without that file
+"""The producers of deleted records are only in a snapshot. As the leader, a replica without that file
 would store a producer's retry again."""
 
+import json
 import struct
 
 from cluster import EARLIEST, QUICK, SECONDS, Cluster
@@ -14,6 +15,7 @@ import wire
 PARTITIONS = range(40)
 PRODUCER = (1 << 41, 0)
 ELECT_LEADERS = 43
+BATCHES = [batch_of([Record(None, b"value")], producer=(*PRODUCER, sequence)) for sequence in range(2)]
 
 
 def leads_all(cluster):
@@ -24,16 +26,20 @@ def leads_all(cluster):
     return all(leader == 1 and len(isr) == 3 for leader, _, isr in cluster.partitions("t", 3).values())
 
 
-def test_a_replica_that_has_lost_its_snapshots_in_a_crash_recognizes_a_retry(world):
+def trimmed_cluster(world, brokers, partitions, **settings):
     world.only_millrace()
-    cluster = Cluster(world, 3, **QUICK)
-    cluster.create("t", replicas=[[1, 2, 3]] * len(PARTITIONS), retention_ms=-1)
-    batches = [batch_of([Record(None, b"value")], producer=(*PRODUCER, sequence)) for sequence in range(2)]
-    for partition in PARTITIONS:
-        for batch in batches:
+    cluster = Cluster(world, brokers, **QUICK, **settings)
+    cluster.create("t", replicas=[list(cluster.nodes)] * len(partitions), retention_ms=-1)
+    for partition in partitions:
+        for batch in BATCHES:
             cluster.produce("t", batch, partition)
-    cluster.run("topic", "trim", "t", "--before", len(batches), "--yes")
-    check_equal(cluster.offset("t", EARLIEST), len(batches), "the log start offset")
+    cluster.run("topic", "trim", "t", "--before", len(BATCHES), "--yes")
+    check_equal(cluster.offset("t", EARLIEST), len(BATCHES), "the log start offset")
+    return cluster
+
+
+def test_a_replica_that_has_lost_its_snapshots_in_a_crash_recognizes_a_retry(world):
+    cluster = trimmed_cluster(world, 3, PARTITIONS)
     for number in cluster.nodes:
         cluster.pause(number)  # so that none of them sees another one end
     for node in cluster.nodes.values():
@@ -48,7 +54,42 @@ def test_a_replica_that_has_lost_its_snapshots_in_a_crash_recognizes_a_retry(wor
     wait_for(lambda: leads_all(cluster), "broker 1 to lead", SECONDS)
     for partition in PARTITIONS:
         check(any(data.glob(f"t-{partition}/*.snapshot")), f"broker 1 leads t-{partition} without its producers")
-        check_equal(cluster.produce("t", batches[1], partition), 1, "the offset of a retry")
+        check_equal(cluster.produce("t", BATCHES[1], partition), 1, "the offset of a retry")
+
+
+def test_a_replica_with_later_records_gets_its_lost_snapshots_back(world):
+    cluster = trimmed_cluster(world, 2, [0], controllers=[2])
+    cluster.move("t", [2])
+    cluster.append("t", [Record(None, b"later")])
+    cluster.move("t", [1, 2])  # its first segment now begins at the log start
+    cluster.nodes[1].stop()
+    snapshots = list(cluster.nodes[1].data.glob("t-0/*.snapshot"))
+    check(snapshots, "broker 1 has no snapshot")
+    for path in snapshots:
+        path.unlink()
+    cluster.start(1)
+    cluster.move("t", [1])
+    check_equal(cluster.produce("t", BATCHES[1]), 1, "the offset of a retry")
+
+
+def test_the_only_replica_keeps_its_snapshot_when_it_loses_deleted_records(world):
+    cluster = trimmed_cluster(world, 1, [0])
+    cluster.nodes[1].stop()
+    for path in cluster.nodes[1].data.glob("t-0/*.log"):
+        path.write_bytes(b"")
+    cluster.start(1)
+    check_equal(cluster.produce("t", BATCHES[1]), 1, "the offset of a retry")
+
+
+def test_a_move_between_log_directories_keeps_the_producers(world):
+    cluster = trimmed_cluster(world, 1, [0], log_dirs=2)
+    target = next(home for home in cluster.log_dirs(1) if not (home / "t-0").exists())
+    path = world.folder / "move.json"
+    rows = [{"topic": "t", "partition": 0, "replicas": [1], "log_dirs": [str(target)]}]
+    path.write_text(json.dumps({"version": 1, "partitions": rows}))
+    cluster.script("reassign-partitions", "--execute", "--reassignment-json-file", path)
+    wait_for((target / "t-0").exists, "the end of the move", SECONDS)
+    check_equal(cluster.produce("t", BATCHES[1]), 1, "the offset of a retry")
 
 
 if __name__ == "__main__":

@@ -1,24 +1,29 @@
-// include/millrace/storage/earlier_producers.h: the producers of records that a new replica never
-// gets.
+// include/millrace/storage/earlier_producers.h: the producers of records before the local log.
 //
-// A replica that begins at the leader's log start needs them to recognize a retry once it leads.
+// A replica needs them to recognize a retry once it leads. A new or damaged one cannot derive them.
 #pragma once
 
 #include "millrace/base/bytes.h"
 #include "millrace/base/ids.h"
 #include "millrace/base/result.h"
+#include "millrace/base/time.h"
 
 namespace millrace::storage {
 
 class Log;
 
-/// Each producer's last batch below `offset`, in the format of a .snapshot file.
+/// Each producer's last batch below `offset`, in the format of a .snapshot file. No bytes if the
+/// log knows of none but may have lost some, so that another log does not take that for a fact.
 Buffer producers_below(const Log& log, Offset offset);
 /// The snapshot after these batches, from the one before them. An empty one has no producers.
 Result<Buffer> replay_producers(ByteView snapshot, ByteView batches);
-/// Whether the log is empty, starts above 0, and has no snapshot of the producers before that.
+/// Whether the producer state may lack batches below the local log start. No repair restores those.
 bool lacks_earlier_producers(const Log& log);
-/// Does nothing unless the log was just emptied and the snapshot is readable. Waits for the device.
-Status adopt_producers(Log& log, ByteView snapshot);
+/// Adds another log's producers_below() to the state and the snapshots. Does nothing unless the
+/// log lacks them and the snapshot is readable. Waits for the device.
+Status adopt_producers(Log& log, Offset below, ByteView snapshot);
+/// Empties the log at a committed offset of `source`, which may be the log itself, and keeps that
+/// one's producers. Waits for the device.
+Status restart_with_producers(Log& log, Offset offset, const Log& source, WallMs now);
 
 }  // namespace millrace::storage
