@@ -100,17 +100,21 @@ Result<std::optional<std::string>> Log::State::read_snapshot(Offset at) const {
 void Log::State::note_unreplayed(OffsetRange offsets) {
     // The cleaner keeps each producer's last batch.
     if (may_be_compacted() && !known_damage().missing.overlaps(offsets)) return;
-    producers_gap = std::min(producers_gap, offsets.begin);
+    producers_gap.begin = std::min(producers_gap.begin, offsets.begin);
+    producers_gap.end = std::max(producers_gap.end, offsets.end);
 }
 
 Status Log::State::adopt_producers(Offset below, ByteView snapshot) {
     const auto entries = decode_producer_snapshot(snapshot);
     below = std::min(below, local_start);
-    if (!entries.ok() || producers_gap >= below) return {};
+    if (!entries.ok() || producers_gap.begin >= below) return {};
     if (!entries->empty()) merge_producers(producer_state(), *entries, below);
-    producers_gap = below < local_start ? below : kOffsetMax;
+    producers_gap.begin = below < local_start ? below : kOffsetMax;
     const Offset first = segments.front()->base();
-    if (log_end == first && snapshots.empty()) {
+    // The entries do not tell which transactions are open after remote segments.
+    const bool writes_first =
+        first > Offset(0) && first <= log_start && !std::ranges::binary_search(snapshots, first);
+    if (writes_first && log_end == first && snapshots.empty()) {
         // Most new replicas come here, and one without producers need not wait for the device.
         MILLRACE_TRY(take_snapshot());
         return entries->empty() ? Status{} : sync_last_snapshot();
@@ -119,9 +123,7 @@ Status Log::State::adopt_producers(Offset below, ByteView snapshot) {
         return merge_producers(state, *entries, std::min(at, below));
     };
     if (!entries->empty()) MILLRACE_TRY(change_snapshots(*this, complete));
-    // The entries do not tell which transactions are open after remote segments.
-    if (first == Offset(0) || first > log_start || std::ranges::binary_search(snapshots, first))
-        return {};
+    if (!writes_first) return {};
     // Last, because a start asks again while it is missing.
     ProducerState earliest;
     complete(first, earliest);
@@ -129,11 +131,11 @@ Status Log::State::adopt_producers(Offset below, ByteView snapshot) {
 }
 
 Status Log::State::end_deleted_transactions() {
-    if (!producers || producers_gap >= log_start) return {};
+    if (!producers || producers_gap.begin >= log_start) return {};
     // Such a transaction has no record left to hide, and would hold the last stable offset.
     SnapshotEntries deleted;
     for (const auto& [id, entry] : producers->producers()) {
-        if (entry.has_transaction() && entry.last_offset() < log_start)
+        if (entry.has_transaction() && entry.last_offset() < std::min(log_start, producers_gap.end))
             deleted.emplace_back(id, entry);
     }
     if (!end_transactions(*producers, deleted)) return {};
@@ -142,7 +144,7 @@ Status Log::State::end_deleted_transactions() {
 }
 
 bool lacks_earlier_producers(const Log& log) {
-    return log.state().producers_gap < log.state().local_start;
+    return log.state().producers_gap.begin < log.state().local_start;
 }
 
 Status adopt_producers(Log& log, Offset below, ByteView snapshot) {
@@ -155,10 +157,10 @@ Status adopt_producers(Log& log, Offset below, ByteView snapshot) {
 
 Status restart_with_producers(Log& log, Offset offset, const Log& source, WallMs now) {
     const Buffer producers = producers_below(source, offset);
-    const Offset gap = source.state().producers_gap;
+    const Offset gap = source.state().producers_gap.begin;
     MILLRACE_TRY(log.truncate_fully_and_start_at(offset, now));
     MILLRACE_TRY(adopt_producers(log, offset, producers.view()));
-    log.state().producers_gap = gap;
+    if (gap < offset) log.state().producers_gap.begin = gap;
     return {};
 }
 

@@ -195,7 +195,7 @@ Status LoadChecks::check_earlier_producers() {
     const Offset first = s.segments.front()->base();
     // The later snapshots may have been written after its loss.
     if (first > Offset(0) && !std::ranges::binary_search(s.snapshots, first))
-        s.producers_gap = Offset(0);
+        s.producers_gap.begin = Offset(0);
     MILLRACE_TRY(s.end_deleted_transactions());
     // Records below the log start were committed, so no truncation has outdated that snapshot.
     if (start_snapshot_at_ < first || start_snapshot_at_ > s.log_start) return {};

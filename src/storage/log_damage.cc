@@ -78,7 +78,11 @@ Status replay_range(Log::State& log, OffsetRange range, WallMs now) {
     size_t index = log.segment_index(range.begin);
     const auto later =
         to_end ? Log::State::LaterSnapshots::Remove : Log::State::LaterSnapshots::Keep;
-    MILLRACE_TRY(log.rebuild_producers(log.segments[index]->base(), now, later));
+    const Offset base = log.segments[index]->base();
+    // The repair has filled that gap, or this replay notes it again.
+    if (to_end && log.producers_gap.begin >= std::max(base, log.local_start))
+        log.producers_gap = {kOffsetMax};
+    MILLRACE_TRY(log.rebuild_producers(base, now, later));
     for (; index < log.segments.size() && log.segments[index]->base() < range.end; ++index) {
         Segment& segment = *log.segments[index];
         log.replay_from(segment.base());

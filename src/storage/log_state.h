@@ -74,7 +74,8 @@ struct Log::State {
 
     std::unique_ptr<ProducerState> producers;  // null until a producer id is seen
     Offset producers_end{0};                   // state contains everything below
-    Offset producers_gap = kOffsetMax;         // the first offset that a replay did not find
+    /// From the first to the last offset that a replay did not find. A lost snapshot lowers only the begin.
+    OffsetRange producers_gap{kOffsetMax};
     std::vector<Offset> snapshots;             // offsets of the .snapshot files, rising
 
     uint32_t writes_begun = 0;  // beside the shard

@@ -317,7 +317,7 @@ Result<bool> Log::State::confirm_first_snapshot(bool has_copy) {
         return true;
     }
     if (!has_copy && !met_transactions) {  // as in a restored log
-        producers_gap = Offset(0);
+        producers_gap.begin = Offset(0);
         MILLRACE_TRY(write_snapshot(base, encode_producer_snapshot(nullptr).view()));
         return true;
     }

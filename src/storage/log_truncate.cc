@@ -57,7 +57,7 @@ Status Log::State::truncate_fully(Offset offset, WallMs now) {
     MILLRACE_TRY(remove_snapshots_if([](Offset) { return true; }));
     producers.reset();
     producers_end = offset;
-    producers_gap = offset > Offset(0) ? Offset(0) : kOffsetMax;
+    producers_gap = {offset > Offset(0) ? Offset(0) : kOffsetMax};
     log_start = offset;
     note_starts();
     log_end = offset;
@@ -152,7 +152,7 @@ Status Log::State::rebuild_producers(Offset end, WallMs now, LaterSnapshots late
         log_warn(kChannel, "{}: {}", path, entries.status().message());
         MILLRACE_TRY(remove_snapshots_if([at](Offset bad) { return bad == at; }));
     }
-    if (producers_end > Offset(0) && !std::ranges::binary_search(snapshots, producers_end)) producers_gap = Offset(0);
+    if (producers_end > Offset(0) && !std::ranges::binary_search(snapshots, producers_end)) producers_gap.begin = Offset(0);
     if (known_damage().missing.overlaps({producers_end, end})) MILLRACE_TRY(replay_later(producers_end));
     for (size_t i = segment_index(producers_end); i < segments.size() && producers_end < end; ++i) {
         Segment& segment = *segments[i];

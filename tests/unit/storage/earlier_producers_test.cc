@@ -190,5 +190,35 @@ TEST(EarlierProducers, ADamagedMarkerBelowTheLogStartLeavesNoTransactionOpen) {
     EXPECT_EQ(w.log->last_stable_offset(), Offset(6)) << "from the second segment's snapshot";
 }
 
+TEST(EarlierProducers, ALostSnapshotAloneEndsNoTransaction) {
+    ProducersWorld w;
+    w.begin();
+    ASSERT_TRUE(w.log->truncate_fully_and_start_at(Offset(3), w.now()).ok());
+    w.put("open", 1);
+    w.put("later");
+    ASSERT_TRUE(w.log->advance_start(Offset(4)).ok());
+    w.crash_and_load();
+    EXPECT_TRUE(lacks_earlier_producers(*w.log));
+    EXPECT_EQ(w.log->last_stable_offset(), Offset(4));
+}
+
+TEST(EarlierProducers, ARepairedGapIsNoReasonToAsk) {
+    ProducersWorld w;
+    w.fill(8, 0);
+    const std::string segment = WitnessWorld::path(WitnessWorld::name_of(3, SegmentFile::Log));
+    const std::string intact = w.world.disk.contents(segment);
+    w.world.disk.flip_bit(segment, 65, 3);
+    w.crash_and_load();
+    ASSERT_EQ(damage_of(*w.log).missing.to_string(), "3-3");
+    Patch patch{{Offset(3), Offset(3)}};
+    patch.append(Buffer::copy_of(intact), Offset(6));
+    const auto rewrite = SegmentRewrite::plan(*w.log, std::move(patch), w.now());
+    (*rewrite)->run();
+    ASSERT_TRUE((*rewrite)->install().ok());
+    w.expect_retries_recognized();
+    ASSERT_TRUE(w.log->advance_start(Offset(7)).ok());
+    EXPECT_FALSE(lacks_earlier_producers(*w.log));
+}
+
 }  // namespace
 }  // namespace millrace::storage
