@@ -43,6 +43,14 @@ Listing listing_of(const std::optional<GapsBelow>& gaps, const Segment& segment)
     return listing;
 }
 
+/// Whether the digest is of the last version that the list has. No later swap can then explain
+/// another segment. The list has only sizes, which an older copy may have by chance.
+bool is_last_version(const GapsBelow& gaps, const SegmentDigests& digests, Offset base) {
+    const auto last = std::find_if(gaps.segments.rbegin(), gaps.segments.rend(),
+                                   [&](const CleanedSegment& one) { return one.base == base; });
+    return last != gaps.segments.rend() && digests.had_gap_after(*last);
+}
+
 }  // namespace
 
 Status store_digests(Log::State& log, DigestsAt at) {
@@ -114,7 +122,8 @@ Result<DigestFindings> compare_with_digests(Log::State& log,
         const Listing listing = listing_of(gaps, segment);
         // A crash in a cleaning leaves the digests behind the segments, and the list explains that.
         const bool is_unexplained = !is_same && log.end_of_segment(i) <= cleaned_to &&
-                                    (listing != Listing::Has || is_list_older);
+                                    (listing != Listing::Has || is_list_older ||
+                                     (now && is_last_version(*gaps, *digests, segment.base())));
         if (listing == Listing::Lacks || is_unexplained) {
             found.outdated.add(offsets);
         } else if (!is_same && listing == Listing::Silent && digests &&

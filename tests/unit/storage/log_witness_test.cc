@@ -298,6 +298,28 @@ TEST(Witness, AnOlderSegmentIsNotReadUntilItsDoubtEnds) {
     EXPECT_EQ(log.w.committed(), std::nullopt);
 }
 
+TEST(Witness, AnOlderSegmentOfTheSameSizeIsNoticed) {
+    WitnessWorld w;
+    w.config->cleanup_compact = true;
+    w.config->cleanup_delete = false;
+    w.begin();
+    const std::string first = WitnessWorld::path(WitnessWorld::name_of(0, SegmentFile::Log));
+    std::string older;
+    for (int round = 0; round < 3; ++round) {
+        w.put("key");
+        w.roll();
+        w.clean();
+        if (round == 0) older = w.world.disk.contents(first);
+    }
+    w.shut_down(true);
+    ASSERT_EQ(w.world.disk.contents(first).size(), older.size());
+    ASSERT_NE(w.world.disk.contents(first), older);
+    w.world.disk.put(first, older);
+    ASSERT_TRUE(w.load(w.from).ok());
+    EXPECT_EQ(damage_of(*w.log).outdated.to_string(), "0-2");
+    EXPECT_EQ(w.committed(), std::nullopt);
+}
+
 TEST(Witness, AfterKafkaTheCleanerNoticesAnOlderSegmentThatRepeatsAKey) {
     for (const bool is_older : {false, true}) {
         WitnessWorld w;
