@@ -76,6 +76,11 @@ Status QuorumDriverImpl::load() {
     }
     if (election_state.ok()) {
         start_.election_state = *std::move(election_state);
+        // With a flipped bit in that epoch a broker would follow no leader. It has promised nothing, so it asks again.
+        if (!config_.quorum.can_become_voter && start_.election_state && start_.election_state->voted.id == kNoNode &&
+            start_.election_state->epoch > log_->last_epoch()) {
+            start_.election_state = raft::ElectionState{kNoNode, log_->last_epoch(), {}};
+        }
         voted_for_ = start_.election_state.has_value() ? start_.election_state->voted.id : kNoNode;
     } else {
         MILLRACE_TRY(check_spared_state(election_state.status()));

@@ -330,7 +330,8 @@ bool QuorumMachine::learn(Instant now, LeaderEpoch epoch, NodeId leader_id,
     if (leader_id == kNoNode) return true;
     const NodeId known = this->leader_id();
     if (known != kNoNode && known != leader_id) {
-        fail(out, "two leaders in one epoch: the second is node " + std::to_string(leader_id.value));
+        fail(out, "two leaders in one epoch: the second is node " + std::to_string(leader_id.value) +
+                      "; __cluster_metadata-0/quorum-state may be damaged");
         return false;
     }
     if (reachable.size() > leader_endpoints().size()) {
