@@ -177,6 +177,7 @@ class DamageRun {
     void compare(Stream& stream, int64_t acked);
 
     bool has_scrubber_;
+    bool all_compacted_copies_damaged_ = false;
     bool has_groups_;
     Rng rng_;
     std::unique_ptr<Meddler> meddler_;
@@ -485,6 +486,7 @@ void DamageRun::harm_copies(Process& victim, Process& second) {
 void DamageRun::flip_in_each_replica() {
     Stream& stream = any_stream();
     world.title += " flips:" + stream.topic();
+    if (stream.topic() == "compacted") all_compacted_copies_damaged_ = true;
     stream.ignore_current_fetch();
     const int64_t step =
         stream.topic() == "tiered" ? 7 : (stream.acked() - stream.kept_from()) / (kBrokers + 1);
@@ -613,6 +615,12 @@ void DamageRun::forget_cleanings() {
     const auto& state = *image().topics.partition("compacted", PartitionIndex(0));
     Process& node = cluster_.node(state.replicas[rng_.below(state.replicas.size())].value);
     world.title += fmt::format(" | {}:no-cleaner-lists", node.site().number);
+    const auto health = [&]() -> const broker::LogHealth& {
+        return broker::log_health(node.node().shard());
+    };
+    // A comparison needs another replica without damage. Its report from then awaits an operator.
+    decltype(broker::LogHealth::unconfirmed) earlier;
+    if (all_compacted_copies_damaged_) earlier = health().unconfirmed;
     end(node, true);
     const std::string folder = folder_of(node, "compacted-0");
     for (const storage::Marker marker : {storage::Marker::GapsBelow, storage::Marker::Digests}) {
@@ -621,12 +629,12 @@ void DamageRun::forget_cleanings() {
     }
     start_all();
     wait([this] { return unrest(); });
-    const auto health = [&]() -> const broker::LogHealth& {
-        return broker::log_health(node.node().shard());
-    };
     wait([&] { return health().uncompared == 0 ? "" : "a comparison does not end"; });
     for (const auto& [key, replica] : health().unconfirmed) {
-        world.check(replica.differing.empty() && replica.uncompared.empty(), "D3",
+        const auto offsets = [](const auto& range) { return std::pair(range.first, range.last); };
+        const bool is_earlier =
+            std::ranges::equal(replica.uncompared, earlier[key].uncompared, {}, offsets, offsets);
+        world.check(replica.differing.empty() && (replica.uncompared.empty() || is_earlier), "D3",
                     replica.partition.to_string() + " does not agree with another replica");
     }
 }
