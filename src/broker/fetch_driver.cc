@@ -68,7 +68,7 @@ struct FetchDriver::Offsets {
     std::string topic;
     std::optional<Offset> start;
     std::optional<Offset> end;
-    std::string producers;  // of the records below the start
+    storage::EarlierProducers producers;  // of the records below the start
     bool failed = false;
     int answers = 0;
 };
@@ -624,9 +624,9 @@ void FetchDriver::ask_producers(NodeId leader, const std::shared_ptr<Offsets>& o
     }
     read_producers(shard_.log_repair().client(), leader,
                    {offsets->key.topic_id, offsets->key.partition, *offsets->start},
-                   [this, alive = alive_.watch(), leader, offsets](const std::optional<std::string>& producers) {
+                   [this, alive = alive_.watch(), leader, offsets](const std::optional<storage::EarlierProducers>& producers) {
                        offsets->failed = !producers;
-                       offsets->producers = producers.value_or("");
+                       offsets->producers = producers.value_or(storage::EarlierProducers());
                        if (alive) on_offsets(leader, *offsets);
                    });
 }
@@ -638,7 +638,7 @@ void FetchDriver::on_offsets(NodeId leader, const Offsets& offsets) {
     if (!offsets.failed) result = here->reposition(*offsets.start, *offsets.end);
     Link& link = *links_.at(leader);
     if (result == FollowResult::Failed) return;
-    const Status status = storage::adopt_producers(here->log(), offsets.start.value_or(kNoOffset), ByteView(offsets.producers));
+    const Status status = storage::adopt_producers(here->log(), offsets.start.value_or(kNoOffset), offsets.producers);
     if (!status.ok()) return here->on_load_failed(status);
     link.machine.follow(offsets.key, here->follow_position());
     if (result == FollowResult::Pause) {
@@ -667,7 +667,7 @@ bool FetchDriver::restores_producers(Link& link, const FetchKey& key, Partition&
         schedule();
     };
     auto answered = [this, alive = alive_.watch(), key, leader = link.leader, epoch = followed->second.epoch, below,
-                     resume](const std::optional<std::string>& producers) {
+                     resume](const std::optional<storage::EarlierProducers>& producers) {
         Partition* const here = alive ? following(key, leader, epoch) : nullptr;
         if (here == nullptr || here->offline()) return;
         if (!producers && !is_in_sync(key)) {
@@ -679,7 +679,7 @@ bool FetchDriver::restores_producers(Link& link, const FetchKey& key, Partition&
             shard_.env().timers.arm(shard_.env().clock.now() + kProducersPause.after(failures), [resume] { resume(true); });
             return;
         }
-        const Status status = producers ? storage::adopt_producers(here->log(), below, ByteView(*producers)) : Status();
+        const Status status = producers ? storage::adopt_producers(here->log(), below, *producers) : Status();
         if (!status.ok()) return here->on_load_failed(status);
         // A leader whose answer did not help is not asked the same question again.
         resume(!storage::lacks_earlier_producers(here->log()) || here->log().local_start_offset() != below);

@@ -261,6 +261,7 @@ bool LogDirMoves::align(Partition& partition, Move& move) {
             return false;
         }
         status = future.begin_at(*beginning, now);
+        if (status.ok()) status = storage::inherit_lost_producers(future, log);
         if (!status.ok() && !future.failed()) {
             log_error(kLog, "{}: cannot copy the log: {}", partition.name().to_string(), status.message());
             drop_later(key_of(partition), move.id);
@@ -268,6 +269,7 @@ bool LogDirMoves::align(Partition& partition, Move& move) {
         }
     } else if (status.ok() && future.log_end_offset() < log.log_start_offset()) {
         status = storage::restart_with_producers(future, log.log_start_offset(), log, now);
+        if (status.ok()) status = storage::inherit_lost_producers(future, log);
     } else if (status.ok() && ends_unconfirmed({future.latest_epoch(), future.high_watermark(), future.log_end_offset()},
                                                log.latest_epoch(), log.log_start_offset())) {
         status = future.delete_all_records(now);
@@ -487,6 +489,7 @@ bool LogDirMoves::finish(const FetchKey& key, Partition& partition, Move& move) 
     Status status = take_marks(partition, *move.future);
     if (status.ok()) status = storage::store_unconfirmed(*move.future, storage::unconfirmed_of(log));
     if (status.ok()) status = storage::inherit_comparison(*move.future, log);
+    if (status.ok()) status = storage::inherit_lost_producers(*move.future, log);
     if (status.ok() && promised) status = move.future->flush_blocking();
     // An epoch without records of its own is in no batch.
     const auto epoch = log.leader_epochs().latest();

@@ -7,6 +7,7 @@
 #include "millrace/broker/partition.h"
 #include "millrace/env/clock.h"
 #include "millrace/env/timers.h"
+#include "millrace/storage/earlier_producers.h"
 
 namespace millrace::broker {
 
@@ -117,7 +118,10 @@ void LogMaintenance::checkpoint_log_starts() {
 void LogMaintenance::expire_producers() {
     const WallMs now = shard_.env().clock.wall();
     shard_.for_each_partition([now](Partition& partition) {
-        if (!partition.offline()) partition.log().expire_producers(now);
+        if (partition.offline()) return;
+        partition.log().expire_producers(now);
+        const Status status = storage::expire_lost_producers(partition.log(), now);
+        if (!status.ok()) partition.on_load_failed(status);
     });
 }
 

@@ -58,9 +58,38 @@ Status change_snapshots(Log::State& log, MoveFunction<bool(Offset, ProducerState
     return {};
 }
 
+Status store_adopted(Log::State& log, const SnapshotEntries& entries, Offset below) {
+    const Offset first = log.segments.front()->base();
+    // The entries do not tell which transactions are open after remote segments.
+    const bool writes_first = first > Offset(0) && first <= log.log_start &&
+                              !std::ranges::binary_search(log.snapshots, first);
+    if (writes_first && log.log_end == first && log.snapshots.empty()) {
+        // Most new replicas come here, and one without producers need not wait for the device.
+        MILLRACE_TRY(log.take_snapshot());
+        return entries.empty() ? Status{} : log.sync_last_snapshot();
+    }
+    const auto complete = [&](Offset at, ProducerState& state) {
+        return merge_producers(state, entries, std::min(at, below));
+    };
+    if (!entries.empty()) MILLRACE_TRY(change_snapshots(log, complete));
+    if (!writes_first) return {};
+    // Last, because a start asks again while it is missing.
+    ProducerState earliest;
+    complete(first, earliest);
+    return log.write_snapshot(first, encode_producer_snapshot(&earliest).view());
+}
+
+Status change_producers(Log& log, MoveFunction<Status(Log::State&)> change) {
+    Log::State& s = log.state();
+    const CheckedChange checked(s);
+    MILLRACE_TRY(s.alive());
+    Status status = change(s);
+    return status.ok() ? status : s.fail(std::move(status));
+}
+
 }  // namespace
 
-Buffer producers_below(const Log& log, Offset offset) {
+EarlierProducers producers_below(const Log& log, Offset offset) {
     ProducerState earlier;
     const ProducerState none;
     const ProducerState& all = log.state().producers ? *log.state().producers : none;
@@ -72,8 +101,9 @@ Buffer producers_below(const Log& log, Offset offset) {
         entry.current_txn_first_offset = kNoOffset;
         if (entry.batch_count > 0) earlier.restore(id, entry);
     }
-    if (earlier.producers().empty() && lacks_earlier_producers(log)) return {};
-    return encode_producer_snapshot(&earlier);
+    const bool is_complete = log.state().producers_gap.begin() >= offset;
+    if (earlier.producers().empty() && !is_complete) return {};
+    return {std::string(encode_producer_snapshot(&earlier).text()), is_complete};
 }
 
 Result<Buffer> replay_producers(ByteView snapshot, ByteView batches) {
@@ -100,42 +130,42 @@ Result<std::optional<std::string>> Log::State::read_snapshot(Offset at) const {
 void Log::State::note_unreplayed(OffsetRange offsets) {
     // The cleaner keeps each producer's last batch.
     if (may_be_compacted() && !known_damage().missing.overlaps(offsets)) return;
-    producers_gap.begin = std::min(producers_gap.begin, offsets.begin);
-    producers_gap.end = std::max(producers_gap.end, offsets.end);
+    producers_gap.on_unreplayed(offsets);
 }
 
-Status Log::State::adopt_producers(Offset below, ByteView snapshot) {
+Status Log::State::mark_lost_producers() {
+    if (!heals || producers_gap.begin() >= markers.producers_lost_from()) return {};
+    return markers.set_producers_lost_from(home, sync, producers_gap.begin());
+}
+
+Status Log::State::unmark_restored_producers() {
+    if (producers_gap.begin() >= log_end) producers_gap = {};
+    if (producers_gap.begin() <= markers.producers_lost_from()) return {};
+    return markers.set_producers_lost_from(home, sync, producers_gap.begin());
+}
+
+Status Log::State::adopt_producers(Offset below, ByteView snapshot, bool is_complete) {
     const auto entries = decode_producer_snapshot(snapshot);
     below = std::min(below, local_start);
-    if (!entries.ok() || producers_gap.begin >= below) return {};
+    if (!entries.ok() || producers_gap.begin() >= below) return {};
     if (!entries->empty()) merge_producers(producer_state(), *entries, below);
-    producers_gap.begin = below < local_start ? below : kOffsetMax;
-    const Offset first = segments.front()->base();
-    // The entries do not tell which transactions are open after remote segments.
-    const bool writes_first =
-        first > Offset(0) && first <= log_start && !std::ranges::binary_search(snapshots, first);
-    if (writes_first && log_end == first && snapshots.empty()) {
-        // Most new replicas come here, and one without producers need not wait for the device.
-        MILLRACE_TRY(take_snapshot());
-        return entries->empty() ? Status{} : sync_last_snapshot();
+    if (is_complete) {
+        // Retention may delete missing offsets before their repair has replayed them.
+        const auto pending = known_damage().unreplayed.next(kOffsetMax - 1);
+        const Offset next = pending ? std::max(pending->begin, below) : kOffsetMax;
+        producers_gap.on_restored(below < local_start ? below : next);
     }
-    const auto complete = [&](Offset at, ProducerState& state) {
-        return merge_producers(state, *entries, std::min(at, below));
-    };
-    if (!entries->empty()) MILLRACE_TRY(change_snapshots(*this, complete));
-    if (!writes_first) return {};
-    // Last, because a start asks again while it is missing.
-    ProducerState earliest;
-    complete(first, earliest);
-    return write_snapshot(first, encode_producer_snapshot(&earliest).view());
+    MILLRACE_TRY(store_adopted(*this, *entries, below));
+    return unmark_restored_producers();
 }
 
 Status Log::State::end_deleted_transactions() {
-    if (!producers || producers_gap.begin >= log_start) return {};
+    if (!producers || producers_gap.begin() >= log_start) return {};
     // Such a transaction has no record left to hide, and would hold the last stable offset.
     SnapshotEntries deleted;
     for (const auto& [id, entry] : producers->producers()) {
-        if (entry.has_transaction() && entry.last_offset() < std::min(log_start, producers_gap.end))
+        if (entry.has_transaction() &&
+            entry.last_offset() < std::min(log_start, producers_gap.unreplayed_end()))
             deleted.emplace_back(id, entry);
     }
     if (!end_transactions(*producers, deleted)) return {};
@@ -144,24 +174,38 @@ Status Log::State::end_deleted_transactions() {
 }
 
 bool lacks_earlier_producers(const Log& log) {
-    return log.state().producers_gap.begin < log.state().local_start;
+    return log.state().producers_gap.begin() < log.state().local_start;
 }
 
-Status adopt_producers(Log& log, Offset below, ByteView snapshot) {
-    const CheckedChange checked(log.state());
-    Log::State& s = log.state();
-    MILLRACE_TRY(s.alive());
-    Status status = s.adopt_producers(below, snapshot);
-    return status.ok() ? status : s.fail(std::move(status));
+Status adopt_producers(Log& log, Offset below, const EarlierProducers& earlier) {
+    return change_producers(log, [&](Log::State& s) {
+        return s.adopt_producers(below, ByteView(earlier.snapshot), earlier.is_complete);
+    });
 }
 
 Status restart_with_producers(Log& log, Offset offset, const Log& source, WallMs now) {
-    const Buffer producers = producers_below(source, offset);
-    const Offset gap = source.state().producers_gap.begin;
+    const EarlierProducers earlier = producers_below(source, offset);
     MILLRACE_TRY(log.truncate_fully_and_start_at(offset, now));
-    MILLRACE_TRY(adopt_producers(log, offset, producers.view()));
-    if (gap < offset) log.state().producers_gap.begin = gap;
-    return {};
+    return adopt_producers(log, offset, earlier);
+}
+
+Status inherit_lost_producers(Log& log, const Log& source) {
+    if (source.state().producers_gap.begin() == kOffsetMax && !lacks_earlier_producers(log))
+        return {};
+    return change_producers(log, [&](Log::State& s) {
+        s.producers_gap.on_lost(source.state().producers_gap.begin());
+        // A future log does not heal, so its snapshots have left no mark.
+        return s.markers.set_producers_lost_from(s.home, s.sync, s.producers_gap.begin());
+    });
+}
+
+Status expire_lost_producers(Log& log, WallMs now) {
+    // The replay after a repair needs the gap to end deleted transactions, which do not expire.
+    if (log.state().producers_gap.begin() == kOffsetMax || damage_of(log).impairs()) return {};
+    return change_producers(log, [now](Log::State& s) {
+        s.producers_gap.on_expiry_check(now, s.config->producer_id_expiration_ms);
+        return s.unmark_restored_producers();
+    });
 }
 
 }  // namespace millrace::storage

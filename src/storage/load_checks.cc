@@ -186,6 +186,7 @@ Status LoadChecks::keep_start_snapshot(Offset above) {
     MILLRACE_TRY_ASSIGN(auto bytes, log_->read_snapshot(at));
     start_snapshot_ = std::move(bytes).value_or("");
     start_snapshot_at_ = at;
+    is_start_snapshot_complete_ = log_->markers.producers_lost_from() >= at;
     return {};
 }
 
@@ -195,11 +196,13 @@ Status LoadChecks::check_earlier_producers() {
     const Offset first = s.segments.front()->base();
     // The later snapshots may have been written after its loss.
     if (first > Offset(0) && !std::ranges::binary_search(s.snapshots, first))
-        s.producers_gap.begin = Offset(0);
+        s.producers_gap.on_lost(Offset(0));
     MILLRACE_TRY(s.end_deleted_transactions());
+    MILLRACE_TRY(s.unmark_restored_producers());
     // Records below the log start were committed, so no truncation has outdated that snapshot.
     if (start_snapshot_at_ < first || start_snapshot_at_ > s.log_start) return {};
-    return s.adopt_producers(start_snapshot_at_, ByteView(start_snapshot_));
+    return s.adopt_producers(start_snapshot_at_, ByteView(start_snapshot_),
+                             is_start_snapshot_complete_);
 }
 
 /// The replica then leaves the ISR, and another one leads if it can.

@@ -98,6 +98,7 @@ class LoadChecks {
     std::set<Offset> mended_;
     std::set<std::string> removed_;
     Offset start_snapshot_at_ = kNoOffset;
+    bool is_start_snapshot_complete_ = false;
     std::string start_snapshot_;
     bool again_ = false;
 };

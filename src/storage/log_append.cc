@@ -362,6 +362,7 @@ Status Log::State::roll_to(Offset base, WallMs now) {
 }
 
 Status Log::State::write_snapshot(Offset at, ByteView bytes) {
+    MILLRACE_TRY(mark_lost_producers());
     MILLRACE_TRY(replace_file(*home.files, home.directory,
                               segment_file_name(at, SegmentFile::Snapshot), bytes,
                               Durability::Synced));
@@ -372,6 +373,7 @@ Status Log::State::write_snapshot(Offset at, ByteView bytes) {
 
 Status Log::State::take_snapshot() {
     if (producers_end <= std::max(last_snapshot(), Offset(0))) return {};
+    MILLRACE_TRY(mark_lost_producers());
     const Buffer bytes = encode_producer_snapshot(producers.get());
     const std::string path =
         join_path(home.directory, segment_file_name(producers_end, SegmentFile::Snapshot));

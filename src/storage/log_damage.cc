@@ -80,8 +80,8 @@ Status replay_range(Log::State& log, OffsetRange range, WallMs now) {
         to_end ? Log::State::LaterSnapshots::Remove : Log::State::LaterSnapshots::Keep;
     const Offset base = log.segments[index]->base();
     // The repair has filled that gap, or this replay notes it again.
-    if (to_end && log.producers_gap.begin >= std::max(base, log.local_start))
-        log.producers_gap = {kOffsetMax};
+    if (to_end && log.producers_gap.begin() >= std::max(base, log.local_start))
+        log.producers_gap = {};
     MILLRACE_TRY(log.rebuild_producers(base, now, later));
     for (; index < log.segments.size() && log.segments[index]->base() < range.end; ++index) {
         Segment& segment = *log.segments[index];
@@ -97,6 +97,7 @@ Status replay_range(Log::State& log, OffsetRange range, WallMs now) {
     }
     if (to_end) log.replay_from(log.log_end);
     log.producers_end = log.log_end;
+    MILLRACE_TRY(log.unmark_restored_producers());
     return log.home.files->sync_directory(log.home.directory);
 }
 
@@ -409,6 +410,7 @@ Status reserve_lost_offsets(Log& log, WallMs now) {
     next.unreplayed.add({s.active().base(), kOffsetMax});
     MILLRACE_TRY(settle_status(s, s.store_damage(std::move(next))));
     s.batches_end = end;
+    s.note_unreplayed({s.log_end, end});
     MILLRACE_TRY(settle_status(s, s.roll_to(end, now)));
     s.update_high_watermark(end);
     return log.flush_blocking();

@@ -312,6 +312,7 @@ Status LogLoader::open_segments() {
 Status LogLoader::load_epochs() {
     MILLRACE_TRY_ASSIGN(auto text, read_replaceable_file(files_, join_path(input_.directory, kLeaderEpochFile)));
     state_->markers.adopt(found_);
+    state_->producers_gap.on_lost(state_->markers.producers_lost_from());
     if (input_.heals && found_.has(Marker::Unconfirmed)) MILLRACE_TRY(state_->markers.load_unconfirmed(state_->home));
     const std::optional<TierMark> mark = state_->markers.tier();
     if (text && mark && mark->correct(*text)) {

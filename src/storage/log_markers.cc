@@ -22,7 +22,7 @@ struct MarkerRow {
 
 /// In the order of Marker. Kafka removes the files that end in `.deleted` as it loads a log, so
 /// these exist only while Kafka has not had the directory.
-constexpr std::array<MarkerRow, 11> kMarkers{{
+constexpr std::array<MarkerRow, 12> kMarkers{{
     {"recovery-point-lowered", Durability::Synced, "the log is checked from its start"},
     {"gaps-below.deleted", Durability::Synced,
      "only the digests tell lost records from gaps of compaction"},
@@ -38,6 +38,7 @@ constexpr std::array<MarkerRow, 11> kMarkers{{
     {"uncompared-v1.deleted", Durability::Buffered, ""},
     {"tier-mark-v1.", Durability::Buffered, ""},
     {"log-start-v1.", Durability::Buffered, ""},
+    {"lost-producers-v1.", Durability::Buffered, ""},
 }};
 constexpr std::string_view kNextGapsBelowFile = "gaps-below.next.deleted";
 /// The second witness of Marker::Unconfirmed. It is empty, and exists while the log has a report.
@@ -141,6 +142,16 @@ Status note_mark(const FileHome& home, std::optional<Mark>& found, std::string_v
     return older ? home.files->remove(join_path(home.directory, older->file_name())) : Status{};
 }
 
+std::string lost_producers_path(const FileHome& home, Offset from) {
+    return join_path(home.directory, LostProducersMark{from}.file_name());
+}
+
+Status remove_lost_producers(const FileHome& home, Offset from) {
+    if (from == kOffsetMax) return {};
+    Status removed = home.files->remove(lost_producers_path(home, from));
+    return removed.errc() == Errc::NotFound ? Status{} : removed;
+}
+
 }  // namespace
 
 std::string_view marker_name(Marker marker) { return row_of(marker).name; }
@@ -155,6 +166,12 @@ Status FoundMarkers::note(const FileHome& home, std::string_view file_name) {
     }
     if (file_name == kReportedFile) present_ |= 1U << static_cast<uint32_t>(Marker::Unconfirmed);
     if (is_left_over) return home.files->remove(join_path(home.directory, file_name));
+    if (const auto lost = LostProducersMark::parse(file_name);
+        lost && lost->from != producers_lost_from_) {
+        // A crash may leave two, and the lower one includes the other.
+        MILLRACE_TRY(remove_lost_producers(home, std::max(lost->from, producers_lost_from_)));
+        producers_lost_from_ = std::min(lost->from, producers_lost_from_);
+    }
     MILLRACE_TRY(note_mark(home, start_, file_name));
     return note_mark(home, tier_, file_name);
 }
@@ -447,6 +464,20 @@ Status LogMarkers::set_start(const FileHome& home, SyncState& sync,
 
 Status LogMarkers::set_tier(const FileHome& home, const std::optional<TierMark>& next) {
     return move_mark(home, tier_, next);
+}
+
+Status LogMarkers::set_producers_lost_from(const FileHome& home, SyncState& sync, Offset next) {
+    if (next == producers_lost_from_) return {};
+    // Not synced: no crash keeps the name of a later snapshot without this one.
+    sync.on_name_changed();
+    if (next != kOffsetMax) {
+        const std::string path = lost_producers_path(home, next);
+        Status created = home.files->open(path, env::OpenMode::CreateOrOpen).status();
+        // On a full disk a lower mark may stay.
+        if (created.errc() == Errc::NoSpace && next > producers_lost_from_) return {};
+        MILLRACE_TRY(created);
+    }
+    return remove_lost_producers(home, std::exchange(producers_lost_from_, next));
 }
 
 }  // namespace millrace::storage

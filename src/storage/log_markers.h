@@ -30,6 +30,7 @@ class FoundMarkers {
     uint32_t present_ = 0;
     std::optional<StartMark> start_;
     std::optional<TierMark> tier_;
+    Offset producers_lost_from_ = kOffsetMax;
 };
 
 class LogMarkers {
@@ -38,6 +39,7 @@ class LogMarkers {
     void adopt(const FoundMarkers& found) {
         tier_ = found.tier_;
         start_ = found.start_;
+        producers_lost_from_ = found.producers_lost_from_;
         awaits_comparison_ = found.has(Marker::Uncompared);
     }
 
@@ -150,6 +152,9 @@ class LogMarkers {
     Status set_start(const FileHome& home, SyncState& sync, const std::optional<StartMark>& next);
     const std::optional<TierMark>& tier() const { return tier_; }
     Status set_tier(const FileHome& home, const std::optional<TierMark>& next);
+    /// kOffsetMax: there is no such mark.
+    Offset producers_lost_from() const { return producers_lost_from_; }
+    Status set_producers_lost_from(const FileHome& home, SyncState& sync, Offset next);
 
     // --- events of the log
 
@@ -188,6 +193,7 @@ class LogMarkers {
     std::unique_ptr<UnconfirmedOffsets> unconfirmed_;
     std::optional<TierMark> tier_;
     std::optional<StartMark> start_;
+    Offset producers_lost_from_ = kOffsetMax;
     Offset cleaned_to_{0};
     Offset claimed_clean_{0};
     Offset checkpointed_clean_{0};

@@ -12,6 +12,7 @@
 #include "millrace/storage/log.h"
 #include "millrace/storage/log_damage.h"
 #include "storage/log_markers.h"
+#include "storage/producers_gap.h"
 #include "storage/producer_state.h"
 #include "storage/segment_list.h"
 #include "storage/sync_state.h"
@@ -74,8 +75,7 @@ struct Log::State {
 
     std::unique_ptr<ProducerState> producers;  // null until a producer id is seen
     Offset producers_end{0};                   // state contains everything below
-    /// From the first to the last offset that a replay did not find. A lost snapshot lowers only the begin.
-    OffsetRange producers_gap{kOffsetMax};
+    ProducersGap producers_gap;
     std::vector<Offset> snapshots;             // offsets of the .snapshot files, rising
 
     uint32_t writes_begun = 0;  // beside the shard
@@ -166,7 +166,11 @@ struct Log::State {
     /// Nothing if the file is missing or unreadable.
     Result<std::optional<std::string>> read_snapshot(Offset at) const;
     void note_unreplayed(OffsetRange offsets);
-    Status adopt_producers(Offset below, ByteView snapshot);
+    /// Before a snapshot is written, so that a start does not take it for complete.
+    Status mark_lost_producers();
+    /// After the snapshots that lacked producers have been completed or removed.
+    Status unmark_restored_producers();
+    Status adopt_producers(Offset below, ByteView snapshot, bool is_complete);
     /// After a replay. A marker may have been among the deleted batches that it did not find.
     Status end_deleted_transactions();
 

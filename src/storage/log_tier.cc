@@ -247,11 +247,12 @@ Result<LeaderEpochs> checked_epochs(const LogBeginning& beginning) {
 
 /// The segment's name comes last: without it, a load drops the epochs and the snapshot.
 Status begin_empty(Log::State& s, Offset offset, LeaderEpochs epochs, ByteView snapshot,
-                   WallMs now) {
+                   bool knows_producers, WallMs now) {
     if (s.log_end > Offset(0)) MILLRACE_TRY(s.truncate_fully(Offset(0), now));
     s.note_truncation(Offset(0));
     if (offset == Offset(0)) return {};
     s.epochs = std::move(epochs);
+    if (!knows_producers) s.producers_gap.on_lost(Offset(0));
     MILLRACE_TRY(s.write_snapshot(offset, snapshot));
     MILLRACE_TRY(copy_first_snapshot(s, offset, snapshot));
     MILLRACE_TRY(s.markers.write_remote_epochs(s.home, s.epochs, offset));
@@ -317,7 +318,7 @@ Result<bool> Log::State::confirm_first_snapshot(bool has_copy) {
         return true;
     }
     if (!has_copy && !met_transactions) {  // as in a restored log
-        producers_gap.begin = Offset(0);
+        producers_gap.on_lost(Offset(0));
         MILLRACE_TRY(write_snapshot(base, encode_producer_snapshot(nullptr).view()));
         return true;
     }
@@ -399,7 +400,8 @@ Status Log::begin_at(const LogBeginning& beginning, WallMs now) {
         return {Errc::Corrupt, "the producer snapshot is of a later offset"};
     }
     MILLRACE_TRY(state_->write_or_drop(now));
-    Status status = begin_empty(*state_, beginning.offset, std::move(epochs), snapshot.view(), now);
+    Status status = begin_empty(*state_, beginning.offset, std::move(epochs), snapshot.view(),
+                                !beginning.producer_snapshot.empty(), now);
     return status.ok() ? status : state_->fail(std::move(status));
 }
 

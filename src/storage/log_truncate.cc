@@ -43,6 +43,7 @@ Result<bool> Log::State::truncate(Offset offset, WallMs now) {
     MILLRACE_TRY(remove_snapshots_if([this](Offset at) { return at > log_end; }));
     MILLRACE_TRY(rebuild_producers(log_end, now, LaterSnapshots::Remove));
     MILLRACE_TRY(end_deleted_transactions());
+    MILLRACE_TRY(unmark_restored_producers());
     update_high_watermark(high_watermark);
     MILLRACE_TRY(store_digests(*this));
     MILLRACE_TRY(home.files->sync_directory(home.directory));
@@ -57,13 +58,15 @@ Status Log::State::truncate_fully(Offset offset, WallMs now) {
     MILLRACE_TRY(remove_snapshots_if([](Offset) { return true; }));
     producers.reset();
     producers_end = offset;
-    producers_gap = {offset > Offset(0) ? Offset(0) : kOffsetMax};
+    producers_gap = {};
+    producers_gap.on_lost(Offset(0));
     log_start = offset;
     note_starts();
     log_end = offset;
     batches_end = offset;
     high_watermark = offset;
     epochs.clear();
+    MILLRACE_TRY(unmark_restored_producers());
     MILLRACE_TRY(mark_start(offset));
     MILLRACE_TRY(store_unconfirmed(markers.unconfirmed()));
     MILLRACE_TRY(write_epochs());
@@ -152,7 +155,7 @@ Status Log::State::rebuild_producers(Offset end, WallMs now, LaterSnapshots late
         log_warn(kChannel, "{}: {}", path, entries.status().message());
         MILLRACE_TRY(remove_snapshots_if([at](Offset bad) { return bad == at; }));
     }
-    if (producers_end > Offset(0) && !std::ranges::binary_search(snapshots, producers_end)) producers_gap.begin = Offset(0);
+    if (producers_end > Offset(0) && !std::ranges::binary_search(snapshots, producers_end)) producers_gap.on_lost(Offset(0));
     if (known_damage().missing.overlaps({producers_end, end})) MILLRACE_TRY(replay_later(producers_end));
     for (size_t i = segment_index(producers_end); i < segments.size() && producers_end < end; ++i) {
         Segment& segment = *segments[i];

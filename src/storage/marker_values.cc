@@ -192,6 +192,21 @@ std::optional<StartMark> StartMark::parse(std::string_view file_name) {
                                                                       : std::nullopt;
 }
 
+std::string LostProducersMark::file_name() const {
+    return fmt::format("{}{}.deleted", marker_name(Marker::LostProducers), from.value);
+}
+
+std::optional<LostProducersMark> LostProducersMark::parse(std::string_view file_name) {
+    const std::string_view prefix = marker_name(Marker::LostProducers);
+    if (!file_name.starts_with(prefix)) return std::nullopt;
+    LostProducersMark mark;
+    const std::string_view rest = file_name.substr(prefix.size());
+    if (!parse_numbers(rest.substr(0, rest.rfind('.')), '.', {&mark.from.value}))
+        return std::nullopt;
+    return mark.from.value >= 0 && mark.file_name() == file_name ? std::optional(mark)
+                                                                 : std::nullopt;
+}
+
 bool is_start_mark(std::string_view file_name) { return StartMark::parse(file_name).has_value(); }
 
 }  // namespace millrace::storage

@@ -76,4 +76,12 @@ struct StartMark {
     friend bool operator==(const StartMark&, const StartMark&) = default;
 };
 
+/// The snapshots may lack the producers of batches from this offset on. It is the name of an empty
+/// file.
+struct LostProducersMark {
+    Offset from;
+    std::string file_name() const;
+    static std::optional<LostProducersMark> parse(std::string_view file_name);
+};
+
 }  // namespace millrace::storage

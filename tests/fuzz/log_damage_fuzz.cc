@@ -103,5 +103,9 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
         std::string(storage::marker_name(storage::Marker::Start)).append(bytes.text());
     const auto mark = storage::StartMark::parse(name);
     MILLRACE_ASSERT(!mark || mark->file_name() == name, "a mark has one name");
+    const std::string lost_name =
+        std::string(storage::marker_name(storage::Marker::LostProducers)).append(bytes.text());
+    const auto lost = storage::LostProducersMark::parse(lost_name);
+    MILLRACE_ASSERT(!lost || lost->file_name() == lost_name, "a mark has one name");
     return 0;
 }

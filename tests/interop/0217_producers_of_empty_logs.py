@@ -72,6 +72,25 @@ def test_a_replica_with_later_records_gets_its_lost_snapshots_back(world):
     check_equal(cluster.produce("t", BATCHES[1]), 1, "the offset of a retry")
 
 
+def test_a_replica_that_got_only_some_producers_warns_after_a_restart(world):
+    cluster = trimmed_cluster(world, 2, [0], controllers=[2])
+    cluster.move("t", [2])
+    cluster.move("t", [1])  # its first segment now begins at the log start
+    for path in cluster.nodes[1].stop().data.glob("t-0/*.snapshot"):
+        path.unlink()
+    cluster.start(1)
+    other = batch_of([Record(None, b"other")], producer=(PRODUCER[0] + 1, 0, 0))
+    offset = cluster.produce("t", other)
+    cluster.run("topic", "trim", "t", "--before", offset + 1, "--yes")
+    cluster.move("t", [1, 2])
+    cluster.nodes[2].stop()
+    cluster.start(2)
+    cluster.move("t", [2])
+    check_equal(cluster.produce("t", other), offset, "the offset of a retry")
+    warning = f"leading without the producers of the batches before offset {offset + 1}"
+    wait_for(lambda: warning in cluster.nodes[2].log.read_text(), "the warning", SECONDS)
+
+
 def test_the_only_replica_keeps_its_snapshot_when_it_loses_deleted_records(world):
     cluster = trimmed_cluster(world, 1, [0])
     cluster.nodes[1].stop()
@@ -81,15 +100,26 @@ def test_the_only_replica_keeps_its_snapshot_when_it_loses_deleted_records(world
     check_equal(cluster.produce("t", BATCHES[1]), 1, "the offset of a retry")
 
 
-def test_a_move_between_log_directories_keeps_the_producers(world):
-    cluster = trimmed_cluster(world, 1, [0], log_dirs=2)
+def move_to_other_directory(world, cluster):
     target = next(home for home in cluster.log_dirs(1) if not (home / "t-0").exists())
     path = world.folder / "move.json"
     rows = [{"topic": "t", "partition": 0, "replicas": [1], "log_dirs": [str(target)]}]
     path.write_text(json.dumps({"version": 1, "partitions": rows}))
     cluster.script("reassign-partitions", "--execute", "--reassignment-json-file", path)
     wait_for((target / "t-0").exists, "the end of the move", SECONDS)
+    return target / "t-0"
+
+
+def test_a_move_between_log_directories_keeps_the_producers_and_their_loss(world):
+    cluster = trimmed_cluster(world, 1, [0], log_dirs=2)
+    folder = move_to_other_directory(world, cluster)
     check_equal(cluster.produce("t", BATCHES[1]), 1, "the offset of a retry")
+    cluster.nodes[1].stop()
+    check(not any(folder.glob("lost-producers-*")), "an intact log is marked")
+    for path in folder.glob("*.snapshot"):
+        path.unlink()
+    cluster.start(1)
+    check(any(move_to_other_directory(world, cluster).glob("lost-producers-*")), "the copy is not marked")
 
 
 if __name__ == "__main__":

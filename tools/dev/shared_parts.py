@@ -52,7 +52,7 @@ RULES = (
     ),
     Rule(
         r'"[^"\n]*(?:recovery-point-lowered|gaps-below\.|remote-(?:epochs|producers)\.|epochs-unsure-to|damaged-offsets'
-        r"|segment-digests|uncompared-v|unconfirmed-offsets|reported-v|tier-mark-|log-start-v)",
+        r"|segment-digests|uncompared-v|unconfirmed-offsets|reported-v|lost-producers-v|tier-mark-|log-start-v)",
         "read and write a log's marker files with storage/log_markers.h, and name them with marker_name()",
         ("src/storage/log_markers.", "src/storage/file_names.h"),
         in_strings=True,

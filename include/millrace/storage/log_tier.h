@@ -47,7 +47,7 @@ struct LogBeginning {
     Offset log_start;
     Offset offset;                   // the next record gets it; at least log_start
     std::vector<EpochEntry> epochs;  // entries outside [log_start, offset) are trimmed
-    Buffer producer_snapshot;        // at `offset`; empty: no producers
+    Buffer producer_snapshot;        // at `offset`; empty: they are unknown
 };
 
 }  // namespace millrace::storage

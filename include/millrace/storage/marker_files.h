@@ -23,6 +23,7 @@ enum class Marker : uint8_t {
     Uncompared,   // has no value
     Tier,
     Start,
+    LostProducers,
 };
 
 /// For a marker whose value is in its name, the part before the value.

@@ -25,6 +25,7 @@ namespace {
 constexpr int8_t kLogReadVersion = 1;
 constexpr std::string_view kDeletedMark = "\1";
 constexpr std::string_view kLastGapMark = "\2";
+constexpr std::string_view kCompleteMark = "\1";  // a producer snapshot begins with 0
 /// With batches, these bits are missing from the highest offset.
 constexpr int64_t kCleanedBit = 1;
 constexpr int64_t kUncomparedBit = 2;
@@ -217,8 +218,10 @@ wire::ServiceResponse producers_here(Shard& shard, const ReplicaRead& wanted) {
     Partition* partition = shard.partition(wanted.topic_id, wanted.partition);
     if (partition == nullptr || !partition->is_leader())
         return {ErrorCode::NotLeaderOrFollower, "it does not lead"};
-    return {ErrorCode::None,
-            std::string(storage::producers_below(partition->log(), wanted.offset).text())};
+    storage::EarlierProducers earlier = storage::producers_below(partition->log(), wanted.offset);
+    if (earlier.is_complete && wanted.terms == ReplicaRead::Terms::Missing)
+        earlier.snapshot.insert(0, kCompleteMark);
+    return {ErrorCode::None, std::move(earlier.snapshot)};
 }
 
 wire::ServiceResponse end_here(Shard& shard, const ReplicaRead& wanted) {
@@ -313,14 +316,17 @@ void read_log_end(ClusterClient& client, NodeId replica, const ReplicaRead& want
         });
 }
 
-void read_producers(ClusterClient& client, NodeId replica, const ReplicaRead& wanted,
-                    MoveFunction<void(std::optional<std::string>)> done) {
+void read_producers(ClusterClient& client, NodeId replica, ReplicaRead wanted,
+                    MoveFunction<void(std::optional<storage::EarlierProducers>)> done) {
+    wanted.terms = ReplicaRead::Terms::Missing;
     client.call_service(
         replica, {kLogProducersCall, request_body(wanted)}, kReplicaReadTimeout,
         [then = std::move(done)](const Result<wire::ServiceResponse>& response) mutable {
-            if (cannot_ever_answer(response)) return then(std::string());
-            then(response.ok() && response->error == ErrorCode::None ? std::optional(response->body)
-                                                                     : std::nullopt);
+            if (cannot_ever_answer(response)) return then(storage::EarlierProducers());
+            if (!response.ok() || response->error != ErrorCode::None) return then(std::nullopt);
+            const bool is_complete = response->body.starts_with(kCompleteMark);
+            const size_t skipped = is_complete ? kCompleteMark.size() : 0;
+            then(storage::EarlierProducers{response->body.substr(skipped), is_complete});
         });
 }
 

@@ -24,7 +24,8 @@
 // log.end has the same request. Its response is int8 version 1 and the int64 log end offset.
 //
 // log.producers has the same request. Its response is a producer snapshot of the batches below the
-// offset.
+// offset. If the request has the byte 4 and the leader has lost none of those producers, the byte 1
+// comes before the snapshot. Release 1.0.0 sends neither byte.
 //
 // log.check has the same request too. Its response is int8 version 1 and the int64 offset after the
 // batches that log.read would give. It is an error if that gives none.
@@ -32,6 +33,7 @@
 
 #include "broker/repair/patch_search.h"
 #include "millrace/broker/cluster_client.h"
+#include "millrace/storage/earlier_producers.h"
 
 namespace millrace::broker {
 
@@ -53,7 +55,7 @@ void check_replica(ClusterClient& client, NodeId replica, const ReplicaRead& fro
 void read_log_end(ClusterClient& client, NodeId replica, const ReplicaRead& wanted,
                   MoveFunction<void(std::optional<Offset>)> done);
 /// Empty if the replica cannot give them at all; nothing if it did not answer.
-void read_producers(ClusterClient& client, NodeId replica, const ReplicaRead& wanted,
-                    MoveFunction<void(std::optional<std::string>)> done);
+void read_producers(ClusterClient& client, NodeId replica, ReplicaRead wanted,
+                    MoveFunction<void(std::optional<storage::EarlierProducers>)> done);
 
 }  // namespace millrace::broker

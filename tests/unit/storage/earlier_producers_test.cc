@@ -40,6 +40,16 @@ class ProducersWorld : public WitnessWorld {
         from.recovery_point = 0;
         ASSERT_TRUE(load(from).ok());
     }
+    void stop_and_load() {
+        shut_down(true);
+        ASSERT_TRUE(load(from).ok());
+    }
+    /// The recovery does not find that segment's first batch, and writes the later snapshots anew.
+    void lose_batch(int64_t base) {
+        world.settle();
+        world.disk.flip_bit(path(name_of(base, SegmentFile::Log)), 65, 3);
+        crash_and_load();
+    }
 };
 
 TEST(EarlierProducers, ALogThatEndsBelowItsStartKeepsTheSnapshotThere) {
@@ -82,7 +92,7 @@ TEST(EarlierProducers, AfterEachFaultALogHasThemOrAsksForThem) {
         if ((variant & 4) != 0) {
             ASSERT_TRUE(w.log->delete_old_segments(w.now()).ok());
         }
-        const Buffer of_leader = producers_below(*w.log, start);
+        const EarlierProducers of_leader = producers_below(*w.log, start);
         const WitnessWorld::Files files = w.shut_down(clean);
         LogWorld::From from = w.from;
         if (!clean) from.recovery_point = 0;
@@ -103,7 +113,7 @@ TEST(EarlierProducers, AfterEachFaultALogHasThemOrAsksForThem) {
                     ASSERT_TRUE(replay_repaired(*w.log, w.now()).ok());
                 }
                 asked += lacks_earlier_producers(*w.log) ? 1 : 0;
-                ASSERT_TRUE(adopt_producers(*w.log, start, of_leader.view()).ok());
+                ASSERT_TRUE(adopt_producers(*w.log, start, of_leader).ok());
                 EXPECT_FALSE(lacks_earlier_producers(*w.log));
                 w.expect_retries_recognized();
             }
@@ -116,7 +126,7 @@ TEST(EarlierProducers, TheLossOfTheFirstSnapshotAndTheAnswerOutliveRestarts) {
     ProducersWorld w;
     w.fill(8, 3);
     ASSERT_TRUE(w.log->delete_old_segments(w.now()).ok());
-    const Buffer of_leader = producers_below(*w.log, Offset(3));
+    const EarlierProducers of_leader = producers_below(*w.log, Offset(3));
     WitnessWorld::Files files = w.shut_down(true);
     std::erase_if(files, [](const auto& file) { return file.first.ends_with(".snapshot"); });
     w.restore(files);
@@ -124,7 +134,7 @@ TEST(EarlierProducers, TheLossOfTheFirstSnapshotAndTheAnswerOutliveRestarts) {
     w.shut_down(true);
     ASSERT_TRUE(w.load(w.from).ok());
     ASSERT_TRUE(lacks_earlier_producers(*w.log));
-    ASSERT_TRUE(adopt_producers(*w.log, Offset(3), of_leader.view()).ok());
+    ASSERT_TRUE(adopt_producers(*w.log, Offset(3), of_leader).ok());
 
     w.shut_down(true);
     ASSERT_TRUE(w.load(w.from).ok());
@@ -138,11 +148,11 @@ TEST(EarlierProducers, TheLossOfTheFirstSnapshotAndTheAnswerOutliveRestarts) {
 TEST(EarlierProducers, AnAnswerDoesNotReplaceALaterBatch) {
     ProducersWorld w;
     w.fill(3, 3);
-    const Buffer of_leader = producers_below(*w.log, Offset(3));
+    const EarlierProducers of_leader = producers_below(*w.log, Offset(3));
     ASSERT_TRUE(w.log->truncate_fully_and_start_at(Offset(3), w.now()).ok());
     const BatchSpec later{.producer_id = 1, .producer_epoch = 0, .sequence = 1};
     ASSERT_EQ(w.append(later)->base_offset, Offset(3));
-    ASSERT_TRUE(adopt_producers(*w.log, Offset(3), of_leader.view()).ok());
+    ASSERT_TRUE(adopt_producers(*w.log, Offset(3), of_leader).ok());
     EXPECT_EQ(w.append(later)->base_offset, Offset(3));
     EXPECT_EQ(w.send(2), 2);
 }
@@ -218,6 +228,74 @@ TEST(EarlierProducers, ARepairedGapIsNoReasonToAsk) {
     w.expect_retries_recognized();
     ASSERT_TRUE(w.log->advance_start(Offset(7)).ok());
     EXPECT_FALSE(lacks_earlier_producers(*w.log));
+    w.stop_and_load();
+    EXPECT_FALSE(lacks_earlier_producers(*w.log));
+}
+
+TEST(EarlierProducers, ASnapshotThatWasWrittenAfterALossIsNotTakenForComplete) {
+    // The batch is lost after its deletion, or deleted before its repair.
+    for (const int64_t start : {4, 0}) {
+        SCOPED_TRACE(start);
+        ProducersWorld w;
+        w.fill(8, start);
+        const EarlierProducers of_leader = producers_below(*w.log, Offset(6));
+        w.lose_batch(3);
+        w.stop_and_load();
+        w.log->set_high_watermark(Offset(8));
+        ASSERT_TRUE(w.log->advance_start(Offset(6)).ok());
+        w.crash_and_load();
+        EXPECT_TRUE(lacks_earlier_producers(*w.log));
+        w.stop_and_load();
+        EXPECT_TRUE(lacks_earlier_producers(*w.log));
+        ASSERT_TRUE(adopt_producers(*w.log, Offset(6), of_leader).ok());
+        w.stop_and_load();
+        EXPECT_FALSE(lacks_earlier_producers(*w.log));
+        w.expect_retries_recognized();
+    }
+}
+
+TEST(EarlierProducers, APartialAnswerIsUsedAndTheNextLeaderIsAskedToo) {
+    ProducersWorld source;
+    source.fill(8, 5);
+    const EarlierProducers complete = producers_below(*source.log, Offset(5));
+    source.lose_batch(3);
+    ProducersWorld copy;
+    copy.begin();
+    ASSERT_TRUE(restart_with_producers(*copy.log, Offset(5), *source.log, copy.now()).ok());
+    copy.crash_and_load();
+    EXPECT_TRUE(lacks_earlier_producers(*copy.log));
+    EXPECT_EQ(copy.send(2), 2);
+    ASSERT_TRUE(adopt_producers(*copy.log, Offset(5), complete).ok());
+    copy.stop_and_load();
+    EXPECT_FALSE(lacks_earlier_producers(*copy.log));
+    copy.expect_retries_recognized();
+}
+
+TEST(EarlierProducers, ALossEndsWhenItsProducersWouldHaveExpired) {
+    ProducersWorld w;
+    w.fill(8, 5);
+    w.lose_batch(3);
+    const int64_t expiration = w.log->config().producer_id_expiration_ms;
+    for (const int64_t after : {int64_t{0}, expiration - 1, expiration}) {
+        ASSERT_TRUE(expire_lost_producers(*w.log, WallMs{w.now().value + after}).ok());
+        EXPECT_EQ(lacks_earlier_producers(*w.log), after < expiration);
+    }
+    w.stop_and_load();
+    EXPECT_FALSE(lacks_earlier_producers(*w.log));
+}
+
+TEST(EarlierProducers, TheLowerOfTwoMarksCountsUntilATruncationPassesIt) {
+    ProducersWorld w;
+    w.fill(8, 0);
+    WitnessWorld::Files files = w.shut_down(true);
+    files["lost-producers-v1.4.deleted"] = files["lost-producers-v1.10.deleted"] = "";
+    w.restore(files);
+    ASSERT_TRUE(w.load(w.from).ok());
+    EXPECT_TRUE(producers_below(*w.log, Offset(4)).is_complete);
+    EXPECT_FALSE(producers_below(*w.log, Offset(5)).is_complete);
+    ASSERT_TRUE(w.log->truncate_to(Offset(4), w.now()).ok());
+    for (const auto& [name, bytes] : w.shut_down(true))
+        EXPECT_FALSE(name.starts_with("lost-producers")) << name;
 }
 
 }  // namespace
