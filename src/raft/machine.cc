@@ -331,7 +331,8 @@ bool QuorumMachine::learn(Instant now, LeaderEpoch epoch, NodeId leader_id,
     const NodeId known = this->leader_id();
     if (known != kNoNode && known != leader_id) {
         fail(out, "two leaders in one epoch: the second is node " + std::to_string(leader_id.value) +
-                      "; __cluster_metadata-0/quorum-state may be damaged");
+                      "; __cluster_metadata-0/quorum-state may be damaged. If the other controllers agree on "
+                      "that leader, remove this file and restart this node");
         return false;
     }
     if (reachable.size() > leader_endpoints().size()) {

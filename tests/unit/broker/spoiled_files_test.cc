@@ -16,8 +16,10 @@ void gather(support::SimDisk& disk, const std::string& folder, Files& files) {
     const std::vector<env::DirectoryEntry> entries = disk.list(folder).value();
     for (const env::DirectoryEntry& entry : entries) {
         const std::string path = folder + "/" + entry.name;
-        if (entry.is_directory) gather(disk, path, files);
-        else files[path] = disk.contents(path);
+        if (entry.is_directory)
+            gather(disk, path, files);
+        else
+            files[path] = disk.contents(path);
     }
 }
 
@@ -34,7 +36,8 @@ void put_back(support::SimDisk& disk, const Files& files) {
         if (files.contains(path)) continue;
         EXPECT_TRUE(disk.remove(path).ok());
     }
-    for (const auto& [path, contents] : files) disk.put(path, contents);
+    for (const auto& [path, contents] : files)
+        disk.put(path, contents);
 }
 
 class SpoiledFiles : public ::testing::TestWithParam<bool> {
@@ -115,6 +118,26 @@ TEST(SpoiledQuorumState, OfOneVoterAmongOthersIsNamedWithItsCure) {
         EXPECT_TRUE(open_with({2, 3}).ok()) << "it does not vote";
         w.disk.put(directory + "/quorum-state", damaged);
         EXPECT_TRUE(open_with({1}).ok()) << "it votes alone";
+    }
+}
+
+TEST(SpoiledQuorumState, KeepsNoBrokerAheadOfTheControllers) {
+    for (const std::string stored :
+         {R"({"leaderId":1,"leaderEpoch":0,)", R"({"leaderId":3,"leaderEpoch":9,)"}) {
+        quorum::QuorumDriverWorld w;
+        const std::string directory = "/data/__cluster_metadata-0";
+        ASSERT_TRUE(w.disk.make_directories(directory).ok());
+        w.disk.put(
+            directory + "/quorum-state",
+            stored +
+                R"("votedId":-1,"votedDirectoryId":"AAAAAAAAAAAAAAAAAAAAAA","data_version":1})");
+        w.config.quorum.can_become_voter = false;
+        w.config.static_voters =
+            raft::VoterSet({{{NodeId(3), Uuid{}}, w.config.quorum.local_endpoints, {0, 1}}});
+        ASSERT_TRUE(w.open_as({NodeId(1), w.directory_id()}).ok());
+        w.run(milliseconds(5000));
+        const std::string now = w.disk.contents(directory + "/quorum-state");
+        EXPECT_NE(now.find(R"("leaderId":-1,"leaderEpoch":0,)"), std::string::npos) << now;
     }
 }
 
