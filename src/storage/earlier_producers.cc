@@ -190,10 +190,10 @@ Status restart_with_producers(Log& log, Offset offset, const Log& source, WallMs
 }
 
 Status inherit_lost_producers(Log& log, const Log& source) {
-    if (source.state().producers_gap.begin() == kOffsetMax && !lacks_earlier_producers(log))
-        return {};
+    const Offset lost_from = source.state().producers_gap.begin();
+    if (lost_from >= log.log_end_offset() && !lacks_earlier_producers(log)) return {};
     return change_producers(log, [&](Log::State& s) {
-        s.producers_gap.on_lost(source.state().producers_gap.begin());
+        s.producers_gap.on_lost(lost_from);
         // A future log does not heal, so its snapshots have left no mark.
         return s.markers.set_producers_lost_from(s.home, s.sync, s.producers_gap.begin());
     });

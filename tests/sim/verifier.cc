@@ -279,10 +279,13 @@ void Verifier::verify_folders(World& world, Model& model, const std::vector<std:
             world.check(seen.insert(entry.name).second, "I26", entry.name + " is there twice");
             auto files = world.disk().list(dir + "/" + entry.name);
             int start_marks = 0;
+            int loss_marks = 0;
             for (const env::DirectoryEntry& file : *files) {
                 if (file.name.find("-below.") != std::string::npos) continue;  // they only end so
                 if (file.name == storage::marker_name(storage::Marker::Digests)) continue;
                 if (storage::is_start_mark(file.name) && ++start_marks == 1) continue;
+                // It stays for a day if a power failure takes unsynced batches below the log start.
+                if (file.name.starts_with(storage::marker_name(storage::Marker::LostProducers)) && ++loss_marks == 1) continue;
                 if (entry.name == "__cluster_metadata-0" && file.name.ends_with(".deleted")) continue;  // see run.cc
                 const bool left = file.name.ends_with(".deleted") || file.name.ends_with(".swap") ||
                                   file.name.ends_with(".cleaned") || file.name.ends_with(".tmp");

@@ -276,6 +276,11 @@ TEST(EarlierProducers, ALossEndsWhenItsProducersWouldHaveExpired) {
     w.fill(8, 5);
     w.lose_batch(3);
     const int64_t expiration = w.log->config().producer_id_expiration_ms;
+    // The time before the repair's replay does not count.
+    ASSERT_TRUE(expire_lost_producers(*w.log, WallMs{w.now().value - expiration}).ok());
+    ASSERT_TRUE(expire_lost_producers(*w.log, w.now()).ok());
+    EXPECT_TRUE(lacks_earlier_producers(*w.log));
+    ASSERT_TRUE(replay_repaired(*w.log, w.now()).ok());
     for (const int64_t after : {int64_t{0}, expiration - 1, expiration}) {
         ASSERT_TRUE(expire_lost_producers(*w.log, WallMs{w.now().value + after}).ok());
         EXPECT_EQ(lacks_earlier_producers(*w.log), after < expiration);
