@@ -281,8 +281,9 @@ Status LoadChecks::note_missing(OffsetRange range, bool presumed) {
 }
 
 Status LoadChecks::mend(size_t index, std::string_view reason) {
-    if (!input_.heals || !mended_.insert(log_->segments[index]->base()).second) return {};
-    log_error(kLoadLog, "{} is damaged: {}", log_->segments[index]->log_path(), reason);
+    const Segment& segment = *log_->segments[index];
+    if (!input_.heals || !mended_.emplace(segment.base(), segment.size_bytes()).second) return {};
+    log_error(kLoadLog, "{} is damaged: {}", segment.log_path(), reason);
     if (log_->epochs.entries() !=
         stored_epochs_.entries()) {  // a recovery has believed the batches
         log_->epochs = stored_epochs_;
@@ -537,9 +538,7 @@ Status LoadChecks::check_cleaner_lists(const OffsetRanges& changed) {
                                  "unnoticed");
     if (input_.replicated) return s.markers.require_comparison(s.home);
     // A repair has its own report. A crash in a cleaning without a list looks like a replacement.
-    OffsetRanges replaced = changed;
-    for (const Offset base : mended_)
-        replaced.remove({base, s.end_of_segment(s.segment_index(base))});
+    const OffsetRanges replaced = without_mended(changed);
     UnconfirmedOffsets next = s.markers.unconfirmed();
     for (const OffsetRange& range : replaced.all()) {
         log_error(kLoadLog, "{}: the segments of offsets {}-{} differ from their digests",
@@ -549,21 +548,48 @@ Status LoadChecks::check_cleaner_lists(const OffsetRanges& changed) {
     return s.store_unconfirmed(std::move(next));
 }
 
+OffsetRanges LoadChecks::without_mended(OffsetRanges offsets) const {
+    for (const auto& [base, size_before] : mended_) {
+        const size_t index = log_->segment_index(base);
+        const uint64_t size = log_->segments[index]->size_bytes();
+        const SegmentDigest* known = digests_ ? digests_->find(base) : nullptr;
+        // An older copy is rewritten too if the index does not fit it, but it loses nothing.
+        if (size != size_before && (known == nullptr || std::cmp_less(size, known->size_bytes)))
+            offsets.remove({base, log_->end_of_segment(index)});
+    }
+    return offsets;
+}
+
+Status LoadChecks::note_outdated(const DigestFindings& found) {
+    OffsetRanges outdated = found.outdated;
+    if (!log_->known_damage().missing.empty()) {
+        // What the repair has changed stays readable, because another replica may need it.
+        outdated = without_mended(std::move(outdated));
+        for (const OffsetRange& range : found.repaired.all())
+            outdated.remove(range);
+        for (const OffsetRange& range : log_->known_damage().missing.all())
+            outdated.remove(range);
+    }
+    if (digests_) {
+        for (const OffsetRange& range : digests_->outdated.all()) {
+            if (!damage_is_whole_ || log_->known_damage().doubted.overlaps(range))
+                outdated.add(range);
+        }
+    }
+    if (outdated.empty()) return found.outdated.empty() ? Status{} : doubt_log({});
+    log_error(kLoadLog,
+              "{}: the segments of offsets {} are not those that the cleaner has left; {}",
+              input_.directory, outdated.to_string(),
+              input_.replicated ? "the log is copied again from another replica"
+                                : "deleted keys may be back");
+    return doubt_log(outdated);
+}
+
 Status LoadChecks::check_witnesses(std::vector<Offset> rebuilt) {
     Log::State& s = *log_;
     if (!input_.heals) return {};
     MILLRACE_TRY_ASSIGN(const DigestFindings found, compare_with_digests(s, digests_, gaps_));
-    if (!found.outdated.empty() && !s.known_damage().missing.empty()) {
-        // The repair has changed them. They stay readable, because another replica may need them.
-        MILLRACE_TRY(doubt_log({}));
-    } else if (!found.outdated.empty()) {
-        log_error(kLoadLog,
-                  "{}: the segments of offsets {} are not those that the cleaner has left; {}",
-                  input_.directory, found.outdated.to_string(),
-                  input_.replicated ? "the log is copied again from another replica"
-                                    : "deleted keys may be back");
-        MILLRACE_TRY(doubt_log(found.outdated));
-    }
+    MILLRACE_TRY(note_outdated(found));
     if (!gaps_ && (!digests_ || digests_->cleaned_to == Offset(0))) s.markers.on_lists_absent();
     // Without a cleaner, a larger segment is one that an operator has put back.
     const bool has_cleaner = s.config->cleanup_compact || input_.cleaned_to;

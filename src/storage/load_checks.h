@@ -3,6 +3,7 @@
 // Owner: load_log(), for all its attempts. Without LogLoadJob::Input::heals, nothing is noticed.
 #pragma once
 
+#include <map>
 #include <set>
 
 #include "millrace/storage/log_store.h"
@@ -12,6 +13,8 @@
 #include "storage/segment_rewrite.h"
 
 namespace millrace::storage {
+
+struct DigestFindings;
 
 /// An unreadable block ends the walk like any other damage, which a later check repairs.
 Result<bool> next_readable(BatchScanner& scanner);
@@ -80,6 +83,8 @@ class LoadChecks {
     Status find_holes(size_t index, OffsetRanges& found) const;
     Status find_forgotten_damage();
     Status check_cleaner_lists(const OffsetRanges& changed);
+    OffsetRanges without_mended(OffsetRanges offsets) const;
+    Status note_outdated(const DigestFindings& found);
     Status doubt_log(const OffsetRanges& outdated);
     Status note_missing(OffsetRange range, bool presumed);
     Status lose_end();
@@ -93,9 +98,9 @@ class LoadChecks {
     std::optional<SegmentDigests> digests_;
     bool epochs_were_lost_ = false;
     bool damage_is_whole_ = true;
-    std::optional<Offset> mixed_end_;  // by the doubts from before this load
-    OffsetRanges skipped_;             // for UnconfirmedOffsets
-    std::set<Offset> mended_;
+    std::optional<Offset> mixed_end_;    // by the doubts from before this load
+    OffsetRanges skipped_;               // for UnconfirmedOffsets
+    std::map<Offset, uint64_t> mended_;  // each segment's size before that
     std::set<std::string> removed_;
     Offset start_snapshot_at_ = kNoOffset;
     bool is_start_snapshot_complete_ = false;

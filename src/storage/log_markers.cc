@@ -434,10 +434,14 @@ Status LogMarkers::store_digests(const FileHome& home, SyncState& sync,
     // With new digests and without that marker, the next start would see no need to compare.
     if (comparison_unsaved_) MILLRACE_TRY(require_comparison(home));
     if (comparison_unsaved_) return {};
-    const uint32_t crc = crc32c(ByteView(digests.to_text())) | 1U;
+    const std::string text = digests.to_text();
+    const uint32_t crc = crc32c(ByteView(text)) | 1U;
     if (crc == digests_crc_) return {};
     sync.on_digests_written();
-    Status written = write_marker(home, Marker::Digests, digests);
+    // The file that this one replaces may be the only other sign of an outdated segment.
+    const MarkerRow& row = row_of(Marker::Digests);
+    Status written = replace_file(*home.files, home.directory, row.name, ByteView(text),
+                                  digests.outdated.empty() ? row.durability : Durability::Synced);
     if (written.ok()) digests_crc_ = crc;
     // The old file claims less, and a load checks each of its lines.
     return written.errc() == Errc::NoSpace ? Status{} : written;

@@ -15,6 +15,7 @@ namespace millrace::storage {
 namespace {
 
 constexpr std::string_view kUncomparedWord = " uncompared";
+constexpr std::string_view kOutdatedWord = "outdated ";
 
 /// Every release removes a deleted snapshot at a start, and no log reaches these offsets.
 constexpr int64_t kExclusiveMarkBase = 9'100'000'000'000'000'000;
@@ -113,6 +114,8 @@ bool SegmentDigests::had_gap_after(const CleanedSegment& segment) const {
 std::string SegmentDigests::to_text() const {
     std::string text = fmt::format("1\n{} {} {}{}\n", cleaned_to.value, int{has_transactions},
                                    int{is_damaged}, awaits_comparison ? kUncomparedWord : "");
+    for (const OffsetRange& range : outdated.all())
+        text += fmt::format("{}{} {}\n", kOutdatedWord, range.begin.value, range.end.value);
     for (const SegmentDigest& one : segments) {
         text += fmt::format("{} {} {} {} {}\n", one.base.value, one.size_bytes,
                             one.next_offset.value, one.aborts, one.aborts_crc);
@@ -133,6 +136,12 @@ std::optional<SegmentDigests> SegmentDigests::from_text(std::string_view text) {
         return std::nullopt;
     digests.has_transactions = transactions != 0;
     digests.is_damaged = damaged != 0;
+    while (rest.starts_with(kOutdatedWord) && next_line(rest, line)) {
+        OffsetRange range;
+        line.remove_prefix(kOutdatedWord.size());
+        if (!parse_numbers(line, ' ', {&range.begin.value, &range.end.value})) return std::nullopt;
+        digests.outdated.add(range);
+    }
     for (SegmentDigest one; next_line(rest, line) && !rest.empty();
          digests.segments.push_back(one)) {
         if (!parse_numbers(line, ' ',

@@ -8,6 +8,7 @@
 
 #include "millrace/base/ids.h"
 #include "millrace/storage/marker_files.h"
+#include "millrace/storage/offset_ranges.h"
 
 namespace millrace::storage {
 
@@ -44,6 +45,8 @@ struct SegmentDigests {
     bool is_damaged = false;                // Marker::Damage has offsets
     std::vector<SegmentDigest> segments{};  // by base
     bool awaits_comparison = false;         // Marker::Uncompared exists
+    /// LogDamage::outdated. Release 1.0.0 would refuse such lines in Marker::Damage.
+    OffsetRanges outdated{};
 
     const SegmentDigest* find(Offset base) const;
     /// Whether the segment had this size, and no other began before its `next_base`.

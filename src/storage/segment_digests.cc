@@ -27,8 +27,8 @@ Result<std::optional<SegmentDigest>> digest_of(Log::State& log, size_t index) {
 enum class Listing : uint8_t { Silent, Has, Lacks };
 
 /// What the list of the last cleaning says of a segment. It has the versions before and after that
-/// cleaning. Both are safe to read, because a tombstone outlives the values before it by one
-/// cleaning at least.
+/// cleaning. A crash may leave either, which is safe because a tombstone outlives the values before
+/// it by one cleaning at least.
 Listing listing_of(const std::optional<GapsBelow>& gaps, const Segment& segment) {
     Listing listing = Listing::Silent;
     if (!gaps) return listing;
@@ -64,6 +64,7 @@ Status store_digests(Log::State& log, DigestsAt at) {
     SegmentDigests digests{log.markers.cleaned_to(), log.met_transactions,
                            has_stored_offsets(damage) && at != DigestsAt::RepairEnd};
     digests.awaits_comparison = log.markers.awaits_comparison();
+    if (at != DigestsAt::RepairEnd) digests.outdated = damage.outdated;
     for (size_t i = 0; i < log.segments.size(); ++i) {
         MILLRACE_TRY_ASSIGN(std::optional<SegmentDigest> digest, digest_of(log, i));
         if (!digest) continue;
@@ -122,9 +123,12 @@ Result<DigestFindings> compare_with_digests(Log::State& log,
         const Listing listing = listing_of(gaps, segment);
         // A crash in a cleaning leaves the digests behind the segments, and the list explains that.
         const bool is_unexplained = !is_same && log.end_of_segment(i) <= cleaned_to &&
-                                    (listing != Listing::Has || is_list_older ||
-                                     (now && is_last_version(*gaps, *digests, segment.base())));
-        if (listing == Listing::Lacks || is_unexplained) {
+                                    (listing != Listing::Has || is_list_older);
+        // Also above `cleaned_to`, where a partial cleaning has swapped segments.
+        const bool is_earlier = !is_same && now && gaps && offsets.end <= gaps->offset &&
+                                is_last_version(*gaps, *digests, segment.base());
+        if (listing == Listing::Lacks || is_unexplained || is_earlier) {
+            if (is_same && digests->is_damaged) found.repaired.add(offsets);
             found.outdated.add(offsets);
         } else if (!is_same && listing == Listing::Silent && digests &&
                    !digests->segments.empty() && segment.base() < digests->segments.back().base) {

@@ -2,8 +2,8 @@
 // checkpoint, and of what the cleaner has made of each segment.
 //
 // Only a log with transactions, compaction or tiering has the file. A load believes a line only if
-// the segment still has that size and end, so a file that is stale or lost costs time and nothing
-// else.
+// the segment still has that size and end, so a stale or lost file beside intact segments only
+// costs time.
 #pragma once
 
 #include <optional>
@@ -38,6 +38,8 @@ struct DigestFindings {
     std::vector<Offset> wrong_indexes;
     /// Segments that are not what the cleaner has left, so they may have keys that it has deleted.
     OffsetRanges outdated;
+    /// Those of them that the log has written down while it was damaged.
+    OffsetRanges repaired;
     /// Other segments that have changed since they were sealed.
     OffsetRanges changed;
     /// Those of them that are smaller now. The last segment is in both if it has lost inner

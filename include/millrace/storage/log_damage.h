@@ -33,7 +33,7 @@ struct LogDamage {
     Offset committed_end = kNoOffset;
     /// Base offsets of segments. They are not stored.
     std::set<Offset> suspects;
-    /// The part of `doubted` that may have deleted keys, and is not read. It is not stored.
+    /// The part of `doubted` that may have deleted keys, and is not read. The digests store it.
     OffsetRanges outdated;
     /// Some batches below it are from another replica, and others are still doubted. In a compacted
     /// log, a transaction may then lack its marker. It is not stored: a start assumes the worst.

@@ -315,9 +315,58 @@ TEST(Witness, AnOlderSegmentOfTheSameSizeIsNoticed) {
     ASSERT_EQ(w.world.disk.contents(first).size(), older.size());
     ASSERT_NE(w.world.disk.contents(first), older);
     w.world.disk.put(first, older);
-    ASSERT_TRUE(w.load(w.from).ok());
-    EXPECT_EQ(damage_of(*w.log).outdated.to_string(), "0-2");
-    EXPECT_EQ(w.committed(), std::nullopt);
+    const Files files = w.files();
+    for (const bool is_partly_cleaned : {false, true}) {
+        w.restore(files);
+        const std::string name(marker_name(Marker::Digests));
+        SegmentDigests digests = SegmentDigests::from_text(files.at(name)).value();
+        if (is_partly_cleaned) digests.cleaned_to = Offset(1);
+        w.world.disk.put(WitnessWorld::path(name), digests.to_text());
+        for (const bool clean : {true, false, true}) {
+            ASSERT_TRUE(w.load(w.from).ok());
+            EXPECT_EQ(damage_of(*w.log).outdated.to_string(), "0-2");
+            EXPECT_EQ(w.committed(), std::nullopt);
+            w.shut_down(clean);
+        }
+    }
+}
+
+TEST(Witness, AnOlderSegmentIsNotReadBesideMissingOffsets) {
+    for (const bool is_merged : {false, true}) {
+        SCOPED_TRACE(is_merged);
+        WitnessWorld w;
+        w.config->cleanup_compact = true;
+        w.config->index_interval_bytes = 1;  // the newer index does not fit the older copy
+        w.begin();
+        w.put("gone");
+        w.put("a longer key that is kept");
+        w.put("kept");
+        w.roll();
+        if (!is_merged) w.config->segment_bytes = 100;
+        const std::string first = WitnessWorld::name_of(0, SegmentFile::Log);
+        const std::string older = w.files().at(first);
+        w.put("gone", -1, true);
+        for (int i = 0; i < 4; ++i) {
+            w.put("key " + std::to_string(i));
+            w.roll();
+            w.clean();
+        }
+        const int64_t lost = w.log->log_end_offset().value;
+        w.put("lost");
+        w.roll();
+        Files files = w.shut_down(true);
+        files[first] = older;
+        // A copy from before a merge leaves a gap of its own.
+        if (!is_merged) files.erase(WitnessWorld::name_of(lost, SegmentFile::Log));
+        w.restore(files);
+        for (const bool clean : {true, false, true}) {
+            ASSERT_TRUE(w.load(w.from).ok());
+            EXPECT_FALSE(damage_of(*w.log).missing.empty());
+            EXPECT_EQ(w.log->read({Offset(0), 1, Offset(2), true})->error,
+                      ErrorCode::KafkaStorageError);
+            w.shut_down(clean);
+        }
+    }
 }
 
 TEST(Witness, AfterKafkaTheCleanerNoticesAnOlderSegmentThatRepeatsAKey) {
