@@ -88,8 +88,7 @@ Status QuorumDriverImpl::load() {
     } else {
         MILLRACE_TRY(check_spared_state(election_state.status()));
     }
-    if (participation_ ==
-        raft::Participation::Full) {  // otherwise the log's voters may be outdated
+    if (participation_ == raft::Participation::Full) {  // otherwise the log's voters may be outdated
         MILLRACE_TRY(check_former_voters());
         MILLRACE_TRY(check_sole_voter());
     }
@@ -108,10 +107,9 @@ Status QuorumDriverImpl::check_spared_state(const Status& unreadable) const {
                    return voter.key.id == config_.quorum.local.id;
                });
     };
-    bool needed =
-        votes_with_others(config_.static_voters) ||
-        (participation_ != raft::Participation::Full && config_.quorum.can_become_voter) ||
-        (start_.snapshot_voters && votes_with_others(*start_.snapshot_voters));
+    bool needed = votes_with_others(config_.static_voters) ||
+                  (participation_ != raft::Participation::Full && config_.quorum.can_become_voter) ||
+                  (start_.snapshot_voters && votes_with_others(*start_.snapshot_voters));
     for (const raft::ReplicatedBatch& batch : start_.log_control_batches) {
         for (const raft::ControlRecord& record : batch.control_records) {
             if (const auto* change = std::get_if<raft::VotersChange>(&record)) {
@@ -125,8 +123,7 @@ Status QuorumDriverImpl::check_spared_state(const Status& unreadable) const {
     }
     if (needed) {
         return {Errc::Corrupt,
-                fmt::format("{}: this file records the controller's vote. Wait until the other "
-                            "controllers have a "
+                fmt::format("{}: this file records the controller's vote. Wait until the other controllers have a "
                             "leader, then remove {}/quorum-state and restart this node",
                             unreadable.message(), log_->directory())};
     }
@@ -164,12 +161,11 @@ Status QuorumDriverImpl::check_former_voters() const {
     const auto majority = [](size_t count) { return count / 2 + 1; };
     const size_t spare = last->voters.size() - majority(last->voters.size());
     if (std::min(spare, kept) < majority(config_.static_voters.voters().size())) return {};
-    return {Errc::InvalidInput, fmt::format("controller.quorum.voters lists{}, but the previous "
-                                            "voters are{}: the two sets could form "
-                                            "separate quorums. Configure the same voters on all "
-                                            "nodes. If the other voters are permanently "
-                                            "lost, remove {}/quorum-state",
-                                            named, former, log_->directory())};
+    return {Errc::InvalidInput,
+            fmt::format("controller.quorum.voters lists{}, but the previous voters are{}: the two sets could form "
+                        "separate quorums. Configure the same voters on all nodes. If the other voters are permanently "
+                        "lost, remove {}/quorum-state",
+                        named, former, log_->directory())};
 }
 
 /// The log's only voter is this node with another directory: nobody else can ever lead, so the node
@@ -183,15 +179,13 @@ Status QuorumDriverImpl::check_sole_voter() const {
         }
     }
     const raft::ReplicaKey& local = config_.quorum.local;
-    if (voters == nullptr || voters->voters().size() != 1 || !config_.quorum.can_become_voter)
-        return {};
+    if (voters == nullptr || voters->voters().size() != 1 || !config_.quorum.can_become_voter) return {};
     const raft::Voter& voter = voters->voters().front();
     if (voter.key.id != local.id || voter.key == local) return {};
     const auto is_elsewhere = [&](const env::PeerAddress& server) {
-        return std::none_of(voter.endpoints.begin(), voter.endpoints.end(),
-                            [&](const raft::Endpoint& endpoint) {
-                                return endpoint.host == server.host && endpoint.port == server.port;
-                            });
+        return std::none_of(voter.endpoints.begin(), voter.endpoints.end(), [&](const raft::Endpoint& endpoint) {
+            return endpoint.host == server.host && endpoint.port == server.port;
+        });
     };
     const auto& servers = config_.bootstrap_servers;
     const size_t named = servers.size() + config_.static_voters.voters().size();
@@ -199,13 +193,11 @@ Status QuorumDriverImpl::check_sole_voter() const {
         std::any_of(servers.begin(), servers.end(), is_elsewhere)) {
         return {};
     }
-    return {
-        Errc::InvalidInput,
-        fmt::format(
-            "the meta.properties for {0} has directory.id={1}, but the only voter is node {2} with "
-            "directory.id={3}, so no leader can be elected. Set directory.id={3} in that file",
-            log_->directory(), local.directory_id.to_string(), local.id.value,
-            voter.key.directory_id.to_string())};
+    return {Errc::InvalidInput,
+            fmt::format("the meta.properties for {0} has directory.id={1}, but the only voter is node {2} with "
+                        "directory.id={3}, so no leader can be elected. Set directory.id={3} in that file",
+                        log_->directory(), local.directory_id.to_string(), local.id.value,
+                        voter.key.directory_id.to_string())};
 }
 
 void QuorumDriverImpl::add_listener(QuorumListener* listener) {
@@ -228,8 +220,7 @@ void QuorumDriverImpl::start() {
 
 void QuorumDriverImpl::report_loss() {
     if (participation_ == raft::Participation::Full || !config_.quorum.can_become_voter) return;
-    log_warn(kLog,
-             "this controller has lost metadata records; its log ends at offset {} in epoch {}. {}",
+    log_warn(kLog, "this controller has lost metadata records; its log ends at offset {} in epoch {}. {}",
              log_->log_end_offset().value, log_->last_epoch().value,
              advice_after_loss(log_->directory(), participation_));
 }
@@ -261,8 +252,7 @@ void QuorumDriverImpl::after_event() {
 void QuorumDriverImpl::carry_out(raft::QuorumOutput& out) {
     if (out.persist_state.has_value()) {
         voted_for_ = out.persist_state->voted.id;
-        std::string text =
-            print_quorum_state(*out.persist_state, quorum_->kraft_version(), quorum_->voters());
+        std::string text = print_quorum_state(*out.persist_state, quorum_->kraft_version(), quorum_->voters());
         // A lost pre-vote changes nothing in the file, and its two syncs would block the shard.
         if (text != written_state_) {
             const Status status = write_quorum_state(env_.files, log_->directory(), text);
@@ -271,11 +261,9 @@ void QuorumDriverImpl::carry_out(raft::QuorumOutput& out) {
         }
     }
     if (const Status status = change_log(out); !status.ok()) return fail(status);
-    for (raft::PeerSend& request : out.send_now)
-        send(std::move(request));
+    for (raft::PeerSend& request : out.send_now) send(std::move(request));
     // Sent when the event is over: an answer may make room for the next request of its connection.
-    for (raft::PeerReply& reply : out.send_after_persist)
-        ready_.push_back(std::move(reply));
+    for (raft::PeerReply& reply : out.send_after_persist) ready_.push_back(std::move(reply));
     if (out.committed.has_value()) {
         committed_ = *out.committed;
         log_->set_high_watermark(committed_);
@@ -290,10 +278,8 @@ void QuorumDriverImpl::carry_out(raft::QuorumOutput& out) {
         if (change.role == raft::QuorumRole::Unattached &&
             change.leader_id == config_.quorum.local.id) {
             note_problem(fmt::format("node {}", change.leader_id.value),
-                         "other nodes report this node as the leader of this epoch, but it is not. "
-                         "If another process "
-                         "uses this node.id, give it a unique one. If this node lost its disk, it "
-                         "rejoins in the next "
+                         "other nodes report this node as the leader of this epoch, but it is not. If another process "
+                         "uses this node.id, give it a unique one. If this node lost its disk, it rejoins in the next "
                          "epoch");
         }
     }
@@ -332,8 +318,7 @@ void QuorumDriverImpl::check_same_voters(const raft::LeaderChange& change) {
     if (quorum_->kraft_version() > 0 || config_.static_voters.empty()) return;
     std::string theirs;
     std::string ours;
-    for (const NodeId id : change.voters)
-        theirs += fmt::format(" {}", id.value);
+    for (const NodeId id : change.voters) theirs += fmt::format(" {}", id.value);
     for (const raft::Voter& voter : config_.static_voters.voters()) {
         ours += fmt::format(" {}", voter.key.id.value);
     }
@@ -356,10 +341,8 @@ void QuorumDriverImpl::note_voters(const raft::AppendBatch& batch) {
             const raft::ReplicaKey& local = config_.quorum.local;
             if (voter.key.id == local.id && voter.key != local && !config_.quorum.auto_join) {
                 note_problem(fmt::format("node {}", local.id.value),
-                             "the voter with this node.id has a different directory id, so this "
-                             "node is only an "
-                             "observer. If another process uses this node.id, give each a unique "
-                             "one. If the disk was "
+                             "the voter with this node.id has a different directory id, so this node is only an "
+                             "observer. If another process uses this node.id, give each a unique one. If the disk was "
                              "replaced, run millrace quorum remove-voter, then add-voter");
             }
             keys += (keys.empty() ? "" : ", ") + voter.key.to_string();
