@@ -551,10 +551,9 @@ Status LoadChecks::check_cleaner_lists(const OffsetRanges& changed) {
 OffsetRanges LoadChecks::without_mended(OffsetRanges offsets) const {
     for (const auto& [base, size_before] : mended_) {
         const size_t index = log_->segment_index(base);
-        const uint64_t size = log_->segments[index]->size_bytes();
-        const SegmentDigest* known = digests_ ? digests_->find(base) : nullptr;
-        // An older copy is rewritten too if the index does not fit it, but it loses nothing.
-        if (size != size_before && (known == nullptr || std::cmp_less(size, known->size_bytes)))
+        // An older copy is rewritten too, if it is damaged or the index does not fit it.
+        if (log_->segments[index]->size_bytes() != size_before &&
+            is_recorded_size(digests_, gaps_, base, size_before))
             offsets.remove({base, log_->end_of_segment(index)});
     }
     return offsets;

@@ -2,6 +2,7 @@
 #include "storage/segment_digests.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "millrace/base/log.h"
 #include "storage/log_state.h"
@@ -87,6 +88,15 @@ std::vector<CleanedSegment> sealed_segments(const Log::State& log) {
             {log.segments[i]->base(), log.segments[i]->size_bytes(), log.end_of_segment(i)});
     }
     return sealed;
+}
+
+bool is_recorded_size(const std::optional<SegmentDigests>& digests,
+                      const std::optional<GapsBelow>& gaps, Offset base, uint64_t size_bytes) {
+    if (const SegmentDigest* known = digests ? digests->find(base) : nullptr)
+        return std::cmp_equal(size_bytes, known->size_bytes);
+    return gaps && std::ranges::any_of(gaps->segments, [&](const CleanedSegment& listed) {
+               return listed.base == base && listed.size_bytes == size_bytes;
+           });
 }
 
 Result<DigestFindings> compare_with_digests(Log::State& log,

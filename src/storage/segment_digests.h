@@ -33,6 +33,10 @@ inline bool has_stored_offsets(const LogDamage& damage) {
 
 std::vector<CleanedSegment> sealed_segments(const Log::State& log);
 
+/// Whether the segment last had that size. The cleaner's list counts only if it has no digest.
+bool is_recorded_size(const std::optional<SegmentDigests>& digests,
+                      const std::optional<GapsBelow>& gaps, Offset base, uint64_t size_bytes);
+
 struct DigestFindings {
     /// Segments whose transaction index has another size than it had.
     std::vector<Offset> wrong_indexes;

@@ -369,6 +369,35 @@ TEST(Witness, AnOlderSegmentIsNotReadBesideMissingOffsets) {
     }
 }
 
+TEST(Witness, AnOlderSegmentThatEndsInsideABatchIsNotRead) {
+    WitnessWorld w;
+    w.config->cleanup_compact = true;
+    w.begin();
+    w.put("gone");
+    const std::string first = WitnessWorld::name_of(0, SegmentFile::Log);
+    w.put("a longer key that is kept");
+    // As a backup of a running broker has it.
+    std::string older = w.files().at(first);
+    older.resize(older.size() - 5);
+    w.put("kept");
+    w.roll();
+    w.put("gone", -1, true);
+    for (int i = 0; i < 4; ++i) {
+        w.put("key " + std::to_string(i));
+        w.roll();
+        w.clean();
+    }
+    Files files = w.shut_down(true);
+    files[first] = older;
+    w.restore(files);
+    for (const bool clean : {true, false, true}) {
+        ASSERT_TRUE(w.load(w.from).ok());
+        EXPECT_EQ(w.log->read({Offset(0), 1, Offset(1), true})->error,
+                  ErrorCode::KafkaStorageError);
+        w.shut_down(clean);
+    }
+}
+
 TEST(Witness, AfterKafkaTheCleanerNoticesAnOlderSegmentThatRepeatsAKey) {
     for (const bool is_older : {false, true}) {
         WitnessWorld w;
