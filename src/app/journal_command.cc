@@ -3,6 +3,7 @@
 
 #include <fmt/core.h>
 
+#include <chrono>
 #include <iostream>
 #include <memory>
 
@@ -43,8 +44,10 @@ Result<storage::JournalReplay> settle_journals(env::FileSystem& files, const std
         return Status(Errc::NotFound, path + " is not a formatted log directory");
     MILLRACE_TRY_ASSIGN(const auto locked, storage::LogDirectory::open(files, path));
     const auto reserve = files.reserve(path);
+    const auto now = std::chrono::system_clock::now().time_since_epoch();
     return storage::replay_journals(
         files, path, ensemble.log_dirs.at(path).directory_id.value_or(kZeroUuid),
+        WallMs{std::chrono::duration_cast<std::chrono::milliseconds>(now).count()},
         discard ? storage::ForeignJournal::Discard : storage::ForeignJournal::Refuse);
 }
 

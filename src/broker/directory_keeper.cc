@@ -79,7 +79,9 @@ Status DirectoryKeeper::open_one(OpenedDirs::Dir& dir, Kept& kept) {
 }
 
 Status DirectoryKeeper::replay_journals(OpenedDirs::Dir& dir, Kept& kept) {
-    MILLRACE_TRY_ASSIGN(storage::JournalReplay replay, storage::replay_journals(env_.files, dir.path, dir.id));
+    MILLRACE_TRY_ASSIGN(storage::JournalReplay replay,
+                        storage::replay_journals(env_.files, dir.path, dir.id, env_.clock.wall()));
+    if (replay.journals > 0 || !replay.damage.empty()) kept.directory->forget_clean_stop();
     for (const std::string& damage : replay.damage) {
         log_error(kLog, "{}. Partitions in {} may lack their last records, which only other replicas can restore", damage,
                   dir.path);

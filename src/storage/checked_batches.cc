@@ -4,7 +4,6 @@
 #include <algorithm>
 #include <array>
 #include <bit>
-#include <vector>
 
 #include "millrace/base/endian.h"
 #include "millrace/record/legacy_message.h"
@@ -127,53 +126,6 @@ Result<std::optional<CheckedBatches::Head>> CheckedBatches::successor() {
                               LeaderEpoch(load_big<int32_t>(&bytes[record::kLeaderEpochAt]))});
 }
 
-Result<bool> CheckedBatches::is_intact_at(uint64_t position) {
-    BatchScanner scanner(file_, position, options_.size, BatchScanner::kLookupChunkBytes);
-    MILLRACE_TRY_ASSIGN(const bool found, scanner.next());
-    if (!found || scanner.header().base_offset() <= expected_) return false;
-    return scanner.verify_crc();
-}
-
-/// By the length field alone; beyond the file if that cannot be right.
-Result<uint64_t> CheckedBatches::claimed_end(uint64_t position) {
-    std::array<uint8_t, record::kLogOverheadBytes> bytes{};
-    MILLRACE_TRY_ASSIGN(const size_t got,
-                        read_stored(file_, position, {bytes.data(), bytes.size()}));
-    const int32_t length = got < bytes.size() ? 0 : load_big<int32_t>(&bytes[record::kLengthAt]);
-    return length <= 0 ? options_.size + 1
-                       : position + bytes.size() + static_cast<uint64_t>(length);
-}
-
-Result<uint64_t> CheckedBatches::find_intact(bool stop_at_zeros) {
-    MILLRACE_TRY_ASSIGN(uint64_t claimed, claimed_end(position_));
-    if (blames_successor_) {
-        MILLRACE_TRY_ASSIGN(claimed, claimed_end(claimed));
-    }
-    // A record's value may itself hold batches, so the length is tried first.
-    if (claimed == options_.size) return claimed;
-    if (claimed < options_.size) {
-        MILLRACE_TRY_ASSIGN(const bool intact, is_intact_at(claimed));
-        if (intact) return claimed;
-    }
-    const Offset highest = std::min(options_.offsets.end, options_.offsets.begin + INT32_MAX);
-    std::vector<uint8_t> chunk(options_.chunk_bytes);
-    for (uint64_t at = position_ + 1; at + record::kMagicAt < options_.size;) {
-        const size_t wanted = std::min<uint64_t>(chunk.size(), options_.size - at);
-        MILLRACE_TRY_ASSIGN(const size_t got, read_stored(file_, at, {chunk.data(), wanted}));
-        if (got <= record::kMagicAt || (stop_at_zeros && all_zero(chunk.data(), got))) break;
-        for (size_t i = 0; i + record::kMagicAt < got; ++i) {
-            const Offset base(load_big<int64_t>(&chunk[i]));
-            if (chunk[i + record::kMagicAt] > record::kMagicV2 || base <= expected_ ||
-                base > highest)
-                continue;
-            MILLRACE_TRY_ASSIGN(const bool intact, is_intact_at(at + i));
-            if (intact) return at + i;
-        }
-        at += got - record::kMagicAt;
-    }
-    return options_.size;
-}
-
 Result<bool> CheckedBatches::has_unwritten_sector(uint64_t end) {
     std::array<uint8_t, kSectorBytes> bytes{};
     // The leading bytes of an offset are zeros anyway.
@@ -188,9 +140,14 @@ Result<bool> CheckedBatches::has_unwritten_sector(uint64_t end) {
     return false;
 }
 
-Result<bool> CheckedBatches::skip_damage(bool unless_torn) {
+Result<bool> CheckedBatches::skip_damage(bool unless_torn, const BatchEvidence& evidence) {
     MILLRACE_ASSERT(problem_ != nullptr, "there is damage to skip");
-    MILLRACE_TRY_ASSIGN(const uint64_t end, find_intact(unless_torn));
+    const Offset highest = std::min(options_.offsets.end, options_.offsets.begin + INT32_MAX);
+    const Offset stored_end = options_.offsets.end == kOffsetMax ? options_.stored_end : kNoOffset;
+    const DamagedBatch damaged{position_,  options_.size,     {expected_, highest},
+                               stored_end, blames_successor_, unless_torn};
+    MILLRACE_TRY_ASSIGN(const NextBatch found, find_next_batch(file_, damaged, evidence));
+    const uint64_t end = found.position;
     if (unless_torn) {
         uint64_t doubtful_end = end;
         if (scanner_->end() == record::WalkEnd::NotReached && scanner_->valid_end() == end) {
@@ -204,6 +161,7 @@ Result<bool> CheckedBatches::skip_damage(bool unless_torn) {
             return false;
     }
     restart(end);
+    certain_from_ = std::max(certain_from_, found.certain_from);
     skipped_ = true;
     return true;
 }

@@ -11,6 +11,7 @@
 #include "millrace/storage/leader_epochs.h"
 #include "millrace/storage/offset_ranges.h"
 #include "storage/batch_scanner.h"
+#include "storage/batch_search.h"
 
 namespace millrace::storage {
 
@@ -47,20 +48,20 @@ class CheckedBatches {
 
     /// Moves position() to the next intact batch, or to the end. With `unless_torn` it returns
     /// false instead, if a crash in a write can have left the damaged bytes. REQUIRES: problem().
-    Result<bool> skip_damage(bool unless_torn);
+    Result<bool> skip_damage(bool unless_torn, const BatchEvidence& evidence);
+    /// See NextBatch::certain_from.
+    bool is_batch_certain() const { return scanner_->position() >= certain_from_; }
 
   private:
     void restart(uint64_t position);
     Result<const char*> judge();
-    Result<bool> is_intact_at(uint64_t position);
-    Result<uint64_t> claimed_end(uint64_t position);
-    Result<uint64_t> find_intact(bool stop_at_zeros);
     Result<bool> has_unwritten_sector(uint64_t end);
 
     FileSource& file_;
     Options options_;
     std::optional<BatchScanner> scanner_;
     uint64_t position_ = 0;
+    uint64_t certain_from_ = 0;
     Offset expected_;
     const char* problem_ = nullptr;
     bool blames_successor_ = false;  // either of two batches has the wrong offset

@@ -20,6 +20,7 @@ inline constexpr SegmentFile kSegmentFiles[] = {SegmentFile::Log, SegmentFile::I
 enum class FileStage : uint8_t { Live, Deleted, Cleaned, Swap, Rewritten };
 
 inline constexpr std::string_view kLeaderEpochFile = "leader-epoch-checkpoint";
+inline constexpr std::string_view kCleanMarkerFile = ".kafka_cleanshutdown";
 inline constexpr std::string_view kPartitionMetadataFile = "partition.metadata";
 inline constexpr std::string_view kTemporarySuffix = ".tmp";
 

@@ -16,6 +16,7 @@ namespace {
 
 constexpr std::string_view kJournalPrefix = "journal-";
 constexpr std::string_view kJournalSuffix = ".wal";
+constexpr std::string_view kJournalMarkSuffix = ".in-use-v1";
 /// A shard gets no less, unless the whole directory has less.
 constexpr uint64_t kShardJournalBytesMin = uint64_t{8} << 20U;
 
@@ -48,9 +49,17 @@ Result<JournalFiles> find_journals(env::FileSystem& files, const std::string& di
         found.has_guard = found.has_guard || name == kJournalGuard;
         const bool is_unfinished = name.ends_with(kTemporarySuffix);
         if (is_unfinished) name.remove_suffix(kTemporarySuffix.size());
+        const bool is_mark = !is_unfinished && name.ends_with(kJournalMarkSuffix);
+        if (is_mark) name.remove_suffix(kJournalMarkSuffix.size());
         if (entry.is_directory || !is_journal_name(name)) continue;
-        (is_unfinished ? found.unfinished : found.journals)
-            .push_back(join_path(directory, entry.name));
+        auto& finished = is_mark ? found.marks : found.journals;
+        (is_unfinished ? found.unfinished : finished).push_back(join_path(directory, entry.name));
+    }
+    // Release 1.0.0 leaves the marks behind when it removes the journals and the guard.
+    for (const std::string& mark : found.marks) {
+        std::string journal = mark.substr(0, mark.size() - kJournalMarkSuffix.size());
+        if (found.has_guard && std::ranges::count(found.journals, journal) == 0)
+            found.lost.push_back(std::move(journal));
     }
     return found;
 }
@@ -103,6 +112,11 @@ Status JournalCreation::publish() {
     MILLRACE_TRY(files_.make_directories(join_path(directory_, kJournalGuard)));
     MILLRACE_TRY(sync_names(files_, directory_));
     MILLRACE_TRY(files_.rename(unfinished_path_, path_));
+    MILLRACE_TRY(sync_names(files_, directory_));
+    const auto mark =
+        files_.open(path_ + std::string(kJournalMarkSuffix), env::OpenMode::CreateOrOpen);
+    if (mark.status().errc() == Errc::NoSpace) MILLRACE_TRY(files_.remove(path_));
+    MILLRACE_TRY(mark.status());
     return sync_names(files_, directory_);
 }
 
@@ -117,6 +131,9 @@ Status check_journal_guard(env::FileSystem& files, const std::string& directory)
 
 Status remove_journals(env::FileSystem& files, const std::string& directory) {
     MILLRACE_TRY_ASSIGN(const JournalFiles found, find_journals(files, directory));
+    for (const std::string& mark : found.marks)
+        MILLRACE_TRY(files.remove(mark));
+    if (!found.marks.empty()) MILLRACE_TRY(files.sync_directory(directory));
     for (const auto* paths : {&found.unfinished, &found.journals}) {
         for (const std::string& path : *paths)
             MILLRACE_TRY(files.remove(path));

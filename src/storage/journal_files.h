@@ -18,6 +18,9 @@ inline constexpr std::string_view kDamagedJournalSuffix = ".damaged";
 struct JournalFiles {
     std::vector<std::string> journals;    // paths
     std::vector<std::string> unfinished;  // their creation was interrupted
+    /// An empty file beside each journal that may have entries. It shows the loss of that journal.
+    std::vector<std::string> marks;
+    std::vector<std::string> lost;  // the journals of which only the mark and the guard are left
     bool has_guard = false;
 };
 Result<JournalFiles> find_journals(env::FileSystem& files, const std::string& directory);

@@ -1,10 +1,12 @@
 // src/storage/journal_replay.cc: puts the live entries of journals into their segments.
 //
 // A log gets entries only while its folder, its partition.metadata and its segment's name are
-// durable. So a replay creates nothing: what is missing was deleted, or the load reports it.
+// durable. So a replay creates no segment. Entries that have no place are set aside, unless a file
+// shows that their records were deleted.
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <map>
 #include <set>
 #include <utility>
 
@@ -12,11 +14,12 @@
 #include "millrace/base/log.h"
 #include "millrace/storage/journal.h"
 #include "millrace/storage/log_damage.h"
+#include "millrace/storage/set_aside.h"
 #include "millrace/storage/topic_id_file.h"
 #include "storage/checkpoint_file.h"
 #include "storage/file_names.h"
 #include "storage/journal_files.h"
-#include "storage/journal_reader.h"
+#include "storage/journal_fit.h"
 #include "storage/log_markers.h"
 
 namespace millrace::storage {
@@ -67,13 +70,13 @@ Status remove_deleted_files(env::FileSystem& files, const std::string& directory
 
 class Replayer {
   public:
-    Replayer(env::FileSystem& files, const std::string& directory)
-        : files_(files), directory_(directory) {}
+    Replayer(env::FileSystem& files, const std::string& directory, WallMs now)
+        : files_(files), directory_(directory), now_(now) {}
 
     /// Reads all journals before anything is changed.
-    Status read(const std::vector<std::string>& paths, const Uuid& directory_id,
-                ForeignJournal foreign) {
-        for (const std::string& path : paths) {
+    Status read(const JournalFiles& found, const Uuid& directory_id, ForeignJournal foreign) {
+        lost_ = found.lost;
+        for (const std::string& path : found.journals) {
             Status status = read_one(path, directory_id);
             if (status.ok()) continue;
             if (status.errc() != Errc::InvalidInput || foreign == ForeignJournal::Refuse)
@@ -83,6 +86,8 @@ class Replayer {
         MILLRACE_TRY_ASSIGN(const auto folders, list_partition_folders(files_, directory_));
         for (const PartitionFolder& folder : folders) {
             if (folder.kind == PartitionFolderKind::Live) present_.insert(folder.partition);
+            if (folder.kind == PartitionFolderKind::Delete)
+                deleted_.emplace(folder.partition, folder.name);
         }
         return {};
     }
@@ -91,17 +96,24 @@ class Replayer {
         JournalReplay done;
         done.journals = journals_.size();
         done.discarded = discarded_;
-        for (const Journal& journal : journals_) {
-            for (const auto& [id, chain] : journal.contents.chains)
-                MILLRACE_TRY(apply_chain(*journal.file, chain, done));
+        bool lacks_entries = discarded_ > 0 || !lost_.empty();
+        for (const std::string& path : lost_)
+            done.damage.push_back(fmt::format("the journal {} is missing", path));
+        for (Journal& journal : journals_) {
+            ChainReader reader(*journal.file);
+            journal.skipped.clear();
+            for (const auto& [id, chain] : journal.contents.chains) {
+                MILLRACE_TRY_ASSIGN(const char* misfit, apply_chain(reader, chain, done));
+                if (misfit != nullptr) journal.skipped.emplace_back(&chain, misfit);
+            }
             if (journal.contents.damage.empty()) continue;
+            lacks_entries = true;
             done.damage.push_back(fmt::format("the journal {} is damaged: {}", journal.path,
                                               journal.contents.damage));
         }
         MILLRACE_TRY(sync_written());
         MILLRACE_TRY(files_.sync_directory(directory_));  // so that skipped folders stay away
-        if (!done.damage.empty() || discarded_ > 0)
-            MILLRACE_TRY(note_lost_ends(files_, directory_));
+        if (lacks_entries) MILLRACE_TRY(note_lost_ends(files_, directory_));
         return done;
     }
 
@@ -122,9 +134,13 @@ class Replayer {
         return bytes;
     }
 
-    Status keep_damaged() {
+    /// After apply(), so that it takes no space from the segments.
+    Status keep_unused() {
         for (const Journal& journal : journals_) {
-            if (journal.contents.damage.empty()) continue;
+            Status copied = set_aside(journal);
+            if (copied.errc() != Errc::NoSpace) MILLRACE_TRY(copied);
+            if (copied.ok() && journal.contents.damage.empty()) continue;
+            log_warn(kReplayLog, "keeping {}{}", journal.path, kDamagedJournalSuffix);
             MILLRACE_TRY(
                 files_.rename(journal.path, journal.path + std::string(kDamagedJournalSuffix)));
         }
@@ -136,7 +152,31 @@ class Replayer {
         std::string path;
         std::shared_ptr<env::File> file;
         JournalContents contents;
+        std::vector<std::pair<const LiveChain*, const char*>> skipped{};  // with the reason
     };
+
+    Status set_aside(const Journal& journal) {
+        ChainReader reader(*journal.file);
+        for (const auto& [chain, reason] : journal.skipped) {
+            // Two chains may have the same segment.
+            const WallMs time{now_.value - set_aside_++};
+            const std::string path =
+                set_aside_path(folder_of(*chain), chain->partition, chain->segment_base, time);
+            log_warn(kReplayLog,
+                     "{}: journal entries are not replayed, because {}; setting them aside as {}",
+                     chain->partition.to_string(), reason, path);
+            MILLRACE_TRY_ASSIGN(const auto file, files_.open(path, env::OpenMode::CreateOrOpen));
+            MILLRACE_TRY_ASSIGN(uint64_t end, file->size());
+            MILLRACE_TRY(reader.for_each_run(*chain, [&](uint64_t, ByteView bytes) {
+                return file->write_at(std::exchange(end, end + bytes.size), bytes);
+            }));
+            written_.push_back(file);
+            MILLRACE_TRY(sync_written());
+        }
+        if (journal.skipped.empty()) return {};
+        const Status synced = files_.sync_directory(directory_);
+        return synced.ok() ? synced : Status(Errc::IoError, synced.message());
+    }
 
     Status read_one(const std::string& path, const Uuid& directory_id) {
         MILLRACE_TRY(check_journal_guard(files_, directory_));
@@ -185,94 +225,74 @@ class Replayer {
         return false;
     }
 
-    Status apply_chain(env::File& journal, const LiveChain& chain, JournalReplay& done) {
+    Result<bool> has_deleted_folder(const LiveChain& chain) {
+        for (auto [at, end] = deleted_.equal_range(chain.partition); at != end; ++at) {
+            const std::string path =
+                join_path(join_path(directory_, at->second), kPartitionMetadataFile);
+            MILLRACE_TRY_ASSIGN(const auto text, read_replaceable_file(files_, path));
+            if (text == topic_id_text(chain.topic_id)) return true;
+        }
+        return false;
+    }
+
+    /// Returns why the entries are to be set aside, or null.
+    Result<const char*> apply_chain(ChainReader& reader, const LiveChain& chain,
+                                    JournalReplay& done) {
+        using Misfit = const char*;
+        const std::string folder = folder_of(chain);
         MILLRACE_TRY_ASSIGN(const bool is_here, has_folder(chain));
         if (!is_here) {
-            log_info(kReplayLog,
-                     "{}: skipping journal entries; {} has no such replica with the topic id {}",
-                     chain.partition.to_string(), directory_, chain.topic_id.to_string());
-            return {};
+            MILLRACE_TRY_ASSIGN(const bool is_deleted, has_deleted_folder(chain));
+            return is_deleted ? Misfit{} : "no directory has their topic id";
         }
         if (!chain.is_doubtful) {
             Offset& end = done.durable_ends[chain.partition];
             end = std::max(end, chain.next_offset);
         }
         const auto segment = files_.open(segment_path(chain), env::OpenMode::ReadWrite);
-        // A killed process may have deleted it. A crash must not bring it back without its entries.
-        if (segment.status().errc() == Errc::NotFound)
-            return files_.sync_directory(folder_of(chain));
+        if (segment.status().errc() == Errc::NotFound) {
+            // A killed process may have deleted it. A crash must not bring it back without its
+            // entries.
+            MILLRACE_TRY(files_.sync_directory(folder));
+            MILLRACE_TRY_ASSIGN(const bool is_deleted, was_deleted(files_, folder, chain));
+            return is_deleted ? Misfit{} : "their segment is missing";
+        }
         MILLRACE_TRY(segment.status());
-        if (chain.is_doubtful) {
-            MILLRACE_TRY_ASSIGN(const bool is_safe, only_fills_gaps(journal, chain, **segment));
-            if (!is_safe) return {};
+        MILLRACE_TRY_ASSIGN(const Misfit misfit,
+                            find_misfit(files_, folder, **segment, reader, chain));
+        if (misfit != nullptr) {
+            // The segment may be the outdated one of the two.
+            MILLRACE_TRY(LogMarkers::note_lost_end(files_, folder));
+            return misfit;
         }
         // Also where the bytes look equal: after a failed sync the page cache has what the disk
         // lacks.
-        MILLRACE_TRY(for_each_run(journal, chain, [&](uint64_t position, ByteView bytes) {
+        MILLRACE_TRY(reader.for_each_run(chain, [&](uint64_t position, ByteView bytes) {
             done.bytes += bytes.size;
             return (*segment)->write_at(position, bytes);
         }));
         written_.push_back(*segment);
-        return written_.size() < kReplaySyncsMax ? Status{} : sync_written();
-    }
-
-    /// Entries that may be void replace nothing: neither other bytes, nor a segment that the
-    /// cleaner made.
-    Result<bool> only_fills_gaps(env::File& journal, const LiveChain& chain, env::File& segment) {
-        MILLRACE_TRY_ASSIGN(const auto entries, files_.list(folder_of(chain)));
-        bool is_safe = std::ranges::none_of(entries, [&](const env::DirectoryEntry& entry) {
-            const auto name = parse_segment_file_name(entry.name);
-            return name && name->file == SegmentFile::Log && name->base > chain.segment_base;
-        });
-        std::vector<uint8_t> stored;
-        const auto compare = [&](uint64_t position, ByteView bytes) -> Status {
-            stored.assign(bytes.size, 0);
-            MILLRACE_TRY(segment.read_at(position, {stored.data(), stored.size()}).status());
-            is_safe = is_safe &&
-                      std::ranges::equal(stored, bytes, [](uint8_t old_byte, uint8_t new_byte) {
-                          return old_byte == 0 || old_byte == new_byte;
-                      });
-            return {};
-        };
-        MILLRACE_TRY(for_each_run(journal, chain, compare));
-        return is_safe;
-    }
-
-    /// Joins entries that are neighbours in the segment.
-    Status for_each_run(env::File& journal, const LiveChain& chain,
-                        MoveFunction<Status(uint64_t, ByteView)> visit) {
-        for (auto entry = chain.entries.begin(); entry != chain.entries.end();) {
-            const uint64_t position = entry->segment_position;
-            size_t size = 0;
-            for (; entry != chain.entries.end() && entry->segment_position == position + size &&
-                   size + entry->size <= run_.size();
-                 size += entry++->size) {
-                MILLRACE_TRY_ASSIGN(
-                    const size_t got,
-                    journal.read_at(entry->journal_position, {run_.data() + size, entry->size}));
-                if (got != entry->size)
-                    return {Errc::IoError, "a journal changed during its replay"};
-            }
-            MILLRACE_TRY(visit(position, {run_.data(), size}));
-        }
-        return {};
+        if (written_.size() >= kReplaySyncsMax) MILLRACE_TRY(sync_written());
+        return Misfit{};
     }
 
     env::FileSystem& files_;
     const std::string& directory_;
+    WallMs now_;
     std::vector<Journal> journals_;
+    std::vector<std::string> lost_;
     size_t discarded_ = 0;
+    int64_t set_aside_ = 0;
     std::set<TopicPartition> present_;
-    std::vector<std::shared_ptr<env::File>> written_;  // not synced yet
-    std::vector<uint8_t> run_ = std::vector<uint8_t>(kGroupBytesMax);
+    std::multimap<TopicPartition, std::string> deleted_;  // with the names of their folders
+    std::vector<std::shared_ptr<env::File>> written_;     // not synced yet
 };
 
 Result<JournalReplay> apply_journals(env::FileSystem& files, const std::string& directory,
-                                     const Uuid& directory_id,
-                                     const std::vector<std::string>& paths,
-                                     ForeignJournal foreign) {
-    Replayer replayer(files, directory);
-    MILLRACE_TRY(replayer.read(paths, directory_id, foreign));
+                                     Replayer& replayer) {
+    // A clean stop leaves no journal, so the directory has files of two different times.
+    const Status unmarked = files.remove(join_path(directory, kCleanMarkerFile));
+    if (unmarked.errc() != Errc::NotFound) MILLRACE_TRY(unmarked);
     Result<JournalReplay> done = replayer.apply();
     if (done.status().errc() == Errc::NoSpace) {
         MILLRACE_TRY(remove_deleted_files(files, directory));
@@ -283,21 +303,24 @@ Result<JournalReplay> apply_journals(env::FileSystem& files, const std::string& 
                       fmt::format("{}: the journal replay needs at least {} more free bytes ({})",
                                   directory, replayer.missing_bytes(), done.status().message()));
     }
-    if (done.ok()) MILLRACE_TRY(replayer.keep_damaged());
+    if (done.ok()) MILLRACE_TRY(replayer.keep_unused());
     return done;
 }
 
 }  // namespace
 
 Result<JournalReplay> replay_journals(env::FileSystem& files, const std::string& directory,
-                                      const Uuid& directory_id, ForeignJournal foreign) {
+                                      const Uuid& directory_id, WallMs now,
+                                      ForeignJournal foreign) {
     MILLRACE_TRY_ASSIGN(const JournalFiles found, find_journals(files, directory));
     JournalReplay done;
-    if (!found.journals.empty()) {
-        MILLRACE_TRY_ASSIGN(
-            done, apply_journals(files, directory, directory_id, found.journals, foreign));
+    if (!found.journals.empty() || !found.lost.empty()) {
+        Replayer replayer(files, directory, now);
+        MILLRACE_TRY(replayer.read(found, directory_id, foreign));
+        MILLRACE_TRY_ASSIGN(done, apply_journals(files, directory, replayer));
     }
-    if (found.has_guard || !found.journals.empty() || !found.unfinished.empty())
+    if (found.has_guard || !found.journals.empty() || !found.unfinished.empty() ||
+        !found.marks.empty())
         MILLRACE_TRY(remove_journals(files, directory));
     return done;
 }

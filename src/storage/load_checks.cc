@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "millrace/base/internal_topics.h"
 #include "millrace/base/log.h"
 #include "storage/checked_batches.h"
 #include "storage/read_errors.h"
@@ -317,14 +318,26 @@ Status LoadChecks::mend_unless_torn(size_t index, const SegmentRecovery::Outcome
     options.from = found.valid_bytes;
     options.size = segment.size_bytes();
     options.offsets = {found.next_offset, kOffsetMax};
+    options.stored_end = bounds_.stored_end;
     MILLRACE_TRY_ASSIGN(const auto file, segment.log_file());
     CheckedBatches walk(*file, options);
     MILLRACE_TRY(walk.next().status());
     if (walk.problem() != nullptr && found.affected >= bounds_.durable_below) {
-        MILLRACE_TRY_ASSIGN(const bool is_damage, walk.skip_damage(true));
+        MILLRACE_TRY_ASSIGN(const bool is_damage, walk.skip_damage(true, bounds_.recovered));
         if (!is_damage) return {};
     }
     return mend(index, found.reason);
+}
+
+Status LoadChecks::keep_evidence(const Segment& segment) {
+    // A second recovery would find only what the first one has indexed.
+    if (!input_.heals || segment.size_bytes() == 0 || bounds_.recovered_base == segment.base())
+        return {};
+    bounds_.recovered_base = segment.base();
+    MILLRACE_TRY_ASSIGN(bounds_.recovered,
+                        read_batch_evidence(*log_->home.files, input_.directory, segment.base(),
+                                            log_->config->max_message_bytes));
+    return {};
 }
 
 void LoadChecks::expect_epochs(size_t index, SegmentRecovery::Options& options) const {
@@ -406,9 +419,29 @@ Status LoadChecks::check_last_batches() {
     }
 }
 
+/// A lost journal does not say how many records it had, and the only replica has nobody to ask.
+Status LoadChecks::report_unknown_end() {
+    Log::State& s = *log_;
+    const bool syncs = std::min(s.config->flush_messages, s.config->flush_ms) < LogConfig::kForever;
+    if (input_.replicated || input_.clean || !syncs || s.log_end == Offset(0)) return {};
+    const Offset end = std::max({s.log_end, input_.recovery_point, input_.durable_below});
+    // Zeros up to the end of a journal look like a torn write. Only the high watermark tells.
+    const bool lacks_entries =
+        s.known_damage().lost_end && !internal_topics::is_always_synced(s.partition.topic);
+    if (!lacks_entries && recovery_point_ <= end) return {};
+    log_error(
+        kLoadLog,
+        "{}: synced records from offset {} on may be lost, and their offsets may be used again",
+        input_.directory, end.value);
+    UnconfirmedOffsets next = s.markers.unconfirmed();
+    next.uncompared.add({end, std::max(end, recovery_point_) + 1});
+    return s.store_unconfirmed(std::move(next));
+}
+
 Status LoadChecks::check_end() {
     if (!input_.heals) return {};
     MILLRACE_TRY(check_last_batches());
+    MILLRACE_TRY(report_unknown_end());
     if (log_->log_end >= recovery_point_) return {};
     log_error(kLoadLog, "{}: the log ends at offset {}, but was synced up to offset {}",
               input_.directory, log_->log_end.value, recovery_point_.value);

@@ -45,6 +45,8 @@ class LoadChecks {
     Status replace(Log::State& log, const SegmentFileName& file, std::string_view reason);
     /// mend() for a recovered segment, unless a crash explains where its recovery stopped.
     Status mend_unless_torn(size_t index, const SegmentRecovery::Outcome& found);
+    /// Before a recovery, which empties the index that a repair may need.
+    Status keep_evidence(const Segment& segment);
     /// Makes a recovery stop at a batch with a wrong leader epoch.
     void expect_epochs(size_t index, SegmentRecovery::Options& options) const;
     /// For a sealed segment that is not recovered.
@@ -82,6 +84,7 @@ class LoadChecks {
     Status note_uncommitted_gaps();
     Status find_holes(size_t index, OffsetRanges& found) const;
     Status find_forgotten_damage();
+    Status report_unknown_end();
     Status check_cleaner_lists(const OffsetRanges& changed);
     OffsetRanges without_mended(OffsetRanges offsets) const;
     Status note_outdated(const DigestFindings& found);

@@ -11,7 +11,6 @@ namespace millrace::storage {
 namespace {
 
 constexpr std::string_view kLockFile = ".lock";
-constexpr std::string_view kCleanMarkerFile = ".kafka_cleanshutdown";
 constexpr std::string_view kMetadataFolder = "__cluster_metadata-0";
 constexpr std::string_view kRemoteIndexFolder = "remote-log-index-cache";
 constexpr std::string_view kRecoveredFilesFolder = "lost+found";  // of every ext4 file system

@@ -9,6 +9,7 @@
 #include "storage/file_names.h"
 #include "storage/journal_writer.h"
 #include "storage/log_state.h"
+#include "storage/read_errors.h"
 #include "storage/segment_digests.h"
 
 namespace millrace::storage {
@@ -93,6 +94,23 @@ Status Log::State::flushed(const FlushWork& work) {
     if (std::exchange(flush_awaited, false)) note_tier_change();
     if (sync.journal_chain() != 0) journal->on_flushed(*this);
     return sync.has_passed_lowered_point() ? LogMarkers::forget_lowered_point(home, sync) : Status{};
+}
+
+Status Log::State::write_again(Offset offset) {
+    std::vector<uint8_t> chunk;
+    for (size_t i = segment_index(offset); offset < log_end && i < segments.size(); ++i) {
+        Segment& segment = *segments[i];
+        const auto place = segment.find(offset);
+        if (place.status().errc() != Errc::Corrupt) MILLRACE_TRY(place.status());
+        if (!place.ok() || !*place) continue;
+        MILLRACE_TRY_ASSIGN(const auto file, segment.log_file());
+        for (uint64_t at = (*place)->position; at < segment.size_bytes(); at += chunk.size()) {
+            chunk.resize(std::min<uint64_t>(BatchScanner::kRecoveryChunkBytes, segment.size_bytes() - at));
+            MILLRACE_TRY_ASSIGN(const size_t got, read_stored(*file, at, {chunk.data(), chunk.size()}));
+            MILLRACE_TRY(file->write_at(at, {chunk.data(), got}));
+        }
+    }
+    return {};
 }
 
 Status Log::State::sync_last_snapshot() const {

@@ -111,6 +111,9 @@ class LogLoader {
         Log::State& s = *state_;
         const bool promised = s.config->flush_messages < LogConfig::kForever;
         if (input_.clean || !promised || s.sync.recovery_point() >= s.log_end) return {};
+        const bool acks_synced = s.config->flush_messages == 1 && !s.sync.is_point_lowered();
+        MILLRACE_TRY(s.write_again(std::max({s.sync.recovery_point(), input_.durable_below,
+                                             acks_synced ? input_.high_watermark : Offset(0)})));
         MILLRACE_TRY_ASSIGN(const FlushWork work, s.plan_flush(false));
         MILLRACE_TRY(work.run());
         return s.flushed(work);
@@ -563,6 +566,7 @@ Status LogLoader::repair(Segment& segment) {
         MILLRACE_TRY(s.rebuild_producers(segment.base(), input_.now,
                                          Log::State::LaterSnapshots::Keep));
     }
+    MILLRACE_TRY(checks_.keep_evidence(segment));
     SegmentRecovery recovery(
         s, segment, {.verify = true, .epochs = false, .txns = with_txns, .keep_damaged = true});
     MILLRACE_TRY_ASSIGN(const SegmentRecovery::Outcome found, recovery.run());
@@ -640,6 +644,7 @@ Status LogLoader::recover_segment(size_t index, uint64_t& done, uint64_t total, 
     Segment& segment = *s.segments[index];
     SegmentRecovery::Options options{.verify = true, .epochs = true, .txns = true};
     checks_.expect_epochs(index, options);
+    MILLRACE_TRY(checks_.keep_evidence(segment));
     SegmentRecovery recovery(s, segment, std::move(options));
     MILLRACE_TRY_ASSIGN(SegmentRecovery::Outcome found, recovery.run());
     report_.scanned_bytes += found.valid_bytes;

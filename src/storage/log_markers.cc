@@ -207,6 +207,13 @@ Result<std::optional<GapsBelow>> LogMarkers::load_gaps(const FileHome& home) {
     return std::move(stored.value);
 }
 
+Result<std::optional<GapsBelow>> LogMarkers::read_gaps(env::FileSystem& files,
+                                                       const std::string& folder) {
+    const FileHome home{&files, nullptr, folder};
+    MILLRACE_TRY_ASSIGN(auto stored, read_marker<GapsBelow>(home, Marker::GapsBelow));
+    return std::move(stored.value);
+}
+
 Status LogMarkers::list_cleaned(const FileHome& home, std::vector<CleanedSegment> sealed) {
     if (gaps_below_.value_or(Offset(0)) == Offset(0)) return {};
     return write_marker(home, Marker::GapsBelow, GapsBelow{*gaps_below_, std::move(sealed)});

@@ -65,6 +65,9 @@ class LogMarkers {
         return copied_with_gaps_ || (cleaned_unlisted_ && !is_moved_) || cleaned_below() > start;
     }
     Result<std::optional<GapsBelow>> load_gaps(const FileHome& home);
+    /// For a log that is not loaded.
+    static Result<std::optional<GapsBelow>> read_gaps(env::FileSystem& files,
+                                                      const std::string& folder);
     /// After a repair: these segments take the place of those that the cleaner has left.
     Status list_cleaned(const FileHome& home, std::vector<CleanedSegment> sealed);
     /// Before a log gets its second segment: none of its gaps are the cleaner's.

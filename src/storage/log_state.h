@@ -256,6 +256,8 @@ struct Log::State {
     // log_flush.cc
     Result<FlushWork> plan_flush(bool closing);
     Status flushed(const FlushWork& work);
+    /// After a failed sync, the page cache has bytes that no later sync writes. This makes those from `offset` on dirty.
+    Status write_again(Offset offset);
     void flush_async(MoveFunction<void(Status)> done);
     /// Of what is written. Waits for the device.
     Status flush_now();

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "millrace/base/internal_topics.h"
 #include "millrace/base/log.h"
 #include "millrace/env/background.h"
 #include "millrace/env/clock.h"
@@ -27,15 +28,26 @@ Status remove_file(env::FileSystem& files, const std::string& path) {
     return removed.errc() == Errc::NotFound ? Status{} : removed;
 }
 
+/// NFS and FUSE keep a deleted file under such a name while a program has it open.
+bool is_held_open(const env::DirectoryEntry& entry) {
+    return entry.name.starts_with(".nfs") || entry.name.starts_with(".fuse_hidden");
+}
+
 Status remove_folder(env::FileSystem& files, const std::string& folder) {
     Result<std::vector<env::DirectoryEntry>> entries = files.list(folder);
     if (!entries.ok()) {
         return entries.status().errc() == Errc::NotFound ? Status{} : entries.status();
     }
     for (const env::DirectoryEntry& entry : *entries) {
-        MILLRACE_TRY(remove_file(files, join_path(folder, entry.name)));
+        Status removed = remove_file(files, join_path(folder, entry.name));
+        if (!is_held_open(entry)) MILLRACE_TRY(removed);
     }
-    return remove_file(files, folder);
+    Status removed = remove_file(files, folder);
+    if (removed.ok()) return removed;
+    entries = files.list(folder);
+    if (!entries.ok() || std::ranges::none_of(*entries, is_held_open)) return removed;
+    log_warn(kChannel, "{} has a file that is still open; the next start deletes the directory", folder);
+    return {};
 }
 
 }  // namespace
@@ -172,7 +184,8 @@ Log* LogStore::Inner::take_in(Logs& where, std::unique_ptr<Log> log) {
     state.home.cache = &cache;
     state.background = &env.background;
     state.keeper = this;
-    state.journal = journal.get();
+    // These few records are no reason for a journal, which keeps Apache Kafka from starting after a crash.
+    state.journal = internal_topics::is_always_synced(state.partition.topic) ? nullptr : journal.get();
     const auto [at, added] = where.emplace(log->partition(), std::move(log));
     MILLRACE_ASSERT(added, "one log per partition");
     return at->second.get();

@@ -56,6 +56,12 @@ Status accept_gaps(Log& log, const OffsetRanges& gaps, GapFindings findings) {
     return stored.ok() ? stored : s.fail(std::move(stored));
 }
 
+bool has_several_batches(const Log& log, OffsetRange offsets) {
+    const Log::State& s = log.state();
+    const auto last = s.segments[s.segment_index(offsets.end - 1)]->find(offsets.end - 1);
+    return last.ok() && *last && (*last)->base_offset > offsets.begin;
+}
+
 bool awaits_comparison(const Log& log) { return log.state().markers.awaits_comparison(); }
 
 bool withholds_copies(const Log& log) {

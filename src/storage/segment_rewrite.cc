@@ -113,7 +113,7 @@ LeaderEpochs agree_with(const LeaderEpochs& old, const std::vector<EpochRun>& ru
 
 class Rewrite final : public SegmentRewrite {
   public:
-    Rewrite(Log::State& log, size_t index, Patch patch, const LoadBounds& bounds, WallMs now)
+    Rewrite(Log::State& log, size_t index, Patch patch, LoadBounds bounds, WallMs now)
         : files_(*log.home.files),
           token_(log.share_token()),
           generation_(log.sync.generation()),
@@ -123,7 +123,7 @@ class Rewrite final : public SegmentRewrite {
                    index + 1 < log.segments.size() ? log.end_of_segment(index) : kOffsetMax},
           size_(log.segments[index]->size_bytes()),
           patch_(std::move(patch)),
-          bounds_(bounds),
+          bounds_(std::move(bounds)),
           now_(now),
           aside_path_(set_aside_path(log.home.directory, log.partition, offsets_.begin, now)),
           noted_(log.known_damage().missing),
@@ -223,6 +223,8 @@ Status Rewrite::copy_intact(FileSource& file, uint64_t size) {
     options.stored_end = bounds_.stored_end;
     CheckedBatches walk(file, options);
     bool in_damage = false;
+    std::optional<BatchEvidence> evidence;
+    if (bounds_.recovered_base == offsets_.begin) evidence = bounds_.recovered;
     while (true) {
         const Offset expected = walk.next_offset();
         const uint64_t position = walk.position();
@@ -234,9 +236,17 @@ Status Rewrite::copy_intact(FileSource& file, uint64_t size) {
             } else if (leaves_hole(header, expected, dense_from_)) {
                 note_hole({expected, header.base_offset()});
             }
+            // From the missing offsets on, because one of the source's batches may cover both.
+            if (!walk.is_batch_certain()) doubted_.add({expected, header.next_offset()});
             MILLRACE_TRY(keep_batch(file, walk));
         } else if (walk.problem() != nullptr) {
-            MILLRACE_TRY_ASSIGN(in_damage, walk.skip_damage(expected >= bounds_.durable_below));
+            if (!evidence) {
+                MILLRACE_TRY_ASSIGN(evidence,
+                                    read_batch_evidence(files_, home_.directory, offsets_.begin,
+                                                        config_->max_message_bytes));
+            }
+            MILLRACE_TRY_ASSIGN(in_damage,
+                                walk.skip_damage(expected >= bounds_.durable_below, *evidence));
             if (!in_damage) return {};  // the log ends at a torn write
             MILLRACE_TRY(put_aside(file, position, walk.position()));
         } else {

@@ -1,6 +1,7 @@
 // src/storage/segment_rewrite.h: the rewrite of a segment while its log is being loaded.
 #pragma once
 
+#include "storage/batch_search.h"
 #include "storage/log_state.h"
 
 namespace millrace::storage {
@@ -10,6 +11,9 @@ struct LoadBounds {
     Offset durable_below = kOffsetMax;  // later batches may be torn, and their epochs unknown
     Offset stored_end = kNoOffset;
     LeaderEpoch epoch_max{INT32_MAX};
+    /// Of the segment with this base, from before its recovery emptied the index.
+    Offset recovered_base = kNoOffset;
+    BatchEvidence recovered{};
 };
 
 /// Removes the damaged bytes of a segment. Blocking. The log must be loaded again afterwards.

@@ -106,7 +106,7 @@ void replay_any_journal(ByteView input) {
     disk.put("/t-0/00000000000000000000.log", "outside");
     disk.put("/data/journal-0.wal", JournalBuilder(input).build());
     expect_of_journal(disk.make_directories("/data/" + std::string(kJournalGuard)).ok(), "a guard");
-    const Result<JournalReplay> replayed = replay_journals(disk, "/data", kFuzzedId);
+    const Result<JournalReplay> replayed = replay_journals(disk, "/data", kFuzzedId, WallMs{1000});
     if (replayed.ok()) {
         expect_of_journal(!disk.stat("/data/journal-0.wal").value(),
                           "a replay removes the journal");

@@ -74,6 +74,11 @@ constexpr bool is_of_coordinator(std::string_view name) {
     return topic != nullptr && topic->writer == Writer::Coordinator;
 }
 
+/// Deletions or ids rest on its records, so replicas sync them before they acknowledge them.
+constexpr bool is_always_synced(std::string_view name) {
+    return find(name) != nullptr && !is_of_coordinator(name);
+}
+
 /// Only this cluster can use its records. It is never tiered or mounted, and has no table.
 constexpr bool is_reserved(std::string_view name) {
     const Topic* topic = find(name);

@@ -51,7 +51,7 @@ struct JournalReplay {
     uint64_t bytes = 0;  // written to segments
     /// Everything below was durable before the crash.
     std::map<TopicPartition, Offset> durable_ends;
-    /// One line for each damaged journal.
+    /// One line for each damaged or missing journal.
     std::vector<std::string> damage;
 };
 
@@ -67,9 +67,10 @@ enum class ForeignJournal : uint8_t {
 
 /// Writes the journals' entries to their segments, syncs those, and removes journals and guard.
 /// After a failure or a crash, the next call does it again. Of a damaged journal the intact entries
-/// are used, and every log of the directory gets LogDamage::lost_end.
+/// are used, and every log of the directory gets LogDamage::lost_end. Entries that do not fit their
+/// segment are set aside.
 Result<JournalReplay> replay_journals(env::FileSystem& files, const std::string& directory,
-                                      const Uuid& directory_id,
+                                      const Uuid& directory_id, WallMs now,
                                       ForeignJournal foreign = ForeignJournal::Refuse);
 
 /// Removes journals and guard. REQUIRES: the segments have everything, durably.

@@ -60,6 +60,11 @@ class LogDirectory {
     bool was_clean() const { return was_clean_; }
     /// Broker epoch in the marker of the last clean stop.
     std::optional<int64_t> clean_broker_epoch() const { return clean_broker_epoch_; }
+    /// A journal shows that the marker and the logs may be of different times.
+    void forget_clean_stop() {
+        was_clean_ = false;
+        clean_broker_epoch_.reset();
+    }
     /// REQUIRED before the first write to any log of the directory: removes the marker, durably.
     Status remove_clean_marker();
     /// Last act of a clean stop, after every log closed without failure.

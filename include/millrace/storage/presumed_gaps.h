@@ -21,6 +21,9 @@ OffsetRanges presumed_gaps(const Log& log, Offset offset);
 /// False if no repair has changed the log since Apache Kafka or an earlier release had it.
 bool may_have_been_repaired(const Log& log);
 
+/// Whether a batch begins after the first of these offsets. May wait for the device.
+bool has_several_batches(const Log& log, OffsetRange offsets);
+
 struct GapFindings {
     /// Another replica serves these gaps too. Otherwise they are reported as unconfirmed.
     bool has_witness = false;

@@ -9,6 +9,7 @@
 #include "millrace/broker/shard.h"
 #include "millrace/broker/shards.h"
 #include "millrace/storage/earlier_producers.h"
+#include "millrace/storage/presumed_gaps.h"
 #include "millrace/storage/unconfirmed_offsets.h"
 
 namespace millrace::broker {
@@ -26,7 +27,8 @@ metadata::LogEnd end_of(const storage::Log& log) {
         // election.
         const storage::OffsetRange rest{entry.start_offset, end.end};
         if (end.last_epoch != kNoLeaderEpoch &&
-            storage::damage_of(log).doubted.next(rest.begin) == rest)
+            storage::damage_of(log).doubted.next(rest.begin) == rest &&
+            !storage::has_several_batches(log, rest))
             break;
         if (end.last_epoch != kNoLeaderEpoch && entry.start_offset > end.high_watermark) {
             if (end.earlier_epochs.size() == metadata::kReportedEpochsMax)

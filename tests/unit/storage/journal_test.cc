@@ -2,6 +2,7 @@
 // damage and refusals.
 #include "millrace/base/encoding.h"
 #include "millrace/storage/log_damage.h"
+#include "millrace/storage/unconfirmed_offsets.h"
 #include "storage/journal_ring.h"
 #include "unit/storage/journal_world.h"
 
@@ -12,6 +13,7 @@ using support::CrashStyle;
 using support::DiskOp;
 
 constexpr const char* kFirstJournal = "/data/journal-0.wal";
+constexpr const char* kFirstSegment = "/data/t-0/00000000000000000000.log";
 constexpr const char* kGuardPath = "/data/run_millrace_journal_replay_first";
 
 /// One shard, whose logs have one flushed batch each and may use the journal.
@@ -41,6 +43,14 @@ class Journal : public testing::Test, public JournalWorld {
     }
     JournalFigures figures() { return stores[0]->journal_figures(); }
     void destroy(const StoredGroup& group) { disk.flip_bit(group.journal, group.position, 0); }
+    std::string take_set_aside() {
+        std::string all;
+        for (const auto& [path, bytes] : segments_in(kJournalDirectory)) {
+            all += bytes;
+            EXPECT_TRUE(disk.remove(path).ok());
+        }
+        return all;
+    }
     /// Replays, and loads the logs as a broker does.
     JournalReplay restart() {
         JournalReplay replayed = replay().value();
@@ -302,10 +312,11 @@ TEST_F(Journal, ADiscardSparesTheJournalsThatCanBeReplayed) {
                        {Uuid{1, 2}, Uuid{5, 6}, foreign.size()});
     disk.put("/data/journal-7.wal", foreign);
     EXPECT_EQ(replay().status().errc(), Errc::InvalidInput);
-    EXPECT_EQ(replay_journals(disk, "/data", kJournalDirectoryId, ForeignJournal::Discard)
-                  .value()
-                  .discarded,
-              1U);
+    EXPECT_EQ(
+        replay_journals(disk, "/data", kJournalDirectoryId, clock.wall(), ForeignJournal::Discard)
+            .value()
+            .discarded,
+        1U);
     restart();
     EXPECT_EQ(logs[0]->log_end_offset(), Offset(3));
 }
@@ -324,21 +335,140 @@ TEST_F(Journal, ForeignJournalsStopTheStartAndChangeNothing) {
     commit(0);
     crash(CrashStyle::DropUnsynced);
     const auto before = segments_in("/data/t-0");
-    EXPECT_EQ(replay_journals(disk, "/data", Uuid{5, 6}).status().errc(), Errc::InvalidInput);
+    EXPECT_EQ(replay_journals(disk, "/data", Uuid{5, 6}, clock.wall()).status().errc(),
+              Errc::InvalidInput);
     disk.erase_folder(kGuardPath);
     EXPECT_NE(replay().status().message().find("another broker"), std::string::npos);
     ASSERT_TRUE(disk.make_directories(kGuardPath).ok());
     for (size_t head = 0; head < kJournalHeads; ++head)
         disk.flip_bit(kFirstJournal, journal_head_position(head, journal_bytes) + 5, 1);
     EXPECT_NE(replay().status().message().find("format version 3"), std::string::npos);
-    EXPECT_EQ(replay_journals(disk, "/data", kJournalDirectoryId, ForeignJournal::Discard)
-                  .value()
-                  .discarded,
-              1U);
+    EXPECT_EQ(
+        replay_journals(disk, "/data", kJournalDirectoryId, clock.wall(), ForeignJournal::Discard)
+            .value()
+            .discarded,
+        1U);
     EXPECT_EQ(segments_in("/data/t-0"), before);
     EXPECT_FALSE(journals().has_guard);
     restart();
     EXPECT_TRUE(damage_of(*logs[0]).lost_end);
+}
+
+TEST_F(Journal, AnOlderJournalChangesNoSegment) {
+    begin(1);
+    commit(0);
+    commit(0);
+    const std::string older = disk.contents(kFirstJournal);
+    const std::string segment = disk.contents(kFirstSegment);
+    const std::string entries = segment.substr(segment.size() / 2);
+    ASSERT_TRUE(logs[0]->truncate_to(Offset(1), clock.wall()).ok());
+    commit(0, 150);
+    commit(0, 150);
+    ASSERT_TRUE(stop_cleanly().ok());
+    crash(std::nullopt);
+    // Other records in their place, and the same records after a compaction.
+    for (const std::string& later :
+         {disk.contents(kFirstSegment), segment.substr(segment.size() / 4),
+          segment.substr(segment.size() / 4 * 3)}) {
+        disk.put(kFirstSegment, later);
+        disk.put(kFirstJournal, older);
+        disk.put_folder(kGuardPath);
+        disk.put("/data/.kafka_cleanshutdown", "");
+        EXPECT_EQ(replay().value().bytes, 0U);
+        EXPECT_EQ(disk.contents(kFirstSegment), later);
+        EXPECT_EQ(take_set_aside(), entries);
+        EXPECT_FALSE(disk.stat("/data/.kafka_cleanshutdown").value());
+    }
+}
+
+TEST_F(Journal, AReplayStillRestoresAnyFlippedBitOfItsEntries) {
+    begin(1);
+    commit(0);
+    commit(0);
+    crash(std::nullopt);
+    const std::string journal = disk.contents(kFirstJournal);
+    const std::string segment = disk.contents(kFirstSegment);
+    for (size_t byte = segment.size() / 2; byte < segment.size(); ++byte) {
+        disk.put(kFirstJournal, journal);
+        disk.put_folder(kGuardPath);
+        disk.flip_bit(kFirstSegment, byte, static_cast<int>(rng.below(8)));
+        ASSERT_TRUE(replay().ok());
+        ASSERT_EQ(disk.contents(kFirstSegment), segment) << byte;
+    }
+    EXPECT_EQ(take_set_aside(), "");
+}
+
+TEST_F(Journal, EntriesAreSetAsideUnlessTheirLogWasDeleted) {
+    begin(3);
+    commit(1);
+    commit(2);
+    const std::string segment = disk.contents("/data/t-1/00000000000000000000.log");
+    crash(CrashStyle::DropUnsynced);
+    disk.erase_folder("/data/t-1");
+    ASSERT_TRUE(disk.rename("/data/t-2", "/data/t-2." + std::string(32, 'a') + "-delete").ok());
+    ASSERT_TRUE(replay().ok());
+    crash(CrashStyle::DropUnsynced);
+    EXPECT_EQ(take_set_aside(), segment.substr(segment.size() / 2));
+}
+
+TEST_F(Journal, AMissingJournalIsDamage) {
+    begin(1);
+    commit(0);
+    crash(CrashStyle::DropUnsynced);
+    ASSERT_TRUE(disk.remove(kFirstJournal).ok());
+    checkpointed_watermark = Offset(3);
+    EXPECT_EQ(restart().damage.size(), 1U);
+    EXPECT_EQ(damage_of(*logs[0]).committed_end, Offset(3));
+    EXPECT_TRUE(journals().marks.empty());
+}
+
+TEST_F(Journal, AMarkThatAnEarlierReleaseHasLeftIsNoDamage) {
+    disk.put("/data/journal-0.wal.in-use-v1", "");
+    EXPECT_TRUE(replay().value().damage.empty());
+    EXPECT_TRUE(journals().marks.empty());
+}
+
+TEST(JournalLoss, TheOnlyReplicaReportsAnEndBelowItsHighWatermark) {
+    for (const int64_t high_watermark : {1, 5}) {
+        LogWorld w;
+        w.config->flush_messages = 1;
+        w.is_only_replica = true;
+        ASSERT_TRUE(w.create().ok() && w.append({}).ok());
+        ASSERT_TRUE(w.load({false, 1, 0, high_watermark, true}).ok());
+        EXPECT_EQ(unconfirmed_of(*w.log).is_reported(), high_watermark == 5);
+    }
+}
+
+TEST(JournalLoss, ARecoveryWritesAgainWhatAFailedSyncMayHaveLeftInTheCache) {
+    LogWorld w;
+    w.config->flush_messages = 1;
+    ASSERT_TRUE(w.create().ok() && w.append({}).ok() && w.append({}).ok());
+    int writes = 0;
+    w.world.disk.set_hook([&](DiskOp op, const std::string& path) {
+        writes += op == DiskOp::Write && path == kFirstSegment ? 1 : 0;
+        return std::optional<Status>();
+    });
+    ASSERT_TRUE(w.load({false, 0, 0, 2, true}).ok());
+    EXPECT_EQ(writes, 0) << "acknowledged records were synced";
+    ASSERT_TRUE(w.load({false, 0, 0, 1, true}).ok());
+    EXPECT_EQ(writes, 1);
+    w.world.disk.set_hook(nullptr);
+}
+
+TEST_F(Journal, AFileThatNfsHoldsOpenTakesNoDirectoryOffline) {
+    begin(1);
+    disk.put("/data/t-0/.nfs0001", "open");
+    disk.set_hook([](DiskOp op, const std::string& path) {
+        return op == DiskOp::Remove && path.ends_with(".nfs0001")
+                   ? std::optional(Status(Errc::IoError, "busy"))
+                   : std::nullopt;
+    });
+    const std::string deleted = "t-0." + std::string(32, 'a') + "-delete";
+    ASSERT_TRUE(disk.rename("/data/t-0", "/data/" + deleted).ok());
+    stores[0]->remove_leftover(deleted);
+    settle();
+    EXPECT_TRUE(failures.empty());
+    EXPECT_EQ(disk.list("/data/" + deleted)->size(), 1U);
 }
 
 TEST(JournalFormat, Version1HasTheseBytes) {

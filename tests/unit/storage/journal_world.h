@@ -119,7 +119,7 @@ class JournalWorld {
         disk.clear_faults();
     }
     Result<JournalReplay> replay() {
-        return replay_journals(disk, kJournalDirectory, kJournalDirectoryId);
+        return replay_journals(disk, kJournalDirectory, kJournalDirectoryId, clock.wall());
     }
     Result<Log*> load(const TopicPartition& partition, const Uuid& topic_id,
                       const JournalReplay& replayed, bool heals = false) {
