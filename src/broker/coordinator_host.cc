@@ -117,7 +117,7 @@ CoordinatorRunner<coordinator::ShareCoordinator>::Hooks share_hooks(Shard& shard
         const metadata::TopicImage* topic = shard.image().topics.find(std::string_view(kShareStateTopic));
         Partition* partition = topic == nullptr ? nullptr : shard.partition(topic->id, index);
         if (partition == nullptr || !partition->is_leader()) return;
-        if (out.prune_below > partition->log().log_start_offset()) partition->delete_records(out.prune_below.value);
+        partition->prune(out.prune_below);
     };
     return {[settings](PartitionIndex, LeaderEpoch) { return std::make_unique<coordinator::ShareCoordinator>(settings); },
             prune,

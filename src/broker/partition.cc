@@ -92,7 +92,7 @@ void Partition::switch_log(storage::Log& log, Uuid directory_id) {
     watch_log();
     note_change();
     if (stored_start_.is_storing()) store_log_start();
-    retention_waits_ = false;
+    retention_waits_ = is_pruning_ = false;
     follower_loads_.end();
     tell_order(&replication::WriteOrder::on_log_replaced);
 }
@@ -105,6 +105,7 @@ Status Partition::apply(const metadata::PartitionImage& image) {
     if (offline_) return {};
     adding_ = image.adding;
     on_tier_change();
+    if (tier_) note_completeness(image);
     const bool leads = image.leader == host_.node_id && !must_ask_store(image.leader_epoch);
     if (!leads || !leader_ || image.leader_epoch != leader_epoch_) {
         // An image may skip epochs, and another broker may have led in those.

@@ -36,6 +36,23 @@ DeletionOutcome Partition::delete_records(int64_t offset) {
     return raise_start(offset);
 }
 
+void Partition::prune(Offset start) {
+    if (offline_ || start <= log_->log_start_offset() || std::exchange(is_pruning_, true)) return;
+    log_->flush_async([this, alive = alive_.watch(), start, epoch = leader_epoch_](const Status& status) {
+        if (!alive) return;
+        is_pruning_ = false;
+        if (!status.ok()) fail(status);
+        if (offline_) return;
+        const bool is_current = epoch == leader_epoch_;
+        if (leader_ && is_current) delete_records(start.value);
+        if (leader_) return;
+        if (is_current) take_leader_start(start);
+        if (offline_) return;
+        host_.on_start_stored(*this);
+        follow_start();
+    });
+}
+
 DeletionOutcome Partition::raise_start(int64_t offset) {
     DeletionOutcome outcome;
     if (log_->is_out_of_space()) {

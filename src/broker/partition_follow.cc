@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "broker/follow_rules.h"
+#include "millrace/base/internal_topics.h"
 #include "millrace/base/log.h"
 #include "millrace/broker/coordinator_host.h"
 #include "millrace/broker/partition.h"
@@ -257,6 +258,11 @@ void Partition::follow_marks(const FetchedRecords& fetched) {
 /// Also after a write: within a fetch session the leader says its start only once.
 void Partition::follow_start() {
     const Offset start = std::min(leader_start_, log_->high_watermark());
+    if (start <= log_->log_start_offset()) return;
+    name_.topic == internal_topics::kShareState ? prune(start) : take_leader_start(start);
+}
+
+void Partition::take_leader_start(Offset start) {
     const Offset former = log_->log_start_offset();
     if (start <= former) return;
     const Result<ErrorCode> moved = log_->advance_start(start);

@@ -10,6 +10,7 @@
 #include "millrace/env/timer.h"
 #include "millrace/record/control_record.h"
 #include "millrace/storage/log_seed.h"
+#include "millrace/storage/set_aside.h"
 
 namespace millrace::broker {
 
@@ -82,6 +83,10 @@ class PartitionTier : public std::enable_shared_from_this<PartitionTier> {
 
     void note_store_asked(LeaderEpoch epoch) { store_asked_in_ = epoch; }
     bool has_asked_store(LeaderEpoch epoch) const { return store_asked_in_ == epoch; }
+
+    /// Something other than the log's own files says that it has all committed records.
+    bool is_complete() const { return is_complete_; }
+    void set_complete(bool is_complete) { is_complete_ = is_complete; }
 
     void withdraw() {
         end_.reset();
@@ -235,6 +240,7 @@ class PartitionTier : public std::enable_shared_from_this<PartitionTier> {
     Offset unstable_end_{INT64_MAX};  // of the first closed segment that was reported as unstable
     Backoff pause_ = kStableCheck;
     env::Timer timer_;
+    bool is_complete_ = false;
     bool due_ = false;       // a look is posted, or waits for the device
     bool changed_ = false;   // since the last report
     bool reported_ = false;  // the service knows this replica
@@ -270,11 +276,29 @@ void Partition::confirm_stored(uint64_t generation, Offset end) {
     if (tier_ && tier_->generation() == generation) tier_->confirm(end);
 }
 
-/// An empty log cannot tell a new partition from a lost disk. No leader precedes epoch 0.
+void Partition::note_completeness(const metadata::PartitionImage& image) {
+    const NodeId self = host_.node_id;
+    if (image.has_leader() && image.leader != self) return tier_->set_complete(image.in_isr(self));
+    // The controller keeps a broker eligible only if it returns from its last clean stop.
+    bool is_complete = tier_->is_complete() || leader_ || std::ranges::count(image.elr, self) > 0;
+    if (image.leader == self && image.leader_epoch != leader_epoch_) {
+        const bool takes_over =
+            followed_leader() && leader_epoch_.value + 1 == image.leader_epoch.value;
+        // An unclean election is the order to go on without the records.
+        const bool is_ordered =
+            image.replicas.size() > 1 && image.recovery != metadata::LeaderRecoveryState::Recovered;
+        is_complete = is_complete || takes_over || is_ordered || image.isr.size() > 1;
+    }
+    tier_->set_complete(is_complete);
+}
+
+/// A log cannot tell by itself that it is an older copy, or on a new disk. No leader precedes epoch
+/// 0. A mirror gets lost records from its source.
 bool Partition::must_ask_store(LeaderEpoch epoch) const {
-    return tier_ && is_tiered() && !leader_ && log_->log_end_offset() == Offset(0) &&
-           epoch > LeaderEpoch(0) && settings_->topic.remote_mount_url.empty() &&
-           !tier_->has_asked_store(epoch);
+    if (!tier_ || !is_tiered() || leader_ || epoch <= LeaderEpoch(0) ||
+        !settings_->topic.remote_mount_url.empty() || tier_->has_asked_store(epoch))
+        return false;
+    return log_->log_end_offset() == Offset(0) || (!tier_->is_complete() && !is_mirrored_);
 }
 
 bool Partition::awaits_store() const {
@@ -357,6 +381,19 @@ ErrorCode Partition::raise_log_start(LeaderEpoch epoch, Offset offset) {
     if (offline_) return ErrorCode::KafkaStorageError;
     host_.call_followers();  // their fetches wait for records, not for a new log start
     return *moved;
+}
+
+ErrorCode Partition::continue_at(storage::LogBeginning beginning) {
+    // A negative one is invalid, and has to stay so.
+    if (beginning.log_start < Offset(0)) return begin_at(beginning);
+    beginning.log_start = std::max(beginning.log_start, log_->log_start_offset());
+    if (log_->local_start_offset() < log_->log_end_offset()) {
+        const Status kept = storage::truncate_and_set_aside(*log_, log_->local_start_offset(),
+                                                            host_.set_aside_room(directory_id_),
+                                                            host_.clock.wall());
+        if (!kept.ok()) fail(kept);
+    }
+    return offline_ ? ErrorCode::KafkaStorageError : begin_at(beginning);
 }
 
 ErrorCode Partition::begin_at(const storage::LogBeginning& beginning) {

@@ -74,7 +74,7 @@ ErrorCode continue_log(Shard& owner, Partition& partition, const ContinueLogs::P
     const metadata::PartitionImage* state =
         owner.image().topics.partition(part.topic_id, part.partition);
     if (state == nullptr || !partition.awaits_store()) return ErrorCode::InvalidRequest;
-    if (part.beginning) error = partition.begin_at(*part.beginning);
+    if (part.beginning) error = partition.continue_at(*part.beginning);
     if (error != ErrorCode::None) return error;
     partition.end_store_wait();
     owner.take_role(partition, *state);

@@ -124,6 +124,7 @@ std::shared_ptr<const TopicSettings> make_topic_settings(const metadata::ConfigM
             log.cleanup_delete = settings->topic.cleanup_delete = true;
         }
     }
+    if (internal_topics::is_always_synced(name)) log.flush_messages = 1;
     settings->log = std::make_shared<storage::LogConfig>(log);
     settings->leader_throttled = throttled(settings->topic.leader_replication_throttled_replicas);
     settings->follower_throttled =

@@ -98,27 +98,6 @@ std::string absent_objects(const StoredSegment& segment) {
     return names;
 }
 
-void take_stored_manifest(StoredSegment& segment, std::string_view json) {
-    Result<Manifest> parsed = parse_manifest(json);
-    const auto size = [&](ObjectKind kind) { return segment.sizes[static_cast<size_t>(kind)]; };
-    if (!parsed.ok()) {
-        segment.problem = "its manifest cannot be read: " + parsed.status().message();
-    } else if (parsed->has_segment && parsed->partition.id() == segment.partition.id() &&
-               parsed->partition.topic != segment.partition.topic) {
-        segment.problem = kUnderLongerPrefix;
-    } else if (parsed->has_segment &&
-               (parsed->partition != segment.partition || parsed->segment.id != segment.id ||
-                parsed->segment.start != segment.start)) {
-        segment.problem = "its manifest describes another segment";
-    } else if (size(ObjectKind::Log) != parsed->log_object_bytes() ||
-               size(ObjectKind::Indexes) != parsed->indexes_object_bytes()) {
-        segment.problem = "an object does not have the size that the manifest states";
-    } else {
-        segment.problem.clear();
-        segment.manifest = *std::move(parsed);
-    }
-}
-
 Status read_stored_manifests(const PerformAll& store, std::vector<StoredSegment*> segments) {
     for (int attempt = 0; attempt < kBucketReadAttempts && !segments.empty(); ++attempt) {
         std::vector<env::ObjectRequest> requests;
@@ -145,6 +124,27 @@ Status read_stored_manifests(const PerformAll& store, std::vector<StoredSegment*
 }
 
 }  // namespace
+
+void take_stored_manifest(StoredSegment& segment, std::string_view json) {
+    Result<Manifest> parsed = parse_manifest(json);
+    const auto size = [&](ObjectKind kind) { return segment.sizes[static_cast<size_t>(kind)]; };
+    if (!parsed.ok()) {
+        segment.problem = "its manifest cannot be read: " + parsed.status().message();
+    } else if (parsed->has_segment && parsed->partition.id() == segment.partition.id() &&
+               parsed->partition.topic != segment.partition.topic) {
+        segment.problem = kUnderLongerPrefix;
+    } else if (parsed->has_segment &&
+               (parsed->partition != segment.partition || parsed->segment.id != segment.id ||
+                parsed->segment.start != segment.start)) {
+        segment.problem = "its manifest describes another segment";
+    } else if (size(ObjectKind::Log) != parsed->log_object_bytes() ||
+               size(ObjectKind::Indexes) != parsed->indexes_object_bytes()) {
+        segment.problem = "an object does not have the size that the manifest states";
+    } else {
+        segment.problem.clear();
+        segment.manifest = *std::move(parsed);
+    }
+}
 
 PerformAll one_by_one(env::ObjectStore& store) {
     return [&store](const std::vector<env::ObjectRequest>& requests) {

@@ -123,6 +123,28 @@ const RemoteSegment* segment_to_continue(const Catalog& catalog, LeaderEpoch lea
     return best;
 }
 
+bool is_ahead(const RemoteSegment& last, const Lineage& log, Offset high_watermark) {
+    const std::optional<LeaderEpoch> own = epoch_at(log.epochs, log.log_end - 1);
+    if (!own || *own == last_epoch_of(last)) return last.end >= log.log_end;
+    // An older copy may end with records that a later leader has replaced.
+    return *own < last_epoch_of(last) && last.end >= high_watermark;
+}
+
+std::optional<Offset> first_unstored(const Catalog& catalog, const Lineage& log, Offset from,
+                                     Offset until) {
+    // A duplicate is deleted too, so only the offsets before the first segment count as expired.
+    const auto first = std::ranges::find_if(catalog.segments(), can_be_continued);
+    for (const TieredEnd& deleted : catalog.deleted_ends())
+        from = std::max(from, std::min(deleted.offset + 1,
+                                       first == catalog.segments().end() ? until : first->start));
+    while (from < until) {
+        const RemoteSegment* segment = catalog.holding(from, log);
+        if (segment == nullptr || segment->missing) return from;
+        from = agreed_until(*segment, log, from);
+    }
+    return std::nullopt;
+}
+
 std::vector<EpochEntry> recorded_epochs(const Catalog& catalog, const RemoteSegment& last) {
     std::map<LeaderEpoch, Offset> starts;
     for (const RemoteSegment& segment : catalog.segments()) {

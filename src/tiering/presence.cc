@@ -89,4 +89,19 @@ std::optional<UnreadableRange> first_unreadable(const LeaderView& view, bool mou
     return std::nullopt;
 }
 
+bool has_unrecorded_offsets(const LeaderView& view, OffsetRange range) {
+    const Offset until = std::min(range.until, view.local_start);
+    for (Offset at = std::max(range.from, inherited_log_start(view)); at < until;) {
+        const RemoteSegment* segment = view.catalog.holding(at, view.lineage());
+        if (segment == nullptr) return true;
+        at = agreed_until(*segment, view.lineage(), at);
+    }
+    return false;
+}
+
+bool is_needed(const LeaderView& view, const RemoteSegment& found) {
+    const Offset from = std::max({view.log_start, found.start, found.epochs.front().start_offset});
+    return has_unrecorded_offsets(view, {from, agreed_until(found, view.lineage(), from)});
+}
+
 }  // namespace millrace::tiering

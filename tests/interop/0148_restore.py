@@ -297,8 +297,14 @@ def test_verify_finds_and_repairs(world):
     cluster.run("tier", "verify", "--url", store.url("other"), "--delete", "--yes", "--older-than", "0", code=6)
     check_equal(store.keys("other/"), [foreign], "a store that is not the cluster's")
 
+    # The leader would record them itself, but it pauses after a search that has found nothing.
+    manifests = {key: store.get(key) for key in (f"{PREFIX}/{one.key('rsm-manifest')}" for one in segments)}
     cluster.run("topic", "delete", METADATA_TOPIC, "--yes", "--internal")
-    cluster.wait_until_known(METADATA_TOPIC)  # the broker creates it again
+    for key in manifests:
+        store.put(key, b"")
+    wait_for(lambda: "the store has no segment for" in cluster.nodes[1].log.read_text(), "its search", SECONDS)
+    for key, manifest in manifests.items():
+        store.put(key, manifest)
     lost = [("unrecorded", segment.start, None) for segment in segments]
     cluster.run("tier", "verify", "--delete", "--yes", "--older-than", "0", code=10)
     check_equal(findings(cluster), lost, "after the loss of the metadata topic, --delete keeps what the log needs")

@@ -266,6 +266,8 @@ class Partition {
     OffsetLookup offset_for_leader_epoch(int32_t leader_epoch, int32_t current_leader_epoch);
     // --- DeleteRecords (partition_delete.cc)
     DeletionOutcome delete_records(int64_t offset);
+    /// Raises the log start over records that later ones replace, once those are synced.
+    void prune(Offset start);
     /// Calls `done` once, now or later: when no live replica's log starts below `required`, with
     /// the low watermark of then, or with an error.
     void when_deleted(Offset required, Instant deadline,
@@ -309,9 +311,11 @@ class Partition {
     std::optional<TieredEnd> tiered_end() const;
     bool set_tiered_end(const TieredEnd& end);
     void confirm_stored(uint64_t generation, Offset end);
-    /// Elected with an empty log. It leads at the first apply() after end_store_wait().
+    /// Elected with a log that may be shorter than the store. It leads at the first apply() after end_store_wait().
     bool awaits_store() const;
     void end_store_wait();
+    /// begin_at() for a log that awaits the store. Its own records are set aside.
+    ErrorCode continue_at(storage::LogBeginning beginning);
     /// Those of this producer snapshot, whatever the size of the ISR.
     void abort_transactions_of(ByteView snapshot);
     /// With `missing` set afterwards, the state is incomplete.
@@ -354,6 +358,7 @@ class Partition {
     void follow_marks(const FetchedRecords& fetched);
     void follow_watermark();
     void follow_start();
+    void take_leader_start(Offset start);
     bool is_new_replica(const PartitionFetch& fetch) const;
     ErrorCode note_follower(const PartitionFetch& fetch);
     void watch_log();
@@ -376,6 +381,7 @@ class Partition {
     // partition_tier.cc
     void update_tier();
     void on_tier_change();
+    void note_completeness(const metadata::PartitionImage& image);
     bool must_ask_store(LeaderEpoch epoch) const;
     DeletionOutcome raise_start(int64_t offset);
     // mirror/partition_mirror.cc
@@ -425,6 +431,7 @@ class Partition {
     bool is_mirrored_ = false;         // settings_->is_mirrored, for the produce path
     bool leader_throttled_ = false;
     bool follower_throttled_ = false;
+    bool is_pruning_ = false;
     bool retention_waits_ = false;     // for the device
     FollowerLoads follower_loads_;
     replication::WriteOrder order_;

@@ -27,7 +27,7 @@ struct ReplicaState {
     Uuid topic_id;
     bool tiered = false;  // remote.storage.enable is in effect
     bool is_leader = false;
-    /// It was elected with an empty log, and does not lead before ContinueLogs.
+    /// Its log may be shorter than the store, so it does not lead before ContinueLogs.
     bool awaits_store = false;
     LeaderEpoch leader_epoch = kNoLeaderEpoch;
     Offset log_start;
@@ -123,7 +123,7 @@ struct BeginLogs {
 struct ContinueLogs {
     struct Part : PartitionPart {
         LeaderEpoch leader_epoch = kNoLeaderEpoch;
-        std::optional<storage::LogBeginning> beginning;  // nothing: the store has no segment
+        std::optional<storage::LogBeginning> beginning;  // nothing: the store has no more
         ErrorCode error = ErrorCode::None;
     };
     static void serve(Shard& owner, const std::shared_ptr<PartitionRequest<ContinueLogs>>& request);

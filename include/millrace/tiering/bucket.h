@@ -46,6 +46,9 @@ struct StoredSegment {
     uint64_t stored_bytes() const;
 };
 
+/// Sets `manifest` or `problem`.
+void take_stored_manifest(StoredSegment& segment, std::string_view json);
+
 /// The folder of one cluster. Keys are ascending.
 struct ClusterFolder {
     std::vector<std::string> metadata_backups;

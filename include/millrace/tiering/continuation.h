@@ -1,6 +1,6 @@
-// include/millrace/tiering/continuation.h: where a leader with an empty log continues.
+// include/millrace/tiering/continuation.h: where a leader continues whose log is too short.
 //
-// It has no epochs of its own. So it takes the branch with the highest leader epoch, as a restore
+// It takes the branch with the highest leader epoch, as a restore
 // does, and begins at that branch's last uploaded offset.
 #pragma once
 
@@ -23,6 +23,11 @@ bool can_be_continued(const RemoteSegment& segment);
 LeaderEpoch last_epoch_of(const RemoteSegment& segment);
 /// Null if no earlier leader has finished a segment. It may be missing from the store.
 const RemoteSegment* segment_to_continue(const Catalog& catalog, LeaderEpoch leader_epoch);
+/// Whether `last` has committed records that the log lacks, and that no later leader has given up.
+bool is_ahead(const RemoteSegment& last, const Lineage& log, Offset high_watermark);
+/// The first of the offsets [from, until) that the store lacks and has not deleted.
+std::optional<Offset> first_unstored(const Catalog& catalog, const Lineage& log, Offset from,
+                                     Offset until);
 /// The epochs up to the end of `last`, for a segment whose own indexes are missing.
 std::vector<EpochEntry> recorded_epochs(const Catalog& catalog, const RemoteSegment& last);
 /// Of that branch's segments, the one whose last record is the latest below `end`. Null if none is.

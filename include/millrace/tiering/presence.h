@@ -52,5 +52,9 @@ struct UnreadableRange {
 /// The first offsets below the local start that no segment has, or only a missing one. Linear in
 /// the catalog.
 std::optional<UnreadableRange> first_unreadable(const LeaderView& view, bool mounted);
+/// Whether the catalog has no segment for one of these offsets that the local log lacks too.
+bool has_unrecorded_offsets(const LeaderView& view, OffsetRange range);
+/// Whether a segment that was found in the store has the log's own records at such an offset.
+bool is_needed(const LeaderView& view, const RemoteSegment& found);
 
 }  // namespace millrace::tiering

@@ -3,6 +3,7 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "millrace/env/clock.h"
@@ -11,15 +12,45 @@
 #include "services/tier/tier_ask.h"
 
 namespace millrace::services {
+namespace {
+
+const char* shortness_of(const TierReplica& replica) {
+    return replica.state.log_end == Offset(0) ? "empty" : "shorter than the store";
+}
+
+std::string give_up_command(const TierReplica& replica, std::pair<Offset, Offset> offsets) {
+    return fmt::format("millrace log give-up {} --partition {} --first {} --last {}",
+                       replica.name.topic, replica.name.index.value, offsets.first.value,
+                       offsets.second.value);
+}
+
+bool awaits_catalog(const TierReplica* replica) {
+    return replica != nullptr && replica->state.awaits_store && !replica->ready &&
+           replica->state.log_end > Offset(0);
+}
+
+}  // namespace
 
 std::string TierContinuations::problem_of(const tiering::PartitionId& id) const {
+    if (const TierReplica* replica = context_.replica(id); awaits_catalog(replica)) {
+        const Offset end = replica->state.log_end;
+        return fmt::format(
+            "the leader waits for {}, because the store may have later records: {}. To risk using "
+            "their offsets again: {}",
+            tiering::kMetadataTopic, context_.why_not_ready(*replica),
+            give_up_command(*replica, {end, end}));
+    }
     const auto found = attempts_.find(id);
     return found == attempts_.end() ? std::string() : found->second.problem;
 }
 
 void TierContinuations::on_replica(const TierReplica& replica) {
     const tiering::PartitionId id = replica.name.id();
-    if (!replica.state.awaits_store || !replica.ready) return on_replica_gone(id);
+    // That topic may never be created, and it would have no records.
+    const bool has_no_catalog = awaits_catalog(&replica) && context_.shard().image().topics.find(
+                                                                tiering::kMetadataTopic) == nullptr;
+    if (!replica.state.awaits_store || (!replica.ready && !has_no_catalog))
+        return on_replica_gone(id);
     const LeaderEpoch epoch = replica.state.leader_epoch;
     if (const auto known = attempts_.find(id); known != attempts_.end()) {
         if (known->second.leader_epoch == epoch) return;
@@ -31,11 +62,26 @@ void TierContinuations::on_replica(const TierReplica& replica) {
 
 void TierContinuations::find(const tiering::PartitionId& id) {
     Attempt& attempt = attempts_.at(id);
-    const tiering::Catalog& catalog = *context_.replica(id)->catalog;
-    if (catalog.open_mark()) return retry(id, "a switch-off of tiering is not decided yet");
+    const TierReplica& replica = *context_.replica(id);
+    const tiering::Catalog& catalog = *replica.catalog;
+    const auto is_ahead = [&](const tiering::RemoteSegment& segment) {
+        return tiering::is_ahead(segment, replica.lineage(), replica.state.high_watermark);
+    };
+    if (catalog.open_mark() && std::ranges::any_of(catalog.segments(), is_ahead))
+        return retry(id, "a switch-off of tiering is not decided yet");
     const tiering::RemoteSegment* last =
         tiering::segment_to_continue(catalog, attempt.leader_epoch);
-    if (last == nullptr) return begin(id, std::nullopt);
+    if (last == nullptr || !is_ahead(*last)) return begin(id, std::nullopt);
+    const Offset committed = replica.state.high_watermark;
+    const auto unstored =
+        tiering::first_unstored(catalog, replica.lineage(), replica.state.local_start, committed);
+    if (unstored && !attempt.drops_unstored) {
+        attempt.unstored = {*unstored, committed - 1};
+        return retry(id, fmt::format("the store lacks offset {}, which this log has. Recover its "
+                                     "objects, or set the log aside: {}",
+                                     unstored->value, give_up_command(replica, *attempt.unstored)));
+    }
+    attempt.unstored.reset();
     attempt.lost.reset();
     if (last->missing) attempt.lost = {last->start, last->end};
     if (!last->missing ||
@@ -56,9 +102,21 @@ void TierContinuations::find(const tiering::PartitionId& id) {
 }
 
 bool TierContinuations::give_up(const tiering::PartitionId& id, Offset first, Offset last) {
+    if (const TierReplica* replica = context_.replica(id);
+        awaits_catalog(replica) && first == replica->state.log_end && first == last) {
+        log_warn(kLeadingLog, "{}: any remote records from offset {} on are given up",
+                 replica->name.to_string(), first.value);
+        attempts_.try_emplace(id, replica->state.leader_epoch);
+        begin(id, std::nullopt);
+        return true;
+    }
     const auto found = attempts_.find(id);
     if (found == attempts_.end()) return false;
     Attempt& attempt = found->second;
+    if (attempt.unstored == std::pair(first, last)) {
+        attempt.drops_unstored = true;
+        return true;
+    }
     if (attempt.lost != std::pair(first, last)) return false;
     log_warn(kLeadingLog, "{}: the producer state at offset {} is given up",
              context_.replica(id)->name.to_string(), last.value + 1);
@@ -119,14 +177,11 @@ void TierContinuations::on_batches(const tiering::PartitionId& id,
     for (record::BatchIterator walk(batches.ok() ? batches->view() : ByteView()); walk.next();)
         end = walk.header().next_offset();
     if (read.error != ErrorCode::None || end <= derivation.next) {
-        const auto [first, last] = *attempt.lost;
         return retry(id, fmt::format("the producer state needs the batches from offset {}, which "
                                      "cannot be read. Recover the objects, or let its open "
-                                     "transactions count as committed: millrace log give-up {} "
-                                     "--partition {} --first {} "
-                                     "--last {}",
-                                     derivation.next.value, context_.replica(id)->state.name.topic,
-                                     id.index.value, first.value, last.value));
+                                     "transactions count as committed: {}",
+                                     derivation.next.value,
+                                     give_up_command(*context_.replica(id), *attempt.lost)));
     }
     Buffer& snapshot = derivation.beginning.producer_snapshot;
     Result<Buffer> replayed = tiering::replay_producers(snapshot.view(), batches->view());
@@ -159,9 +214,9 @@ void TierContinuations::begin(const tiering::PartitionId& id,
     Attempt& attempt = attempts_.at(id);
     if (beginning) {
         log_warn(kLeadingLog,
-                 "{}: the leader's log is empty; it continues at offset {}, after the remote "
-                 "segments",
-                 context_.replica(id)->name.to_string(), beginning->offset.value);
+                 "{}: the leader's log is {}; it continues at offset {}, after the remote segments",
+                 context_.replica(id)->name.to_string(), shortness_of(*context_.replica(id)),
+                 beginning->offset.value);
     }
     broker::ContinueLogs::Part part;
     part.leader_epoch = attempt.leader_epoch;
@@ -177,7 +232,8 @@ void TierContinuations::begin(const tiering::PartitionId& id,
 void TierContinuations::retry(const tiering::PartitionId& id, const std::string& problem) {
     Attempt& attempt = attempts_.at(id);
     const std::string text =
-        "the leader's log is empty, and cannot continue after the remote segments: " + problem;
+        fmt::format("the leader's log is {}, and cannot continue after the remote segments: {}",
+                    shortness_of(*context_.replica(id)), problem);
     if (std::exchange(attempt.problem, text).empty()) {
         log_warn(kLeadingLog, "{}: {}", context_.replica(id)->name.to_string(), text);
     }

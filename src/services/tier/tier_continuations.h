@@ -1,5 +1,5 @@
-// src/services/tier/tier_continuations.h: begins the log of an empty leader after its remote
-// segments.
+// src/services/tier/tier_continuations.h: begins a leader's log after its remote segments, if
+// those reach further.
 //
 // It needs the producer state at their end, or an open transaction would pass for committed. If the
 // last segment has lost its snapshot, the state is derived from an earlier one and the batches.
@@ -49,6 +49,9 @@ class TierContinuations final : public TierPart {
         /// The first and last offset of the last segment, while it lacks an object.
         std::optional<std::pair<Offset, Offset>> lost;
         bool is_given_up = false;
+        /// The same for local records that the store may lack.
+        std::optional<std::pair<Offset, Offset>> unstored;
+        bool drops_unstored = false;
         env::Timer timer;
         Lifetime alive;
     };

@@ -31,6 +31,7 @@
 #include "services/tier/tier_read_shards.h"
 #include "services/tier/tier_status.h"
 #include "services/tier/tier_switch_off.h"
+#include "services/tier/tier_unrecorded.h"
 
 namespace millrace::services {
 namespace {
@@ -234,6 +235,7 @@ void TierService::add_parts() {
     health_ = add(std::make_unique<TierHealth>(*this, *continuations_));
     TierOwnership* ownership = add(std::make_unique<TierOwnership>(*this));
     add_leading_parts(*this, {*presence_, *continuations_, *ownership}, parts_);
+    add(std::make_unique<TierUnrecorded>(*this));
     add(make_tier_backups(*this, *ownership));
 }
 
@@ -374,10 +376,11 @@ void TierService::follow_metadata_topic() {
     std::vector<TierReplica*> unready;
     if (id != topic_id_ || partitions != partitions_) {
         if (partitions_ > 0) {
-            log_error(kTierServiceLog,
-                      "{} was deleted or got more partitions, so uploaded segments cannot be "
-                      "found; run `millrace tier verify --repair`",
-                      tiering::kMetadataTopic);
+            log_error(
+                kTierServiceLog,
+                "{} was deleted or got more partitions, so uploaded segments cannot be "
+                "found until their leaders or `millrace tier verify --repair` record them again",
+                tiering::kMetadataTopic);
         }
         topic_id_ = id;
         partitions_ = partitions;

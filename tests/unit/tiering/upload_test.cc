@@ -305,6 +305,33 @@ TEST_F(Leading, AnEmptyLogContinuesTheBranchWithTheHighestEpoch) {
     EXPECT_EQ(continued_log(catalog, {}, Offset(40)).log_start, kNoOffset);
 }
 
+TEST_F(Leading, TheStoreIsAheadUnlessALaterLeaderHasWritten) {
+    const std::vector<EpochEntry> own{{LeaderEpoch(0), Offset(0)}, {LeaderEpoch(2), Offset(50)}};
+    const auto ahead = [&](int64_t end, int32_t epoch, int64_t log_end) {
+        return is_ahead(segment(1, 10, end, epoch), {own, Offset(log_end)}, Offset(log_end - 10));
+    };
+    EXPECT_FALSE(ahead(60, 2, 60));
+    EXPECT_TRUE(ahead(61, 2, 60));
+    EXPECT_FALSE(ahead(90, 1, 60)) << "an unclean election has given that branch up";
+    EXPECT_TRUE(ahead(90, 1, 50)) << "an epoch without records gives nothing up";
+    EXPECT_TRUE(ahead(55, 3, 60)) << "a later leader has replaced uncommitted records";
+    EXPECT_FALSE(ahead(40, 3, 60));
+}
+
+TEST_F(Leading, ASegmentWithoutARecordIsNeededOnlyInAGapOfItsOwnBranch) {
+    keep_local(30, 50);
+    finished(1, 0, 10);
+    finished(3, 20, 30);
+    EXPECT_TRUE(has_unrecorded_offsets(view, {}));
+    EXPECT_TRUE(is_needed(view, segment(2, 5, 20)));
+    EXPECT_FALSE(is_needed(view, segment(2, 10, 20, 1)));
+    EXPECT_FALSE(is_needed(view, segment(2, 20, 40)));
+    EXPECT_EQ(first_unstored(catalog, view.lineage(), Offset(0), Offset(30)), Offset(10));
+    finished(2, 10, 20);
+    EXPECT_FALSE(has_unrecorded_offsets(view, {}));
+    EXPECT_FALSE(first_unstored(catalog, view.lineage(), Offset(0), Offset(30)));
+}
+
 TEST_F(Leading, AMissingSegmentIsUploadedAgainAndThenDeleted) {
     keep_local(10, 50);
     for (uint64_t id = 0; id < 4; ++id)

@@ -1,0 +1,144 @@
+// src/services/tier/tier_unrecorded.cc: lists a partition's objects, and writes their records.
+#include "services/tier/tier_unrecorded.h"
+
+#include <algorithm>
+
+#include "millrace/env/clock.h"
+#include "millrace/tiering/presence.h"
+
+namespace millrace::services {
+
+void TierUnrecorded::stop() {
+    alive_.end();
+    timer_.cancel();
+}
+
+std::optional<tiering::LeaderView> TierUnrecorded::view_of(const tiering::PartitionId& id) const {
+    const TierReplica* replica = context_.replica(id);
+    if (replica == nullptr || !replica->ready || !leads_tiered(*replica) ||
+        replica->catalog->is_in_sweep())
+        return std::nullopt;
+    return leader_view(*replica, replica->state);
+}
+
+void TierUnrecorded::on_replica(const TierReplica& replica) {
+    if (leads_tiered(replica) && replica.state.log_start < replica.state.local_start)
+        look_later(replica.name.id());
+}
+
+void TierUnrecorded::look_later(const tiering::PartitionId& id) {
+    changed_.insert(id);
+    const env::Env& env = context_.shard().env();
+    timer_.arm_if_earlier(env.timers, env.clock.now() + kLookDelay, [this] {
+        for (const tiering::PartitionId& changed : std::exchange(changed_, {}))
+            due_.add(changed);
+        look();
+    });
+}
+
+void TierUnrecorded::look() {
+    const Instant now = context_.shard().env().clock.now();
+    while (!search_ && !due_.empty()) {
+        const tiering::PartitionId id = due_.take();
+        const auto view = view_of(id);
+        if (!view || !tiering::has_unrecorded_offsets(*view, {})) {
+            paused_until_.erase(id);
+            continue;
+        }
+        look_later(id);
+        const auto [pause, is_first] = paused_until_.try_emplace(id, now);
+        // The catalog may only lag behind the topic.
+        if (is_first) context_.catch_up(id);
+        if (is_first || now < pause->second) continue;
+        search_.emplace(context_.replica(id)->name);
+        list({});
+    }
+}
+
+void TierUnrecorded::list(std::string page) {
+    auto request = env::ObjectRequest::list(tiering::partition_folder(search_->name));
+    request.page = std::move(page);
+    auto listed = [this, alive = alive_.watch()](env::ObjectResponse response, const Buffer&) {
+        if (!alive) return;
+        const auto view = view_of(search_->name.id());
+        if (!view || !response.ok()) return end_search(false);
+        for (const env::ObjectEntry& entry : response.entries)
+            note_listed(*view, entry);
+        if (response.next_page.empty() || search_->found.size() >= kFoundMax) return read_next();
+        list(std::move(response.next_page));
+    };
+    context_.store().submit(std::move(request), std::move(listed));
+}
+
+void TierUnrecorded::note_listed(const tiering::LeaderView& view, const env::ObjectEntry& entry) {
+    const auto key = tiering::parse_key(entry.key);
+    if (!key || key->partition != search_->name || key->start >= view.local_start) return;
+    const auto same = std::ranges::equal_range(view.catalog.segments(), key->start, {},
+                                               &tiering::RemoteSegment::start);
+    const auto known = std::ranges::find(same, key->segment_id, &tiering::RemoteSegment::id);
+    if (known != same.end() && known->state != tiering::SegmentState::CopyStarted) return;
+    tiering::StoredSegment& stored = search_->found[{key->start, key->segment_id}];
+    stored.partition = key->partition;
+    stored.start = key->start;
+    stored.id = key->segment_id;
+    stored.sizes[static_cast<size_t>(key->kind)] = entry.size;
+}
+
+void TierUnrecorded::read_next() {
+    if (search_->found.empty()) return end_search(true);
+    const auto stored = std::make_shared<tiering::StoredSegment>(
+        std::move(search_->found.extract(search_->found.begin()).mapped()));
+    auto request = env::ObjectRequest::get(stored->key(tiering::ObjectKind::Manifest));
+    request.length = tiering::kManifestBytesMax;
+    auto got = [this, alive = alive_.watch(), stored](const env::ObjectResponse& response,
+                                                      const Buffer& data) {
+        if (!alive) return;
+        if (response.outcome == env::ObjectOutcome::NotFound) return read_next();
+        if (!response.ok()) return end_search(false);
+        context_.objects().compute(
+            false, [stored, data] { tiering::take_stored_manifest(*stored, data.text()); },
+            [this, alive, stored] {
+                if (alive) record(*stored);
+            });
+    };
+    context_.store().submit(std::move(request), std::move(got));
+}
+
+void TierUnrecorded::record(const tiering::StoredSegment& stored) {
+    const auto view = view_of(search_->name.id());
+    if (!view) return end_search(false);
+    if (!stored.manifest || !stored.manifest->has_segment ||
+        !tiering::is_needed(*view, stored.manifest->segment))
+        return read_next();
+    const tiering::RemoteSegment& segment = stored.manifest->segment;
+    const auto finish = [this, segment](WriteOutcome started) {
+        if (started != WriteOutcome::Accepted) return end_search(false);
+        broker::Shard& shard = context_.shard();
+        context_.write(
+            tiering::update_record(search_->name, segment, tiering::SegmentState::CopyFinished,
+                                   shard.config().node_id, shard.env().clock.wall()),
+            [this](WriteOutcome finished) {
+                if (finished != WriteOutcome::Accepted) return end_search(false);
+                ++search_->recorded;
+                read_next();
+            });
+    };
+    context_.write(tiering::started_record(search_->name, segment), finish);
+}
+
+void TierUnrecorded::end_search(bool is_complete) {
+    const std::string name = search_->name.to_string();
+    const auto pause = paused_until_.find(search_->name.id());
+    if (search_->recorded > 0) {
+        log_warn(kLeadingLog, "{}: recorded {} segments of the store that {} lacked", name,
+                 search_->recorded, tiering::kMetadataTopic);
+    } else if (is_complete && pause != paused_until_.end()) {
+        log_warn(kLeadingLog, "{}: the store has no segment for the offsets that {} lacks", name,
+                 tiering::kMetadataTopic);
+        pause->second = context_.shard().env().clock.now() + kSearchPause;
+    }
+    search_.reset();
+    look();
+}
+
+}  // namespace millrace::services

@@ -1,0 +1,115 @@
+#!/usr/bin/env python3
+# tests/interop/0218_older_copies.py: an older or lost file does not outvote the store or the other replicas.
+"""Each case leaves one intact copy of the records, and no operator acts."""
+
+import shutil
+import struct
+
+import tiered
+from cluster import DEDICATED, LATEST, LOCAL_START, QUICK, SECONDS, Cluster, batches_of, wait_for_value
+from harness import check, check_equal, check_in, main, wait_for
+from record_fixtures import Record, batch_of
+
+UNHEALTHY = 10
+
+
+def test_an_older_copy_of_a_tiered_log_continues_after_the_store(world):
+    cluster = tiered.start(world, brokers=2, controllers=DEDICATED)
+    tiered.create(cluster, "t", replicas=[[1]])
+    tiered.write(cluster, "t", 1)
+    tiered.wait_until_tiered(cluster, "t")
+    data, copy = cluster.nodes[1].stop().data, world.folder / "copy"
+    shutil.copytree(data, copy)
+    cluster.start(1)
+    tiered.write(cluster, "t", 3)
+    tiered.wait_until_tiered(cluster, "t")
+    uploaded = cluster.offset("t", LOCAL_START)
+    cluster.wait_until_all_in_sync()
+    cluster.nodes[1].stop()
+    shutil.rmtree(data)
+    copy.rename(data)
+    cluster.start(1)
+    check_equal(cluster.offset("t", LATEST), uploaded, "the log end offset")
+    tiered.check_records(cluster, "t")
+    check(any(data.glob("*.t-0.aside.log")), "the older records were not set aside")
+
+
+def test_an_order_ends_the_wait_for_the_metadata_topic(world):
+    cluster = tiered.start(world, brokers=2, controllers=DEDICATED)
+    tiered.create(cluster, "t", replicas=[[1]])
+    end = tiered.write(cluster, "t", 1)
+    tiered.wait_until_tiered(cluster, "t")
+    for partition in range(len(cluster.partitions(tiered.METADATA_TOPIC))):
+        cluster.move(tiered.METADATA_TOPIC, [2], partition)
+    cluster.nodes[2].stop()
+    cluster.nodes[1].stop()
+    cluster.start(1)
+    check_equal(cluster.offset("t", LATEST), end, "the log end offset after a clean stop")
+    cluster.nodes[1].kill()
+    cluster.start(1)
+    order = f"log give-up t --partition 0 --first {end} --last {end}"
+    wait_for(lambda: order in cluster.run("log", "status", code=None)[1], "the report", SECONDS)
+    cluster.run(*order.split(), "--yes")
+    check_equal(cluster.offset("t", LATEST), end, "the log end offset")
+
+
+def test_uploads_are_synced_and_found_again_if_their_records_are_lost(world):
+    cluster = tiered.start(world, log_flush_offset_checkpoint_interval_ms=200)
+    tiered.create(cluster, "t")
+    tiered.write(cluster, "t", 3)
+    tiered.wait_until_tiered(cluster, "t")
+    data = cluster.nodes[1].data
+
+    def synced():
+        path = data / "recovery-point-offset-checkpoint"
+        lines = path.read_text().splitlines() if path.exists() else []
+        return sum(int(line.split()[2]) for line in lines if line.startswith(tiered.METADATA_TOPIC))
+
+    wait_for_value(synced, 6, "the synced records of three uploads")
+    check(not any(data.glob("journal-*")), "an internal topic has made a journal")
+    cluster.run("topic", "delete", tiered.METADATA_TOPIC, "--yes", "--internal")
+    wait_for(lambda: "recorded 3 segments" in cluster.nodes[1].log.read_text(), "the search", SECONDS)
+    tiered.check_records(cluster, "t")
+    cluster.run("tier", "verify")
+
+
+def test_a_repair_takes_no_batch_from_a_record(world):
+    world.only_millrace()
+    cluster = Cluster(
+        world, 2, controllers=DEDICATED, **QUICK | {"log.scrub.interval.ms": 200, "log.initial.task.delay.ms": 0}
+    )
+    cluster.create("t", replicas=[[1, 2]])
+    inner = batch_of([Record(None, b"inner")])
+    piece = b"".join(struct.pack(">q", offset) + inner[8:12] + bytes(4) + inner[16:] for offset in range(20))
+    for offset in range(30):
+        cluster.append("t", [Record(None, piece if offset == 10 else b"value")])
+    path = cluster.nodes[1].data / "t-0" / f"{0:020}.log"
+    intact = path.read_bytes()
+    at = sum(len(batch) for first, _, batch in batches_of(intact) if first < 10)
+    for header in (intact[at : at + 10] + bytes([intact[at + 10] ^ 1]), bytes(64)):
+        cluster.nodes[1].stop()
+        path.write_bytes(intact[:at] + header + intact[at + len(header) :])
+        cluster.start(1)
+        wait_for(lambda: path.read_bytes() == intact, "the repair", SECONDS)
+        wait_for(lambda: not path.with_name("damaged-offsets").exists(), "the end of the repair", SECONDS)
+
+
+def test_the_only_replica_reports_a_lost_journal(world):
+    world.only_millrace()
+    cluster = Cluster(world, 1, **QUICK, log_journal_bytes=16 << 20)
+    cluster.create("t", flush_messages=1)
+    data = cluster.nodes[1].data
+    for _ in range(3):
+        cluster.append("t", [Record(None, b"value")])
+    mark = wait_for(lambda: next(data.glob("journal-*.in-use-v1"), None), "the journal", SECONDS)
+    cluster.nodes[1].kill()
+    mark.with_suffix("").unlink()
+    cluster.start(1)
+    wait_for(lambda: "unconfirmed" in cluster.run("health", code=None)[1], "the report", SECONDS)
+    check_in("may lack records within offsets 3-3", cluster.run("log", "status", code=UNHEALTHY))
+    cluster.run("log", "give-up", "t", "--partition", 0, "--first", 3, "--last", 3, "--yes")
+    cluster.run("log", "status")
+
+
+if __name__ == "__main__":
+    main()
