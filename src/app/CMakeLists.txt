@@ -8,7 +8,7 @@ millrace_floor(app
            format.cc host_name.cc image_bitnami.cc image_script.cc node_size.cc pid_file.cc process_limits.cc
            ready_probe.cc roll_call.cc service_manager.cc startup_probes.cc store_succession.cc
            cloud_domains.cc instance_metadata.cc plain_http.cc plain_http_connection.cc dev_features.cc
-           tier_store.cc tier_restore.cc
+           tier_store.cc tier_restore.cc file_systems.cc
     DEPS base security transport metadata config format broker node env net
     LIBRARIES lib::yaml-cpp Boost::headers)
 # format.cc speaks the forms of tools/cli; whoever runs it links millrace_cli. A dependency of the

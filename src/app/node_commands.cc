@@ -21,6 +21,7 @@
 #include "app/dev_signals.h"
 #include "app/dev_features.h"
 #include "app/environment.h"
+#include "app/file_systems.h"
 #include "app/format.h"
 #include "app/journal_command.h"
 #include "app/node_tls.h"
@@ -370,6 +371,8 @@ std::string check_machine(const ConfigFile& file, const Environment& environment
     for (const auto& [key, failure] : start_problems(*config, false))
         add(NoteLevel::Error, key, failure.error, failure.fix);
     for (std::string& doubt : store_doubts(*config)) add(NoteLevel::Warning, "", std::move(doubt), "");
+    for (std::string& doubt : file_system_doubts(config->all_directories()))
+        add(NoteLevel::Warning, "log.dirs", std::move(doubt), "Use XFS or ext4. See \"File systems\" in docs/durability.md.");
     if (any_error(notes)) return "";
     const DirectoryVerdict verdict = check_directories(*config, environment.cluster_id, file.path);
     if (!verdict.refusal.ok()) add(NoteLevel::Error, "log.dirs", verdict.refusal.message(), verdict.fix);

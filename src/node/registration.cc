@@ -255,7 +255,10 @@ void Registration::note_registration(ErrorCode error) {
     registration_error_ = error;
     if (error == ErrorCode::None || again) return;
     registration_said_ = now;
-    log_warn(kLog, "registration rejected: {}: {}", error_code_name(error), cure_of_refusal(error));
+    const bool lacks_directory = error == ErrorCode::InvalidRegistration && dirs_.online_ids().empty();
+    log_warn(kLog, "registration rejected: {}: {}", error_code_name(error),
+             lacks_directory ? "all log directories are offline. Correct the errors above, and start the node again"
+                             : cure_of_refusal(error));
 }
 
 /// A full directory, too, gets nothing new, and the other brokers see that it has no room.
