@@ -24,5 +24,7 @@ millrace_floor(broker
            repair/eligibility.cc repair/log_repair.cc repair/log_scrubber.cc repair/patch_search.cc
            repair/comparison_duty.cc repair/replica_comparer.cc
            repair/replica_reads.cc repair/unconfirmed_reports.cc
+           repair/content_checks.cc repair/digest_call.cc repair/digest_reads.cc repair/log_walk.cc
+           repair/replica_digests.cc
     DEPS base env record wire raft storage placement metadata quorum config replication coordinator
          telemetry format control dedup share worker_link security mirroring)

@@ -1,8 +1,10 @@
 // src/services/log_health_service.cc: authorizes the calls about logs, and renders their state.
 #include "millrace/services/log_health_service.h"
 
+#include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "millrace/broker/content_check.h"
 #include "millrace/broker/log_health.h"
 #include "millrace/broker/shard.h"
 #include "millrace/broker/tier_port.h"
@@ -33,6 +35,40 @@ std::string log_json_text(const nlohmann::json& value) {
     return value.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
 }
 
+/// Null unless the body has a topic, a partition and these numbers.
+nlohmann::json partition_order(const ServiceCall& call,
+                               std::initializer_list<const char*> numbers) {
+    constexpr size_t kBodyBytesMax = 1000;
+    nlohmann::json body = nlohmann::json::parse(call.body.substr(0, kBodyBytesMax), nullptr, false);
+    const auto is_number = [&](const char* key, uint64_t most = INT64_MAX) {
+        return body[key].is_number_unsigned() && body[key].get<uint64_t>() <= most;
+    };
+    const bool is_valid = body.is_object() && body["version"] == 1 && body["topic"].is_string() &&
+                          is_number("partition", INT32_MAX) &&
+                          std::ranges::all_of(numbers, is_number);
+    return is_valid ? body : nlohmann::json();
+}
+
+nlohmann::json content_check_json(const broker::ContentCheck& check) {
+    using State = broker::ContentCheck::State;
+    nlohmann::json all{{"version", 1}, {"leftOut", nlohmann::json::array()}};
+    for (const auto& [id, reason] : check.left_out)
+        all["leftOut"].push_back({{"broker", id.value}, {"reason", reason}});
+    if (check.state == State::Running) {
+        all.update({{"result", "running"}, {"percent", check.percent}});
+    } else if (check.state == State::NotCompared) {
+        all.update({{"result", "notCompared"}, {"reason", check.reason}});
+    } else if (check.begin >= check.end) {
+        all["result"] = "empty";
+    } else {
+        all.update({{"result", check.state == State::Same ? "same" : "different"},
+                    {"byKey", check.by_key},
+                    {"differing", broker_ids_json(check.differing)}});
+        all.update({{"first", check.begin.value}, {"last", check.end.value - 1}});
+    }
+    return all;
+}
+
 class LogHealthService final : public Service {
   public:
     explicit LogHealthService(broker::Shard& control) : control_(control) {}
@@ -44,7 +80,8 @@ class LogHealthService final : public Service {
         return name == "log.status" || name == "log.damage" || name == "log.giveup" ||
                name == "log.accept" || name == broker::kLogUnconfirmedCall ||
                name == broker::kLogReadCall || name == broker::kLogCheckCall ||
-               name == broker::kLogProducersCall || name == broker::kLogEndCall;
+               name == broker::kLogProducersCall || name == broker::kLogEndCall ||
+               name == "log.compare" || name == broker::kLogDigestCall;
     }
     void on_call(ServiceCall call, Respond respond) override;
     void add_metrics(std::vector<ServiceMetric>& out) const override;
@@ -60,6 +97,7 @@ class LogHealthService final : public Service {
     nlohmann::json unconfirmed_replicas(const ServiceCall& call, std::string_view topic) const;
     std::string status(const ServiceCall& call) const;
     void give_up(const ServiceCall& call, Respond respond);
+    ServiceResponse compare(const ServiceCall& call);
 
     broker::Shard& control_;
 };
@@ -67,6 +105,7 @@ class LogHealthService final : public Service {
 void LogHealthService::on_call(ServiceCall call, Respond respond) {
     if (call.name == "log.giveup" || call.name == "log.accept")
         return give_up(call, std::move(respond));
+    if (call.name == "log.compare") return respond(compare(call));
     if (call.name == "log.damage") {
         const nlohmann::json body{{"version", 1},
                                   {"damaged", damaged_replicas(call, call.body)},
@@ -81,21 +120,15 @@ void LogHealthService::on_call(ServiceCall call, Respond respond) {
     }
     if (call.name == broker::kLogUnconfirmedCall)
         return broker::answer_unconfirmed(control_, call.body, std::move(respond));
+    if (call.name == broker::kLogDigestCall)
+        return respond(broker::answer_digest_call(control_, call.body));
     if (reads) return broker::answer_log_read(control_, {call.name, call.body}, std::move(respond));
     respond({ErrorCode::None, status(call)});
 }
 
 void LogHealthService::give_up(const ServiceCall& call, Respond respond) {
-    constexpr size_t kBodyBytesMax = 1000;
-    nlohmann::json body = nlohmann::json::parse(call.body.substr(0, kBodyBytesMax), nullptr, false);
-    const auto is_number = [&](const char* key, uint64_t most) {
-        return body[key].is_number_unsigned() && body[key].get<uint64_t>() <= most;
-    };
-    if (!body.is_object() || body["version"] != 1 || !body["topic"].is_string() ||
-        !is_number("partition", INT32_MAX) || !is_number("first", INT64_MAX) ||
-        !is_number("last", INT64_MAX)) {
-        return respond({ErrorCode::InvalidRequest, "malformed request"});
-    }
+    nlohmann::json body = partition_order(call, {"first", "last"});
+    if (body.is_null()) return respond({ErrorCode::InvalidRequest, "malformed request"});
     const TopicPartition partition{body["topic"].get<std::string>(),
                                    PartitionIndex(body["partition"].get<int32_t>())};
     if (!call.may(security::Operation::Delete, security::ResourceType::Topic, partition.topic)) {
@@ -104,6 +137,23 @@ void LogHealthService::give_up(const ServiceCall& call, Respond respond) {
     const auto order = call.name == "log.accept" ? broker::accept_offsets : broker::give_up_offsets;
     order(control_, partition, {body["first"].get<int64_t>(), body["last"].get<int64_t>()},
           std::move(respond));
+}
+
+/// It reads whole logs without a limit, and may change `health`.
+ServiceResponse LogHealthService::compare(const ServiceCall& call) {
+    if (!call.may_on_cluster(security::Operation::Alter))
+        return {ErrorCode::ClusterAuthorizationFailed, "Cluster authorization failed."};
+    nlohmann::json body = partition_order(call, {"id"});
+    if (body.is_null()) return {ErrorCode::InvalidRequest, "malformed request"};
+    const auto name = body["topic"].get<std::string>();
+    if (!call.may(security::Operation::Describe, security::ResourceType::Topic, name))
+        return {ErrorCode::TopicAuthorizationFailed, "Topic authorization failed."};
+    const PartitionIndex index(body["partition"].get<int32_t>());
+    if (control_.image().topics.partition(name, index) == nullptr)
+        return {ErrorCode::UnknownTopicOrPartition, "there is no such partition"};
+    const broker::ContentCheck check = broker::check_contents(
+        control_, control_.image().topics.find(name)->id, index, body["id"].get<int64_t>());
+    return {ErrorCode::None, log_json_text(content_check_json(check))};
 }
 
 nlohmann::json LogHealthService::damaged_replicas(const ServiceCall& call,
@@ -238,6 +288,11 @@ void LogHealthService::add_metrics(std::vector<ServiceMetric>& out) const {
     add("millrace_log_committed_truncations_total", "Truncations below a replica's high watermark",
         health.committed_truncations);
     add("millrace_log_set_aside_bytes", "Size of the files that were set aside", aside_bytes);
+    const broker::ContentCheckCounts counts = broker::content_check_counts(control_);
+    add("millrace_log_comparisons_total", "Comparisons of a log's contents with another replica",
+        counts.compared);
+    add("millrace_log_comparisons_skipped_total", "Replicas whose contents could not be compared",
+        counts.not_compared);
     if (health.scrubbed_at == kNoTimestamp) return;
     add("millrace_log_scrubs_total", "Complete passes of the scrubber", health.scrubs);
     add("millrace_log_scrubbed_bytes_total", "Bytes that the scrubber has checked",

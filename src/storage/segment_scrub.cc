@@ -6,6 +6,7 @@
 
 #include "millrace/base/log.h"
 #include "millrace/storage/log_damage.h"
+#include "millrace/storage/log_digest.h"
 #include "storage/checked_batches.h"
 #include "storage/log_state.h"
 #include "storage/read_errors.h"
@@ -18,6 +19,8 @@ constexpr LogChannel kScrubLog{"storage"};
 /// Above these, a segment's transaction index is not checked.
 constexpr size_t kScrubbedProducersMax = 100'000;
 constexpr uint32_t kScrubbedAbortsMax = 1'000'000;
+/// A compacted log with a larger batch gets no digest.
+constexpr uint64_t kDigestedBatchBytesMax = 128U << 20;
 
 class DeviceFile final : public FileSource {
   public:
@@ -65,8 +68,9 @@ class AbortCheck {
 
 class Scrub final : public SegmentScrub {
   public:
-    Scrub(Log::State& log, size_t index)
+    Scrub(Log::State& log, size_t index, std::shared_ptr<LogDigester> digester)
         : files_(*log.home.files),
+          digester_(std::move(digester)),
           directory_(log.home.directory),
           token_(log.share_token()),
           generation_(log.sync.generation()),
@@ -101,8 +105,10 @@ class Scrub final : public SegmentScrub {
   private:
     Status open();
     Status check_next();
+    Status digest(BatchScanner& batch);
 
     env::FileSystem& files_;
+    std::shared_ptr<LogDigester> digester_;  // may be null
     std::string directory_;
     std::shared_ptr<Log::State*> token_;
     uint32_t generation_;
@@ -154,6 +160,7 @@ Status Scrub::check_next() {
     if (problem != nullptr)
         return {Errc::Corrupt, fmt::format("at position {}: {}", position, problem)};
     at_end_ = !more;
+    if (more && digester_ && digester_->wants(header)) MILLRACE_TRY(digest(walk_->batch()));
     if (!more || !aborts_ || !header.is_transactional()) return {};
     if (header.is_control()) {
         MILLRACE_TRY_ASSIGN(const auto marker, end_marker_of(walk_->batch()));
@@ -165,8 +172,34 @@ Status Scrub::check_next() {
     return {};
 }
 
+Status Scrub::digest(BatchScanner& batch) {
+    ByteView stored;
+    std::vector<uint8_t> large;
+    if (digester_->goal().by_key) {
+        MILLRACE_TRY_ASSIGN(stored, batch.bytes());
+        if (batch.size_bytes() > kDigestedBatchBytesMax) {
+            digester_->spoil();
+            return {};
+        }
+        if (stored.empty()) {
+            large.resize(batch.size_bytes());
+            MILLRACE_TRY(
+                read_stored(device_, batch.position(), {large.data(), large.size()}).status());
+            stored = {large.data(), large.size()};
+        }
+        // A truncation may have come between the two reads of these bytes.
+        if (record::BatchIterator again(stored);
+            !again.next() || again.stored().size != stored.size || !again.valid_crc())
+            return {Errc::Corrupt, "two reads of a batch give different bytes"};
+    }
+    digester_->add(batch.header(), stored);
+    return {};
+}
+
 Result<Offset> Scrub::finish() {
     Log::State* log = *token_;
+    if (digester_ && (log == nullptr || !status_.ok() || log->sync.generation() != generation_))
+        digester_->spoil();
     if (log == nullptr || log->failed) return kOffsetMax;
     const size_t index = log->segment_index(options_.offsets.begin);
     Segment& segment = *log->segments[index];
@@ -199,10 +232,15 @@ Result<Offset> Scrub::finish() {
 }  // namespace
 
 std::shared_ptr<SegmentScrub> SegmentScrub::plan(Log& log, Offset from) {
+    return plan_scrub(log, from, nullptr);
+}
+
+std::shared_ptr<SegmentScrub> plan_scrub(Log& log, Offset from,
+                                         std::shared_ptr<LogDigester> digester) {
     Log::State& s = log.state();
     if (s.failed || from >= s.log_end) return nullptr;
     for (size_t i = s.segment_index(from); i < s.segments.size(); ++i) {
-        if (s.written_bytes(i) > 0) return std::make_shared<Scrub>(s, i);
+        if (s.written_bytes(i) > 0) return std::make_shared<Scrub>(s, i, std::move(digester));
     }
     return nullptr;
 }

@@ -11,7 +11,8 @@ dev bench mirror [PART]    mirrors; the parts are copy, lag, failover and idle
 dev bench keyed [PART]     tables with current rows; the parts are stream, size, huge and days
 dev bench sync [PART]      topics with flush.messages=1; takes --earlier
 dev bench damage FILE      the cost of the checks for damage, beside a binary without them
-dev bench witness FILE     the same for the checks of indexes and checkpoints"""
+dev bench witness FILE     the same for the checks of indexes and checkpoints
+dev bench digests FILE     the same for the comparison of replicas"""
 
 import argparse
 import collections
@@ -27,6 +28,7 @@ sys.path.insert(0, str(ROOT / "tests/interop"))
 import bench_balancer  # noqa: E402
 import bench_cluster  # noqa: E402
 import bench_damage  # noqa: E402
+import bench_digests  # noqa: E402
 import bench_disk  # noqa: E402
 import bench_groups  # noqa: E402
 import bench_guard  # noqa: E402
@@ -321,7 +323,7 @@ def parse_options():
     parser.add_argument("--values", type=path, help="a file whose lines are the records of the rows that compress")
     parser.add_argument("--list", action="store_true")
     options = parser.parse_intermixed_args()
-    options.guard = options.names[:1] in (["guard"], ["damage"], ["witness"])
+    options.guard = options.names[:1] in (["guard"], ["damage"], ["witness"], ["digests"])
     options.suite = {"mirror": bench_mirror, "keyed": bench_keyed, "sync": bench_sync}.get("".join(options.names[:1]))
     known = (options.names[0], *options.suite.PARTS) if options.suite else TEXTS
     if options.guard:
@@ -369,6 +371,9 @@ def main():
             return
         if options.names[:1] == ["witness"]:
             bench_witness.run(bench)
+            return
+        if options.names[:1] == ["digests"]:
+            bench_digests.run(bench)
             return
         if options.guard:
             losses = bench_guard.run(bench)

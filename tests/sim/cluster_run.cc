@@ -109,6 +109,7 @@ metadata::ConfigMap common_config(Rng& rng, const GroupOptions& groups) {
         {"log.cleaner.enable", "false"},
         {"log.retention.check.interval.ms", "700"},
         {"log.initial.task.delay.ms", "300"},
+        {"log.scrub.interval.ms", "3000"},
         {"log.flush.offset.checkpoint.interval.ms", "900"},
         {"log.flush.start.offset.checkpoint.interval.ms", "1100"},
         {"replica.high.watermark.checkpoint.interval.ms", "500"},

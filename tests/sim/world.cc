@@ -25,6 +25,8 @@ std::deque<std::string>& last_lines() {
 void keep_line(LogLevel, const LogChannel& channel, std::string_view line) {
     if (current_world != nullptr) {
         current_world->say(std::string("  [") + channel.name + "] " + std::string(line));
+        if (line.find("The first offset with other contents") != std::string_view::npos)
+            current_world->fail(kExitSafety, "I27", line);
     }
 }
 

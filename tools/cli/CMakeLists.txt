@@ -30,7 +30,7 @@ add_library(millrace_cli STATIC
     tier/bucket_access.cc tier/segment_records.cc tier/tier_verify.cc
     tier/doctor_tiers.cc tier/tier_commands.cc tier/tier_mount.cc tier/tier_survey.cc
     cluster/maintenance_check.cc cluster/maintenance_client.cc cluster/maintenance_commands.cc
-    cluster/doctor_dedup.cc cluster/log_health.cc cluster/doctor_maintenance.cc
+    cluster/doctor_dedup.cc cluster/log_health.cc cluster/replica_verify.cc cluster/doctor_maintenance.cc
     client/denials.cc
     client/client_properties.cc
     client/assumed_principal.cc

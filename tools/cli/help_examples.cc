@@ -177,7 +177,8 @@ constexpr Row kRows[] = {
      "millrace log dump orders-0/00000000000000000000.log --print-data-log"},
     {"log verify",
      "millrace log verify /var/lib/millrace\n"
-     "millrace log verify /var/lib/millrace/orders-0"},
+     "millrace log verify /var/lib/millrace/orders-0\n"
+     "millrace log verify --replicas orders"},
     {"log status",
      "millrace log status\n"
      "millrace log status -o json"},

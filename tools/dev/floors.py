@@ -96,7 +96,7 @@ THIRD_PARTY = (
     ("re2/", ("src/base/re2_pattern.cc",)),
     ("pcre2.h", ("src/security/java_regex.cc",)),
     ("unicase.h", ("src/security/letter_case.cc",)),
-    ("xxhash.h", ("src/coordinator/topic_hash.cc", "src/record/codec_lz4.cc", "src/storage/offset_map.cc",
+    ("xxhash.h", ("src/coordinator/topic_hash.cc", "src/record/codec_lz4.cc", "src/storage/offset_map.cc", "src/storage/log_digest.cc",
                   "src/dedup/message_ids.cc")),
     ("boost/asio", ("net",)),
     ("boost/beast", ("src/net/http_codec.cc", "src/app/plain_http.cc")),

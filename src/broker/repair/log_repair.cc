@@ -6,6 +6,7 @@
 #include "broker/directory_reports.h"
 #include "broker/repair/log_scrubber.h"
 #include "broker/repair/replica_comparer.h"
+#include "broker/repair/replica_digests.h"
 #include "broker/repair/replica_reads.h"
 #include "millrace/base/assert.h"
 #include "millrace/base/backoff.h"
@@ -70,14 +71,16 @@ LogRepair::LogRepair(Shard& shard) : shard_(shard), unconfirmed_(shard, *this) {
 LogRepair::~LogRepair() { stop(); }
 
 void LogRepair::start() {
-    if (shard_.directory_keeper != nullptr)
-        scrubber_ = std::make_unique<LogScrubber>(shard_, health_);
+    if (shard_.directory_keeper == nullptr) return;
+    digests_ = std::make_unique<ReplicaDigests>(shard_, health_);
+    scrubber_ = std::make_unique<LogScrubber>(shard_, health_, *digests_);
 }
 
 void LogRepair::stop() {
     stopped_ = true;
     alive_.end();
     scrubber_.reset();
+    digests_.reset();
     comparer_.reset();
     timer_.cancel();
     unconfirmed_.stop();

@@ -22,6 +22,7 @@ class ClusterClient;
 class LogScrubber;
 class Partition;
 class ReplicaComparer;
+class ReplicaDigests;
 
 /// The first ranges from `start` on, for a report.
 std::vector<DamagedReplica::Range> shown_ranges(storage::OffsetRanges ranges, Offset start);
@@ -55,6 +56,8 @@ class LogRepair {
     ClusterClient& client();
     /// Of the whole node, on the control shard.
     LogHealth& health() { return health_; }
+    /// The same. Null before start() and after stop().
+    ReplicaDigests* digests() { return digests_.get(); }
 
   private:
     /// A round asks the replicas once for each missing or doubted range.
@@ -115,7 +118,8 @@ class LogRepair {
 
     Shard& shard_;
     std::unique_ptr<ClusterClient> client_;      // made when it is first needed
-    std::unique_ptr<LogScrubber> scrubber_;      // of the control shard
+    std::unique_ptr<ReplicaDigests> digests_;    // of the control shard
+    std::unique_ptr<LogScrubber> scrubber_;      // the same
     std::unique_ptr<ReplicaComparer> comparer_;  // the same, made when it is first needed
     std::set<Key> noted_;
     UnconfirmedReports unconfirmed_;

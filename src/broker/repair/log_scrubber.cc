@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <array>
 
+#include "broker/repair/replica_digests.h"
 #include "millrace/base/crc32c.h"
 #include "millrace/base/log.h"
 #include "millrace/broker/log_dirs.h"
@@ -21,23 +22,30 @@ namespace {
 constexpr LogChannel kScrubberLog{"scrubber"};
 constexpr int8_t kScrubPositionVersion = 1;
 constexpr size_t kScrubPositionBytes = 38;  // without the checksum
-constexpr uint64_t kScrubStepBytes = 256U << 10;
-/// What a visit of a log or a segment counts for at least.
-constexpr uint64_t kScrubVisitBytes = 16U << 10;
 constexpr Duration kScrubSaveInterval = seconds(60);
 constexpr Duration kExpiryInterval = seconds(60);
 constexpr Duration kExpiryDelay = seconds(1);
+
+LogWalk::Plan plan_log_scrub(Offset from, Shard& owner, Partition& partition) {
+    const storage::Log& log = partition.log();
+    const auto* state =
+        owner.image().topics.partition(partition.topic_id(), partition.name().partition);
+    if (state == nullptr || state->replicas.size() < 2) return {log.log_end_offset()};
+    const Offset end = std::min(partition.high_watermark(), log.written_end_offset());
+    return {log.log_end_offset(),
+            storage::DigestGoal{{std::max(from, log.local_start_offset()), end},
+                                log.config().cleanup_compact,
+                                end,
+                                ReplicaDigests::kScrubbedBucketsMax}};
+}
 }  // namespace
 
-Duration scrub_time(uint64_t bytes, int64_t bytes_per_second) {
-    return Duration{static_cast<int64_t>(std::max(bytes, kScrubVisitBytes)) * 1'000'000'000 /
-                    bytes_per_second};
-}
-
-LogScrubber::LogScrubber(Shard& control, LogHealth& health)
+LogScrubber::LogScrubber(Shard& control, LogHealth& health, ReplicaDigests& digests)
     : shard_(control),
       health_(health),
+      digests_(digests),
       bytes_per_second_(control.config().number("log.scrub.bytes.per.second")),
+      walk_(control, health, bytes_per_second_, [this](Offset next) { on_segment(next); }),
       interval_(milliseconds(control.config().number("log.scrub.interval.ms"))),
       path_(control.config().log_dirs.front() + "/scrub-position") {
     expire_set_aside_soon();
@@ -144,6 +152,7 @@ void LogScrubber::next_log() {
     if (left_.empty()) {
         left_.shrink_to_fit();
         at_ = {};
+        digests_.on_pass_ended();
         ++health_.scrubs;
         health_.has_scrubbed = true;
         health_.scrubbed_at = shard_.env().clock.wall();
@@ -152,52 +161,20 @@ void LogScrubber::next_log() {
     }
     if (at_.key != left_.back()) at_ = {left_.back()};
     left_.pop_back();
-    next_segment();
-}
-
-LogScrubber::Position LogScrubber::advance(Shard& owner, Position at) {
-    const std::shared_ptr<storage::SegmentScrub> ended = std::exchange(at.segment, nullptr);
-    Partition* partition = owner.partition(at.key.first, at.key.second);
-    if (partition == nullptr || partition->offline()) return at;
-    if (ended) {
-        const Result<Offset> next = ended->finish();
-        at.unreadable = !next.ok();
-        if (!next.ok())
-            log_error(kScrubberLog, "{}: {}", partition->name().to_string(),
-                      next.status().to_string());
-        at.offset = next.ok() ? *next : ended->end();
-    }
-    at.until = std::min(at.until, partition->log().log_end_offset());
-    if (at.offset < at.until) at.segment = storage::SegmentScrub::plan(partition->log(), at.offset);
-    return at;
-}
-
-void LogScrubber::next_segment() {
-    if (shard_.env().clock.now() >= save_at_) save();
-    shard_.shards().call<Position>(
-        shard_.shards().owner(at_.key.first, at_.key.second),
-        [at = at_](Shard& owner) { return advance(owner, at); },
-        [this, alive = alive_.watch()](Position next) {
-            if (!alive) return;
-            at_ = std::move(next);
-            health_.unreadable_segments += std::exchange(at_.unreadable, false) ? 1 : 0;
-            if (at_.segment) return read();
+    walk_.begin(
+        at_.key, at_.offset,
+        [from = at_.offset](Shard& owner, Partition& partition) {
+            return plan_log_scrub(from, owner, partition);
+        },
+        [this](LogWalk::Outcome outcome) {
+            if (outcome.had_goal) digests_.on_scrubbed(at_.key, std::move(outcome.digest));
             wait(scrub_time(0, bytes_per_second_), &LogScrubber::next_log);
         });
 }
 
-void LogScrubber::read() {
-    auto bytes = std::make_shared<uint64_t>(0);
-    shard_.env().background.run(
-        [segment = at_.segment, bytes] { *bytes = segment->run(kScrubStepBytes); },
-        [this, alive = alive_.watch(), bytes, began = shard_.env().clock.now()] {
-            if (!alive) return;
-            health_.scrubbed_bytes += *bytes;
-            const Duration left =
-                scrub_time(*bytes, bytes_per_second_) - (shard_.env().clock.now() - began);
-            wait(std::max(left, Duration{}),
-                 at_.segment->done() ? &LogScrubber::next_segment : &LogScrubber::read);
-        });
+void LogScrubber::on_segment(Offset next) {
+    at_.offset = next;
+    if (shard_.env().clock.now() >= save_at_) save();
 }
 
 void LogScrubber::expire_set_aside_soon() {

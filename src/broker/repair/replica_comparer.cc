@@ -4,7 +4,7 @@
 #include <algorithm>
 
 #include "broker/repair/log_repair.h"
-#include "broker/repair/log_scrubber.h"
+#include "broker/repair/log_walk.h"
 #include "broker/repair/replica_reads.h"
 #include "millrace/base/log.h"
 #include "millrace/broker/partition.h"

@@ -105,6 +105,7 @@ class Run {
             {"log.cleaner.enable", "false"},
             {"log.retention.check.interval.ms", "700"},
             {"log.initial.task.delay.ms", "300"},
+            {"log.scrub.interval.ms", "3000"},
             {"log.segment.delete.delay.ms", "200"},
             {"controller.quorum.append.linger.ms", "5"},
             {"min.insync.replicas", "2"},

@@ -12,6 +12,7 @@
 #include <iostream>
 #include <optional>
 
+#include "cli/cluster/replica_verify.h"
 #include "cli/records/log_file.h"
 #include "cli/text/output.h"
 #include "cli/text/progress.h"
@@ -278,10 +279,15 @@ void verify(Context& context, const std::vector<std::string>& paths) {
 void add_log_verify(Command log, Context& context) {
     Command command = log.add_subcommand("verify", "Verify checksums, offsets and indexes; exit code 10 on problems");
     auto paths = std::make_shared<std::vector<std::string>>();
-    command->add_option("path", *paths, "Log directory, partition directory or .log file")
-        ->required();
-    add_output_option(*command, context);
-    command->callback([&context, paths] { verify(context, *paths); });
+    command->add_option("path", *paths, "Log directory, partition directory or .log file; with --replicas, a topic");
+    auto replicas = std::make_shared<bool>();
+    command->add_flag("--replicas", *replicas, "Compare the replicas in a running cluster (default: of all topics)");
+    add_connection_options(*command, context);
+    command->callback([&context, paths, replicas] {
+        if (*replicas) return verify_replicas(context, *paths);
+        if (paths->empty()) throw Failure{kUsage, "path is required", "Specify a log directory, or --replicas."};
+        verify(context, *paths);
+    });
 }
 
 }  // namespace millrace::cli
