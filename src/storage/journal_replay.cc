@@ -160,8 +160,11 @@ class Replayer {
         for (const auto& [chain, reason] : journal.skipped) {
             // Two chains may have the same segment.
             const WallMs time{now_.value - set_aside_++};
-            const std::string path =
-                set_aside_path(folder_of(*chain), chain->partition, chain->segment_base, time);
+            TopicPartition name = chain->partition;  // no folder has confirmed it
+            std::ranges::replace_if(
+                name.topic, [](char one) { return one == '/' || one == '\0'; }, '_');
+            const std::string path = set_aside_path(join_path(directory_, name.to_string()), name,
+                                                    chain->segment_base, time);
             log_warn(kReplayLog,
                      "{}: journal entries are not replayed, because {}; setting them aside as {}",
                      chain->partition.to_string(), reason, path);

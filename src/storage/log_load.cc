@@ -112,8 +112,11 @@ class LogLoader {
         const bool promised = s.config->flush_messages < LogConfig::kForever;
         if (input_.clean || !promised || s.sync.recovery_point() >= s.log_end) return {};
         const bool acks_synced = s.config->flush_messages == 1 && !s.sync.is_point_lowered();
-        MILLRACE_TRY(s.write_again(std::max({s.sync.recovery_point(), input_.durable_below,
-                                             acks_synced ? input_.high_watermark : Offset(0)})));
+        Status dirtied = s.write_again(std::max({s.sync.recovery_point(), input_.durable_below,
+                                                 acks_synced ? input_.high_watermark : Offset(0)}));
+        // A full file system that copies on write leaves the bytes as they were, and must stop no start.
+        if (dirtied.errc() != Errc::NoSpace) MILLRACE_TRY(dirtied);
+        if (!dirtied.ok()) log_warn(kChannel, "{}; syncing the recovered records as they are", dirtied.message());
         MILLRACE_TRY_ASSIGN(const FlushWork work, s.plan_flush(false));
         MILLRACE_TRY(work.run());
         return s.flushed(work);
