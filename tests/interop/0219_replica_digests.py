@@ -5,7 +5,7 @@
 import shutil
 
 from cluster import APACHE_KAFKA, DEDICATED, QUICK, SECONDS, THIS_BUILD, Cluster, batches_of
-from harness import check_equal, check_in, long_only, main, wait_for
+from harness import check_equal, check_in, command, long_only, main, wait_for
 from record_fixtures import Record, batch_of
 
 DENIED, UNHEALTHY = 4, 10
@@ -15,7 +15,8 @@ CHANGED = 1500
 
 
 def batch_at(offset, value):
-    return batch_of([Record(b"%d" % key, value if key == offset else b"right") for key in range(offset, offset + 100)])
+    records = [Record(b"%d" % key, value if key == offset else b"right") for key in range(offset, offset + 100)]
+    return batch_of(records, timestamp=1)
 
 
 def written(world, **options):
@@ -50,6 +51,8 @@ def test_the_command_names_the_first_offset_that_differs(world):
     check_in("2 partitions with unconfirmed offsets", cluster.run("health", code=UNHEALTHY))
     data = cluster.nodes[3].stop().data
     check_in("broker 3 is not compared", cluster.run(*VERIFY, "plain", code=UNHEALTHY))
+    # The files alone show nothing, and need no profile.
+    command([world.millrace, "log", "verify", data / "keyed-0" / f"{0:020}.log"], env={"MILLRACE_PROFILE": "absent"})
     shutil.rmtree(data / "plain-0")
     cluster.start(3)
     wait_for(lambda: cluster.run(*VERIFY, "plain", code=None)[0] == 0, "the new copy to agree", SECONDS)

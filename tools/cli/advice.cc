@@ -74,6 +74,9 @@ bool takes_options(const CLI::App& command, std::string_view arguments) {
     // The user who was denied cannot grant the permission.
     if (command.get_name() == "add" && command.get_parent()->get_name() == "acl") return false;
     const std::string words = std::string(arguments) + " ";
+    if (command.get_name() == "verify" && command.get_parent()->get_name() == "log" &&
+        words.find(" --replicas ") == std::string::npos)
+        return false;
     return connects(command) && std::ranges::none_of(std::array{" --help", " -b ", " --profile "},
                                                      [&words](const char* option) {
                                                          return words.find(option) != words.npos;

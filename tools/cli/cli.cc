@@ -161,6 +161,7 @@ bool needs_cluster(const CLI::App& root) {
     const CLI::App* command = &root;
     while (!command->get_subcommands().empty())
         command = command->get_subcommands().back();
+    if (full_name(command) == "millrace log verify") return command->count("--replicas") > 0;
     return command->get_option_no_throw("--profile") != nullptr;
 }
 
