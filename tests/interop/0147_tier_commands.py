@@ -79,7 +79,8 @@ def test_config_check(world):
     }
     said = run(world, "config", "check", "--strict", config_file(world, azure), code=0)
     check_in("'rsm.config.chunk.size' has no effect", said)
-    check_in("0 errors, 1 warning", said)
+    of_machine = said.count("supported file system")
+    check_in(f"0 errors, {1 + of_machine} warning", said)
     controller = {"process.roles": "controller", "node.id": 1, "listeners": "CONTROLLER://127.0.0.1:1"}
     run(world, "config", "check", config_file(world, controller), code=0)
 

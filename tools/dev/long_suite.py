@@ -23,6 +23,7 @@ PARTS = (
     "spark",
     "chaos",
     "sweep",
+    "ordinary",
     "variants",
     "releases",
     "installed",
@@ -156,6 +157,9 @@ def run(parts: Sequence[str], seeds: Callable[[], bool]) -> bool:
         ),
         "chaos": lambda: all([succeeds(DEV, "chaos"), succeeds(DEV, "chaos", "--damage", "100")]),
         "sweep": lambda: succeeds(DEV, "sweep"),
+        "ordinary": lambda: (
+            succeeds(DEV, "build") and succeeds(sys.executable, "tests/chaos/ordinary.py", "--seconds", "4500")
+        ),
         "variants": variants_pass,
         "releases": mixed_clusters_pass,
         "installed": installed_passes,
