@@ -282,8 +282,11 @@ Status LoadChecks::note_missing(OffsetRange range, bool presumed) {
 }
 
 Status LoadChecks::mend(size_t index, std::string_view reason) {
-    const Segment& segment = *log_->segments[index];
-    if (!input_.heals || !mended_.emplace(segment.base(), segment.size_bytes()).second) return {};
+    Segment& segment = *log_->segments[index];
+    if (!input_.heals || mended_.contains(segment.base())) return {};
+    const Result<Offset> end = segment.read_next_offset();
+    mended_[segment.base()] = {segment.base(), static_cast<int64_t>(segment.size_bytes()),
+                               end.ok() ? *end : kNoOffset};
     log_error(kLoadLog, "{} is damaged: {}", segment.log_path(), reason);
     if (log_->epochs.entries() !=
         stored_epochs_.entries()) {  // a recovery has believed the batches
@@ -581,19 +584,43 @@ Status LoadChecks::check_cleaner_lists(const OffsetRanges& changed) {
     return s.store_unconfirmed(std::move(next));
 }
 
+/// An older copy is rewritten too, if it is damaged or the index does not fit it. It may have the
+/// right size by chance, so its last offset must be right before or after the rewrite.
+bool LoadChecks::was_recorded_segment(const SegmentDigest& before) const {
+    if (!is_recorded_size(digests_, gaps_, before.base, static_cast<uint64_t>(before.size_bytes)))
+        return false;
+    const SegmentDigest* known = digests_ ? digests_->find(before.base) : nullptr;
+    if (known == nullptr || known->next_offset == before.next_offset) return true;
+    const Result<Offset> end = log_->segments[log_->segment_index(before.base)]->next_offset();
+    return end.ok() && *end == known->next_offset;
+}
+
+/// Cleaned segments that may be older copies, whatever size the loss of batches has left them.
+OffsetRanges LoadChecks::unknown_mended() const {
+    OffsetRanges found;
+    for (const auto& [base, before] : mended_) {
+        const OffsetRange offsets{base, log_->end_of_segment(log_->segment_index(base))};
+        if (digests_ && base < digests_->cleaned_to &&
+            log_->known_damage().missing.overlaps(offsets) && !was_recorded_segment(before))
+            found.add(offsets);
+    }
+    return found;
+}
+
 OffsetRanges LoadChecks::without_mended(OffsetRanges offsets) const {
-    for (const auto& [base, size_before] : mended_) {
+    for (const auto& [base, before] : mended_) {
         const size_t index = log_->segment_index(base);
-        // An older copy is rewritten too, if it is damaged or the index does not fit it.
-        if (log_->segments[index]->size_bytes() != size_before &&
-            is_recorded_size(digests_, gaps_, base, size_before))
+        if (std::cmp_not_equal(log_->segments[index]->size_bytes(), before.size_bytes) &&
+            was_recorded_segment(before))
             offsets.remove({base, log_->end_of_segment(index)});
     }
     return offsets;
 }
 
 Status LoadChecks::note_outdated(const DigestFindings& found) {
-    OffsetRanges outdated = found.outdated;
+    OffsetRanges outdated = unknown_mended();
+    for (const OffsetRange& range : found.outdated.all())
+        outdated.add(range);
     if (!log_->known_damage().missing.empty()) {
         // What the repair has changed stays readable, because another replica may need it.
         outdated = without_mended(std::move(outdated));

@@ -86,6 +86,8 @@ class LoadChecks {
     Status find_forgotten_damage();
     Status report_unknown_end();
     Status check_cleaner_lists(const OffsetRanges& changed);
+    bool was_recorded_segment(const SegmentDigest& before) const;
+    OffsetRanges unknown_mended() const;
     OffsetRanges without_mended(OffsetRanges offsets) const;
     Status note_outdated(const DigestFindings& found);
     Status doubt_log(const OffsetRanges& outdated);
@@ -101,9 +103,9 @@ class LoadChecks {
     std::optional<SegmentDigests> digests_;
     bool epochs_were_lost_ = false;
     bool damage_is_whole_ = true;
-    std::optional<Offset> mixed_end_;    // by the doubts from before this load
-    OffsetRanges skipped_;               // for UnconfirmedOffsets
-    std::map<Offset, uint64_t> mended_;  // each segment's size before that
+    std::optional<Offset> mixed_end_;         // by the doubts from before this load
+    OffsetRanges skipped_;                    // for UnconfirmedOffsets
+    std::map<Offset, SegmentDigest> mended_;  // what each segment was before that
     std::set<std::string> removed_;
     Offset start_snapshot_at_ = kNoOffset;
     bool is_start_snapshot_complete_ = false;

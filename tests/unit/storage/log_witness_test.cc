@@ -398,6 +398,39 @@ TEST(Witness, AnOlderSegmentThatEndsInsideABatchIsNotRead) {
     }
 }
 
+TEST(Witness, NoDamageMakesAnOlderSegmentPassForTheCleanedOne) {
+    WitnessWorld w;
+    w.config->cleanup_compact = true;
+    w.begin();
+    for (const char* key : {"a", "b", "c"})
+        w.put(key);
+    w.roll();
+    w.config->segment_bytes = 100;  // so that no segments are joined
+    const std::string first = WitnessWorld::name_of(0, SegmentFile::Log);
+    const std::string whole = w.files().at(first);
+    const size_t batch = whole.size() / 3;
+    w.put("a", -1, true);
+    for (int i = 0; i < 4; ++i) {
+        w.put("key " + std::to_string(i));
+        w.roll();
+        w.clean();
+    }
+    Files files = w.shut_down(true);
+    ASSERT_EQ(files.at(first).size(), 2 * batch);
+    files.erase(WitnessWorld::name_of(0, SegmentFile::Index));
+    // One has the cleaned size before its rewrite, and the other after it.
+    for (const size_t size : {2 * batch, 3 * batch}) {
+        for (size_t at = batch; at < size; ++at) {
+            std::string& older = files[first] = whole.substr(0, size);
+            older[at] = static_cast<char>(older[at] ^ 0x10);
+            w.restore(files);
+            ASSERT_TRUE(w.load(w.from).ok());
+            ASSERT_NE(w.log->read({Offset(0), 1, Offset(1), true})->error, ErrorCode::None)
+                << size << " " << at;
+        }
+    }
+}
+
 TEST(Witness, AfterKafkaTheCleanerNoticesAnOlderSegmentThatRepeatsAKey) {
     for (const bool is_older : {false, true}) {
         WitnessWorld w;
