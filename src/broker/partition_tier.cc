@@ -386,7 +386,9 @@ ErrorCode Partition::raise_log_start(LeaderEpoch epoch, Offset offset) {
 ErrorCode Partition::continue_at(storage::LogBeginning beginning) {
     // A negative one is invalid, and has to stay so.
     if (beginning.log_start < Offset(0)) return begin_at(beginning);
-    beginning.log_start = std::max(beginning.log_start, log_->log_start_offset());
+    // The catalog may have lost its first segments. If they have expired, the leader learns that
+    // later.
+    if (log_->log_end_offset() > Offset(0)) beginning.log_start = log_->log_start_offset();
     if (log_->local_start_offset() < log_->log_end_offset()) {
         const Status kept = storage::truncate_and_set_aside(*log_, log_->local_start_offset(),
                                                             host_.set_aside_room(directory_id_),

@@ -30,6 +30,9 @@ void DigestRounds::on_round(std::span<const Answer> answers) {
     if (sightings_ > 0 && !goal_.by_key && std::ranges::any_of(answers, may_be_cleaned)) {
         goal_.by_key = true;
         verdict_if_equal_ = Verdict::SameByKey;
+        // A value in equal batches may have its tombstone on only one replica.
+        left_.add(offsets_);
+        settled_ = {};
         sightings_ = 0;
         differing_end_ = Offset(0);
         narrowed = kOffsetMax;

@@ -11,6 +11,7 @@
 #include "millrace/broker/partition.h"
 #include "millrace/broker/shard.h"
 #include "millrace/broker/shards.h"
+#include "millrace/broker/tier_port.h"
 #include "millrace/env/background.h"
 #include "millrace/storage/set_aside.h"
 #include "millrace/wire/reader.h"
@@ -191,10 +192,11 @@ void LogScrubber::expire_set_aside() {
     expiry_timer_.cancel();
     const auto percent = static_cast<uint64_t>(shard_.config().number("log.set.aside.max.percent"));
     // While a log is damaged, a file that was set aside may be the last copy of its records.
-    const WallMs oldest{health_.damaged.empty()
-                            ? shard_.env().clock.wall().value -
-                                  shard_.config().number("log.set.aside.retention.ms")
-                            : 0};
+    const bool is_whole = health_.damaged.empty() &&
+                          (shard_.tier == nullptr || shard_.tier->unreadable_partitions().empty());
+    const WallMs oldest{is_whole ? shard_.env().clock.wall().value -
+                                       shard_.config().number("log.set.aside.retention.ms")
+                                 : 0};
     auto all = std::make_shared<std::vector<OfDirectory>>();
     for (const auto& dir : shard_.log_dirs().dirs()) {
         const uint64_t total = dir->space.measured().total_bytes;

@@ -72,7 +72,10 @@ void TierContinuations::find(const tiering::PartitionId& id) {
     const tiering::RemoteSegment* last =
         tiering::segment_to_continue(catalog, attempt.leader_epoch);
     if (last == nullptr || !is_ahead(*last)) return begin(id, std::nullopt);
-    const Offset committed = replica.state.high_watermark;
+    // The stored high watermark may be old. All records of the store's last epoch were committed.
+    const bool is_prefix = tiering::epoch_at(replica.state.epochs, replica.state.log_end - 1) ==
+                           tiering::last_epoch_of(*last);
+    const Offset committed = is_prefix ? replica.state.log_end : replica.state.high_watermark;
     const auto unstored =
         tiering::first_unstored(catalog, replica.lineage(), replica.state.local_start, committed);
     if (unstored && !attempt.drops_unstored) {
