@@ -1,6 +1,7 @@
 # tests/bench/bench_digests.py: `dev bench digests BINARY`; what the comparison of replicas costs.
 """BINARY is a release whose scrubber compares nothing. Two brokers have the same GiB."""
 
+import itertools
 import pathlib
 import time
 
@@ -32,12 +33,11 @@ def stop(cluster):
 
 def filled(bench, kind):
     cluster = Cluster(bench.worlds[kind], 2, controllers=[1], **bench.cluster_options(kind))
-    cluster.create("probe", replicas=[[1]])
     cluster.create("t", replicas=[[1, 2]], segment_bytes=128 * MIB)
     bench.load("produce", cluster.nodes[1], topic="t", partitions=1, mebibytes=MEBIBYTES, acks=-1, **OLD)
     if kind == "millrace":
         before = loopback_bytes()
-        cluster.run("log", "verify", "--replicas", "t", timeout=600)
+        cluster.run("log", "verify", "--replicas", "t")
         show("KiB on loopback while 1 GiB is compared", {kind: [(loopback_bytes() - before) / 1024]})
     stop(cluster)
     return cluster
@@ -59,10 +59,13 @@ def scrub_cpu(cluster):
 def run(bench):
     bench.measuring = "digests"
     clusters = {kind: filled(bench, kind) for kind in ("millrace", "earlier")}
+    probes = itertools.count()
 
     def p99(cluster):
         start_with(cluster, SCRUBBING)
-        result = bench.load("latency", cluster.nodes[1], topic="probe", partitions=1, rate=RATE, seconds=SECONDS)
+        topic = f"probe-{next(probes)}"  # the consumer would count an earlier round's records
+        cluster.create(topic, replicas=[[1]])
+        result = bench.load("latency", cluster.nodes[1], topic=topic, partitions=1, rate=RATE, seconds=SECONDS)
         stop(cluster)
         return result["p99_us"] / 1000
 
