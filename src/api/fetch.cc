@@ -30,6 +30,7 @@
 #include "millrace/quorum/quorum_driver.h"
 #include "millrace/wire/gen/fetch_request.h"
 #include "millrace/wire/gen/fetch_response.h"
+#include "millrace/wire/witnessed_start.h"
 
 namespace millrace::api {
 
@@ -209,6 +210,7 @@ ReadSummary summarize(const broker::ReadRecords& terms, const std::vector<broker
 template <class Data>
 [[gnu::cold, gnu::noinline]] void add_extras(const broker::ReadExtras& extras, Data& data) {
     if (extras.captured.offset >= 0) data.unknown_tags.add(wire::encode_captured_offset(extras.captured));
+    if (extras.witnessed_start != kNoOffset) data.unknown_tags.add(wire::encode_witnessed_start(extras.witnessed_start.value));
     if (!extras.diverging) return;
     data.diverging_epoch.epoch = extras.diverging->epoch.value;
     data.diverging_epoch.end_offset = extras.diverging->end_offset.value;

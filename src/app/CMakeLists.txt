@@ -32,3 +32,11 @@ target_link_libraries(millrace PRIVATE millrace_net millrace_api millrace_admin 
 # Some builds of OpenSSL use these libraries too. They must call the system's version, not the one in the program.
 target_link_options(millrace PRIVATE LINKER:--exclude-libs=libz.a:libzstd.a)
 set_target_properties(millrace PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}")
+if(MILLRACE_TESTS)
+    # The same program with a planted fault, for `sweep.py --blind`.
+    add_executable(millrace-blind EXCLUDE_FROM_ALL "${CMAKE_SOURCE_DIR}/tests/chaos/blind_node.cc")
+    foreach(property SOURCES LINK_LIBRARIES LINK_OPTIONS RUNTIME_OUTPUT_DIRECTORY)
+        get_target_property(value millrace ${property})
+        set_property(TARGET millrace-blind APPEND PROPERTY ${property} "${value}")
+    endforeach()
+endif()

@@ -25,6 +25,6 @@ millrace_floor(broker
            repair/comparison_duty.cc repair/replica_comparer.cc
            repair/replica_reads.cc repair/unconfirmed_reports.cc
            repair/content_checks.cc repair/digest_call.cc repair/digest_reads.cc repair/log_walk.cc
-           repair/replica_digests.cc
+           repair/replica_digests.cc repair/aside_reads.cc repair/kept_checks.cc
     DEPS base env record wire raft storage placement metadata quorum config replication coordinator
          telemetry format control dedup share worker_link security mirroring)

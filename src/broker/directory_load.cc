@@ -8,6 +8,7 @@
 #include "millrace/env/background.h"
 #include "millrace/env/clock.h"
 #include "millrace/env/timers.h"
+#include "millrace/storage/log_damage.h"
 #include "millrace/storage/topic_id_file.h"
 
 namespace millrace::broker {
@@ -155,7 +156,7 @@ Status DirectoryKeeper::begin_load(Loading& loading, size_t dir) {
             input.cleaned_to = Offset(storage::LogConfig::kForever);
         }
         input.cleaner_checkpoint = at_or_zero(checkpoints.cleaned, folder.partition);
-        input.heals = !future;
+        input.heals = !future && storage::are_files_checked();
         const auto* state = topics_.image ? topics_.image->topics.partition(folder.partition.topic, folder.partition.partition) : nullptr;
         if (state != nullptr) {
             input.replicated = state->replicas.size() > 1;

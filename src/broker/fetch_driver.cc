@@ -21,6 +21,7 @@
 #include "millrace/storage/earlier_producers.h"
 #include "millrace/wire/gen/list_offsets_request.h"
 #include "millrace/wire/gen/list_offsets_response.h"
+#include "millrace/wire/witnessed_start.h"
 
 namespace millrace::broker {
 
@@ -397,6 +398,9 @@ void FetchDriver::take(Link& link, const FetchKey& key, const replication::Fetch
     if (here == nullptr) return;
     const Instant now = shard_.env().clock.now();
     const auto error = static_cast<ErrorCode>(answer.error_code);
+    if (!answer.unknown_tags.empty() && asked.leader_epoch == here->leader_epoch()) {
+        if (const auto start = wire::find_witnessed_start(answer.unknown_tags)) here->on_witnessed_start(Offset(*start));
+    }
     switch (replication::judge_fetch_error(error)) {
         case replication::FetchVerdict::Process: {
             FetchedRecords fetched;

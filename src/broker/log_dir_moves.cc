@@ -14,6 +14,7 @@
 #include "millrace/storage/earlier_producers.h"
 #include "millrace/storage/log_damage.h"
 #include "millrace/storage/presumed_gaps.h"
+#include "millrace/storage/record_removal.h"
 #include "millrace/storage/unconfirmed_offsets.h"
 
 namespace millrace::broker {
@@ -33,11 +34,14 @@ FetchKey key_of(const Partition& partition) {
     return {partition.topic_id(), partition.name().partition};
 }
 
+/// The partition's own log has the records that a future replica loses.
+storage::Removal of_copy(WallMs now) { return {storage::RemovalReason::LocalCopy, now}; }
+
 /// The high watermark, and what was deleted: the copy's first batch may begin before it.
 Status take_marks(Partition& partition, storage::Log& future) {
     future.set_high_watermark(partition.high_watermark());
     const Offset start = std::min(partition.log().log_start_offset(), future.high_watermark());
-    return start > future.log_start_offset() ? future.advance_start(start).status() : Status{};
+    return start > future.log_start_offset() ? storage::remove_below(future, start, of_copy({})).status() : Status{};
 }
 
 }  // namespace
@@ -133,8 +137,8 @@ void LogDirMoves::restart(const Partition& partition) {
     if (at == moves_.end()) return;
     storage::Log& future = *at->second.future;
     const WallMs now = shard_.env().clock.wall();
-    Status status = future.truncate_to(future.log_start_offset(), now).status();
-    if (status.ok()) status = storage::restart_with_producers(future, future.log_start_offset(), future, now);
+    Status status = storage::remove_from(future, future.log_start_offset(), of_copy(now)).status();
+    if (status.ok()) status = storage::restart_at(future, future.log_start_offset(), of_copy(now), &future);
     if (!status.ok()) fail(*at->second.to, status);
     schedule();
 }
@@ -248,10 +252,10 @@ bool LogDirMoves::align(Partition& partition, Move& move) {
             const Offset cut = replication::divergence_cut({theirs.epoch, theirs.end_offset},
                                                            {ours.epoch, ours.end_offset},
                                                            future.log_end_offset());
-            status = future.truncate_to(std::max(cut, future.log_start_offset()), now).status();
+            status = storage::remove_from(future, std::max(cut, future.log_start_offset()), of_copy(now)).status();
         }
     } else if (future.log_end_offset() > log.log_end_offset()) {
-        status = future.truncate_to(log.log_end_offset(), now).status();
+        status = storage::remove_from(future, log.log_end_offset(), of_copy(now)).status();
     }
     const bool has_remote = log.local_start_offset() > log.log_start_offset();
     if (status.ok() && has_remote && future.log_end_offset() < log.local_start_offset()) {
@@ -260,7 +264,7 @@ bool LogDirMoves::align(Partition& partition, Move& move) {
             fail(*shard_.log_dirs().find(partition.directory_id()), beginning.status());
             return false;
         }
-        status = future.begin_at(*beginning, now);
+        status = storage::restart_at(future, *beginning, of_copy(now));
         if (status.ok()) status = storage::inherit_lost_producers(future, log);
         if (!status.ok() && !future.failed()) {
             log_error(kLog, "{}: cannot copy the log: {}", partition.name().to_string(), status.message());
@@ -268,11 +272,11 @@ bool LogDirMoves::align(Partition& partition, Move& move) {
             return false;
         }
     } else if (status.ok() && future.log_end_offset() < log.log_start_offset()) {
-        status = storage::restart_with_producers(future, log.log_start_offset(), log, now);
+        status = storage::restart_at(future, log.log_start_offset(), of_copy(now), &log);
         if (status.ok()) status = storage::inherit_lost_producers(future, log);
     } else if (status.ok() && ends_unconfirmed({future.latest_epoch(), future.high_watermark(), future.log_end_offset()},
                                                log.latest_epoch(), log.log_start_offset())) {
-        status = future.delete_all_records(now);
+        status = storage::remove_all(future, of_copy(now));
     }
     if (status.ok()) status = take_marks(partition, future);
     if (!status.ok()) fail(*move.to, status);
@@ -381,7 +385,7 @@ bool LogDirMoves::append(Move& move, const Partition& partition, const Buffer& b
     if (const auto base = begins_within(bytes, move.future->log_start_offset(),
                                         move.future->log_end_offset())) {
         const Status status =
-            storage::restart_with_producers(*move.future, *base, *move.future, shard_.env().clock.wall());
+            storage::restart_at(*move.future, *base, of_copy(shard_.env().clock.wall()), move.future);
         if (!status.ok()) {
             fail(*move.to, status);
             return false;
@@ -480,7 +484,7 @@ bool LogDirMoves::finish(const FetchKey& key, Partition& partition, Move& move) 
         // The copy must not stay ahead of the log's file: the next try begins there.
         const Offset written = std::max(log.written_end_offset(), move.future->log_start_offset());
         if (move.future->log_end_offset() <= written) return false;
-        const Status cut = move.future->truncate_to(written, shard_.env().clock.wall()).status();
+        const Status cut = storage::remove_from(*move.future, written, of_copy(shard_.env().clock.wall())).status();
         if (!cut.ok()) fail(*move.to, cut);
         return !cut.ok();
     }
@@ -507,7 +511,8 @@ bool LogDirMoves::finish(const FetchKey& key, Partition& partition, Move& move) 
     partition.switch_log(**promoted, to->id);
     log_info(kLog, "{}: moved to log directory {}", name.to_string(), to->path);
     const Duration delay = milliseconds(partition.settings().topic.file_delete_delay_ms);
-    if (Status removed = from->store->remove(name, shard_.env().clock.now(), delay);
+    if (Status removed = storage::remove_log(*from->store, name, storage::RemovalReason::LocalCopy,
+                                             shard_.env().clock.now() + delay);
         !removed.ok()) {
         fail(*from, removed);
     }

@@ -14,6 +14,7 @@
 #include "millrace/storage/log_damage.h"
 #include "millrace/storage/log_start_watch.h"
 #include "millrace/storage/presumed_gaps.h"
+#include "millrace/storage/record_removal.h"
 #include "millrace/storage/unconfirmed_offsets.h"
 
 namespace millrace::broker {
@@ -38,6 +39,7 @@ Partition::Partition(PartitionHost& host, TopicPartition name, Uuid topic_id, st
       directory_id_(directory_id),
       log_(&log),
       queue_(host.waiting_bytes) {
+    if (!storage::is_start_deliberate(log)) start_witness_.on_inherited(log.log_start_offset());
     set_settings(std::move(settings));
     watch_log();
 }

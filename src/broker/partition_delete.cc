@@ -7,6 +7,7 @@
 #include "millrace/env/clock.h"
 #include "millrace/env/disk.h"
 #include "millrace/storage/log_damage.h"
+#include "millrace/storage/record_removal.h"
 
 namespace millrace::broker {
 
@@ -68,7 +69,7 @@ DeletionOutcome Partition::raise_start(int64_t offset) {
         return outcome;
     }
     const Offset former_start = log_->log_start_offset();
-    const Result<ErrorCode> moved = log_->advance_start(Offset(offset));
+    const Result<ErrorCode> moved = storage::remove_below(*log_, Offset(offset), removal(storage::RemovalReason::Order));
     if (!moved.ok()) {
         fail(moved.status());
         outcome.error = ErrorCode::KafkaStorageError;

@@ -8,13 +8,14 @@
 #include "millrace/broker/coordinator_host.h"
 #include "millrace/broker/partition.h"
 #include "millrace/env/clock.h"
-#include "millrace/storage/earlier_producers.h"
 #include "millrace/storage/log_damage.h"
 #include "millrace/storage/presumed_gaps.h"
-#include "millrace/storage/set_aside.h"
+#include "millrace/storage/record_removal.h"
 #include "millrace/storage/unconfirmed_offsets.h"
 
 namespace millrace::broker {
+
+using storage::RemovalReason;
 
 namespace {
 constexpr LogChannel kLog{"replica"};
@@ -24,6 +25,10 @@ Status Partition::become_follower(const metadata::PartitionImage& image) {
     if (leader_) stop(ErrorCode::NotLeaderOrFollower);
     const bool new_epoch = image.leader_epoch != leader_epoch_ || image.leader != leader_id_;
     if (image.leader != leader_id_) compacted_copy_.on_leader_change();
+    if (new_epoch) {
+        start_witness_.on_new_epoch(image.leader == leader_id_ && image.leader_epoch.value == leader_epoch_.value + 1,
+                                    image.in_isr(host_.node_id));
+    }
     leader_epoch_ = image.leader_epoch;
     partition_epoch_ = image.partition_epoch;
     leader_id_ = image.leader;
@@ -63,6 +68,34 @@ replication::FetchPosition Partition::follow_position() const {
     return {leader_epoch_, end, log_->latest_epoch(), std::min(stored_start_.or_else(log_->log_start_offset()), log_->log_start_offset())};
 }
 
+storage::Removal Partition::removal(RemovalReason reason, bool truncates) {
+    storage::Removal made{reason, host_.clock.wall()};
+    if (made.sets_aside()) made.spare_bytes = host_.set_aside_room(directory_id_, truncates);
+    return made;
+}
+
+RemovalReason Partition::judge_leader_start(Offset start, Offset leader_end) {
+    if (start_witness_.leader_explains(std::max(start, leader_start_))) return RemovalReason::Order;
+    start_witness_.on_inherited(start);
+    const storage::OffsetRange unseen{log_->local_start_offset(), start};
+    if (storage::retention_explains(*log_, unseen.end, leader_end, host_.clock.wall())) return RemovalReason::Retention;
+    // Nobody waits for the followers when these logs are trimmed.
+    if (start_witness_.contradicts_leader() && !is_mirrored_ && name_.topic != internal_topics::kShareState) {
+        log_error(kLog, "{}: the new leader lacks offsets {}-{}, and neither it nor this replica has seen their deletion",
+                  name_.to_string(), unseen.begin.value, unseen.end.value - 1);
+        storage::UnconfirmedOffsets report = storage::unconfirmed_of(*log_);
+        report.skip(unseen);
+        if (const Status stored = storage::store_unconfirmed(*log_, report); !stored.ok()) fail(stored);
+    }
+    return RemovalReason::OneWitness;
+}
+
+void Partition::reject() {
+    log_warn(kLog, "{}: an operator has chosen the leader's log over this replica", name_.to_string());
+    is_rejected_ = true;
+    go_offline();
+}
+
 FollowResult Partition::cut_to(Offset offset, const char* why) {
     const Offset end = log_->log_end_offset();
     if (offset < end) {
@@ -82,20 +115,17 @@ FollowResult Partition::cut_to(Offset offset, const char* why) {
     // Without epochs, nothing confirms that the records above the high watermark are uncommitted.
     const bool has_epochs = log_->latest_epoch() != kNoLeaderEpoch;
     const Offset valued_end = has_epochs ? log_->high_watermark() : end;
-    if (std::max(offset, log_->local_start_offset()) < valued_end) {
+    const bool is_valued = std::max(offset, log_->local_start_offset()) < valued_end;
+    if (is_valued) {
         log_warn(kLog, "{}: truncating to offset {}, below the {} {}: {}; the records are set aside",
                  name_.to_string(), offset.value, has_epochs ? "high watermark" : "log end offset",
                  valued_end.value, why);
-        const uint64_t room = host_.set_aside_room(directory_id_);
-        if (const Status status = storage::truncate_and_set_aside(*log_, offset, room, host_.clock.wall()); !status.ok()) {
-            fail(status);
-            return FollowResult::Failed;
-        }
     } else if (offset < end) {
         log_info(kLog, "{}: truncating from offset {} to {}: {}", name_.to_string(), end.value, offset.value,
                  why);
     }
-    const Result<bool> cut = log_->truncate_to(offset, host_.clock.wall());
+    const Result<bool> cut =
+        storage::remove_from(*log_, offset, removal(is_valued ? RemovalReason::OneWitness : RemovalReason::Uncommitted, true));
     if (!cut.ok()) {
         fail(cut.status());
         return FollowResult::Failed;
@@ -106,12 +136,11 @@ FollowResult Partition::cut_to(Offset offset, const char* why) {
     return FollowResult::Done;
 }
 
-FollowResult Partition::start_anew_at(Offset offset, const char* why, bool continues_log) {
+FollowResult Partition::start_anew_at(Offset offset, RemovalReason reason, const char* why, bool continues_log) {
     log_info(kLog, "{}: emptying the log and restarting at offset {}: {}", name_.to_string(), offset.value, why);
     // A log that begins again at a committed offset keeps the producers before it.
     const bool committed = offset <= log_->high_watermark() && continues_log;
-    const Status status = committed ? storage::restart_with_producers(*log_, offset, *log_, host_.clock.wall())
-                                    : log_->truncate_fully_and_start_at(offset, host_.clock.wall());
+    const Status status = storage::restart_at(*log_, offset, removal(reason), committed ? log_ : nullptr);
     if (!status.ok()) {
         fail(status);
         return FollowResult::Failed;
@@ -132,11 +161,13 @@ FollowResult Partition::on_fetched(const replication::FetchPosition& asked,
             *fetched.diverging, {local.epoch, local.end_offset}, log_->log_end_offset());
         return cut_to(std::max(cut, log_->log_start_offset()), "the log diverges from the leader's at that offset");
     }
+    start_witness_.on_leader_start(fetched.log_start);
     // After this leader's first answer the logs are known to agree.
     if (leader_mark_ == kNoOffset &&
         ends_unconfirmed({log_->latest_epoch(), log_->high_watermark(), log_->log_end_offset()}, leader_epoch_,
                          fetched.log_start)) {
-        if (const Status status = log_->delete_all_records(host_.clock.wall()); !status.ok()) {
+        const RemovalReason reason = judge_leader_start(fetched.log_start, fetched.high_watermark);
+        if (const Status status = storage::remove_all(*log_, removal(reason)); !status.ok()) {
             fail(status);
             return FollowResult::Failed;
         }
@@ -184,11 +215,13 @@ FollowResult Partition::rebuild(Offset leader_start) {
              "tombstones or transaction markers after offset {}; replicating the partition again from the start",
              name_.to_string(), log_->log_end_offset().value);
     // From the end first: a crash must leave the beginning of the log, not a log that lacks its beginning.
-    if (const Result<bool> cut = log_->truncate_to(log_->log_start_offset(), host_.clock.wall()); !cut.ok()) {
+    const Result<bool> cut = storage::remove_from(*log_, log_->log_start_offset(), removal(RemovalReason::OneWitness));
+    if (!cut.ok()) {
         fail(cut.status());
         return FollowResult::Failed;
     }
-    const FollowResult result = start_anew_at(leader_start, "the leader's log starts at that offset", true);
+    const FollowResult result =
+        start_anew_at(leader_start, RemovalReason::OneWitness, "the leader's log starts at that offset", true);
     if (result == FollowResult::Done) host_.on_log_emptied(*this);
     return result;
 }
@@ -209,7 +242,8 @@ FollowResult Partition::append_fetched(const FetchedRecords& fetched, bool defer
     if (offline_) return FollowResult::Failed;
     const Offset start = std::max(log_->log_start_offset(), fetched.log_start);
     if (const auto base = begins_within(bytes->view(), start, log_->log_end_offset())) {
-        if (start_anew_at(*base, "the batch at that offset contains the leader's log start offset",
+        if (start_anew_at(*base, judge_leader_start(start, fetched.high_watermark),
+                          "the batch at that offset contains the leader's log start offset",
                           true) == FollowResult::Failed) {
             return FollowResult::Failed;
         }
@@ -265,7 +299,9 @@ void Partition::follow_start() {
 void Partition::take_leader_start(Offset start) {
     const Offset former = log_->log_start_offset();
     if (start <= former) return;
-    const Result<ErrorCode> moved = log_->advance_start(start);
+    storage::Removal below = removal(judge_leader_start(start, leader_mark_));
+    if (below.sets_aside() && (!host_.may_roll(directory_id_) || host_.is_short_of_space(directory_id_))) below.spare_bytes = 0;
+    const Result<ErrorCode> moved = storage::remove_below(*log_, start, below);
     if (!moved.ok()) return fail(moved.status());
     // The leader acknowledges DeleteRecords when this replica names the start, so it is synced as records are.
     const bool syncs = settings_->log->flush_messages < storage::LogConfig::kForever;
@@ -288,12 +324,13 @@ FollowResult Partition::reposition(Offset leader_start, Offset leader_end) {
             if (where.offset < log_->log_start_offset()) {  // after an unclean election
                 const char* why = "the leader's log ends below the local log start offset";
                 const FollowResult cut = cut_to(log_->local_start_offset(), why);
-                return cut == FollowResult::Done ? start_anew_at(leader_start, why) : cut;
+                return cut == FollowResult::Done ? start_anew_at(leader_start, RemovalReason::OneWitness, why) : cut;
             }
             return cut_to(where.offset, "the leader's log ends at that offset");
         case Kind::StartAt: break;
     }
-    return start_anew_at(where.offset, "the leader's log starts at that offset, after the local log end offset");
+    return start_anew_at(where.offset, judge_leader_start(where.offset, leader_end),
+                         "the leader's log starts at that offset, after the local log end offset");
 }
 
 bool Partition::is_new_replica(const PartitionFetch& fetch) const {

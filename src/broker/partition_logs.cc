@@ -16,6 +16,8 @@
 #include "millrace/env/clock.h"
 #include "millrace/env/shards.h"
 #include "millrace/env/timers.h"
+#include "millrace/storage/record_removal.h"
+#include "millrace/storage/unconfirmed_offsets.h"
 
 namespace millrace::broker {
 
@@ -45,6 +47,16 @@ bool has_better_twin(LogDirs& dirs, const storage::Log& log, const Uuid& topic_i
         if (comparable && metadata::holds_more(end_of(log), end_of(*twin))) return false;
         return dir->id == assigned || (comparable && metadata::holds_more(end_of(*twin), end_of(log)));
     });
+}
+
+/// For a replica that a reassignment has removed. The replicas differ, or the controller may not have waited
+/// for a read of those that stay (metadata/kept_replicas.h).
+bool may_be_last_good_copy(Shard& shard, Partition& removed) {
+    if (!storage::unconfirmed_of(removed.log()).differing.empty()) return true;
+    const auto* state = shard.image().topics.partition(removed.topic_id(), removed.name().partition);
+    const metadata::BrokerImage* self = shard.image().cluster.broker(shard.config().node_id);
+    return state != nullptr && self != nullptr && self->fenced &&
+           std::ssize(state->replicas) < removed.settings().topic.min_insync_replicas;
 }
 }  // namespace
 
@@ -110,7 +122,7 @@ void PartitionLogs::adopt_logs(LogDir& dir) {
                               ? "has no topic id"
                               : "does not belong to a partition that is assigned to this broker";
         log_warn(kLog, "{} in {} {}; keeping its directory with the suffix -stray", name.to_string(), dir.path, why);
-        const Status status = dir.store->set_aside(name);
+        const Status status = storage::remove_log(*dir.store, name, storage::RemovalReason::OneWitness);
         if (!status.ok()) shard_.log_dirs().fail(dir.path, status);
         shard_.log_dirs().remove_lines(name);
     }
@@ -175,17 +187,21 @@ void PartitionLogs::apply(const metadata::TopicImage& topic, PartitionIndex inde
 }
 
 /// What a log has lost of its remote segments cannot be derived, so the replica begins again from the leader.
+/// So does one that an operator has rejected.
 bool PartitionLogs::give_up_log(Partition& hosted, const metadata::PartitionImage& state) {
     LogDir* dir = shard_.log_dirs().find(hosted.directory_id());
-    if (!storage::needs_new_copy(hosted.log()) || dir == nullptr || !dir->online || !state.has_leader() ||
-        is_relied_on(state, shard_.config().node_id)) {
-        return false;
-    }
+    const NodeId self = shard_.config().node_id;
+    const bool is_rejected = hosted.is_rejected();
+    const bool goes = is_rejected ? !state.in_isr(self) : storage::needs_new_copy(hosted.log()) && !is_relied_on(state, self);
+    if (!goes || dir == nullptr || !dir->online || !state.has_leader()) return false;
     const TopicPartition name = hosted.name();
     log_warn(kLog, "{}: copying it again from the leader; keeping its directory with the suffix -stray", name.to_string());
     shard_.silence(hosted);
     shard_.remove_partition(Uuid(hosted.topic_id()), name.partition);
-    if (const Status status = dir->store->set_aside(name); !status.ok()) shard_.log_dirs().fail(dir->path, status);
+    prefer(name, dir->path);
+    const Status status = is_rejected ? storage::reject_log(*dir->store, name)
+                                      : storage::remove_log(*dir->store, name, storage::RemovalReason::OneWitness);
+    if (!status.ok()) shard_.log_dirs().fail(dir->path, status);
     shard_.log_dirs().remove_lines(name);
     return true;
 }
@@ -410,10 +426,14 @@ void PartitionLogs::drop(const Uuid& topic_id, PartitionIndex index) {
     if (turns_left_ > 0) --turns_left_;
     const TopicPartition name = hosted->name();
     LogDir* dir = shard_.log_dirs().find(hosted->directory_id());
+    const bool is_kept = !deleted && dir != nullptr && dir->online && may_be_last_good_copy(shard_, *hosted);
+    const bool differs = is_kept && !storage::unconfirmed_of(hosted->log()).differing.empty();
     shard_.remove_partition(topic_id, index);
     if (dir == nullptr || !dir->online) return;
     const Duration delay = milliseconds(shard_.default_settings().topic.file_delete_delay_ms);
-    const Status status = dir->store->remove(name, shard_.env().clock.now(), delay);
+    const auto reason = is_kept ? storage::RemovalReason::OneWitness : storage::RemovalReason::Order;
+    const Status status = differs ? storage::reject_log(*dir->store, name)
+                                  : storage::remove_log(*dir->store, name, reason, shard_.env().clock.now() + delay);
     if (!status.ok()) return shard_.log_dirs().fail(dir->path, status);
     if (!shard_.logs_taken_over()) return;  // the end writes all lines
     if (!deleted) shard_.log_dirs().remove_lines(name);

@@ -127,12 +127,15 @@ PartitionRead Partition::read_records(const PartitionFetch& fetch) {
     const int64_t high_watermark_now = high_watermark().value;
     const int64_t stable = log_->last_stable_offset().value;
     const int64_t start = log_->log_start_offset().value;
+    if (fetch.replica.value >= 0 && fetch.log_start >= 0 && fetch.log_start < start) [[unlikely]] {
+        result.add_extras().witnessed_start = inherited_start();
+    }
     if (fetch.last_fetched_epoch >= 0) {
         const std::optional<storage::EpochEnd> diverging = divergence(fetch, result.error);
         if (result.error != ErrorCode::None) return result;
         if (diverging) result.add_extras().diverging = diverging;
     }
-    if (!result.extras) {
+    if (!result.diverges()) {
         storage::ReadInput input;
         input.start_offset = Offset(fetch.fetch_offset);
         input.max_bytes = static_cast<size_t>(std::max(0, fetch.max_bytes));

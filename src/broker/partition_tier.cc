@@ -10,7 +10,7 @@
 #include "millrace/env/timer.h"
 #include "millrace/record/control_record.h"
 #include "millrace/storage/log_seed.h"
-#include "millrace/storage/set_aside.h"
+#include "millrace/storage/record_removal.h"
 
 namespace millrace::broker {
 
@@ -376,7 +376,8 @@ ErrorCode Partition::raise_log_start(LeaderEpoch epoch, Offset offset) {
     if (const ErrorCode error = check_epoch(epoch.value, true); error != ErrorCode::None) {
         return error;
     }
-    const Result<ErrorCode> moved = log_->advance_start(offset);
+    const Result<ErrorCode> moved =
+        storage::remove_below(*log_, offset, removal(storage::RemovalReason::Retention));
     if (!moved.ok()) fail(moved.status());
     if (offline_) return ErrorCode::KafkaStorageError;
     host_.call_followers();  // their fetches wait for records, not for a new log start
@@ -389,17 +390,18 @@ ErrorCode Partition::continue_at(storage::LogBeginning beginning) {
     // The catalog may have lost its first segments. If they have expired, the leader learns that
     // later.
     if (log_->log_end_offset() > Offset(0)) beginning.log_start = log_->log_start_offset();
-    if (log_->local_start_offset() < log_->log_end_offset()) {
-        const Status kept = storage::truncate_and_set_aside(*log_, log_->local_start_offset(),
-                                                            host_.set_aside_room(directory_id_),
-                                                            host_.clock.wall());
-        if (!kept.ok()) fail(kept);
-    }
-    return offline_ ? ErrorCode::KafkaStorageError : begin_at(beginning);
+    const bool has_records = log_->local_start_offset() < log_->log_end_offset();
+    return has_records ? restart_at(beginning, storage::RemovalReason::OneWitness)
+                       : begin_at(beginning);
 }
 
 ErrorCode Partition::begin_at(const storage::LogBeginning& beginning) {
-    const Status status = log_->begin_at(beginning, host_.clock.wall());
+    return restart_at(beginning, storage::RemovalReason::Upload);
+}
+
+ErrorCode Partition::restart_at(const storage::LogBeginning& beginning,
+                                storage::RemovalReason reason) {
+    const Status status = storage::restart_at(*log_, beginning, removal(reason, true));
     if (log_->failed()) fail(status);
     if (offline_) return ErrorCode::KafkaStorageError;
     if (!status.ok()) {

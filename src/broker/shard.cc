@@ -121,8 +121,8 @@ Shard::Shard(ShardParts parts)
     partition_host_->on_copy_withheld = [this](const Uuid& id, PartitionIndex index) {
         log_repair_->compare({id, index}, true);
     };
-    partition_host_->set_aside_room = [this](const Uuid& directory) {
-        log_repair_->on_set_aside();
+    partition_host_->set_aside_room = [this](const Uuid& directory, bool truncates) {
+        log_repair_->on_set_aside(truncates);
         return parts_.log_dirs.find(directory)->space.spare_bytes();
     };
     partition_host_->write_checkpoints = [this](MoveFunction<void()> done) {

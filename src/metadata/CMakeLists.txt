@@ -8,7 +8,7 @@ millrace_floor(metadata
            config_rows_replica.cc config_rows_resource.cc config_rows_security.cc error_replies.cc
            feature_control.cc java_pattern.cc maintenance_control.cc
            quota_control.cc scram_control.cc tiered_control.cc token_control.cc topic_name.cc
-           log_end_report.cc unclean_recovery.cc
+           kept_replicas.cc log_end_report.cc unclean_recovery.cc
            mirror_change.cc mirror_control.cc mirror_state.cc mirror_topic_control.cc
            silence_control.cc marker_control.cc internal_topic_control.cc
     DEPS base wire columns placement)

@@ -306,6 +306,8 @@ class Controller::Impl {
         const std::vector<LogEnd> logs = find_log_ends(beat->unknown_tags);
         const bool repaired = log_ends_.on_report(id, BrokerEpoch(beat->broker_epoch), logs);
         if (repaired && !append(tick, complete_removals(context(tick), id), out)) return false;
+        const auto kept = log_ends_.on_kept(id, find_kept_replicas(beat->unknown_tags));
+        if (!kept.empty() && !append(tick, complete_removals(context(tick), kept), out)) return false;
         return !logs.empty() && append(tick, disqualify_lost_replicas(context(tick), id, logs), out);
     }
     void note_heartbeat(const ControllerRequest& request, const ControllerResponse& response) {

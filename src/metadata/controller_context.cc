@@ -129,7 +129,8 @@ int32_t CommandContext::min_isr(const TopicImage& topic) const {
 }
 
 ElectionRules CommandContext::election_rules(const TopicImage& topic) const {
-    return {metadata_version(), elr(), min_isr(topic), maintenance_brokers(image()), log_ends.damaged(topic)};
+    return {metadata_version(), elr(), min_isr(topic), maintenance_brokers(image()), log_ends.damaged(topic),
+            log_ends.kept(topic)};
 }
 
 ApiError CommandContext::check_broker_epoch(NodeId id, BrokerEpoch epoch) const {

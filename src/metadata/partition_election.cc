@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "millrace/base/assert.h"
+#include "millrace/metadata/kept_replicas.h"
 #include "millrace/metadata/log_end_report.h"
 
 namespace millrace::metadata {
@@ -93,10 +94,27 @@ class ChangeBuilder {
                    std::ranges::count(rules_.damaged, std::pair(&partition_, node)) > 0;
         };
         if (!removing_.empty() && std::all_of(final_isr.begin(), final_isr.end(), is_damaged)) return;
+        if (!are_confirmed(final_replicas)) return;
         isr_ = final_isr;
         replicas_ = final_replicas;
         removing_.clear();
         adding_.clear();
+    }
+
+    bool are_confirmed(const Nodes& staying) const {
+        const KeptDuty duty = kept_duty(replicas_, adding_, removing_);
+        const auto is_away = [this](NodeId node) {
+            const BrokerImage* broker = acceptable_.cluster.broker(node);
+            return broker == nullptr || broker->fenced;
+        };
+        // Producers wait for this reassignment, and a broker that is away keeps its log as a stray.
+        if (std::ssize(staying) < rules_.min_isr && duty == KeptDuty::Read && std::ranges::all_of(removing_, is_away)) return true;
+        const bool is_known = duty == kept_duty(partition_.replicas, partition_.adding, partition_.removing);
+        return duty == KeptDuty::None || std::ranges::all_of(staying, [&](NodeId node) {
+            const BrokerImage* broker = acceptable_.cluster.broker(node);
+            return broker == nullptr || !broker->features.contains(kKeptReplicasFeature) ||
+                   (is_known && std::ranges::count(rules_.kept, std::pair(&partition_, node)) > 0);
+        });
     }
 
     void compute_elr() {

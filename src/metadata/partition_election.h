@@ -47,6 +47,8 @@ struct ElectionRules {
     std::vector<NodeId> maintenance{};
     /// The topic's replicas whose brokers report damage.
     std::vector<std::pair<const PartitionImage*, NodeId>> damaged{};
+    /// Those that have confirmed the present reassignment (kept_replicas.h).
+    std::vector<std::pair<const PartitionImage*, NodeId>> kept{};
 };
 
 inline constexpr NodeId kLeaderUnchanged{-2};

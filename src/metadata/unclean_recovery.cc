@@ -121,6 +121,43 @@ std::vector<std::pair<const PartitionImage*, NodeId>> ReportedLogEnds::damaged(
     return replicas;
 }
 
+std::set<PartitionKey> ReportedLogEnds::on_kept(NodeId broker,
+                                                const std::vector<KeptReplica>& replicas) {
+    const auto before = kept_.extract(broker);
+    std::set<PartitionKey> added;
+    for (const KeptReplica& replica : replicas) {
+        kept_[broker].insert(replica);
+        if (!before || !before.mapped().contains(replica))
+            added.insert({replica.topic_id, replica.partition});
+    }
+    return added;
+}
+
+std::vector<std::pair<const PartitionImage*, NodeId>> ReportedLogEnds::kept(
+    const TopicImage& topic) const {
+    std::vector<std::pair<const PartitionImage*, NodeId>> replicas;
+    for (const auto& [broker, list] : kept_) {
+        for (auto at = list.lower_bound({topic.id, PartitionIndex(0)});
+             at != list.end() && at->topic_id == topic.id; ++at) {
+            const PartitionImage* partition = topic.partition(at->partition);
+            if (partition != nullptr && partition->partition_epoch == at->partition_epoch)
+                replicas.emplace_back(partition, broker);
+        }
+    }
+    return replicas;
+}
+
+std::vector<Record> complete_removals(const CommandContext& context,
+                                      const std::set<PartitionKey>& keys) {
+    std::vector<Record> records;
+    for (const PartitionKey& key : keys) {
+        const PartitionImage* partition = context.image().topics.partition(key.topic, key.index);
+        if (partition != nullptr && partition->is_reassigning())
+            add_change(context, key, {}, records);
+    }
+    return records;
+}
+
 std::vector<Record> complete_removals(const CommandContext& context, NodeId broker) {
     std::vector<Record> records;
     for (const PartitionKey& key : context.state.indexes.reassigning(context.image())) {

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "metadata/partition_indexes.h"
+#include "millrace/metadata/kept_replicas.h"
 #include "millrace/metadata/log_end_report.h"
 #include "millrace/metadata/record.h"
 
@@ -23,6 +24,9 @@ class ReportedLogEnds {
     /// Null unless the broker has not restarted since, and the partition has had no leader.
     const LogEnd* find(const Image& image, const PartitionKey& key, NodeId broker) const;
     std::vector<std::pair<const PartitionImage*, NodeId>> damaged(const TopicImage& topic) const;
+    /// Returns the partitions that the broker's last list did not have in these epochs.
+    std::set<PartitionKey> on_kept(NodeId broker, const std::vector<KeptReplica>& replicas);
+    std::vector<std::pair<const PartitionImage*, NodeId>> kept(const TopicImage& topic) const;
 
   private:
     struct Report {
@@ -32,10 +36,14 @@ class ReportedLogEnds {
     };
     std::map<NodeId, Report> reports_;
     std::set<NodeId> heard_;
+    std::map<NodeId, std::set<KeptReplica>> kept_;
 };
 
 /// Ends the reassignments that have waited for the repair of a replica on this broker.
 std::vector<Record> complete_removals(const CommandContext& context, NodeId broker);
+/// The same for those that have waited for a confirmation.
+std::vector<Record> complete_removals(const CommandContext& context,
+                                      const std::set<PartitionKey>& keys);
 /// Takes the broker's replicas that lost records out of the ISR and the eligible replicas.
 std::vector<Record> disqualify_lost_replicas(const CommandContext& context, NodeId broker,
                                              const std::vector<LogEnd>& logs);

@@ -10,11 +10,15 @@ namespace millrace::node {
 
 void LogEndReporter::start() {
     started_ = true;
+    broker::start_kept_checks(shard_, [this, alive = alive_.watch()] {
+        if (alive) on_news_(false);
+    });
     gather();
 }
 
 void LogEndReporter::on_image(const metadata::Changes& changes) {
     if (!started_ || changes.empty()) return;
+    broker::update_kept_checks(shard_, changes);
     for (const auto& [topic, indexes] : changes.partitions) {
         for (const PartitionIndex index : indexes) {
             const metadata::PartitionImage* state = shard_.image().topics.partition(topic, index);

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "millrace/base/log.h"
+#include "millrace/broker/log_health.h"
 #include "millrace/control/controller_link.h"
 #include "millrace/env/clock.h"
 #include "millrace/env/timers.h"
@@ -223,6 +224,7 @@ void Registration::send_registration() {
     }
     metadata::announce_feature(request, metadata::kTopicKeysFeature);
     metadata::announce_feature(request, metadata::kLogEndsFeature);
+    metadata::announce_feature(request, metadata::kKeptReplicasFeature);
     metadata::announce_feature(request, metadata::kRelayFeature);
     metadata::announce_feature(request, metadata::kSchemaKeysFeature);
     metadata::announce_feature(request, metadata::kKeyedTablesFeature);
@@ -292,6 +294,9 @@ void Registration::send_heartbeat() {
     }
     if (events_.claims_repair && events_.claims_repair()) metadata::claim_repair(request);
     if (!log_ends_.report().empty()) request.unknown_tags.add(metadata::encode_log_ends(log_ends_.report()));
+    if (const auto kept = broker::kept_replicas(shard_); !kept.empty()) {
+        request.unknown_tags.add(metadata::encode_kept_replicas(kept));
+    }
     if (lifecycle_.state() == control::BrokerLifecycle::State::Running) log_ends_.on_heartbeat();
     shard_.controller().run(
         std::move(request), {},

@@ -160,6 +160,9 @@ Stall explain_silence(Instant now, Duration quiet, const CopyState& copy, Transf
         if (copy.around.dirs.is_hidden(id))
             return {fmt::format("broker {} has not joined the ISR", id), true};
     }
+    if (copy.awaited.empty() && copy.local.empty() && copy.move.to.size() < copy.move.from.size() &&
+        copy.around.view.ongoing.contains(copy.move.partition))
+        return {"the brokers read the replicas that stay", true};
     return {observed_cause(copy)};
 }
 

@@ -8,6 +8,7 @@
 #include "millrace/base/log.h"
 #include "millrace/env/clock.h"
 #include "millrace/record/batch_iterator.h"
+#include "millrace/storage/record_removal.h"
 #include "quorum/log_check.h"
 
 namespace millrace::quorum {
@@ -143,7 +144,7 @@ Status QuorumLog::skip_to_newest_snapshot() {
     log_info(kLog, "the log ends at offset {}; continuing after snapshot {}", log_end_offset().value,
              newest.to_string());
     MILLRACE_TRY(lower_mark(Offset(0)));
-    return log_->truncate_fully_and_start_at(newest.end_offset, env_.clock.wall());
+    return storage::restart_at(*log_, newest.end_offset, {storage::RemovalReason::Compaction, env_.clock.wall()});
 }
 
 storage::EpochEnd QuorumLog::mark_at(Offset end) const {
@@ -259,12 +260,11 @@ Status QuorumLog::truncate(const raft::Truncation& truncation, WallMs now) {
     if (truncation.to_snapshot.has_value()) {
         log_info(kLog, "the metadata log continues after snapshot {}",
                  to_storage(*truncation.to_snapshot).to_string());
-        return log_->truncate_fully_and_start_at(truncation.end_offset, now);
+        return storage::restart_at(*log_, truncation.end_offset, {storage::RemovalReason::Compaction, now});
     }
     log_info(kLog, "truncating the metadata log to offset {}, where it diverges from the leader's",
              truncation.end_offset.value);
-    MILLRACE_TRY_ASSIGN(const bool cut, log_->truncate_to(truncation.end_offset, now));
-    static_cast<void>(cut);
+    MILLRACE_TRY(storage::remove_from(*log_, truncation.end_offset, {storage::RemovalReason::Uncommitted, now}).status());
     return lower_mark(log_end_offset());  // an offset inside a batch takes all of it
 }
 
@@ -373,7 +373,8 @@ Status QuorumLog::refresh_snapshots() {
 Status QuorumLog::drop_before(const raft::SnapshotId& id, WallMs now) {
     // It holds only what was committed, also where no leader has said so since the start.
     if (log_->high_watermark() < id.end_offset) log_->set_high_watermark(id.end_offset);
-    MILLRACE_TRY_ASSIGN(const ErrorCode error, log_->advance_start(id.end_offset));
+    MILLRACE_TRY_ASSIGN(const ErrorCode error,
+                        storage::remove_below(*log_, id.end_offset, {storage::RemovalReason::Compaction, now}));
     if (error != ErrorCode::None) {
         return {Errc::Corrupt, fmt::format("{}: snapshot {} is ahead of the committed offset",
                                            directory_, to_storage(id).to_string())};

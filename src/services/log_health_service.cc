@@ -81,6 +81,7 @@ class LogHealthService final : public Service {
                name == "log.accept" || name == broker::kLogUnconfirmedCall ||
                name == broker::kLogReadCall || name == broker::kLogCheckCall ||
                name == broker::kLogProducersCall || name == broker::kLogEndCall ||
+               name == "log.reject" || name == "log.agreed" || name == broker::kLogAsideCall ||
                name == "log.compare" || name == broker::kLogDigestCall;
     }
     void on_call(ServiceCall call, Respond respond) override;
@@ -103,7 +104,8 @@ class LogHealthService final : public Service {
 };
 
 void LogHealthService::on_call(ServiceCall call, Respond respond) {
-    if (call.name == "log.giveup" || call.name == "log.accept")
+    if (call.name == "log.giveup" || call.name == "log.accept" || call.name == "log.reject" ||
+        call.name == "log.agreed")
         return give_up(call, std::move(respond));
     if (call.name == "log.compare") return respond(compare(call));
     if (call.name == "log.damage") {
@@ -122,18 +124,28 @@ void LogHealthService::on_call(ServiceCall call, Respond respond) {
         return broker::answer_unconfirmed(control_, call.body, std::move(respond));
     if (call.name == broker::kLogDigestCall)
         return respond(broker::answer_digest_call(control_, call.body));
+    if (call.name == broker::kLogAsideCall)
+        return broker::answer_aside_read(control_, call.body, std::move(respond));
     if (reads) return broker::answer_log_read(control_, {call.name, call.body}, std::move(respond));
     respond({ErrorCode::None, status(call)});
 }
 
 void LogHealthService::give_up(const ServiceCall& call, Respond respond) {
-    nlohmann::json body = partition_order(call, {"first", "last"});
+    const bool rejects = call.name == "log.reject";
+    const bool agrees = call.name == "log.agreed";
+    nlohmann::json body =
+        rejects ? partition_order(call, {"leader"}) : partition_order(call, {"first", "last"});
+    if (agrees) body = partition_order(call, {});
     if (body.is_null()) return respond({ErrorCode::InvalidRequest, "malformed request"});
     const TopicPartition partition{body["topic"].get<std::string>(),
                                    PartitionIndex(body["partition"].get<int32_t>())};
     if (!call.may(security::Operation::Delete, security::ResourceType::Topic, partition.topic)) {
         return respond({ErrorCode::TopicAuthorizationFailed, "Topic authorization failed."});
     }
+    if (agrees) return broker::end_difference(control_, partition, std::move(respond));
+    if (rejects)
+        return broker::reject_replica(control_, partition, body["leader"].get<int64_t>(),
+                                      std::move(respond));
     const auto order = call.name == "log.accept" ? broker::accept_offsets : broker::give_up_offsets;
     order(control_, partition, {body["first"].get<int64_t>(), body["last"].get<int64_t>()},
           std::move(respond));

@@ -49,6 +49,22 @@ Result<std::optional<record::EndTxnMarker>> end_marker_of(BatchScanner& batch) {
     return bytes.empty() ? std::nullopt : record::read_end_txn_batch(record::BatchView(bytes));
 }
 
+std::optional<LeaderEpoch> deleted_epoch_max(const LeaderEpochs& epochs,
+                                             const record::BatchView& header,
+                                             LeaderEpoch partition_epoch) {
+    const EpochEntry first = epochs.earliest().value_or(EpochEntry{partition_epoch, kOffsetMax});
+    return header.last_offset() < first.start_offset ? std::optional(first.epoch) : std::nullopt;
+}
+
+Offset epoch_offset(const LeaderEpochs& epochs, const record::BatchView& header) {
+    const Offset first = epochs.earliest().value_or(EpochEntry{{}, Offset(0)}).start_offset;
+    return std::max(header.base_offset(), std::min(first, header.last_offset()));
+}
+
+bool contradicts(const LeaderEpochs& epochs, const record::BatchView& header) {
+    return contradicts(epochs, epoch_offset(epochs, header), header.leader_epoch());
+}
+
 bool contradicts(const LeaderEpochs& epochs, Offset base, LeaderEpoch epoch) {
     return epoch != kNoLeaderEpoch && epochs.epoch_at(base).value_or(epoch) != epoch;
 }

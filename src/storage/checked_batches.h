@@ -82,6 +82,14 @@ inline bool leaves_hole(const record::BatchView& header, Offset expected, Offset
 }
 inline constexpr const char* kHoleProblem = "offsets are missing, and the log was never compacted";
 
+/// The offset at which the leader epochs know the batch. They begin at the log start, which may lie
+/// inside it.
+Offset epoch_offset(const LeaderEpochs& epochs, const record::BatchView& header);
+bool contradicts(const LeaderEpochs& epochs, const record::BatchView& header);
+/// For a batch before the first of the leader epochs: the highest epoch that it can have.
+std::optional<LeaderEpoch> deleted_epoch_max(const LeaderEpochs& epochs,
+                                             const record::BatchView& header,
+                                             LeaderEpoch partition_epoch);
 /// Whether the leader epochs of the log say something else than the batch.
 bool contradicts(const LeaderEpochs& epochs, Offset base, LeaderEpoch epoch);
 

@@ -7,6 +7,7 @@
 #include "millrace/storage/segment_age.h"
 #include "storage/compactor.h"
 #include "storage/segment_digests.h"
+#include "storage/segment_removal.h"
 #include "storage/txn_index_check.h"
 
 namespace millrace::storage {
@@ -192,7 +193,8 @@ Status LogCompaction::Inner::swap_files(Log::State& log, size_t at) {
         }
         return rename_all(FileStage::Swap, FileStage::Live);
     };
-    MILLRACE_TRY_ASSIGN(const bool good, log.segments.replace(log, {at, count, cleaned->size_bytes(), true, now}, rename));
+    MILLRACE_TRY_ASSIGN(const bool good, replace_segments(log, {at, count, cleaned->size_bytes(), true, now},
+                                                          RemovalReason::Compaction, rename));
     if (!good) return {Errc::Corrupt, log.segments[at]->log_path() + ": the new indexes cannot be read"};
     log.segments[at]->txns().vouch(cleaned->txns().crc());
     // Snapshots live as long as the segment that starts with them.

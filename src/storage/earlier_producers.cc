@@ -183,12 +183,6 @@ Status adopt_producers(Log& log, Offset below, const EarlierProducers& earlier) 
     });
 }
 
-Status restart_with_producers(Log& log, Offset offset, const Log& source, WallMs now) {
-    const EarlierProducers earlier = producers_below(source, offset);
-    MILLRACE_TRY(log.truncate_fully_and_start_at(offset, now));
-    return adopt_producers(log, offset, earlier);
-}
-
 Status inherit_lost_producers(Log& log, const Log& source) {
     const Offset lost_from = source.state().producers_gap.begin();
     if (lost_from >= log.log_end_offset() && !lacks_earlier_producers(log)) return {};

@@ -48,6 +48,7 @@ Status LoadChecks::begin(Log::State& log, Offset durable_below,
     }
     bounds_ = {input_.clean ? kOffsetMax : recovery_point_,
                std::max(input_.high_watermark, Offset(0)), input_.leader_epoch};
+    bounds_.is_only_copy = !input_.replicated;
     for (const auto& segment : log.segments)
         segment->unchecked = {0, segment->size_bytes()};
     MILLRACE_TRY_ASSIGN(const bool is_whole,
@@ -241,6 +242,10 @@ Status LoadChecks::check_start(bool epochs_were_lost) {
         MILLRACE_TRY_ASSIGN(const auto epoch, epoch_of_first_batch());
         lacks_epochs = epoch == kNoLeaderEpoch;
     }
+    // If no file confirms the first segment, the other replicas may have earlier ones.
+    const bool is_unknown = epochs_were_lost && !tiered && !mark && input_.replicated && first &&
+                            listed_first_base() != log_->segments.front()->base();
+    lacks_epochs = lacks_epochs || is_unknown;
     const std::optional<Offset> uploaded = uploaded_end();
     if (!uploaded || (!first && !lacks_epochs)) return {};
     Offset began = lacks_epochs ? Offset(0) : first->start_offset;
@@ -257,6 +262,8 @@ Status LoadChecks::check_start(bool epochs_were_lost) {
         !std::ranges::binary_search(log_->snapshots, lost.begin))
         return {};
     MILLRACE_TRY(note_missing(lost, !tiered));
+    // As the leader it would give clients a log start that may be too low.
+    if (is_unknown && input_.clean) MILLRACE_TRY(lose_end());
     // Operators remove the oldest segments to free space. The only replica then starts after them.
     if (!input_.replicated && !tiered) return {};
     MILLRACE_TRY(log_->segments.insert(*log_, 0, lost.begin, input_.now));
@@ -345,9 +352,13 @@ Status LoadChecks::keep_evidence(const Segment& segment) {
 
 void LoadChecks::expect_epochs(size_t index, SegmentRecovery::Options& options) const {
     if (!input_.heals || mended_.contains(log_->segments[index]->base())) return;
-    options.is_wrong_epoch = [this](Offset base, LeaderEpoch epoch) {
-        return contradicts(stored_epochs_, base, epoch) &&
-               (base < bounds_.durable_below || epoch > bounds_.epoch_max || epoch.value < 0);
+    options.is_wrong_epoch = [this](const record::BatchView& header) {
+        const LeaderEpoch epoch = header.leader_epoch();
+        if (epoch > deleted_epoch_max(stored_epochs_, header, bounds_.epoch_max).value_or(epoch))
+            return true;
+        return contradicts(stored_epochs_, header) &&
+               (header.base_offset() < bounds_.durable_below || epoch > bounds_.epoch_max ||
+                epoch.value < 0);
     };
 }
 
@@ -415,7 +426,7 @@ Status LoadChecks::check_last_batches() {
         MILLRACE_TRY_ASSIGN(const bool more, walk.next());
         if (!more) return walk.problem() == nullptr ? Status{} : mend(index, walk.problem());
         const record::BatchView header = walk.batch().header();
-        if (contradicts(log_->epochs, header.base_offset(), header.leader_epoch())) {
+        if (contradicts(log_->epochs, header)) {
             return mend(index,
                         "a batch's leader epoch differs from that in leader-epoch-checkpoint");
         }

@@ -26,6 +26,8 @@ constexpr LogChannel kDamageLog{"storage"};
 constexpr OffsetRange kNoRange{kOffsetMax, kOffsetMax};
 constexpr std::string_view kDamageVersion = "1\n";
 
+bool g_checks_files = true;
+
 struct NamedRanges {
     std::string_view name;
     OffsetRanges LogDamage::*ranges;
@@ -325,8 +327,7 @@ Status Log::State::check_batches(size_t index, Offset from, uint64_t stop) {
             problem = kHoleProblem;
             if (has_many_gaps(index)) return {Errc::Corrupt, segment.log_path() + ": " + problem};
         }
-        if (!segment.has_odd_epochs &&
-            contradicts(epochs, header.base_offset(), header.leader_epoch())) {
+        if (!segment.has_odd_epochs && contradicts(epochs, header)) {
             problem = "the batch's leader epoch differs from that in leader-epoch-checkpoint";
         }
     }
@@ -372,12 +373,15 @@ Status Log::State::replay_checked(size_t index, Offset end, bool indexes) {
     return replay_later(from);
 }
 
+void switch_off_file_checks() { g_checks_files = false; }
+bool are_files_checked() { return g_checks_files; }
+
 const LogDamage& damage_of(const Log& log) { return log.state().known_damage(); }
 
 bool needs_new_copy(const Log& log) { return log.state().lacks_remote_state; }
 
 void watch_for_damage(Log& log, MoveFunction<void()> listener) {
-    log.state().heals = true;
+    log.state().heals = are_files_checked();
     log.state().damage_listener = std::move(listener);
 }
 

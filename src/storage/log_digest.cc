@@ -131,13 +131,12 @@ class LogDigester::LastValues {
     }
 
     void end_transaction(const record::BatchView& batch) {
-        const std::optional<record::EndTxnMarker> marker = record::read_end_txn_batch(batch);
-        if (!marker) return;
+        if (!record::read_end_txn_batch(batch)) return;
         const auto ended = open_.extract(batch.producer_id());
         if (ended.empty()) return;
         undecided_ -= ended.mapped().size();
         for (const auto& [last, value] : ended.mapped()) {
-            if (marker->commit && value.offset > last->offset) *last = value;
+            if (value.offset > last->offset) *last = value;
         }
     }
 
@@ -167,7 +166,7 @@ void LogDigester::count(Offset offset, uint64_t hash) {
         buckets_over({goal().offsets.begin, offset + 1}, bucket_bits_) - 1)) += hash;
 }
 
-void LogDigester::add(const record::BatchView& header, ByteView stored) {
+void LogDigester::add(const record::BatchView& header, ByteView stored, bool is_aborted) {
     MILLRACE_ASSERT(wants(header), "each batch counts once");
     next_ = header.next_offset();
     const bool is_legacy = record::is_legacy(header);
@@ -179,8 +178,10 @@ void LogDigester::add(const record::BatchView& header, ByteView stored) {
     if (!goal().by_key) {
         const Offset base = header.base_offset();
         return count(std::max(base, goal().offsets.begin),
-                     digest_hash(base.value, header.leader_epoch().value, header.crc()));
+                     digest_hash(base.value, header.leader_epoch().value,
+                                 uint64_t{header.crc()} * 2 + (is_aborted ? 1 : 0)));
     }
+    if (is_aborted) return;
     const Result<Buffer> converted =
         is_legacy ? record::as_batch(stored, kDigestedLegacyBytesMax) : Buffer();
     is_spoiled_ =

@@ -14,6 +14,7 @@
 #include "storage/read_errors.h"
 #include "storage/segment_digests.h"
 #include "storage/segment_recovery.h"
+#include "storage/segment_removal.h"
 
 namespace millrace::storage {
 namespace {
@@ -709,7 +710,7 @@ Status LogLoader::settle_start() {
     }
     size_t below = 0;
     while (below + 1 < s.segments.size() && s.segments[below + 1]->base() <= s.log_start) ++below;
-    if (below > 0) MILLRACE_TRY(s.segments.drop_oldest(s, below));
+    if (below > 0) MILLRACE_TRY(remove_oldest(s, below, RemovalReason::Retention));
     s.note_starts();
     const bool from_end = s.epochs.truncate_from_end(s.log_end);
     MILLRACE_TRY_ASSIGN(const bool restored, restore_early_epochs());

@@ -14,6 +14,7 @@
 #include "storage/log_state.h"
 #include "storage/producer_snapshot.h"
 #include "storage/retention.h"
+#include "storage/segment_removal.h"
 #include "storage/txn_index_check.h"
 
 namespace millrace::storage {
@@ -157,7 +158,7 @@ Result<size_t> apply_local_retention(Log::State& s, const LocalRetention& rules,
     if (snapshot.status().errc() == Errc::Busy) return size_t{0};
     MILLRACE_TRY(snapshot.status());
     MILLRACE_TRY(copy_first_snapshot(s, first_kept, snapshot->view()));
-    MILLRACE_TRY(s.segments.drop_oldest(s, found.segments, rules.short_of_space));
+    MILLRACE_TRY(remove_oldest(s, found.segments, RemovalReason::Upload, rules.short_of_space));
     MILLRACE_TRY(s.remove_snapshots_if([&](Offset at) { return at < first_kept; }));
     s.note_starts();
     return found.segments;
@@ -257,7 +258,7 @@ Status begin_empty(Log::State& s, Offset offset, LeaderEpochs epochs, ByteView s
     MILLRACE_TRY(copy_first_snapshot(s, offset, snapshot));
     MILLRACE_TRY(s.markers.write_remote_epochs(s.home, s.epochs, offset));
     MILLRACE_TRY(s.write_epochs());
-    MILLRACE_TRY(s.segments.drop_oldest(s, s.segments.size()));
+    MILLRACE_TRY(remove_oldest(s, s.segments.size(), RemovalReason::Upload));
     MILLRACE_TRY(s.segments.add(s, offset, now));
     s.log_end = s.batches_end = offset;
     s.sync.on_emptied(offset);
@@ -385,20 +386,25 @@ Result<std::vector<AbortedTransaction>> Log::aborted_transactions(Offset from, O
     return state_->settle_look_up(collect_local_aborted(*state_, from, upper), missing);
 }
 
+Status check_beginning(const LogBeginning& beginning) {
+    MILLRACE_TRY(checked_epochs(beginning).status());
+    if (beginning.producer_snapshot.empty()) return {};
+    MILLRACE_TRY_ASSIGN(const auto producers,
+                        decode_producer_snapshot(beginning.producer_snapshot.view()));
+    for (const auto& [id, entry] : producers) {
+        if (std::max(entry.last_offset(), entry.current_txn_first_offset) >= beginning.offset)
+            return {Errc::Corrupt, "the producer snapshot is of a later offset"};
+    }
+    return {};
+}
+
 Status Log::begin_at(const LogBeginning& beginning, WallMs now) {
     const CheckedChange checked(*state_);
     MILLRACE_ASSERT(config().tiered, "only a tiered log starts below its first segment");
+    MILLRACE_TRY(check_beginning(beginning));
     MILLRACE_TRY_ASSIGN(LeaderEpochs epochs, checked_epochs(beginning));
     const Buffer snapshot = beginning.producer_snapshot.empty() ? encode_producer_snapshot(nullptr)
                                                                 : beginning.producer_snapshot;
-    MILLRACE_TRY_ASSIGN(const auto producers, decode_producer_snapshot(snapshot.view()));
-    for (const auto& [id, entry] : producers) {
-        if (entry.last_offset() < beginning.offset &&
-            entry.current_txn_first_offset < beginning.offset) {
-            continue;
-        }
-        return {Errc::Corrupt, "the producer snapshot is of a later offset"};
-    }
     MILLRACE_TRY(state_->write_or_drop(now));
     Status status = begin_empty(*state_, beginning.offset, std::move(epochs), snapshot.view(),
                                 !beginning.producer_snapshot.empty(), now);

@@ -11,6 +11,7 @@
 #include "storage/producer_snapshot.h"
 #include "storage/retention.h"
 #include "storage/segment_digests.h"
+#include "storage/segment_removal.h"
 
 namespace millrace::storage {
 namespace {
@@ -218,7 +219,7 @@ Status Log::State::delete_oldest_segments(size_t count, WallMs now) {
              "{}: deleting {} segments; log start offset is {}", partition.to_string(), count, first_kept.value);
     // First, or after a crash the old epochs would claim that these records are in the store, or lost.
     if (first_kept > log_start) MILLRACE_TRY(raise_log_start(first_kept));
-    MILLRACE_TRY(segments.drop_oldest(*this, count));
+    MILLRACE_TRY(remove_oldest(*this, count, RemovalReason::Retention));
     // Snapshots live as long as the segment that starts with them.
     MILLRACE_TRY(remove_snapshots_if([&](Offset at) { return at < first_kept; }));
     return trim_damage();

@@ -23,8 +23,7 @@ Status leave_journal_before_replacing(Log::State& log, Offset bases_below) {
 
 Status move_aside(Log::State& log, const Segment& segment, WallMs now) {
     if (segment.size_bytes() == 0) return {};
-    return log.home.files->rename(
-        segment.log_path(), set_aside_path(log.home.directory, log.partition, segment.base(), now));
+    return log.home.files->rename(segment.log_path(), returnable_path(log, segment.base(), now));
 }
 
 Status sync_moved_aside(Log::State& log) {

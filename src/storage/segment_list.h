@@ -60,7 +60,7 @@ class SegmentList {
 
     /// `at_once`: the files do not wait for file.delete.delay.ms. If none is left, add() follows.
     Status drop_oldest(Log::State& log, size_t count, bool at_once = false);
-    /// During a load: moves the data files that a log start of `offset` drops to the log directory.
+    /// Moves the data files that a log start of `offset` drops to the log directory.
     /// drop_oldest() or cut_all() must follow.
     Status set_aside_below(Log::State& log, Offset offset, WallMs now);
 
@@ -70,7 +70,7 @@ class SegmentList {
     Result<Offset> cut_at(Log::State& log, Offset offset, WallMs now);
     /// Leaves one empty segment at `base`.
     Status cut_all(Log::State& log, Offset base, WallMs now);
-    /// Moves the data files from `offset` on to the log directory. cut_at() must follow.
+    /// Moves the data files from `offset` on to the log directory. A cut must follow.
     Status set_aside_from(Log::State& log, Offset offset, WallMs now);
     /// During a load: cuts a torn write, which lies above the recovery point.
     Status cut_torn(Log::State& log, size_t index, uint64_t valid_bytes);

@@ -27,7 +27,7 @@ Result<std::string> SegmentRecovery::judge(BatchScanner& scanner, Outcome& outco
     if (options_.epochs && !record::is_legacy(header) && header.leader_epoch() < last_epoch_) {
         return std::string("the batch's leader epoch is older than that of the previous batch");
     }
-    if (options_.is_wrong_epoch && options_.is_wrong_epoch(header.base_offset(), header.leader_epoch())) {
+    if (options_.is_wrong_epoch && options_.is_wrong_epoch(header)) {
         return std::string("the batch's leader epoch differs from that in leader-epoch-checkpoint");
     }
     if (options_.verify) {

@@ -17,7 +17,7 @@ class SegmentRecovery {
         bool epochs = true;  // assign epochs; a batch of an older epoch is no valid successor
         bool txns = true;    // producer state and transaction index
         bool keep_damaged = false;  // a failed checksum is counted and does not end the walk
-        std::function<bool(Offset, LeaderEpoch)> is_wrong_epoch{};  // may be empty
+        std::function<bool(const record::BatchView&)> is_wrong_epoch{};  // may be empty
     };
     struct Outcome {
         uint64_t valid_bytes = 0;

@@ -13,6 +13,7 @@
 #include "storage/checked_batches.h"
 #include "storage/read_errors.h"
 #include "storage/segment_digests.h"
+#include "storage/segment_removal.h"
 
 namespace millrace::storage {
 namespace {
@@ -155,6 +156,7 @@ class Rewrite final : public SegmentRewrite {
     Status write_patch();
     Status write_out();
     Status replace(Log::State& log, size_t index);
+    Status report_uncertain(Log::State& log) const;
     Status rename_files(const Log::State& log);
     Status correct_epochs(Log::State& log, Segment& segment);
 
@@ -178,6 +180,7 @@ class Rewrite final : public SegmentRewrite {
     Segment segment_;
     std::shared_ptr<env::File> aside_;
     std::vector<uint8_t> out_;
+    std::vector<std::pair<Offset, uint32_t>> patched_;  // base offset and checksum, rising
     bool previous_contradicts_ = false;
     LeaderEpoch previous_epoch_ = kNoLeaderEpoch;
 
@@ -186,6 +189,7 @@ class Rewrite final : public SegmentRewrite {
     OffsetRanges holes_;    // without damaged bytes in their place
     OffsetRanges present_;  // although noted
     OffsetRanges doubted_;
+    OffsetRanges uncertain_;
     std::vector<EpochRun> runs_;
     std::set<uint64_t> dropped_pages_;
     bool has_unnoted_holes_ = false;
@@ -212,7 +216,10 @@ Status Rewrite::write_segment() {
                             files_.open(path(kind, home_.stage), env::OpenMode::ReadWrite));
         MILLRACE_TRY(file->sync());
     }
-    if (aside_) MILLRACE_TRY(aside_->sync());
+    if (aside_) {
+        MILLRACE_TRY(aside_->sync());
+        MILLRACE_TRY(files_.sync_directory(aside_path_.substr(0, aside_path_.rfind('/'))));
+    }
     return info ? files_.set_modified(segment_.log_path(), info->modified) : Status{};
 }
 
@@ -238,6 +245,8 @@ Status Rewrite::copy_intact(FileSource& file, uint64_t size) {
             }
             // From the missing offsets on, because one of the source's batches may cover both.
             if (!walk.is_batch_certain()) doubted_.add({expected, header.next_offset()});
+            if (!walk.is_batch_certain() && patch_.is_only_copy)
+                uncertain_.add({header.base_offset(), header.next_offset()});
             MILLRACE_TRY(keep_batch(file, walk));
         } else if (walk.problem() != nullptr) {
             if (!evidence) {
@@ -269,7 +278,7 @@ void Rewrite::note_hole(OffsetRange hole) {
 /// One batch that contradicts the stored epochs is wrong. Several in a row are right.
 Result<bool> Rewrite::has_wrong_epoch(CheckedBatches& walk) {
     const record::BatchView header = walk.batch().header();
-    const Offset base = header.base_offset();
+    const Offset base = epoch_offset(epochs_, header);
     const bool differs = contradicts(epochs_, base, header.leader_epoch());
     if (std::exchange(previous_contradicts_, differs) || !differs) return false;
     if (*epochs_.epoch_at(base) > bounds_.epoch_max) return false;
@@ -294,15 +303,16 @@ Result<std::optional<LeaderEpoch>> Rewrite::epoch_between_neighbours(CheckedBatc
     const record::BatchView header = walk.batch().header();
     const LeaderEpoch epoch = header.leader_epoch();
     const auto first = epochs_.earliest();
-    const bool is_suspect = epoch > bounds_.epoch_max || epoch < kNoLeaderEpoch ||
-                            (first && header.base_offset() < first->start_offset);
+    const bool is_suspect = epoch > bounds_.epoch_max || epoch < kNoLeaderEpoch || !first ||
+                            header.base_offset() < first->start_offset;
     if (!is_suspect || record::is_legacy(header)) return found;
     MILLRACE_TRY_ASSIGN(const auto next, walk.successor());
-    if (!next || (epoch >= previous_epoch_ && epoch <= next->epoch)) return found;
+    const auto highest = next ? next->epoch : deleted_epoch_max(epochs_, header, bounds_.epoch_max);
+    if (!highest || (epoch >= previous_epoch_ && epoch <= *highest)) return found;
     for (int bit = 0; bit < 32; ++bit) {
         const LeaderEpoch other(
             static_cast<int32_t>(static_cast<uint32_t>(epoch.value) ^ (1U << bit)));
-        if (other.value >= 0 && other >= previous_epoch_ && other <= next->epoch)
+        if (other.value >= 0 && other >= previous_epoch_ && other <= *highest)
             found = std::max(found.value_or(other), other);
     }
     return found;
@@ -319,13 +329,16 @@ Status Rewrite::keep_batch(FileSource& file, CheckedBatches& walk) {
             rest.pad_to(span.end, epochs_);
             patch_.batches = std::move(rest.batches);
             const bool inside = span.begin >= patch_.range.begin && span.end <= patch_.range.end;
-            if (inside || batch.header().record_count() == 0) return {};
-            return {Errc::Cancelled, "the patch ends inside a batch"};
+            if (batch.header().record_count() == 0) return {};
+            if (!inside) return {Errc::Cancelled, "the patch ends inside a batch"};
+            if (std::ranges::binary_search(patched_, std::pair(span.begin, batch.header().crc())))
+                return {};
+            return put_aside(file, batch.position(), batch.valid_end());
         }
     }
     MILLRACE_TRY_ASSIGN(const bool wrong_epoch, has_wrong_epoch(walk));
     MILLRACE_TRY_ASSIGN(std::optional<LeaderEpoch> right_epoch, epoch_between_neighbours(walk));
-    if (wrong_epoch) right_epoch = epochs_.epoch_at(span.begin);
+    if (wrong_epoch) right_epoch = epochs_.epoch_at(epoch_offset(epochs_, batch.header()));
     previous_epoch_ = right_epoch.value_or(batch.header().leader_epoch());
     const size_t size = batch.size_bytes();
     out_.resize(out_.size() + size);
@@ -352,6 +365,7 @@ Status Rewrite::write_patch() {
     for (const Buffer& batches : std::exchange(patch_.batches, {})) {
         for (record::BatchIterator walk(batches.view()); walk.next();) {
             patched_markers_ = patched_markers_ || walk.header().is_control();
+            patched_.emplace_back(walk.header().base_offset(), walk.header().crc());
         }
         out_.insert(out_.end(), batches.data(), batches.data() + batches.size());
         if (out_.size() >= BatchScanner::kRecoveryChunkBytes) MILLRACE_TRY(write_out());
@@ -432,12 +446,13 @@ Status Rewrite::replace(Log::State& log, size_t index) {
                             std::max({log.high_watermark, patch_.range.end, cleaned})});
     }
     const auto rename = [&]() -> Status {
+        MILLRACE_TRY(report_uncertain(log));
         MILLRACE_TRY(log.store_damage(damage));
         log.segments[index]->close_files();
         return rename_files(log);
     };
     const SegmentList::Replacement by{index, 1, segment_.size_bytes(), false, now_};
-    MILLRACE_TRY(log.segments.replace(log, by, rename).status());
+    MILLRACE_TRY(replace_segments(log, by, RemovalReason::OneWitness, rename).status());
     Segment& segment = *log.segments[index];
     if (has_unnoted_holes_) segment.unchecked = {0, segment.size_bytes()};
     log.note_truncation(offsets_.begin);
@@ -456,6 +471,17 @@ Status Rewrite::replace(Log::State& log, size_t index) {
     MILLRACE_TRY(store_digests(log));
     log.flush_in_background();
     return {};
+}
+
+Status Rewrite::report_uncertain(Log::State& log) const {
+    if (uncertain_.empty()) return {};
+    log_error(kRewriteLog,
+              "{}: offsets {} follow damaged bytes, and may be a part of a record's value",
+              log.partition.to_string(), uncertain_.to_string());
+    UnconfirmedOffsets next = log.markers.unconfirmed();
+    for (const OffsetRange& range : uncertain_.all())
+        next.served.add(range);
+    return log.store_unconfirmed(std::move(next));
 }
 
 Status Rewrite::rename_files(const Log::State& log) {
@@ -560,6 +586,7 @@ Result<std::shared_ptr<SegmentRewrite>> SegmentRewrite::plan(Log& log, Patch pat
 Status rewrite_at_load(Log::State& log, size_t index, const LoadBounds& bounds, WallMs now) {
     Patch patch;
     patch.drops_unreadable = true;
+    patch.is_only_copy = bounds.is_only_copy;
     Rewrite rewrite(log, index, std::move(patch), bounds, now);
     rewrite.run();
     return rewrite.install();

@@ -14,6 +14,7 @@ struct LoadBounds {
     /// Of the segment with this base, from before its recovery emptied the index.
     Offset recovered_base = kNoOffset;
     BatchEvidence recovered{};
+    bool is_only_copy = false;  // see Patch
 };
 
 /// Removes the damaged bytes of a segment. Blocking. The log must be loaded again afterwards.

@@ -7,6 +7,7 @@
 #include "millrace/base/log.h"
 #include "millrace/storage/log_damage.h"
 #include "millrace/storage/log_digest.h"
+#include "storage/aborted_ranges.h"
 #include "storage/checked_batches.h"
 #include "storage/log_state.h"
 #include "storage/read_errors.h"
@@ -89,6 +90,7 @@ class Scrub final : public SegmentScrub {
         options_.chunk_bytes = std::clamp<size_t>(options_.size, BatchScanner::kLookupChunkBytes,
                                                   options_.chunk_bytes);
         if (!log.segments[index]->has_odd_epochs) epochs_ = log.epochs;
+        if (digester_) aborted_.emplace(log, index, digester_->goal().end);
     }
 
     uint64_t run(uint64_t bytes) override {
@@ -109,6 +111,7 @@ class Scrub final : public SegmentScrub {
 
     env::FileSystem& files_;
     std::shared_ptr<LogDigester> digester_;  // may be null
+    std::optional<AbortedRanges> aborted_;   // with a digester
     std::string directory_;
     std::shared_ptr<Log::State*> token_;
     uint32_t generation_;
@@ -154,7 +157,7 @@ Status Scrub::check_next() {
     const char* problem = walk_->problem();
     met_transactions_ = met_transactions_ || (more && header.is_transactional());
     if (more && leaves_hole(header, expected, dense_from_)) problem = kHoleProblem;
-    if (more && contradicts(epochs_, header.base_offset(), header.leader_epoch())) {
+    if (more && contradicts(epochs_, header)) {
         problem = "the batch's leader epoch differs from that in leader-epoch-checkpoint";
     }
     if (problem != nullptr)
@@ -192,7 +195,8 @@ Status Scrub::digest(BatchScanner& batch) {
             !again.next() || again.stored().size != stored.size || !again.valid_crc())
             return {Errc::Corrupt, "two reads of a batch give different bytes"};
     }
-    digester_->add(batch.header(), stored);
+    const std::optional<bool> is_aborted = aborted_->has(batch.header());
+    is_aborted ? digester_->add(batch.header(), stored, *is_aborted) : digester_->spoil();
     return {};
 }
 
@@ -233,6 +237,15 @@ Result<Offset> Scrub::finish() {
 
 std::shared_ptr<SegmentScrub> SegmentScrub::plan(Log& log, Offset from) {
     return plan_scrub(log, from, nullptr);
+}
+
+bool prepare_digest(Log& log) {
+    Log::State& s = log.state();
+    if (s.failed || !s.met_transactions) return !s.failed;
+    Status checked = check_txn_indexes(s, 0, s.segments.size() - 1, false);
+    if (checked.ok() || checked.errc() == Errc::Busy) return checked.ok();
+    s.keeper->on_failure(s.fail(std::move(checked)));
+    return false;
 }
 
 std::shared_ptr<SegmentScrub> plan_scrub(Log& log, Offset from,

@@ -8,6 +8,7 @@
 #include "millrace/base/log.h"
 #include "storage/checkpoint_file.h"
 #include "storage/log_state.h"
+#include "storage/segment_removal.h"
 
 namespace millrace::storage {
 namespace {
@@ -15,6 +16,8 @@ namespace {
 constexpr LogChannel kAsideLog{"storage"};
 constexpr std::string_view kAsideSuffix = ".aside.log";
 constexpr size_t kAsideTopicBytesMax = 190;
+constexpr size_t kReturnableTopicBytesMax = 170;
+constexpr std::string_view kTopicIdField = "v1+";  // no topic name has a plus sign
 constexpr size_t kAsideTimeAt = 21;
 
 std::string parent_of(const std::string& folder) { return folder.substr(0, folder.rfind('/')); }
@@ -28,22 +31,58 @@ std::optional<SetAsideFile> parse_aside_name(std::string_view name) {
         return std::nullopt;
     }
     file.topic = name.substr(dot + 1, dash - dot - 1);
+    if (file.topic.starts_with(kTopicIdField)) file.topic.erase(0, file.topic.find('.') + 1);
     return file;
 }
 
-Status copy_tail_aside(Log::State& log, Offset offset, uint64_t bytes_max, WallMs now) {
-    Segment& segment = *log.segments[log.segment_index(offset)];
-    MILLRACE_TRY_ASSIGN(const auto place, segment.find(offset));
-    if (!place || offset <= segment.base()) return {};
+/// Gives bytes that are no batch for what the device refuses to read, and ends if it keeps failing.
+class ReadablePart final : public FileSource {
+  public:
+    explicit ReadablePart(FileSource& file) : file_(file) {}
+
+    Result<size_t> read_at(uint64_t offset, MutableByteView out) override {
+        Result<size_t> got = file_.read_at(offset, out);
+        if (got.status().errc() != Errc::IoError) return got;
+        log_error(kAsideLog, "{} bytes are not set aside: {}", out.size, got.status().message());
+        std::fill_n(out.data, out.size, uint8_t{0xFF});
+        return ++failures_ < kFailuresMax ? out.size : 0;
+    }
+    int descriptor() const override { return -1; }
+
+  private:
+    static constexpr int kFailuresMax = 8;
+
+    FileSource& file_;
+    int failures_ = 0;
+};
+
+}  // namespace
+
+Status copy_aside(Log::State& log, OffsetRange offsets, uint64_t bytes_max, WallMs now) {
+    if (offsets.empty()) return {};
+    const Offset offset = offsets.begin;
+    const size_t index = log.segment_index(offset);
+    Segment& segment = *log.segments[index];
+    // With damaged bytes in the way, the copy begins earlier or ends later.
+    const auto first = segment.find(offset);
+    const auto last = segment.find(std::min(offsets.end, log.end_of_segment(index)) - 1);
+    if (first.ok() && !*first) return {};
+    const uint64_t from = first.ok() ? (*first)->position : 0;
+    const uint64_t to =
+        std::min(log.written_bytes(index),
+                 last.ok() && *last ? (*last)->position + (*last)->size_bytes : UINT64_MAX);
+    if (to <= from) return {};
     const std::string path =
-        set_aside_path(log.home.directory, log.partition, place->base_offset, now);
+        returnable_path(log, first.ok() ? (*first)->base_offset : segment.base(), now);
     const auto copy = [&]() -> Status {
-        if (segment.size_bytes() - place->position > bytes_max) return {Errc::NoSpace, path};
+        if (to - from > bytes_max) return {Errc::NoSpace, path};
         MILLRACE_TRY_ASSIGN(const auto source, segment.log_file());
         MILLRACE_TRY_ASSIGN(const auto target,
                             log.home.files->open(path, env::OpenMode::CreateOrOpen));
-        MILLRACE_TRY(append_file_part(*source, place->position, segment.size_bytes(), *target));
-        return target->sync();
+        ReadablePart readable(*source);
+        MILLRACE_TRY(append_file_part(readable, from, to, *target));
+        MILLRACE_TRY(target->sync());
+        return log.home.files->sync_directory(parent_of(log.home.directory));
     };
     Status copied = copy();
     if (copied.errc() != Errc::NoSpace) return copied;
@@ -53,13 +92,27 @@ Status copy_tail_aside(Log::State& log, Offset offset, uint64_t bytes_max, WallM
     return removed.errc() == Errc::NotFound ? Status{} : removed;
 }
 
-}  // namespace
-
 std::string set_aside_path(const std::string& folder, const TopicPartition& partition, Offset base,
                            WallMs now) {
     return fmt::format("{}/{:020d}.{}.{}-{}{}", parent_of(folder), base.value, now.value,
                        partition.topic.substr(0, kAsideTopicBytesMax), partition.partition.value,
                        kAsideSuffix);
+}
+
+std::string returnable_ending(const TopicPartition& partition, const Uuid& topic_id) {
+    return fmt::format(".{}{}.{}-{}{}", kTopicIdField, topic_id.to_string(),
+                       partition.topic.substr(0, kReturnableTopicBytesMax),
+                       partition.partition.value, kAsideSuffix);
+}
+
+std::string returnable_path(const Log::State& log, Offset base, WallMs now) {
+    if (log.topic_id.is_zero()) return set_aside_path(log.home.directory, log.partition, base, now);
+    // A part of this segment may have been set aside in the same millisecond.
+    for (;; ++now.value) {
+        std::string path = fmt::format("{}/{:020d}.{}{}", parent_of(log.home.directory), base.value,
+                                       now.value, returnable_ending(log.partition, log.topic_id));
+        if (const auto taken = log.home.files->stat(path); !taken.ok() || !*taken) return path;
+    }
 }
 
 Status append_file_part(FileSource& source, uint64_t from, uint64_t to, env::File& target) {
@@ -81,7 +134,8 @@ Status truncate_and_set_aside(Log& log, Offset offset, uint64_t copy_bytes_max, 
     Log::State& s = log.state();
     const auto run = [&]() -> Status {
         MILLRACE_TRY(s.write_or_drop(now));
-        MILLRACE_TRY(copy_tail_aside(s, offset, copy_bytes_max, now));
+        if (offset > s.segments[s.segment_index(offset)]->base())
+            MILLRACE_TRY(copy_aside(s, {offset, kOffsetMax}, copy_bytes_max, now));
         MILLRACE_TRY(s.segments.set_aside_from(s, offset, now));
         return s.truncate(offset, now).status();
     };

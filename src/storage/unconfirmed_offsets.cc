@@ -8,6 +8,7 @@
 
 #include "millrace/base/crc32c.h"
 #include "millrace/base/log.h"
+#include "millrace/storage/record_removal.h"
 #include "storage/checkpoint_file.h"
 #include "storage/log_state.h"
 
@@ -150,21 +151,13 @@ Status take_unconfirmed_start(Log& log, WallMs now) {
     const CheckedChange checked(s);
     UnconfirmedOffsets next = s.markers.unconfirmed();
     MILLRACE_TRY(s.ready());
-    log_warn(kUnconfirmedLog,
-             "{}: no other replica confirms the log start offset {}; segments before it are set "
-             "aside",
+    log_warn(kUnconfirmedLog, "{}: no other replica confirms the log start offset {}",
              s.partition.to_string(), start.value);
     next.skip({s.log_start, start});
     next.start = start;  // it stays until the log starts there, in case of a crash
-    const auto run = [&]() -> Status {
-        MILLRACE_TRY(s.store_unconfirmed(std::move(next)));
-        MILLRACE_TRY(s.segments.set_aside_below(s, start, now));
-        MILLRACE_TRY(s.raise_log_start(start));
-        const size_t below = s.segment_index(start);
-        return below == 0 ? Status{} : s.delete_oldest_segments(below, now);
-    };
-    Status taken = run();
-    return taken.ok() ? taken : s.fail(std::move(taken));
+    MILLRACE_TRY(store_unconfirmed(log, next));
+    // The first segment keeps the rest of those records.
+    return remove_below(log, start, {RemovalReason::OneWitness, now}).status();
 }
 
 }  // namespace millrace::storage

@@ -7,11 +7,13 @@
 
 #include "millrace/base/assert.h"
 #include "millrace/base/crc32c.h"
+#include "millrace/metadata/kept_replicas.h"
 #include "millrace/metadata/log_end_report.h"
 #include "millrace/record/batch_builder.h"
 #include "millrace/storage/log_comparison.h"
 #include "millrace/storage/log_damage.h"
 #include "millrace/storage/unconfirmed_offsets.h"
+#include "millrace/wire/witnessed_start.h"
 #include "storage/marker_values.h"
 
 using namespace millrace;  // NOLINT(google-build-using-namespace)
@@ -75,11 +77,27 @@ void check_comparison(ByteView bytes) {
                     "equal bytes do not differ");
 }
 
+void check_removal_tags(ByteView bytes) {
+    const Buffer field = Buffer::copy_of(std::string("\1").append(bytes.text()));
+    wire::UnknownTags tags;
+    tags.add({wire::kWitnessedStartTag, field});
+    tags.add({metadata::kKeptReplicasTag, field});
+    const auto start = wire::find_witnessed_start(tags);
+    const auto kept = metadata::find_kept_replicas(tags);
+    wire::UnknownTags again;
+    again.add(wire::encode_witnessed_start(start.value_or(-1)));
+    again.add(metadata::encode_kept_replicas(kept));
+    MILLRACE_ASSERT(
+        wire::find_witnessed_start(again) == start && metadata::find_kept_replicas(again) == kept,
+        "a field reads as it was written");
+}
+
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     const ByteView bytes(data, size);
     check_comparison(bytes);
+    check_removal_tags(bytes);
     wire::UnknownTags tags;
     tags.add({metadata::kLogEndReportTag, Buffer::copy_of(bytes)});
     const std::vector<metadata::LogEnd> logs = metadata::find_log_ends(tags);

@@ -8,6 +8,7 @@ MILLRACE_RELEASED is the path of an earlier release's program."""
 import concurrent.futures
 import contextlib
 import os
+import re
 import socket
 import struct
 import threading
@@ -17,7 +18,8 @@ from harness import check, check_equal, long_only, main, skip, wait_for
 
 import wire
 
-ALTER_PARTITION_REASSIGNMENTS = 45
+ALTER_PARTITION_REASSIGNMENTS, BROKER_HEARTBEAT = 45, 63
+KEPT_REPLICA = re.compile(rb"\x82\x9b\x01\x19\x01(.{16})", re.S)  # tag 19842 with one topic id
 LONG_MS = 100_000
 SETTINGS = {
     **QUICK,
@@ -38,6 +40,7 @@ class Gate:
         self._server = socket.create_server(("127.0.0.1", 0))
         self.port, self._target = self._server.getsockname()[1], port
         self._held, self._changed = None, threading.Condition()
+        self._confirming, self.confirmed = None, set()
         threading.Thread(target=self._accept, daemon=True).start()
 
     def _accept(self):
@@ -59,17 +62,31 @@ class Gate:
                         self._changed.wait_for(lambda seen=requests: self._held is None or self._held not in seen)
                 elif len(requests) < 1000:
                     requests += data
+                if not of_responses:
+                    self._note_confirmation(data)
                 target.sendall(data)
             target.shutdown(socket.SHUT_RDWR)
 
+    def _note_confirmation(self, request):
+        if request[4:6] != struct.pack(">h", BROKER_HEARTBEAT) or not (kept := KEPT_REPLICA.search(request)):
+            return
+        (broker,) = struct.unpack_from(">i", request, 15 + struct.unpack_from(">h", request, 12)[0])
+        if broker == self._confirming and (broker, kept[1]) not in self.confirmed:
+            self._held = f"raft-client-{broker}".encode()
+        self.confirmed.add((broker, kept[1]))
+
     @contextlib.contextmanager
-    def holding(self, broker):
-        self._held = f"raft-client-{broker}".encode()
+    def holding(self, broker, after_confirmation=False):
+        """A replica that stays must hear of a lower replication factor, and confirm it, before the move can end."""
+        if after_confirmation:
+            self._confirming = broker
+        else:
+            self._held = f"raft-client-{broker}".encode()
         try:
             yield
         finally:
             with self._changed:
-                self._held = None
+                self._held = self._confirming = None
                 self._changed.notify_all()
 
 
@@ -93,6 +110,10 @@ class Moves:
             cluster.write_config(number)
         cluster.format_and_start()
         self.pool, self.count = concurrent.futures.ThreadPoolExecutor(), 0
+        self.programs = programs or {}
+
+    def holding_the_end(self, broker):
+        return self.gate.holding(broker, after_confirmation=self.programs.get(broker, THIS_BUILD) == THIS_BUILD)
 
     def idle(self, *replicas):
         """A new topic with these replicas for its partitions, and a committed record in each."""
@@ -107,7 +128,7 @@ class Moves:
         """The request goes to one broker, because commands also ask those that are paused or held back."""
         partition = struct.pack(f">bib{len(replicas)}ib", 2, 0, len(replicas) + 1, *replicas, 0)
         body = struct.pack(">ibb", 30_000, 2, len(topic) + 1) + topic.encode() + partition + bytes(2)
-        with wire.Connection(self.cluster.nodes[min(known_to)].port, SECONDS) as connection:
+        with wire.Connection(self.cluster.nodes[min(known_to, default=1)].port, SECONDS) as connection:
             connection.ask(ALTER_PARTITION_REASSIGNMENTS, 0, body, header=2)
         for number in known_to:
             wait_for(lambda n=number: self.cluster.partitions(topic, n)[0][1] == replicas, "the move", SECONDS)
@@ -128,7 +149,7 @@ class Moves:
 
     def follower_hears_last(self, replicas):
         topic = self.idle([1, 2, 3])
-        with self.gate.holding(3):
+        with self.holding_the_end(3):
             self.reassign(topic, replicas, known_to=(1, 2))
             result = self.waiting_produce(topic, replicas[0])
         check_equal(result.result(), (0, 1), f"the first request after the move to {replicas}")
@@ -136,7 +157,7 @@ class Moves:
     def leader_hears_last(self, replicas):
         leader = replicas[0]
         topic = self.idle([1, 2, 3])
-        with self.gate.holding(leader):
+        with self.holding_the_end(leader):
             self.reassign(topic, replicas, known_to={1, 2, 3} - {leader})
         wait_for(lambda: self.cluster.partitions(topic, leader)[0][1] == replicas, "the leader to know", SECONDS)
         check_equal(self.waiting_produce(topic, leader).result(), (0, 1), f"the first request on {replicas}")
@@ -162,9 +183,12 @@ def test_a_leader_that_stays_answers_its_waiting_request(world):
     check_equal(len(moves.cluster.read(topic)), 2, "the number of records")
 
     topic = moves.idle([1, 2, 3])
-    with moves.cluster.paused(3):
-        result = moves.waiting_produce(topic, 1)
-        moves.reassign(topic, [2, 3], known_to=(1, 2))
+    with contextlib.ExitStack() as stack:
+        with moves.gate.holding(2):
+            moves.reassign(topic, [2, 3], known_to=())
+            wait_for(lambda: 3 in dict(moves.gate.confirmed), "broker 3 to confirm", SECONDS)
+            stack.enter_context(moves.cluster.paused(3))
+            result = moves.waiting_produce(topic, 1)
         check_equal(result.result()[0], 6, "NOT_LEADER_OR_FOLLOWER from the broker that lost the replica")
 
 
@@ -174,7 +198,7 @@ def test_a_new_leader_keeps_a_request_until_it_knows(world):
 
     def attempt():
         topic = moves.idle([1, 2, 3])
-        with moves.gate.holding(2):
+        with moves.holding_the_end(2):
             moves.reassign(topic, [2, 3], known_to=(1, 3))
             result = moves.pool.submit(moves.produce, topic, 2)
             refused_at_once = concurrent.futures.wait([result], timeout=0.1).done

@@ -58,6 +58,20 @@ def test_the_command_names_the_first_offset_that_differs(world):
     wait_for(lambda: cluster.run(*VERIFY, "plain", code=None)[0] == 0, "the new copy to agree", SECONDS)
 
 
+def test_the_operator_chooses_and_the_other_side_is_set_aside(world):
+    cluster = written(world, log_scrub_bytes_per_second=0, min_insync_replicas=2)
+    for number in (2, 3):
+        falsify(cluster, number)
+    choose = ("log", "choose", "--partition", 0, "--yes", "--broker")
+    check_in("broker 2 does not lead plain-0", cluster.run(*choose, 2, "plain", code=None)[2])
+    for topic in POLICIES:
+        check_equal(cluster.items(*choose, 1, topic)[0]["replaced"], [2, 3], "the replaced replicas")
+        for data in (cluster.nodes[2].data, cluster.nodes[3].data):
+            files = [next(data.glob(f"{topic}-0{suffix}/*.log")) for suffix in ("", ".*-stray")]
+            check_equal([b"wrong" in file.read_bytes() for file in files], [False, True], "where the other side is")
+    wait_for(lambda: cluster.run("health", code=None)[0] == 0, "the reports to end", SECONDS)
+
+
 def test_the_scrubbers_find_a_difference_while_the_logs_grow(world):
     cluster = written(world, **{"log.scrub.interval.ms": 300, "log.initial.task.delay.ms": 0})
     falsify(cluster, 2)

@@ -214,6 +214,7 @@ void BalancerWatch::check_partition(const plans::TopicPartition& name, const Par
     if (!again) history.before_move = from;
     history.began_in = own_plan_;
     history.isr_before_move.clear();
+    history.replaced_factor = before.is_reassigning() ? target_replicas(before).size() : 0;
     const bool by_tool = history.asked_by_tool == to;
     if (by_tool) history.asked_by_tool.clear();
     if (!by_tool) steps_.on_move(name, before, from, to);
@@ -278,10 +279,8 @@ void BalancerWatch::check_isr(const std::string& name, const History& history,
     const Brokers old = living(without_adding(before.isr, before));
     const Brokers isr = broker_ids(after.isr);
     // A repair keeps the lower replication factor of the reassignment that it replaces.
-    const size_t asked = before.replicas.size() - before.removing.size();
-    const bool replaced = std::ranges::any_of(
-        after.replicas, [&](NodeId id) { return std::ranges::count(before.removing, id) > 0; });
-    if (replaced && asked < old.size() && isr.size() >= asked) return;
+    const size_t asked = history.replaced_factor;
+    if (asked > 0 && asked < old.size() && isr.size() >= asked) return;
     // The plan could not know of a replica that left the ISR meanwhile.
     const bool foreseen = as_set(old) == as_set(history.isr_before_move);
     if (isr.size() >= old.size() && (!foreseen || domains_.keeps(old, isr))) return;

@@ -110,6 +110,7 @@ class BalancerWatch {
         Brokers isr_before_move;  // empty unless that move is the balancer's
         bool cancelled = false;   // that move; its order may be restored
         bool undone = false;
+        size_t replaced_factor = 0;  // of the reassignment that the newest move has replaced
         bool moved_back = false;
         Brokers asked_by_tool;
         std::set<std::set<int32_t>> left;  // the replicas from which the balancer moved it

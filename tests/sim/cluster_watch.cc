@@ -183,7 +183,8 @@ void ClusterWatch::check_image(int number, const metadata::Image& image) {
         int32_t& epoch = partition_epochs_[{topic.id, index.value}];
         if (part.partition_epoch < epoch) fail("I6", what + ": the partition epoch went back");
         epoch = part.partition_epoch;
-        if (part.is_reassigning() || part.isr.size() >= min_isr || images_.size() < 2) return;
+        // A minimum above the replication factor counts as the replication factor.
+        if (part.is_reassigning() || part.isr.size() >= std::min<size_t>(min_isr, part.replicas.size()) || images_.size() < 2) return;
         // One record later, so that nothing but the end of the move has shrunk the ISR.
         const metadata::PartitionImage* before =
             std::next(images_.rbegin())->second.second->topics.partition(topic.id, index);

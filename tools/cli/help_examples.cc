@@ -182,6 +182,9 @@ constexpr Row kRows[] = {
     {"log status",
      "millrace log status\n"
      "millrace log status -o json"},
+    {"log choose",
+     "millrace log choose orders --partition 0 --broker 2\n"
+     "millrace log choose orders --partition 0 --broker 2 --yes"},
     {"log give-up",
      "millrace log give-up orders --partition 0 --first 20 --last 39\n"
      "millrace log give-up orders --partition 0 --first 20 --last 39 --yes"},

@@ -23,8 +23,41 @@ TEXT_FUNCTION = (
     r"(?:trim(?:med)?|strip(?:ped)?|split|join(?:ed)?|take_until|(?:to_)?(?:lower|upper)(?:_?case)?"
     r"|(?:to_)?hex(?:_text)?|(?:to_|encode_)?base64|(?:percent|url)_(?:en|de)coded?)"
 )
+REMOVAL = "remove records with storage/record_removal.h, and name the reason"
+
+
+def in_storage(*names: str) -> tuple[str, ...]:
+    return tuple(f"src/storage/{name}." for name in names)
+
 
 RULES = (
+    Rule(
+        r"(?:\.|->)(?:truncate_to|advance_start|delete_all_records|drop_oldest)\(|\bsegments\.replace\("
+        r"|\bstore\w*(?:\.|->)(?:remove|set_aside)\(|\b(?:log|future)\w*(?:\(\))?(?:\.|->)begin_at\(",
+        REMOVAL,
+        in_storage("record_removal"),
+    ),
+    Rule(
+        r"\b(?:truncate_fully_and_start_at|truncate_and_set_aside)\(",
+        REMOVAL,
+        (*in_storage("record_removal", "log", "set_aside"), "include/millrace/storage/"),
+    ),
+    # The parts of those operations, and the load of a log, which completes them.
+    Rule(
+        r"(?:\.|->)(?:cut_at|cut_all|cut_torn|truncate_fully|delete_oldest_segments)\(",
+        REMOVAL,
+        in_storage("record_removal", "log", "log_truncate", "log_tier", "log_load"),
+    ),
+    Rule(r"(?:\.|->)(?:rename_deleted|truncate_bytes)\(", REMOVAL, in_storage("segment_list", "compactor_swap")),
+    Rule(
+        r"\bObjectRequest::remove\(",
+        "delete remote segments with services/tier/tier_deletions.h",
+        # The others delete objects that no segment owns, backups, probes and the files of tables.
+        (
+            *(f"src/services/tier/tier_{name}.cc" for name in ("deletions", "sweep", "backups")),
+            *("tools/cli/tier/tier_verify.cc", "src/objects/", "src/table/", "src/worker/"),
+        ),
+    ),
     Rule(r"\bBatchRecords::open\b|\bDecompressor\b", "read records with record/record_reader.h", RECORD),
     Rule(
         r"\bdecompress_all\b",

@@ -5,14 +5,20 @@
 // (log_scrubber.h).
 #pragma once
 
+#include <functional>
 #include <map>
 #include <string>
 #include <vector>
 
 #include "millrace/base/move_function.h"
 #include "millrace/base/time.h"
+#include "millrace/metadata/kept_replicas.h"
 #include "millrace/metadata/log_end_report.h"
 #include "millrace/wire/service_call.h"
+
+namespace millrace::metadata {
+struct Changes;
+}
 
 namespace millrace::broker {
 
@@ -21,6 +27,7 @@ class Shard;
 /// The service calls by which a replica reads or checks another one's batches and producers.
 inline constexpr const char* kLogReadCall = "log.read";
 inline constexpr const char* kLogCheckCall = "log.check";
+inline constexpr const char* kLogAsideCall = "log.aside";
 inline constexpr const char* kLogEndCall = "log.end";
 inline constexpr const char* kLogProducersCall = "log.producers";
 /// The call by which a replica gives its unconfirmed offsets to another one.
@@ -97,8 +104,22 @@ void give_up_offsets(Shard& control, const TopicPartition& partition, DamagedRep
 /// Ends this replica's report of the unconfirmed offsets in the range.
 void accept_offsets(Shard& control, const TopicPartition& partition, DamagedReplica::Range range,
                     MoveFunction<void(wire::ServiceResponse)> respond);
+/// The same for all offsets at which the replicas have differed.
+void end_difference(Shard& control, const TopicPartition& partition,
+                    MoveFunction<void(wire::ServiceResponse)> respond);
 void answer_unconfirmed(Shard& control, const std::string& request,
                         MoveFunction<void(wire::ServiceResponse)> respond);
+
+void answer_aside_read(Shard& control, const std::string& request,
+                       MoveFunction<void(wire::ServiceResponse)> respond);
+/// Sets this follower's log aside, and copies that of `leader`. It responds when that has begun.
+void reject_replica(Shard& control, const TopicPartition& partition, int64_t leader,
+                    MoveFunction<void(wire::ServiceResponse)> respond);
+
+/// For the replicas that stay in a reassignment, once the logs are loaded.
+void start_kept_checks(Shard& control, const std::function<void()>& on_news);
+void update_kept_checks(Shard& control, const metadata::Changes& changes);
+std::vector<metadata::KeptReplica> kept_replicas(Shard& control);
 
 using LogEnds = std::vector<metadata::LogEnd>;
 /// Of this shard's partitions that have no leader, have lost records or are damaged.

@@ -37,6 +37,11 @@
 #include "millrace/storage/free_space.h"
 #include "millrace/storage/log.h"
 
+namespace millrace::storage {
+enum class RemovalReason : uint8_t;
+struct Removal;
+}
+
 namespace millrace::broker {
 
 class DedupWindows;
@@ -87,7 +92,8 @@ struct PartitionHost {
     /// A new replica waits for a log that storage::withholds_copies().
     MoveFunction<void(const Uuid&, PartitionIndex)> on_copy_withheld = [](const Uuid&, PartitionIndex) {};
     /// Committed records are to be set aside in that directory: how many bytes may be copied.
-    MoveFunction<uint64_t(const Uuid& directory)> set_aside_room = [](const Uuid&) { return UINT64_MAX; };
+    MoveFunction<uint64_t(const Uuid& directory, bool truncates)> set_aside_room =
+        [](const Uuid&, bool) { return UINT64_MAX; };
     /// Calls `done` when the checkpoint files have the present offsets. May be empty.
     MoveFunction<void(MoveFunction<void()> done)> write_checkpoints{};
 };
@@ -289,6 +295,12 @@ class Partition {
     void when_written(MoveFunction<void()> done);
     /// The position lies outside the leader's log, which spans these offsets.
     FollowResult reposition(Offset leader_start, Offset leader_end);
+    /// See StartWitness.
+    Offset inherited_start() const { return start_witness_.inherited(log_->log_start_offset()); }
+    void on_witnessed_start(Offset start) { start_witness_.on_told(start); }
+    /// An operator has chosen the leader's log over this one. The replica is offline until it is replaced.
+    void reject();
+    bool is_rejected() const { return is_rejected_; }
     /// Discards the log, after FollowResult::Stale.
     FollowResult rebuild(Offset leader_start);
     void on_isr_decision(const replication::IsrProposal& proposal,
@@ -351,7 +363,11 @@ class Partition {
     void call_absent_followers();
     Status become_follower(const metadata::PartitionImage& image);
     FollowResult cut_to(Offset offset, const char* why);
-    FollowResult start_anew_at(Offset offset, const char* why, bool continues_log = false);
+    FollowResult start_anew_at(Offset offset, storage::RemovalReason reason, const char* why, bool continues_log = false);
+    storage::Removal removal(storage::RemovalReason reason, bool truncates = false);
+    /// Why the records below the leader's log start go. The partition may be offline afterwards.
+    storage::RemovalReason judge_leader_start(Offset start, Offset leader_end);
+    ErrorCode restart_at(const storage::LogBeginning& beginning, storage::RemovalReason reason);
     FollowResult append_fetched(const FetchedRecords& fetched, bool defers);
     bool may_miss_tombstones(ByteView batches);
     storage::SpaceUse copied_use() const;
@@ -432,6 +448,7 @@ class Partition {
     bool leader_throttled_ = false;
     bool follower_throttled_ = false;
     bool is_pruning_ = false;
+    bool is_rejected_ = false;
     bool retention_waits_ = false;     // for the device
     FollowerLoads follower_loads_;
     replication::WriteOrder order_;
@@ -454,6 +471,7 @@ class Partition {
     Offset leader_mark_ = kNoOffset;   // the leader's high watermark, while this replica follows
     Offset leader_start_ = kNoOffset;  // and its log start
     StoredLogStart stored_start_;
+    StartWitness start_witness_;
     wire::CapturedOffset captured_;
     replication::CompactedCopy compacted_copy_;
     Lifetime alive_;                   // with this log

@@ -2,6 +2,7 @@
 // Pure.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 
@@ -31,6 +32,43 @@ class StoredLogStart {
 
   private:
     Offset stored_ = kNoOffset;
+};
+
+/// Whether a log start was set on purpose, on this replica and on its leader.
+///
+/// Retention or an order explains the absence of all earlier offsets. A start that a replica has
+/// only found in its files may also mean that it has lost segments.
+class StartWitness {
+  public:
+    void on_inherited(Offset start) { inherited_ = start; }
+    /// `start`, or 0 if it was set on purpose.
+    Offset inherited(Offset start) const { return start <= inherited_ ? start : Offset(0); }
+    bool leader_explains(Offset leader_start) const { return leader_start > of_leader_; }
+    /// An acknowledged DeleteRecords would have reached this replica.
+    bool contradicts_leader() const { return was_in_sync_ && is_told_; }
+
+    /// `is_same_process`: that leader has led without a break.
+    void on_new_epoch(bool is_same_process, bool is_in_sync) {
+        was_in_sync_ = is_in_sync;
+        if (is_same_process) return;
+        of_leader_ = Offset(INT64_MAX);
+        is_told_ = false;
+    }
+    /// Apache Kafka and earlier releases tell only their log start. A rise while they lead is on
+    /// purpose.
+    void on_leader_start(Offset start) {
+        if (start >= Offset(0)) of_leader_ = std::min(of_leader_, start);
+    }
+    void on_told(Offset inherited) {
+        of_leader_ = inherited;
+        is_told_ = true;
+    }
+
+  private:
+    Offset inherited_{0};
+    Offset of_leader_{INT64_MAX};
+    bool was_in_sync_ = false;
+    bool is_told_ = false;
 };
 
 /// Background loads of the bytes that a follower outside the ISR asks for. One runs at a time.

@@ -30,9 +30,6 @@ bool lacks_earlier_producers(const Log& log);
 /// Adds another log's producers_below() to the state and the snapshots. Does nothing unless the
 /// log lacks them and the snapshot is readable. Waits for the device.
 Status adopt_producers(Log& log, Offset below, const EarlierProducers& earlier);
-/// Empties the log at a committed offset of `source`, which may be the log itself, and keeps that
-/// one's producers. Waits for the device.
-Status restart_with_producers(Log& log, Offset offset, const Log& source, WallMs now);
 /// For a future log, when it has taken a snapshot of `source` and before it replaces that log.
 Status inherit_lost_producers(Log& log, const Log& source);
 /// Called periodically. A log no longer lacks producers that would have expired.

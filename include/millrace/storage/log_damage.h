@@ -51,6 +51,11 @@ struct LogDamage {
     friend bool operator==(const LogDamage&, const LogDamage&) = default;
 };
 
+/// A planted fault, for the test of what the comparison of replicas finds alone. The product never
+/// calls it. REQUIRES: the process has one thread.
+void switch_off_file_checks();
+bool are_files_checked();
+
 const LogDamage& damage_of(const Log& log);
 /// The log was not loaded, because it has lost what it knew of its remote segments.
 bool needs_new_copy(const Log& log);
@@ -100,6 +105,8 @@ struct Patch {
     bool is_gap = false;
     /// The cleaner of its source has seen these batches, even if this replica's never ran.
     bool is_compacted = false;
+    /// No replica can confirm the batches after damaged bytes, so uncertain ones are reported.
+    bool is_only_copy = false;
 
     /// Extends the range to `end` with a batch without records.
     void pad_to(Offset end, const LeaderEpochs& epochs);

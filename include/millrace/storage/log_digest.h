@@ -45,6 +45,8 @@ struct LogDigest {
     std::vector<uint64_t> sums{};  // one for each of the goal's buckets
     /// A cleaner may have changed the batches, although the topic is not compacted now.
     bool may_be_cleaned = false;
+    /// The log lacks the offsets below it, and the replica does not know why.
+    Offset inherited_start{0};
 };
 
 struct DigestMatch {
@@ -68,12 +70,15 @@ class LogDigester {
     const DigestGoal& goal() const { return digest_.goal; }
     /// False for a batch outside the goal, or one that it has had.
     bool wants(const record::BatchView& header) const;
-    /// `stored` is the whole batch or old message, and is needed only by key. REQUIRES: wants().
-    void add(const record::BatchView& header, ByteView stored);
+    /// `stored` is the whole batch or old message, and is needed only by key. `is_aborted` is
+    /// what a fetch would tell a consumer. REQUIRES: wants().
+    void add(const record::BatchView& header, ByteView stored, bool is_aborted);
     /// Some batches were left out or have changed, so there will be no digest.
     void spoil() { is_spoiled_ = true; }
     void note_cleaned() { digest_.may_be_cleaned = true; }
+    void note_inherited_start(Offset start) { digest_.inherited_start = start; }
     bool wants_more() const { return !is_spoiled_ && next_ < goal().read_end(); }
+    bool is_complete() const { return next_ >= goal().read_end(); }
     /// Linear in the keys. `local_start` is the log's after the last batch was read.
     std::optional<LogDigest> finish(Offset local_start);
 
@@ -88,6 +93,8 @@ class LogDigester {
     bool is_spoiled_ = false;
 };
 
+/// A digest needs the transaction indexes. False while they are checked in the background.
+bool prepare_digest(Log& log);
 /// SegmentScrub::plan() for a scrub that also gives its batches to `digester`, if there is one.
 std::shared_ptr<SegmentScrub> plan_scrub(Log& log, Offset from,
                                          std::shared_ptr<LogDigester> digester);

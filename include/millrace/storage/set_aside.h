@@ -1,7 +1,8 @@
 // include/millrace/storage/set_aside.h: bytes that left a log, and are kept for an operator.
 //
 // They are files in the log directory itself, which Apache Kafka ignores:
-// OFFSET.TIME.TOPIC-PARTITION.aside.log, in the format of a segment.
+// OFFSET.TIME.TOPIC-PARTITION.aside.log, in the format of a segment. A file whose records may come
+// back (aside_reader.h) has the field v1+TOPICID after its time.
 #pragma once
 
 #include <string>
@@ -14,13 +15,17 @@ namespace millrace::storage {
 
 struct SetAsideFile {
     std::string path;
-    std::string topic;  // cut to 190 bytes
+    std::string topic;  // cut to 190 bytes, or to 170 beside a topic id
     WallMs time;
     uint64_t bytes = 0;
 };
 
 std::string set_aside_path(const std::string& folder, const TopicPartition& partition, Offset base,
                            WallMs now);
+
+/// The same for whole batches of a log, which may come back.
+std::string returnable_path(const Log::State& log, Offset base, WallMs now);
+std::string returnable_ending(const TopicPartition& partition, const Uuid& topic_id);
 
 /// Truncates the log, and keeps the removed batches. Whole segments are renamed. The rest of the
 /// segment at `offset` is copied if it is no larger than `copy_bytes_max`. Waits for the device.

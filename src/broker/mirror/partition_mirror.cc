@@ -6,6 +6,7 @@
 #include "millrace/broker/partition.h"
 #include "millrace/env/clock.h"
 #include "millrace/metadata/mirror_state.h"
+#include "millrace/storage/record_removal.h"
 
 namespace millrace::broker {
 
@@ -86,7 +87,7 @@ Status Partition::cut_mirrored(Offset offset) {
     const char* const why = "a mirror copies the partition from that offset on";
     FollowResult result = cut_to(std::max(offset, log_->local_start_offset()), why);
     if (result == FollowResult::Done && offset < log_->log_end_offset()) {
-        result = start_anew_at(offset, why);
+        result = start_anew_at(offset, storage::RemovalReason::Order, why);
     }
     if (result != FollowResult::Failed) return {};
     return {Errc::IoError, name_.to_string() + " cannot be truncated"};

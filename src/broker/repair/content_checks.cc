@@ -5,12 +5,14 @@
 
 #include "broker/repair/log_repair.h"
 #include "millrace/base/backoff.h"
+#include "millrace/base/internal_topics.h"
 #include "millrace/base/log.h"
 #include "millrace/base/text.h"
 #include "millrace/broker/cluster_client.h"
 #include "millrace/broker/partition.h"
 #include "millrace/broker/shard.h"
 #include "millrace/broker/shards.h"
+#include "millrace/storage/record_removal.h"
 
 namespace millrace::broker {
 
@@ -25,6 +27,17 @@ std::optional<storage::DigestGoal> committed_offsets(Shard& owner, const Content
     const storage::Log& log = partition->log();
     const Offset end = partition->high_watermark();
     return storage::DigestGoal{{log.local_start_offset(), end}, log.config().cleanup_compact, end};
+}
+
+/// The offsets that the leader serves, and that a replica lacks for no known reason.
+storage::OffsetRange served_below(Shard& owner, const ContentChecks::Key& key, Offset start) {
+    Partition* partition = owner.log_repair().online(key);
+    // Later records of that topic replace the earlier ones.
+    if (partition == nullptr || partition->name().topic == internal_topics::kShareState) return {};
+    storage::Log& log = partition->log();
+    if (storage::retention_explains(log, start, log.log_end_offset(), owner.env().clock.wall()))
+        return {};
+    return {log.local_start_offset(), std::min(start, log.log_end_offset())};
 }
 }  // namespace
 
@@ -94,8 +107,10 @@ void ContentChecks::begin_next() {
 void ContentChecks::begin_round() {
     using Verdict = storage::DigestRounds::Verdict;
     switch (run_->rounds->verdict()) {
-        case Verdict::Same: return end(ContentCheck::State::Same);
-        case Verdict::Different: return report();
+        case Verdict::Same: return compare_starts();
+        case Verdict::Different:
+            return report(run_->rounds->offsets(), run_->rounds->differing(),
+                          "with other contents");
         case Verdict::SameByKey:
             return end(ContentCheck::State::NotCompared,
                        "the batches differ, perhaps by an earlier compaction; each key has the "
@@ -178,14 +193,35 @@ void ContentChecks::on_polled() {
     begin_round();
 }
 
-void ContentChecks::report() {
-    const storage::OffsetRange offsets = run_->rounds->offsets();
-    run_->job->check.differing = run_->rounds->differing();
+/// A follower takes a higher log start from its leader, so only the reverse can last.
+void ContentChecks::compare_starts() {
+    Offset start(0);
+    for (const auto& [id, replica] : run_->replicas)
+        start = std::max(start, replica.response.digest.inherited_start);
+    const Key key = run_->job->key;
+    shard_.shards().call<storage::OffsetRange>(
+        shard_.shards().owner(key.first, key.second),
+        [key, start](Shard& owner) { return served_below(owner, key, start); },
+        [this, alive = alive_.watch(), start](storage::OffsetRange offsets) {
+            if (!alive) return;
+            if (offsets.empty()) return end(ContentCheck::State::Same);
+            std::vector<NodeId> differing;
+            for (const auto& [id, replica] : run_->replicas) {
+                if (replica.response.digest.inherited_start == start) differing.push_back(id);
+            }
+            report(offsets, std::move(differing), "that is below its log start");
+        });
+}
+
+void ContentChecks::report(storage::OffsetRange offsets, std::vector<NodeId> differing,
+                           const char* finding) {
     log_error(kContentLog,
-              "{} differs from the replica on broker {}. The first offset with other contents is "
-              "{}; see `millrace log status`",
-              run_->name, joined(run_->rounds->differing(), ", ", &NodeId::value),
-              offsets.begin.value);
+              "{} differs from the replica on broker {}. The first offset {} is {}; see `millrace "
+              "log status`",
+              run_->name, joined(differing, ", ", &NodeId::value), finding, offsets.begin.value);
+    run_->job->check.differing = std::move(differing);
+    run_->job->check.begin = offsets.begin;
+    run_->job->check.end = offsets.end;
     const Key key = run_->job->key;
     shard_.shards().call<ErrorCode>(
         shard_.shards().owner(key.first, key.second),
@@ -213,9 +249,11 @@ void ContentChecks::end(ContentCheck::State state, const char* reason) {
                      reason);
     } else {
         if (!run_->rounds->offsets().empty()) counts_.compared += run_->replicas.size();
+        check.by_key = run_->rounds->goal().by_key;
+    }
+    if (state == ContentCheck::State::Same) {
         check.begin = run_->rounds->offsets().begin;
         check.end = run_->rounds->offsets().end;
-        check.by_key = run_->rounds->goal().by_key;
     }
     run_.reset();
     wait({}, &ContentChecks::begin_next);

@@ -68,7 +68,8 @@ class ContentChecks {
     void poll();
     void on_response(NodeId id, const Result<wire::ServiceResponse>& response);
     void on_polled();
-    void report();
+    void compare_starts();
+    void report(storage::OffsetRange offsets, std::vector<NodeId> differing, const char* finding);
     void end(ContentCheck::State state, const char* reason = "");
 
     Shard& shard_;

@@ -7,7 +7,7 @@
 namespace millrace::broker {
 namespace {
 
-constexpr int8_t kDigestCallVersion = 1;
+constexpr int8_t kDigestCallVersion = 2;
 
 void write_digest_goal(wire::Writer& writer, const storage::DigestGoal& goal) {
     writer.i64(goal.offsets.begin.value);
@@ -67,6 +67,7 @@ std::string DigestResponse::encode() const {
         for (const uint64_t sum : digest.sums)
             writer.i64(static_cast<int64_t>(sum));
         writer.boolean(digest.may_be_cleaned);
+        writer.i64(digest.inherited_start.value);
     }
     return std::string(writer.finish_flat().text());
 }
@@ -88,6 +89,7 @@ DigestResponse DigestResponse::decode(std::string_view bytes) {
     for (uint64_t& sum : digest.sums)
         sum = static_cast<uint64_t>(reader.i64());
     digest.may_be_cleaned = reader.boolean();
+    digest.inherited_start = Offset(reader.i64());
     return reader.ok() ? response : DigestResponse();
 }
 

@@ -1,10 +1,10 @@
 // src/broker/repair/digest_call.h: the bytes of the service call log.digest.
 //
-//   request:  int8 version 1, int8 kind, topic id, int32 partition, int32 leader epoch, int64 id,
+//   request:  int8 version 2, int8 kind, topic id, int32 partition, int32 leader epoch, int64 id,
 //             goal
-//   response: int8 version 1, int8 state, int8 percent; and if it is done: int64 log end, goal,
+//   response: int8 version 2, int8 state, int8 percent; and if it is done: int64 log end, goal,
 //             int64 first and int64 end of the covered offsets, an int64 for each bucket,
-//             bool may be cleaned
+//             bool may be cleaned, int64 inherited start
 //   goal:     int64 first offset, int64 end of the offsets, bool by key, int64 end, int32 buckets
 //
 // The response comes at once. A request for a new digest is repeated until that is done.

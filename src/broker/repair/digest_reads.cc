@@ -19,7 +19,7 @@ LogWalk::Plan plan_requested(const DigestRequest& request, Shard& owner, Partiti
     if (state == nullptr || !state->in_isr(owner.config().node_id) ||
         partition.leader_epoch() != request.leader_epoch ||
         std::min(partition.high_watermark(), log.written_end_offset()) < request.goal.end ||
-        storage::damage_of(log).needs_repair())
+        storage::damage_of(log).needs_repair() || !storage::prepare_digest(partition.log()))
         return {};
     return {request.goal.read_end(), request.goal, true};
 }

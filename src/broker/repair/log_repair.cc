@@ -4,6 +4,8 @@
 #include <algorithm>
 
 #include "broker/directory_reports.h"
+#include "broker/repair/aside_reads.h"
+#include "broker/repair/kept_checks.h"
 #include "broker/repair/log_scrubber.h"
 #include "broker/repair/replica_comparer.h"
 #include "broker/repair/replica_digests.h"
@@ -18,6 +20,7 @@
 #include "millrace/broker/tier_port.h"
 #include "millrace/env/background.h"
 #include "millrace/storage/presumed_gaps.h"
+#include "millrace/storage/record_removal.h"
 #include "millrace/storage/unconfirmed_offsets.h"
 
 namespace millrace::broker {
@@ -76,9 +79,16 @@ void LogRepair::start() {
     scrubber_ = std::make_unique<LogScrubber>(shard_, health_, *digests_);
 }
 
+void LogRepair::start_kept_checks(const std::function<void()>& on_news) {
+    if (stopped_ || !kept_checks_.empty()) return;
+    for (const auto duty : {metadata::KeptDuty::Sync, metadata::KeptDuty::Read})
+        kept_checks_.push_back(std::make_unique<KeptChecks>(shard_, health_, duty, on_news));
+}
+
 void LogRepair::stop() {
     stopped_ = true;
     alive_.end();
+    kept_checks_.clear();
     scrubber_.reset();
     digests_.reset();
     comparer_.reset();
@@ -198,12 +208,24 @@ void LogRepair::publish_unconfirmed(const Key& key, std::optional<UnconfirmedRep
     });
 }
 
-void LogRepair::on_set_aside() {
-    shard_.shards().tell(kControlShard, [](Shard& control) {
+void LogRepair::on_set_aside(bool truncates) {
+    shard_.shards().tell(kControlShard, [truncates](Shard& control) {
         LogRepair& node = control.log_repair();
-        ++node.health_.committed_truncations;
+        node.health_.committed_truncations += truncates ? 1 : 0;
         if (node.scrubber_) node.scrubber_->expire_set_aside_soon();
     });
+}
+
+ErrorCode LogRepair::reject(const Key& key, int64_t leader) {
+    Partition* partition = online(key);
+    if (partition == nullptr) return ErrorCode::ReplicaNotAvailable;
+    if (partition->followed_leader().value_or(kNoNode).value != leader)
+        return ErrorCode::NotLeaderOrFollower;
+    partition->reject();
+    shard_.silence(*partition);
+    shard_.take_role(*partition, *shard_.image().topics.partition(key.first, key.second));
+    shard_.directory_reports().send();
+    return ErrorCode::None;
 }
 
 bool LogRepair::give_up(const Key& key, storage::OffsetRange range) {
@@ -374,6 +396,10 @@ void LogRepair::search(const Key& key, Partition& partition) {
     goal.of_doubts = work.round.of_doubts;
     if (!work.round.of_doubts && work.given_up.contains(goal.range)) goal.order = work.overruled;
     goal.epochs = log.leader_epochs();
+    goal.is_presumed = damage.presumed.overlaps(goal.range);
+    for (const auto& [id, broker] : shard_.image().cluster.brokers) {
+        if (!broker->fenced || (goal.order && goal.order->contains(id))) goal.keepers.push_back(id);
+    }
     // A copy of a log that was patched from another may have a value without its tombstone.
     const bool refuses_mixed =
         goal.of_doubts && goal.was_compacted && shard_.env().clock.now() < work.accepts_mixed_at;
@@ -417,12 +443,15 @@ void LogRepair::ask() {
     if (!machine.is_of_doubts()) wanted.terms = ReplicaRead::Terms::Missing;
     if (search_->refuses_mixed) wanted.terms = ReplicaRead::Terms::Unmixed;
     if (machine.takes_outdated()) wanted.terms = ReplicaRead::Terms::AlsoOutdated;
-    read_replica(client(), machine.source(), wanted, [this](const ReplicaBatches& answer) {
+    const auto take = [this](const ReplicaBatches& answer) {
         if (answer.is_mixed) work_[search_->key].round.mixed.insert(search_->machine.source());
         search_->machine.on_answer(answer);
         ask();
         check_invariants();
-    });
+    };
+    if (const auto epoch = machine.set_aside_epoch())
+        return read_set_aside(client(), machine.source(), wanted, *epoch, take);
+    read_replica(client(), machine.source(), wanted, take);
 }
 
 void LogRepair::on_searched(Search& search) {
@@ -506,6 +535,9 @@ void LogRepair::on_searched(Search& search) {
     work.round.silent.insert(search.machine.silent().begin(), search.machine.silent().end());
     // This replica is asked only for the store's batches.
     const bool is_unasked = work.round.silent.erase(shard_.config().node_id) > 0;
+    for (const NodeId id : search.machine.silent_keepers()) {
+        if (id != shard_.config().node_id) work.round.silent.insert(id);
+    }
     work.round.awaits_store =
         work.round.awaits_store || is_unasked || search.machine.awaits_store();
     end_step(key, storage::store_damage(log, damage));
@@ -515,6 +547,13 @@ void LogRepair::on_gap_absent(const Key& key, Partition& partition, const PatchS
     using Verdict = AbsentGaps::Verdict;
     storage::Log& log = partition.log();
     const storage::OffsetRange gap = search.absent();
+    // A replica that has lost its log start takes that of the others, and deletes no record by it.
+    if (search.has_seen_deletion() && gap.begin == log.log_start_offset() &&
+        gap.end <= log.high_watermark()) {
+        const storage::Removal removal{storage::RemovalReason::OneWitness,
+                                       shard_.env().clock.wall()};
+        return end_step(key, storage::remove_below(log, gap.end, removal).status());
+    }
     const storage::OffsetRanges noted = storage::presumed_gaps(log, gap.begin);
     const Verdict verdict = work_[key].absent_gaps.on_absent(gap, search.has_seen_gap(), noted);
     if (verdict == Verdict::AskForNext) {
@@ -554,6 +593,8 @@ void LogRepair::close_gap(const Key& key, Partition& partition, storage::OffsetR
 
 void LogRepair::rewrite(const Key& key, Partition& partition, storage::Patch patch) {
     const storage::OffsetRange range = patch.range;
+    patch.is_only_copy =
+        shard_.image().topics.partition(key.first, key.second)->replicas.size() == 1;
     const Status no_space(Errc::NoSpace, "not enough free space for a segment");
     if (partition.log().is_out_of_space() ||
         !shard_.log_dirs().has_files_for_roll(partition.directory_id())) {

@@ -13,12 +13,15 @@
 #include "broker/repair/patch_search.h"
 #include "broker/repair/unconfirmed_reports.h"
 #include "millrace/base/lifetime.h"
+#include "millrace/base/reply.h"
 #include "millrace/broker/log_health.h"
 #include "millrace/env/timer.h"
+#include "millrace/storage/aside_reader.h"
 
 namespace millrace::broker {
 
 class ClusterClient;
+class KeptChecks;
 class LogScrubber;
 class Partition;
 class ReplicaComparer;
@@ -26,6 +29,14 @@ class ReplicaDigests;
 
 /// The first ranges from `start` on, for a report.
 std::vector<DamagedReplica::Range> shown_ranges(storage::OffsetRanges ranges, Offset start);
+
+/// Abandons the reply if the node stops while it waits for the device.
+template <class T>
+struct OwedReply {
+    explicit OwedReply(Reply<T> owed) : reply(std::move(owed)) {}
+    ~OwedReply() { reply.abandon(); }
+    Reply<T> reply;
+};
 
 class LogRepair {
   public:
@@ -43,7 +54,9 @@ class LogRepair {
     /// For a log that storage::awaits_comparison().
     void compare(const Key& key, bool is_copy_waiting);
     /// A follower has set committed records aside.
-    void on_set_aside();
+    void on_set_aside(bool truncates);
+    /// See reject_replica().
+    ErrorCode reject(const Key& key, int64_t leader);
     /// False unless they are all missing, or all wait for a copy.
     bool give_up(const Key& key, storage::OffsetRange range);
 
@@ -58,6 +71,9 @@ class LogRepair {
     LogHealth& health() { return health_; }
     /// The same. Null before start() and after stop().
     ReplicaDigests* digests() { return digests_.get(); }
+    storage::AsideReader& aside_reader() { return aside_reader_; }
+    void start_kept_checks(const std::function<void()>& on_news);
+    const std::vector<std::unique_ptr<KeptChecks>>& kept_checks() const { return kept_checks_; }
 
   private:
     /// A round asks the replicas once for each missing or doubted range.
@@ -121,6 +137,8 @@ class LogRepair {
     std::unique_ptr<ReplicaDigests> digests_;    // of the control shard
     std::unique_ptr<LogScrubber> scrubber_;      // the same
     std::unique_ptr<ReplicaComparer> comparer_;  // the same, made when it is first needed
+    std::vector<std::unique_ptr<KeptChecks>> kept_checks_;
+    storage::AsideReader aside_reader_;
     std::set<Key> noted_;
     UnconfirmedReports unconfirmed_;
     std::map<Key, Work> work_;

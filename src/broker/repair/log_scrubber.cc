@@ -33,8 +33,11 @@ LogWalk::Plan plan_log_scrub(Offset from, Shard& owner, Partition& partition) {
         owner.image().topics.partition(partition.topic_id(), partition.name().partition);
     if (state == nullptr || state->replicas.size() < 2) return {log.log_end_offset()};
     const Offset end = std::min(partition.high_watermark(), log.written_end_offset());
+    // Another replica's later scrub may find an open transaction aborted.
+    const Offset stable =
+        log.config().cleanup_compact ? end : std::min(end, log.last_stable_offset());
     return {log.log_end_offset(),
-            storage::DigestGoal{{std::max(from, log.local_start_offset()), end},
+            storage::DigestGoal{{std::max(from, log.local_start_offset()), stable},
                                 log.config().cleanup_compact,
                                 end,
                                 ReplicaDigests::kScrubbedBucketsMax}};
@@ -192,7 +195,7 @@ void LogScrubber::expire_set_aside() {
     expiry_timer_.cancel();
     const auto percent = static_cast<uint64_t>(shard_.config().number("log.set.aside.max.percent"));
     // While a log is damaged, a file that was set aside may be the last copy of its records.
-    const bool is_whole = health_.damaged.empty() &&
+    const bool is_whole = health_.damaged.empty() && health_.unconfirmed.empty() &&
                           (shard_.tier == nullptr || shard_.tier->unreadable_partitions().empty());
     const WallMs oldest{is_whole ? shard_.env().clock.wall().value -
                                        shard_.config().number("log.set.aside.retention.ms")

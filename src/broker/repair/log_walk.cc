@@ -39,6 +39,7 @@ void LogWalk::cancel() {
         shard_.env().background.run([at = std::move(at_)]() mutable { at = {}; }, [] {});
     at_ = {};
     read_bytes_ = 0;
+    has_skipped_ = false;
 }
 
 int8_t LogWalk::percent() const {
@@ -72,6 +73,7 @@ LogWalk::Position LogWalk::advance(Shard& owner, Position at) {
     if (at.digester && (log.failed() || storage::damage_of(log).needs_repair()))
         at.digester->spoil();
     if (at.digester && storage::may_be_compacted(log)) at.digester->note_cleaned();
+    if (at.digester) at.digester->note_inherited_start(partition->inherited_start());
     if (at.ends_with_digest && !at.digester->wants_more()) return at;
     if (at.offset < at.until) at.segment = storage::plan_scrub(log, at.offset, at.digester);
     return at;
@@ -84,6 +86,7 @@ void LogWalk::next_segment() {
         [this, alive = alive_.watch()](Position next) {
             if (!alive) return;
             at_ = std::move(next);
+            has_skipped_ = has_skipped_ || at_.unreadable;
             health_.unreadable_segments += std::exchange(at_.unreadable, false) ? 1 : 0;
             if (on_segment_) on_segment_(at_.offset);
             at_.segment ? read() : finish();
@@ -109,7 +112,8 @@ void LogWalk::read() {
 
 void LogWalk::on_read() {
     if (!at_.segment->done()) {
-        if (!at_.ends_with_digest || at_.digester->wants_more()) return read();
+        // The end of a segment's scrub notes why a digest has failed, so that the next one may not.
+        if (!at_.ends_with_digest || !at_.digester->is_complete()) return read();
         at_.segment.reset();
     }
     next_segment();

@@ -54,6 +54,8 @@ class LogWalk {
     void cancel();
     /// By the size of the whole log.
     int8_t percent() const;
+    /// Whether the last walk has left out a segment that it could not read.
+    bool has_skipped() const { return has_skipped_; }
 
   private:
     /// Travels to the partition's shard and back.
@@ -82,6 +84,7 @@ class LogWalk {
     MoveFunction<void(Offset)> on_segment_;
     Position at_;
     uint64_t read_bytes_ = 0;
+    bool has_skipped_ = false;
     MoveFunction<void(Outcome)> done_;
     env::Timer timer_;
     Lifetime alive_;

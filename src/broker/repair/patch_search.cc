@@ -18,6 +18,22 @@ PatchSearch::PatchSearch(Goal goal)
     std::ranges::stable_partition(goal_.sources, [this](const Source& one) {
         return !is_overruled(one.id, Obstacle::Outdated);
     });
+    add_keepers();
+}
+
+/// Those batches have once contradicted a leader, so they are the last choice.
+void PatchSearch::add_keepers() {
+    if (!done() || !patch_.range.empty()) return;
+    const std::vector<NodeId> keepers = std::exchange(goal_.keepers, {});
+    // They may have keys or records that were deleted since.
+    if (goal_.of_doubts || goal_.was_compacted || (goal_.is_presumed && explains_absence())) return;
+    if (!goal_.epochs.epoch_at(position()) || !(proves_absence() || goal_.order)) return;
+    for (const NodeId id : keepers)
+        goal_.sources.push_back({id, false, true});
+}
+
+std::optional<LeaderEpoch> PatchSearch::set_aside_epoch() const {
+    return goal_.sources[source_].is_set_aside ? goal_.epochs.epoch_at(position()) : std::nullopt;
 }
 
 bool PatchSearch::is_overruled(NodeId holder, Obstacle obstacle) const {
@@ -34,11 +50,59 @@ bool PatchSearch::voids_order() const {
 
 bool PatchSearch::is_given_up() const {
     const auto is_awaited = [this](NodeId id) { return is_overruled(id, Obstacle::Outdated); };
-    return goal_.order && !voids_order() && std::ranges::none_of(silent_, is_awaited);
+    return goal_.order && !voids_order() && std::ranges::none_of(silent_, is_awaited) &&
+           std::ranges::none_of(silent_keepers_, is_awaited);
 }
 
 void PatchSearch::on_answer(const ReplicaBatches& answer) {
     MILLRACE_ASSERT(!done(), "a source was asked");
+    if (goal_.sources[source_].is_set_aside) return on_keeper_answer(answer);
+    on_replica_answer(answer);
+    add_keepers();
+}
+
+void PatchSearch::on_keeper_answer(const ReplicaBatches& answer) {
+    const Offset asked = position();
+    if (!answer.answered) silent_keepers_.push_back(source());
+    may_be_present_ = may_be_present_ || !answer.answered;
+    if (answer.lacks_until > asked) absent_until_ = std::min(absent_until_, answer.lacks_until);
+    // A file may have the batches of the next epoch.
+    const auto next = std::ranges::upper_bound(goal_.epochs.entries(), asked, {},
+                                               &storage::EpochEntry::start_offset);
+    if (next != goal_.epochs.entries().end() && !goal_.is_presumed)
+        absent_until_ = std::min(absent_until_, next->start_offset);
+    for (record::BatchIterator walk(answer.batches.view());
+         position() < goal_.range.end && walk.next();) {
+        const record::BatchView batch = walk.header();
+        const Offset base = batch.base_offset();
+        const bool fits = walk.valid_crc() && !walk.is_legacy() && base <= position() &&
+                          base >= (patch_.range.empty() ? goal_.lowest : position()) &&
+                          batch.next_offset() > position() && batch.next_offset() <= goal_.highest;
+        if (!fits || goal_.epochs.epoch_at(position()) != batch.leader_epoch() ||
+            goal_.epochs.epoch_at(batch.last_offset()) != batch.leader_epoch())
+            break;
+        // Epochs that were read from the batches let the last one before the damage reach up to its
+        // end.
+        const bool is_unproven =
+            next != goal_.epochs.entries().end() && next->start_offset == goal_.damage_end;
+        if (is_unproven && !takes_outdated()) {
+            holders_[source()] = Obstacle::Outdated;
+            may_be_present_ = true;
+            break;
+        }
+        is_patch_outdated_ = is_patch_outdated_ || is_unproven;
+        patch_.range.begin = std::min(patch_.range.begin, base);
+        patch_.append(answer.batches.slice(walk.start(), walk.stored().size), batch.next_offset());
+    }
+    if (patch_.range.empty()) {
+        ++source_;
+    } else if (position() == asked || position() >= goal_.range.end ||
+               patch_.bytes >= kPatchBytesMax) {
+        source_ = goal_.sources.size();
+    }
+}
+
+void PatchSearch::on_replica_answer(const ReplicaBatches& answer) {
     if (compares_history_) return compare_history(answer);
     const Offset asked = position();
     if (answer.lacks_until > asked) absent_until_ = std::min(absent_until_, answer.lacks_until);

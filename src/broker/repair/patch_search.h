@@ -4,6 +4,7 @@
 // batches of that replica only. Offset and leader epoch identify a batch, so a replica need not be
 // in sync to be a source. The epochs of missing offsets may be wrong here. A source with other
 // epochs is therefore used if it has a later batch of this log: two such logs agree up to it.
+// If no replica has the offsets, it asks all brokers for what they have set aside.
 #pragma once
 
 #include <map>
@@ -49,6 +50,7 @@ class PatchSearch {
     struct Source {
         NodeId id;
         bool shares_history = false;  // both replicas are in sync, so its epochs are right
+        bool is_set_aside = false;
     };
     struct Goal {
         storage::OffsetRange range;
@@ -62,6 +64,8 @@ class PatchSearch {
         std::vector<Source> sources;
         /// An operator has given the range up, while these holders were known.
         std::optional<Holders> order;
+        std::vector<NodeId> keepers;  // brokers that may have set the batches aside
+        bool is_presumed = false;     // the range may be a legitimate gap
     };
 
     explicit PatchSearch(Goal goal);
@@ -71,6 +75,8 @@ class PatchSearch {
     Offset position() const { return compares_history_ ? goal_.damage_end : patch_.range.end; }
     /// Whether that source is to give the batches of an outdated segment.
     bool takes_outdated() const { return is_overruled(source(), Obstacle::Outdated); }
+    /// Set if that source is to give the batches of this epoch that it has set aside.
+    std::optional<LeaderEpoch> set_aside_epoch() const;
     bool is_of_doubts() const { return goal_.of_doubts; }
     void on_answer(const ReplicaBatches& answer);
 
@@ -78,6 +84,7 @@ class PatchSearch {
     storage::Patch& patch() { return patch_; }
     storage::OffsetRange absent() const { return {goal_.range.begin, absent_until_}; }
     const std::vector<NodeId>& silent() const { return silent_; }
+    const std::vector<NodeId>& silent_keepers() const { return silent_keepers_; }
     const Holders& holders() const { return holders_; }
     bool awaits_store() const { return awaits_store_; }
     /// Every source has said that neither its log nor the store has those offsets.
@@ -90,6 +97,7 @@ class PatchSearch {
     bool explains_absence() const { return has_seen_gap_ || has_seen_deletion_; }
     /// A source has a gap there.
     bool has_seen_gap() const { return has_seen_gap_; }
+    bool has_seen_deletion() const { return has_seen_deletion_; }
     /// The patch may be from an outdated segment.
     bool is_patch_outdated() const { return is_patch_outdated_; }
     /// The patch may have gaps or old records that only a comparison can show to be damage.
@@ -99,6 +107,9 @@ class PatchSearch {
     bool is_undecided() const { return is_undecided_; }
 
   private:
+    void on_replica_answer(const ReplicaBatches& answer);
+    void on_keeper_answer(const ReplicaBatches& answer);
+    void add_keepers();
     /// True if the batches show a gap at position().
     bool take(const ReplicaBatches& answer);
     bool is_overruled(NodeId holder, Obstacle obstacle) const;
@@ -111,6 +122,7 @@ class PatchSearch {
     storage::Patch patch_;
     Offset absent_until_;
     std::vector<NodeId> silent_;
+    std::vector<NodeId> silent_keepers_;
     bool awaits_store_ = false;
     bool may_be_present_ = false;
     Holders holders_;

@@ -72,8 +72,10 @@ void ReplicaDigests::compare(const Key& key, const storage::LogDigest& other) {
     const storage::DigestGoal& goal = own->second.goal;
     const bool needs_round =
         match.compared.empty() || (goal.by_key && match.compared.end < goal.end);
-    if (leads && (needs_round || !match.differing.empty())) return suspect(key);
-    if (!match.differing.empty()) return call(state->leader, {DigestRequest::Kind::Suspect, key});
+    const bool differs = !match.differing.empty() || other.inherited_start > goal.offsets.begin ||
+                         own->second.inherited_start > other.goal.offsets.begin;
+    if (leads && (needs_round || differs)) return suspect(key);
+    if (differs) return call(state->leader, {DigestRequest::Kind::Suspect, key});
     if (!needs_round) ++counts_.compared;
 }
 

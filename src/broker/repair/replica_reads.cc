@@ -108,12 +108,7 @@ wire::ServiceResponse log_read_response(Offset lacks_until, ByteView batches = {
     return {ErrorCode::None, std::string(writer.finish_flat().text()).append(batches.text())};
 }
 
-/// Abandons the reply if the node stops during a load.
-struct OwedRead {
-    explicit OwedRead(Reply<wire::ServiceResponse> owed) : reply(std::move(owed)) {}
-    ~OwedRead() { reply.abandon(); }
-    Reply<wire::ServiceResponse> reply;
-};
+using OwedRead = OwedReply<wire::ServiceResponse>;
 
 /// For offsets that the local log lacks. Once they are uploaded, no other replica may have them.
 void read_from_store(Shard& shard, Partition& partition, storage::OffsetRange lacking,

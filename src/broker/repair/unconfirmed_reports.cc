@@ -22,6 +22,21 @@ constexpr int64_t kPauseToCall = 9;
 constexpr size_t kReportBytesMax = size_t{128} << 10;
 
 using Key = UnconfirmedReports::Key;
+
+/// Carries out an operator's order on the partition's shard.
+void give_order(Shard& control, const TopicPartition& partition,
+                std::function<ErrorCode(LogRepair&, const Key&)> order,
+                MoveFunction<void(wire::ServiceResponse)> respond) {
+    if (control.image().topics.partition(partition.topic, partition.partition) == nullptr)
+        return respond({ErrorCode::UnknownTopicOrPartition, "there is no such partition"});
+    const Key key{control.image().topics.find(partition.topic)->id, partition.partition};
+    control.shards().call<wire::ServiceResponse>(
+        control.shards().owner(key.first, key.second),
+        [key, run = std::move(order)](Shard& shard) -> wire::ServiceResponse {
+            return {run(shard.log_repair(), key), ""};
+        },
+        std::move(respond));
+}
 }  // namespace
 
 void UnconfirmedReports::stop() {
@@ -173,6 +188,14 @@ ErrorCode UnconfirmedReports::accept(const Key& key, storage::OffsetRange range)
     return store(key, *partition, offsets);
 }
 
+ErrorCode UnconfirmedReports::end_difference(const Key& key) {
+    Partition* partition = repair_.online(key);
+    if (partition == nullptr) return ErrorCode::ReplicaNotAvailable;
+    storage::UnconfirmedOffsets offsets = storage::unconfirmed_of(partition->log());
+    offsets.differing = {};
+    return store(key, *partition, offsets);
+}
+
 std::vector<const UnconfirmedReplica*> unconfirmed_replicas(Shard& control) {
     std::vector<const UnconfirmedReplica*> found;
     for (const auto& [key, replica] : log_health(control).unconfirmed) {
@@ -204,17 +227,28 @@ void answer_unconfirmed(Shard& control, const std::string& request,
 
 void accept_offsets(Shard& control, const TopicPartition& partition, DamagedReplica::Range range,
                     MoveFunction<void(wire::ServiceResponse)> respond) {
-    if (control.image().topics.partition(partition.topic, partition.partition) == nullptr)
-        return respond({ErrorCode::UnknownTopicOrPartition, "there is no such partition"});
-    const Key key{control.image().topics.find(partition.topic)->id, partition.partition};
     const storage::OffsetRange offsets{Offset(range.first),
                                        Offset(std::min(range.last, INT64_MAX - 1) + 1)};
-    control.shards().call<wire::ServiceResponse>(
-        control.shards().owner(key.first, key.second),
-        [key, offsets](Shard& shard) -> wire::ServiceResponse {
-            return {shard.log_repair().unconfirmed().accept(key, offsets), ""};
-        },
-        std::move(respond));
+    const auto order = [offsets](LogRepair& repair, const Key& key) {
+        return repair.unconfirmed().accept(key, offsets);
+    };
+    give_order(control, partition, order, std::move(respond));
+}
+
+void end_difference(Shard& control, const TopicPartition& partition,
+                    MoveFunction<void(wire::ServiceResponse)> respond) {
+    const auto order = [](LogRepair& repair, const Key& key) {
+        return repair.unconfirmed().end_difference(key);
+    };
+    give_order(control, partition, order, std::move(respond));
+}
+
+void reject_replica(Shard& control, const TopicPartition& partition, int64_t leader,
+                    MoveFunction<void(wire::ServiceResponse)> respond) {
+    const auto order = [leader](LogRepair& repair, const Key& key) {
+        return repair.reject(key, leader);
+    };
+    give_order(control, partition, order, std::move(respond));
 }
 
 }  // namespace millrace::broker

@@ -35,6 +35,7 @@ class UnconfirmedReports {
     /// Adds the report of another replica, or of a comparison.
     ErrorCode take(const Key& key, const storage::UnconfirmedOffsets& offsets);
     ErrorCode accept(const Key& key, storage::OffsetRange range);
+    ErrorCode end_difference(const Key& key);
 
   private:
     struct Report {

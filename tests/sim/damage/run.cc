@@ -167,6 +167,8 @@ class DamageRun {
     void harm_two_files(Process& victim);
     void harm_two_nodes(Process& victim, Process& second);
     void harm_with_power_cut(Process& victim);
+    void lose_first_segments(Process& victim);
+    void keep_damaged_replicas();
     void episode();
     void forget_cleanings();
     std::string unrest();
@@ -584,6 +586,49 @@ void DamageRun::harm_with_power_cut(Process& victim) {
     start_all();
 }
 
+/// And each file of the directory that could tell.
+void DamageRun::lose_first_segments(Process& victim) {
+    world.title += fmt::format(" {}:first-segments", victim.site().number);
+    end(victim, true);
+    const std::string folder = folder_of(victim, streams_.front().partition());
+    if (folder.empty()) return start_all();
+    const std::vector<std::string> segments = segments_in(victim, folder);
+    const int64_t kept = base_offset_of(segments[segments.size() / 2]);
+    const auto entries = victim.disk().list(folder);
+    for (const env::DirectoryEntry& entry : *entries) {
+        const std::string path = folder + "/" + entry.name;
+        const bool stays = entry.name.starts_with('0') ? std::stoll(entry.name) >= kept
+                                                       : entry.name == "partition.metadata";
+        if (!stays) world.check(victim.disk().remove(path).ok(), "D4", path + " cannot be removed");
+    }
+    start_all();
+}
+
+/// The replication factor falls, and only the replica that goes has one batch intact.
+void DamageRun::keep_damaged_replicas() {
+    world.title += " fewer-replicas";
+    Stream& stream = streams_.front();
+    const auto state = [&] { return *image().topics.partition(stream.topic(), PartitionIndex(0)); };
+    std::vector<int32_t> all;
+    for (const auto before = state(); const NodeId id : before.replicas)
+        all.push_back(id.value);
+    const std::vector<int32_t> staying(all.begin(), all.end() - 1);
+    const int64_t offset = (stream.kept_from() + stream.acked()) / 2;
+    stream.ignore_current_fetch();
+    for (const int32_t number : staying) {
+        Process& node = cluster_.node(number);
+        faults_.flip_in_batch(node, folder_of(node, stream.partition()), offset, stream.acked());
+    }
+    for (const std::vector<int32_t>& replicas : {staying, all}) {
+        wait([&] {
+            if (state().is_reassigning()) return "a reassignment does not end";
+            if (state().replicas.size() == replicas.size()) return "";
+            reassign(stream, replicas);
+            return "a reassignment does not begin";
+        });
+    }
+}
+
 void DamageRun::episode() {
     Process& victim = any_broker();
     Process& second = another_broker(victim);
@@ -596,7 +641,9 @@ void DamageRun::episode() {
     prefer(victim);
     world.run_for(milliseconds(rng_.between(100, 2500)));
     const uint64_t kind = rng_.below(8);
-    if (kind < 3) {
+    if (kind == 0 && rng_.chance(1, 2)) {
+        rng_.chance(1, 2) ? lose_first_segments(victim) : keep_damaged_replicas();
+    } else if (kind < 3) {
         harm_two_files(victim);
     } else if (kind < 5) {
         harm_two_nodes(victim, second);

@@ -59,6 +59,48 @@ TEST(PatchSearch, AReplicaThatMayDivergeIsNoSource) {
     EXPECT_EQ(restored_end({1, 3, 3}), 1);
 }
 
+/// Offsets 1 to 3 of epoch 1 are lost. Returns the end of what a broker's files restore.
+int64_t end_from_set_aside(const ReplicaBatches& of_replica, const std::vector<int32_t>& epochs,
+                           bool was_compacted = false) {
+    PatchSearch::Goal goal;
+    goal.range = {Offset(1), Offset(4)};
+    goal.damage_end = Offset(4);
+    goal.epochs.assign(LeaderEpoch(1), Offset(0));
+    goal.sources = {{NodeId(2), true}};
+    goal.keepers = {NodeId(2)};
+    goal.is_presumed = true;
+    goal.was_compacted = was_compacted;
+    PatchSearch search(std::move(goal));
+    while (!search.done())
+        search.on_answer(search.set_aside_epoch() ? answer_of(epochs, search.position())
+                                                  : of_replica);
+    return search.patch().range.end.value;
+}
+
+TEST(PatchSearch, WhatWasSetAsideComesBackOnlyAsTheLastCopyOfTheSameBatches) {
+    EXPECT_EQ(end_from_set_aside({true}, {1, 1, 1, 1, 1}), 4);
+    EXPECT_EQ(end_from_set_aside({true}, {1, 1, 2, 2, 2}), 2);
+    EXPECT_EQ(end_from_set_aside({true}, {1, 1, 1, 1, 1}, true), 1);
+    EXPECT_EQ(end_from_set_aside({false}, {1, 1, 1, 1, 1}), 1);
+    EXPECT_EQ(end_from_set_aside({.answered = true, .is_deleted = true}, {1, 1, 1, 1, 1}), 1);
+}
+
+TEST(PatchSearch, BatchesThatTheNextEpochMayHaveReplacedNeedAnOrder) {
+    PatchSearch::Goal goal;
+    goal.range = {Offset(1), Offset(4)};
+    goal.damage_end = Offset(4);
+    goal.epochs.assign(LeaderEpoch(1), Offset(0));
+    goal.epochs.assign(LeaderEpoch(2), Offset(4));
+    goal.keepers = {NodeId(2)};
+    for (const bool is_ordered : {false, true}) {
+        PatchSearch search(goal);
+        search.on_answer(answer_of({1, 1, 1, 1}, search.position()));
+        EXPECT_EQ(search.patch().range.end, Offset(is_ordered ? 4 : 1));
+        EXPECT_EQ(search.is_patch_outdated(), is_ordered);
+        goal.order = search.holders();
+    }
+}
+
 /// Offsets 2 to 8 are lost, and the only source gives this answer.
 PatchSearch search_with(const ReplicaBatches& answer,
                         std::optional<PatchSearch::Holders> order = {}) {

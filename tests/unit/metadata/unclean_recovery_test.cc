@@ -1,5 +1,6 @@
 // tests/unit/metadata/unclean_recovery_test.cc: elections after all replicas have crashed.
 #include "metadata/make_records.h"
+#include "millrace/metadata/kept_replicas.h"
 #include "millrace/metadata/log_end_report.h"
 #include "millrace/metadata/pipeline_features.h"
 #include "unit/metadata/controller_fixture.h"
@@ -37,11 +38,13 @@ class UncleanRecovery : public testing::Test, public ControllerFixture {
         bool reports = true;
         bool clean = false;
         uint64_t disk = 0;
+        bool confirms = false;
     };
     void restart(int32_t id) { restart(id, How{}); }
     void restart(int32_t id, How how) {
         auto request = registration(id, ++incarnations_);
         if (how.reports) announce_feature(request, kLogEndsFeature);
+        if (how.confirms) announce_feature(request, kKeptReplicasFeature);
         if (how.clean) request.previous_broker_epoch = heartbeat(id).broker_epoch;
         request.log_dirs = {directory(id, how.disk)};
         ASSERT_EQ(run<wire::BrokerRegistrationResponse>(request).error_code, 0);
@@ -178,6 +181,29 @@ TEST_F(UncleanRecovery, FewerReplicasWaitForTheRepairOfTheOneThatStays) {
     EXPECT_EQ(partition("t").replicas.size(), 3U);
     run<wire::BrokerHeartbeatResponse>(heartbeat(3));
     EXPECT_EQ(partition("t").replicas, std::vector{NodeId(3)});
+}
+
+TEST_F(UncleanRecovery, ALowerReplicationFactorWaitsForEachReplicaThatStays) {
+    for (const int32_t id : {1, 2, 3}) {
+        restart(id, {.confirms = true});
+        run<wire::BrokerHeartbeatResponse>(heartbeat(id));
+    }
+    create(assigned("u", {{1, 2, 3}}));
+    wire::AlterPartitionReassignmentsRequest request;
+    request.topics.emplace_back().name = "u";
+    request.topics[0].partitions.emplace_back().replicas = std::vector<int32_t>{2, 3};
+    run<wire::AlterPartitionReassignmentsResponse>(request);
+    const auto replicas_after = [this](int32_t id, int32_t epoch) {
+        auto beat = heartbeat(id);
+        beat.unknown_tags.add(encode_kept_replicas(
+            {{controller.image().topics.find("u")->id, PartitionIndex(0), epoch}}));
+        run<wire::BrokerHeartbeatResponse>(beat);
+        return partition("u").replicas.size();
+    };
+    EXPECT_EQ(replicas_after(1, 1), 3U);
+    EXPECT_EQ(replicas_after(2, 1), 3U);
+    EXPECT_EQ(replicas_after(3, 0), 3U) << "of an earlier reassignment";
+    EXPECT_EQ(replicas_after(3, 1), 2U);
 }
 
 TEST(LogEnds, AnEligibleReplicaWinsOnlyWhereTheLogsDiverge) {

@@ -290,8 +290,11 @@ TEST_F(ClusterClientTest, IsNotCaughtUpWhileANewLeaderCannotCommit) {
     wire::AlterPartitionReassignmentsRequest request;
     auto& topic = request.topics.emplace_back();
     topic.name = "t";
-    topic.partitions.emplace_back().replicas = std::vector<int32_t>{1, 3};
+    topic.partitions.emplace_back().replicas = std::vector<int32_t>{1, 3, 2};
     world.command<wire::AlterPartitionReassignmentsResponse>(request);
+    wire::ElectLeadersRequest election;
+    election.topic_partitions.reset();
+    world.command<wire::ElectLeadersResponse>(election);
     ASSERT_EQ(client.leader_of(partition_of_t()), NodeId(1));
 
     const Followed followed(client, partition_of_t());

@@ -1,6 +1,7 @@
 // tests/unit/storage/batch_search_test.cc: batches inside a record never become batches of the log.
 #include "millrace/base/endian.h"
 #include "millrace/storage/log_damage.h"
+#include "millrace/storage/unconfirmed_offsets.h"
 #include "storage/checked_batches.h"
 #include "unit/storage/log_fixture.h"
 
@@ -118,6 +119,22 @@ TEST(BatchSearch, AStartUsesTheIndexFromBeforeItsRecovery) {
     w.world.disk.put(path, bytes);
     ASSERT_TRUE(w.load({false, 11, 0, 12, true}).ok());
     EXPECT_EQ(damage_of(*w.log).missing.to_string(), "2-2, 8-8");
+}
+
+TEST(BatchSearch, TheOnlyReplicaReportsUncertainBatches) {
+    for (const bool is_only : {false, true}) {
+        LogWorld w;
+        w.is_only_replica = is_only;
+        ASSERT_TRUE(w.create().ok());
+        for (int i = 0; i < 12; ++i)
+            ASSERT_TRUE(w.append({}).ok());
+        ASSERT_TRUE(w.log->close(w.world.clock.wall()).ok());
+        const char* const path = "/data/t-0/00000000000000000000.log";
+        std::string bytes = w.world.disk.contents(path);
+        w.world.disk.put(path, bytes.replace(bytes.size() / 12 * 8, 30, 30, '\0'));
+        ASSERT_TRUE(w.load({false, 11, 0, 12, true}).ok());
+        EXPECT_EQ(unconfirmed_of(*w.log).served.contains({Offset(9), Offset(12)}), is_only);
+    }
 }
 
 TEST(BatchSearch, AnyDamagedStretchLeavesTheOtherBatchesAndAddsNone) {

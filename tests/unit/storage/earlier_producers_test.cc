@@ -1,6 +1,7 @@
 // tests/unit/storage/earlier_producers_test.cc: a retry is recognized after its batch is deleted.
 #include "millrace/storage/earlier_producers.h"
 
+#include "millrace/storage/record_removal.h"
 #include "unit/storage/witness_world.h"
 
 namespace millrace::storage {
@@ -162,11 +163,13 @@ TEST(EarlierProducers, ACopyHasThoseOfItsSourceAndLacksWhatThatLacks) {
     source.fill(5, 4);
     ProducersWorld copy;
     copy.begin();
-    ASSERT_TRUE(restart_with_producers(*copy.log, Offset(4), *source.log, copy.now()).ok());
+    ASSERT_TRUE(
+        restart_at(*copy.log, Offset(4), {RemovalReason::Order, copy.now()}, source.log).ok());
     EXPECT_FALSE(lacks_earlier_producers(*copy.log));
     copy.expect_retries_recognized();
     ASSERT_TRUE(source.log->truncate_fully_and_start_at(Offset(9), source.now()).ok());
-    ASSERT_TRUE(restart_with_producers(*copy.log, Offset(9), *source.log, copy.now()).ok());
+    ASSERT_TRUE(
+        restart_at(*copy.log, Offset(9), {RemovalReason::Order, copy.now()}, source.log).ok());
     EXPECT_TRUE(lacks_earlier_producers(*copy.log));
     copy.crash_and_load();
     EXPECT_TRUE(lacks_earlier_producers(*copy.log));
@@ -261,7 +264,8 @@ TEST(EarlierProducers, APartialAnswerIsUsedAndTheNextLeaderIsAskedToo) {
     source.lose_batch(3);
     ProducersWorld copy;
     copy.begin();
-    ASSERT_TRUE(restart_with_producers(*copy.log, Offset(5), *source.log, copy.now()).ok());
+    ASSERT_TRUE(
+        restart_at(*copy.log, Offset(5), {RemovalReason::Order, copy.now()}, source.log).ok());
     copy.crash_and_load();
     EXPECT_TRUE(lacks_earlier_producers(*copy.log));
     EXPECT_EQ(copy.send(2), 2);

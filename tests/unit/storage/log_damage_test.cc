@@ -415,6 +415,26 @@ TEST(LogDamage, ACrashAtAnyStepOfARepairLosesNothing) {
     }
 }
 
+TEST(DamagedEpoch, IsFoundInABatchThatBeginsBeforeTheLogStart) {
+    for (int trial = 0; trial < 4 * 2 * 32; ++trial) {
+        SCOPED_TRACE(trial);
+        const int64_t start = 37 + trial % 4;
+        const bool clean = trial / 4 % 2 == 0;
+        DamagedLog w;
+        ASSERT_TRUE(w.open().ok() && w.log->advance_start(Offset(start)).ok());
+        ASSERT_TRUE(w.log->close(w.now()).ok());
+        const std::string intact = w.world.disk.contents(DamagedLog::path(30));
+        std::string bytes = intact;
+        const auto batch = static_cast<size_t>(std::min<int64_t>(start, 39) - 30) / 2;
+        char& byte = bytes[batch * DamagedLog::kBatchBytes + 12 + static_cast<size_t>(trial / 64)];
+        byte = static_cast<char>(byte ^ (1 << trial / 8 % 8));
+        w.world.disk.put(DamagedLog::path(30), bytes);
+        ASSERT_TRUE(w.load({clean, 40, start, 40, true, 9}).ok() && w.scrub().ok());
+        EXPECT_LE(w.log->latest_epoch(), LeaderEpoch(5));
+        EXPECT_TRUE(start == 40 || w.world.disk.contents(DamagedLog::path(30)) == intact);
+    }
+}
+
 TEST(SetAside, TruncatedBatchesStayUntilTheirTimeOrSpaceIsUp) {
     for (const int64_t offset : {0, 10, 14}) {
         DamagedLog w;

@@ -1,6 +1,7 @@
 // tests/unit/storage/log_digest_test.cc: digests agree across segments and cleanings, and rounds of
 // them find the first difference.
 #include "millrace/storage/digest_rounds.h"
+#include "storage/log_state.h"
 #include "unit/storage/witness_world.h"
 
 namespace millrace::storage {
@@ -99,6 +100,11 @@ TEST(LogDigest, ScrubsAtDifferentTimesAgreeOnTheBucketsThatBothHave) {
     for (uint64_t seed = 1; seed <= 20; ++seed) {
         TwoReplicas both(seed, false);
         both.write(200);
+        // A scrub ends at the last stable offset.
+        for (WitnessWorld& w : both.logs) {
+            w.end(0, true);
+            w.end(1, false);
+        }
         const LogDigest earlier = *scrubbed_digest(both.logs[0], both.goal(Offset(3)));
         both.write(both.rng.below(50));
         const DigestMatch match =
@@ -117,7 +123,26 @@ TEST(LogDigest, AnAbortInPlaceOfACommitIsADifference) {
         }
         const DigestRounds rounds = both.compare(LogDigester::kKeysMax);
         EXPECT_EQ(rounds.verdict(), Rounds::Different);
-        EXPECT_EQ(rounds.offsets().begin, Offset(compacted ? 0 : 1));
+        EXPECT_EQ(rounds.offsets().begin, Offset(0));
+    }
+}
+
+TEST(LogDigest, AnIndexThatLacksAnAbortedTransactionIsADifference) {
+    for (const bool compacted : {false, true}) {
+        TwoReplicas both(1, compacted);
+        for (WitnessWorld& w : both.logs) {
+            w.put("committed");
+            w.put("aborted", 7);
+            w.roll();
+            w.end(7, false);
+        }
+        Log::State& wrong = both.logs[1].log->state();
+        wrong.heals = false;
+        ASSERT_TRUE(wrong.active().remove_txn_index().ok());
+        const DigestGoal goal = both.goal(Offset(0));
+        const DigestMatch match = match_digests(*scrubbed_digest(both.logs[0], goal),
+                                                *scrubbed_digest(both.logs[1], goal));
+        EXPECT_EQ(match.differing.next(Offset(0)), (OffsetRange{Offset(1), Offset(2)}));
     }
 }
 

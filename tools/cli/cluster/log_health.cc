@@ -12,6 +12,7 @@
 
 #include "cli/client/service_call.h"
 #include "cli/cluster/doctor_checks.h"
+#include "cli/cluster/replica_verify.h"
 #include "cli/text/time_text.h"
 
 namespace millrace::cli {
@@ -185,7 +186,8 @@ void add_unconfirmed_findings(const std::string& broker, const Json& partition,
         "The broker's log has the reason. `millrace topic trim` deletes records again.");
     add(partition.value("differing", Json::array()), "has",
         "not all replicas serve the same records there",
-        "The brokers' logs say which differ. See \"When replicas differ\" in docs/repair.md.");
+        "The brokers' logs say which differ. `log choose` keeps the right one: see \"When replicas "
+        "differ\" in docs/repair.md.");
     add(partition.value("uncompared", Json::array()), "may lack records within",
         "no other replica was left to compare it with",
         "See \"When replicas differ\" in docs/repair.md.");
@@ -421,6 +423,28 @@ void give_up_log_offsets(Context& context, const GiveUpOptions& options) {
 
 }  // namespace
 
+void end_difference_reports(Client& client, const std::vector<int32_t>& replicas,
+                            const std::string& topic, int32_t partition) {
+    const Json order{{"version", 1}, {"topic", topic}, {"partition", partition}};
+    // A replica may get the report again from one that has not ended it yet.
+    for (int round = 0; round < kAcceptRoundsMax; ++round) {
+        bool is_reported = false;
+        for (const int32_t broker : replicas) {
+            const Json report = log_report_of(client, broker, {"log.damage", topic});
+            if (report.is_null() || !overlaps_order(unconfirmed_of(report), {"differing"},
+                                                    {topic, partition, 0, INT64_MAX}))
+                continue;
+            is_reported = true;
+            const auto response = call_service(client, broker, {"log.agreed", order.dump()});
+            if (response)
+                check_error(wire_error(response->error), response->body, "topic " + topic);
+        }
+        if (!is_reported) return;
+    }
+    throw Failure{kFailed, "the replicas agree, but still report a difference",
+                  "Repeat the command."};
+}
+
 LogProblems count_log_problems(Client& client, const std::vector<int32_t>& brokers) {
     using Partitions = std::set<std::pair<std::string, int32_t>>;
     Partitions incomplete;
@@ -501,6 +525,7 @@ void add_log_health_commands(Command log, Context& context) {
     command.add_flag("-y,--yes", context.yes, "Do not ask for confirmation");
     add_connection_options(command, context);
     command.callback([&context, options] { give_up_log_offsets(context, *options); });
+    add_log_choose_command(log, context);
 }
 
 }  // namespace millrace::cli

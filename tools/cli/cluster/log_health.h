@@ -24,5 +24,8 @@ struct LogProblems {
 /// It leaves out topics that the user may not describe, and brokers that do not respond or do not
 /// know the call.
 LogProblems count_log_problems(Client& client, const std::vector<int32_t>& brokers);
+/// Leaves the other unconfirmed offsets of the partition as they are.
+void end_difference_reports(Client& client, const std::vector<int32_t>& replicas,
+                            const std::string& topic, int32_t partition);
 
 }  // namespace millrace::cli

@@ -9,6 +9,7 @@
 #include <thread>
 
 #include "cli/client/service_call.h"
+#include "cli/cluster/log_health.h"
 #include "cli/text/output.h"
 #include "cli/text/progress.h"
 #include "millrace/base/backoff.h"
@@ -18,6 +19,9 @@ namespace millrace::cli {
 namespace {
 
 constexpr Backoff kComparePollPause{milliseconds(2), milliseconds(200)};
+constexpr std::chrono::milliseconds kCopyPoll{200};
+/// A rejected replica has so long to leave the ISR.
+constexpr std::chrono::seconds kRejectionWait{30};
 
 struct ComparedPartition {
     std::string topic;
@@ -121,7 +125,115 @@ void print_comparison(const Json& item) {
     }
 }
 
+struct ChooseOptions {
+    std::string topic;
+    int32_t partition = 0;
+    int32_t broker = 0;
+};
+
+struct ChosenState {
+    std::vector<int32_t> replicas;
+    std::vector<int32_t> isr;
+};
+
+/// The others copy the leader, so it fails unless the chosen replica leads.
+ChosenState chosen_state(Client& client, const ChooseOptions& options) {
+    client.renew();
+    const auto topic = client.topic(options.topic);
+    const std::string name = fmt::format("{}-{}", options.topic, options.partition);
+    for (const auto& one : topic.partitions) {
+        if (one.partition_index != options.partition ||
+            std::ranges::count(one.replica_nodes, options.broker) == 0)
+            continue;
+        if (one.leader_id == options.broker)
+            return {{one.replica_nodes.begin(), one.replica_nodes.end()},
+                    {one.isr_nodes.begin(), one.isr_nodes.end()}};
+        throw Failure{kFailed, fmt::format("broker {} does not lead {}", options.broker, name),
+                      fmt::format("Make it the first replica with `millrace reassign-partitions`, "
+                                  "and run: millrace leader elect --topic {} --partition {}",
+                                  options.topic, options.partition)};
+    }
+    throw Failure{kNotFound, fmt::format("broker {} has no replica of {}", options.broker, name),
+                  "List the replicas: millrace topic describe " + options.topic};
+}
+
+/// The copy takes as long as the log's size needs, and goes on if the command is interrupted.
+void wait_for_copy(Client& client, const ChooseOptions& options, int32_t broker) {
+    for (bool is_in_sync = false; !is_in_sync;) {
+        std::this_thread::sleep_for(kCopyPoll);
+        is_in_sync = std::ranges::count(chosen_state(client, options).isr, broker) > 0;
+    }
+}
+
+/// Returns the next comparison that includes the replica.
+Json replace_replica(Client& client, const ChooseOptions& options,
+                     const ComparedPartition& partition, int32_t broker) {
+    const Json order{{"version", 1},
+                     {"topic", options.topic},
+                     {"partition", options.partition},
+                     {"leader", options.broker}};
+    const auto response = call_service(client, broker, {"log.reject", order.dump()});
+    check_error(wire_error(response ? response->error : ErrorCode::UnsupportedVersion),
+                response ? response->body : "", "topic " + options.topic);
+    std::cerr << fmt::format("broker {} sets its replica aside, and copies the leader's\n", broker);
+    const auto deadline = std::chrono::steady_clock::now() + kRejectionWait;
+    while (true) {
+        wait_for_copy(client, options, broker);
+        Json result = compare_partitions(client, {partition}).at(0);
+        const Json& left_out = result.at("leftOut");
+        const bool is_left_out =
+            std::any_of(left_out.begin(), left_out.end(),
+                        [&](const Json& one) { return one.at("broker") == broker; });
+        if (!is_left_out || std::chrono::steady_clock::now() >= deadline) return result;
+    }
+}
+
+void choose_replica(Context& context, const ChooseOptions& options) {
+    confirm(context, fmt::format("keep {}-{} as broker {} has it? The replicas that differ are set "
+                                 "aside. Each leaves the ISR until it is copied again.",
+                                 options.topic, options.partition, options.broker));
+    Client client(context);
+    const std::vector<int32_t> replicas = chosen_state(client, options).replicas;
+    const ComparedPartition partition{options.topic, options.partition, options.broker,
+                                      replicas.size()};
+    std::vector<int32_t> replaced;
+    Json result = compare_partitions(client, {partition}).at(0);
+    // One at a time, so that the partition keeps as many in-sync replicas as it can.
+    while (result.at("result") == "different") {
+        const int32_t broker = result.at("differing").at(0);
+        if (std::ranges::count(replaced, broker) > 0) break;
+        replaced.push_back(broker);
+        result = replace_replica(client, options, partition, broker);
+    }
+    if (result.at("result") == "different" || result.at("result") == "notCompared" ||
+        !result.at("leftOut").empty()) {
+        if (!context.json()) print_comparison(result);
+        throw Failure{kFailed, "not all replicas are known to agree with the leader",
+                      "Repeat the command when all are in sync. For Apache Kafka, see \"When "
+                      "replicas differ\" in docs/repair.md."};
+    }
+    end_difference_reports(client, replicas, options.topic, options.partition);
+    result["replaced"] = replaced;
+    if (context.json()) return print_items("ChosenReplica", Json::array({result}));
+    std::cout << fmt::format("all replicas of {}-{} agree with broker {}; {} set aside\n",
+                             options.topic, options.partition, options.broker,
+                             counted(std::ssize(replaced), "replica"));
+}
+
 }  // namespace
+
+void add_log_choose_command(Command log, Context& context) {
+    Command command = log.add_subcommand(
+        "choose", "Keep one replica's records, and replace the replicas that differ from it");
+    auto options = std::make_shared<ChooseOptions>();
+    command.add_option("topic", options->topic, "Topic name").required();
+    command.add_option("--partition", options->partition, "Partition number").required();
+    command.add_option("--broker", options->broker, "Broker with the right replica; it must lead")
+        .required();
+    command.add_flag("-y,--yes", context.yes, "Do not ask for confirmation");
+    add_connection_options(command, context);
+    command.callback([&context, options] { choose_replica(context, *options); });
+}
 
 void verify_replicas(Context& context, const std::vector<std::string>& topics) {
     Client client(context);

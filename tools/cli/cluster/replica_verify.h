@@ -1,4 +1,4 @@
-// tools/cli/cluster/replica_verify.h: `log verify --replicas`.
+// tools/cli/cluster/replica_verify.h: `log verify --replicas` and `log choose`.
 #pragma once
 
 #include <string>
@@ -10,5 +10,6 @@ namespace millrace::cli {
 
 /// Has each leader compare its partition's replicas. No `topics` stands for all.
 void verify_replicas(Context& context, const std::vector<std::string>& topics);
+void add_log_choose_command(Command log, Context& context);
 
 }  // namespace millrace::cli

@@ -1,0 +1,143 @@
+#!/usr/bin/env python3
+# tests/interop/0220_two_witnesses.py: one node's word deletes no committed record.
+"""A leader's log start, records that come back after they were set aside, and a lower replication factor."""
+
+import json
+import shutil
+
+from cluster import APACHE_KAFKA, DEDICATED, EARLIEST, QUICK, SECONDS, THIS_BUILD, Cluster, wait_for_value
+from harness import check, check_equal, check_in, long_only, main, wait_for
+from record_fixtures import Record
+
+UNHEALTHY = 10
+VALUES = [f"value {n}" for n in range(50)]
+
+
+def filled(world, replicas=(1, 2, 3), **options):
+    """Topic t has VALUES in five segments."""
+    world.only_millrace()
+    retention = {"log.retention.check.interval.ms": 200, "log.initial.task.delay.ms": 0}
+    cluster = Cluster(world, 3, controllers=DEDICATED, **QUICK | retention | options)
+    cluster.create("t", replicas=[list(replicas)], segment_ms=60_000, flush_messages=1, retention_ms=-1)
+    write(cluster, VALUES)
+    return cluster
+
+
+def write(cluster, values, period=0):
+    for n, value in enumerate(values):
+        cluster.append("t", [Record(None, value.encode())], timestamp=1 + (period + n // 10) * 120_000)
+
+
+def set_aside(cluster, number):
+    return [int(path.name[:20]) for path in sorted(cluster.nodes[number].data.glob("*.aside.log"))]
+
+
+def lose_start(cluster, epochs=None):
+    """Broker 1 loses the segments below offset 30, and each file that could tell."""
+    if cluster.nodes[1].alive():
+        cluster.nodes[1].stop()
+    folder = cluster.nodes[1].data / "t-0"
+    for path in list(folder.iterdir()):
+        if path.name != "partition.metadata" and not (path.name[:20].isdigit() and int(path.name[:20]) >= 30):
+            path.unlink()
+    if epochs:
+        (folder / "leader-epoch-checkpoint").write_text(epochs)
+    cluster.start(*sorted(set(cluster.nodes) - set(cluster.living())))
+    cluster.wait_until_in_sync("t")
+
+
+def lead_again(cluster):
+    def leads():
+        cluster.run("leader", "elect", "--topic", "t", code=None)
+        return cluster.leader("t") == 1
+
+    wait_for(leads, "broker 1 to lead", SECONDS)
+
+
+def test_a_start_that_no_file_confirms_is_repaired(world):
+    cluster = filled(world)
+    lose_start(cluster)
+    lead_again(cluster)
+    check_equal(cluster.consume("t"), VALUES, "the records")
+
+
+def test_a_lost_start_does_not_fall(world):
+    cluster = filled(world)
+    cluster.run("topic", "trim", "t", "--before", 30, "--yes")
+    for number in (3, 2, 1):
+        cluster.nodes[number].stop()
+    (cluster.nodes[1].data / "log-start-offset-checkpoint").unlink()
+    lose_start(cluster)
+    check_equal(cluster.offset("t", EARLIEST), 30, "the log start offset")
+    lead_again(cluster)
+    check_equal(cluster.offset("t", EARLIEST), 30, "that of broker 1")
+    wait_for(lambda: cluster.run("health", code=None)[0] == 0, "a healthy cluster", SECONDS)
+
+
+def test_followers_keep_what_a_new_leader_lacks(world):
+    cluster = filled(world)
+    lose_start(cluster, epochs="0\n1\n0 30\n")
+    (found,) = cluster.items("log", "verify", "--replicas", "t", code=UNHEALTHY)
+    check_equal((found["differing"], found["first"], found["last"]), ([1], 0, 29), "the difference")
+    lead_again(cluster)
+    wait_for_value(lambda: [set_aside(cluster, 2), set_aside(cluster, 3)], [[0, 10, 20]] * 2, "the kept segments")
+    wait_for(lambda: "skips offsets 0-29" in cluster.run("log", "status", code=None)[1], "the report", SECONDS)
+
+
+@long_only
+def test_followers_keep_what_a_leader_on_apache_kafka_lacks(world):
+    cluster = filled(world, program=dict.fromkeys([2, 3, *DEDICATED], THIS_BUILD) | {1: APACHE_KAFKA})
+    lose_start(cluster)
+    lead_again(cluster)
+    wait_for_value(lambda: [set_aside(cluster, 2), set_aside(cluster, 3)], [[0, 10, 20]] * 2, "the kept segments")
+
+
+def test_a_follower_that_was_down_frees_deleted_records(world):
+    cluster = filled(world)
+    # The second log start lies beyond the follower's end.
+    for period, start in ((5, 30), (7, 80)):
+        cluster.nodes[3].stop()
+        write(cluster, VALUES[:20], period)
+        cluster.run("topic", "trim", "t", "--before", start, "--yes")
+        for number in (1, 2):
+            cluster.restart(number)
+        cluster.start(3)
+        cluster.wait_until_in_sync("t")
+        wait_for_value(lambda: cluster.local_segments(3, "t")[:1], [start], "the first segment")
+    check_equal([set_aside(cluster, number) for number in (1, 2, 3)], [[]] * 3, "what is set aside")
+    check_in("1 the same", cluster.run("log", "verify", "--replicas", "t"))
+
+
+def reassign(cluster, replicas):
+    path = cluster.world.folder / "target.json"
+    path.write_text(json.dumps({"version": 1, "partitions": [{"topic": "t", "partition": 0, "replicas": replicas}]}))
+    cluster.script("reassign-partitions", "--execute", "--reassignment-json-file", path)
+
+
+def test_a_stray_directory_gives_back_the_last_copy(world):
+    cluster = filled(world, replicas=(1, 2))
+    data = cluster.nodes[2].stop().data
+    reassign(cluster, [1])
+    cluster.wait_until_on("t", [1])
+    cluster.start(2)
+    check(any(data.glob("t-0.*-stray")), "broker 2 has not kept its directory")
+    (cluster.nodes[1].stop().data / "t-0" / f"{20:020}.log").write_bytes(b"\xff" * 700)
+    cluster.start(1)
+    wait_for(lambda: cluster.metrics(1)["millrace_log_repairs_total"] > 0, "the repair", SECONDS)
+    check_equal(cluster.consume("t"), VALUES, "the records")
+
+
+def test_a_lower_replication_factor_reads_the_replica_that_stays(world):
+    cluster = filled(world, log_scrub_bytes_per_second=0)
+    path = cluster.nodes[1].data / "t-0" / f"{10:020}.log"
+    intact = shutil.copy(path, world.folder / "intact")
+    with path.open("r+b") as file:
+        file.seek(file.read().index(b"value 13"))
+        file.write(b"V")
+    cluster.move("t", [1])
+    check_equal(path.read_bytes(), intact.read_bytes(), "the segment")
+    check_equal((cluster.offset("t", EARLIEST), cluster.consume("t")), (0, VALUES), "the records")
+
+
+if __name__ == "__main__":
+    main()
