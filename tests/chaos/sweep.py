@@ -28,7 +28,7 @@ from harness import ROOT, Failure, World, check, die_with_parent
 from sweep_client import WRONG
 from sweep_fixture import TOPICS, Filler, has_registry
 from sweep_report import RIGHT, judge
-from sweep_run import Run
+from sweep_run import BlindRun, Run
 
 MEMORY_FOLDER, MEMORY_BYTES_MIN = "/dev/shm", 2 << 30
 STOPS = ("clean", "kill")
@@ -52,9 +52,12 @@ def parse_options():
     add("--partitions", type=int, help="of each topic; more of them put more trials into a start")
     add("--patience", type=float, metavar="SECONDS", help="for each step (default: 20, or 90 for Apache Kafka)")
     add("--no-repeat", action="store_true", help="judge a trial that is not right in its shared start")
+    add("--blind", action="store_true", help="switch the checks of files off; a comparison must find each wrong answer")
     add("--keep", action="store_true", help="keep the directories of the starts that were not right")
     add("--json", type=pathlib.Path, metavar="PATH", help="write all results there")
     options = parser.parse_args()
+    if options.blind:
+        options.millrace, options.no_repeat = str(pathlib.Path(options.millrace).with_name("millrace-blind")), True
     is_kafka = options.broker == "kafka"
     options.jobs = options.jobs or (1 if is_kafka else 8) * len(os.sched_getaffinity(0))
     options.patience = options.patience or (90 if is_kafka else 20)
@@ -64,6 +67,9 @@ def parse_options():
 
 
 def is_selected(trial, options):
+    # The store has no replicas, and an unreadable block ends such a node.
+    if options.blind and (trial.role == sweep_plan.STORE or trial.fault == "unreadable"):
+        return False
     filters = ((trial.fault, options.fault), (trial.stop, options.stop), (trial.role, options.role))
     return all(not wanted or value in wanted for value, wanted in (*filters, (trial.name, options.trial))) and any(
         fnmatch.fnmatchcase(trial.kind, pattern) for pattern in options.file or ["*"]
@@ -88,6 +94,7 @@ class Sweep:
     def command_of(self, result):
         options = self.options
         program = ["--broker", "kafka"] if options.broker == "kafka" else ["--millrace", options.millrace]
+        program += ["--blind"] if options.blind else []
         trials = [word for trial in result.trials for word in ("--trial", trial.name)]
         words = [*program, "--seed", options.seed, "--partitions", result.trials[0].partitions, *trials]
         return shlex.join(map(str, ["tests/chaos/sweep.py", *words]))
@@ -98,7 +105,8 @@ class Sweep:
         tempfile.tempdir = self.scratch
         world = World(self.options)
         try:
-            run = Run(world, self.saved[cluster], trials[0].node if trials else 2, self.options.patience)
+            kind = BlindRun if self.options.blind else Run
+            run = kind(world, self.saved[cluster], trials[0].node if trials else 2, self.options.patience)
             observed = run.observe(trials, self.options.seed)
             if self.options.keep and (observed.problems or observed.ends):
                 for node in world.brokers:

@@ -55,6 +55,10 @@ def judge(trials, observed, problems, ends):
             result.failures.append("wrong")
         elif worst.healthy:
             result.failures.append("unavailable and called healthy")
+    if observed.noticed is not None:
+        ways = {observed.noticed.get(problem.partition) for problem in problems if problem.verdict == WRONG}
+        result.failures = ["the comparison misses it"] if None in ways else []
+        texts += sorted(ways - {None})
     result.text = "; ".join(texts)
     return result
 

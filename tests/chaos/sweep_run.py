@@ -3,13 +3,14 @@
 
 import contextlib
 import dataclasses
+import json
 import os
 import pathlib
 import random
 import re
 import subprocess
 
-from harness import Failure, command
+from harness import Failure, check, command
 from sweep_client import METADATA, UNAVAILABLE, Client, Problem
 from sweep_faults import FAULTS, Target, preloaded
 from sweep_files import part_of, restore
@@ -47,6 +48,7 @@ class Observed:
     ends: list[End]
     healthy: bool | None  # before the damaged node was stopped; None for Apache Kafka
     kept: str = ""
+    noticed: dict | None = None  # with --blind: what the other replicas have shown, by partition
 
 
 class NodeHasEnded(Exception):
@@ -178,3 +180,46 @@ class Run:
         self._check_without_the_node(healthy)
         self.client.close()
         return Observed(damage, self.client.problems, ends + self._ends(), healthy)
+
+
+class BlindRun(Run):
+    """Of a program that checks no single file. It compares replicas before each cleaning, and after a wrong answer."""
+
+    def __init__(self, *arguments):
+        super().__init__(*arguments)
+        self.noticed = {}
+
+    def _items(self, *words):
+        with contextlib.suppress(ValueError, KeyError, subprocess.TimeoutExpired):
+            return json.loads(self.cluster.run(*words, "-o", "json", code=None)[1])["items"]
+        return []
+
+    def _compare(self):
+        for item in self._items("log", "verify", "--replicas"):
+            partition = item["topic"], item["partition"]
+            if item["result"] == "different":
+                self.noticed[partition] = "the digests differ"
+            elif any(one["broker"] == self.number and "damaged" in one["reason"] for one in item["leftOut"]):
+                self.noticed.setdefault(partition, "the replica gives no digest")
+        # A follower that has taken a wrong leader's start or end no longer differs from it.
+        for status in self._items("log", "status"):
+            for item in status["unconfirmed"]:
+                self.noticed.setdefault((item["topic"], item["partition"]), "a replica reports it")
+        for node in self.cluster.nodes.values():
+            for path in node.data.glob("*.aside.log"):
+                topic, _, index = path.name.split(".")[-3].rpartition("-")
+                self.noticed.setdefault((topic, int(index)), "a follower sets records aside")
+
+    def _is_healthy(self):
+        if any(problem.verdict != UNAVAILABLE for problem in self.client.problems):
+            self._compare()
+        return False
+
+    def _let_the_cleaner_run(self, topic):
+        self._compare()
+        super()._let_the_cleaner_run(topic)
+
+    def observe(self, trials, seed):
+        observed = dataclasses.replace(super().observe(trials, seed), noticed=self.noticed)
+        check(trials or not self.noticed, f"a false alarm: {self.noticed}")
+        return observed

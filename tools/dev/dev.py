@@ -357,7 +357,7 @@ def command_chaos(options):
 
 def command_sweep(options):
     packages.ensure("build", "test", say=say)
-    folder = build("release", ["programs"])
+    folder = build("release", ["programs", *(["millrace-blind"] if "--blind" in options.arguments else [])])
     run([sys.executable, ROOT / "tests/chaos/sweep.py", "--millrace", folder / "millrace",
          *options.arguments], "sweep")
 
