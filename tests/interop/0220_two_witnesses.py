@@ -2,7 +2,6 @@
 # tests/interop/0220_two_witnesses.py: one node's word deletes no committed record.
 """A leader's log start, records that come back after they were set aside, and a lower replication factor."""
 
-import json
 import shutil
 
 from cluster import APACHE_KAFKA, DEDICATED, EARLIEST, QUICK, SECONDS, THIS_BUILD, Cluster, wait_for_value
@@ -108,17 +107,10 @@ def test_a_follower_that_was_down_frees_deleted_records(world):
     check_in("1 the same", cluster.run("log", "verify", "--replicas", "t"))
 
 
-def reassign(cluster, replicas):
-    path = cluster.world.folder / "target.json"
-    path.write_text(json.dumps({"version": 1, "partitions": [{"topic": "t", "partition": 0, "replicas": replicas}]}))
-    cluster.script("reassign-partitions", "--execute", "--reassignment-json-file", path)
-
-
 def test_a_stray_directory_gives_back_the_last_copy(world):
     cluster = filled(world, replicas=(1, 2))
     data = cluster.nodes[2].stop().data
-    reassign(cluster, [1])
-    cluster.wait_until_on("t", [1])
+    cluster.move("t", [1])
     cluster.start(2)
     check(any(data.glob("t-0.*-stray")), "broker 2 has not kept its directory")
     (cluster.nodes[1].stop().data / "t-0" / f"{20:020}.log").write_bytes(b"\xff" * 700)
