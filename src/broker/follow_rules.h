@@ -8,6 +8,7 @@
 #include "millrace/record/batch_iterator.h"
 #include "millrace/replication/fetcher.h"
 #include "millrace/storage/leader_epochs.h"
+#include "millrace/storage/log.h"
 #include "millrace/storage/offset_ranges.h"
 
 namespace millrace::broker {
@@ -30,6 +31,10 @@ inline bool continues(const replication::FetchPosition& asked,
            asked.last_fetched_epoch == here.last_fetched_epoch;
 }
 
+inline bool has_retention_limit(const storage::LogConfig& config) {
+    return config.retention_ms >= 0 || config.retention_bytes >= 0;
+}
+
 /// How a copy ends.
 struct CopyEnd {
     LeaderEpoch epoch;
@@ -43,6 +48,12 @@ struct CopyEnd {
 /// producers is kept, as in Kafka: mostly they were committed, and only the watermark is old.
 inline bool ends_unconfirmed(const CopyEnd& copy, LeaderEpoch log_epoch, Offset log_start) {
     return copy.offset == log_start && copy.high_watermark < copy.offset && copy.epoch != log_epoch;
+}
+
+/// Whether more than the leader's word says that a follower's records above its high watermark are uncommitted. That
+/// watermark may be old. Either the leader is in sync with another replica, or it took over while it was running.
+inline bool is_cut_witnessed(bool is_leader_alone, LeaderEpoch leader_epoch, LeaderEpoch last_written) {
+    return last_written != kNoLeaderEpoch && (!is_leader_alone || last_written.value == leader_epoch.value - 1);
 }
 
 /// Whether a follower that is told `end` may remove offsets that its leader lacks. It may have their

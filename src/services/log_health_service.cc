@@ -52,6 +52,7 @@ nlohmann::json partition_order(const ServiceCall& call,
 nlohmann::json content_check_json(const broker::ContentCheck& check) {
     using State = broker::ContentCheck::State;
     nlohmann::json all{{"version", 1}, {"leftOut", nlohmann::json::array()}};
+    if (!check.warnings.empty()) all["warnings"] = check.warnings;
     for (const auto& [id, reason] : check.left_out)
         all["leftOut"].push_back({{"broker", id.value}, {"reason", reason}});
     if (check.state == State::Running) {
@@ -123,7 +124,7 @@ void LogHealthService::on_call(ServiceCall call, Respond respond) {
     if (call.name == broker::kLogUnconfirmedCall)
         return broker::answer_unconfirmed(control_, call.body, std::move(respond));
     if (call.name == broker::kLogDigestCall)
-        return respond(broker::answer_digest_call(control_, call.body));
+        return broker::answer_digest_call(control_, call.body, std::move(respond));
     if (call.name == broker::kLogAsideCall)
         return broker::answer_aside_read(control_, call.body, std::move(respond));
     if (reads) return broker::answer_log_read(control_, {call.name, call.body}, std::move(respond));

@@ -9,8 +9,10 @@ from bench_damage import MEBIBYTES, show
 from bench_disk import MIB, OLD, RATE, SECONDS
 from bench_mirror import cpu_of
 from cluster import Cluster
+from harness import wait_for
 
 SCRUBBING = {"log.scrub.interval.ms": 100, "log.initial.task.delay.ms": 0}
+RETENTION = {"log.retention.check.interval.ms": 200, "log.initial.task.delay.ms": 0, "log.segment.delete.delay.ms": 0}
 FAST = {"log.scrub.bytes.per.second": 128 * MIB}
 
 
@@ -56,6 +58,21 @@ def scrub_cpu(cluster):
     return cpu / gibibytes
 
 
+def space_after_retention(cluster):
+    """All files of the follower, once retention has halved the log."""
+    start_with(cluster, RETENTION)
+    cluster.run("config", "set", "topic", "t", f"retention.bytes={MEBIBYTES // 2 * MIB}")
+    data = cluster.nodes[2].data
+
+    def has_deleted():
+        bases = [cluster.local_segments(number, "t") for number in cluster.nodes]
+        return bases[0] == bases[1] and bases[0][0] > 0 and not any(data.glob("t-0/*.log.deleted"))
+
+    wait_for(has_deleted, "retention")
+    stop(cluster)
+    return sum(path.stat().st_blocks for path in data.rglob("*")) * 512 / MIB
+
+
 def run(bench):
     bench.measuring = "digests"
     clusters = {kind: filled(bench, kind) for kind in ("millrace", "earlier")}
@@ -71,3 +88,4 @@ def run(bench):
 
     show("end-to-end p99 in ms beside the scrubber", bench.alternate(clusters, p99))
     show("CPU seconds for each scrubbed GiB", bench.alternate(clusters, scrub_cpu))
+    show("MiB on a follower after retention", {kind: [space_after_retention(one)] for kind, one in clusters.items()})

@@ -199,6 +199,8 @@ class BlindRun(Run):
             partition = item["topic"], item["partition"]
             if item["result"] == "different":
                 self.noticed[partition] = "the digests differ"
+            elif item.get("warnings"):
+                self.noticed.setdefault(partition, "the comparison warns")
             elif any(one["broker"] == self.number and "damaged" in one["reason"] for one in item["leftOut"]):
                 self.noticed.setdefault(partition, "the replica gives no digest")
         # A follower that has taken a wrong leader's start or end no longer differs from it.

@@ -40,10 +40,30 @@ void exchange_any_digests(ByteView input) {
     }
 }
 
+void exchange_any_prefixes(ByteView input) {
+    DigestResponse own{DigestResponse::State::Described};
+    own.prefix = {.end = Offset(9), .log_end = Offset(20)};
+    own.prefix.transactions[ProducerId(1)] = {Offset(4), true};
+    own.prefix.producers[ProducerId(1)] = {Offset(5), WallMs{7}};
+    const DigestResponse other =
+        DigestResponse::decode(overwritten_digest_call(own.encode(), input));
+    if (other.state != DigestResponse::State::Described) return;
+    MILLRACE_ASSERT(DigestResponse::decode(other.encode()).encode() == other.encode(),
+                    "a prefix is stable");
+    const std::vector<storage::PrefixRounds::Answer> answers{{NodeId(1), own.prefix},
+                                                             {NodeId(2), other.prefix}};
+    storage::PrefixRounds rounds;
+    for (size_t round = 0; !rounds.done(); ++round) {
+        MILLRACE_ASSERT(round < answers.size(), "each replica causes one round at most");
+        rounds.on_round(answers);
+    }
+}
+
 }  // namespace
 }  // namespace millrace::broker
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     millrace::broker::exchange_any_digests({data, size});
+    millrace::broker::exchange_any_prefixes({data, size});
     return 0;
 }

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "millrace/base/ids.h"
+#include "millrace/base/move_function.h"
 #include "millrace/base/uuid.h"
 #include "millrace/wire/service_call.h"
 
@@ -28,6 +29,8 @@ struct ContentCheck {
     std::map<NodeId, std::string> left_out{};  // with the reason
     std::string reason{};                      // NotCompared
     int32_t percent = 0;                       // of the present round
+    /// Differences that ordinary operation can cause too.
+    std::vector<std::string> warnings{};
 };
 
 struct ContentCheckCounts {
@@ -39,7 +42,8 @@ struct ContentCheckCounts {
 /// limit, and is given up if nobody asks for some seconds.
 ContentCheck check_contents(Shard& control, const Uuid& topic_id, PartitionIndex partition,
                             int64_t id);
-wire::ServiceResponse answer_digest_call(Shard& control, const std::string& request);
+void answer_digest_call(Shard& control, const std::string& request,
+                        MoveFunction<void(wire::ServiceResponse)> respond);
 ContentCheckCounts content_check_counts(Shard& control);
 
 }  // namespace millrace::broker

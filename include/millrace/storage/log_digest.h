@@ -45,8 +45,6 @@ struct LogDigest {
     std::vector<uint64_t> sums{};  // one for each of the goal's buckets
     /// A cleaner may have changed the batches, although the topic is not compacted now.
     bool may_be_cleaned = false;
-    /// The log lacks the offsets below it, and the replica does not know why.
-    Offset inherited_start{0};
 };
 
 struct DigestMatch {
@@ -76,7 +74,6 @@ class LogDigester {
     /// Some batches were left out or have changed, so there will be no digest.
     void spoil() { is_spoiled_ = true; }
     void note_cleaned() { digest_.may_be_cleaned = true; }
-    void note_inherited_start(Offset start) { digest_.inherited_start = start; }
     bool wants_more() const { return !is_spoiled_ && next_ < goal().read_end(); }
     bool is_complete() const { return next_ >= goal().read_end(); }
     /// Linear in the keys. `local_start` is the log's after the last batch was read.

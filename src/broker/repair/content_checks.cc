@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "broker/follow_rules.h"
 #include "broker/repair/log_repair.h"
 #include "millrace/base/backoff.h"
 #include "millrace/base/internal_topics.h"
@@ -29,15 +30,22 @@ std::optional<storage::DigestGoal> committed_offsets(Shard& owner, const Content
     return storage::DigestGoal{{log.local_start_offset(), end}, log.config().cleanup_compact, end};
 }
 
-/// The offsets that the leader serves, and that a replica lacks for no known reason.
-storage::OffsetRange served_below(Shard& owner, const ContentChecks::Key& key, Offset start) {
+struct ServedStart {
+    storage::OffsetRange offsets;
+    /// They are in remote segments, to which a new leader may not have applied retention yet.
+    bool may_expire = false;
+};
+
+/// The leader's offsets below a follower's log start, unless its own retention will delete them.
+ServedStart served_below(Shard& owner, const ContentChecks::Key& key, Offset start) {
     Partition* partition = owner.log_repair().online(key);
     // Later records of that topic replace the earlier ones.
     if (partition == nullptr || partition->name().topic == internal_topics::kShareState) return {};
     storage::Log& log = partition->log();
     if (storage::retention_explains(log, start, log.log_end_offset(), owner.env().clock.wall()))
         return {};
-    return {log.local_start_offset(), std::min(start, log.log_end_offset())};
+    return {{log.log_start_offset(), std::min(start, log.log_end_offset())},
+            has_retention_limit(log.config()) && log.log_start_offset() < log.local_start_offset()};
 }
 }  // namespace
 
@@ -63,7 +71,8 @@ void ContentChecks::forget_absent() {
 }
 
 bool ContentChecks::is_abandoned(const Job& job) const {
-    if (kind_ == DigestRequest::Kind::Paced) return job.check.state != ContentCheck::State::Running;
+    if (kind_ != DigestRequest::Kind::Urgent)
+        return job.check.state != ContentCheck::State::Running;
     return shard_.env().clock.now() >= job.asked_at + kDigestInterestLasts;
 }
 
@@ -100,14 +109,17 @@ void ContentChecks::begin_next() {
                 whole->offsets.begin = std::max(whole->offsets.begin, rest.mapped());
             run_->rounds.emplace(
                 *whole, kind_ == DigestRequest::Kind::Paced ? kPacedRoundsMax : kUrgentRoundsMax);
-            begin_round();
+            if (whole->end == Offset(0)) return end(ContentCheck::State::Same);
+            kind_ == DigestRequest::Kind::Prefix ? begin_prefix_round() : begin_round();
         });
 }
 
 void ContentChecks::begin_round() {
     using Verdict = storage::DigestRounds::Verdict;
     switch (run_->rounds->verdict()) {
-        case Verdict::Same: return compare_starts();
+        case Verdict::Same:
+            return kind_ == DigestRequest::Kind::Paced ? end(ContentCheck::State::Same)
+                                                       : begin_prefix_round();
         case Verdict::Different:
             return report(run_->rounds->offsets(), run_->rounds->differing(),
                           "with other contents");
@@ -122,8 +134,12 @@ void ContentChecks::begin_round() {
                        "the log has too many keys, or keeps changing");
         case Verdict::Running: break;
     }
-    run_->request.id = ++last_id_;
     run_->request.goal = run_->rounds->goal();
+    ask_all();
+}
+
+void ContentChecks::ask_all() {
+    run_->request.id = ++last_id_;
     run_->polls = 0;
     for (auto& [id, replica] : run_->replicas)
         replica = {.heard_at = shard_.env().clock.now()};
@@ -133,7 +149,7 @@ void ContentChecks::begin_round() {
 void ContentChecks::poll() {
     std::vector<NodeId> waiting;
     for (const auto& [id, replica] : run_->replicas) {
-        if (replica.response.state != DigestResponse::State::Done) waiting.push_back(id);
+        if (!replica.response.is_answer()) waiting.push_back(id);
     }
     run_->calls = waiting.size();
     const wire::ServiceRequest request{kLogDigestCall, run_->request.encode()};
@@ -154,6 +170,12 @@ void ContentChecks::on_response(NodeId id, const Result<wire::ServiceResponse>& 
     const Instant now = shard_.env().clock.now();
     if (has_answered) replica.heard_at = now;
     replica.response = has_answered ? DigestResponse::decode(response->body) : DigestResponse();
+    const bool is_of_prefix = run_->request.kind == DigestRequest::Kind::Prefix;
+    const auto other_answer =
+        is_of_prefix ? DigestResponse::State::Done : DigestResponse::State::Described;
+    if (replica.response.state == other_answer ||
+        (is_of_prefix && run_->polls > kPrefixPollsMax && !replica.response.is_answer()))
+        replica.response = {};
     if (replica.response.state != DigestResponse::State::Unavailable) return;
     const bool is_unable = response.status().errc() == Errc::Unsupported;
     if (!is_unable &&
@@ -178,39 +200,75 @@ void ContentChecks::on_polled() {
         obstacle = "the leader epoch has changed";
     if (is_abandoned(*run_->job)) obstacle = "the client has stopped asking";
     if (obstacle != nullptr) return end(ContentCheck::State::NotCompared, obstacle);
-    std::vector<storage::DigestRounds::Answer> answers;
+    bool has_all = true;
     int32_t& percent = run_->job->check.percent = 100;
     for (const auto& [id, replica] : run_->replicas) {
-        const DigestResponse& response = replica.response;
-        percent = std::min<int32_t>(percent, response.percent);
-        if (response.state == DigestResponse::State::Done)
-            answers.insert(id == self ? answers.begin() : answers.end(),
-                           {id, response.digest, response.log_end});
+        percent = std::min<int32_t>(percent, replica.response.percent);
+        has_all = has_all && replica.response.is_answer();
     }
-    if (answers.size() < run_->replicas.size())
-        return wait(kDigestPollPause.after(run_->polls++), &ContentChecks::poll);
-    run_->rounds->on_round(answers);
+    has_all ? take_answers() : wait(kDigestPollPause.after(run_->polls++), &ContentChecks::poll);
+}
+
+void ContentChecks::take_answers() {
+    std::vector<storage::DigestRounds::Answer> digests;
+    std::vector<storage::PrefixRounds::Answer> prefixes;
+    for (auto& [id, replica] : run_->replicas) {
+        const bool leads = id == shard_.config().node_id;
+        DigestResponse& response = replica.response;
+        digests.insert(leads ? digests.begin() : digests.end(),
+                       {id, std::move(response.digest), response.log_end});
+        prefixes.insert(leads ? prefixes.begin() : prefixes.end(),
+                        {id, std::move(response.prefix)});
+    }
+    if (run_->request.kind == DigestRequest::Kind::Prefix) {
+        run_->prefixes.on_round(prefixes);
+        return begin_prefix_round();
+    }
+    run_->rounds->on_round(digests);
     begin_round();
 }
 
-/// A follower takes a higher log start from its leader, so only the reverse can last.
+void ContentChecks::begin_prefix_round() {
+    const storage::PrefixRounds& prefixes = run_->prefixes;
+    if (!prefixes.done()) {
+        run_->request.kind = DigestRequest::Kind::Prefix;
+        run_->request.goal.end = prefixes.end();
+        return ask_all();
+    }
+    // A replica that has copied Apache Kafka lacks them too.
+    for (const auto& [id, offset] : prefixes.lacking_producers()) {
+        warn(fmt::format(
+            "broker {} does not know the producer of offset {}, and would store its retry again",
+            id.value, offset.value));
+    }
+    if (const auto& [offsets, replicas] = prefixes.transactions(); !replicas.empty())
+        return report(offsets, replicas, "that only one of them hides from read_committed");
+    prefixes.later_start().replicas.empty() ? end(ContentCheck::State::Same) : compare_starts();
+}
+
 void ContentChecks::compare_starts() {
-    Offset start(0);
-    for (const auto& [id, replica] : run_->replicas)
-        start = std::max(start, replica.response.digest.inherited_start);
     const Key key = run_->job->key;
-    shard_.shards().call<storage::OffsetRange>(
+    shard_.shards().call<ServedStart>(
         shard_.shards().owner(key.first, key.second),
-        [key, start](Shard& owner) { return served_below(owner, key, start); },
-        [this, alive = alive_.watch(), start](storage::OffsetRange offsets) {
+        [key, start = run_->prefixes.later_start().offsets.end](Shard& owner) {
+            return served_below(owner, key, start);
+        },
+        [this, alive = alive_.watch()](ServedStart served) {
             if (!alive) return;
-            if (offsets.empty()) return end(ContentCheck::State::Same);
-            std::vector<NodeId> differing;
-            for (const auto& [id, replica] : run_->replicas) {
-                if (replica.response.digest.inherited_start == start) differing.push_back(id);
-            }
-            report(offsets, std::move(differing), "that is below its log start");
+            if (served.offsets.empty()) return end(ContentCheck::State::Same);
+            const std::vector<NodeId>& later = run_->prefixes.later_start().replicas;
+            if (run_->prefixes.is_start_wrong() && !served.may_expire)
+                return report(served.offsets, later, "that is below its log start");
+            warn(fmt::format("broker {} has deleted offsets {}-{}, which the leader serves",
+                             joined(later, ", ", &NodeId::value), served.offsets.begin.value,
+                             served.offsets.end.value - 1));
+            end(ContentCheck::State::Same);
         });
+}
+
+void ContentChecks::warn(std::string text) {
+    log_warn(kContentLog, "{}: {}", run_->name, text);
+    run_->job->check.warnings.push_back(std::move(text));
 }
 
 void ContentChecks::report(storage::OffsetRange offsets, std::vector<NodeId> differing,
@@ -244,7 +302,7 @@ void ContentChecks::end(ContentCheck::State state, const char* reason) {
     counts_.not_compared += check.left_out.size();
     if (state == ContentCheck::State::NotCompared) {
         counts_.not_compared += run_->replicas.size();
-        if (!run_->name.empty())
+        if (!run_->name.empty() && kind_ != DigestRequest::Kind::Prefix)
             log_info(kContentLog, "{} is not compared with the other replicas: {}", run_->name,
                      reason);
     } else {

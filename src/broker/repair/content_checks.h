@@ -25,9 +25,11 @@ class ContentChecks {
     static constexpr int kUrgentRoundsMax = 1000;
     /// In one round. The replica is then left out.
     static constexpr int kFailuresMax = 3;
+    static constexpr int kPrefixPollsMax = 30;
     static constexpr Duration kSilenceMax = seconds(6);
 
-    /// `kind` is Paced or Urgent. Only the result of an urgent check is kept for its caller.
+    /// `kind` is Paced, Urgent, or Prefix for no digests. Only the result of an urgent check is
+    /// kept for its caller.
     ContentChecks(Shard& control, DigestRequest::Kind kind, ContentCheckCounts& counts)
         : shard_(control), kind_(kind), counts_(counts) {}
     ~ContentChecks() { alive_.end(); }
@@ -56,6 +58,7 @@ class ContentChecks {
         std::string name{};
         DigestRequest request{};
         std::optional<storage::DigestRounds> rounds{};
+        storage::PrefixRounds prefixes{};      // after those
         std::map<NodeId, Replica> replicas{};  // that are not left out
         size_t calls = 0;                      // under way
         int64_t polls = 0;                     // in this round
@@ -68,7 +71,11 @@ class ContentChecks {
     void poll();
     void on_response(NodeId id, const Result<wire::ServiceResponse>& response);
     void on_polled();
+    void ask_all();
+    void take_answers();
+    void begin_prefix_round();
     void compare_starts();
+    void warn(std::string text);
     void report(storage::OffsetRange offsets, std::vector<NodeId> differing, const char* finding);
     void end(ContentCheck::State state, const char* reason = "");
 

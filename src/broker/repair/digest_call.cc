@@ -7,7 +7,7 @@
 namespace millrace::broker {
 namespace {
 
-constexpr int8_t kDigestCallVersion = 2;
+constexpr int8_t kDigestCallVersion = 3;
 
 void write_digest_goal(wire::Writer& writer, const storage::DigestGoal& goal) {
     writer.i64(goal.offsets.begin.value);
@@ -22,6 +22,46 @@ storage::DigestGoal read_digest_goal(wire::Reader& reader) {
             reader.boolean(),
             Offset(reader.i64()),
             reader.i32()};
+}
+
+void write_prefix(wire::Writer& writer, const storage::LogPrefix& prefix) {
+    writer.i64(prefix.end.value);
+    writer.i64(prefix.log_start.value);
+    writer.i8(static_cast<int8_t>(prefix.start_cause));
+    writer.i64(prefix.log_end.value);
+    writer.i32(prefix.last_epoch.value);
+    writer.i64(prefix.expired_before.value);
+    writer.i16(static_cast<int16_t>(prefix.transactions.size()));
+    for (const auto& [id, transaction] : prefix.transactions) {
+        writer.i64(id.value);
+        writer.i64(transaction.first.value);
+        writer.boolean(transaction.is_aborted);
+    }
+    writer.i16(static_cast<int16_t>(prefix.producers.size()));
+    for (const auto& [id, producer] : prefix.producers) {
+        writer.i64(id.value);
+        writer.i64(producer.last.value);
+        writer.i64(producer.written.value);
+    }
+}
+
+bool read_prefix(wire::Reader& reader, storage::LogPrefix& prefix) {
+    prefix = {Offset(reader.i64()),
+              Offset(reader.i64()),
+              storage::LogPrefix::StartCause(reader.i8()),
+              Offset(reader.i64()),
+              LeaderEpoch(reader.i32()),
+              WallMs{reader.i64()}};
+    for (int left = reader.i16(); left > 0 && reader.ok(); --left) {
+        const ProducerId id(reader.i64());
+        prefix.transactions[id] = {Offset(reader.i64()), reader.boolean()};
+    }
+    for (int left = reader.i16(); left > 0 && reader.ok(); --left) {
+        const ProducerId id(reader.i64());
+        prefix.producers[id] = {Offset(reader.i64()), WallMs{reader.i64()}};
+    }
+    return reader.ok() && Offset(0) <= prefix.log_start && prefix.log_start <= prefix.end &&
+           prefix.end <= prefix.log_end;
 }
 
 }  // namespace
@@ -48,7 +88,8 @@ std::optional<DigestRequest> DigestRequest::decode(std::string_view bytes) {
                                 read_digest_goal(reader)};
     const bool is_valid = request.kind == Kind::Paced || request.kind == Kind::Urgent
                               ? request.goal.is_valid()
-                              : request.kind == Kind::Scrubbed || request.kind == Kind::Suspect;
+                              : request.kind == Kind::Scrubbed || request.kind == Kind::Suspect ||
+                                    request.kind == Kind::Prefix;
     if (!is_known || !reader.ok() || !is_valid || request.partition.second.value < 0)
         return std::nullopt;
     return request;
@@ -67,8 +108,8 @@ std::string DigestResponse::encode() const {
         for (const uint64_t sum : digest.sums)
             writer.i64(static_cast<int64_t>(sum));
         writer.boolean(digest.may_be_cleaned);
-        writer.i64(digest.inherited_start.value);
     }
+    if (state == State::Described) write_prefix(writer, prefix);
     return std::string(writer.finish_flat().text());
 }
 
@@ -77,6 +118,8 @@ DigestResponse DigestResponse::decode(std::string_view bytes) {
     const bool is_known = reader.i8() == kDigestCallVersion;
     DigestResponse response{State(reader.i8()), reader.i8()};
     if (!is_known || !reader.ok()) return {};
+    if (response.state == State::Described)
+        return read_prefix(reader, response.prefix) ? response : DigestResponse();
     if (response.state != State::Done)
         return response.state == State::Reading ? response : DigestResponse();
     response.log_end = Offset(reader.i64());
@@ -89,7 +132,6 @@ DigestResponse DigestResponse::decode(std::string_view bytes) {
     for (uint64_t& sum : digest.sums)
         sum = static_cast<uint64_t>(reader.i64());
     digest.may_be_cleaned = reader.boolean();
-    digest.inherited_start = Offset(reader.i64());
     return reader.ok() ? response : DigestResponse();
 }
 

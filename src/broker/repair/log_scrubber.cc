@@ -172,6 +172,7 @@ void LogScrubber::next_log() {
         },
         [this](LogWalk::Outcome outcome) {
             if (outcome.had_goal) digests_.on_scrubbed(at_.key, std::move(outcome.digest));
+            digests_.compare_prefixes(at_.key);
             wait(scrub_time(0, bytes_per_second_), &LogScrubber::next_log);
         });
 }

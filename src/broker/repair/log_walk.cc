@@ -73,7 +73,6 @@ LogWalk::Position LogWalk::advance(Shard& owner, Position at) {
     if (at.digester && (log.failed() || storage::damage_of(log).needs_repair()))
         at.digester->spoil();
     if (at.digester && storage::may_be_compacted(log)) at.digester->note_cleaned();
-    if (at.digester) at.digester->note_inherited_start(partition->inherited_start());
     if (at.ends_with_digest && !at.digester->wants_more()) return at;
     if (at.offset < at.until) at.segment = storage::plan_scrub(log, at.offset, at.digester);
     return at;

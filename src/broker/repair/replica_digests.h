@@ -26,6 +26,8 @@ class ReplicaDigests {
     ReplicaDigests& operator=(const ReplicaDigests&) = delete;
 
     void on_scrubbed(const Key& key, std::optional<storage::LogDigest> digest);
+    /// After each scrub, also of a log without records. See storage/log_prefix.h.
+    void compare_prefixes(const Key& key);
     /// Drops the digests of replicas that this broker no longer has.
     void on_pass_ended();
     DigestResponse answer(const DigestRequest& request);
@@ -35,6 +37,7 @@ class ReplicaDigests {
   private:
     void call(NodeId replica, const DigestRequest& request);
     void compare(const Key& key, const storage::LogDigest& other);
+    bool is_reported(const Key& key) const;
     void suspect(const Key& key);
 
     Shard& shard_;
@@ -42,11 +45,13 @@ class ReplicaDigests {
     std::map<Key, storage::LogDigest> scrubbed_;
     std::map<NodeId, size_t> calls_;
     ContentCheckCounts counts_;
+    ContentCheckCounts prefix_counts_;  // apart, because the digests count the same pairs
     int64_t bytes_per_second_;
     DigestReads paced_reads_;
     DigestReads urgent_reads_;
     ContentChecks paced_checks_;
     ContentChecks urgent_checks_;
+    ContentChecks prefix_checks_;
     Lifetime alive_;
 };
 

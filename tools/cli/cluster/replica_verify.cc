@@ -118,6 +118,8 @@ void print_comparison(const Json& item) {
     if (item.at("result") == "notCompared")
         std::cout << fmt::format("{}: not compared: {}\n", name,
                                  item.at("reason").get<std::string>());
+    for (const Json& warning : item.value("warnings", Json::array()))
+        std::cout << fmt::format("{}: warning: {}\n", name, warning.get<std::string>());
     for (const Json& replica : item.at("leftOut")) {
         std::cout << fmt::format("{}: broker {} is not compared: {}\n", name,
                                  replica.at("broker").dump(),
