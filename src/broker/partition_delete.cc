@@ -77,6 +77,8 @@ DeletionOutcome Partition::raise_start(int64_t offset) {
     }
     outcome.error = *moved;
     if (outcome.error != ErrorCode::None) return outcome;
+    start_witness_.on_ordered(Offset(offset));
+    on_tier_change();
     if (host_.write_checkpoints && !stored_start_.is_storing() &&
         stored_start_.on_stored(former_start, log_->log_start_offset())) {
         store_log_start();

@@ -32,6 +32,7 @@ Status Partition::become_follower(const metadata::PartitionImage& image) {
     leader_epoch_ = image.leader_epoch;
     partition_epoch_ = image.partition_epoch;
     leader_id_ = image.leader;
+    is_leader_alone_ = image.isr.size() < 2;
     hold_uncaptured();
     if (!new_epoch) return {};
     leader_mark_ = leader_start_ = kNoOffset;
@@ -77,10 +78,11 @@ storage::Removal Partition::removal(RemovalReason reason, bool truncates) {
 RemovalReason Partition::judge_leader_start(Offset start, Offset leader_end) {
     if (start_witness_.leader_explains(std::max(start, leader_start_))) return RemovalReason::Order;
     start_witness_.on_inherited(start);
-    const storage::OffsetRange unseen{log_->local_start_offset(), start};
+    const storage::OffsetRange unseen{log_->log_start_offset(), start};
     if (storage::retention_explains(*log_, unseen.end, leader_end, host_.clock.wall())) return RemovalReason::Retention;
-    // Nobody waits for the followers when these logs are trimmed.
-    if (start_witness_.contradicts_leader() && !is_mirrored_ && name_.topic != internal_topics::kShareState) {
+    // Nobody waits for the followers when remote segments expire, or when these logs are trimmed.
+    const bool may_have_expired = start <= log_->local_start_offset() && has_retention_limit(log_->config());
+    if (start_witness_.contradicts_leader() && !may_have_expired && !is_mirrored_ && name_.topic != internal_topics::kShareState) {
         log_error(kLog, "{}: the new leader lacks offsets {}-{}, and neither it nor this replica has seen their deletion",
                   name_.to_string(), unseen.begin.value, unseen.end.value - 1);
         storage::UnconfirmedOffsets report = storage::unconfirmed_of(*log_);
@@ -88,6 +90,11 @@ RemovalReason Partition::judge_leader_start(Offset start, Offset leader_end) {
         if (const Status stored = storage::store_unconfirmed(*log_, report); !stored.ok()) fail(stored);
     }
     return RemovalReason::OneWitness;
+}
+
+Status Partition::skip_lost_start(Offset start) {
+    start_witness_.on_inherited(start);
+    return storage::remove_below(*log_, start, {RemovalReason::OneWitness, host_.clock.wall()}).status();
 }
 
 void Partition::reject() {
@@ -116,16 +123,25 @@ FollowResult Partition::cut_to(Offset offset, const char* why) {
     const bool has_epochs = log_->latest_epoch() != kNoLeaderEpoch;
     const Offset valued_end = has_epochs ? log_->high_watermark() : end;
     const bool is_valued = std::max(offset, log_->local_start_offset()) < valued_end;
+    const bool keeps = is_valued || (offset < end && !is_cut_witnessed(is_leader_alone_, leader_epoch_, log_->latest_epoch()));
+    // Without epochs it cannot wait, because its next fetch would not be told of the difference.
+    if (is_valued && has_epochs && followed_leader() &&
+        storage::bytes_to_copy_aside(*log_, offset) > removal(RemovalReason::OneWitness).spare_bytes) {
+        if (!std::exchange(awaits_space_, true))
+            log_warn(kLog, "{}: the truncation to offset {} waits for disk space to set records aside", name_.to_string(), offset.value);
+        return FollowResult::Pause;
+    }
+    awaits_space_ = false;
     if (is_valued) {
         log_warn(kLog, "{}: truncating to offset {}, below the {} {}: {}; the records are set aside",
                  name_.to_string(), offset.value, has_epochs ? "high watermark" : "log end offset",
                  valued_end.value, why);
     } else if (offset < end) {
-        log_info(kLog, "{}: truncating from offset {} to {}: {}", name_.to_string(), end.value, offset.value,
-                 why);
+        log_info(kLog, "{}: truncating from offset {} to {}: {}{}", name_.to_string(), end.value, offset.value,
+                 why, keeps ? "; the records are set aside" : "");
     }
     const Result<bool> cut =
-        storage::remove_from(*log_, offset, removal(is_valued ? RemovalReason::OneWitness : RemovalReason::Uncommitted, true));
+        storage::remove_from(*log_, offset, removal(keeps ? RemovalReason::OneWitness : RemovalReason::Uncommitted, is_valued));
     if (!cut.ok()) {
         fail(cut.status());
         return FollowResult::Failed;

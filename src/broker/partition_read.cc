@@ -10,6 +10,7 @@
 #include "millrace/env/disk.h"
 #include "millrace/replication/replica_selector.h"
 #include "millrace/storage/log_damage.h"
+#include "millrace/storage/presumed_gaps.h"
 
 namespace millrace::broker {
 
@@ -261,6 +262,10 @@ OffsetLookup Partition::list_offset(int64_t timestamp, int32_t current_leader_ep
         return timestamp == kLatestTiered ? tiered_end_of(*this) : pending_upload_of(*this);
     }
     if (timestamp == kEarliest || timestamp == kEarliestLocal) {
+        if (replica == kConsumer && storage::is_start_presumed(*log_)) {
+            result.error = ErrorCode::KafkaStorageError;
+            return result;
+        }
         result.offset = log_->log_start_offset().value;
         const auto first = log_->leader_epochs().earliest();
         if (first && first->start_offset <= log_->log_start_offset()) {

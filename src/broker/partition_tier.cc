@@ -338,6 +338,7 @@ Result<ReplicaState> Partition::inspect(storage::MissingBytes* missing) {
     state.tiered = is_tiered();
     state.is_leader = is_leader();
     state.awaits_store = awaits_store();
+    state.is_start_inherited = inherited_start() > Offset(0);
     state.leader_epoch = leader_epoch_;
     state.log_start = log_->log_start_offset();
     state.local_start = log_->local_start_offset();
@@ -393,6 +394,17 @@ ErrorCode Partition::continue_at(storage::LogBeginning beginning) {
     const bool has_records = log_->local_start_offset() < log_->log_end_offset();
     return has_records ? restart_at(beginning, storage::RemovalReason::OneWitness)
                        : begin_at(beginning);
+}
+
+ErrorCode Partition::skip_to(const storage::LogBeginning& beginning, bool keeps_records) {
+    constexpr auto kOneWitness = storage::RemovalReason::OneWitness;
+    const bool is_unexplained =
+        beginning.log_start > log_->log_start_offset() &&
+        judge_leader_start(beginning.log_start, beginning.offset) == kOneWitness;
+    const Offset first = log_->local_start_offset();
+    keeps_records = keeps_records || (is_unexplained && first < std::min(beginning.log_start,
+                                                                         log_->log_end_offset()));
+    return keeps_records ? restart_at(beginning, kOneWitness) : begin_at(beginning);
 }
 
 ErrorCode Partition::begin_at(const storage::LogBeginning& beginning) {

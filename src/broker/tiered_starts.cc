@@ -192,6 +192,10 @@ void TieredStarts::ask_epoch_end(const Ticket& ticket, const Partition& partitio
 void TieredStarts::find_segment(const Ticket& ticket, const replication::TieredStart& machine) {
     ReplicaStartQuery query{
         ticket.key.topic_id, ticket.key.partition, machine.offset(), machine.epoch(), {}};
+    const storage::Log& log = shard_.partition(query.topic_id, query.partition)->log();
+    query.own_begin = std::max(log.local_start_offset(), machine.log_start());
+    query.own_end = log.log_end_offset();  // the leader has found no divergence
+    query.own_epochs = log.leader_epochs().entries();
     for (const auto& [epoch, end] : machine.rejected())
         query.rejected.push_back({epoch, end});
     shard_.shards().ask<ReplicaStart>(
@@ -215,6 +219,7 @@ void TieredStarts::on_segment(const Ticket& ticket, ReplicaStart found) {
     auto epochs = storage::LeaderEpochs::from_text(found.epoch_checkpoint.view().text());
     if (!epochs.ok()) return retry(ticket, epochs.status().message());
     Start& start = *find(ticket);
+    start.keeps_own = found.lacks_own;
     start.beginning = {start.machine->log_start(), found.end, epochs->entries(),
                        std::move(found.producer_snapshot)};
     start.machine->on_segment(
@@ -226,7 +231,7 @@ void TieredStarts::begin(const Ticket& ticket, Partition& partition, Start& star
     if (partition.is_writing()) return retry(ticket, "the log is being written");
     if (start.beginning.offset <= partition.log().log_end_offset()) return finish(ticket, true);
     const storage::LogBeginning beginning = std::move(start.beginning);
-    const ErrorCode error = partition.begin_at(beginning);
+    const ErrorCode error = partition.skip_to(beginning, start.keeps_own);
     if (find(ticket) == nullptr) return;  // its directory failed
     if (error != ErrorCode::None) return retry(ticket, "the remote segment's indexes are unusable");
     finish(ticket, true);

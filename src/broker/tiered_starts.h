@@ -48,6 +48,7 @@ class TieredStarts {
         int64_t failures = 0;
         env::Timer timer{};
         bool warned = false;
+        bool keeps_own = false;  // see ReplicaStart::lacks_own
         /// The records before the leader's local start may be only in a segment of a dead branch.
         /// The next attempts therefore ask for the tiered end.
         bool met_dead_branch = false;

@@ -22,6 +22,12 @@ OffsetRanges presumed_gaps(const Log& log, Offset offset) {
     return gaps;
 }
 
+bool is_start_presumed(const Log& log) {
+    const Log::State& s = log.state();
+    return s.known_damage().presumed.overlaps({s.log_start, s.log_start + 1}) &&
+           !s.epochs.epoch_at(s.log_start);
+}
+
 // A log keeps its digests from its first stored damage on.
 bool may_have_been_repaired(const Log& log) { return log.state().markers.has_digests(); }
 

@@ -93,6 +93,14 @@ Result<bool> remove_from(Log& log, Offset offset, const Removal& removal) {
     return sets_aside || is_cut;
 }
 
+uint64_t bytes_to_copy_aside(Log& log, Offset offset) {
+    Segment& segment = *log.state().segments[log.state().segment_index(offset)];
+    if (offset <= segment.base()) return 0;
+    const auto place = segment.find(offset);
+    if (!place.ok()) return segment.size_bytes();
+    return *place ? segment.size_bytes() - (*place)->position : 0;
+}
+
 Result<ErrorCode> remove_below(Log& log, Offset offset, const Removal& removal) {
     Log::State& s = log.state();
     if (!removal.sets_aside() || offset <= s.log_start || offset > s.log_end)
@@ -181,7 +189,9 @@ bool retention_explains(Log& log, Offset start, Offset leader_end, WallMs now) {
     Log::State& s = log.state();
     const int64_t offsets_ahead = std::max<int64_t>(0, leader_end - std::max(start, s.log_end));
     start = std::min(start, s.log_end);
-    if (start <= s.local_start) return true;
+    if (start <= s.log_start) return true;
+    // Only the leader knows the times and sizes of remote segments.
+    if (start <= s.local_start) return false;
     const Result<bool> is_past = is_past_retention(s, start, offsets_ahead, now);
     // Bytes that cannot be read explain nothing. The scrubber finds them.
     return is_past.ok() && *is_past;

@@ -49,6 +49,16 @@ int64_t local_bytes_from(const LeaderView& view, Offset from) {
     return bytes + bytes_of_part(active, base, view.log_end, from, view.log_end);
 }
 
+int64_t log_bytes_from(const LeaderView& view, Offset start) {
+    int64_t sum = 0;
+    const Offset end =
+        walk_remote_log(view, start, [&](const RemoteSegment&, Offset, int64_t bytes) {
+            sum += bytes;
+            return true;
+        });
+    return sum + local_bytes_from(view, end);
+}
+
 /// Whether other valid segments, which stay, have all of the replica's records in `segment`.
 bool is_covered_by_others(const LeaderView& view, const RemoteSegment& segment,
                           const std::function<bool(const Uuid&)>& in_hand) {
@@ -118,16 +128,8 @@ Offset inherited_log_start(const LeaderView& view) {
 Offset retained_log_start(const LeaderView& view, WallMs now) {
     const Offset start = inherited_log_start(view);
     const TierPolicy& policy = view.policy;
-    int64_t excess = -1;
-    if (policy.retention_bytes >= 0) {
-        excess = -policy.retention_bytes;
-        const Offset end =
-            walk_remote_log(view, start, [&](const RemoteSegment&, Offset, int64_t bytes) {
-                excess += bytes;
-                return true;
-            });
-        excess += local_bytes_from(view, end);
-    }
+    int64_t excess =
+        policy.retention_bytes < 0 ? -1 : log_bytes_from(view, start) - policy.retention_bytes;
     const Offset limit = std::min(view.high_watermark, view.held_from.value_or(view.log_end));
     return walk_remote_log(
         view, start, [&](const RemoteSegment& segment, Offset until, int64_t bytes) {
@@ -135,6 +137,20 @@ Offset retained_log_start(const LeaderView& view, WallMs now) {
             if (excess > 0) excess -= bytes;
             return (too_large || is_too_old(policy, segment, now)) && until <= limit;
         });
+}
+
+std::optional<Offset> first_disowned(const LeaderView& view, WallMs now) {
+    if (!view.is_start_inherited) return std::nullopt;
+    std::optional<Offset> first;
+    for (const RemoteSegment& segment : view.catalog.segments()) {
+        if (first || segment.start >= view.log_start) break;
+        if (segment.finished() && segment.end < view.log_start &&
+            segment.sweep == SweepStage::None && !is_too_old(view.policy, segment, now))
+            first = segment.start;
+    }
+    const int64_t limit = view.policy.retention_bytes;
+    return first && limit >= 0 && log_bytes_from(view, view.log_start) >= limit ? std::nullopt
+                                                                                : first;
 }
 
 void Garbage::add(const RemoteSegment& segment, WallMs now, Duration settle) {
@@ -154,7 +170,11 @@ void Garbage::leave_all() {
 Garbage find_garbage(const LeaderView& view, WallMs now, Duration settle,
                      const std::function<bool(const Uuid&)>& in_hand) {
     Garbage garbage;
+    const std::optional<Offset> disowned = first_disowned(view, now);
     for (const RemoteSegment& segment : view.catalog.segments()) {
+        if (disowned && segment.finished() && segment.end >= *disowned &&
+            segment.end < view.log_start)
+            continue;
         if (is_garbage(view, segment, now, settle, in_hand) && !in_hand(segment.id)) {
             garbage.add(segment, now, settle);
         }

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "millrace/tiering/continuation.h"
 #include "millrace/tiering/expiry.h"
 
 namespace millrace::tiering {
@@ -102,6 +103,22 @@ bool has_unrecorded_offsets(const LeaderView& view, OffsetRange range) {
 bool is_needed(const LeaderView& view, const RemoteSegment& found) {
     const Offset from = std::max({view.log_start, found.start, found.epochs.front().start_offset});
     return has_unrecorded_offsets(view, {from, agreed_until(found, view.lineage(), from)});
+}
+
+bool is_needed_to_continue(const LeaderView& view, const RemoteSegment& found) {
+    const LeaderEpoch epoch = last_epoch_of(found);
+    if (epoch > view.leader_epoch || found.end < view.log_start ||
+        view.catalog.holding(found.end, epoch) != nullptr)
+        return false;
+    // A late put may have brought back an object after its deletion.
+    if (std::ranges::any_of(view.catalog.deleted_ends(), [&](const TieredEnd& deleted) {
+            return deleted.epoch == epoch && deleted.offset >= found.end;
+        }))
+        return false;
+    if (is_ahead(found, view.lineage(), view.high_watermark)) return true;
+    const RemoteSegment* last = segment_to_continue(view.catalog, view.leader_epoch);
+    return last != nullptr && is_ahead(*last, view.lineage(), view.high_watermark) &&
+           epoch_at(view.epochs, found.end) == epoch;
 }
 
 }  // namespace millrace::tiering

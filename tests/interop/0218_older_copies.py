@@ -13,8 +13,8 @@ from record_fixtures import Record, batch_of
 UNHEALTHY = 10
 
 
-def test_an_older_copy_of_a_tiered_log_continues_after_the_store(world):
-    cluster = tiered.start(world, brokers=2, controllers=DEDICATED)
+def continues_after_the_store(world, brokers):
+    cluster = tiered.start(world, brokers=brokers, controllers=DEDICATED)
     tiered.create(cluster, "t", replicas=[[1]])
     tiered.write(cluster, "t", 1)
     tiered.wait_until_tiered(cluster, "t")
@@ -32,6 +32,51 @@ def test_an_older_copy_of_a_tiered_log_continues_after_the_store(world):
     check_equal(cluster.offset("t", LATEST), uploaded, "the log end offset")
     tiered.check_records(cluster, "t")
     check(any(data.glob("*.t-0.aside.log")), "the older records were not set aside")
+
+
+def test_an_older_copy_of_a_tiered_log_continues_after_the_store(world):
+    continues_after_the_store(world, brokers=2)
+
+
+def test_also_beside_an_equally_old_metadata_topic(world):
+    continues_after_the_store(world, brokers=1)
+
+
+def test_remote_segments_below_an_unexplained_start_stay_until_an_order(world):
+    cluster = tiered.start(world)
+    tiered.create(cluster, "t")
+    tiered.write(cluster, "t", 3)
+    start = tiered.wait_until_tiered(cluster, "t")
+    objects, data = tiered.objects(cluster, "t"), cluster.nodes[1].stop().data
+    for path in [*data.glob("t-0/*.deleted"), *data.glob("t-0/leader-epoch*"), *data.glob("log-start-*")]:
+        path.unlink()
+    (data / "t-0" / "leader-epoch-checkpoint").write_text(f"0\n1\n0 {start}\n")
+    cluster.start(1)
+    order = f"topic trim t --partition 0 --before {start}"
+    wait_for(lambda: order in cluster.run("log", "status", code=None)[1], "the report", SECONDS)
+    tiered.write(cluster, "t", 1)
+    tiered.wait_until_tiered(cluster, "t")
+    check(set(objects) < set(tiered.objects(cluster, "t")), "objects were deleted")
+    cluster.run("health", code=UNHEALTHY)
+    cluster.run(*order.split(), "--yes")
+    wait_for(lambda: not set(objects) & set(tiered.objects(cluster, "t")), "the deletion", SECONDS)
+
+
+def test_a_late_follower_keeps_only_the_records_that_the_store_has_lost(world):
+    cluster = tiered.start(world, brokers=3, controllers=DEDICATED)
+    topics = ("whole", "lost")
+    for topic in topics:
+        tiered.create(cluster, topic, replicas=[[1, 2]])
+        tiered.write(cluster, topic, 1)
+        tiered.wait_until_tiered(cluster, topic)
+    data = cluster.nodes[2].stop().data
+    for topic in topics:
+        tiered.write(cluster, topic, 3)
+        tiered.wait_until_tiered(cluster, topic)
+    (cluster.store.path / tiered.PREFIX / tiered.segments(cluster, "lost")[1].key("log")).unlink()
+    cluster.start(2)
+    cluster.wait_until_all_in_sync()
+    check_equal([path.name.split(".")[-3] for path in data.glob("*.aside.log")], ["lost-0"], "what is set aside")
 
 
 def test_an_order_ends_the_wait_for_the_metadata_topic(world):

@@ -4,11 +4,11 @@
 
 import shutil
 
-from cluster import APACHE_KAFKA, DEDICATED, EARLIEST, QUICK, SECONDS, THIS_BUILD, Cluster, wait_for_value
+from cluster import APACHE_KAFKA, DEDICATED, EARLIEST, QUICK, SECONDS, THIS_BUILD, Cluster, list_offset, wait_for_value
 from harness import check, check_equal, check_in, long_only, main, wait_for
 from record_fixtures import Record
 
-UNHEALTHY = 10
+UNHEALTHY, STORAGE_ERROR = 10, 56
 VALUES = [f"value {n}" for n in range(50)]
 
 
@@ -31,16 +31,28 @@ def set_aside(cluster, number):
     return [int(path.name[:20]) for path in sorted(cluster.nodes[number].data.glob("*.aside.log"))]
 
 
-def lose_start(cluster, epochs=None):
-    """Broker 1 loses the segments below offset 30, and each file that could tell."""
-    if cluster.nodes[1].alive():
-        cluster.nodes[1].stop()
-    folder = cluster.nodes[1].data / "t-0"
-    for path in list(folder.iterdir()):
+def remove_start(node):
+    """The segments below offset 30, and each file that could tell of them."""
+    for path in list((node.data / "t-0").iterdir()):
         if path.name != "partition.metadata" and not (path.name[:20].isdigit() and int(path.name[:20]) >= 30):
             path.unlink()
+    (node.data / "log-start-offset-checkpoint").unlink(missing_ok=True)
+
+
+def elect_uncleanly(cluster):
+    def leads():
+        cluster.run("leader", "elect", "--unclean", "--topic", "t", "--partition", 0, "--yes", code=None)
+        return cluster.partitions("t")[0][0] == 1
+
+    wait_for(leads, "broker 1 to lead", SECONDS)
+
+
+def lose_start(cluster, epochs=None):
+    if cluster.nodes[1].alive():
+        cluster.nodes[1].stop()
+    remove_start(cluster.nodes[1])
     if epochs:
-        (folder / "leader-epoch-checkpoint").write_text(epochs)
+        (cluster.nodes[1].data / "t-0" / "leader-epoch-checkpoint").write_text(epochs)
     cluster.start(*sorted(set(cluster.nodes) - set(cluster.living())))
     cluster.wait_until_in_sync("t")
 
@@ -65,12 +77,59 @@ def test_a_lost_start_does_not_fall(world):
     cluster.run("topic", "trim", "t", "--before", 30, "--yes")
     for number in (3, 2, 1):
         cluster.nodes[number].stop()
-    (cluster.nodes[1].data / "log-start-offset-checkpoint").unlink()
     lose_start(cluster)
     check_equal(cluster.offset("t", EARLIEST), 30, "the log start offset")
     lead_again(cluster)
     check_equal(cluster.offset("t", EARLIEST), 30, "that of broker 1")
     wait_for(lambda: cluster.run("health", code=None)[0] == 0, "a healthy cluster", SECONDS)
+
+
+def test_a_leader_gives_no_start_that_it_only_presumes(world):
+    cluster = filled(world, replicas=(1, 2))
+    cluster.run("topic", "trim", "t", "--before", 30, "--yes")
+    for number in (2, 1):
+        remove_start(cluster.nodes[number].stop())
+    cluster.start(1)
+    elect_uncleanly(cluster)
+    cluster.ask_leader("t", 0, lambda connection: list_offset(connection, "t", 0, EARLIEST), STORAGE_ERROR)
+    cluster.start(2)
+    cluster.wait_until_in_sync("t")
+    wait_for(lambda: not any(cluster.nodes[1].data.glob("t-0/damaged-offsets")), "the end of the search", SECONDS)
+    check_equal((cluster.offset("t", EARLIEST), cluster.consume("t")), (30, VALUES[30:]), "the log")
+    wait_for(lambda: "skips offsets 0-29" in cluster.run("log", "status", code=None)[1], "the report", SECONDS)
+
+
+def test_a_follower_with_an_old_high_watermark_keeps_what_it_cuts(world):
+    cluster = filled(world, replicas=(1, 2))
+    (cluster.nodes[2].stop().data / "replication-offset-checkpoint").unlink()
+    data = cluster.nodes[1].stop().data
+    shutil.rmtree(data / "t-0")
+    for path in data.glob("*-checkpoint"):
+        path.unlink()
+    cluster.start(1)
+    elect_uncleanly(cluster)
+    cluster.start(2)
+    wait_for_value(lambda: set_aside(cluster, 2), [0, 10, 20, 30, 40], "the kept segments")
+
+
+def test_a_leader_whose_start_has_fallen_differs(world):
+    cluster = filled(world)
+    data, copy = cluster.nodes[1].stop().data, world.folder / "copy"
+    shutil.copytree(data / "t-0", copy)
+    cluster.start(1)
+    cluster.wait_until_in_sync("t")
+    cluster.run("topic", "trim", "t", "--before", 35, "--yes")
+    for number in (3, 2, 1):
+        cluster.nodes[number].stop()
+    shutil.rmtree(data / "t-0")
+    copy.rename(data / "t-0")
+    (data / "log-start-offset-checkpoint").unlink()
+    cluster.start(1)
+    elect_uncleanly(cluster)
+    cluster.start(2, 3)
+    cluster.wait_until_in_sync("t")
+    (found,) = cluster.items("log", "verify", "--replicas", "t", code=UNHEALTHY)
+    check_equal((found["differing"], found["first"], found["last"]), ([2, 3], 0, 34), "the difference")
 
 
 def test_followers_keep_what_a_new_leader_lacks(world):

@@ -298,6 +298,8 @@ class Partition {
     /// See StartWitness.
     Offset inherited_start() const { return start_witness_.inherited(log_->log_start_offset()); }
     void on_witnessed_start(Offset start) { start_witness_.on_told(start); }
+    /// Raises the log start over missing offsets that no replica gives. That explains nothing to a follower.
+    Status skip_lost_start(Offset start);
     /// An operator has chosen the leader's log over this one. The replica is offline until it is replaced.
     void reject();
     bool is_rejected() const { return is_rejected_; }
@@ -334,6 +336,8 @@ class Partition {
     Result<ReplicaState> inspect(storage::MissingBytes* missing);
     ErrorCode open_segment(OpenSegments::Part& part, storage::MissingBytes* missing);
     ErrorCode raise_log_start(LeaderEpoch epoch, Offset offset);
+    /// begin_at() for a follower. It also keeps its records if nothing explains the leader's log start.
+    ErrorCode skip_to(const storage::LogBeginning& beginning, bool keeps_records);
     /// Discards the log. A leader leads again after apply().
     ErrorCode begin_at(const storage::LogBeginning& beginning);
     /// After the present event.
@@ -449,6 +453,8 @@ class Partition {
     bool follower_throttled_ = false;
     bool is_pruning_ = false;
     bool is_rejected_ = false;
+    bool awaits_space_ = false;     // to truncate
+    bool is_leader_alone_ = false;  // in the ISR, while this replica follows
     bool retention_waits_ = false;     // for the device
     FollowerLoads follower_loads_;
     replication::WriteOrder order_;

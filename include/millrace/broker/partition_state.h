@@ -41,6 +41,10 @@ class StoredLogStart {
 class StartWitness {
   public:
     void on_inherited(Offset start) { inherited_ = start; }
+    /// DeleteRecords has named this offset.
+    void on_ordered(Offset start) {
+        if (start >= inherited_) inherited_ = Offset(0);
+    }
     /// `start`, or 0 if it was set on purpose.
     Offset inherited(Offset start) const { return start <= inherited_ ? start : Offset(0); }
     bool leader_explains(Offset leader_start) const { return leader_start > of_leader_; }

@@ -27,6 +27,10 @@ struct ReplicaStartQuery {
     std::vector<storage::EpochEnd> rejected;
     /// A segment that lacks one of its objects may still have its indexes.
     bool accepts_missing = false;
+    /// The committed records that the replica would discard, and their leader epochs.
+    Offset own_begin{0};
+    Offset own_end{0};
+    std::vector<storage::EpochEntry> own_epochs{};
 };
 
 struct ReplicaStart {
@@ -37,6 +41,7 @@ struct ReplicaStart {
     Offset end = kNoOffset;   // the segment's EndOffset + 1
     Buffer epoch_checkpoint;  // the segment's indexes, as stored
     Buffer producer_snapshot;
+    bool lacks_own = false;  // the store does not have all of the replica's own records
 };
 
 /// By topic, why its tiering must stay on. It may have other topics than those that were asked for.

@@ -29,6 +29,8 @@ struct ReplicaState {
     bool is_leader = false;
     /// Its log may be shorter than the store, so it does not lead before ContinueLogs.
     bool awaits_store = false;
+    /// It has only found its log start in a file or at another replica; see StartWitness.
+    bool is_start_inherited = false;
     LeaderEpoch leader_epoch = kNoLeaderEpoch;
     Offset log_start;
     Offset local_start;

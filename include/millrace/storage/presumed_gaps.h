@@ -18,6 +18,9 @@ inline constexpr size_t kClosedGapsMax = 16;
 
 /// Those that are noted as missing, in the segment that has `offset`.
 OffsetRanges presumed_gaps(const Log& log, Offset offset);
+/// Whether the log begins with offsets of which it has neither records nor a leader epoch. Its
+/// start may then be lower than it was.
+bool is_start_presumed(const Log& log);
 /// False if no repair has changed the log since Apache Kafka or an earlier release had it.
 bool may_have_been_repaired(const Log& log);
 

@@ -32,6 +32,8 @@ struct Removal {
 
 /// Truncates the log. False if it already ends there or before.
 Result<bool> remove_from(Log& log, Offset offset, const Removal& removal);
+/// The Removal::spare_bytes with which remove_from() keeps all records. May wait for the device.
+uint64_t bytes_to_copy_aside(Log& log, Offset offset);
 /// Raises the log start offset; see Log::advance_start().
 Result<ErrorCode> remove_below(Log& log, Offset offset, const Removal& removal);
 /// The log starts at its end, and remembers its producers.

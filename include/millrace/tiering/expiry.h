@@ -21,6 +21,10 @@ Offset inherited_log_start(const LeaderView& view);
 /// in several segments, local or remote, count once. Linear in the catalog.
 Offset retained_log_start(const LeaderView& view, WallMs now);
 
+/// The first offset of the segments below the log start that neither retention nor an order
+/// explains. They stay, because the replica may have lost the files that knew of them.
+std::optional<Offset> first_disowned(const LeaderView& view, WallMs now);
+
 struct Garbage {
     static constexpr size_t kSegmentsMax = 1'024;
 

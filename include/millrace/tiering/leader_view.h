@@ -39,7 +39,8 @@ struct LeaderView {
     std::span<const storage::ClosedSegment> closed{};
     uint64_t local_bytes = 0;  // with the active segment
     TierPolicy policy{};
-    bool follows = false;  // a follower uploads only the records of missing segments
+    bool follows = false;             // a follower uploads only the records of missing segments
+    bool is_start_inherited = false;  // no retention or order is known to have set it
 
     Lineage lineage() const { return {epochs, log_end}; }
 };

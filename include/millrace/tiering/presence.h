@@ -57,4 +57,7 @@ bool has_unrecorded_offsets(const LeaderView& view, OffsetRange range);
 /// Whether a segment that was found in the store has the log's own records at such an offset.
 bool is_needed(const LeaderView& view, const RemoteSegment& found);
 
+/// The same for a log that awaits the store. The segment is ahead of the log, or a recorded one is.
+bool is_needed_to_continue(const LeaderView& view, const RemoteSegment& found);
+
 }  // namespace millrace::tiering

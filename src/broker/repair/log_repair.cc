@@ -20,7 +20,6 @@
 #include "millrace/broker/tier_port.h"
 #include "millrace/env/background.h"
 #include "millrace/storage/presumed_gaps.h"
-#include "millrace/storage/record_removal.h"
 #include "millrace/storage/unconfirmed_offsets.h"
 
 namespace millrace::broker {
@@ -509,7 +508,14 @@ void LogRepair::on_searched(Search& search) {
                           "it cannot confirm; deleted keys may be back",
                           partition->name().to_string(), absent.begin.value, absent.end.value - 1);
             }
-            if (is_unsure || damage.outdated.overlaps(absent)) unconfirmed.served.add(absent);
+            // The only replica has reported its uncertain batches when it found them.
+            const bool is_alone = stays && !is_only_copy && absent.begin < log.high_watermark();
+            if (is_alone) {
+                log_error(kRepairLog, "{}: no other replica confirms the batches of offsets {}-{}",
+                          partition->name().to_string(), absent.begin.value, absent.end.value - 1);
+            }
+            if (is_unsure || is_alone || damage.outdated.overlaps(absent))
+                unconfirmed.served.add(absent);
             if (const Status noted = storage::store_unconfirmed(log, unconfirmed); !noted.ok())
                 return end_step(key, noted);
             damage.doubted.remove(absent);
@@ -523,7 +529,7 @@ void LogRepair::on_searched(Search& search) {
         const storage::OffsetRanges noted = storage::presumed_gaps(log, absent.begin);
         if (AbsentGaps::is_one_of_many(absent, noted))
             return end_step(key, accept_gaps(key, log, noted, false));
-        return close_gap(key, *partition, absent);
+        return close_gap(key, *partition, search.machine);
     } else if (all_answered && damage.presumed.contains(absent)) {
         return on_gap_absent(key, *partition, search.machine);
     } else {
@@ -549,11 +555,8 @@ void LogRepair::on_gap_absent(const Key& key, Partition& partition, const PatchS
     const storage::OffsetRange gap = search.absent();
     // A replica that has lost its log start takes that of the others, and deletes no record by it.
     if (search.has_seen_deletion() && gap.begin == log.log_start_offset() &&
-        gap.end <= log.high_watermark()) {
-        const storage::Removal removal{storage::RemovalReason::OneWitness,
-                                       shard_.env().clock.wall()};
-        return end_step(key, storage::remove_below(log, gap.end, removal).status());
-    }
+        (gap.end <= log.high_watermark() || storage::is_start_presumed(log)))
+        return end_step(key, partition.skip_lost_start(gap.end));
     const storage::OffsetRanges noted = storage::presumed_gaps(log, gap.begin);
     const Verdict verdict = work_[key].absent_gaps.on_absent(gap, search.has_seen_gap(), noted);
     if (verdict == Verdict::AskForNext) {
@@ -565,7 +568,7 @@ void LogRepair::on_gap_absent(const Key& key, Partition& partition, const PatchS
     storage::UnconfirmedOffsets unconfirmed = storage::unconfirmed_of(log);
     if (!search.explains_absence()) unconfirmed.skip(gap);
     const Status stored = storage::store_unconfirmed(log, unconfirmed);
-    return stored.ok() ? close_gap(key, partition, gap) : end_step(key, stored);
+    return stored.ok() ? close_gap(key, partition, search) : end_step(key, stored);
 }
 
 Status LogRepair::accept_gaps(const Key& key, storage::Log& log, const storage::OffsetRanges& gaps,
@@ -581,10 +584,14 @@ Status LogRepair::accept_gaps(const Key& key, storage::Log& log, const storage::
     return {};
 }
 
-void LogRepair::close_gap(const Key& key, Partition& partition, storage::OffsetRange gap) {
+void LogRepair::close_gap(const Key& key, Partition& partition, const PatchSearch& search) {
     storage::Log& log = partition.log();
+    const storage::OffsetRange gap = search.absent();
     log_warn(kRepairLog, "{}: no replica has offsets {}-{}; they are a gap from now on",
              partition.name().to_string(), gap.begin.value, gap.end.value - 1);
+    if (gap.begin == log.log_start_offset() && storage::is_start_presumed(log) &&
+        !search.has_seen_gap())
+        return end_step(key, partition.skip_lost_start(gap.end));
     storage::Patch patch{{gap.begin, gap.begin}};
     patch.is_gap = true;
     patch.pad_to(gap.end, log.leader_epochs());

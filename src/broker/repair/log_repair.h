@@ -126,7 +126,7 @@ class LogRepair {
     void on_gap_absent(const Key& key, Partition& partition, const PatchSearch& search);
     Status accept_gaps(const Key& key, storage::Log& log, const storage::OffsetRanges& gaps,
                        bool has_witness);
-    void close_gap(const Key& key, Partition& partition, storage::OffsetRange gap);
+    void close_gap(const Key& key, Partition& partition, const PatchSearch& search);
     void rewrite(const Key& key, Partition& partition, storage::Patch patch);
     void end_step(const Key& key, const Status& status);
     /// After each event. It reads only this object's own state, never a peer's answer or a log.

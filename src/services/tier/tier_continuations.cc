@@ -29,6 +29,16 @@ bool awaits_catalog(const TierReplica* replica) {
            replica->state.log_end > Offset(0);
 }
 
+/// Such a catalog may be an older copy together with the log, so it is no second witness.
+bool has_only_catalog(broker::Shard& shard, const tiering::PartitionId& id) {
+    const auto* topic = shard.image().topics.find(tiering::kMetadataTopic);
+    if (topic == nullptr || topic->partitions.empty()) return false;
+    const auto* state = topic->partition(
+        tiering::metadata_partition_of(id, static_cast<int32_t>(topic->partitions.size())));
+    return state != nullptr && state->replicas.size() == 1 &&
+           state->has_replica(shard.config().node_id);
+}
+
 }  // namespace
 
 std::string TierContinuations::problem_of(const tiering::PartitionId& id) const {
@@ -41,7 +51,11 @@ std::string TierContinuations::problem_of(const tiering::PartitionId& id) const 
             give_up_command(*replica, {end, end}));
     }
     const auto found = attempts_.find(id);
-    return found == attempts_.end() ? std::string() : found->second.problem;
+    if (found == attempts_.end()) return {};
+    const bool asks_store = found->second.needs_listing || found->second.timer.is_armed();
+    return found->second.problem.empty() && asks_store
+               ? "the leader compares its log with the store"
+               : found->second.problem;
 }
 
 void TierContinuations::on_replica(const TierReplica& replica) {
@@ -56,8 +70,20 @@ void TierContinuations::on_replica(const TierReplica& replica) {
         if (known->second.leader_epoch == epoch) return;
         attempts_.erase(known);
     }
-    attempts_.try_emplace(id, epoch);
-    find(id);
+    Attempt& attempt = attempts_.try_emplace(id, epoch).first->second;
+    attempt.needs_listing = replica.ready && has_only_catalog(context_.shard(), id);
+    list(id);
+}
+
+void TierContinuations::list(const tiering::PartitionId& id) {
+    Attempt& attempt = attempts_.at(id);
+    if (!attempt.needs_listing) return find(id);
+    unrecorded_.search_later_segments(id,
+                                      [this, id, alive = attempt.alive.watch()](bool is_complete) {
+                                          if (!alive) return;
+                                          attempts_.at(id).needs_listing = !is_complete;
+                                          find(id);
+                                      });
 }
 
 void TierContinuations::find(const tiering::PartitionId& id) {
@@ -71,13 +97,23 @@ void TierContinuations::find(const tiering::PartitionId& id) {
         return retry(id, "a switch-off of tiering is not decided yet");
     const tiering::RemoteSegment* last =
         tiering::segment_to_continue(catalog, attempt.leader_epoch);
-    if (last == nullptr || !is_ahead(*last)) return begin(id, std::nullopt);
+    if (last == nullptr || !is_ahead(*last)) {
+        // Otherwise an outage of the store would stop the producers after each crash.
+        if (attempt.needs_listing) {
+            log_warn(kLeadingLog,
+                     "{}: the store cannot be listed, so only {} confirms the log's end",
+                     replica.name.to_string(), tiering::kMetadataTopic);
+        }
+        return begin(id, std::nullopt);
+    }
+    if (attempt.needs_listing) return retry(id, "the store cannot be listed");
     // The stored high watermark may be old. All records of the store's last epoch were committed.
     const bool is_prefix = tiering::epoch_at(replica.state.epochs, replica.state.log_end - 1) ==
                            tiering::last_epoch_of(*last);
     const Offset committed = is_prefix ? replica.state.log_end : replica.state.high_watermark;
-    const auto unstored =
-        tiering::first_unstored(catalog, replica.lineage(), replica.state.local_start, committed);
+    const auto [is_checked, unstored] =
+        presence_.check_local_log(id, replica.lineage(), {replica.state.local_start, committed});
+    if (!is_checked && !attempt.drops_unstored) return look_again(id);
     if (unstored && !attempt.drops_unstored) {
         attempt.unstored = {*unstored, committed - 1};
         return retry(id, fmt::format("the store lacks offset {}, which this log has. Recover its "
@@ -240,9 +276,13 @@ void TierContinuations::retry(const tiering::PartitionId& id, const std::string&
     if (std::exchange(attempt.problem, text).empty()) {
         log_warn(kLeadingLog, "{}: {}", context_.replica(id)->name.to_string(), text);
     }
-    attempt.timer.arm_if_earlier(context_.shard().env().timers,
-                                 context_.shard().env().clock.now() + kRetryDelay,
-                                 [this, id] { find(id); });
+    look_again(id);
+}
+
+void TierContinuations::look_again(const tiering::PartitionId& id) {
+    attempts_.at(id).timer.arm_if_earlier(context_.shard().env().timers,
+                                          context_.shard().env().clock.now() + kRetryDelay,
+                                          [this, id] { list(id); });
 }
 
 }  // namespace millrace::services

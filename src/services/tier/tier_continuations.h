@@ -13,7 +13,9 @@
 #include "millrace/env/timer.h"
 #include "millrace/tiering/continuation.h"
 #include "services/tier/tier_leading.h"
+#include "services/tier/tier_presence.h"
 #include "services/tier/tier_read_shards.h"
+#include "services/tier/tier_unrecorded.h"
 
 namespace millrace::services {
 
@@ -23,8 +25,9 @@ class TierContinuations final : public TierPart {
     static constexpr Duration kReadTimeout = seconds(10);
     static constexpr int64_t kReadBytes = int64_t{4} << 20;
 
-    TierContinuations(TierContext& context, TierReadShards& reads)
-        : context_(context), reads_(reads) {}
+    TierContinuations(TierContext& context, TierReadShards& reads, TierPresence& presence,
+                      TierUnrecorded& unrecorded)
+        : context_(context), reads_(reads), presence_(presence), unrecorded_(unrecorded) {}
 
     /// Why the last attempt failed; empty if none did.
     std::string problem_of(const tiering::PartitionId& id) const;
@@ -52,10 +55,13 @@ class TierContinuations final : public TierPart {
         /// The same for local records that the store may lack.
         std::optional<std::pair<Offset, Offset>> unstored;
         bool drops_unstored = false;
+        bool needs_listing = false;
         env::Timer timer;
         Lifetime alive;
     };
 
+    void list(const tiering::PartitionId& id);
+    void look_again(const tiering::PartitionId& id);
     void find(const tiering::PartitionId& id);
     void read_snapshot(const tiering::PartitionId& id, const tiering::RemoteSegment& segment);
     void on_found(const tiering::PartitionId& id, broker::ReplicaStart found);
@@ -67,6 +73,8 @@ class TierContinuations final : public TierPart {
 
     TierContext& context_;
     TierReadShards& reads_;
+    TierPresence& presence_;
+    TierUnrecorded& unrecorded_;
     std::map<tiering::PartitionId, Attempt> attempts_;
 };
 

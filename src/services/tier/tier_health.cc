@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "millrace/env/clock.h"
+#include "millrace/tiering/expiry.h"
 #include "millrace/tiering/presence.h"
 #include "services/tier/tier_continuations.h"
 #include "services/tier/tier_leading.h"
@@ -38,6 +39,16 @@ std::string TierHealth::problem_of(const TierReplica& replica) {
     const tiering::PartitionId id = replica.name.id();
     const broker::ReplicaState& state = replica.state;
     if (state.awaits_store) return continuations_.problem_of(id);
+    if (leads_tiered(replica) && replica.ready) {
+        const WallMs now = context_.shard().env().clock.wall();
+        if (const auto first = tiering::first_disowned(leader_view(replica, state), now)) {
+            return fmt::format(
+                "the store has records from offset {0} on, but the log starts at {1} for no known "
+                "reason. If they are to be deleted: millrace topic trim {2} --partition {3} "
+                "--before {1}",
+                first->value, state.log_start.value, replica.name.topic, id.index.value);
+        }
+    }
     if (!state.is_leader || state.log_start >= state.local_start) return {};
     if (!replica.ready) {
         verdicts_.erase(id);

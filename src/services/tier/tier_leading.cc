@@ -35,7 +35,8 @@ tiering::LeaderView leader_view(const TierReplica& replica, const broker::Replic
                        lag(topic.remote_copy_lag_bytes, topic.local_retention_bytes,
                            topic.retention_bytes),
                        topic.remote_log_copy_disable},
-            .follows = !state.is_leader};
+            .follows = !state.is_leader,
+            .is_start_inherited = state.is_start_inherited};
 }
 
 Duration tier_task_interval(TierContext& context) {

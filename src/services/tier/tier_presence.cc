@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "millrace/env/clock.h"
+#include "millrace/tiering/continuation.h"
 #include "millrace/tiering/keys.h"
 #include "services/tier/tier_ask.h"
 
@@ -27,6 +28,30 @@ void TierPresence::doubt(const tiering::PartitionId& id, Offset offset) {
 void TierPresence::check_duplicates(const tiering::PartitionId& id, tiering::OffsetRange range,
                                     MoveFunction<void()> done) {
     add({id, Reason::Duplicates}, {range, SIZE_MAX, std::move(done)});
+}
+
+TierPresence::LocalLogCheck TierPresence::check_local_log(const tiering::PartitionId& id,
+                                                          const tiering::Lineage& log,
+                                                          tiering::OffsetRange range) {
+    if (range.from >= range.until) return {true};
+    const auto known = partitions_.find(id);
+    if (known == partitions_.end()) return {};
+    Partition& partition = known->second;
+    const tiering::OffsetRange checked = partition.local_log_checked;
+    if (context_.shard().env().clock.now() < partition.local_log_checked_until &&
+        checked.from <= range.from && range.until <= checked.until)
+        return {true, tiering::first_unstored(*context_.replica(id)->catalog, log, range.from,
+                                              range.until)};
+    if (!checks_.contains({id, Reason::Discard})) ++partition.local_log_attempts;
+    const auto done = [this, id, range] {
+        Partition& same = partitions_.at(id);
+        same.local_log_checked = range;
+        same.local_log_checked_until = context_.shard().env().clock.now() + kLocalLogCheckLasts;
+        same.local_log_attempts = 0;
+    };
+    add({id, Reason::Discard}, {range, SIZE_MAX, done});
+    if (partition.local_log_attempts <= kLocalLogAttemptsMax) return {};
+    return {true, range.from};
 }
 
 std::string TierPresence::damage_of(const tiering::PartitionId& id) const {

@@ -28,6 +28,9 @@ class TierPresence final : public TierPart {
     /// In each task interval.
     static constexpr size_t kSampledPartitions = 8;
     static constexpr size_t kSampledSegments = 4;  // of each of them
+    /// So long the check of a local log counts.
+    static constexpr Duration kLocalLogCheckLasts = seconds(10);
+    static constexpr int kLocalLogAttemptsMax = 8;
     /// Until then, damaged objects are read again only if one of them was written.
     static constexpr Duration kDamageRereadPause = seconds(3600);
 
@@ -42,6 +45,14 @@ class TierPresence final : public TierPart {
     /// Does nothing while the partition has such a check.
     void check_duplicates(const tiering::PartitionId& id, tiering::OffsetRange range,
                           MoveFunction<void()> done);
+    struct LocalLogCheck {
+        bool is_done = false;
+        /// The first offset that the store lacks, or for which it keeps failing.
+        std::optional<Offset> unstored{};
+    };
+    /// For a replica that is to discard these records. The caller asks until it is done.
+    LocalLogCheck check_local_log(const tiering::PartitionId& id, const tiering::Lineage& log,
+                                  tiering::OffsetRange range);
     /// Why the store did not answer the last check.
     const tiering::StepOutcome& failure() const { return failure_; }
     /// What is wrong with one of the partition's damaged objects; empty if none is known.
@@ -53,7 +64,15 @@ class TierPresence final : public TierPart {
     void add_metrics(std::vector<ServiceMetric>& out) const override;
 
   private:
-    enum class Reason : uint8_t { LocalRetention, Duplicates, Read, Sample, Missing, Whole };
+    enum class Reason : uint8_t {
+        LocalRetention,
+        Duplicates,
+        Discard,
+        Read,
+        Sample,
+        Missing,
+        Whole
+    };
     using Key = std::pair<tiering::PartitionId, Reason>;
     struct Check {
         tiering::OffsetRange range;
@@ -71,6 +90,9 @@ class TierPresence final : public TierPart {
     };
     struct Partition {
         std::pair<uint64_t, Offset> asked{0, kNoOffset};  // generation and unconfirmed end
+        tiering::OffsetRange local_log_checked;
+        Instant local_log_checked_until{};
+        int local_log_attempts = 0;  // since the last one that has ended
         tiering::SegmentWalk sampled;
         tiering::SegmentWalk missing;
         std::map<Uuid, Damage> damaged;  // by segment
@@ -82,7 +104,8 @@ class TierPresence final : public TierPart {
     using AuditPtr = std::shared_ptr<tiering::SegmentAudit>;
 
     static bool precedes_deletion(Reason reason) {
-        return reason == Reason::LocalRetention || reason == Reason::Duplicates;
+        return reason == Reason::LocalRetention || reason == Reason::Duplicates ||
+               reason == Reason::Discard;
     }
 
     void arm_tick();

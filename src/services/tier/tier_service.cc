@@ -231,11 +231,12 @@ void TierService::add_parts() {
             refresh(replicas_.at(id));
             on_catalog(id);
         }));
-    continuations_ = add(std::make_unique<TierContinuations>(*this, *reads_));
+    TierUnrecorded* unrecorded = add(std::make_unique<TierUnrecorded>(*this));
+    continuations_ =
+        add(std::make_unique<TierContinuations>(*this, *reads_, *presence_, *unrecorded));
     health_ = add(std::make_unique<TierHealth>(*this, *continuations_));
     TierOwnership* ownership = add(std::make_unique<TierOwnership>(*this));
     add_leading_parts(*this, {*presence_, *continuations_, *ownership}, parts_);
-    add(std::make_unique<TierUnrecorded>(*this));
     add(make_tier_backups(*this, *ownership));
 }
 
@@ -560,6 +561,16 @@ void TierService::find_replica_start(const broker::ReplicaStartQuery& query,
     const bool mounted = asking != nullptr && asking->mounted;
     if (mounted && asking->catalog->holding(query.offset, query.epoch) == nullptr)
         mounts_->hurry(id);
+    const auto own =
+        presence_->check_local_log(id, {query.own_epochs, query.own_end},
+                                   {mounted ? query.own_end : query.own_begin, query.own_end});
+    if (!own.is_done) {
+        broker::ReplicaStart later;
+        later.error = ErrorCode::ReplicaNotAvailable;
+        later.reason = "the store has not shown the records that this replica would discard";
+        return reply.send(std::move(later));
+    }
+    const bool lacks_own = own.unstored.has_value();
     // The reads may abandon their reply.
     const std::shared_ptr<Reply<broker::ReplicaStart>> owed(
         new Reply<broker::ReplicaStart>(std::move(reply)), [](auto* unsent) {
@@ -567,8 +578,9 @@ void TierService::find_replica_start(const broker::ReplicaStartQuery& query,
             delete unsent;
         });
     reads_->find_replica_start(
-        query, Reply<broker::ReplicaStart>([this, alive = alive_.watch(), id, mounted,
+        query, Reply<broker::ReplicaStart>([this, alive = alive_.watch(), id, mounted, lacks_own,
                                             owed](broker::ReplicaStart start) {
+            start.lacks_own = lacks_own;
             if (!alive) return owed->send(std::move(start));
             if (const auto found = replicas_.find(id); found != replicas_.end()) {
                 found->second.start_problem = start.error == ErrorCode::None ? "" : start.reason;

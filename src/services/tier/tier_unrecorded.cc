@@ -11,12 +11,39 @@ namespace millrace::services {
 void TierUnrecorded::stop() {
     alive_.end();
     timer_.cancel();
+    silence_.cancel();
+    waiting_.clear();
+}
+
+void TierUnrecorded::search_later_segments(const tiering::PartitionId& id,
+                                           MoveFunction<void(bool)> done) {
+    waiting_[id] = std::move(done);
+    if (waiting_.size() == 1) watch_silence();
+    look();
+}
+
+void TierUnrecorded::watch_silence() {
+    silence_.cancel();
+    if (waiting_.empty()) return;
+    const env::Env& env = context_.shard().env();
+    silence_.arm(env.timers, env.clock.now() + kSilenceMax, [this] {
+        while (!waiting_.empty())
+            end_wait(tiering::PartitionId(waiting_.begin()->first), false);
+    });
+}
+
+void TierUnrecorded::end_wait(const tiering::PartitionId& id, bool is_complete) {
+    const auto waiter = waiting_.extract(id);
+    if (!waiter.empty()) waiter.mapped()(is_complete);
 }
 
 std::optional<tiering::LeaderView> TierUnrecorded::view_of(const tiering::PartitionId& id) const {
     const TierReplica* replica = context_.replica(id);
-    if (replica == nullptr || !replica->ready || !leads_tiered(*replica) ||
-        replica->catalog->is_in_sweep())
+    if (replica == nullptr || !replica->ready || replica->catalog->is_in_sweep())
+        return std::nullopt;
+    const bool is_awaited = search_ && search_->is_awaited;
+    if (is_awaited ? !replica->state.awaits_store || !waiting_.contains(id)
+                   : !leads_tiered(*replica))
         return std::nullopt;
     return leader_view(*replica, replica->state);
 }
@@ -38,6 +65,10 @@ void TierUnrecorded::look_later(const tiering::PartitionId& id) {
 
 void TierUnrecorded::look() {
     const Instant now = context_.shard().env().clock.now();
+    if (!search_ && !waiting_.empty()) {
+        search_.emplace(context_.replica(waiting_.begin()->first)->name).is_awaited = true;
+        list({});
+    }
     while (!search_ && !due_.empty()) {
         const tiering::PartitionId id = due_.take();
         const auto view = view_of(id);
@@ -62,6 +93,7 @@ void TierUnrecorded::list(std::string page) {
         if (!alive) return;
         const auto view = view_of(search_->name.id());
         if (!view || !response.ok()) return end_search(false);
+        watch_silence();
         for (const env::ObjectEntry& entry : response.entries)
             note_listed(*view, entry);
         if (response.next_page.empty() || search_->found.size() >= kFoundMax) return read_next();
@@ -72,7 +104,8 @@ void TierUnrecorded::list(std::string page) {
 
 void TierUnrecorded::note_listed(const tiering::LeaderView& view, const env::ObjectEntry& entry) {
     const auto key = tiering::parse_key(entry.key);
-    if (!key || key->partition != search_->name || key->start >= view.local_start) return;
+    if (!key || key->partition != search_->name) return;
+    if (!search_->is_awaited && key->start >= view.local_start) return;
     const auto same = std::ranges::equal_range(view.catalog.segments(), key->start, {},
                                                &tiering::RemoteSegment::start);
     const auto known = std::ranges::find(same, key->segment_id, &tiering::RemoteSegment::id);
@@ -85,9 +118,13 @@ void TierUnrecorded::note_listed(const tiering::LeaderView& view, const env::Obj
 }
 
 void TierUnrecorded::read_next() {
+    watch_silence();
     if (search_->found.empty()) return end_search(true);
-    const auto stored = std::make_shared<tiering::StoredSegment>(
-        std::move(search_->found.extract(search_->found.begin()).mapped()));
+    // The last segment shows whether the store continues the log at all.
+    const auto next =
+        search_->is_awaited ? std::prev(search_->found.end()) : search_->found.begin();
+    const auto stored =
+        std::make_shared<tiering::StoredSegment>(std::move(search_->found.extract(next).mapped()));
     auto request = env::ObjectRequest::get(stored->key(tiering::ObjectKind::Manifest));
     request.length = tiering::kManifestBytesMax;
     auto got = [this, alive = alive_.watch(), stored](const env::ObjectResponse& response,
@@ -107,8 +144,10 @@ void TierUnrecorded::read_next() {
 void TierUnrecorded::record(const tiering::StoredSegment& stored) {
     const auto view = view_of(search_->name.id());
     if (!view) return end_search(false);
+    const auto is_needed =
+        search_->is_awaited ? tiering::is_needed_to_continue : tiering::is_needed;
     if (!stored.manifest || !stored.manifest->has_segment ||
-        !tiering::is_needed(*view, stored.manifest->segment))
+        !is_needed(*view, stored.manifest->segment))
         return read_next();
     const tiering::RemoteSegment& segment = stored.manifest->segment;
     const auto finish = [this, segment](WriteOutcome started) {
@@ -123,6 +162,7 @@ void TierUnrecorded::record(const tiering::StoredSegment& stored) {
                 read_next();
             });
     };
+    silence_.cancel();
     context_.write(tiering::started_record(search_->name, segment), finish);
 }
 
@@ -132,12 +172,15 @@ void TierUnrecorded::end_search(bool is_complete) {
     if (search_->recorded > 0) {
         log_warn(kLeadingLog, "{}: recorded {} segments of the store that {} lacked", name,
                  search_->recorded, tiering::kMetadataTopic);
-    } else if (is_complete && pause != paused_until_.end()) {
+    } else if (is_complete && !search_->is_awaited && pause != paused_until_.end()) {
         log_warn(kLeadingLog, "{}: the store has no segment for the offsets that {} lacks", name,
                  tiering::kMetadataTopic);
         pause->second = context_.shard().env().clock.now() + kSearchPause;
     }
-    search_.reset();
+    const Search ended = *std::exchange(search_, std::nullopt);
+    if (!silence_.is_armed()) watch_silence();
+    // A listing may have ended at kFoundMax, so one that has found something is repeated.
+    if (ended.is_awaited && ended.recorded == 0) end_wait(ended.name.id(), is_complete);
     look();
 }
 

@@ -3,7 +3,7 @@
 //
 // A leader lists its partition's objects only if some of its offsets are in neither its local log
 // nor its catalog. It takes a segment whose manifest has the log's own leader epochs there. One
-// partition is searched at a time.
+// partition is searched at a time. A replica that awaits the store may also ask for a search.
 #pragma once
 
 #include <map>
@@ -26,12 +26,20 @@ class TierUnrecorded final : public TierPart {
     static constexpr Duration kSearchPause = seconds(300);
     /// Of one search. The next one takes the others.
     static constexpr size_t kFoundMax = 20'000;
+    /// If the store is silent for so long, the replicas that wait for a search go on without it.
+    static constexpr Duration kSilenceMax = seconds(5);
 
     explicit TierUnrecorded(TierContext& context) : context_(context) {}
 
+    /// Records the segments that continue the replica's log. `done` gets false if the store fails.
+    void search_later_segments(const tiering::PartitionId& id, MoveFunction<void(bool)> done);
+
     void stop() override;
     void on_replica(const TierReplica& replica) override;
-    void on_replica_gone(const tiering::PartitionId& id) override { paused_until_.erase(id); }
+    void on_replica_gone(const tiering::PartitionId& id) override {
+        paused_until_.erase(id);
+        waiting_.erase(id);
+    }
 
   private:
     struct Search {
@@ -39,12 +47,15 @@ class TierUnrecorded final : public TierPart {
         tiering::RemotePartition name;
         std::map<std::pair<Offset, Uuid>, tiering::StoredSegment> found;
         size_t recorded = 0;
+        bool is_awaited = false;  // by search_later_segments()
     };
 
     /// Nothing unless this node leads the partition and knows its catalog.
     std::optional<tiering::LeaderView> view_of(const tiering::PartitionId& id) const;
     void look_later(const tiering::PartitionId& id);
     void look();
+    void watch_silence();
+    void end_wait(const tiering::PartitionId& id, bool is_complete);
     void list(std::string page);
     void note_listed(const tiering::LeaderView& view, const env::ObjectEntry& entry);
     void read_next();
@@ -56,7 +67,9 @@ class TierUnrecorded final : public TierPart {
     TurnQueue due_;
     std::map<tiering::PartitionId, Instant> paused_until_;
     std::optional<Search> search_;
+    std::map<tiering::PartitionId, MoveFunction<void(bool)>> waiting_;
     env::Timer timer_;
+    env::Timer silence_;
     Lifetime alive_;
 };
 

@@ -213,6 +213,21 @@ class Leading : public testing::Test {
     LeaderView view{.catalog = catalog, .leader_epoch = LeaderEpoch(2)};
 };
 
+TEST_F(Leading, OnlyRetentionDeletesBelowAnInheritedStart) {
+    finished(1, 0, 10);
+    finished(2, 10, 20);
+    keep_local(20, 30);
+    view.log_start = Offset(20);
+    view.is_start_inherited = true;
+    view.policy.retention_ms = 100;
+    view.policy.retention_bytes = 16;
+    EXPECT_EQ(garbage(WallMs{109}), std::vector<uint64_t>{});
+    EXPECT_EQ(garbage(WallMs{110}), std::vector<uint64_t>{1});
+    EXPECT_EQ(first_disowned(view, WallMs{110}), Offset(10));
+    view.policy.retention_bytes = 15;
+    EXPECT_EQ(garbage(WallMs{109}), (std::vector<uint64_t>{1, 2}));
+}
+
 TEST_F(Leading, UploadsWaitForTheirReasons) {
     keep_local(0, 60);
     EXPECT_EQ(begun({}, UploadWait::Uploading), Uploader::kUploadsMax);
