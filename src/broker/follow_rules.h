@@ -51,9 +51,9 @@ inline bool ends_unconfirmed(const CopyEnd& copy, LeaderEpoch log_epoch, Offset 
 }
 
 /// Whether more than the leader's word says that a follower's records above its high watermark are uncommitted. That
-/// watermark may be old. Either the leader is in sync with another replica, or it took over while it was running.
-inline bool is_cut_witnessed(bool is_leader_alone, LeaderEpoch leader_epoch, LeaderEpoch last_written) {
-    return last_written != kNoLeaderEpoch && (!is_leader_alone || last_written.value == leader_epoch.value - 1);
+/// watermark may be old. A leader loses records only in a restart, which ends both its epoch and its place in the ISR.
+inline bool is_cut_witnessed(bool is_in_sync, LeaderEpoch leader_epoch, LeaderEpoch last_written) {
+    return last_written != kNoLeaderEpoch && (is_in_sync || last_written.value == leader_epoch.value - 1);
 }
 
 /// Whether a follower that is told `end` may remove offsets that its leader lacks. It may have their

@@ -123,12 +123,25 @@ bool LogDirMoves::on_assigned_directory(const Partition& partition, const Uuid& 
     return there;
 }
 
+Status LogDirMoves::discard(const LogDir& dir, const storage::Log& future) {
+    const TopicPartition name = future.partition();
+    const NodeId self = shard_.config().node_id;
+    const metadata::PartitionImage* state = shard_.image().topics.partition(future.topic_id(), name.partition);
+    Partition* here = shard_.partition(future.topic_id(), name.partition);
+    const bool has_original = here != nullptr && !here->offline() && !storage::damage_of(here->log()).needs_repair();
+    const bool may_be_last = !has_original && future.size_bytes() > 0 && state != nullptr && state->has_replica(self) &&
+                             std::ranges::all_of(state->isr, [self](NodeId id) { return id == self; });
+    return storage::remove_future_log(*dir.store, name,
+                                      may_be_last ? storage::RemovalReason::OneWitness : storage::RemovalReason::LocalCopy,
+                                      shard_.env().clock.now());
+}
+
 void LogDirMoves::drop(Moves::iterator at) {
     const LogDir* to = at->second.to;
-    const TopicPartition name = at->second.future->partition();
+    const storage::Log* future = at->second.future;
     moves_.erase(at);
     if (!to->online) return;
-    const Status status = to->store->remove_future(name, shard_.env().clock.now(), Duration{});
+    const Status status = discard(*to, *future);
     if (!status.ok()) fail(*to, status);
 }
 
@@ -244,6 +257,9 @@ bool LogDirMoves::align(Partition& partition, Move& move) {
     storage::Log& future = *move.future;
     const WallMs now = shard_.env().clock.wall();
     future.set_config(partition.settings().log);
+    // A follower's log has kept what it had to. Any other has become shorter by a loss.
+    const storage::Removal of_cut = partition.followed_leader()
+        ? of_copy(now) : storage::Removal{storage::RemovalReason::OneWitness, now, move.to->space.spare_bytes()};
     Status status;
     if (const LeaderEpoch epoch = future.latest_epoch(); epoch != kNoLeaderEpoch) {
         const storage::EpochEnd theirs = log.end_offset_for_copy(epoch);
@@ -252,10 +268,10 @@ bool LogDirMoves::align(Partition& partition, Move& move) {
             const Offset cut = replication::divergence_cut({theirs.epoch, theirs.end_offset},
                                                            {ours.epoch, ours.end_offset},
                                                            future.log_end_offset());
-            status = storage::remove_from(future, std::max(cut, future.log_start_offset()), of_copy(now)).status();
+            status = storage::remove_from(future, std::max(cut, future.log_start_offset()), of_cut).status();
         }
     } else if (future.log_end_offset() > log.log_end_offset()) {
-        status = storage::remove_from(future, log.log_end_offset(), of_copy(now)).status();
+        status = storage::remove_from(future, log.log_end_offset(), of_cut).status();
     }
     const bool has_remote = log.local_start_offset() > log.log_start_offset();
     if (status.ok() && has_remote && future.log_end_offset() < log.local_start_offset()) {

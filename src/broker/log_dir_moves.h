@@ -30,6 +30,8 @@ class LogDirMoves {
     ErrorCode start(Partition& partition, LogDir& to);
     /// A copy of an earlier run was loaded.
     void resume(Partition& partition, LogDir& to, storage::Log& future);
+    /// Removes a future log that no move has. It stays as a stray if it may be the last copy.
+    Status discard(const LogDir& dir, const storage::Log& future);
     /// The metadata names this directory for the partition. True: it is where a move leads, and
     /// nothing is to be corrected.
     bool on_assigned_directory(const Partition& partition, const Uuid& directory);

@@ -30,7 +30,8 @@ DeletionOutcome Partition::delete_records(int64_t offset) {
     outcome.error = check_epoch(-1, true);
     if (outcome.error != ErrorCode::None) return outcome;
     const config::TopicConfig& topic = settings_->topic;
-    if (is_mirrored_ || (topic.cleanup_compact && !topic.cleanup_delete)) {
+    const bool confirms_start = is_tiered() && offset > 0 && offset == inherited_start().value;
+    if ((is_mirrored_ && !confirms_start) || (topic.cleanup_compact && !topic.cleanup_delete)) {
         outcome.error = ErrorCode::PolicyViolation;
         return outcome;
     }

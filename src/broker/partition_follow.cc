@@ -32,7 +32,7 @@ Status Partition::become_follower(const metadata::PartitionImage& image) {
     leader_epoch_ = image.leader_epoch;
     partition_epoch_ = image.partition_epoch;
     leader_id_ = image.leader;
-    is_leader_alone_ = image.isr.size() < 2;
+    follows_in_sync_ = image.in_isr(host_.node_id);
     hold_uncaptured();
     if (!new_epoch) return {};
     leader_mark_ = leader_start_ = kNoOffset;
@@ -123,16 +123,18 @@ FollowResult Partition::cut_to(Offset offset, const char* why) {
     const bool has_epochs = log_->latest_epoch() != kNoLeaderEpoch;
     const Offset valued_end = has_epochs ? log_->high_watermark() : end;
     const bool is_valued = std::max(offset, log_->local_start_offset()) < valued_end;
-    const bool keeps = is_valued || (offset < end && !is_cut_witnessed(is_leader_alone_, leader_epoch_, log_->latest_epoch()));
+    const bool keeps = is_valued || (offset < end && !is_cut_witnessed(follows_in_sync_, leader_epoch_, log_->latest_epoch()));
+    storage::Removal how = removal(keeps ? RemovalReason::OneWitness : RemovalReason::Uncommitted);
     // Without epochs it cannot wait, because its next fetch would not be told of the difference.
-    if (is_valued && has_epochs && followed_leader() &&
-        storage::bytes_to_copy_aside(*log_, offset) > removal(RemovalReason::OneWitness).spare_bytes) {
-        if (!std::exchange(awaits_space_, true))
-            log_warn(kLog, "{}: the truncation to offset {} waits for disk space to set records aside", name_.to_string(), offset.value);
+    how.may_wait = is_valued && has_epochs && followed_leader();
+    const Result<bool> cut = storage::remove_from(*log_, offset, how);
+    const bool has_warned = std::exchange(awaits_space_, cut.status().errc() == Errc::Busy);
+    if (awaits_space_) {
+        if (!has_warned) log_warn(kLog, "{}: cannot truncate to offset {} yet: {}", name_.to_string(), offset.value, cut.status().message());
         return FollowResult::Pause;
     }
-    awaits_space_ = false;
     if (is_valued) {
+        host_.set_aside_room(directory_id_, true);  // counts the truncation
         log_warn(kLog, "{}: truncating to offset {}, below the {} {}: {}; the records are set aside",
                  name_.to_string(), offset.value, has_epochs ? "high watermark" : "log end offset",
                  valued_end.value, why);
@@ -140,8 +142,6 @@ FollowResult Partition::cut_to(Offset offset, const char* why) {
         log_info(kLog, "{}: truncating from offset {} to {}: {}{}", name_.to_string(), end.value, offset.value,
                  why, keeps ? "; the records are set aside" : "");
     }
-    const Result<bool> cut =
-        storage::remove_from(*log_, offset, removal(keeps ? RemovalReason::OneWitness : RemovalReason::Uncommitted, is_valued));
     if (!cut.ok()) {
         fail(cut.status());
         return FollowResult::Failed;

@@ -144,8 +144,7 @@ void PartitionLogs::adopt_futures(LogDir& dir) {
         }
     });
     for (const TopicPartition& name : useless) {
-        const Status status =
-            dir.store->remove_future(name, shard_.env().clock.now(), Duration{});
+        const Status status = moves.discard(dir, *dir.store->find_future(name));
         if (!status.ok()) shard_.log_dirs().fail(dir.path, status);
         shard_.log_dirs().remove_lines(name);
     }

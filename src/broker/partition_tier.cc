@@ -11,6 +11,7 @@
 #include "millrace/record/control_record.h"
 #include "millrace/storage/log_seed.h"
 #include "millrace/storage/record_removal.h"
+#include "millrace/storage/unconfirmed_offsets.h"
 
 namespace millrace::broker {
 
@@ -392,19 +393,45 @@ ErrorCode Partition::continue_at(storage::LogBeginning beginning) {
     // later.
     if (log_->log_end_offset() > Offset(0)) beginning.log_start = log_->log_start_offset();
     const bool has_records = log_->local_start_offset() < log_->log_end_offset();
-    return has_records ? restart_at(beginning, storage::RemovalReason::OneWitness)
-                       : begin_at(beginning);
+    const Offset former = log_->log_start_offset();
+    const ErrorCode error = has_records ? restart_at(beginning, storage::RemovalReason::OneWitness)
+                                        : begin_at(beginning);
+    if (log_->log_start_offset() > former) start_witness_.on_inherited(log_->log_start_offset());
+    return error;
 }
 
-ErrorCode Partition::skip_to(const storage::LogBeginning& beginning, bool keeps_records) {
+void Partition::offer_all_to_store() {
+    log_->set_high_watermark(log_->written_end_offset());
+    host_.high_watermarks_moved = true;
+    if (log_->active_segment_base() == log_->log_end_offset() || !host_.may_roll(directory_id_))
+        return;
+    if (const Status rolled = log_->roll(host_.clock.wall()); !rolled.ok()) fail(rolled);
+}
+
+ErrorCode Partition::skip_to(const storage::LogBeginning& beginning, Offset unstored) {
     constexpr auto kOneWitness = storage::RemovalReason::OneWitness;
     const bool is_unexplained =
         beginning.log_start > log_->log_start_offset() &&
         judge_leader_start(beginning.log_start, beginning.offset) == kOneWitness;
-    const Offset first = log_->local_start_offset();
-    keeps_records = keeps_records || (is_unexplained && first < std::min(beginning.log_start,
-                                                                         log_->log_end_offset()));
-    return keeps_records ? restart_at(beginning, kOneWitness) : begin_at(beginning);
+    const Offset end = log_->log_end_offset();
+    const bool keeps =
+        unstored != kNoOffset ||
+        (is_unexplained && log_->local_start_offset() < std::min(beginning.log_start, end));
+    const ErrorCode error = keeps ? restart_at(beginning, kOneWitness) : begin_at(beginning);
+    if (error != ErrorCode::None) return error;
+    // The segment's leader epochs may begin later.
+    if (log_->log_start_offset() > beginning.log_start)
+        start_witness_.on_inherited(log_->log_start_offset());
+    if (unstored == kNoOffset) return error;
+    log_error(
+        kReplicaTierLog,
+        "{}: the store lacks offset {}, and no upload has restored it; the records are set aside",
+        name_.to_string(), unstored.value);
+    // The report keeps those files from expiring.
+    storage::UnconfirmedOffsets report = storage::unconfirmed_of(*log_);
+    report.uncompared.add({unstored, end});
+    if (const Status stored = storage::store_unconfirmed(*log_, report); !stored.ok()) fail(stored);
+    return offline_ ? ErrorCode::KafkaStorageError : error;
 }
 
 ErrorCode Partition::begin_at(const storage::LogBeginning& beginning) {

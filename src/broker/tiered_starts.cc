@@ -27,6 +27,8 @@ constexpr int64_t kAskLocalStart = -4;
 constexpr int64_t kAskTieredEnd = -5;
 constexpr int16_t kTieredEndFromVersion = 9;
 constexpr int16_t kEpochEndVersion = 4;
+/// For the upload of one segment that the store has lost.
+constexpr Duration kUploadPatience = seconds(60);
 constexpr Backoff kStartPause{milliseconds(20), seconds(1)};
 /// After so long a start is reported, and copies the whole log if the leader still has it.
 constexpr Duration kStartPatience = seconds(10);
@@ -219,7 +221,8 @@ void TieredStarts::on_segment(const Ticket& ticket, ReplicaStart found) {
     auto epochs = storage::LeaderEpochs::from_text(found.epoch_checkpoint.view().text());
     if (!epochs.ok()) return retry(ticket, epochs.status().message());
     Start& start = *find(ticket);
-    start.keeps_own = found.lacks_own;
+    if (std::exchange(start.unstored, found.unstored) != found.unstored)
+        start.unstored_since = shard_.env().clock.now();
     start.beginning = {start.machine->log_start(), found.end, epochs->entries(),
                        std::move(found.producer_snapshot)};
     start.machine->on_segment(
@@ -230,8 +233,14 @@ void TieredStarts::on_segment(const Ticket& ticket, ReplicaStart found) {
 void TieredStarts::begin(const Ticket& ticket, Partition& partition, Start& start) {
     if (partition.is_writing()) return retry(ticket, "the log is being written");
     if (start.beginning.offset <= partition.log().log_end_offset()) return finish(ticket, true);
+    if (start.unstored != kNoOffset &&
+        shard_.env().clock.now() - start.unstored_since < kUploadPatience) {
+        partition.offer_all_to_store();
+        if (find(ticket) != nullptr) retry(ticket, "the store lacks some of its records");
+        return;
+    }
     const storage::LogBeginning beginning = std::move(start.beginning);
-    const ErrorCode error = partition.skip_to(beginning, start.keeps_own);
+    const ErrorCode error = partition.skip_to(beginning, start.unstored);
     if (find(ticket) == nullptr) return;  // its directory failed
     if (error != ErrorCode::None) return retry(ticket, "the remote segment's indexes are unusable");
     finish(ticket, true);

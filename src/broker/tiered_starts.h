@@ -48,7 +48,8 @@ class TieredStarts {
         int64_t failures = 0;
         env::Timer timer{};
         bool warned = false;
-        bool keeps_own = false;  // see ReplicaStart::lacks_own
+        Offset unstored = kNoOffset;  // see ReplicaStart
+        Instant unstored_since{};
         /// The records before the leader's local start may be only in a segment of a dead branch.
         /// The next attempts therefore ask for the tiered end.
         bool met_dead_branch = false;

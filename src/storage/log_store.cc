@@ -352,6 +352,13 @@ Status LogStore::remove_future(const TopicPartition& partition, Instant now, Dur
     return inner_->remove(inner_->futures, partition, now + delay);
 }
 
+Status LogStore::set_future_aside(const TopicPartition& partition) {
+    std::string moved;
+    MILLRACE_TRY(inner_->move_away(inner_->futures, partition, PartitionFolderKind::Stray, moved));
+    log_warn(kChannel, "{}: the future log may have the last copy of records; renamed to {}", partition.to_string(), moved);
+    return {};
+}
+
 Log* LogStore::find(const TopicPartition& partition) {
     const auto at = inner_->logs.find(partition);
     return at == inner_->logs.end() ? nullptr : at->second.get();

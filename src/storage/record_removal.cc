@@ -30,7 +30,7 @@ Status set_start_aside(Log::State& s, Offset start, const Removal& removal) {
              removal.spare_bytes > 0 ? "records" : "whole segments");
     const Offset first = std::max(s.segments[count]->base(), s.local_start);
     if (removal.spare_bytes > 0)
-        MILLRACE_TRY(copy_aside(s, {first, start}, removal.spare_bytes, removal.now));
+        MILLRACE_TRY(copy_aside(s, {first, start}, removal.spare_bytes, removal.now, false));
     if (count > 0 && s.sync.needs_journal()) MILLRACE_TRY(s.flush_now());
     MILLRACE_TRY(s.segments.set_aside_below(s, start, removal.now));
     MILLRACE_TRY(s.raise_log_start(start));
@@ -88,17 +88,10 @@ Result<bool> is_past_retention(Log::State& s, Offset start, int64_t offsets_ahea
 Result<bool> remove_from(Log& log, Offset offset, const Removal& removal) {
     const bool sets_aside = removal.sets_aside() && offset < log.log_end_offset();
     if (sets_aside)
-        MILLRACE_TRY(truncate_and_set_aside(log, offset, removal.spare_bytes, removal.now));
+        MILLRACE_TRY(truncate_and_set_aside(log, offset, removal.spare_bytes, removal.now,
+                                            removal.may_wait));
     MILLRACE_TRY_ASSIGN(const bool is_cut, log.truncate_to(offset, removal.now));
     return sets_aside || is_cut;
-}
-
-uint64_t bytes_to_copy_aside(Log& log, Offset offset) {
-    Segment& segment = *log.state().segments[log.state().segment_index(offset)];
-    if (offset <= segment.base()) return 0;
-    const auto place = segment.find(offset);
-    if (!place.ok()) return segment.size_bytes();
-    return *place ? segment.size_bytes() - (*place)->position : 0;
 }
 
 Result<ErrorCode> remove_below(Log& log, Offset offset, const Removal& removal) {
@@ -147,6 +140,12 @@ Status remove_log(LogStore& store, const TopicPartition& partition, RemovalReaso
                   Instant due) {
     return reason == RemovalReason::OneWitness ? store.set_aside(partition)
                                                : store.remove(partition, due, {});
+}
+
+Status remove_future_log(LogStore& store, const TopicPartition& partition, RemovalReason reason,
+                         Instant due) {
+    return reason == RemovalReason::OneWitness ? store.set_future_aside(partition)
+                                               : store.remove_future(partition, due, {});
 }
 
 Status reject_log(LogStore& store, const TopicPartition& partition) {

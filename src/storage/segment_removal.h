@@ -13,7 +13,8 @@ Status remove_oldest(Log::State& log, size_t count, RemovalReason reason, bool a
 Result<bool> replace_segments(Log::State& log, const SegmentList::Replacement& by,
                               RemovalReason reason, MoveFunction<Status()> rename);
 /// Copies the batches that one segment has in the range, if they fit. In set_aside.cc.
-Status copy_aside(Log::State& log, OffsetRange offsets, uint64_t bytes_max, WallMs now);
+Status copy_aside(Log::State& log, OffsetRange offsets, uint64_t bytes_max, WallMs now,
+                  bool may_wait);
 /// Corrupt if Log::begin_at() would refuse it. In log_tier.cc.
 Status check_beginning(const LogBeginning& beginning);
 

@@ -58,7 +58,8 @@ class ReadablePart final : public FileSource {
 
 }  // namespace
 
-Status copy_aside(Log::State& log, OffsetRange offsets, uint64_t bytes_max, WallMs now) {
+Status copy_aside(Log::State& log, OffsetRange offsets, uint64_t bytes_max, WallMs now,
+                  bool may_wait) {
     if (offsets.empty()) return {};
     const Offset offset = offsets.begin;
     const size_t index = log.segment_index(offset);
@@ -86,10 +87,12 @@ Status copy_aside(Log::State& log, OffsetRange offsets, uint64_t bytes_max, Wall
     };
     Status copied = copy();
     if (copied.errc() != Errc::NoSpace) return copied;
+    if (Status removed = log.home.files->remove(path); removed.errc() != Errc::NotFound)
+        MILLRACE_TRY(removed);
+    if (may_wait) return {Errc::Busy, "there is no space to set the records aside"};
     log_error(kAsideLog, "{}: there is no space to set aside the batches from offset {} of {}",
               log.partition.to_string(), offset.value, segment.log_path());
-    Status removed = log.home.files->remove(path);
-    return removed.errc() == Errc::NotFound ? Status{} : removed;
+    return {};
 }
 
 std::string set_aside_path(const std::string& folder, const TopicPartition& partition, Offset base,
@@ -129,18 +132,19 @@ Status append_file_part(FileSource& source, uint64_t from, uint64_t to, env::Fil
     return {};
 }
 
-Status truncate_and_set_aside(Log& log, Offset offset, uint64_t copy_bytes_max, WallMs now) {
+Status truncate_and_set_aside(Log& log, Offset offset, uint64_t copy_bytes_max, WallMs now,
+                              bool may_wait) {
     const CheckedChange checked(log.state());
     Log::State& s = log.state();
     const auto run = [&]() -> Status {
         MILLRACE_TRY(s.write_or_drop(now));
         if (offset > s.segments[s.segment_index(offset)]->base())
-            MILLRACE_TRY(copy_aside(s, {offset, kOffsetMax}, copy_bytes_max, now));
+            MILLRACE_TRY(copy_aside(s, {offset, kOffsetMax}, copy_bytes_max, now, may_wait));
         MILLRACE_TRY(s.segments.set_aside_from(s, offset, now));
         return s.truncate(offset, now).status();
     };
     Status status = run();
-    return status.ok() ? status : s.fail(std::move(status));
+    return status.ok() || status.errc() == Errc::Busy ? status : s.fail(std::move(status));
 }
 
 Result<std::vector<SetAsideFile>> expire_set_aside(env::FileSystem& files,

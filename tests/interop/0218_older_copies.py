@@ -62,7 +62,7 @@ def test_remote_segments_below_an_unexplained_start_stay_until_an_order(world):
     wait_for(lambda: not set(objects) & set(tiered.objects(cluster, "t")), "the deletion", SECONDS)
 
 
-def test_a_late_follower_keeps_only_the_records_that_the_store_has_lost(world):
+def test_a_late_follower_first_uploads_the_records_that_the_store_has_lost(world):
     cluster = tiered.start(world, brokers=3, controllers=DEDICATED)
     topics = ("whole", "lost")
     for topic in topics:
@@ -76,7 +76,9 @@ def test_a_late_follower_keeps_only_the_records_that_the_store_has_lost(world):
     (cluster.store.path / tiered.PREFIX / tiered.segments(cluster, "lost")[1].key("log")).unlink()
     cluster.start(2)
     cluster.wait_until_all_in_sync()
-    check_equal([path.name.split(".")[-3] for path in data.glob("*.aside.log")], ["lost-0"], "what is set aside")
+    check_equal(list(data.glob("*.aside.log")), [], "what is set aside")
+    restored = [[(one.start, one.end) for one in tiered.segments(cluster, t) if one.broker == 2] for t in topics]
+    check_equal(restored, [[], [(20, 24)]], "the uploads of the follower")
 
 
 def test_an_order_ends_the_wait_for_the_metadata_topic(world):

@@ -178,6 +178,15 @@ def test_a_stray_directory_gives_back_the_last_copy(world):
     check_equal(cluster.consume("t"), VALUES, "the records")
 
 
+def test_a_future_log_stays_if_its_original_is_lost(world):
+    cluster = filled(world, replicas=(1,))
+    data = cluster.nodes[1].stop().data
+    (data / "t-0").rename(data / f"t-0.{'a' * 32}-future")
+    cluster.start(1)
+    wait_for(lambda: not any(data.glob("*-future")), "the end of the move", SECONDS)
+    check(any(b"value 13" in path.read_bytes() for path in data.glob("t-0*/*.log")), "the last copy is deleted")
+
+
 def test_a_lower_replication_factor_reads_the_replica_that_stays(world):
     cluster = filled(world, log_scrub_bytes_per_second=0)
     path = cluster.nodes[1].data / "t-0" / f"{10:020}.log"

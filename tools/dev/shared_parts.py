@@ -33,6 +33,7 @@ def in_storage(*names: str) -> tuple[str, ...]:
 RULES = (
     Rule(
         r"(?:\.|->)(?:truncate_to|advance_start|delete_all_records|drop_oldest)\(|\bsegments\.replace\("
+        r"|(?:\.|->)(?:remove_future|set_future_aside)\("
         r"|\bstore\w*(?:\.|->)(?:remove|set_aside)\(|\b(?:log|future)\w*(?:\(\))?(?:\.|->)begin_at\(",
         REMOVAL,
         in_storage("record_removal"),

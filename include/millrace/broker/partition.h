@@ -336,8 +336,10 @@ class Partition {
     Result<ReplicaState> inspect(storage::MissingBytes* missing);
     ErrorCode open_segment(OpenSegments::Part& part, storage::MissingBytes* missing);
     ErrorCode raise_log_start(LeaderEpoch epoch, Offset offset);
-    /// begin_at() for a follower. It also keeps its records if nothing explains the leader's log start.
-    ErrorCode skip_to(const storage::LogBeginning& beginning, bool keeps_records);
+    /// For a follower whose records all lie below its leader's local log. It can then upload those that the store has lost.
+    void offer_all_to_store();
+    /// begin_at() for a follower. It keeps its records if some are `unstored`, or nothing explains the leader's log start.
+    ErrorCode skip_to(const storage::LogBeginning& beginning, Offset unstored);
     /// Discards the log. A leader leads again after apply().
     ErrorCode begin_at(const storage::LogBeginning& beginning);
     /// After the present event.
@@ -453,8 +455,8 @@ class Partition {
     bool follower_throttled_ = false;
     bool is_pruning_ = false;
     bool is_rejected_ = false;
-    bool awaits_space_ = false;     // to truncate
-    bool is_leader_alone_ = false;  // in the ISR, while this replica follows
+    bool awaits_space_ = false;  // to truncate
+    bool follows_in_sync_ = false;
     bool retention_waits_ = false;     // for the device
     FollowerLoads follower_loads_;
     replication::WriteOrder order_;

@@ -41,7 +41,7 @@ struct ReplicaStart {
     Offset end = kNoOffset;   // the segment's EndOffset + 1
     Buffer epoch_checkpoint;  // the segment's indexes, as stored
     Buffer producer_snapshot;
-    bool lacks_own = false;  // the store does not have all of the replica's own records
+    Offset unstored = kNoOffset;  // the first of the replica's own records that the store lacks
 };
 
 /// By topic, why its tiering must stay on. It may have other topics than those that were asked for.

@@ -136,6 +136,7 @@ class LogStore {
     /// The copy becomes the partition's log: its folder gets the plain name, durably.
     Result<Log*> promote_future(const TopicPartition& partition);
     Status remove_future(const TopicPartition& partition, Instant now, Duration delay);
+    Status set_future_aside(const TopicPartition& partition);
 
     /// Renames the folder to ...-delete at once; files go after `delay`. The Log dies here.
     Status remove(const TopicPartition& partition, Instant now, Duration delay);

@@ -26,14 +26,14 @@ struct Removal {
     WallMs now;
     /// Setting aside renames whole segments. It copies a part of one only within this space.
     uint64_t spare_bytes = 0;
+    /// Without space for that part, remove_from() changes nothing and gives Busy.
+    bool may_wait = false;
 
     bool sets_aside() const { return reason == RemovalReason::OneWitness; }
 };
 
 /// Truncates the log. False if it already ends there or before.
 Result<bool> remove_from(Log& log, Offset offset, const Removal& removal);
-/// The Removal::spare_bytes with which remove_from() keeps all records. May wait for the device.
-uint64_t bytes_to_copy_aside(Log& log, Offset offset);
 /// Raises the log start offset; see Log::advance_start().
 Result<ErrorCode> remove_below(Log& log, Offset offset, const Removal& removal);
 /// The log starts at its end, and remembers its producers.
@@ -46,6 +46,9 @@ Status restart_at(Log& log, const LogBeginning& beginning, const Removal& remova
 /// Closes the log. Its directory is deleted at `due`, or gets the suffix -stray.
 Status remove_log(LogStore& store, const TopicPartition& partition, RemovalReason reason,
                   Instant due = {});
+/// The same for a future log.
+Status remove_future_log(LogStore& store, const TopicPartition& partition, RemovalReason reason,
+                         Instant due);
 /// The same for a log that an operator has declared wrong. No repair takes its records.
 Status reject_log(LogStore& store, const TopicPartition& partition);
 

@@ -29,7 +29,8 @@ std::string returnable_ending(const TopicPartition& partition, const Uuid& topic
 
 /// Truncates the log, and keeps the removed batches. Whole segments are renamed. The rest of the
 /// segment at `offset` is copied if it is no larger than `copy_bytes_max`. Waits for the device.
-Status truncate_and_set_aside(Log& log, Offset offset, uint64_t copy_bytes_max, WallMs now);
+Status truncate_and_set_aside(Log& log, Offset offset, uint64_t copy_bytes_max, WallMs now,
+                              bool may_wait = false);
 
 /// Deletes the files from before `oldest`, and then the oldest ones above `bytes_max`. Returns the
 /// others. Blocking.

@@ -34,6 +34,7 @@ struct ServedStart {
     storage::OffsetRange offsets;
     /// They are in remote segments, to which a new leader may not have applied retention yet.
     bool may_expire = false;
+    bool is_lasting = false;  // no retention will end the difference
 };
 
 /// The leader's offsets below a follower's log start, unless its own retention will delete them.
@@ -45,7 +46,8 @@ ServedStart served_below(Shard& owner, const ContentChecks::Key& key, Offset sta
     if (storage::retention_explains(log, start, log.log_end_offset(), owner.env().clock.wall()))
         return {};
     return {{log.log_start_offset(), std::min(start, log.log_end_offset())},
-            has_retention_limit(log.config()) && log.log_start_offset() < log.local_start_offset()};
+            has_retention_limit(log.config()) && log.log_start_offset() < log.local_start_offset(),
+            !has_retention_limit(log.config())};
 }
 }  // namespace
 
@@ -257,7 +259,8 @@ void ContentChecks::compare_starts() {
             if (!alive) return;
             if (served.offsets.empty()) return end(ContentCheck::State::Same);
             const std::vector<NodeId>& later = run_->prefixes.later_start().replicas;
-            if (run_->prefixes.is_start_wrong() && !served.may_expire)
+            if ((run_->prefixes.is_start_wrong() && !served.may_expire) ||
+                (served.is_lasting && later.size() > 1))
                 return report(served.offsets, later, "that is below its log start");
             warn(fmt::format("broker {} has deleted offsets {}-{}, which the leader serves",
                              joined(later, ", ", &NodeId::value), served.offsets.begin.value,

@@ -125,7 +125,7 @@ void LogScrubber::begin_pass() {
             owner.for_each_partition([&empty](Partition& partition) {
                 if (partition.offline()) return;
                 const storage::Log& log = partition.log();
-                if (log.local_start_offset() == log.log_end_offset())
+                if (log.log_start_offset() == log.log_end_offset())
                     empty.emplace_back(partition.topic_id(), partition.name().partition);
             });
             return empty;

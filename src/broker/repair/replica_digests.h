@@ -26,7 +26,7 @@ class ReplicaDigests {
     ReplicaDigests& operator=(const ReplicaDigests&) = delete;
 
     void on_scrubbed(const Key& key, std::optional<storage::LogDigest> digest);
-    /// After each scrub, also of a log without records. See storage/log_prefix.h.
+    /// After each scrub, also of a log without local records. See storage/log_prefix.h.
     void compare_prefixes(const Key& key);
     /// Drops the digests of replicas that this broker no longer has.
     void on_pass_ended();

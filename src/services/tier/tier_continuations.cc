@@ -78,12 +78,15 @@ void TierContinuations::on_replica(const TierReplica& replica) {
 void TierContinuations::list(const tiering::PartitionId& id) {
     Attempt& attempt = attempts_.at(id);
     if (!attempt.needs_listing) return find(id);
-    unrecorded_.search_later_segments(id,
-                                      [this, id, alive = attempt.alive.watch()](bool is_complete) {
-                                          if (!alive) return;
-                                          attempts_.at(id).needs_listing = !is_complete;
-                                          find(id);
-                                      });
+    unrecorded_.search_later_segments(
+        id, [this, id, alive = attempt.alive.watch()](TierUnrecorded::Listing listing) {
+            if (!alive) return;
+            Attempt& same = attempts_.at(id);
+            same.needs_listing = listing != TierUnrecorded::Listing::Complete;
+            if (listing == TierUnrecorded::Listing::Interrupted) same.has_seen_unrecorded = true;
+            if (same.needs_listing && same.has_seen_unrecorded) return look_again(id);
+            find(id);
+        });
 }
 
 void TierContinuations::find(const tiering::PartitionId& id) {
@@ -116,9 +119,10 @@ void TierContinuations::find(const tiering::PartitionId& id) {
     if (!is_checked && !attempt.drops_unstored) return look_again(id);
     if (unstored && !attempt.drops_unstored) {
         attempt.unstored = {*unstored, committed - 1};
-        return retry(id, fmt::format("the store lacks offset {}, which this log has. Recover its "
-                                     "objects, or set the log aside: {}",
-                                     unstored->value, give_up_command(replica, *attempt.unstored)));
+        return retry(
+            id, fmt::format("the store does not give offset {}, which this log has. Recover its "
+                            "objects, or set the log aside: {}",
+                            unstored->value, give_up_command(replica, *attempt.unstored)));
     }
     attempt.unstored.reset();
     attempt.lost.reset();

@@ -56,6 +56,7 @@ class TierContinuations final : public TierPart {
         std::optional<std::pair<Offset, Offset>> unstored;
         bool drops_unstored = false;
         bool needs_listing = false;
+        bool has_seen_unrecorded = false;
         env::Timer timer;
         Lifetime alive;
     };

@@ -570,7 +570,7 @@ void TierService::find_replica_start(const broker::ReplicaStartQuery& query,
         later.reason = "the store has not shown the records that this replica would discard";
         return reply.send(std::move(later));
     }
-    const bool lacks_own = own.unstored.has_value();
+    const Offset unstored = own.unstored.value_or(kNoOffset);
     // The reads may abandon their reply.
     const std::shared_ptr<Reply<broker::ReplicaStart>> owed(
         new Reply<broker::ReplicaStart>(std::move(reply)), [](auto* unsent) {
@@ -578,9 +578,9 @@ void TierService::find_replica_start(const broker::ReplicaStartQuery& query,
             delete unsent;
         });
     reads_->find_replica_start(
-        query, Reply<broker::ReplicaStart>([this, alive = alive_.watch(), id, mounted, lacks_own,
+        query, Reply<broker::ReplicaStart>([this, alive = alive_.watch(), id, mounted, unstored,
                                             owed](broker::ReplicaStart start) {
-            start.lacks_own = lacks_own;
+            start.unstored = unstored;
             if (!alive) return owed->send(std::move(start));
             if (const auto found = replicas_.find(id); found != replicas_.end()) {
                 found->second.start_problem = start.error == ErrorCode::None ? "" : start.reason;

@@ -16,7 +16,7 @@ void TierUnrecorded::stop() {
 }
 
 void TierUnrecorded::search_later_segments(const tiering::PartitionId& id,
-                                           MoveFunction<void(bool)> done) {
+                                           MoveFunction<void(Listing)> done) {
     waiting_[id] = std::move(done);
     if (waiting_.size() == 1) watch_silence();
     look();
@@ -34,7 +34,9 @@ void TierUnrecorded::watch_silence() {
 
 void TierUnrecorded::end_wait(const tiering::PartitionId& id, bool is_complete) {
     const auto waiter = waiting_.extract(id);
-    if (!waiter.empty()) waiter.mapped()(is_complete);
+    const bool has_found = search_ && search_->name.id() == id && search_->has_found;
+    const Listing failure = has_found ? Listing::Interrupted : Listing::Failed;
+    if (!waiter.empty()) waiter.mapped()(is_complete ? Listing::Complete : failure);
 }
 
 std::optional<tiering::LeaderView> TierUnrecorded::view_of(const tiering::PartitionId& id) const {
@@ -111,6 +113,7 @@ void TierUnrecorded::note_listed(const tiering::LeaderView& view, const env::Obj
     const auto known = std::ranges::find(same, key->segment_id, &tiering::RemoteSegment::id);
     if (known != same.end() && known->state != tiering::SegmentState::CopyStarted) return;
     tiering::StoredSegment& stored = search_->found[{key->start, key->segment_id}];
+    search_->has_found = true;
     stored.partition = key->partition;
     stored.start = key->start;
     stored.id = key->segment_id;
@@ -177,10 +180,10 @@ void TierUnrecorded::end_search(bool is_complete) {
                  tiering::kMetadataTopic);
         pause->second = context_.shard().env().clock.now() + kSearchPause;
     }
-    const Search ended = *std::exchange(search_, std::nullopt);
     if (!silence_.is_armed()) watch_silence();
     // A listing may have ended at kFoundMax, so one that has found something is repeated.
-    if (ended.is_awaited && ended.recorded == 0) end_wait(ended.name.id(), is_complete);
+    if (search_->is_awaited && search_->recorded == 0) end_wait(search_->name.id(), is_complete);
+    search_.reset();
     look();
 }
 

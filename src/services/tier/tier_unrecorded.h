@@ -31,8 +31,13 @@ class TierUnrecorded final : public TierPart {
 
     explicit TierUnrecorded(TierContext& context) : context_(context) {}
 
-    /// Records the segments that continue the replica's log. `done` gets false if the store fails.
-    void search_later_segments(const tiering::PartitionId& id, MoveFunction<void(bool)> done);
+    enum class Listing : uint8_t {
+        Complete,
+        Failed,
+        Interrupted,  // after it has seen an object without a record
+    };
+    /// Records the segments that continue the replica's log.
+    void search_later_segments(const tiering::PartitionId& id, MoveFunction<void(Listing)> done);
 
     void stop() override;
     void on_replica(const TierReplica& replica) override;
@@ -47,6 +52,7 @@ class TierUnrecorded final : public TierPart {
         tiering::RemotePartition name;
         std::map<std::pair<Offset, Uuid>, tiering::StoredSegment> found;
         size_t recorded = 0;
+        bool has_found = false;
         bool is_awaited = false;  // by search_later_segments()
     };
 
@@ -67,7 +73,7 @@ class TierUnrecorded final : public TierPart {
     TurnQueue due_;
     std::map<tiering::PartitionId, Instant> paused_until_;
     std::optional<Search> search_;
-    std::map<tiering::PartitionId, MoveFunction<void(bool)>> waiting_;
+    std::map<tiering::PartitionId, MoveFunction<void(Listing)>> waiting_;
     env::Timer timer_;
     env::Timer silence_;
     Lifetime alive_;

@@ -89,6 +89,18 @@ TEST(RecordRemoval, AnUnreadableBlockDoesNotFailTheLog) {
     EXPECT_EQ(w.given_back(), "0-9, 15-19");
 }
 
+TEST(RecordRemoval, ATruncationWaitsForSpace) {
+    RemovalWorld w;
+    Removal removal = w.because(RemovalReason::OneWitness);
+    removal.may_wait = true;
+    removal.spare_bytes = 1;
+    EXPECT_EQ(remove_from(*w.log, Offset(7), removal).status().errc(), Errc::Busy);
+    EXPECT_EQ(w.log->log_end_offset(), Offset(20));
+    removal.spare_bytes = UINT64_MAX;
+    EXPECT_TRUE(remove_from(*w.log, Offset(7), removal).ok());
+    EXPECT_EQ(w.given_back(), "7-19");
+}
+
 TEST(RecordRemoval, ARejectedLogDoesNotComeBack) {
     RemovalWorld w;
     ASSERT_TRUE(reject_log(*w.store, {"t", PartitionIndex(0)}).ok());
