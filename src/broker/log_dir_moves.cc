@@ -257,8 +257,8 @@ bool LogDirMoves::align(Partition& partition, Move& move) {
     storage::Log& future = *move.future;
     const WallMs now = shard_.env().clock.wall();
     future.set_config(partition.settings().log);
-    // A follower's log has kept what it had to. Any other has become shorter by a loss.
-    const storage::Removal of_cut = partition.followed_leader()
+    // A truncation has kept what it had to. A start may find the log shorter because of a loss.
+    const storage::Removal of_cut = std::exchange(move.was_aligned, true)
         ? of_copy(now) : storage::Removal{storage::RemovalReason::OneWitness, now, move.to->space.spare_bytes()};
     Status status;
     if (const LeaderEpoch epoch = future.latest_epoch(); epoch != kNoLeaderEpoch) {

@@ -49,6 +49,7 @@ class LogDirMoves {
         LogDir* to;
         storage::Log* future;
         replication::DirectoryMove machine;
+        bool was_aligned = false;
     };
     struct Chunk;
     using Moves = std::map<replication::FetchKey, Move>;

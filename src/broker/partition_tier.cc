@@ -401,6 +401,8 @@ ErrorCode Partition::continue_at(storage::LogBeginning beginning) {
 }
 
 void Partition::offer_all_to_store() {
+    // Without an epoch, the leader has not compared the two logs.
+    if (log_->latest_epoch() == kNoLeaderEpoch) return;
     log_->set_high_watermark(log_->written_end_offset());
     host_.high_watermarks_moved = true;
     if (log_->active_segment_base() == log_->log_end_offset() || !host_.may_roll(directory_id_))

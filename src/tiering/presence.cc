@@ -40,6 +40,10 @@ bool has_missing_segment(const LeaderView& view, Offset from, Offset until) {
     SegmentWalk walk;
     while (const RemoteSegment* segment = walk.next(view.catalog, {from, until}, true)) {
         if (is_valid(*segment, view.lineage())) return true;
+        // A follower that is far behind has only the segment's first records.
+        const Offset first = std::max(from, segment->start);
+        if (until == view.log_end && agreed_until(*segment, view.lineage(), first) == until)
+            return true;
     }
     return false;
 }

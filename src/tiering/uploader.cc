@@ -156,7 +156,7 @@ std::vector<Offset> Uploader::choose(Instant now, const LeaderView& view) {
         bool may = false;
         if (view.policy.copy_disabled) {
             wait = UploadWait::CopyDisabled;
-        } else if (has_copy_lag(view.policy) && segment->end > lag_over_) {
+        } else if (!view.follows && has_copy_lag(view.policy) && segment->end > lag_over_) {
             wait = UploadWait::CopyLag;
         } else if (segment->end > view.last_stable) {
             wait = view.last_stable < view.high_watermark ? UploadWait::OpenTransaction

@@ -82,10 +82,16 @@ void TierContinuations::list(const tiering::PartitionId& id) {
         id, [this, id, alive = attempt.alive.watch()](TierUnrecorded::Listing listing) {
             if (!alive) return;
             Attempt& same = attempts_.at(id);
-            same.needs_listing = listing != TierUnrecorded::Listing::Complete;
+            if (listing == TierUnrecorded::Listing::Complete) same.needs_listing = false;
             if (listing == TierUnrecorded::Listing::Interrupted) same.has_seen_unrecorded = true;
-            if (same.needs_listing && same.has_seen_unrecorded) return look_again(id);
-            find(id);
+            if (!same.needs_listing || !same.has_seen_unrecorded) return find(id);
+            const TierReplica& replica = *context_.replica(id);
+            const Offset end = replica.state.log_end;
+            same.problem =
+                "the leader cannot read objects that may have later records. To risk using their "
+                "offsets again: " +
+                give_up_command(replica, {end, end});
+            look_again(id);
         });
 }
 
@@ -156,6 +162,11 @@ bool TierContinuations::give_up(const tiering::PartitionId& id, Offset first, Of
     const auto found = attempts_.find(id);
     if (found == attempts_.end()) return false;
     Attempt& attempt = found->second;
+    if (attempt.needs_listing && attempt.has_seen_unrecorded && first == last &&
+        first == context_.replica(id)->state.log_end) {
+        attempt.needs_listing = false;
+        return true;
+    }
     if (attempt.unstored == std::pair(first, last)) {
         attempt.drops_unstored = true;
         return true;
