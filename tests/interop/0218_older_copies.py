@@ -13,7 +13,8 @@ from record_fixtures import Record, batch_of
 UNHEALTHY = 10
 
 
-def continues_after_the_store(world, brokers):
+def with_an_older_copy(world, brokers):
+    """Returns the cluster, whose broker 1 is stopped, and the end of the remote segments."""
     cluster = tiered.start(world, brokers=brokers, controllers=DEDICATED)
     tiered.create(cluster, "t", replicas=[[1]])
     tiered.write(cluster, "t", 1)
@@ -28,6 +29,12 @@ def continues_after_the_store(world, brokers):
     cluster.nodes[1].stop()
     shutil.rmtree(data)
     copy.rename(data)
+    return cluster, uploaded
+
+
+def continues_after_the_store(world, brokers):
+    cluster, uploaded = with_an_older_copy(world, brokers)
+    data = cluster.nodes[1].data
     cluster.start(1)
     check_equal(cluster.offset("t", LATEST), uploaded, "the log end offset")
     tiered.check_records(cluster, "t")
@@ -40,6 +47,15 @@ def test_an_older_copy_of_a_tiered_log_continues_after_the_store(world):
 
 def test_also_beside_an_equally_old_metadata_topic(world):
     continues_after_the_store(world, brokers=1)
+
+
+def test_offsets_that_are_used_again_during_an_outage_are_reported(world):
+    cluster, uploaded = with_an_older_copy(world, brokers=1)
+    cluster.store.stop()
+    cluster.start(1)
+    report = f"may lack records within offsets {cluster.offset('t', LATEST)}-{uploaded - 1}"
+    cluster.store.start()
+    wait_for(lambda: report in cluster.run("log", "status", code=None)[1], "the report", SECONDS)
 
 
 def test_remote_segments_below_an_unexplained_start_stay_until_an_order(world):

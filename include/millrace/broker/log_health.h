@@ -107,6 +107,8 @@ void accept_offsets(Shard& control, const TopicPartition& partition, DamagedRepl
 /// The same for all offsets at which the replicas have differed.
 void end_difference(Shard& control, const TopicPartition& partition,
                     MoveFunction<void(wire::ServiceResponse)> respond);
+/// Reports that this node's replica may lack records at these offsets.
+void report_lacking(Shard& control, const TopicPartition& partition, DamagedReplica::Range range);
 void answer_unconfirmed(Shard& control, const std::string& request,
                         MoveFunction<void(wire::ServiceResponse)> respond);
 

@@ -225,6 +225,16 @@ void answer_unconfirmed(Shard& control, const std::string& request,
         std::move(respond));
 }
 
+void report_lacking(Shard& control, const TopicPartition& partition, DamagedReplica::Range range) {
+    storage::UnconfirmedOffsets found;
+    found.uncompared.add({Offset(range.first), Offset(range.last + 1)});
+    const auto take = [found](LogRepair& repair, const Key& key) {
+        return repair.unconfirmed().take(key, found);
+    };
+    // A full disk keeps the report in memory, and an offline replica has its own.
+    give_order(control, partition, take, [](const wire::ServiceResponse& /*stored*/) {});
+}
+
 void accept_offsets(Shard& control, const TopicPartition& partition, DamagedReplica::Range range,
                     MoveFunction<void(wire::ServiceResponse)> respond) {
     const storage::OffsetRange offsets{Offset(range.first),

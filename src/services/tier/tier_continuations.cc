@@ -112,6 +112,7 @@ void TierContinuations::find(const tiering::PartitionId& id) {
             log_warn(kLeadingLog,
                      "{}: the store cannot be listed, so only {} confirms the log's end",
                      replica.name.to_string(), tiering::kMetadataTopic);
+            unrecorded_.search_afterwards(replica);
         }
         return begin(id, std::nullopt);
     }

@@ -3,7 +3,9 @@
 
 #include <algorithm>
 
+#include "millrace/broker/log_health.h"
 #include "millrace/env/clock.h"
+#include "millrace/tiering/continuation.h"
 #include "millrace/tiering/presence.h"
 
 namespace millrace::services {
@@ -20,6 +22,26 @@ void TierUnrecorded::search_later_segments(const tiering::PartitionId& id,
     waiting_[id] = std::move(done);
     if (waiting_.size() == 1) watch_silence();
     look();
+}
+
+void TierUnrecorded::search_afterwards(const TierReplica& replica) {
+    unlisted_.emplace(replica.name.id(),
+                      tiering::EpochEntry{replica.state.leader_epoch, replica.state.log_end});
+    look_later(replica.name.id());
+}
+
+void TierUnrecorded::report_if_reused(const tiering::RemoteSegment& segment) {
+    const auto& since = search_->unlisted;
+    if (!since || segment.end < since->start_offset ||
+        tiering::last_epoch_of(segment) >= since->epoch)
+        return;
+    const Offset first = std::max(segment.start, since->start_offset);
+    log_error(
+        kLeadingLog,
+        "{}: the store has earlier records at offsets {}-{}, which this log lacks and uses again",
+        search_->name.to_string(), first.value, segment.end.value);
+    broker::report_lacking(context_.shard(), {search_->name.topic, search_->name.index},
+                           {first.value, segment.end.value});
 }
 
 void TierUnrecorded::watch_silence() {
@@ -74,6 +96,12 @@ void TierUnrecorded::look() {
     while (!search_ && !due_.empty()) {
         const tiering::PartitionId id = due_.take();
         const auto view = view_of(id);
+        const auto unlisted = unlisted_.find(id);
+        if (unlisted != unlisted_.end()) look_later(id);
+        if (unlisted != unlisted_.end() && view) {
+            search_.emplace(context_.replica(id)->name).unlisted = unlisted->second;
+            return list({});
+        }
         if (!view || !tiering::has_unrecorded_offsets(*view, {})) {
             paused_until_.erase(id);
             continue;
@@ -107,7 +135,7 @@ void TierUnrecorded::list(std::string page) {
 void TierUnrecorded::note_listed(const tiering::LeaderView& view, const env::ObjectEntry& entry) {
     const auto key = tiering::parse_key(entry.key);
     if (!key || key->partition != search_->name) return;
-    if (!search_->is_awaited && key->start >= view.local_start) return;
+    if (!search_->is_awaited && !search_->unlisted && key->start >= view.local_start) return;
     const auto same = std::ranges::equal_range(view.catalog.segments(), key->start, {},
                                                &tiering::RemoteSegment::start);
     const auto known = std::ranges::find(same, key->segment_id, &tiering::RemoteSegment::id);
@@ -149,10 +177,10 @@ void TierUnrecorded::record(const tiering::StoredSegment& stored) {
     if (!view) return end_search(false);
     const auto is_needed =
         search_->is_awaited ? tiering::is_needed_to_continue : tiering::is_needed;
-    if (!stored.manifest || !stored.manifest->has_segment ||
-        !is_needed(*view, stored.manifest->segment))
-        return read_next();
+    if (!stored.manifest || !stored.manifest->has_segment) return read_next();
     const tiering::RemoteSegment& segment = stored.manifest->segment;
+    report_if_reused(segment);
+    if (!is_needed(*view, segment)) return read_next();
     const auto finish = [this, segment](WriteOutcome started) {
         if (started != WriteOutcome::Accepted) return end_search(false);
         broker::Shard& shard = context_.shard();
@@ -180,6 +208,7 @@ void TierUnrecorded::end_search(bool is_complete) {
                  tiering::kMetadataTopic);
         pause->second = context_.shard().env().clock.now() + kSearchPause;
     }
+    if (is_complete && search_->unlisted) unlisted_.erase(search_->name.id());
     if (!silence_.is_armed()) watch_silence();
     // A listing may have ended at kFoundMax, so one that has found something is repeated.
     if (search_->is_awaited && search_->recorded == 0) end_wait(search_->name.id(), is_complete);

@@ -38,12 +38,16 @@ class TierUnrecorded final : public TierPart {
     };
     /// Records the segments that continue the replica's log.
     void search_later_segments(const tiering::PartitionId& id, MoveFunction<void(Listing)> done);
+    /// For a replica that leads without that search. It is made as soon as the store responds, and
+    /// reports the offsets that were used again.
+    void search_afterwards(const TierReplica& replica);
 
     void stop() override;
     void on_replica(const TierReplica& replica) override;
     void on_replica_gone(const tiering::PartitionId& id) override {
         paused_until_.erase(id);
         waiting_.erase(id);
+        unlisted_.erase(id);
     }
 
   private:
@@ -52,6 +56,7 @@ class TierUnrecorded final : public TierPart {
         tiering::RemotePartition name;
         std::map<std::pair<Offset, Uuid>, tiering::StoredSegment> found;
         size_t recorded = 0;
+        std::optional<tiering::EpochEntry> unlisted;
         bool has_found = false;
         bool is_awaited = false;  // by search_later_segments()
     };
@@ -66,6 +71,7 @@ class TierUnrecorded final : public TierPart {
     void note_listed(const tiering::LeaderView& view, const env::ObjectEntry& entry);
     void read_next();
     void record(const tiering::StoredSegment& stored);
+    void report_if_reused(const tiering::RemoteSegment& segment);
     void end_search(bool is_complete);
 
     TierContext& context_;
@@ -74,6 +80,8 @@ class TierUnrecorded final : public TierPart {
     std::map<tiering::PartitionId, Instant> paused_until_;
     std::optional<Search> search_;
     std::map<tiering::PartitionId, MoveFunction<void(Listing)>> waiting_;
+    /// The epoch in which each began to lead without a search, and its log end then.
+    std::map<tiering::PartitionId, tiering::EpochEntry> unlisted_;
     env::Timer timer_;
     env::Timer silence_;
     Lifetime alive_;
