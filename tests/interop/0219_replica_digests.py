@@ -3,6 +3,7 @@
 """A batch is replaced by another one with a right checksum, which no check of one replica can notice."""
 
 import shutil
+import time
 
 from cluster import APACHE_KAFKA, DEDICATED, QUICK, SECONDS, THIS_BUILD, Cluster, batches_of
 from harness import check_equal, check_in, command, long_only, main, wait_for
@@ -12,6 +13,7 @@ DENIED, UNHEALTHY = 4, 10
 VERIFY = ("log", "verify", "--replicas")
 POLICIES = {"plain": "delete", "keyed": "compact"}
 CHANGED = 1500
+SNAPSHOT_WITHOUT_PRODUCERS = bytes.fromhex("0001 48674bc7 00000000")
 
 
 def batch_at(offset, value):
@@ -83,6 +85,24 @@ def test_the_scrubbers_find_a_difference_while_the_logs_grow(world):
 
     wait_for(reported, "the reports", SECONDS)
     check_in(f"has offsets {CHANGED}-", cluster.run("log", "status", code=UNHEALTHY))
+
+
+def test_a_forgotten_producer_is_a_warning(world):
+    world.only_millrace()
+    retention = {"log.retention.check.interval.ms": 200, "log.initial.task.delay.ms": 0}
+    cluster = Cluster(world, 2, controllers=DEDICATED, **QUICK | retention)
+    cluster.create("t", replicas=[[1, 2]], segment_ms=60_000)
+    now = int(time.time() * 1000)
+    cluster.append("t", [Record(None, b"deleted")], timestamp=now - 120_000)
+    cluster.produce("t", batch_of([Record(None, b"kept")], timestamp=now))
+    cluster.run("topic", "trim", "t", "--before", 1, "--yes")
+    wait_for(lambda: cluster.local_segments(2, "t") == [1], "the deletion", SECONDS)
+    check_equal(cluster.items(*VERIFY, "t")[0].get("warnings"), None, "the warnings")
+    for path in cluster.nodes[2].stop().data.glob("t-0/*.snapshot"):
+        path.write_bytes(SNAPSHOT_WITHOUT_PRODUCERS)
+    cluster.start(2)
+    cluster.wait_until_in_sync("t")
+    check_in("warning: broker 2 does not know the producer of offset 0", cluster.run(*VERIFY, "t"))
 
 
 def test_the_command_needs_alter_on_the_cluster(world):
