@@ -33,6 +33,8 @@ Status Partition::become_follower(const metadata::PartitionImage& image) {
     partition_epoch_ = image.partition_epoch;
     leader_id_ = image.leader;
     follows_in_sync_ = image.in_isr(host_.node_id);
+    follows_unclean_election_ =
+        image.recovery == metadata::LeaderRecoveryState::Recovering || (follows_unclean_election_ && !new_epoch);
     hold_uncaptured();
     if (!new_epoch) return {};
     leader_mark_ = leader_start_ = kNoOffset;
@@ -126,7 +128,16 @@ FollowResult Partition::cut_to(Offset offset, const char* why) {
     const bool keeps = is_valued || (offset < end && !is_cut_witnessed(follows_in_sync_, leader_epoch_, log_->latest_epoch()));
     storage::Removal how = removal(keeps ? RemovalReason::OneWitness : RemovalReason::Uncommitted);
     // Without epochs it cannot wait, because its next fetch would not be told of the difference.
-    how.may_wait = is_valued && has_epochs && followed_leader();
+    how.may_wait = has_epochs && followed_leader();
+    const bool is_ordered = follows_unclean_election_ || settings_->topic.unclean_leader_election_enable || is_mirrored_;
+    if (is_valued && how.may_wait && !is_ordered) {
+        storage::UnconfirmedOffsets report = storage::unconfirmed_of(*log_);
+        report.uncompared.add({offset, valued_end});
+        if (const Status stored = storage::store_unconfirmed(*log_, report); !stored.ok()) {
+            fail(stored);
+            return FollowResult::Failed;
+        }
+    }
     const Result<bool> cut = storage::remove_from(*log_, offset, how);
     const bool has_warned = std::exchange(awaits_space_, cut.status().errc() == Errc::Busy);
     if (awaits_space_) {
@@ -316,7 +327,12 @@ void Partition::take_leader_start(Offset start) {
     const Offset former = log_->log_start_offset();
     if (start <= former) return;
     storage::Removal below = removal(judge_leader_start(start, leader_mark_));
-    if (below.sets_aside() && (!host_.may_roll(directory_id_) || host_.is_short_of_space(directory_id_))) below.spare_bytes = 0;
+    if (below.sets_aside()) {
+        below.may_roll = host_.may_roll(directory_id_);
+        // Retention would delete the active segment, which cannot be renamed without a roll.
+        if (!below.may_roll && start == log_->log_end_offset()) return;
+        if (!below.may_roll || host_.is_short_of_space(directory_id_)) below.spare_bytes = 0;
+    }
     const Result<ErrorCode> moved = storage::remove_below(*log_, start, below);
     if (!moved.ok()) return fail(moved.status());
     // The leader acknowledges DeleteRecords when this replica names the start, so it is synced as records are.

@@ -340,6 +340,8 @@ Result<ReplicaState> Partition::inspect(storage::MissingBytes* missing) {
     state.is_leader = is_leader();
     state.awaits_store = awaits_store();
     state.is_start_inherited = inherited_start() > Offset(0);
+    if (const auto unlisted = storage::unconfirmed_of(*log_).unlisted.next(Offset(0)))
+        state.unlisted_from = unlisted->begin;
     state.leader_epoch = leader_epoch_;
     state.log_start = log_->log_start_offset();
     state.local_start = log_->local_start_offset();

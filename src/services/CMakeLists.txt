@@ -11,7 +11,7 @@ millrace_floor(services
            lake/table_book.cc lake/table_service.cc
            lake/registry_relay.cc lake/registry_service.cc lake/schema_parser.cc lake/schemas_topic.cc
            tier/tier_metadata_reader.cc tier/tier_metadata_topic.cc tier/tier_mounts.cc tier/tier_service.cc
-           tier/tier_health.cc tier/tier_pace.cc tier/tier_unrecorded.cc
+           tier/tier_health.cc tier/tier_pace.cc tier/tier_reuse.cc tier/tier_unrecorded.cc
            tier/tier_deletions.cc tier/tier_expiry.cc tier/tier_leading.cc tier/tier_status.cc tier/tier_sweep.cc
            tier/tier_uploads.cc tier/tier_backups.cc
            tier/tier_continuations.cc tier/tier_ownership.cc tier/tier_presence.cc tier/tier_switch_off.cc

@@ -343,7 +343,7 @@ Result<ErrorCode> Log::advance_start(Offset offset) {
     MILLRACE_TRY(s.alive());
     if (offset > s.high_watermark) return ErrorCode::OffsetOutOfRange;
     if (offset <= s.log_start) return ErrorCode::None;
-    Status status = s.raise_log_start(offset);
+    Status status = s.raise_log_start(offset, true);
     if (!status.ok()) return s.fail(std::move(status));
     return ErrorCode::None;
 }

@@ -60,7 +60,9 @@ Result<LogPrefix> describe_prefix(Log& log, Offset end, WallMs now, MissingBytes
                      .log_end = s.log_end,
                      .last_epoch = s.epochs.epoch_at(s.log_end - 1).value_or(kNoLeaderEpoch),
                      .expired_before = {now.value - s.config->producer_id_expiration_ms}};
-    if (s.segments[s.segment_index(s.log_start)]->base() < s.log_start)
+    const auto& mark = s.markers.start();
+    if ((mark && mark->is_ordered) ||
+        s.segments[s.segment_index(s.log_start)]->base() < s.log_start)
         prefix.start_cause = LogPrefix::StartCause::Order;
     if (prefix.end > s.log_start) {
         MILLRACE_TRY_ASSIGN(const auto aborted,
@@ -102,6 +104,11 @@ void PrefixRounds::on_round(std::span<const Answer> answers) {
     if (!transactions_.replicas.empty()) ends_.clear();
 }
 
+bool PrefixRounds::is_start_wrong(Expiry expiry) const {
+    if (expiry == Expiry::Never && later_start_.replicas.size() > 1) return true;
+    return is_start_wrong_ && expiry != Expiry::Remote;
+}
+
 void PrefixRounds::compare_starts(std::span<const Answer> answers) {
     using Cause = LogPrefix::StartCause;
     const Offset begin = answers.front().prefix.log_start;
@@ -111,9 +118,11 @@ void PrefixRounds::compare_starts(std::span<const Answer> answers) {
             if (other.prefix.log_start >= follower.log_start)
                 found.replicas.push_back(other.replica);
         }
-        // A former leader may be alone with an order that was never acknowledged.
+        // A former leader may be alone with an order that was never acknowledged. Only another
+        // follower can show that.
+        const bool is_outvoted = found.replicas.size() == 1 && answers.size() > 2;
         const bool is_wrong = follower.start_cause == Cause::Unknown ||
-                              (follower.start_cause == Cause::Order && found.replicas.size() > 1);
+                              (follower.start_cause == Cause::Order && !is_outvoted);
         if (found.offsets.empty() || std::pair(is_wrong, found.offsets.end) <
                                          std::pair(is_start_wrong_, later_start_.offsets.end))
             continue;

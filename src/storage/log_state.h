@@ -200,10 +200,10 @@ struct Log::State {
     Status rebuild_producers(Offset end, WallMs now, LaterSnapshots later);
     Result<size_t> apply_retention(WallMs now, MissingBytes* missing, bool keep_active);
     /// While the leader epochs still have the offsets below it.
-    Status mark_start(Offset offset);
+    Status mark_start(Offset offset, bool is_ordered = false);
     /// As for a message of an old format.
     bool lacks_epoch_at(Offset offset) const;
-    Status raise_log_start(Offset offset);
+    Status raise_log_start(Offset offset, bool is_ordered = false);
 
     // log_damage.cc
     const LogDamage& known_damage() const;

@@ -185,23 +185,24 @@ Status Log::State::rebuild_producers(Offset end, WallMs now, LaterSnapshots late
     return {};
 }
 
-Status Log::State::mark_start(Offset offset) {
+Status Log::State::mark_start(Offset offset, bool is_ordered) {
     // A log of one segment at offset 0 has no earlier one to lose. Its epochs are a witness of that
     // start, unless it begins with messages of an old format.
     const bool is_trivial =
         offset == Offset(0) && segments.size() < 2 && (log_end == offset || epochs.epoch_at(offset));
     if (!heals || is_trivial) return markers.set_start(home, sync, std::nullopt);
     const LeaderEpoch before = epochs.epoch_at(offset - 1).value_or(kNoLeaderEpoch);
-    return markers.set_start(home, sync, StartMark{offset, before, before == kNoLeaderEpoch && lacks_epoch_at(offset)});
+    const bool has_epoch = before != kNoLeaderEpoch;
+    return markers.set_start(home, sync, StartMark{offset, before, !has_epoch && lacks_epoch_at(offset), has_epoch && is_ordered});
 }
 
 bool Log::State::lacks_epoch_at(Offset offset) const {
     return offset < log_end && !epochs.epoch_at(offset) && !markers.was_copied_with_gaps();
 }
 
-Status Log::State::raise_log_start(Offset offset) {
+Status Log::State::raise_log_start(Offset offset, bool is_ordered) {
     MILLRACE_ASSERT(offset >= log_start, "the log start moves forward");
-    if (offset > log_start) MILLRACE_TRY(mark_start(offset));
+    if (offset > log_start) MILLRACE_TRY(mark_start(offset, is_ordered));
     log_start = offset;
     note_starts();
     if (high_watermark < log_start) update_high_watermark(log_start);

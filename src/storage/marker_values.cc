@@ -15,6 +15,7 @@ namespace millrace::storage {
 namespace {
 
 constexpr std::string_view kUncomparedWord = " uncompared";
+constexpr std::string_view kOrderedWord = ".ordered";
 constexpr std::string_view kOutdatedWord = "outdated ";
 
 /// Every release removes a deleted snapshot at a start, and no log reaches these offsets.
@@ -179,7 +180,8 @@ std::string StartMark::file_name() const {
         return segment_file_name(log_start + kExclusiveMarkBase, SegmentFile::Snapshot,
                                  FileStage::Deleted);
     }
-    return fmt::format("{}{}.{}.deleted", marker_name(Marker::Start), log_start.value, epoch.value);
+    return fmt::format("{}{}.{}{}.deleted", marker_name(Marker::Start), log_start.value,
+                       epoch.value, is_ordered ? kOrderedWord : "");
 }
 
 std::optional<StartMark> StartMark::parse(std::string_view file_name) {
@@ -193,9 +195,11 @@ std::optional<StartMark> StartMark::parse(std::string_view file_name) {
     if (!file_name.starts_with(marker_name(Marker::Start))) return std::nullopt;
     StartMark mark;
     int64_t epoch = 0;
-    const std::string_view numbers = file_name.substr(prefix);
-    if (!parse_numbers(numbers.substr(0, numbers.rfind('.')), '.', {&mark.log_start.value, &epoch}))
-        return std::nullopt;
+    std::string_view numbers = file_name.substr(prefix);
+    numbers = numbers.substr(0, numbers.rfind('.'));
+    mark.is_ordered = numbers.ends_with(kOrderedWord);
+    if (mark.is_ordered) numbers.remove_suffix(kOrderedWord.size());
+    if (!parse_numbers(numbers, '.', {&mark.log_start.value, &epoch})) return std::nullopt;
     mark.epoch = LeaderEpoch(static_cast<int32_t>(epoch));
     return mark.log_start.value >= 0 && mark.file_name() == file_name ? std::optional(mark)
                                                                       : std::nullopt;

@@ -74,6 +74,8 @@ struct StartMark {
     /// No leader epoch follows this log start, so nothing would tell that another release has moved
     /// it. The file then has a name that Millrace 1.0.0 and earlier remove too.
     bool is_exclusive = false;
+    /// A leader had this start, so it is not only from this replica's retention.
+    bool is_ordered = false;
     std::string file_name() const;
     static std::optional<StartMark> parse(std::string_view file_name);
     friend bool operator==(const StartMark&, const StartMark&) = default;

@@ -21,7 +21,8 @@ constexpr double kRecordGrowth = 1.25;
 
 /// Before the log start moves, because a start deletes the segments below it.
 Status set_start_aside(Log::State& s, Offset start, const Removal& removal) {
-    if (start == s.log_end && s.home.unwritten.empty() && removal.spare_bytes > 0)
+    if (start == s.log_end && s.home.unwritten.empty() &&
+        (removal.may_roll || removal.spare_bytes > 0))
         MILLRACE_TRY(s.roll_to(s.log_end, removal.now));
     const size_t count = s.segment_index(start);
     log_warn(kRemovalLog,

@@ -92,7 +92,11 @@ Status copy_aside(Log::State& log, OffsetRange offsets, uint64_t bytes_max, Wall
     if (may_wait) return {Errc::Busy, "there is no space to set the records aside"};
     log_error(kAsideLog, "{}: there is no space to set aside the batches from offset {} of {}",
               log.partition.to_string(), offset.value, segment.log_path());
-    return {};
+    // Batches below a new log start stay in their segment, but those of a truncation are gone.
+    if (offsets.end != kOffsetMax) return {};
+    UnconfirmedOffsets report = log.markers.unconfirmed();
+    report.uncompared.add({offset, log.end_of_segment(index)});
+    return log.store_unconfirmed(std::move(report));
 }
 
 std::string set_aside_path(const std::string& folder, const TopicPartition& partition, Offset base,

@@ -22,12 +22,13 @@ struct UnconfirmedKind {
     std::string_view name;
     OffsetRanges UnconfirmedOffsets::*ranges;
 };
-constexpr std::array<UnconfirmedKind, 5> kUnconfirmedKinds{
+constexpr std::array<UnconfirmedKind, 6> kUnconfirmedKinds{
     {{"skipped", &UnconfirmedOffsets::skipped},
      {"served", &UnconfirmedOffsets::served},
      {"differing", &UnconfirmedOffsets::differing},
      {"uncompared", &UnconfirmedOffsets::uncompared},
-     {"accepted", &UnconfirmedOffsets::accepted}}};
+     {"accepted", &UnconfirmedOffsets::accepted},
+     {"unlisted", &UnconfirmedOffsets::unlisted}}};
 
 /// Keeps a range whole, so that it reads the same in each report.
 void drop_ranges_below(OffsetRanges& ranges, Offset offset) {

@@ -130,6 +130,14 @@ bool is_ahead(const RemoteSegment& last, const Lineage& log, Offset high_waterma
     return *own < last_epoch_of(last) && last.end >= high_watermark;
 }
 
+bool is_own_upload(const Catalog& catalog, const Lineage& log, const RemoteSegment& segment) {
+    const auto same =
+        std::ranges::equal_range(catalog.segments(), segment.start, {}, &RemoteSegment::start);
+    return std::ranges::count(same, segment.id, &RemoteSegment::id) > 0 &&
+           epoch_at(log.epochs, segment.end).value_or(last_epoch_of(segment)) ==
+               last_epoch_of(segment);
+}
+
 std::optional<Offset> first_unstored(const Catalog& catalog, const Lineage& log, Offset from,
                                      Offset until) {
     // A duplicate is deleted too, so only the offsets before the first segment count as expired.

@@ -5,17 +5,19 @@
 import shutil
 import struct
 
+import object_stores
 import tiered
 from cluster import DEDICATED, LATEST, LOCAL_START, QUICK, SECONDS, Cluster, batches_of, wait_for_value
 from harness import check, check_equal, check_in, main, wait_for
 from record_fixtures import Record, batch_of
+from store_mocks import Mock
 
 UNHEALTHY = 10
 
 
-def with_an_older_copy(world, brokers):
+def with_an_older_copy(world, brokers, combined=False, **options):
     """Returns the cluster, whose broker 1 is stopped, and the end of the remote segments."""
-    cluster = tiered.start(world, brokers=brokers, controllers=DEDICATED)
+    cluster = tiered.start(world, brokers=brokers, **options, **{} if combined else {"controllers": DEDICATED})
     tiered.create(cluster, "t", replicas=[[1]])
     tiered.write(cluster, "t", 1)
     tiered.wait_until_tiered(cluster, "t")
@@ -54,8 +56,35 @@ def test_offsets_that_are_used_again_during_an_outage_are_reported(world):
     cluster.store.stop()
     cluster.start(1)
     report = f"may lack records within offsets {cluster.offset('t', LATEST)}-{uploaded - 1}"
+    tiered.write(cluster, "t", 1)
+    cluster.nodes[1].stop()
     cluster.store.start()
+    cluster.start(1)
     wait_for(lambda: report in cluster.run("log", "status", code=None)[1], "the report", SECONDS)
+
+
+def test_a_node_that_is_an_older_copy_as_a_whole_reports_what_the_store_has(world):
+    cluster, uploaded = with_an_older_copy(world, brokers=1, combined=True)
+    cluster.start(1)
+    report = f"may lack records within offsets {cluster.offset('t', LATEST)}-{uploaded - 1}"
+    wait_for(lambda: report in cluster.run("log", "status", code=None)[1], "the report", SECONDS)
+
+
+def test_an_order_ends_the_wait_for_an_unreadable_object(world):
+    store, failing = object_stores.minio(world), []
+
+    def respond(request):
+        is_manifest = request.method == "GET" and "manifest" in request.path
+        return (403, "") if failing and is_manifest else request.forward(store.port)
+
+    url = store.url(tiered.PREFIX, endpoint=Mock(world, respond).url)
+    cluster, _ = with_an_older_copy(world, brokers=1, store=store, url=url)
+    failing.append(True)
+    cluster.start(1)
+    order = "log give-up t --partition 0 --first 25 --last 25"
+    wait_for(lambda: order in cluster.run("log", "status", code=None)[1], "the report", SECONDS)
+    cluster.run(*order.split(), "--yes")
+    check_equal(cluster.offset("t", LATEST), 25, "the log end offset")
 
 
 def test_remote_segments_below_an_unexplained_start_stay_until_an_order(world):
@@ -155,6 +184,20 @@ def test_a_repair_takes_no_batch_from_a_record(world):
         cluster.start(1)
         wait_for(lambda: path.read_bytes() == intact, "the repair", SECONDS)
         wait_for(lambda: not path.with_name("damaged-offsets").exists(), "the end of the repair", SECONDS)
+
+
+def test_batches_after_damage_that_no_replica_confirms_are_reported(world):
+    world.only_millrace()
+    scrub = {"log.scrub.interval.ms": 200, "log.initial.task.delay.ms": 0}
+    cluster = Cluster(world, 2, controllers=DEDICATED, **QUICK | scrub)
+    cluster.create("t", replicas=[[1, 2]], segment_ms=60_000, retention_ms=-1)
+    for offset in range(30):
+        cluster.append("t", [Record(None, b"value")], timestamp=1 + offset // 10 * 120_000)
+    lost, damaged = (cluster.nodes[number].stop().data / "t-0" / f"{10:020}.log" for number in (2, 1))
+    lost.unlink()
+    damaged.write_bytes(bytes(64) + damaged.read_bytes()[64:])
+    cluster.start(1, 2)
+    wait_for(lambda: "serves offsets 11-19" in cluster.run("log", "status", code=None)[1], "the report", SECONDS)
 
 
 def test_the_only_replica_reports_a_lost_journal(world):

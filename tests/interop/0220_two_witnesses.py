@@ -112,24 +112,48 @@ def test_a_follower_with_an_old_high_watermark_keeps_what_it_cuts(world):
     wait_for_value(lambda: set_aside(cluster, 2), [0, 10, 20, 30, 40], "the kept segments")
 
 
-def test_a_leader_whose_start_has_fallen_differs(world):
-    cluster = filled(world)
-    data, copy = cluster.nodes[1].stop().data, world.folder / "copy"
-    shutil.copytree(data / "t-0", copy)
+def restore_older_folder(cluster, change):
+    """All brokers stop, and broker 1 gets its folder from before the change, without checkpoints."""
+    data = cluster.nodes[1].stop().data
+    copy = shutil.copytree(data / "t-0", data.with_name("copy"))
     cluster.start(1)
     cluster.wait_until_in_sync("t")
-    cluster.run("topic", "trim", "t", "--before", 35, "--yes")
+    change()
     for number in (3, 2, 1):
         cluster.nodes[number].stop()
     shutil.rmtree(data / "t-0")
     copy.rename(data / "t-0")
-    (data / "log-start-offset-checkpoint").unlink()
+    for path in data.glob("*-checkpoint"):
+        path.unlink()
     cluster.start(1)
+
+
+def test_a_follower_reports_committed_records_that_its_leader_lacks(world):
+    cluster = filled(world, replicas=(1, 2))
+    restore_older_folder(cluster, lambda: write(cluster, VALUES[:5], 5))
+    wait_for_value(lambda: cluster.leader("t"), 1, "the leader")
+    cluster.start(2, 3)
+    report = "may lack records within offsets 50-54"
+    wait_for(lambda: report in cluster.run("log", "status", code=None)[1], "the report", SECONDS)
+    check_in("unconfirmed offsets", cluster.run("health", code=UNHEALTHY))
+
+
+def check_fallen_start(world, followers, start):
+    cluster = filled(world, replicas=(1, *followers))
+    restore_older_folder(cluster, lambda: cluster.run("topic", "trim", "t", "--before", start, "--yes"))
     elect_uncleanly(cluster)
     cluster.start(2, 3)
     cluster.wait_until_in_sync("t")
     (found,) = cluster.items("log", "verify", "--replicas", "t", code=UNHEALTHY)
-    check_equal((found["differing"], found["first"], found["last"]), ([2, 3], 0, 34), "the difference")
+    check_equal((found["differing"], found["first"], found["last"]), (followers, 0, start - 1), "the difference")
+
+
+def test_a_leader_whose_start_has_fallen_differs(world):
+    check_fallen_start(world, [2, 3], 35)
+
+
+def test_also_from_one_follower_that_starts_with_a_segment(world):
+    check_fallen_start(world, [2], 30)
 
 
 def test_followers_keep_what_a_new_leader_lacks(world):

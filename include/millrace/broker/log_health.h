@@ -109,6 +109,8 @@ void end_difference(Shard& control, const TopicPartition& partition,
                     MoveFunction<void(wire::ServiceResponse)> respond);
 /// Reports that this node's replica may lack records at these offsets.
 void report_lacking(Shard& control, const TopicPartition& partition, DamagedReplica::Range range);
+/// Stores where storage::UnconfirmedOffsets::unlisted begins. Nothing: the store was listed.
+void note_unlisted(Shard& control, const TopicPartition& partition, std::optional<Offset> from);
 void answer_unconfirmed(Shard& control, const std::string& request,
                         MoveFunction<void(wire::ServiceResponse)> respond);
 

@@ -457,6 +457,7 @@ class Partition {
     bool is_rejected_ = false;
     bool awaits_space_ = false;  // to truncate
     bool follows_in_sync_ = false;
+    bool follows_unclean_election_ = false;
     bool retention_waits_ = false;     // for the device
     FollowerLoads follower_loads_;
     replication::WriteOrder order_;

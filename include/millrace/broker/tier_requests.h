@@ -31,6 +31,8 @@ struct ReplicaState {
     bool awaits_store = false;
     /// It has only found its log start in a file or at another replica; see StartWitness.
     bool is_start_inherited = false;
+    /// See storage::UnconfirmedOffsets::unlisted.
+    std::optional<Offset> unlisted_from;
     LeaderEpoch leader_epoch = kNoLeaderEpoch;
     Offset log_start;
     Offset local_start;

@@ -26,7 +26,7 @@ struct LogPrefix {
     enum class StartCause : int8_t {
         Unknown,
         Deletion,  // perhaps by this replica's own retention
-        Order,     // the start lies within a segment
+        Order,     // a leader had this start
     };
     struct Transaction {
         Offset first;
@@ -65,6 +65,12 @@ class PrefixRounds {
         OffsetRange offsets;
         std::vector<NodeId> replicas{};
     };
+    /// How the leader's oldest records expire.
+    enum class Expiry : uint8_t {
+        Never,
+        Local,
+        Remote,  // a new leader may not have applied retention to them yet
+    };
 
     bool done() const { return ends_.empty(); }
     /// For describe_prefix() in the next round. REQUIRES: not done().
@@ -77,7 +83,7 @@ class PrefixRounds {
     /// Followers whose log starts after the leader's. The reverse ends with their next fetch.
     const Finding& later_start() const { return later_start_; }
     /// False: an earlier, shorter retention may have caused later_start().
-    bool is_start_wrong() const { return is_start_wrong_; }
+    bool is_start_wrong(Expiry expiry) const;
     /// With the last offset of one such producer.
     const std::map<NodeId, Offset>& lacking_producers() const { return lacking_producers_; }
 

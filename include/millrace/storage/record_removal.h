@@ -28,6 +28,8 @@ struct Removal {
     uint64_t spare_bytes = 0;
     /// Without space for that part, remove_from() changes nothing and gives Busy.
     bool may_wait = false;
+    /// remove_below() may begin a segment also without that space.
+    bool may_roll = false;
 
     bool sets_aside() const { return reason == RemovalReason::OneWitness; }
 };

@@ -27,6 +27,8 @@ struct UnconfirmedOffsets {
     OffsetRanges uncompared;
     /// Each start finds their loss again, and does not add them to `skipped`.
     OffsetRanges accepted;
+    /// A leader has given them out before it could ask whether the object store has them.
+    OffsetRanges unlisted;
     /// A later log start that only the checkpoint has. Another leader is to decide on it.
     Offset start = kNoOffset;
 

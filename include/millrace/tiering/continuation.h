@@ -25,6 +25,9 @@ LeaderEpoch last_epoch_of(const RemoteSegment& segment);
 const RemoteSegment* segment_to_continue(const Catalog& catalog, LeaderEpoch leader_epoch);
 /// Whether `last` has committed records that the log lacks, and that no later leader has given up.
 bool is_ahead(const RemoteSegment& last, const Lineage& log, Offset high_watermark);
+/// Whether a listed segment is a recorded upload of this log. Equal leader epochs alone do not show
+/// that, because an older copy of the cluster gives them out again.
+bool is_own_upload(const Catalog& catalog, const Lineage& log, const RemoteSegment& segment);
 /// The first of the offsets [from, until) that the store lacks and has not deleted.
 std::optional<Offset> first_unstored(const Catalog& catalog, const Lineage& log, Offset from,
                                      Offset until);

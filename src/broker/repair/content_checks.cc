@@ -30,11 +30,11 @@ std::optional<storage::DigestGoal> committed_offsets(Shard& owner, const Content
     return storage::DigestGoal{{log.local_start_offset(), end}, log.config().cleanup_compact, end};
 }
 
+using Expiry = storage::PrefixRounds::Expiry;
+
 struct ServedStart {
     storage::OffsetRange offsets;
-    /// They are in remote segments, to which a new leader may not have applied retention yet.
-    bool may_expire = false;
-    bool is_lasting = false;  // no retention will end the difference
+    Expiry expiry = Expiry::Never;
 };
 
 /// The leader's offsets below a follower's log start, unless its own retention will delete them.
@@ -45,9 +45,11 @@ ServedStart served_below(Shard& owner, const ContentChecks::Key& key, Offset sta
     storage::Log& log = partition->log();
     if (storage::retention_explains(log, start, log.log_end_offset(), owner.env().clock.wall()))
         return {};
-    return {{log.log_start_offset(), std::min(start, log.log_end_offset())},
-            has_retention_limit(log.config()) && log.log_start_offset() < log.local_start_offset(),
-            !has_retention_limit(log.config())};
+    ServedStart served{{log.log_start_offset(), std::min(start, log.log_end_offset())}};
+    if (has_retention_limit(log.config()))
+        served.expiry =
+            log.log_start_offset() < log.local_start_offset() ? Expiry::Remote : Expiry::Local;
+    return served;
 }
 }  // namespace
 
@@ -259,8 +261,7 @@ void ContentChecks::compare_starts() {
             if (!alive) return;
             if (served.offsets.empty()) return end(ContentCheck::State::Same);
             const std::vector<NodeId>& later = run_->prefixes.later_start().replicas;
-            if ((run_->prefixes.is_start_wrong() && !served.may_expire) ||
-                (served.is_lasting && later.size() > 1))
+            if (run_->prefixes.is_start_wrong(served.expiry))
                 return report(served.offsets, later, "that is below its log start");
             warn(fmt::format("broker {} has deleted offsets {}-{}, which the leader serves",
                              joined(later, ", ", &NodeId::value), served.offsets.begin.value,

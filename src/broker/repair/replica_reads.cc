@@ -12,6 +12,7 @@
 #include "millrace/record/batch_iterator.h"
 #include "millrace/storage/earlier_producers.h"
 #include "millrace/storage/presumed_gaps.h"
+#include "millrace/storage/unconfirmed_offsets.h"
 #include "millrace/wire/gen/fetch_request.h"
 #include "millrace/wire/gen/fetch_response.h"
 #include "millrace/wire/gen/list_offsets_request.h"
@@ -130,6 +131,18 @@ void read_from_store(Shard& shard, Partition& partition, storage::OffsetRange la
         });
 }
 
+/// Batches after damaged bytes may be a part of a record's value. A replica that fills its gap with
+/// them would later pass for their witness.
+Status report_doubted(storage::Log& log, Offset from) {
+    const auto doubted = storage::damage_of(log).doubted.next(from);
+    if (!doubted || doubted->begin > from || doubted->begin <= log.local_start_offset() ||
+        from >= log.high_watermark() || storage::may_be_compacted(log))
+        return {};
+    storage::UnconfirmedOffsets report = storage::unconfirmed_of(log);
+    report.served.add(*doubted);
+    return storage::store_unconfirmed(log, report);
+}
+
 void read_here(Shard& shard, const ReplicaRead& wanted, size_t loads,
                const std::shared_ptr<OwedRead>& owed) {
     const auto refuse = [&] {
@@ -170,6 +183,9 @@ void read_here(Shard& shard, const ReplicaRead& wanted, size_t loads,
     input.start_offset = wanted.offset;
     input.max_bytes = kReplicaReadBytes;
     input.upper_bound = log.log_end_offset();
+    if (const auto doubted = damage.doubted.next(wanted.offset);
+        doubted && doubted->begin > wanted.offset && !storage::may_be_compacted(log))
+        input.upper_bound = std::min(input.upper_bound, doubted->begin);
     input.min_one_message = input.verify = true;
     input.may_wait = loads >= log.loads_max();
     const Result<storage::ReadOutcome> read = log.read(input);
@@ -189,6 +205,11 @@ void read_here(Shard& shard, const ReplicaRead& wanted, size_t loads,
         return owed->reply.send(
             log_read_response(log.written_end_offset(), ByteView(kLastGapMark)));
     if (!batches.ok() || batches->empty()) return refuse();
+    if (const Status noted = is_copied ? Status{} : report_doubted(log, wanted.offset);
+        !noted.ok()) {
+        partition->on_load_failed(noted);
+        return refuse();
+    }
     const bool is_cleaned = wanted.offset < storage::cleaned_below(log);
     const int64_t bits = (is_cleaned ? kCleanedBit : 0) | (is_uncompared ? kUncomparedBit : 0);
     owed->reply.send(log_read_response(storage::kOffsetMax - bits, batches->view()));

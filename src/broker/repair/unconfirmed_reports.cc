@@ -196,6 +196,15 @@ ErrorCode UnconfirmedReports::end_difference(const Key& key) {
     return store(key, *partition, offsets);
 }
 
+ErrorCode UnconfirmedReports::set_unlisted(const Key& key, std::optional<Offset> from) {
+    Partition* partition = repair_.online(key);
+    if (partition == nullptr) return ErrorCode::ReplicaNotAvailable;
+    storage::UnconfirmedOffsets offsets = storage::unconfirmed_of(partition->log());
+    offsets.unlisted = {};
+    if (from) offsets.unlisted.add({*from, storage::kOffsetMax});
+    return store(key, *partition, offsets);
+}
+
 std::vector<const UnconfirmedReplica*> unconfirmed_replicas(Shard& control) {
     std::vector<const UnconfirmedReplica*> found;
     for (const auto& [key, replica] : log_health(control).unconfirmed) {
@@ -233,6 +242,14 @@ void report_lacking(Shard& control, const TopicPartition& partition, DamagedRepl
     };
     // A full disk keeps the report in memory, and an offline replica has its own.
     give_order(control, partition, take, [](const wire::ServiceResponse& /*stored*/) {});
+}
+
+void note_unlisted(Shard& control, const TopicPartition& partition, std::optional<Offset> from) {
+    const auto note = [from](LogRepair& repair, const Key& key) {
+        return repair.unconfirmed().set_unlisted(key, from);
+    };
+    // A failed write takes the replica offline.
+    give_order(control, partition, note, [](const wire::ServiceResponse& /*stored*/) {});
 }
 
 void accept_offsets(Shard& control, const TopicPartition& partition, DamagedReplica::Range range,

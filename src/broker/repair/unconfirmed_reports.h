@@ -36,6 +36,7 @@ class UnconfirmedReports {
     ErrorCode take(const Key& key, const storage::UnconfirmedOffsets& offsets);
     ErrorCode accept(const Key& key, storage::OffsetRange range);
     ErrorCode end_difference(const Key& key);
+    ErrorCode set_unlisted(const Key& key, std::optional<Offset> from);
 
   private:
     struct Report {

@@ -29,16 +29,6 @@ bool awaits_catalog(const TierReplica* replica) {
            replica->state.log_end > Offset(0);
 }
 
-/// Such a catalog may be an older copy together with the log, so it is no second witness.
-bool has_only_catalog(broker::Shard& shard, const tiering::PartitionId& id) {
-    const auto* topic = shard.image().topics.find(tiering::kMetadataTopic);
-    if (topic == nullptr || topic->partitions.empty()) return false;
-    const auto* state = topic->partition(
-        tiering::metadata_partition_of(id, static_cast<int32_t>(topic->partitions.size())));
-    return state != nullptr && state->replicas.size() == 1 &&
-           state->has_replica(shard.config().node_id);
-}
-
 }  // namespace
 
 std::string TierContinuations::problem_of(const tiering::PartitionId& id) const {

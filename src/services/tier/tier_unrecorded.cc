@@ -3,7 +3,6 @@
 
 #include <algorithm>
 
-#include "millrace/broker/log_health.h"
 #include "millrace/env/clock.h"
 #include "millrace/tiering/continuation.h"
 #include "millrace/tiering/presence.h"
@@ -12,6 +11,7 @@ namespace millrace::services {
 
 void TierUnrecorded::stop() {
     alive_.end();
+    reuse_.stop();
     timer_.cancel();
     silence_.cancel();
     waiting_.clear();
@@ -25,23 +25,8 @@ void TierUnrecorded::search_later_segments(const tiering::PartitionId& id,
 }
 
 void TierUnrecorded::search_afterwards(const TierReplica& replica) {
-    unlisted_.emplace(replica.name.id(),
-                      tiering::EpochEntry{replica.state.leader_epoch, replica.state.log_end});
+    reuse_.on_wait_ended(replica, false);
     look_later(replica.name.id());
-}
-
-void TierUnrecorded::report_if_reused(const tiering::RemoteSegment& segment) {
-    const auto& since = search_->unlisted;
-    if (!since || segment.end < since->start_offset ||
-        tiering::last_epoch_of(segment) >= since->epoch)
-        return;
-    const Offset first = std::max(segment.start, since->start_offset);
-    log_error(
-        kLeadingLog,
-        "{}: the store has earlier records at offsets {}-{}, which this log lacks and uses again",
-        search_->name.to_string(), first.value, segment.end.value);
-    broker::report_lacking(context_.shard(), {search_->name.topic, search_->name.index},
-                           {first.value, segment.end.value});
 }
 
 void TierUnrecorded::watch_silence() {
@@ -58,7 +43,9 @@ void TierUnrecorded::end_wait(const tiering::PartitionId& id, bool is_complete) 
     const auto waiter = waiting_.extract(id);
     const bool has_found = search_ && search_->name.id() == id && search_->has_found;
     const Listing failure = has_found ? Listing::Interrupted : Listing::Failed;
-    if (!waiter.empty()) waiter.mapped()(is_complete ? Listing::Complete : failure);
+    if (waiter.empty()) return;
+    if (is_complete) reuse_.on_wait_ended(*context_.replica(id), true);
+    waiter.mapped()(is_complete ? Listing::Complete : failure);
 }
 
 std::optional<tiering::LeaderView> TierUnrecorded::view_of(const tiering::PartitionId& id) const {
@@ -75,6 +62,12 @@ std::optional<tiering::LeaderView> TierUnrecorded::view_of(const tiering::Partit
 void TierUnrecorded::on_replica(const TierReplica& replica) {
     if (leads_tiered(replica) && replica.state.log_start < replica.state.local_start)
         look_later(replica.name.id());
+    reuse_.on_replica(replica);
+    // Later attempts wait for the timer.
+    if (replica.ready && reuse_.take_first_turn(replica.name.id())) {
+        due_.add(replica.name.id());
+        look();
+    }
 }
 
 void TierUnrecorded::look_later(const tiering::PartitionId& id) {
@@ -96,10 +89,9 @@ void TierUnrecorded::look() {
     while (!search_ && !due_.empty()) {
         const tiering::PartitionId id = due_.take();
         const auto view = view_of(id);
-        const auto unlisted = unlisted_.find(id);
-        if (unlisted != unlisted_.end()) look_later(id);
-        if (unlisted != unlisted_.end() && view) {
-            search_.emplace(context_.replica(id)->name).unlisted = unlisted->second;
+        if (reuse_.needs_listing(id)) look_later(id);
+        if (reuse_.needs_listing(id) && view) {
+            search_.emplace(context_.replica(id)->name).unlisted = true;
             return list({});
         }
         if (!view || !tiering::has_unrecorded_offsets(*view, {})) {
@@ -179,7 +171,7 @@ void TierUnrecorded::record(const tiering::StoredSegment& stored) {
         search_->is_awaited ? tiering::is_needed_to_continue : tiering::is_needed;
     if (!stored.manifest || !stored.manifest->has_segment) return read_next();
     const tiering::RemoteSegment& segment = stored.manifest->segment;
-    report_if_reused(segment);
+    if (search_->unlisted) reuse_.on_segment(*context_.replica(search_->name.id()), segment);
     if (!is_needed(*view, segment)) return read_next();
     const auto finish = [this, segment](WriteOutcome started) {
         if (started != WriteOutcome::Accepted) return end_search(false);
@@ -208,7 +200,7 @@ void TierUnrecorded::end_search(bool is_complete) {
                  tiering::kMetadataTopic);
         pause->second = context_.shard().env().clock.now() + kSearchPause;
     }
-    if (is_complete && search_->unlisted) unlisted_.erase(search_->name.id());
+    if (search_->unlisted) reuse_.on_listing_ended(search_->name.id(), is_complete);
     if (!silence_.is_armed()) watch_silence();
     // A listing may have ended at kFoundMax, so one that has found something is repeated.
     if (search_->is_awaited && search_->recorded == 0) end_wait(search_->name.id(), is_complete);

@@ -15,6 +15,7 @@
 #include "millrace/env/timer.h"
 #include "millrace/tiering/bucket.h"
 #include "services/tier/tier_leading.h"
+#include "services/tier/tier_reuse.h"
 
 namespace millrace::services {
 
@@ -29,7 +30,7 @@ class TierUnrecorded final : public TierPart {
     /// If the store is silent for so long, the replicas that wait for a search go on without it.
     static constexpr Duration kSilenceMax = seconds(5);
 
-    explicit TierUnrecorded(TierContext& context) : context_(context) {}
+    explicit TierUnrecorded(TierContext& context) : context_(context), reuse_(context) {}
 
     enum class Listing : uint8_t {
         Complete,
@@ -47,7 +48,7 @@ class TierUnrecorded final : public TierPart {
     void on_replica_gone(const tiering::PartitionId& id) override {
         paused_until_.erase(id);
         waiting_.erase(id);
-        unlisted_.erase(id);
+        reuse_.on_replica_gone(id);
     }
 
   private:
@@ -56,7 +57,7 @@ class TierUnrecorded final : public TierPart {
         tiering::RemotePartition name;
         std::map<std::pair<Offset, Uuid>, tiering::StoredSegment> found;
         size_t recorded = 0;
-        std::optional<tiering::EpochEntry> unlisted;
+        bool unlisted = false;  // for TierReuse
         bool has_found = false;
         bool is_awaited = false;  // by search_later_segments()
     };
@@ -71,17 +72,15 @@ class TierUnrecorded final : public TierPart {
     void note_listed(const tiering::LeaderView& view, const env::ObjectEntry& entry);
     void read_next();
     void record(const tiering::StoredSegment& stored);
-    void report_if_reused(const tiering::RemoteSegment& segment);
     void end_search(bool is_complete);
 
     TierContext& context_;
+    TierReuse reuse_;
     std::set<tiering::PartitionId> changed_;
     TurnQueue due_;
     std::map<tiering::PartitionId, Instant> paused_until_;
     std::optional<Search> search_;
     std::map<tiering::PartitionId, MoveFunction<void(Listing)>> waiting_;
-    /// The epoch in which each began to lead without a search, and its log end then.
-    std::map<tiering::PartitionId, tiering::EpochEntry> unlisted_;
     env::Timer timer_;
     env::Timer silence_;
     Lifetime alive_;

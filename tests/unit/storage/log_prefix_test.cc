@@ -87,20 +87,22 @@ TEST(LogPrefix, AProducerMayBeAbsentOnlyAfterItsExpiry) {
     }
 }
 
-TEST(LogPrefix, ALaterStartIsWrongWithoutACauseOrByAnOrderThatTwoReplicasKnow) {
+TEST(LogPrefix, ALaterStartIsWrongWithoutACauseOrByAnOrderThatIsNotOutvoted) {
     using Cause = LogPrefix::StartCause;
-    const auto is_wrong = [](Cause cause, size_t followers) {
+    const auto is_wrong = [](Cause cause, size_t followers, size_t like_leader = 0) {
         std::vector<PrefixRounds::Answer> answers(followers + 1,
                                                   {NodeId(2), {Offset(9), Offset(9), cause}});
         answers[0] = {NodeId(1), {}};
+        answers.insert(answers.end(), like_leader, {NodeId(3), {}});
         PrefixRounds rounds;
         rounds.on_round(answers);
         EXPECT_EQ(rounds.later_start().offsets.end, Offset(9));
-        return rounds.is_start_wrong();
+        return rounds.is_start_wrong(PrefixRounds::Expiry::Local);
     };
     EXPECT_TRUE(is_wrong(Cause::Unknown, 1));
     EXPECT_TRUE(is_wrong(Cause::Order, 2));
-    EXPECT_FALSE(is_wrong(Cause::Order, 1));
+    EXPECT_TRUE(is_wrong(Cause::Order, 1));
+    EXPECT_FALSE(is_wrong(Cause::Order, 1, 1));
     EXPECT_FALSE(is_wrong(Cause::Deletion, 2));
 }
 
