@@ -34,5 +34,21 @@ TEST(ReplicaSelector, PicksTheFollowerOfTheRackThatHasMost) {
     }
 }
 
+TEST(ReplicaSelector, AClientMayNameTheFaultDomain) {
+    const auto reads = [](const char* client, const char* follower, const char* leader = "z") {
+        return select_read_replica(client, leader, Offset(0), {{NodeId(2), follower, Offset(0), Offset(1)}}).has_value();
+    };
+    for (const char* name : {"a", "/a/n1"})
+        EXPECT_TRUE(reads(name, "/a/n1")) << name;
+    for (const char* name : {"FD1", "1", "FD1UD2"})
+        EXPECT_TRUE(reads(name, "FD1UD2")) << name;
+    for (const char* rack : {"/ab/n1", "/n1/a", "/a", "/a/", "/a/b/c", "a/b", "/", ""})
+        EXPECT_FALSE(reads("a", rack)) << rack;
+    for (const char* rack : {"FD10UD1", "FD1UD", "FD1UDx", "FDUD1"})
+        EXPECT_FALSE(reads("FD1", rack)) << rack;
+    EXPECT_FALSE(reads("a", "/a/n1", "/a/n2")) << "the leader is as near";
+    EXPECT_TRUE(reads("/a/n1", "/a/n1", "/a/n2"));
+}
+
 }  // namespace
 }  // namespace millrace::replication
