@@ -108,12 +108,12 @@ int64_t Bounds::copies(const std::vector<Index>& brokers, bool least) const {
     draft_.picker.ignore_soft(true);
     const double lowest = least_price();
     int64_t sum = 0;
-    // All sets are open to all partitions but those with copies on cordoned or absent brokers.
+    // All sets are open to all partitions but those with a kept leader, or copies on cordoned or absent brokers.
     std::map<const Rule*, int64_t> known;
     for (size_t i = 0; i < parts_.size(); ++i) {
         const Part& part = draft_.model.parts[parts_[i]];
         const auto now = draft_.model.now(part);
-        const bool own = std::any_of(now.begin(), now.end(), [this](Index b) {
+        const bool own = part.kept >= 0 || std::any_of(now.begin(), now.end(), [this](Index b) {
             const Role role = draft_.model.role_of(b);
             return role == Role::Stay || role == Role::Pinned;
         });

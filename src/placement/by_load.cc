@@ -20,7 +20,7 @@ LoadModel load_model_of(const Draft& draft) {
     for (const Part& part : model.parts) {
         const bool internal =
             is_internal_topic(model.topics[static_cast<size_t>(part.topic)]->name);
-        loads.add({part.topic, model.free(part), part.size, part.rate, 0, internal},
+        loads.add({part.topic, model.free(part), part.size, part.rate, 0, internal, part.kept},
                   model.now(part), model.then(part));
         if (model.free(part)) largest = std::max(largest, part.size);
     }

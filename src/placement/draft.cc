@@ -135,7 +135,7 @@ bool Draft::may_swap(const Part& part, const Rule& rule, Index out, Index in, in
 }
 
 void Draft::vacate(const Part& part, const Rule& rule, Index out, int most_adds) {
-    vacancy_ = {&part, &rule, model.role_of(out) != Role::Pinned, 0, 0};
+    vacancy_ = {&part, &rule, !model.is_fixed(part, out), 0, 0};
     if (!vacancy_.open) return;
     vacancy_.more_adds = most_adds - adds(part) + (is_new(part, out) ? 1 : 0);
     count_.start(rule);

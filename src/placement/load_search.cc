@@ -185,7 +185,7 @@ class LoadSearch {
         leads_.clear();
         ++steps_;
         for (const int32_t out : set(part)) {
-            if (state_.is_target(out)) add_leads(part, out);
+            if (state_.is_target(out) && out != model_.part(part).kept) add_leads(part, out);
         }
         std::ranges::sort(leads_);
     }
@@ -316,6 +316,7 @@ class LoadSearch {
             if (pass_ != Pass::IgnoreCounts)
                 price += kCountWeight * static_cast<double>(above - own);
             if (rules_.no_more_copies && state_.is_new(part, b)) price += kCopyWeight;
+            if (b == model_.part(part).kept) price -= kCopyWeight;
             offers.push_back({price, b});
         }
         steps_ += kStepsOfSwap * std::ssize(offers);
@@ -347,6 +348,9 @@ class LoadSearch {
     template <class IsValid = bool (*)()>
     void consider(IsValid is_valid = [] { return true; }) {
         steps_ += kStepsOfSwap * std::ssize(step_);
+        for (const Swap& swap : step_) {
+            if (swap.out == model_.part(swap.part).kept) return;
+        }
         const Use before = use();
         const bool worth = std::ranges::any_of(
             step_, [this](const Swap& swap) { return state_.is_worth_a_copy(swap); });

@@ -37,6 +37,7 @@ struct Part {
     int16_t want = 0;  // above kMaxReplicationFactor: too many to be planned
     bool chosen = false;
     Hold hold = Hold::No;
+    Index kept = -1;    // with Leaders::Keep: the preferred leader, whose replica may not move
     Index leader = -1;  // the elected one, or the preferred one if that is unknown; -1 for none
     int64_t size = 0;
     int64_t weight = 0;  // of a new copy: bytes, then copies; see Model::unit
@@ -83,6 +84,10 @@ struct Model {
     Role role_of(Index broker) const { return role[static_cast<size_t>(broker)]; }
     bool usable(Index broker) const { return role_of(broker) == Role::Target; }
     bool free(const Part& part) const { return part.chosen && part.hold == Hold::No; }
+    /// Whether the replica on that broker must stay in the partition's set.
+    bool is_fixed(const Part& part, Index broker) const {
+        return broker == part.kept || role_of(broker) == Role::Pinned;
+    }
     /// How far apart the targets with the most and the fewest are; `counts` is by broker.
     int64_t spread(const std::vector<int64_t>& counts) const;
     PartitionName name_of(const Part& part) const;

@@ -81,7 +81,7 @@ void Picker::keep(size_t from, int left) {
     const auto now = model_.now(*part_);
     if (left == 0) {
         for (size_t i = from; i < now.size(); ++i) {
-            if (model_.role_of(now[i]) == Role::Pinned) return;
+            if (model_.is_fixed(*part_, now[i])) return;
         }
         const bool by_cells = adds_ == 1 && all_ == nullptr && !cells_.empty();
         if (adds_ > 0 && !by_cells && !is_sorted_) {
@@ -104,7 +104,7 @@ void Picker::keep(size_t from, int left) {
         stack_.pop_back();
         price_ = before;
     }
-    if (role != Role::Pinned) keep(from + 1, left);
+    if (!model_.is_fixed(*part_, b)) keep(from + 1, left);
 }
 
 void Picker::fill(size_t from, int left) {

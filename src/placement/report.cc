@@ -341,7 +341,7 @@ class Reporter {
         sum.gap_bytes = std::max<int64_t>(0, sum.bytes_moved - draft_.bound_bytes);
         if (model_.request->balance)
             sum.gap_replica_spread =
-                std::max<int64_t>(0, sum.replica_spread.after - draft_.bound_spread);
+                std::max<int64_t>(0, draft_.spread() - draft_.bound_spread);
         sum.optimal = draft_.optimal;
     }
 

@@ -57,7 +57,7 @@ void SwapGraph::rebuild() {
 void SwapGraph::vacate(size_t at, Index out) {
     const Part& part = model_.parts[at];
     const auto set = std::as_const(model_).then(part);
-    vacancy_ = {at, out, std::find(set.begin(), set.end(), out) != set.end(), false, 0};
+    vacancy_ = {at, out, out != part.kept && std::find(set.begin(), set.end(), out) != set.end(), false, 0};
     if (!vacancy_.open) return;
     vacancy_.was_new = draft_.is_new(part, out);
     count_.start(draft_.rule(part));

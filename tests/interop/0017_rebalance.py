@@ -130,6 +130,7 @@ def test_plan_execute_verify_rollback(world):
     code, out, _ = dev.run("rebalance-rackaware", "--topics", "orders", "--check", code=None)
     check_equal(code, 11, "exit code of --check with changes pending")
     check_in("6 → 0", out, "the plan's summary")
+    dev.run("rebalance-rackaware", "--topics", "orders")
     plan = json.loads((world.folder / "kafkaRebalancePlan.json").read_text())
     check_equal(len(plan["partitions"]), 6, "partitions of the plan")
     check_equal(plan["summary"]["violations_after"], 0, "violations after")
@@ -148,6 +149,7 @@ def test_plan_execute_verify_rollback(world):
     check_in("all partitions already match the plan created by", dev.run("rebalance-rackaware", "--execute"))
     out = dev.run("rebalance-rackaware", "--topics", "orders", "--check")
     check_in("nothing to move", out)
+    dev.run("rebalance-rackaware", "--topics", "orders")
     undo = json.loads((world.folder / "kafkaRebalancePlan.undo.json").read_text())
     check_equal([p["replicas"] for p in undo["partitions"]], BAD, "the undo file")
 

@@ -96,6 +96,7 @@ def check_healthy(nine):
                 (True, 0, 6), "the cluster")
     for domain in state["domains"]:
         check_equal(domain["ifLost"], {"offline": [], "underMinIsr": [], "offlinePartitions": 0,
+                                       "offlinePartitionsAtLeast": 0, "stalledPartitions": 0,
                                        "underMinIsrPartitions": 0, "quorumLost": False}, domain["name"])
         check_equal(domain["replicas"], 12, f"replicas in {domain['name']}")
     check_equal(nine.run("cluster", "-o", "name"), state["id"] + "\n", "the cluster's name")
@@ -109,14 +110,16 @@ def check_lost_domain(nine):
     nine.dev("kill-rack", LOST)
     # Also while the controller has not missed them yet.
     state = nine.items("cluster")[0]
-    check_equal([(d["name"], d["brokersUp"], len(d["ifLost"]["underMinIsr"]))
+    check_equal([(d["name"], d["brokersUp"], len(d["ifLost"]["offline"] + d["ifLost"]["underMinIsr"]))
                  for d in state["domains"] if d["axis"] == "fd"],
                 [("FD0", 3, 12), ("FD1", 3, 12), (LOST, 0, 0)], "domains right after the loss")
     wait_for(lambda: list(nine.states().values()).count("down") == 3, f"{LOST} is fenced", 30)
     state = nine.items("cluster")[0]
     check_equal((state["healthy"], state["offlinePartitions"], state["underMinIsrPartitions"]),
                 (False, 0, 0), "without one domain")
-    check_equal(len(state["domains"][0]["ifLost"]["underMinIsr"]), 12, "loss of a second one")
+    led, cost = state["domains"][0]["leaders"], state["domains"][0]["ifLost"]
+    check_equal((cost["quorumLost"], len(cost["offline"]), len(cost["underMinIsr"])), (True, led, 12 - led),
+                "loss of a second one")
     problems = [f for f in nine.items("doctor", code=10) if f["state"] == "problem"]
     check(len(problems) >= 4, f"three brokers and replication: {problems}")
     check_equal({f["do"] for f in nine.items("doctor", code=10) if f["check"] == "loss of a domain"},

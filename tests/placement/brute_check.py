@@ -6,6 +6,7 @@ all options of `rebalance-rackaware plan`; exit codes, rows, waves and sums are 
 objectives compared in their order, leaders included. Prints the seeds that differ; exits 1 on any."""
 import argparse
 import collections
+import copy
 import itertools
 import json
 import os
@@ -229,6 +230,31 @@ class Case:
         scores = self.scores(key, chosen, len(chosen), self.hard)
         return best is None or (sum(scores), scores[0] if scores else 0) < best
 
+    def checked(self, replicas):
+        """What a plain --check counts with these replicas. None where it refuses the labels."""
+        plain = copy.copy(self)
+        plain.away, plain.dead, plain.rf = [], [], None
+        hosts = {b for key, ids in replicas.items() if key[0] in self.chosen for b in ids}
+        plain.brokers = [b for b in self.brokers if b.get("state") != "down" or labels_of(b) or b["id"] in hosts]
+        plain.model()
+        plain.parts = {key: {"replicas": ids} for key, ids in replicas.items() if key[0] in self.chosen}
+        if plain.refusal() == "unlabelled-broker":
+            return None
+        return sum(plain.violates(key, p["replicas"]) for key, p in plain.parts.items())
+
+    def violations(self, replicas):
+        count = self.checked(replicas)
+        return self.unmet(replicas) if count is None else count
+
+    def unmet(self, replicas):
+        return sum(self.violates(key, ids) for key, ids in replicas.items() if key[0] in self.chosen)
+
+    def alone(self):
+        """The same case without the topics that are not selected."""
+        case = copy.copy(self)
+        case.parts = {key: p for key, p in self.parts.items() if key[0] in self.chosen}
+        return case
+
     def refusal(self):
         """The rule that forbids any plan, or None."""
         for b, role in self.role.items():
@@ -272,14 +298,17 @@ class Case:
                     return True
         return False
 
-    def best(self, given=None):
+    def best(self, given=None, may_keep=True):
         """The best values of all objectives; None when there are too many plans; "disk" for none."""
         keys = [k for k in self.parts if k[0] in self.chosen and not self.held(k)]
         fixed = {k: frozenset(self.parts[k]["replicas"]) for k in self.parts if k not in keys}
         options = []
+        keeps = may_keep and self.leaders == "keep"
         for key in keys:
             now = frozenset(self.parts[key]["replicas"])
             sets = self.family(key, self.want(key))[0]
+            if keeps:
+                sets = [s for s in sets if self.parts[key]["replicas"][0] in s] or sets
             rows = []
             for chosen in sets:
                 adds = len(chosen - now)
@@ -316,7 +345,7 @@ class Case:
             if goal == best:
                 winners.append({**fixed, **dict(zip(keys, (r[3] for r in combo)))})
         if best is None:
-            return "disk"
+            return self.best(given, False) if keeps else "disk"
         self.winners = winners
         return best, self.best_leaders(winners)
 
@@ -424,8 +453,8 @@ def consistent(case, plan):
             for rs in ([p["replicas"] for p in case.parts.values()], final.values())]
     goals = case.leader_goal(first), case.leader_goal(last)
     want = {
-        "violations_before": sum(case.violates(k, case.parts[k]["replicas"]) for k in chosen),
-        "violations_after": sum(case.violates(k, final[k]) for k in chosen),
+        "violations_before": case.violations({k: p["replicas"] for k, p in case.parts.items()}),
+        "violations_after": case.violations(final),
         "replica_moves": sum(len(m["adding"]) for m in moves), "bytes_moved": bytes_moved,
         "leader_changes": sum(first[k] != last[k] for k in first),
         "replica_spread_before": spread([load[0][b] for b in case.up]),
@@ -440,8 +469,7 @@ def consistent(case, plan):
     soft = sum(-sum(case.scores(k, final[k], len(final[k]), case.soft))
                for k in chosen if not case.held(k))
     cost = (sum_["bytes_moved"], sum_["replica_moves"], soft)
-    goal = ((sum_["replica_spread_after"], *cost) if case.balance else (*cost, sum_["replica_spread_after"]))
-    return goal, goals[1], {k: frozenset(r) for k, r in final.items()}
+    return cost, final
 
 
 def shuffled(case):
@@ -492,14 +520,36 @@ def check(binary, seed, path, tally):
         return
     assert done.returncode in (0, 11), f"exit {done.returncode}: {done.stderr}"
     plan = json.loads(done.stdout)
-    assert done.returncode == (11 if case.check and plan["partitions"] else 0), "exit code"
-    goal, leaders, final = consistent(case, plan)
+    cost, final = consistent(case, plan)
+    pending = plan["partitions"] or case.unmet(final) or case.violations(final)
+    assert done.returncode == (11 if case.check and pending else 0), "exit code"
     again = run(binary, shuffled(case), case.args, path)
     assert again.stdout == done.stdout, "another order, another plan"
     if best is None:
         tally["large"] += 1
         return
     tally["compared"] += 1
+    alone = case.alone()
+    if alone.parts == case.parts:
+        check_is_best(case, best, plan, cost, final)
+        return
+    try:
+        check_is_best(alone, alone.best(), plan, cost, final)
+    except AssertionError:
+        if case.balance:
+            raise
+        # The other topics may decide only if the selected ones are no less even for it.
+        check_is_best(case, best, plan, cost, final)
+        own = {key: final[key] for key in alone.parts}
+        alone.up = list(alone.role)
+        assert squares(alone, own) <= max(squares(alone, one) for one in alone.winners), "selected topics uneven"
+
+
+def check_is_best(case, best, plan, cost, replicas):
+    final = {key: frozenset(replicas[key]) for key in case.parts}
+    even = spread([sum(b in ids for ids in final.values()) for b in case.up])
+    goal = (even, *cost) if case.balance else (*cost, even)
+    leaders = case.leader_goal({key: replicas[key][0] for key in case.parts})
     if case.balance and goal != best[0]:
         check_is_more_even(case, plan["summary"], goal, best[0], final)
         return

@@ -38,7 +38,8 @@ export interface Domain {
     leaders: number;
     replicas: number;
     /// The first names, and how many there are; null while nobody has counted.
-    ifLost: { offline: PartitionName[]; underMinIsr: PartitionName[]; offlinePartitions: number; underMinIsrPartitions: number | null; quorumLost: boolean | null } | null;
+    ifLost: { offline: PartitionName[]; underMinIsr: PartitionName[]; offlinePartitions: number | null; offlinePartitionsAtLeast: number;
+              stalledPartitions: number | null; underMinIsrPartitions: number | null; quorumLost: boolean | null } | null;
 }
 export interface ClusterSummary {
     id: string;
@@ -133,6 +134,7 @@ export interface Plan {
     moves: PlannedMove[];
     waves: PartitionName[][];
     skipped: { topic: string; partition: number; reason?: string }[];
+    warnings?: string[];
     summary: {
         violations_before: number;
         violations_after: number;

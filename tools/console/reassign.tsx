@@ -170,6 +170,7 @@ class PlanPage extends Component<PlanProps, { throttle: string }> {
                     <Figure name="to copy" value={bytes(summary.bytes_moved)} />
                     <Figure name={summary.leader_changes === 1 ? "leader change" : "leader changes"} value={count(summary.leader_changes)} />
                 </div>
+                {plan.warnings?.map((warning) => <p class="warn">Warning: {warning}</p>)}
                 {skipped(plan)}
                 <Load<Items<Broker>> path="/brokers" show={(brokers) => this.brokers(broker_changes(plan, brokers.items))} />
                 <Table<PlannedMove> label="planned moves" rows={moves} search={(move) => `${move.topic}-${move.partition}`} columns={[

@@ -155,14 +155,14 @@ function role_of(id: number, topic: TopicDetails, partition: TopicPartition | nu
 /// Names a row or column, says what its loss would cost, and loses it when pressed.
 function DomainHead(props: { domain: Domain; lost: Domain | null }): JSX.Element {
     const { domain, lost } = props;
-    const { offlinePartitions = 0, underMinIsrPartitions = 0, quorumLost = false } = domain.ifLost ?? {};
+    const { offlinePartitionsAtLeast: offlinePartitions = 0, underMinIsrPartitions = 0, quorumLost = false } = domain.ifLost ?? {};
     const pressed = lost?.name === domain.name;
     const [cost, word] = offlinePartitions ? [offlinePartitions, "offline"] : [underMinIsrPartitions ?? 0, "below min ISR"];
     const effect = quorumLost ? "no quorum" : cost > 0 ? `${count(cost)} ${word}` : null;
     return (
         <button class={`domain ${offlinePartitions || quorumLost ? "bad" : underMinIsrPartitions ? "warn" : ""}`} aria-pressed={String(pressed)}
                 title={`Simulate the loss of ${domain.name}` + (quorumLost === null || !domain.ifLost ? ""
-                    : `: ${quorumLost ? "no quorum, at least " : ""}${plural(offlinePartitions, "partition")} offline, ${count(underMinIsrPartitions)} below min.insync.replicas`)}
+                    : `: ${quorumLost ? "no quorum, " : ""}${plural(offlinePartitions, "partition")} offline, ${count(underMinIsrPartitions)} below min.insync.replicas`)}
                 onClick={() => choose({ lose: pressed ? null : domain.name })}>
             <span>{domain.name}</span>
             {effect && [<small class="if-lost">if lost:</small>, <small>{effect}</small>]}
@@ -189,26 +189,32 @@ function unseen_of(cluster: Cluster): string {
 const Unseen = (props: { what: string }): JSX.Element | null =>
     (props.what ? <p class="quiet">Unknown with your permissions: {props.what}.</p> : null);
 
+const QuorumUnknown = (): JSX.Element => (
+    <p class="warn">The domain of a controller is unknown. If the controllers lose their majority, the partitions whose leader is lost go offline too.</p>
+);
+
 function Loss(props: { domain: Domain; cluster: Cluster }): JSX.Element {
     const { name, brokers, ifLost } = props.domain;
     if (!ifLost) return <Counting />;
-    const { offlinePartitions, underMinIsrPartitions, quorumLost } = ifLost;
+    const { offlinePartitionsAtLeast: offlinePartitions, underMinIsrPartitions, stalledPartitions, quorumLost } = ifLost;
     const unseen = unseen_of(props.cluster);
-    const fine = quorumLost || unseen ? "quiet" : "good";
+    const fine = quorumLost !== false || unseen ? "quiet" : "good";
     return (
         <section class="card" data-testid="loss">
             <h2>If {name} is lost</h2>
             <p class="quiet">Simulation with {plural(brokers.length, "broker")} down: {brokers.join(", ")}</p>
             {quorumLost && (
                 <p class="bad"><strong>The controllers lose their majority.</strong> No partition leader can be elected, and acks=all
-                    writes stall on partitions that lose a replica. The figures below assume that a majority remains.</p>
+                    writes stall on partitions that lose a replica.</p>
             )}
-            <p class={offlinePartitions ? "bad" : fine}><strong>{plural(offlinePartitions, "partition")} offline</strong></p>
+            <p class={offlinePartitions ? "bad" : fine}><strong>{ifLost.offlinePartitions === null && "At least "}{plural(offlinePartitions, "partition")} offline</strong></p>
             {offlinePartitions > 0 && names(ifLost.offline, offlinePartitions)}
             {underMinIsrPartitions !== null && (
                 <p class={underMinIsrPartitions ? "warn" : fine}><strong>{plural(underMinIsrPartitions, "partition")} below min.insync.replicas</strong></p>
             )}
             {underMinIsrPartitions ? names(ifLost.underMinIsr, underMinIsrPartitions) : null}
+            {stalledPartitions ? <p class="warn"><strong>{plural(stalledPartitions, "partition")} unable to commit writes</strong></p> : null}
+            {quorumLost === null && <QuorumUnknown />}
             <Unseen what={unseen} />
         </section>
     );
@@ -218,24 +224,27 @@ function Losses(props: { cluster: Cluster }): JSX.Element {
     const { domains, notRackSafePartitions } = props.cluster;
     if (domains.some((domain) => !domain.ifLost)) return <Counting />;
     const unseen = unseen_of(props.cluster);
-    const costly = domains.flatMap(({ name, ifLost }) => (ifLost && (ifLost.quorumLost || ifLost.offlinePartitions || ifLost.underMinIsrPartitions) ? [{ name, ...ifLost }] : []));
+    const quorum_unknown = domains.some((domain) => domain.ifLost?.quorumLost === null);
+    const costly = domains.flatMap(({ name, ifLost }) => (ifLost && (ifLost.quorumLost || ifLost.offlinePartitionsAtLeast || ifLost.underMinIsrPartitions) ? [{ name, ...ifLost }] : []));
     return (
         <section class="card">
             <h2>If a domain is lost</h2>
             {domains.length === 0 ? <p class="quiet">Unknown: no broker has a rack.</p>
                 : costly.length === 0 && unseen ? <p class="quiet">No effect was found with your permissions.</p>
+                : costly.length === 0 && quorum_unknown ? <p class="quiet">Every partition keeps enough replicas.</p>
                 : costly.length === 0 ? <p class="good"><strong>Nothing goes offline,</strong> whichever single domain is lost.</p> : (
                 <ul class="losses">
                     {costly.map((domain) => (
                         <li>
                             <button class="link" onClick={() => choose({ lose: domain.name })}>{domain.name}</button>
                             {domain.quorumLost && <span class="bad">no quorum</span>}
-                            {domain.offlinePartitions > 0 && <span class="bad">{count(domain.offlinePartitions)} offline</span>}
+                            {domain.offlinePartitionsAtLeast > 0 && <span class="bad">{domain.offlinePartitions === null && "at least "}{count(domain.offlinePartitionsAtLeast)} offline</span>}
                             {(domain.underMinIsrPartitions ?? 0) > 0 && <span class="warn">{count(domain.underMinIsrPartitions)} below min ISR</span>}
                         </li>
                     ))}
                 </ul>
             )}
+            {quorum_unknown && <QuorumUnknown />}
             <Unseen what={unseen} />
             {notRackSafePartitions > 0 && (
                 <p>{plural(notRackSafePartitions, "partition")} {notRackSafePartitions === 1 ? "has" : "have"} replicas that share a domain. <a class="button main" href="/reassign?plan=1">Plan a rack-safe reassignment</a></p>

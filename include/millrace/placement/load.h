@@ -41,6 +41,7 @@ struct LoadPart {
     int64_t traffic = 0;
     double swing = 0;  // by how much `bytes` drops at times
     bool internal = false;
+    int32_t kept = -1;  // a broker whose replica may not move
 };
 
 /// Brokers are named by their position in `brokers`.

@@ -177,6 +177,42 @@ TEST(CliAgreement, ADryRunCountsAsTheCheckDoesBeforeAndAfter) {
     EXPECT_GT(losses, 300);
 }
 
+TEST(CliAgreement, EveryPlanCountsAsTheCheckDoesBeforeAndAfter) {
+    int corrected = 0;
+    for (uint32_t seed = 1; seed <= 500; ++seed) {
+        SCOPED_TRACE(seed);
+        RandomClusters random(seed);
+        const placement::Snapshot before = random.cluster().snapshot;
+        placement::Request request;
+        if (seed % 4 == 0) request.away_from = {1};
+        if (seed % 4 == 1) request.dead = {1};
+        if (seed % 4 == 2) request.replication_factor = 2;
+        auto [refusal, plan] = placement::make_plan(before, request);
+        if (refusal) continue;
+        const int64_t after = checked(after_moves(before, moves_of(plan)));
+        corrected += plan.summary.violations_after == after ? 0 : 1;
+        const bool pending = judge_plan(before, request, plan).pending;
+        ASSERT_EQ(plan.summary.violations_before, checked(before));
+        ASSERT_EQ(plan.summary.violations_after, after);
+        ASSERT_TRUE(pending || checked(before) == 0);
+    }
+    EXPECT_GT(corrected, 10);
+}
+
+TEST(CliAgreement, ADrainWarnsOfWhatALossThenCosts) {
+    const auto cluster = state_with({"a", "a", "b", "c"}, {{1, 3, 4}}).snapshot;
+    const auto text = [&](std::vector<int32_t> to, MinIsrByTopic min_isr) {
+        return separation_change(cluster, {move_of(0, {1, 3, 4}, to)}, {4, -1, {}, min_isr}).text();
+    };
+    EXPECT_EQ(text({1, 3, 2}, {{"t", 2}}),
+              "not rack-safe   0 → 0\nwarning: if a failed after this plan, 1 partition would be "
+              "below min.insync.replicas: t-0\n");
+    EXPECT_EQ(text({1, 3, 2}, {{"t", 1}}), "not rack-safe   0 → 0\n");
+    EXPECT_EQ(text({2, 3, 4}, {{"t", 3}}), "not rack-safe   0 → 0\n");
+    EXPECT_TRUE(text({1, 3, 2}, {}).ends_with("whose value is unknown: t-0\n"));
+    EXPECT_TRUE(text({1, 2}, {}).ends_with("would be offline: t-0\n"));
+}
+
 TEST(CliAgreement, ReportsCountAsTheCheckDoes) {
     for (uint32_t seed = 1; seed <= 500; ++seed) {
         SCOPED_TRACE(seed);
@@ -308,6 +344,7 @@ TEST(CliAdvice, RespectsMaintenanceAndDrains) {
 TEST(CliAdvice, NoVerdictCoversHiddenTopics) {
     ClusterState state = state_with({"a", "b", "c", "a"}, {{1, 2, 3}});
     set_state(state, 4, BrokerState::Cordoned);
+    state.quorum.voters = {{1, ""}, {2, ""}, {3, ""}};
     EXPECT_EQ(row_of(state, "loss of a domain").grade, Grade::Fine);
     EXPECT_NE(row_of(state, "cordons").remedy.find("decommission"), std::string::npos);
     state.topics_hidden = true;

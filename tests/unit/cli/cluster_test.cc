@@ -110,12 +110,17 @@ TEST(CliCluster, ALossMayTakeTheControllersMajority) {
     ClusterState state = cluster(kThree, {{1, 2, 3}});
     state.quorum.voters = {{1, ""}, {2, ""}, {4, ""}};
     EXPECT_EQ(what_if_text(domains_of(state), "fd"),
-              "if FD0 failed, the controller quorum would lose its majority (no leader elections); if FD1 or FD2 "
+              "if FD0 failed, the controller quorum would lose its majority (no leader elections) and 1 partition "
+              "would be offline (t-0); if FD1 or FD2 "
               "failed, no further partition would be offline or below min.insync.replicas");
     state.quorum.voters = {{1, ""}, {2, ""}, {100, ""}};
     EXPECT_TRUE(domains_of(state)[1].harmless());
+    EXPECT_EQ(domains_of(state)[1].unplaced_voters, std::vector<int32_t>{100});
+    EXPECT_TRUE(domains_of(state)[2].unplaced_voters.empty()) << "voters 1 and 2 are a majority";
     state.quorum.voters[2].away = true;
     EXPECT_TRUE(domains_of(state)[1].takes_quorum);
+    EXPECT_TRUE(domains_of(state)[1].offline.empty());
+    EXPECT_EQ(domains_of(state)[1].stalled.size(), 1u) << "the lost follower cannot leave the ISR";
     EXPECT_TRUE(domains_of(state)[2].harmless());
 }
 
@@ -336,11 +341,17 @@ void stop_broker(ClusterState& state, size_t id) {
 TEST(CliDoctor, FindsNothingOnSoundClusters) {
     EXPECT_EQ(advice(examined(cluster({""}, {{1}}), {1})), "");
     EXPECT_EQ(advice(examined(cluster({"", "", ""}, {{1, 2, 3}}), {1, 2, 3})), "");
-    EXPECT_EQ(advice(examined(cluster({"a", "b", "c"}, {{1, 2, 3}}))), "");
+    EXPECT_EQ(advice(examined(cluster({"a", "b", "c"}, {{1, 2, 3}}), {1, 2, 3})), "");
+}
+
+TEST(CliDoctor, DoesNotKnowWhereDedicatedControllersAre) {
+    const Finding finding = finding_of(examined(cluster({"a", "b", "c"}, {{1, 2, 3}})), "loss of a domain");
+    EXPECT_EQ(finding.grade, Grade::Unknown);
+    EXPECT_TRUE(finding.found.ends_with("the rack of controllers 101, 102, 103 is unknown")) << finding.found;
 }
 
 TEST(CliDoctor, APlannedReassignmentIsHealthy) {
-    ClusterState state = examined(cluster({"a", "b", "c", "a"}, {{4, 2, 3, 1}}));
+    ClusterState state = examined(cluster({"a", "b", "c", "a"}, {{4, 2, 3, 1}}), {1, 2, 3});
     placement::Partition& partition = state.snapshot.topics[0].partitions[0];
     partition.isr = {1, 2, 3};
     partition.leader = 1;

@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include "millrace/placement/selected_topics.h"
 #include "unit/placement/shapes.h"
 
 namespace millrace::placement {
@@ -492,6 +493,66 @@ TEST(Planner, BadInputIsNamed) {
 TEST(Planner, AnEmptyClusterNeedsNothing) {
     EXPECT_TRUE(plan_of({}).changes.empty());
     EXPECT_TRUE(plan_of(cluster({}, {})).changes.empty());
+}
+
+/// Two even topics on brokers 0 to 2, and an empty broker 3.
+Snapshot with_a_new_broker(size_t factor) {
+    Snapshot snapshot = cluster({"FD0UD0", "FD1UD1", "FD2UD2", "FD3UD3"}, {});
+    snapshot.topics.push_back({"__consumer_offsets", {}});
+    for (int32_t p = 0; p < 48; ++p) {
+        std::vector<int32_t> replicas{p % 3, (p + 1) % 3, (p + 2) % 3};
+        snapshot.topics[1].partitions.push_back(partition(p, replicas));
+        replicas.resize(factor);
+        if (p < 12) snapshot.topics[0].partitions.push_back(partition(p, replicas));
+    }
+    return snapshot;
+}
+
+TEST(Planner, SelectedTopicsStayEven) {
+    for (const bool by_name : {true, false}) {
+        for (const bool balance : {true, false}) {
+            const Snapshot snapshot = with_a_new_broker(balance ? 3 : 2);
+            Request request;
+            if (by_name) request.topics = {"t"};
+            request.exclude_internal = !by_name;
+            request.balance = request.by_load = balance;
+            request.replication_factor = 3;
+            const Plan plan = plan_selected_topics(snapshot, request).plan;
+            std::vector<int> replicas(4), leaders(4);
+            for (const Partition& p : snapshot.topics[0].partitions) {
+                const std::vector<int32_t> set = test::planned(plan, "t", p);
+                ++leaders[static_cast<size_t>(set.front())];
+                for (const int32_t id : set)
+                    ++replicas[static_cast<size_t>(id)];
+            }
+            EXPECT_EQ(replicas, std::vector<int>(4, 9)) << by_name << balance;
+            EXPECT_EQ(leaders, std::vector<int>(4, 3)) << by_name << balance;
+            EXPECT_EQ(plan.brokers.at(0).replicas.after, 48 + 9) << "the table counts all topics";
+            EXPECT_EQ(plan.summary.gap_replica_spread, 0);
+        }
+    }
+}
+
+TEST(Planner, KeepsEveryLeaderThatARackSafeSetContains) {
+    Request request;
+    request.leaders = Leaders::Keep;
+    request.balance = request.by_load = true;
+    const Summary grown = plan_of(with_a_new_broker(3), request).summary;
+    EXPECT_EQ(grown.leader_changes, 0);
+    EXPECT_EQ(grown.replica_spread.after, 0);
+    for (uint64_t seed = 1; seed <= 200; ++seed) {
+        Rng rng(seed);
+        const Snapshot snapshot = test::random_cluster(rng, {3, 9, 20, 3});
+        request.balance = request.by_load = seed % 4 != 0;
+        const Plan plan = make_plan(snapshot, request).plan;
+        EXPECT_EQ(plan.summary.violations_after, 0) << "seed " << seed;
+        for (const Change& change : plan.changes) {
+            if (change.to.front() == change.from.front()) continue;
+            const test::Family family(snapshot, partition(0, change.from), change.from.size());
+            for (const auto& set : family.sets)
+                ASSERT_EQ(std::ranges::count(set, change.from.front()), 0) << "seed " << seed;
+        }
+    }
 }
 
 }  // namespace

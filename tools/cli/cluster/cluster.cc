@@ -83,9 +83,18 @@ bool min_isr_cost_is_known(const Domain& domain) {
     return !domain.min_isr_unknown || !domain.under_min_isr.empty();
 }
 
+bool quorum_cost_is_known(const Domain& domain, const QuorumState& quorum) {
+    return quorum.known && domain.unplaced_voters.empty();
+}
+
+bool offline_cost_is_known(const Domain& domain, const QuorumState& quorum) {
+    return quorum_cost_is_known(domain, quorum) || domain.offline_without_quorum == std::ssize(domain.offline);
+}
+
 Json domains_json(const std::vector<Domain>& domains, const QuorumState& quorum, size_t names_max) {
     Json all = Json::array();
     for (const Domain& domain : domains) {
+        const bool quorum_known = quorum_cost_is_known(domain, quorum);
         all.push_back({{"axis", domain.axis},
                        {"name", domain.name},
                        {"brokers", domain.brokers},
@@ -95,8 +104,11 @@ Json domains_json(const std::vector<Domain>& domains, const QuorumState& quorum,
                        {"ifLost",
                         {{"offline", names_json(domain.offline, names_max)},
                          {"underMinIsr", names_json(domain.under_min_isr, names_max)},
-                         {"quorumLost", quorum.known ? Json(domain.takes_quorum) : Json(nullptr)},
-                         {"offlinePartitions", domain.offline.size()},
+                         {"quorumLost", quorum_known ? Json(domain.takes_quorum) : Json(nullptr)},
+                         {"offlinePartitions",
+                          offline_cost_is_known(domain, quorum) ? Json(domain.offline.size()) : Json(nullptr)},
+                         {"offlinePartitionsAtLeast", domain.offline.size()},
+                         {"stalledPartitions", quorum_known ? Json(domain.stalled.size()) : Json(nullptr)},
                          {"underMinIsrPartitions",
                           min_isr_cost_is_known(domain) ? Json(domain.under_min_isr.size()) : Json(nullptr)}}}});
     }
@@ -122,13 +134,19 @@ void print_tables(const ClusterState& state, const std::vector<Domain>& domains)
     if (domains.empty()) return;
     Table table({"DOMAIN", "BROKERS", ">LEADERS", ">REPLICAS", ">OFFLINE IF LOST",
                  ">BELOW MIN ISR IF LOST"});
+    bool any_unknown = false;
     for (const Domain& domain : domains) {
+        std::string offline = grouped(std::ssize(domain.offline));
+        if (!offline_cost_is_known(domain, state.quorum)) {
+            offline += " or " + grouped(domain.offline_without_quorum);
+            any_unknown = true;
+        }
         table.add({domain.name, fmt::format("{}/{}", domain.up, domain.brokers.size()),
-                   grouped(domain.leaders), grouped(domain.replicas),
-                   grouped(static_cast<int64_t>(domain.offline.size())),
+                   grouped(domain.leaders), grouped(domain.replicas), offline,
                    min_isr_cost_is_known(domain) ? grouped(static_cast<int64_t>(domain.under_min_isr.size())) : "?"});
     }
-    std::cout << table.to_string() << "IF LOST is a what-if: the partitions affected if that domain failed now\n\n";
+    std::cout << table.to_string() << "IF LOST is a what-if: the partitions affected if that domain failed now\n"
+              << (any_unknown ? "the higher number applies if the quorum is lost too, which is unknown\n\n" : "\n");
 }
 
 void show_cluster(Context& context, size_t names_max) {

@@ -1,5 +1,5 @@
 // tools/cli/cluster/cluster_losses.cc: what is short now, and what the loss of a domain would add.
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <set>
@@ -12,13 +12,6 @@ namespace {
 
 bool is_number(const std::string& text) {
     return !text.empty() && text.find_first_not_of("0123456789") == std::string::npos;
-}
-
-/// FD0 for fd=0, the value alone for anything else.
-std::string domain_name(const placement::Label& label) {
-    const bool numbered = label.first == "fd" || label.first == "ud";
-    if (!numbered || !is_number(label.second)) return label.second;
-    return (label.first == "fd" ? "FD" : "UD") + label.second;
 }
 
 int32_t min_isr_of(const ClusterState& state, const placement::Topic& topic) {
@@ -47,13 +40,30 @@ int32_t in_sync_without(const std::set<int32_t>& lost, const placement::Partitio
                                               [&](int32_t id) { return !lost.contains(id); }));
 }
 
+bool has_domain_on(const ClusterState& state, int32_t id, const std::string& axis) {
+    const auto broker = std::ranges::find(state.snapshot.brokers, id, &placement::Broker::id);
+    return broker != state.snapshot.brokers.end() &&
+           std::ranges::count(broker->labels, axis, &placement::Label::first) > 0;
+}
+
+void lose_voters(const ClusterState& state, const std::set<int32_t>& lost, Domain& domain) {
+    size_t left = 0;
+    std::vector<int32_t> unplaced;
+    for (const QuorumVoter& voter : state.quorum.voters) {
+        if (voter.away || lost.contains(voter.id)) continue;
+        ++left;
+        if (!has_domain_on(state, voter.id, domain.axis)) unplaced.push_back(voter.id);
+    }
+    const size_t majority = state.quorum.majority();
+    domain.takes_quorum = !state.quorum.voters.empty() && domain.up > 0 && left < majority;
+    if (left >= majority && left - unplaced.size() < majority) domain.unplaced_voters = std::move(unplaced);
+}
+
 void lose(const ClusterState& state, const std::set<int32_t>& silent, Domain& domain) {
     std::set<int32_t> lost = silent;
     lost.insert(domain.brokers.begin(), domain.brokers.end());
-    const auto& voters = state.quorum.voters;
-    const auto left = std::count_if(voters.begin(), voters.end(),
-                                    [&](const QuorumVoter& one) { return !one.away && !lost.contains(one.id); });
-    domain.takes_quorum = !voters.empty() && domain.up > 0 && static_cast<size_t>(left) < state.quorum.majority();
+    lose_voters(state, lost, domain);
+    const bool no_controller = domain.takes_quorum || state.quorum.leaderless();
     for (const placement::Topic& topic : state.snapshot.topics) {
         const int32_t min_isr = min_isr_of(state, topic);
         const bool min_isr_unknown = state.min_isr_unknown.contains(topic.name);
@@ -62,12 +72,18 @@ void lose(const ClusterState& state, const std::set<int32_t>& silent, Domain& do
             if (partition.leader.value_or(-1) < 0 || before == 0) continue;  // nothing left to lose
             const int32_t after = in_sync_without(lost, partition);
             const int32_t needed = needed_of(min_isr, partition);
-            if (after == 0) {
+            const bool loses_leader = after == 0 || (after < before && lost.contains(*partition.leader));
+            const bool loses_min_isr = after > 0 && after < needed && before >= needed;
+            domain.offline_without_quorum += loses_leader ? 1 : 0;
+            domain.takes_whole_isr = domain.takes_whole_isr || after == 0;
+            domain.takes_min_isr = domain.takes_min_isr || loses_min_isr;
+            if (after == 0 || (no_controller && loses_leader)) {
                 domain.offline.push_back({topic.name, partition.partition});
-            } else if (after < needed && before >= needed) {
+            } else if (loses_min_isr) {
                 domain.under_min_isr.push_back({topic.name, partition.partition});
-            } else if (after < before && min_isr_unknown) {
-                domain.min_isr_unknown = true;
+            } else if (after < before) {
+                if (no_controller) domain.stalled.push_back({topic.name, partition.partition});
+                if (min_isr_unknown) domain.min_isr_unknown = true;
             }
         }
     }
@@ -89,6 +105,8 @@ std::string loss_text(const Domain& domain) {
         text += text.empty() ? "" : " and ";
         text += amount(domain.under_min_isr, "below min.insync.replicas");
     }
+    if (!domain.stalled.empty())
+        text += (text.empty() ? "" : " and ") + amount(domain.stalled, "unable to commit writes");
     return text;
 }
 
@@ -141,6 +159,12 @@ std::vector<placement::Topic> suspects_of(const placement::Snapshot& snapshot, c
 }
 
 }  // namespace
+
+std::string domain_name(const placement::Label& label) {
+    const bool numbered = label.first == "fd" || label.first == "ud";
+    if (!numbered || !is_number(label.second)) return label.second;
+    return (label.first == "fd" ? "FD" : "UD") + label.second;
+}
 
 Json Shortage::under_min_isr_json() const {
     return under_min_isr == 0 && maybe_under_min_isr > 0 ? Json(nullptr) : Json(under_min_isr);
@@ -230,8 +254,10 @@ std::string what_if_text(const std::vector<Domain>& domains, const std::string& 
     std::string text;
     std::vector<std::string> harmless;
     bool certain = true;
+    std::set<int32_t> unplaced;
     for (const Domain& domain : domains) {
         if (domain.axis != axis) continue;
+        unplaced.insert(domain.unplaced_voters.begin(), domain.unplaced_voters.end());
         if (domain.harmless()) {
             harmless.push_back(domain.name);
             certain = certain && !domain.min_isr_unknown;
@@ -241,11 +267,16 @@ std::string what_if_text(const std::vector<Domain>& domains, const std::string& 
         }
     }
     constexpr size_t kNamed = 4;
-    if (harmless.empty()) return text;
-    if (text.empty()) return fmt::format("losing any one {} takes no partition offline", axis_word(axis));
-    return fmt::format("{}; if {} failed, no further partition would be offline{}", text,
+    const std::string condition =
+        unplaced.empty() ? ""
+                         : fmt::format(", provided that the controller quorum keeps its majority; the {} of {} {} is "
+                                       "unknown", axis_word(axis), unplaced.size() == 1 ? "controller" : "controllers",
+                                       fmt::join(unplaced, ", "));
+    if (harmless.empty()) return text + condition;
+    if (text.empty()) return fmt::format("losing any one {} takes no partition offline{}", axis_word(axis), condition);
+    return fmt::format("{}; if {} failed, no further partition would be offline{}{}", text,
                        harmless.size() > kNamed ? "any other domain" : joined(harmless),
-                       certain ? " or below min.insync.replicas" : "");
+                       certain ? " or below min.insync.replicas" : "", condition);
 }
 
 }  // namespace millrace::cli

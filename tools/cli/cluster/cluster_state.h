@@ -130,12 +130,23 @@ struct Domain {
     std::vector<placement::PartitionName> offline;
     std::vector<placement::PartitionName> under_min_isr;
     bool min_isr_unknown = false;  // of a partition that would lose a replica
-    /// Too few controllers would be left to elect leaders or shrink an ISR, so the lists above are the least it takes.
-    /// Controllers that are no brokers name no rack, and count as standing elsewhere.
+    /// Too few controllers would be left to elect leaders or shrink an ISR. The partitions that the domain leads are
+    /// then offline, and those with an in-sync follower in it cannot commit.
     bool takes_quorum = false;
+    std::vector<placement::PartitionName> stalled;  // cannot commit, and are in neither list above
+    /// Voters of unknown domain, if the majority depends on them. A dedicated controller reports no rack.
+    /// The lists then assume that the majority remains.
+    std::vector<int32_t> unplaced_voters;
+    int64_t offline_without_quorum = 0;
+    // What the placement of the replicas costs even with a quorum.
+    bool takes_whole_isr = false;
+    bool takes_min_isr = false;
 
-    bool harmless() const { return offline.empty() && under_min_isr.empty() && !takes_quorum; }
+    /// No harm is certain.
+    bool harmless() const { return offline.empty() && under_min_isr.empty() && stalled.empty() && !takes_quorum; }
 };
+/// FD0 for fd=0, the value alone for anything else.
+std::string domain_name(const placement::Label& label);
 /// By axis, then value; brokers without a label of the axis are in none.
 std::vector<Domain> domains_of(const ClusterState& state);
 

@@ -334,8 +334,8 @@ class DoctorRules {
         for (const Domain& domain : after_recovery) {
             if (domain.axis != axis) continue;
             ++domains;
-            offline = offline || !domain.offline.empty();
-            under_min_isr = under_min_isr || !domain.under_min_isr.empty();
+            offline = offline || domain.takes_whole_isr;
+            under_min_isr = under_min_isr || domain.takes_min_isr;
             quorum_lost = quorum_lost || domain.takes_quorum;
         }
         std::string text;
@@ -378,11 +378,13 @@ class DoctorRules {
         for (const std::string& axis : state_.snapshot.axes) {
             size_t count = 0;
             bool harmless = true;
+            bool voters_unplaced = false;
             bool min_isr_unknown = false;
             for (const Domain& domain : domains) {
                 if (domain.axis != axis) continue;
                 ++count;
                 harmless = harmless && domain.harmless();
+                voters_unplaced = voters_unplaced || !domain.unplaced_voters.empty();
                 min_isr_unknown = min_isr_unknown || domain.min_isr_unknown;
             }
             if (count < 2) continue;  // nothing survives the loss of the only one
@@ -395,6 +397,9 @@ class DoctorRules {
                 if (after_recovery.empty()) after_recovery = domains_of(recovered());
                 add(Grade::Warning, "loss of a domain", text + scope(),
                     remedy_for_losses(after_recovery, axis));
+            } else if (unknowns.keys().empty() && voters_unplaced) {
+                add(Grade::Unknown, "loss of a domain", text,
+                    "Check that a majority of the controllers runs outside each domain.");
             } else if (unknowns.keys().empty()) {
                 add(Grade::Fine, "loss of a domain", text);
             } else {

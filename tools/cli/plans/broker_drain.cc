@@ -22,7 +22,6 @@
 #include "cli/plans/plan_output.h"
 #include "cli/plans/plan_topic.h"
 #include "cli/plans/rebalance.h"
-#include "cli/plans/separation_change.h"
 #include "cli/text/output.h"
 #include "millrace/wire/gen/unregister_broker_request.h"
 #include "millrace/wire/gen/unregister_broker_response.h"
@@ -122,7 +121,7 @@ void print_drain(const Context& context, Client& client, const DrainOptions& opt
                      {"id", plan ? Json(plan->id) : Json()},
                      {"state", plan ? Json(phase_name(plan->phase)) : Json()},
                      {"unknown", Unknowns{!sees_all}.keys()},
-                     {"plan", Json::parse(plan_json(live.plan))}};
+                     {"plan", Json::parse(live_plan_json(live))}};
         print_items("Drain", Json::array({std::move(item)}));
     } else if (options.dry_run) {
         std::cout << fmt::format("would move {} away from broker {}\n",
@@ -156,16 +155,8 @@ int exit_code_of_drain(const DrainOptions& options, const StoredPlan& plan, int6
     return kFailed;
 }
 
-/// The planner counts every partition on the drained broker as a violation. The drain reports
-/// what `rebalance-rackaware --check` finds before and after it.
 LivePlan plan_drain(Client& client, const DrainOptions& options) {
-    LivePlan live = plan_live(client, options.plan, {});
-    const SeparationChange separation = separation_change(live.snapshot, moves_of(live.plan),
-                                                          {options.id, -1, words_of("--soft", options.plan.soft)});
-    placement::Summary& summary = live.plan.summary;
-    summary.violations_before = separation.before.value_or(summary.violations_before);
-    summary.violations_after = separation.after.value_or(summary.violations_after);
-    return live;
+    return plan_live(client, options.plan, {}, 0, options.id);
 }
 
 /// The planner sees the replicas from before a reassignment. One that adds a replica to the drained

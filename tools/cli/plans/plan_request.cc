@@ -200,7 +200,8 @@ void add_plan_options(Command command, PlanOptions& options) {
     command.add_option("--max-bytes-in-flight", options.max_bytes,
                        "Maximum number of bytes to copy in one wave (default: 1 TiB)")
         ->between(1, std::numeric_limits<int64_t>::max());
-    command.add_flag("--check", options.check, "Exit with code 11 if the plan contains changes");
+    command.add_flag("--check", options.check,
+                     "Save no plan; exit with code 11 if changes are needed, also in skipped partitions");
 }
 
 }  // namespace millrace::cli

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "cli/plans/plan_loop.h"
+#include "millrace/placement/selected_topics.h"
 #include "millrace/plans/plan_topic.h"
 #include "millrace/wire/gen/create_topics_response.h"
 #include "millrace/wire/gen/delete_topics_request.h"
@@ -135,7 +136,7 @@ void elect_any_plan_leader(Client& client) {
 
 placement::Outcome plan_with_plan_topic(const placement::Snapshot& snapshot,
                                         const placement::Request& request) {
-    placement::Outcome outcome = placement::make_plan(snapshot, request);
+    placement::Outcome outcome = placement::plan_selected_topics(snapshot, request);
     const placement::Partition* partition = plan_partition_in(snapshot);
     if (partition == nullptr) return outcome;
     // A drain creates the topic again, on the brokers that are chosen here.
@@ -164,7 +165,7 @@ placement::Outcome plan_with_plan_topic(const placement::Snapshot& snapshot,
     for (placement::Topic& topic : others.topics) {
         if (topic.name == kPlansTopic) topic.partitions.clear();
     }
-    outcome = placement::make_plan(others, request);
+    outcome = placement::plan_selected_topics(others, request);
     if (!outcome.refusal) add_plan_topic_change(outcome.plan, *partition, std::move(to));
     return outcome;
 }

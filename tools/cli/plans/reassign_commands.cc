@@ -32,7 +32,7 @@ namespace {
 struct Options {
     PlanOptions plan;
     std::string id;  // of a plan, or the file to apply
-    std::string file = kPlanFileName;
+    std::string file;  // empty: no --out
     std::string throttle;
     bool watch = false;
     int watch_ms = 2'000;
@@ -64,17 +64,23 @@ void plan(Context& context, const Options& options) {
     const int64_t throttle =
         options.throttle.empty() ? 0 : rate_option("--throttle", options.throttle);
     const LivePlan live = plan_live(client, options.plan, {});
-    if (options.plan.check && !live.plan.changes.empty()) context.exit_code = kPending;
-    write_text_file(options.file, plan_json(live.plan));
+    if (options.plan.check && live.verdict.pending) context.exit_code = kPending;
+    const bool saves = !options.plan.check || !options.file.empty();
+    const std::string file = options.file.empty() ? kPlanFileName : options.file;
+    if (saves) write_text_file(file, plan_json(live.plan));
     if (context.json()) {
-        std::cout << with_hidden_topics(client, plan_json(live.plan));
+        std::cout << with_hidden_topics(client, live_plan_json(live));
         return;
     }
     std::cout << live_plan_text(live, throttle);
     if (live.plan.changes.empty()) return;
     print_plan_warnings(client, live, options.plan);
+    if (!saves) {
+        std::cout << kCheckSavesNoPlan;
+        return;
+    }
     std::cout << advised(fmt::format("\nrun it    millrace reassign-partitions apply {}{}{}\n",
-                                     shell_word(options.file), options_to_start(live.plan),
+                                     shell_word(file), options_to_start(live.plan),
                                      throttle == 0 ? "" : " --throttle " + shell_word(options.throttle)));
 }
 
@@ -83,9 +89,10 @@ void plan(Context& context, const Options& options) {
 /// `uncordoned` is a broker whose cordon the command takes back.
 void review_moves(const Context& context, Client& client, const Options& options,
                   const std::vector<PlannedMove>& moves, const StartRequest& start, int32_t uncordoned = -1) {
-    placement::Snapshot cluster = live_snapshot(client);
+    SeparationTerms terms{-1, uncordoned};
+    placement::Snapshot cluster = live_snapshot(client, 0, &terms.min_isr);
     leave_out_adding(cluster, list_reassignments(client));
-    const SeparationChange separation = separation_change(cluster, moves, {-1, uncordoned});
+    const SeparationChange separation = separation_change(cluster, moves, terms);
     const std::string remarks = separation.text() + (separation.has_racks ? hidden_topics_note(client) : "");
     if (options.dry_run && !context.json()) {
         std::cout << (moves.empty() ? "nothing to move: all partitions already match the plan\n" : moves_text(moves))

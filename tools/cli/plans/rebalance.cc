@@ -8,6 +8,7 @@
 #include "cli/plans/plan_request.h"
 #include "cli/plans/rebalance.h"
 #include "cli/text/text_file.h"
+#include "millrace/placement/selected_topics.h"
 
 namespace millrace::cli {
 namespace {
@@ -24,10 +25,12 @@ std::string read_all(const std::string& path) {
 void plan(Context& context, const std::string& cluster, const PlanOptions& options) {
     const placement::Request request = request_of(options);
     const placement::Snapshot snapshot = snapshot_of(read_all(cluster), cluster);
-    const placement::Outcome outcome = placement::make_plan(snapshot, request);
+    placement::Outcome outcome = placement::plan_selected_topics(snapshot, request);
     if (outcome.refusal) throw failure_of(*outcome.refusal);
-    std::cout << (context.json() ? plan_json(outcome.plan) : plan_text(outcome.plan));
-    if (options.check && !outcome.plan.changes.empty()) context.exit_code = kPending;
+    const PlanVerdict verdict = judge_plan(snapshot, request, outcome.plan);
+    std::cout << (context.json() ? verdict.separation.with_warnings(plan_json(outcome.plan))
+                                 : plan_text(outcome.plan) + verdict.separation.warnings_text());
+    if (options.check && verdict.pending) context.exit_code = kPending;
 }
 
 }  // namespace

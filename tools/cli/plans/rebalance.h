@@ -8,6 +8,7 @@
 #include "cli/plans/plan_file.h"
 #include "cli/plans/plan_follow.h"
 #include "cli/plans/plan_request.h"
+#include "cli/plans/separation_change.h"
 
 namespace millrace::cli {
 
@@ -18,7 +19,7 @@ void add_rebalance_live(Command group, Context& context);
 
 /// The cluster as the planner sees it. A Failure when a broker that is up does not answer: a plan
 /// from half the sizes would be wrong. With a window of seconds the write rates are measured.
-placement::Snapshot live_snapshot(Client& client, int32_t rate_window = 0);
+placement::Snapshot live_snapshot(Client& client, int32_t rate_window = 0, MinIsrByTopic* min_isr = nullptr);
 
 /// Copies that are being added do not count yet: one that never arrives must not raise the number
 /// of copies.
@@ -29,14 +30,20 @@ void leave_out_adding(placement::Snapshot& snapshot,
 /// Reassignments of the balancer that are in progress count as reverted.
 std::vector<PlannedMove> live_moves(Client& client, const std::vector<FileMove>& rows, const MoveRules& rules);
 
+inline constexpr const char* kCheckSavesNoPlan = "\nto save this plan, run the same command without --check\n";
+
 struct LivePlan {
     placement::Snapshot snapshot;
     placement::Plan plan;
     std::string notes;  // for people: brokers that are down, cordoned or in maintenance; hidden topics
+    PlanVerdict verdict;
 };
 /// The cluster as it is, planned. `dead_hosts` are looked up among the brokers.
+/// `cordoned` is a broker that the command cordons.
 LivePlan plan_live(Client& client, const PlanOptions& options,
-                   const std::vector<std::string>& dead_hosts, int32_t rate_window = 0);
+                   const std::vector<std::string>& dead_hosts, int32_t rate_window = 0, int32_t cordoned = -1);
+/// The plan with its warnings, for -o json.
+std::string live_plan_json(const LivePlan& live);
 /// The plan for people, with the time it takes at that rate; for programs the plan itself.
 std::string live_plan_text(const LivePlan& live, int64_t bytes_per_second);
 /// What the commands that only plan print behind it: why it could not start now, or would not last.

@@ -96,16 +96,20 @@ void plan(Context& context, const LiveOptions& options, Client& client) {
     const int64_t throttle =
         rate_option("--throttle", options.throttle.empty() ? kUsualThrottle : options.throttle);
     const LivePlan live = plan_live(client, options.plan, options.dead_hosts, options.rate_window);
-    make_files(options, live);
-    if (options.plan.check && !live.plan.changes.empty()) context.exit_code = kPending;
+    if (!options.plan.check) make_files(options, live);
+    if (options.plan.check && live.verdict.pending) context.exit_code = kPending;
     if (context.json()) {
-        std::cout << with_hidden_topics(client, plan_json(live.plan));
+        std::cout << with_hidden_topics(client, live_plan_json(live));
         return;
     }
     std::cout << live_plan_text(live, throttle);
     if (live.plan.changes.empty()) return;
     if (!options.throttle.empty()) std::cout << rate_line(client, moves_of(live.plan), throttle);
     print_plan_warnings(client, live, options.plan);
+    if (options.plan.check) {
+        std::cout << kCheckSavesNoPlan;
+        return;
+    }
     const std::string where =
         options.directory == "." ? "" : " --rebalancePlanDir " + shell_word(options.directory);
     // Without it, --execute has its own throttle and `apply` has none.
@@ -238,8 +242,9 @@ void close_unusable_dirs(const ClusterBroker& broker, placement::Broker& planned
 }
 
 /// With `past_silent`, a broker that does not respond keeps its replicas and gets no new ones.
-placement::Snapshot read_snapshot_of(Client& client, int32_t rate_window, bool past_silent) {
+placement::Snapshot read_snapshot_of(Client& client, int32_t rate_window, bool past_silent, MinIsrByTopic* min_isr) {
     ClusterState state = read_cluster(client);
+    if (min_isr != nullptr) *min_isr = state.min_isr;
     if (rate_window > 0) measure_leader_growth(client, state, rate_window);
     std::set<int32_t> known;
     for (const ClusterBroker& broker : state.brokers) {
@@ -269,8 +274,8 @@ placement::Snapshot read_snapshot_of(Client& client, int32_t rate_window, bool p
 
 }  // namespace
 
-placement::Snapshot live_snapshot(Client& client, int32_t rate_window) {
-    return read_snapshot_of(client, rate_window, false);
+placement::Snapshot live_snapshot(Client& client, int32_t rate_window, MinIsrByTopic* min_isr) {
+    return read_snapshot_of(client, rate_window, false, min_isr);
 }
 
 void leave_out_adding(placement::Snapshot& snapshot,
@@ -381,7 +386,7 @@ std::vector<PlannedMove> live_moves(Client& client, const std::vector<FileMove>&
 }
 
 LivePlan plan_live(Client& client, const PlanOptions& options,
-                   const std::vector<std::string>& dead_hosts, int32_t rate_window) {
+                   const std::vector<std::string>& dead_hosts, int32_t rate_window, int32_t cordoned) {
     placement::Request request = request_of(options);
     for (const std::string& host : words_of("--deadhosts", dead_hosts)) {
         for (const int32_t id : brokers_named(host, cluster_nodes(client, true)))
@@ -390,7 +395,8 @@ LivePlan plan_live(Client& client, const PlanOptions& options,
     LivePlan live;
     const bool empties = !request.away_from.empty() || !request.dead.empty();
     request.move_what_can = empties;
-    live.snapshot = read_snapshot_of(client, rate_window, empties);
+    MinIsrByTopic min_isr;
+    live.snapshot = read_snapshot_of(client, rate_window, empties, &min_isr);
     const auto ongoing = list_reassignments(client);
     revert_balancer_moves(client, live.snapshot, ongoing);
     leave_out_adding(live.snapshot, ongoing);
@@ -401,6 +407,7 @@ LivePlan plan_live(Client& client, const PlanOptions& options,
         throw live_failure(*outcome.refusal, fix_of_refusal(*outcome.refusal, live.snapshot, request));
     }
     live.plan = std::move(outcome.plan);
+    live.verdict = judge_plan(live.snapshot, request, live.plan, std::move(min_isr), cordoned);
     live.notes = broker_notes(live.snapshot, live.plan, request, read_maintenance(client).value_or(std::set<int32_t>()));
     live.notes += hidden_topics_note(client);
     return live;
@@ -413,7 +420,11 @@ std::string live_plan_text(const LivePlan& live, int64_t bytes_per_second) {
     if (eta.broker >= 0 && eta.seconds > 0)
         text += fmt::format("about {} at {} per broker (broker {} receives the most)\n",
                             duration_text(eta.seconds), rate_text(bytes_per_second), eta.broker);
-    return text;
+    return text + live.verdict.separation.warnings_text();
+}
+
+std::string live_plan_json(const LivePlan& live) {
+    return live.verdict.separation.with_warnings(plan_json(live.plan));
 }
 
 void print_plan_warnings(Client& client, const LivePlan& live, const PlanOptions& options) {
