@@ -36,7 +36,8 @@ TEST(ReplicaSelector, PicksTheFollowerOfTheRackThatHasMost) {
 
 TEST(ReplicaSelector, AClientMayNameTheFaultDomain) {
     const auto reads = [](const char* client, const char* follower, const char* leader = "z") {
-        return select_read_replica(client, leader, Offset(0), {{NodeId(2), follower, Offset(0), Offset(1)}}).has_value();
+        return select_read_replica(client, leader, Offset(0), {{NodeId(2), follower, Offset(0), Offset(1)}})
+            .has_value();
     };
     for (const char* name : {"a", "/a/n1"})
         EXPECT_TRUE(reads(name, "/a/n1")) << name;
