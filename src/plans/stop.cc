@@ -23,6 +23,15 @@ bool must_finish_repair(const PlannedMove& move, const ClusterView& view) {
            without(isr->second, adding) != isr->second;
 }
 
+/// No original replica is in sync, so an adding one may have the only copy of committed records.
+/// With unclean.leader.election.enable, a controller would drop it.
+bool may_drop_last_copy(const TopicPartition& partition, const ClusterView& view) {
+    const auto ongoing = view.ongoing.find(partition);
+    const auto isr = view.isr.find(partition);
+    return ongoing != view.ongoing.end() && isr != view.isr.end() &&
+           !ongoing->second.adding.empty() && without(isr->second, ongoing->second.adding).empty();
+}
+
 }  // namespace
 
 Stopped judge_stop(const StoredPlan& plan, const ClusterView& view, bool force) {
@@ -37,7 +46,9 @@ Stopped judge_stop(const StoredPlan& plan, const ClusterView& view, bool force) 
     const std::set<TopicPartition> bound(stopped.bound.begin(), stopped.bound.end());
     for (const PlannedMove& move : plan.moves) {
         if (state_of(move, view) != MoveState::Moving || bound.contains(move.partition)) continue;
-        const bool goes_on = plan.origin == PlanOrigin::Balancer && must_finish_repair(move, view);
+        const bool goes_on =
+            may_drop_last_copy(move.partition, view) ||
+            (plan.origin == PlanOrigin::Balancer && must_finish_repair(move, view));
         (goes_on ? stopped.bound : stopped.back).push_back(move.partition);
     }
     return stopped;

@@ -25,6 +25,23 @@ void hold_first(World& world, Driver& driver) {
     driver.holds = nullptr;
 }
 
+TEST(ChangedCluster, NoCancelDropsAReplicaThatMayHaveTheOnlyCopy) {
+    StoredPlan plan;
+    plan.moves.push_back({part_a(), {1}, {2, 3}, {}, 0, 0});
+    ClusterView view;
+    // The controller has kept broker 4 of an earlier target.
+    view.replicas[part_a()] = {2, 3, 1, 4};
+    view.ongoing[part_a()] = {{2, 3, 1, 4}, {2, 3}, {1, 4}};
+    for (const bool force : {false, true}) {
+        for (const Ids& isr : {Ids{}, Ids{2}, Ids{4}}) {
+            view.isr[part_a()] = isr;
+            const Stopped stopped = judge_stop(plan, view, force);
+            EXPECT_EQ(stopped.back.size(), isr == Ids{4} ? 1U : 0U);
+            EXPECT_EQ(stopped.back.size() + stopped.bound.size(), 1U);
+        }
+    }
+}
+
 TEST(ChangedCluster, ARecreatedTopicIsSkippedByNameWithAnyController) {
     for (const bool checks : {true, false}) {
         for (const bool stored_with_ids : {true, false}) {
