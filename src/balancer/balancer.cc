@@ -14,6 +14,9 @@ namespace {
 
 constexpr int32_t kCopiesPerBrokerAndWave = 5;
 constexpr size_t kLeadersPerWave = 200;
+/// A broker that has just come up may not have reported its replicas, and copies at full speed.
+constexpr Duration kRefillWatchTime = seconds(10);
+constexpr Duration kRefillWatchEvery = seconds(1);
 
 /// plans::split_waves counts only replicas that are new to a broker.
 void assign_waves(Goal goal, std::vector<plans::PlannedMove>& moves) {
@@ -63,10 +66,13 @@ class Decider {
     Decision run() {
         if (settings_.paused) {
             conclude(Verdict::Paused, Goal::None, "balancer.paused is true");
-        } else if (!off() && !waits(Goal::None, wait_for_maintenance(input_)) && !repair() &&
-                   !yields() && !restore_separation() && !even_out()) {
+        } else if (!off() && !waits(Goal::None, wait_for_maintenance(input_)) &&
+                   !repair_or_refill() && !yields() && !restore_separation() && !even_out()) {
             conclude_without_moves();
         }
+        // The time until that repair matters more than the wait of a later goal.
+        if (decision_.verdict == Verdict::Waiting && decision_.goal != Goal::Repair)
+            waits(Goal::Repair, domain_wait_);
         return std::move(decision_);
     }
 
@@ -145,37 +151,101 @@ class Decider {
                         "balancer.mode is off, and no broker needs to be replaced");
     }
 
-    bool repair() {
-        if (!is_damaged()) return false;
-        if (waits(Goal::Repair, wait_for_outage(layout_, absent_))) return true;
-        Set lost;
-        Duration down;  // the longest time
+    /// A refill also starts while a repair waits.
+    bool repair_or_refill() {
+        const bool concluded = repair();
+        return !decision_.moves.empty() || refill() || concluded;
+    }
+
+    bool refill() {
+        const std::optional<RunningPlan>& running = input_.running;
+        if (running && running->refills)
+            decision_.stop_running = reason_to_end_refill(layout_, *running);
+        if (settings_.mode < Mode::Repair || input_.user_is_active ||
+            (running && !running->moves.empty()) || wait_before_refill(input_))
+            return false;
+        Refill found = find_refill(layout_, input_);
+        if (found.moves.empty()) {
+            if (input_.stability.stable_for(input_.now) < kRefillWatchTime &&
+                (faults_.recent.replicas > 0 || std::ranges::any_of(layout_.nodes, &Node::unready)))
+                due_in(kRefillWatchEvery);
+            return false;
+        }
+        decision_.moves = std::move(found.moves);
+        decision_.bytes = found.bytes;
+        decision_.retry_after.reset();
+        return conclude(
+            Verdict::Start, Goal::Repair,
+            fmt::format("{}: {} {} lacks {}; {} {}", goal_name(Goal::Repair), kDirectoryWords,
+                        brokers_text(layout_, found.brokers), size_text(found.bytes), kRefillWords,
+                        count_text(std::ssize(decision_.moves), "partition")));
+    }
+
+    void due_in(Duration left) {
+        decision_.repair_due_in = std::min(left, decision_.repair_due_in.value_or(left));
+    }
+
+    /// The absent brokers, by what a repair does with them.
+    struct Losses {
+        Set registered;
+        Set lost;          // of those
+        Set unregistered;  // and to be replaced
+        Duration longest;  // that a lost one has been down
         std::optional<Duration> shortest;
-        MaybeWait returning;
+        MaybeWait returning;  // of the others: the wait that ends first
+    };
+
+    Losses find_losses() const {
+        Losses losses;
         for (const size_t n : absent_) {
             const int32_t id = layout_.nodes[n].id;
-            if (auto wait = wait_for_return(input_, id)) {
-                if (!returning || !returning->left || (wait->left && wait->left < returning->left))
-                    returning = std::move(wait);
-                continue;
+            const bool registered = layout_.nodes[n].broker != nullptr;
+            if (registered) losses.registered.push_back(n);
+            MaybeWait wait =
+                registered ? wait_for_return(input_, id) : wait_for_objection(input_, id);
+            if (wait) {
+                MaybeWait& first = losses.returning;
+                if (!first || !first->left || (wait->left && wait->left < first->left))
+                    first = std::move(wait);
+            } else if (registered) {
+                losses.lost.push_back(n);
+                const Duration time = input_.stability.down_for(id, input_.now);
+                losses.longest = std::max(losses.longest, time);
+                losses.shortest = std::min(time, losses.shortest.value_or(time));
+            } else {
+                losses.unregistered.push_back(n);
             }
-            layout_.nodes[n].lost = true;
-            lost.push_back(n);
-            const Duration time = input_.stability.down_for(id, input_.now);
-            down = std::max(down, time);
-            shortest = std::min(time, shortest.value_or(time));
         }
-        if (returning) decision_.repair_due_in = returning->left;
-        if (faults_.recent.replicas > 0) {
-            const Duration left = settings_.lost_after() - faults_.recent.longest;
-            decision_.repair_due_in = std::min(left, decision_.repair_due_in.value_or(left));
-        }
+        return losses;
+    }
+
+    /// They cannot return, so they do not wait with the other faults.
+    bool replaces_only_unregistered(const Set& brokers) {
+        if (brokers.empty()) return false;
+        if (waits(Goal::Repair, wait_before_replacing_unregistered(input_))) return true;
+        faults_.due = {};
+        for (Part& part : layout_.parts)
+            part.stranded.clear();
+        return replaces_failed(brokers, "unregistered");
+    }
+
+    bool repair() {
+        if (!is_damaged()) return false;
+        auto [registered, lost, unregistered, down, shortest, returning] = find_losses();
+        MaybeWait held = wait_for_outage(input_, layout_, registered);
+        if (!held && returning && returning->left) due_in(*returning->left);
+        if (!held && faults_.recent.replicas > 0)
+            due_in(settings_.lost_after() - faults_.recent.longest);
         const FaultGroup& due = faults_.due;
         if (due.replicas > 0) shortest = std::min(due.shortest, shortest.value_or(due.shortest));
-        if (shortest) {
-            const Duration longest = std::max(down, due.longest);
-            if (waits(Goal::Repair, wait_before_repair(input_, *shortest, longest))) return true;
-            if (replaces_failed(lost, down)) return true;
+        if (!held && shortest)
+            held = wait_before_repair(input_, *shortest, std::max(down, due.longest));
+        if (held || !shortest) {
+            if (replaces_only_unregistered(unregistered) || waits(Goal::Repair, held)) return true;
+        } else {
+            const std::string state = lost.empty() ? "unregistered" : "down for " + time_text(down);
+            lost.insert(lost.end(), unregistered.begin(), unregistered.end());
+            if (replaces_failed(lost, state)) return true;
         }
         // While a broker may be restarting, nothing else starts either.
         if (returning && returning->left) return waits(Goal::Repair, returning);
@@ -188,7 +258,13 @@ class Decider {
         return false;
     }
 
-    bool replaces_failed(const Set& lost, Duration down) {
+    bool replaces_failed(const Set& lost, const std::string& state) {
+        for (const size_t n : lost) {
+            Node& node = layout_.nodes[n];
+            node.lost = true;
+            node.given_up =
+                node.broker == nullptr || time_to_give_up(input_, node.id) <= Duration{};
+        }
         const Unrepaired left = replace_failed(layout_, input_);
         if (input_.running && !layout_.moves().empty() && !outdoes(layout_, *input_.running))
             return conclude(Verdict::Waiting, Goal::Repair, "the running plan repairs what it can");
@@ -199,9 +275,13 @@ class Decider {
                                lost.size() == 1 ? "is" : "are", time, text.empty() ? "" : " and ",
                                text);
         };
-        if (plans_moves(Goal::Repair, causes(" (down for " + time_text(down) + ")"))) return true;
+        if (plans_moves(Goal::Repair, causes(" (" + state + ")"))) return true;
         if (left.resting) {
             stuck(Goal::Repair, causes("") + ", but " + left.resting->reason, left.resting->left);
+        } else if (left.domain_kept_for) {
+            domain_wait_ = wait_for_domain(causes("") + ", but " + unrepaired_text(left),
+                                           *left.domain_kept_for);
+            stuck(Goal::Repair, domain_wait_->reason, domain_wait_->left);
         } else if (left.no_place + left.no_leader > 0) {
             stuck(Goal::Repair, causes("") + ", but " + unrepaired_text(left));
         } else if (left.in_users_plan > 0) {
@@ -222,6 +302,10 @@ class Decider {
     }
 
     std::string unrepaired_text(const Unrepaired& left) const {
+        if (left.no_place > 0 && left.no_place == left.too_few_brokers) {
+            return "too few brokers remain for " + count_text(left.no_place, "partition") +
+                   "; add brokers";
+        }
         if (left.no_place > 0) {
             return fmt::format(
                 "no other broker can take a replica of {} {}",
@@ -403,7 +487,7 @@ class Decider {
     Fruitless& fruitless_;
     Layout layout_;
     const Set absent_;
-    const DiskFaults::Found faults_;
+    DiskFaults::Found faults_;
     Decision decision_;
 
     // Before any move.
@@ -413,6 +497,7 @@ class Decider {
     std::pair<int32_t, std::string> first_full_;
 
     std::optional<std::pair<Goal, Wait>> stuck_;
+    MaybeWait domain_wait_;
 };
 
 }  // namespace

@@ -11,6 +11,9 @@ namespace millrace::balancer {
 struct Unrepaired {
     int64_t no_leader = 0;
     int64_t no_place = 0;
+    /// Until the first of those without a place may be repaired in fewer domains.
+    std::optional<Duration> domain_kept_for;
+    int64_t too_few_brokers = 0;  // of those without a place
     int64_t in_users_plan = 0;
     MaybeWait resting;  // the wait that ends first
 };
@@ -20,6 +23,15 @@ Unrepaired replace_failed(Layout& layout, const Input& input);
 std::vector<plans::PlannedMove> by_urgency(const Layout& layout);
 /// Whether those moves repair more than the running repair will.
 bool outdoes(const Layout& layout, const RunningPlan& running);
+
+/// Brokers that lack most of the data of their replicas, and the moves that throttle them.
+struct Refill {
+    Set brokers;
+    std::vector<plans::PlannedMove> moves;
+    int64_t bytes = 0;
+};
+Refill find_refill(Layout& layout, const Input& input);
+std::optional<std::string> reason_to_end_refill(const Layout& layout, const RunningPlan& running);
 
 /// Returns the number of partitions that were not separated.
 int64_t separate(Layout& layout);

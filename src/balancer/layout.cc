@@ -310,10 +310,11 @@ bool Layout::is_safe(const Part& part, SetView to) const {
     if (part.changes_brokers() && !std::equal(now.begin(), now.end(), to.begin()) &&
         !may_take_place(part, to))
         return false;
-    // Without the balancer's modes, a lost replica is replaced even if its domain is gone.
+    // Without the balancer's modes, a lost replica is replaced without a wait for its domain.
     const bool keep_domains = settings.mode >= Mode::Repair || !settings.repair_delay;
     // So is one that is out of sync on a broker without a usable directory.
     const auto is_given_up = [&](size_t n) {
+        if (nodes[n].given_up) return true;
         return !keep_domains && (nodes[n].lost || (has(part.stranded, n) && !nodes[n].target &&
                                                    !in_isr(*part.source, nodes[n].id)));
     };
@@ -321,6 +322,10 @@ bool Layout::is_safe(const Part& part, SetView to) const {
            keeps([&](size_t n) { return nodes[n].up && !is_given_up(n); }) && keeps([&](size_t n) {
                return nodes[n].up && (!has(now, n) || in_isr(*part.source, nodes[n].id));
            });
+}
+
+bool Layout::are_registered(SetView to) const {
+    return std::ranges::all_of(to, [this](size_t n) { return nodes[n].broker != nullptr; });
 }
 
 Dir* Layout::emptiest_dir(Node& node, int32_t percent) {
@@ -380,7 +385,8 @@ void Layout::copy_to(Dir* dir, int64_t size) {
 }
 
 bool Layout::move(Part& part, const Set& to, int32_t percent) {
-    if (part.moved || moves_.size() >= kMovesMax || !is_safe(part, to)) return false;
+    if (part.moved || moves_.size() >= kMovesMax || !are_registered(to) || !is_safe(part, to))
+        return false;
     const SetView now = set(part);
     const Set adding = only(to, [&](size_t n) { return !has_copy(part, n); });
     for (const size_t n : adding) {
@@ -414,7 +420,7 @@ bool Layout::move_back(Part& part) {
         if (!has_id(partition.adding, id)) before.push_back(node_of(id));
     }
     if (part.moved || moves_.size() >= kMovesMax || before.empty()) return false;
-    if (!may_take_place(part, before)) {
+    if (!are_registered(before) || !may_take_place(part, before)) {
         // A former replica is out of sync, so a new one that has caught up takes its place.
         Set in_sync;
         for (const int32_t id : partition.replicas) {

@@ -47,6 +47,8 @@ struct Node {
     bool emptied = false;  // by a user's plan; otherwise it would be a target
     bool lost = false;     // its replicas are to be replaced
     bool used = false;     // it has a replica, perhaps one that a reassignment removes
+    /// It has been lost for so long that its replicas may go to fewer domains.
+    bool given_up = false;
     /// It has not reported its disks, or it is catching up. Only a repair gives it a new replica.
     bool unready = false;
     int64_t lagging = 0;  // replicas that are out of sync, although their disks work
@@ -196,6 +198,8 @@ class Layout {
     bool keeps_domains(SetView now, size_t out, size_t in) const;
     /// Whether the executor lets this set take the place of the partition's reassignment.
     bool may_take_place(const Part& part, SetView to) const;
+    /// The controller refuses a target with any other broker.
+    bool are_registered(SetView to) const;
     static Dir* emptiest_dir(Node& node, int32_t percent);
     void count(const Part& part, int64_t sign);
     plans::PlannedMove& add_move(Part& part, SetView to);

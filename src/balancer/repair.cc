@@ -67,6 +67,28 @@ void separate_by_one(Layout& layout, Part& part, int32_t percent) {
     }
 }
 
+/// The planner does not see the disks. It is asked again, without the brokers that lack `size`.
+void separate_where_space_is(Layout& layout, const Proposal& proposal, int64_t size) {
+    const int32_t percent = layout.settings.high_water_percent;
+    std::vector<size_t> left;
+    for (const auto& [at, to] : proposal.sets) {
+        if (layout.parts[at].movable()) left.push_back(at);
+    }
+    Set full;
+    std::copy_if(layout.targets.begin(), layout.targets.end(), std::back_inserter(full),
+                 [&](size_t n) { return !layout.fits(n, size, percent); });
+    for (const size_t n : full)
+        layout.nodes[n].target = false;
+    const Proposal second = propose(layout, left, Ask::Heal);
+    for (const size_t n : full)
+        layout.nodes[n].target = true;
+    for (const auto& [at, to] : second.sets) {
+        Part& part = layout.parts[at];
+        if (to.size() == part.copies && layout.compare(layout.set(part), to) == Separation::Higher)
+            layout.move(part, to, percent);
+    }
+}
+
 /// The planner refuses everything if one partition has too few brokers.
 bool has_enough_brokers(const Layout& layout, const Part& part) {
     size_t places = layout.targets.size();
@@ -123,7 +145,10 @@ bool does_as_well(const Layout& layout, const Part& part, const plans::PlannedMo
                   const plans::PlannedMove& fresh, bool skipped) {
     if (skipped) return old.to == fresh.to;
     // Otherwise the partition has changed, and the plan will not start the move.
-    if (old.from != fresh.from && old.to != fresh.to) return false;
+    std::vector<int32_t> target = part.source->replicas;
+    std::erase_if(target, [&](int32_t id) { return has_id(part.source->removing, id); });
+    const bool under_way = old.to == fresh.to && std::ranges::is_permutation(target, old.to);
+    if (old.from != fresh.from && !under_way) return false;
     const auto unusable = [&](const plans::PlannedMove& move) {
         return std::count_if(move.to.begin(), move.to.end(), [&](int32_t id) {
             const std::optional<size_t> n = layout.find_node(id);
@@ -167,12 +192,29 @@ class Replacement {
         for (const size_t at : hit_) {
             Part& part = layout_.parts[at];
             if (is_open(part) && !(is_better_undone(part) && layout_.move_back(part)))
-                ++left_.no_place;
+                note_no_place(part);
         }
         return left_;
     }
 
   private:
+    void note_no_place(const Part& part) {
+        ++left_.no_place;
+        const SetView set = layout_.set(part);
+        const auto spare =
+            std::ranges::count_if(layout_.targets, [&](size_t n) { return !has(set, n); });
+        const auto unregistered = std::ranges::count_if(
+            set, [this](size_t n) { return layout_.nodes[n].broker == nullptr; });
+        if (spare < unregistered) ++left_.too_few_brokers;
+        if (spare == 0 || spare < unregistered || layout_.lacked_space) return;
+        for (const size_t n : set) {
+            const Node& node = layout_.nodes[n];
+            if (!node.lost || node.given_up) continue;
+            const Duration left = time_to_give_up(input_, node.id);
+            left_.domain_kept_for = std::min(left, left_.domain_kept_for.value_or(left));
+        }
+    }
+
     /// The last resort: the brokers that a user has emptied.
     void place_on_emptied(int32_t percent) {
         if (!layout_.open_emptied(true)) return;
@@ -371,6 +413,7 @@ std::vector<plans::PlannedMove> by_urgency(const Layout& layout) {
 }
 
 bool outdoes(const Layout& layout, const RunningPlan& running) {
+    if (running.refills) return true;
     const MovesByName old_moves = by_name(running.moves);
     const MovesByName new_moves = by_name(layout.moves());
     std::optional<size_t> uncovered;  // the smallest ISR of such a partition
@@ -399,24 +442,13 @@ int64_t separate(Layout& layout) {
         if (!layout.move(part, to, percent)) separate_by_one(layout, part, percent);
     }
     if (!layout.lacked_space) return proposal.violations;
-    // The planner does not see the disks. It is asked again, without the brokers that lack space.
-    std::vector<size_t> left;
+    separate_where_space_is(layout, proposal, 0);
+    // A broker below the mark may still lack the space for a replica.
+    int64_t largest = 0;
     for (const auto& [at, to] : proposal.sets) {
-        if (layout.parts[at].movable()) left.push_back(at);
+        if (layout.parts[at].movable()) largest = std::max(largest, layout.parts[at].size);
     }
-    Set full;
-    std::copy_if(layout.targets.begin(), layout.targets.end(), std::back_inserter(full),
-                 [&](size_t n) { return !layout.fits(n, 0, percent); });
-    for (const size_t n : full)
-        layout.nodes[n].target = false;
-    const Proposal second = propose(layout, left, Ask::Heal);
-    for (const size_t n : full)
-        layout.nodes[n].target = true;
-    for (const auto& [at, to] : second.sets) {
-        Part& part = layout.parts[at];
-        if (to.size() == part.copies && layout.compare(layout.set(part), to) == Separation::Higher)
-            layout.move(part, to, percent);
-    }
+    if (largest > 0) separate_where_space_is(layout, proposal, largest);
     return proposal.violations;
 }
 

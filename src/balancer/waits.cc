@@ -19,6 +19,8 @@ constexpr Duration kPauseMax = seconds(3'600);
 constexpr Duration kRepairPauseMax = seconds(60);
 /// Brokers delete a moved replica's files late. Until then the directory still looks full.
 constexpr Duration kDeletionTime = seconds(90);
+/// Brokers that start together should all get a share of an unregistered broker's replicas.
+constexpr Duration kStartingTime = seconds(10);
 constexpr int64_t kMinuteMs = 60'000;
 
 Duration time_since(const Input& input, int64_t ms) { return milliseconds(input.wall.value - ms); }
@@ -76,6 +78,23 @@ bool all_are_up(const plans::StoredPlan& plan, const std::vector<Broker>& broker
     });
 }
 
+/// The absent brokers of each domain in which no broker is up.
+std::vector<Set> domains_down(const Layout& layout, const Set& absent) {
+    std::vector<Set> domains;
+    for (size_t axis = 0; axis < layout.axes.size(); ++axis) {
+        std::map<size_t, Set> down;
+        for (const size_t n : absent)
+            down[layout.domain(n, axis)].push_back(n);
+        down.erase(Layout::kNoDomain);
+        for (size_t n = 0; n < layout.nodes.size(); ++n) {
+            if (layout.nodes[n].up) down.erase(layout.domain(n, axis));
+        }
+        for (auto& [domain, brokers] : down)
+            domains.push_back(std::move(brokers));
+    }
+    return domains;
+}
+
 }  // namespace
 
 MaybeWait wait_until(Duration elapsed, Duration needed, const std::string& event) {
@@ -124,37 +143,51 @@ MaybeWait wait_for_maintenance(const Input& input) {
     return std::nullopt;
 }
 
-MaybeWait wait_for_outage(const Layout& layout, const Set& absent) {
-    for (size_t axis = 0; axis < layout.axes.size(); ++axis) {
-        std::map<size_t, Set> down;
-        for (const size_t n : absent)
-            down[layout.domain(n, axis)].push_back(n);
-        down.erase(Layout::kNoDomain);
-        for (size_t n = 0; n < layout.nodes.size(); ++n) {
-            if (layout.nodes[n].up) down.erase(layout.domain(n, axis));
-        }
-        for (const auto& [domain, brokers] : down) {
-            if (brokers.size() < 2) continue;
-            return Wait{fmt::format("a whole domain is down ({}); waiting for it to return",
-                                    brokers_text(layout, brokers)),
-                        {}};
+Duration time_to_give_up(const Input& input, int32_t broker) {
+    return input.settings.domain_lost_after() - input.stability.down_for(broker, input.now);
+}
+
+Wait wait_for_domain(const std::string& event, Duration left) {
+    return {fmt::format("{}; waiting {} more before a repair in the remaining domains", event,
+                        time_text(left)),
+            left};
+}
+
+MaybeWait wait_for_outage(const Input& input, const Layout& layout, const Set& absent) {
+    const int64_t up = std::ranges::count(layout.nodes, true, &Node::up);
+    const auto too_many = [&](int64_t down) {
+        return down * 100 > (down + up) * layout.settings.max_offline_percent;
+    };
+    const int64_t down = std::ssize(absent);
+    int64_t largest = 0;
+    MaybeWait wait;
+    for (const Set& brokers : domains_down(layout, absent)) {
+        largest = std::max<int64_t>(largest, std::ssize(brokers));
+        if (brokers.size() < 2 && !too_many(down)) continue;
+        for (const size_t n : brokers) {
+            const Duration left = time_to_give_up(input, layout.nodes[n].id);
+            if (left <= (wait ? *wait->left : Duration{})) continue;
+            wait = wait_for_domain(
+                fmt::format("a whole domain is down ({})", brokers_text(layout, brokers)), left);
         }
     }
-    const int64_t all = std::ssize(absent) + std::count_if(layout.nodes.begin(), layout.nodes.end(),
-                                                           [](const Node& n) { return n.up; });
-    if (std::ssize(absent) * 100 <= all * layout.settings.max_offline_percent) return std::nullopt;
+    // One of two domains is half of the cluster, so the limit leaves out one domain.
+    if (!too_many(down - largest)) return wait;
     return Wait{fmt::format("{} of {} are down ({}), more than balancer.max.offline.percent={}; "
                             "waiting for them to return",
-                            absent.size(), count_text(all, "broker"), brokers_text(layout, absent),
+                            down, count_text(down + up, "broker"), brokers_text(layout, absent),
                             layout.settings.max_offline_percent),
                 {}};
 }
 
+MaybeWait wait_for_objection(const Input& input, int32_t broker) {
+    const Hold* hold = input.memory.sparing(broker);
+    if (hold == nullptr) return std::nullopt;
+    return Wait{fmt::format("broker {} is down, but {}", broker, wait_for_hold(*hold).reason), {}};
+}
+
 MaybeWait wait_for_return(const Input& input, int32_t broker) {
-    if (const Hold* hold = input.memory.sparing(broker)) {
-        return Wait{fmt::format("broker {} is down, but {}", broker, wait_for_hold(*hold).reason),
-                    {}};
-    }
+    if (auto wait = wait_for_objection(input, broker)) return wait;
     return wait_until(input.stability.down_for(broker, input.now), input.settings.lost_after(),
                       fmt::format("broker {} is down and may return", broker));
 }
@@ -170,6 +203,16 @@ MaybeWait wait_before_repair(const Input& input, Duration shortest, Duration lon
     // The brokers of a domain do not all return at the same instant.
     return wait_until(input.stability.since_return(lost_after, input.now).value_or(needed), needed,
                       "a broker has returned from an outage, and others may follow");
+}
+
+MaybeWait wait_before_replacing_unregistered(const Input& input) {
+    if (auto wait = wait_after_failure(input, kPauseMin, kRepairPauseMax)) return wait;
+    return wait_for_stability(
+        input, std::min({input.settings.delay, input.settings.lost_after(), kStartingTime}));
+}
+
+MaybeWait wait_before_refill(const Input& input) {
+    return wait_after_failure(input, kPauseMin, kPauseMax);
 }
 
 MaybeWait wait_after_setback(const Input& input, const Part& part, Goal goal) {

@@ -1,7 +1,8 @@
 // src/metadata/repair.cc: replicas of brokers that stay away are made anew on others.
 //
-// Ours, not Kafka's, and off unless dead.broker.repair.delay.ms is set. What it writes is what an
-// operator's AlterPartitionReassignments would write; the placement engine says where to.
+// Ours, not Kafka's, and off unless dead.broker.repair.delay.ms is set. For unregistered brokers, a
+// balancer.mode that repairs is enough. What it writes is what an operator's
+// AlterPartitionReassignments would write; the placement engine says where to.
 // This is the fallback: normally a broker claims the repair and runs it as a throttled plan.
 #include <algorithm>
 #include <charconv>
@@ -37,10 +38,28 @@ std::optional<Duration> delay_of(const CommandContext& context) {
     return milliseconds(ms);
 }
 
+std::string balancer_config(const CommandContext& context, const char* name) {
+    const ConfigKey& key = *find_config_key(ConfigResource::Broker, name);
+    return normal_config_text(key, effective_broker_value(context.layers(), name).value_or("")).value_or("");
+}
+
 bool repair_is_held(const CommandContext& context) {
-    const ConfigKey& key = *find_config_key(ConfigResource::Broker, "balancer.paused");
-    const std::string paused = effective_broker_value(context.layers(), key.name).value_or("");
-    return normal_config_text(key, paused) == "true" || !maintenance_brokers(context.image()).empty();
+    const auto is_registered = [&](NodeId id) { return context.image().cluster.broker(id) != nullptr; };
+    return balancer_config(context, "balancer.paused") == "true" ||
+           std::ranges::any_of(maintenance_brokers(context.image()), is_registered);
+}
+
+std::set<NodeId> unregistered_with_replicas(const Image& image) {
+    std::set<NodeId> found;
+    for (const auto& [id, topic] : image.topics.by_id) {
+        for (const auto& [index, partition] : topic->partitions) {
+            if (partition->isr.size() == partition->replicas.size()) continue;
+            for (const NodeId node : partition->replicas) {
+                if (image.cluster.broker(node) == nullptr) found.insert(node);
+            }
+        }
+    }
+    return found;
 }
 
 placement::BrokerState state_of(const BrokerImage& broker, const std::set<NodeId>& dead) {
@@ -123,6 +142,14 @@ class Repair {
                 return b.labels.size() == snapshot_.axes.size();
             });
         if (!labelled) request_.soft_axes = snapshot_.axes;
+        for (const NodeId id : dead_) {
+            if (context_.image().cluster.broker(id) != nullptr) continue;
+            // Its rack is unknown, which must not make the axes soft.
+            placement::Broker& broker = snapshot_.brokers.emplace_back();
+            broker.id = id.value;
+            broker.state = placement::BrokerState::Dead;
+            for (const std::string& axis : snapshot_.axes) broker.labels.emplace_back(axis, "unregistered");
+        }
     }
 
     /// Whether there are as many brokers as the partition has replicas. Those without a place are
@@ -213,7 +240,9 @@ bool claims_repair(const wire::BrokerHeartbeatRequest& request) {
 
 std::vector<Record> repair_dead_brokers(const CommandContext& context, Instant& unclaimed_since) {
     const std::optional<Duration> delay = delay_of(context);
-    if (!delay || context.heartbeats.repair_claimed()) {
+    const std::string mode = balancer_config(context, "balancer.mode");
+    const bool repairs = delay || mode == "repair" || mode == "continuous";
+    if (!repairs || context.heartbeats.repair_claimed()) {
         unclaimed_since = Instant::never();
         return {};
     }
@@ -221,9 +250,11 @@ std::vector<Record> repair_dead_brokers(const CommandContext& context, Instant& 
     unclaimed_since = std::min(unclaimed_since, context.tick.now);
     if (context.tick.now < unclaimed_since + context.options.session_timeout) return {};
     if (repair_is_held(context)) return {};
-    std::set<NodeId> dead;
-    for (const NodeId id : context.heartbeats.silent(context.tick.now, *delay)) {
-        if (context.state.indexes.replicas_of(id) > 0) dead.insert(id);
+    std::set<NodeId> dead = unregistered_with_replicas(context.image());
+    if (delay) {
+        for (const NodeId id : context.heartbeats.silent(context.tick.now, *delay)) {
+            if (context.state.indexes.replicas_of(id) > 0) dead.insert(id);
+        }
     }
     if (dead.empty()) return {};
     return Repair(context, std::move(dead)).run();

@@ -93,8 +93,8 @@ def check_lost_domain(cluster):
     for number in (3, 5):
         cluster.nodes[number].kill()
     wait_for(lambda: cluster.unfenced() == {1, 2, 4}, "the brokers to be fenced", SECONDS)
-    cluster.configure(dead_broker_repair_delay_ms=0)
-    wait_for(lambda: balancer.status(cluster)["stableForMs"] > 1000, "twice the balancer's delay", SECONDS)
+    cluster.configure(dead_broker_repair_delay_ms=3000)  # a domain is given up after six times that
+    wait_for(lambda: balancer.status(cluster)["stableForMs"] > 4000, "more than the repair delay", SECONDS)
     balancer.wait_for_state(cluster, "waiting", "a whole domain is down (brokers 3, 5)")
     check_equal(
         (cluster.assignment(TOPIC), set(plans.by_id(cluster))), before, "assignment and plans without the domain"

@@ -129,6 +129,7 @@ void BalancerWatch::check_brokers(const metadata::Image& before) {
         if (!broker->active()) {
             down_since_.try_emplace(id.value, world_.now());
         } else {
+            if (is_given_up(id.value)) given_up_until_[id.value] = world_.now() + kJustBack;
             const bool was_down = down_since_.erase(id.value) > 0;
             if (!joined_.insert(id.value).second && was_down) back_since_[id.value] = world_.now();
         }
@@ -229,10 +230,9 @@ void BalancerWatch::check_partition(const plans::TopicPartition& name, const Par
     if (!after.adding.empty()) last_target_ = {after.adding.front().value, world_.now()};
     history.isr_before_move = without_adding(before.isr, before);
     // Such a repair may give up the lost broker's domain, and cannot foresee its return.
-    if (!orders_.separates()) {
-        std::erase_if(history.isr_before_move,
-                      [&](int32_t id) { return !lists(to, id) && is_just_back(id); });
-    }
+    std::erase_if(history.isr_before_move, [&](int32_t id) {
+        return !lists(to, id) && is_just_back(id) && (!orders_.separates() || is_given_up(id));
+    });
     history.left.insert(as_set(from));
     check_isr(name.to_string(), history, before, after);
 }
@@ -320,7 +320,8 @@ void BalancerWatch::check_move(const Move& move, const History& history) {
     check_evacuation(move);
     if (to.size() < std::min(from.size(), running.size()))
         fail("B2", what + ", which are fewer replicas");
-    const auto keeps_domains = [&](const Brokers& old) {
+    const auto keeps_domains = [&](Brokers old) {
+        std::erase_if(old, [&](int32_t id) { return !lists(move.to, id) && is_given_up(id); });
         return domains_.keeps(orders_.separates() ? old : living(staying(move, old)), move.to);
     };
     if (!keeps_domains(from) && !keeps_domains(running))
@@ -371,6 +372,15 @@ bool BalancerWatch::is_just_back(int32_t broker) const {
     return back != back_since_.end() && world_.now() < back->second + kJustBack;
 }
 
+bool BalancerWatch::is_given_up(int32_t broker) const {
+    const auto down = down_since_.find(broker);
+    if (down != down_since_.end() &&
+        world_.now() + kClockSlack >= down->second + orders_.domain_lost_after())
+        return true;
+    const auto until = given_up_until_.find(broker);
+    return until != given_up_until_.end() && world_.now() < until->second;
+}
+
 bool BalancerWatch::is_excused(int32_t broker) const {
     const auto until = excused_.find(broker);
     return until != excused_.end() && world_.now() - until->second < kJustBack;
@@ -410,7 +420,7 @@ std::string BalancerWatch::activity() const {
 }
 
 bool BalancerWatch::can_repair(const Brokers& replicas) const {
-    const Brokers kept = orders_.separates() ? replicas : living(replicas);
+    const Brokers kept = living(replicas);
     for (const int32_t lost : replicas) {
         if (!down_since_.contains(lost)) continue;
         for (const int32_t other : active()) {

@@ -31,6 +31,7 @@ struct BalancerOrders {
     bool separates() const { return mode >= Mode::Repair; }
     bool repairs() const { return separates() || repair_delay; }
     Duration lost_after() const { return repair_delay.value_or(delay); }
+    Duration domain_lost_after() const { return lost_after() * 6; }
 };
 
 class BalancerWatch {
@@ -142,6 +143,8 @@ class BalancerWatch {
     void check_evacuation(const Move& move) const;
     /// The replicas that count for the domains: without the broken ones that the move replaces.
     Brokers staying(const Move& move, const Brokers& replicas) const;
+    /// Whether the broker is, or just was, down for so long that a repair may give up its domain.
+    bool is_given_up(int32_t broker) const;
     void check_late_move(const metadata::Image& before, const plans::TopicPartition& name,
                          const Partition& old, const Partition& after);
     bool is_just_back(int32_t broker) const;
@@ -162,7 +165,8 @@ class BalancerWatch {
     std::set<int32_t> left_by_user_;  // brokers from which a user's plan took a replica
     std::vector<BrokerChange> broker_changes_;
     std::map<int32_t, Instant> down_since_;
-    std::map<int32_t, Instant> back_since_;  // not of a broker's first start
+    std::map<int32_t, Instant> given_up_until_;  // of brokers that are back
+    std::map<int32_t, Instant> back_since_;      // not of a broker's first start
     std::set<int32_t> joined_;
     std::map<int32_t, Instant> excused_;
     std::map<int32_t, Instant> full_until_;

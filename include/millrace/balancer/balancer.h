@@ -27,6 +27,7 @@ inline constexpr int32_t kRepairFillPercent = 95;
 struct RunningPlan {
     std::vector<plans::PlannedMove> moves;  // only of a repair
     std::set<plans::TopicPartition> skipped;
+    bool refills = false;  // is_refill()
 };
 
 /// A user's running plan.
@@ -85,6 +86,8 @@ struct Decision {
     std::optional<Duration> retry_after;
     /// The time until the next fault has lasted for the repair delay.
     std::optional<Duration> repair_due_in;
+    /// Why the running plan must be cancelled, where reason_to_stop() cannot tell.
+    std::optional<std::string> stop_running;
     Findings findings;
 };
 
@@ -103,6 +106,9 @@ class Balancer {
     struct State;
     std::unique_ptr<State> state_;
 };
+
+/// Whether the plan with this reason only throttles brokers that copy their replicas again.
+bool is_refill(std::string_view reason);
 
 /// Why the balancer's running plan must be cancelled; nothing if it goes on. It is cheap.
 std::optional<std::string> reason_to_stop(const plans::StoredPlan& plan,

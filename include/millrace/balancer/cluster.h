@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "millrace/base/time.h"
@@ -40,6 +41,8 @@ struct Settings {
     bool repairs() const { return repair_delay || mode >= Mode::Repair; }
     /// How long a broker must be down to count as lost.
     Duration lost_after() const { return repair_delay.value_or(delay); }
+    /// How long a broker must be down before a repair gives up its domain.
+    Duration domain_lost_after() const { return milliseconds(lost_after().millis() * 6); }
 };
 
 /// An online log directory.
@@ -88,14 +91,17 @@ struct Partition {
     /// Brokers whose replica is in a failed log directory, or is moving to another directory.
     std::vector<int32_t> offline{};
     std::vector<int32_t> changing_dirs{};
+    /// The broker and the reported bytes of each replica that is out of sync.
+    std::vector<std::pair<int32_t, int64_t>> lagging_sizes{};
 };
 
 struct Topic {
     std::string name;
     std::vector<Partition> partitions;
+    int32_t min_isr = 1;
 };
 
-/// In any order. A replica on a broker that is not listed counts as down.
+/// In any order. A replica on a broker that is not listed is lost for good.
 struct Cluster {
     std::vector<Broker> brokers;
     std::vector<Topic> topics;

@@ -120,6 +120,7 @@ balancer::Partition balancer_partition(const metadata::ClusterImage& cluster,
         partition.dirs.push_back(replica == nullptr ? int16_t{-1} : replica->dir);
         if (is_offline_replica(cluster, state, id)) partition.offline.push_back(id.value);
         if (replica == nullptr) continue;
+        if (!state.in_isr(id)) partition.lagging_sizes.emplace_back(id.value, replica->size_bytes);
         if (replica->moving) partition.changing_dirs.push_back(id.value);
         partition.size_bytes = std::max(partition.size_bytes, replica->size_bytes);
         partition.reassigning = partition.reassigning || replica->moving;

@@ -49,6 +49,7 @@ struct DecisionJob {
     metadata::ImagePtr image;
     LoadReports earlier;
     LoadReports reports;
+    std::map<std::string, int32_t> min_isr;  // by topic
     balancer::Input input;
 
     balancer::Decision decision;
@@ -57,7 +58,8 @@ struct DecisionJob {
 
     void run() {
         input.cluster = balancer_cluster(*image, earlier, reports);
-        for (const balancer::Topic& topic : input.cluster.topics) {
+        for (balancer::Topic& topic : input.cluster.topics) {
+            topic.min_isr = min_isr.at(topic.name);
             for (const balancer::Partition& partition : topic.partitions) {
                 reassigning = reassigning || partition.reassigning;
             }
@@ -195,10 +197,11 @@ class ClusterBalancer final : public BalancerService {
     NodeId self() const { return shard_.config().node_id; }
     bool is_responsible() const { return responsible_ == self(); }
     bool enabled() const { return settings_.mode != balancer::Mode::Off || settings_.repairs(); }
-    /// As far as the last decision knows the disks.
+    /// As far as the last decision knows the disks and the unregistered brokers.
     bool is_damaged() const {
         return !std::ranges::all_of(brokers_, &balancer::Broker::up) ||
-               (term_.decision && term_.decision->findings.on_bad_disks > 0);
+               (term_.decision && (term_.decision->findings.on_bad_disks > 0 ||
+                                   term_.decision->findings.brokers_down > 0));
     }
     Duration period() const {
         return std::clamp(Duration{settings_.delay.nanos / 10}, kDecisionPeriodMin,
@@ -340,6 +343,8 @@ class ClusterBalancer final : public BalancerService {
         const auto job = std::make_shared<DecisionJob>();
         job->balancer = term_.balancer;
         job->image = shard_.image_pointer();
+        for (const auto& [id, topic] : job->image->topics.by_id)
+            job->min_isr[topic->name] = shard_.settings_for(topic->name)->topic.min_insync_replicas;
         job->earlier = term_.earlier;
         keep_as_earlier(term_.earlier, reports);
         term_.full_plan_replicas = full_plan_replicas(reports);
@@ -375,6 +380,7 @@ class ClusterBalancer final : public BalancerService {
         if (const plans::StoredPlan* own = running_plan()) {
             balancer::RunningPlan& running = input.running.emplace();
             if (plans::is_repair(*own)) running.moves = own->moves;
+            running.refills = balancer::is_refill(own->reason);
             add_names(own->skipped, running.skipped);
         }
         const plans::StoredPlan* users = runner_.users_plan();
@@ -408,6 +414,8 @@ class ClusterBalancer final : public BalancerService {
         term_.next_decision = now() + next;
         if (job.input.running) {
             if (decision.verdict == balancer::Verdict::Start) make_way_for(decision);
+            if (decision.stop_running && running_plan() != nullptr)
+                cancel(*running_plan(), *decision.stop_running);
             term_.obstacle.reset();
             return end_round(balancer::Throttle::kStep);
         }
@@ -438,7 +446,7 @@ class ClusterBalancer final : public BalancerService {
         OwnPlan plan{decision.reason, decision.moves, 0};
         if (decision.goal != balancer::Goal::Leaders) {
             const int64_t needed = plans::rate_floor(plan.moves, term_.write_rates).enough;
-            plan.throttle = balancer::Throttle::first_rate(needed, settings_);
+            plan.throttle = balancer::Throttle::first_rate(needed, limits(plan.reason, needed));
         }
         term_.rate = plan.throttle;
         auto on_started = [this, alive = alive_.watch(), goal = decision.goal,
@@ -502,11 +510,24 @@ class ClusterBalancer final : public BalancerService {
     void stop_if_needed(const plans::StoredPlan& plan) {
         const std::optional<std::string> why = balancer::reason_to_stop(
             plan, brokers_, settings_, stability_, now(), shard_.env().clock.wall());
-        if (!why) return;
+        if (why) return cancel(plan, *why);
+        // No decision looks at the running plan then.
+        if (balancer::is_refill(plan.reason) && plan_topic_lacks_replicas())
+            cancel(plan, fmt::format("{} is below min.insync.replicas", placement::kPlansTopic));
+    }
+
+    void cancel(const plans::StoredPlan& plan, const std::string& why) {
         if (std::exchange(stopping_, plan.id) != plan.id) {
-            log_info(kBalancerLog, "cancelling plan {}: {}", plan.id, *why);
+            log_info(kBalancerLog, "cancelling plan {}: {}", plan.id, why);
         }
-        runner_.stop_own(*why);
+        runner_.stop_own(why);
+    }
+
+    /// A refill must not keep replicas out of the ISR that would catch up without it.
+    balancer::Settings limits(const std::string& reason, int64_t needed) const {
+        balancer::Settings settings = settings_;
+        if (balancer::is_refill(reason)) settings.max_rate = std::max(settings.max_rate, needed);
+        return settings;
     }
 
     void watch(const plans::StoredPlan& plan) {
@@ -535,7 +556,8 @@ class ClusterBalancer final : public BalancerService {
         measure_write_rates(wave, shard_.image(), term_.earlier_wave, reports, rates);
         keep_as_earlier(term_.earlier_wave, reports);
         const int64_t needed = plans::rate_floor(wave, rates).enough;
-        term_.rate = term_.throttle.adjust(now(), pressure_of(reports), needed, settings_);
+        term_.rate =
+            term_.throttle.adjust(now(), pressure_of(reports), needed, limits(plan.reason, needed));
         if (term_.rate != plan.throttle) runner_.set_rate(term_.rate);
     }
 

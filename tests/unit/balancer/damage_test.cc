@@ -241,6 +241,82 @@ TEST_F(Damage, ASecondLossOutdoesTheRunningRepairAndGoesFirst) {
     EXPECT_TRUE(waits_for(decide(), "the running plan"));
 }
 
+TEST_F(Damage, TheRunningRepairDoesNotCoverAPartitionThatWasMovedBack) {
+    for (const int32_t id : {5, 6})
+        broker(id).cordoned = true;
+    add_topic("t", 2, {{1, 2, 3}});
+    set_up(3, false);
+    const Decision first = next_plan();
+    input.running = {first.moves, {}};
+    const plans::PlannedMove& done = first.moves.at(0);
+    apply(done);
+    EXPECT_TRUE(waits_for(decide(), "the running plan"));
+    Ids back = done.to;
+    std::ranges::replace(back, 4, 3);
+    reassign(partition(done.partition), back);
+    EXPECT_EQ(decide().verdict, Verdict::Start);
+}
+
+/// Broker 3 is back with an empty disk.
+class EmptyDisk : public Damage {
+  public:
+    EmptyDisk() {
+        add_topic("t", 8, {{1, 2, 3}}, 100 * kMiB).min_isr = 2;
+        add_topic("strict", 1, {{1, 2, 3}}, 100 * kMiB).min_isr = 3;
+        set_copied(0);
+    }
+    void set_copied(int64_t bytes) {
+        each([&](Partition& p) {
+            p.isr = {1, 2};
+            p.leader = 1;
+            p.lagging_sizes = {{3, bytes}};
+        });
+    }
+};
+
+TEST_F(EmptyDisk, IsThrottledAtOnceExceptBelowMinIsr) {
+    const Decision refill = decide(milliseconds(1));
+    const plans::StoredPlan& plan = start(refill);
+    EXPECT_TRUE(is_refill(plan.reason));
+    EXPECT_EQ(refill.bytes, 800 * kMiB);
+    auto followers = plans::throttle_lists(plan).followers;
+    EXPECT_EQ(followers["t"].size(), 8U);
+    EXPECT_TRUE(followers["t"].contains("0:3") && followers["strict"].empty());
+    EXPECT_GT(plans::rate_floor(plan.moves, {{{"t", 0}, kMiB}}).enough, kMiB);
+
+    input.running = {refill.moves, {}, true};
+    EXPECT_FALSE(decide(seconds(600)).stop_running);
+    EXPECT_FALSE(reason_to_stop(plan, input.cluster.brokers, settings, input.stability, input.now,
+                                input.wall));
+    set_up(2, false);
+    EXPECT_EQ(decide().stop_running, "t-0 is below min.insync.replicas");
+    EXPECT_FALSE(next_plan().moves.at(0).adding().empty()) << "a repair comes first";
+}
+
+TEST_F(EmptyDisk, IsNotThrottledWithoutTheModesOrAfterAMereRestart) {
+    settings.mode = Mode::Off;
+    settings.repair_delay = seconds(1);
+    EXPECT_TRUE(decide().moves.empty());
+    settings.mode = Mode::Repair;
+    set_copied(60 * kMiB);
+    EXPECT_TRUE(decide().moves.empty());
+}
+
+TEST_F(EmptyDisk, StaysUnthrottledWhenAUserCancelsThePlan) {
+    plans::StoredPlan& plan = start(decide());
+    plan.phase = plans::PlanPhase::Cancelled;
+    plan.by = "ann@host";
+    EXPECT_TRUE(decide().moves.empty());
+}
+
+TEST_F(EmptyDisk, ItsPartitionsAreBalancedAfterwards) {
+    settings.mode = Mode::Continuous;
+    carry_out(decide());
+    set_up(3, true);
+    settle();
+    EXPECT_LE(spread(), 1);
+}
+
 TEST_F(Damage, OnlyThePartitionThatFailedRestsAndItThenTriesAnotherTarget) {
     add_topic("t", 2, {{1, 2, 3}});
     set_up(3, false);
@@ -291,7 +367,7 @@ TEST_F(Damage, ADomainIsNotEvacuatedWhenItsFirstBrokerReturns) {
     add_topic("t", 2, {{1, 3, 5}, {2, 4, 6}});
     set_up(5, false);
     set_up(6, false);
-    EXPECT_TRUE(waits_for(next_plan(), "a whole domain is down"));
+    EXPECT_TRUE(waits_for(decide(seconds(1'200)), "a whole domain is down"));
     set_up(6, true);
     EXPECT_TRUE(waits_for(decide(seconds(299)), "others may follow"));
     EXPECT_EQ(decide(seconds(1)).verdict, Verdict::Start);

@@ -50,19 +50,89 @@ TEST(Repair, WaitsForAWholeDomainOrALargePart) {
         cluster.add_topic("t", 9, grid_diagonals());
         for (const int32_t id : down)
             cluster.set_up(id, false);
-        EXPECT_TRUE(waits_for(cluster.next_plan(), words));
+        EXPECT_TRUE(waits_for(cluster.decide(seconds(1'799)), words));
+        EXPECT_EQ(cluster.next_plan().verdict,
+                  down.size() == 3 ? Verdict::Start : Verdict::Waiting);
     }
 }
 
-TEST(Repair, TheOnlyBrokerOfANeededDomainIsReplacedOnlyWithoutTheModes) {
+TEST(Repair, TheOnlyBrokerOfANeededDomainIsReplacedSoonerWithoutTheModes) {
     ModelCluster cluster({"a", "b", "c", "a"});
     cluster.settings.repair_delay = seconds(1);
     cluster.add_topic("t", 6, {{1, 2, 3}});
     cluster.set_up(3, false);
-    EXPECT_TRUE(waits_for(cluster.next_plan(), "keep the replicas separated"));
+    EXPECT_TRUE(waits_for(cluster.decide(seconds(1)), "keep the replicas separated"));
     cluster.settings.mode = Mode::Off;
+    cluster.carry_out(cluster.decide(seconds(1)));
     EXPECT_EQ(cluster.settle().verdict, Verdict::Off);
     EXPECT_EQ(cluster.replicas_on(3), 0);
+}
+
+TEST(Repair, GivesUpADomainAfterSixDelaysAndSeparatesWhenItReturns) {
+    struct Case {
+        std::vector<std::string> racks;
+        std::vector<Ids> sets;
+        Ids down;
+    };
+    const Case cases[] = {
+        {{"FD0UD0", "FD1UD1", "FD2UD2", "FD0UD3"}, {{1, 2, 3}, {4, 2, 3}}, {2}},
+        {{"a", "a", "b", "b", "c"}, {{1, 3, 5}, {2, 4, 5}}, {5}},
+        {{"a", "a", "a", "a", "b", "b", "b", "b"}, {{1, 2, 5, 6}, {3, 4, 7, 8}}, {5, 6, 7, 8}},
+        {grid_racks(), grid_diagonals(), {3, 6, 9}},
+    };
+    for (const auto& [racks, sets, down] : cases) {
+        SCOPED_TRACE(racks.size());
+        ModelCluster cluster(racks);
+        cluster.add_topic("t", 6, sets);
+        // The second loss meets the memory of the first.
+        for (const Mode mode : {Mode::Repair, Mode::Continuous}) {
+            cluster.settings.mode = mode;
+            for (const int32_t id : down)
+                cluster.set_up(id, false);
+            const Decision early = cluster.decide(seconds(1'799));
+            EXPECT_TRUE(waits_for(early, "1s more before a repair in the remaining domains"));
+            EXPECT_EQ(early.retry_after, seconds(1));
+            cluster.carry_out(cluster.decide(seconds(1)));
+            EXPECT_EQ(cluster.settle().verdict, Verdict::Balanced);
+            for (const int32_t id : down) {
+                EXPECT_EQ(cluster.replicas_on(id), 0);
+                cluster.set_up(id, true);
+            }
+            EXPECT_EQ(cluster.settle().verdict, Verdict::Balanced);
+            EXPECT_EQ(violations_in(cluster), 0);
+        }
+    }
+}
+
+TEST(Repair, TheLimitOfOfflineBrokersLeavesOutOnlyOneDomain) {
+    ModelCluster cluster(grid_racks());
+    cluster.add_topic("t", 9, grid_diagonals());
+    for (int32_t id = 1; id <= 6; ++id)
+        cluster.set_up(id, false);
+    EXPECT_TRUE(waits_for(cluster.next_plan(), "6 of 9"));
+}
+
+TEST(Repair, UnregisteredBrokersWaitOnlyForEnoughOthers) {
+    ModelCluster cluster({"a", "a", "b", "b", "a", "c", "c"});
+    cluster.add_topic("t", 1, {{1, 2, 3, 4}});
+    cluster.add_topic("in-outage", 1, {{1, 6, 7}});
+    const auto decide = [&] {
+        Input input = cluster.input;
+        std::erase_if(input.cluster.brokers, [](const Broker& one) { return one.rack == "b"; });
+        input.stability.observe(input.now, input.cluster.brokers);
+        input.now = input.now + seconds(10);
+        return Balancer().decide(input);
+    };
+    for (const int32_t id : {3, 4})
+        cluster.set_up(id, false);
+    EXPECT_EQ(decide().verdict, Verdict::Start);
+    for (const int32_t id : {6, 7})
+        cluster.set_up(id, false);
+    EXPECT_TRUE(decide().moves.empty()) << "a target cannot keep an unregistered broker";
+    cluster.add_broker("a");
+    const Decision decision = decide();
+    ASSERT_EQ(decision.moves.size(), 1U) << decision.reason;
+    EXPECT_TRUE(std::ranges::is_permutation(decision.moves[0].to, Ids{1, 2, 5, 8}));
 }
 
 TEST(Repair, PartitionsThatCannotMoveHoldUpNoOthers) {
@@ -172,6 +242,15 @@ TEST(Separation, IsRestoredWithThePlannersBytes) {
     EXPECT_EQ(cluster.carried_out.at(0).findings.not_separated, 8);
     EXPECT_EQ(violations_in(cluster), 0);
     EXPECT_EQ(cluster.bytes_copied(), least);
+}
+
+TEST(Separation, AvoidsABrokerThatHasSomeSpaceButTooLittle) {
+    ModelCluster cluster({"FD2UD0", "FD1UD2", "FD0UD1", "FD2UD2", "FD1UD1", "FD0UD0"});
+    cluster.settings.mode = Mode::Repair;
+    cluster.add_topic("t", 1, {{5, 1, 2}});
+    cluster.broker(3).dirs[0].capacity_bytes = kMiB / 2;
+    cluster.settle();
+    EXPECT_EQ(violations_in(cluster), 0);
 }
 
 TEST(Separation, IsNotJudgedWhileABrokerHasNoRack) {

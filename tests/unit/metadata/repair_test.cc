@@ -152,6 +152,24 @@ TEST_F(Repair, BeginsWithPartitionsThatHaveOneReplicaLeft) {
     EXPECT_TRUE(f->partition("t", 150).is_reassigning());
 }
 
+TEST_F(Repair, ReplacesUnregisteredBrokersWithoutTheDelay) {
+    for (const std::string delay : {"3600000", ""}) {
+        start(delay, {"b", "b", "a", "a", "a"});
+        if (delay.empty()) set_for_cluster("balancer.mode", "continuous");
+        f->create(f->assigned("t", {{1, 2, 3}}));
+        live(seconds(30), {1, 2, 5});
+        for (const int32_t id : {1, 2}) {
+            wire::UnregisterBrokerRequest request;
+            request.broker_id = id;
+            EXPECT_EQ(f->run<wire::UnregisterBrokerResponse>(request).error_code, 0);
+        }
+        live(seconds(30), {1, 2, 5});
+        EXPECT_FALSE(f->partition("t").is_reassigning()) << "too few brokers are up";
+        live(seconds(30), {1, 2});
+        EXPECT_EQ(to_numbers(f->partition("t").adding), (std::vector<int32_t>{4, 5}));
+    }
+}
+
 TEST_F(Repair, IsOffUnlessAsked) {
     start("", kGrid);
     f->create(f->assigned("t", {{1, 2, 3}}));
