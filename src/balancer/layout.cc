@@ -324,10 +324,6 @@ bool Layout::is_safe(const Part& part, SetView to) const {
            });
 }
 
-bool Layout::are_registered(SetView to) const {
-    return std::ranges::all_of(to, [this](size_t n) { return nodes[n].broker != nullptr; });
-}
-
 Dir* Layout::emptiest_dir(Node& node, int32_t percent) {
     Dir* best = nullptr;
     for (Dir& dir : node.dirs) {
@@ -385,8 +381,7 @@ void Layout::copy_to(Dir* dir, int64_t size) {
 }
 
 bool Layout::move(Part& part, const Set& to, int32_t percent) {
-    if (part.moved || moves_.size() >= kMovesMax || !are_registered(to) || !is_safe(part, to))
-        return false;
+    if (part.moved || moves_.size() >= kMovesMax || !is_safe(part, to)) return false;
     const SetView now = set(part);
     const Set adding = only(to, [&](size_t n) { return !has_copy(part, n); });
     for (const size_t n : adding) {
@@ -420,7 +415,7 @@ bool Layout::move_back(Part& part) {
         if (!has_id(partition.adding, id)) before.push_back(node_of(id));
     }
     if (part.moved || moves_.size() >= kMovesMax || before.empty()) return false;
-    if (!are_registered(before) || !may_take_place(part, before)) {
+    if (!may_take_place(part, before)) {
         // A former replica is out of sync, so a new one that has caught up takes its place.
         Set in_sync;
         for (const int32_t id : partition.replicas) {

@@ -198,8 +198,6 @@ class Layout {
     bool keeps_domains(SetView now, size_t out, size_t in) const;
     /// Whether the executor lets this set take the place of the partition's reassignment.
     bool may_take_place(const Part& part, SetView to) const;
-    /// The controller refuses a target with any other broker.
-    bool are_registered(SetView to) const;
     static Dir* emptiest_dir(Node& node, int32_t percent);
     void count(const Part& part, int64_t sign);
     plans::PlannedMove& add_move(Part& part, SetView to);

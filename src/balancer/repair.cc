@@ -201,12 +201,12 @@ class Replacement {
     void note_no_place(const Part& part) {
         ++left_.no_place;
         const SetView set = layout_.set(part);
-        const auto spare =
-            std::ranges::count_if(layout_.targets, [&](size_t n) { return !has(set, n); });
-        const auto unregistered = std::ranges::count_if(
+        const bool spare =
+            std::ranges::any_of(layout_.targets, [&](size_t n) { return !has(set, n); });
+        const bool unregistered = std::ranges::any_of(
             set, [this](size_t n) { return layout_.nodes[n].broker == nullptr; });
-        if (spare < unregistered) ++left_.too_few_brokers;
-        if (spare == 0 || spare < unregistered || layout_.lacked_space) return;
+        if (!spare && unregistered) ++left_.too_few_brokers;
+        if (!spare || layout_.lacked_space) return;
         for (const size_t n : set) {
             const Node& node = layout_.nodes[n];
             if (!node.lost || node.given_up) continue;

@@ -51,7 +51,11 @@ def check_unregistered_domain(world, plan_replicas):
     cluster.configure(balancer_mode="continuous")
     if 1 in plan_replicas:
         balancer.wait_for_state(cluster, "waiting", "too few brokers remain")
-    cluster.add(5, 6)
+        cluster.add(5)
+        cluster.wait_until_in_sync("t", [1, 2, 5])  # enough for producers
+        cluster.add(6)
+    else:
+        cluster.add(5, 6)
     wait_for_replicas(cluster, "t", lambda ids: ids == {1, 2, 5, 6}, "repaired")
     cluster.produce("t", wire.batch([b"after"]))
     check_equal(list(cluster.read("t").values()), [b"before", b"after"], "the records")

@@ -112,7 +112,7 @@ TEST(Repair, TheLimitOfOfflineBrokersLeavesOutOnlyOneDomain) {
     EXPECT_TRUE(waits_for(cluster.next_plan(), "6 of 9"));
 }
 
-TEST(Repair, UnregisteredBrokersWaitOnlyForEnoughOthers) {
+TEST(Repair, UnregisteredBrokersWaitForNoDelayAndNoOutage) {
     ModelCluster cluster({"a", "a", "b", "b", "a", "c", "c"});
     cluster.add_topic("t", 1, {{1, 2, 3, 4}});
     cluster.add_topic("in-outage", 1, {{1, 6, 7}});
@@ -128,7 +128,7 @@ TEST(Repair, UnregisteredBrokersWaitOnlyForEnoughOthers) {
     EXPECT_EQ(decide().verdict, Verdict::Start);
     for (const int32_t id : {6, 7})
         cluster.set_up(id, false);
-    EXPECT_TRUE(decide().moves.empty()) << "a target cannot keep an unregistered broker";
+    EXPECT_EQ(decide().moves.at(0).adding(), Ids{5}) << "as many as there are brokers for";
     cluster.add_broker("a");
     const Decision decision = decide();
     ASSERT_EQ(decision.moves.size(), 1U) << decision.reason;
