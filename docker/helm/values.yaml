@@ -111,6 +111,9 @@ serviceMonitor:
   # Labels by which your Prometheus selects ServiceMonitors.
   labels: {}
 
+# While it is true, the pods start no node, so that `millrace quorum recover` can run. docs/kubernetes.md has the procedure.
+quorumRecovery: false
+
 # Restores a lost cluster from its tiered storage. docs/kubernetes.md has the procedure.
 restore:
   # The old cluster's remote.log.storage.url. While it is set, the pods format their volumes and start no node.

@@ -20,7 +20,7 @@ endif()
 
 # The program. tools/cli is a library of commands; what runs a node is here.
 add_library(millrace_main OBJECT main.cc dev_cluster.cc dev_signals.cc journal_command.cc node_commands.cc node_tls.cc node_tokens.cc
-            command_forms.cc process_facts.cc outside_registry.cc run.cc start_checks.cc tier_check.cc)
+            command_forms.cc process_facts.cc outside_registry.cc recover_command.cc run.cc start_checks.cc tier_check.cc)
 millrace_unity(millrace_main)
 target_compile_options(millrace_main PRIVATE -Og)
 target_include_directories(millrace_main PRIVATE "${CMAKE_SOURCE_DIR}/src")

@@ -90,8 +90,8 @@ FirstStart plan_first_start(const config::BrokerConfig& config, const std::strin
         if (!cluster_id.empty()) return FirstStart::AfterRollCall;
         throw refusal(
             config, "a controller in a quorum of several voters is not formatted automatically",
-            "If all voters are new, start each with --cluster-id ID. If this disk was lost, wait until the other "
-            "voters have a leader, then run: " +
+            "If all voters are new, start each with --cluster-id ID. If most voters have lost their disks, see `millrace "
+            "quorum recover --help`. If only this disk was lost, wait until the other voters have a leader, then run: " +
                 command);
     }
     const auto& servers = config.quorum_bootstrap_servers;
@@ -102,6 +102,7 @@ FirstStart plan_first_start(const config::BrokerConfig& config, const std::strin
     throw refusal(
         config, "formatting this controller automatically would create a separate cluster",
         fmt::format(
+            "If most controllers have lost their disks, see `millrace quorum recover --help`. "
             "If the disk was lost: (1) run `millrace quorum remove-voter {0}`, (2) run `{1} "
             "--no-initial-controllers`, (3) start the node, (4) run `millrace quorum add-voter {0} --endpoint {2}`. "
             "In a new cluster, format every controller with --initial-controllers LIST instead.",

@@ -27,6 +27,7 @@
 #include "app/node_tls.h"
 #include "app/node_tokens.h"
 #include "app/ready_probe.h"
+#include "app/recover_command.h"
 #include "app/run.h"
 #include "app/start_checks.h"
 #include "app/tier_check.h"
@@ -568,6 +569,7 @@ void add_node_commands(cli::Command root, Context& context) {
 
     add_storage_commands(root, context);
     add_journal_commands(root, context);
+    add_quorum_recover(root.subcommand("quorum"), context);
     add_tier_restore(root.subcommand("tier"), context);
     cli::add_feature_commands(root, context, {release_levels, format::metadata_version_name});
     add_config_file_commands(root, context);

@@ -86,8 +86,9 @@ const char* fix_of(Errc errc) {
                "upgrade). Then start this version.";
     }
     if (errc == Errc::Corrupt) {
-        return "Restore the metadata directory from a backup. If other voters are running, you can instead format it "
-               "again and replace this voter (millrace quorum remove-voter, then add-voter).";
+        return "Keep the metadata directory, and follow the error if it names a command. Otherwise, if the other voters "
+               "have a leader, replace this voter (millrace quorum remove-voter, then add-voter). Without a leader, see "
+               "millrace quorum recover --help, or restore the directory from a backup.";
     }
     if (errc == Errc::Busy) {
         return "Give one of the two nodes its own node.id and newly formatted log.dirs. A copied directory has the "

@@ -15,6 +15,7 @@
 #include "millrace/storage/log_start_watch.h"
 #include "millrace/storage/presumed_gaps.h"
 #include "millrace/storage/record_removal.h"
+#include "millrace/storage/synced_acks.h"
 #include "millrace/storage/unconfirmed_offsets.h"
 
 namespace millrace::broker {
@@ -65,7 +66,14 @@ void Partition::set_settings(std::shared_ptr<const TopicSettings> settings) {
     if (settings_ && settings->log->flush_messages < settings_->log->flush_messages) {
         // A start takes the high watermark of such a log for synced, also if no append follows.
         host_.timers.post([this, alive = alive_.watch()] {
-            if (alive) flush_if_due();
+            if (!alive) return;
+            flush_if_due();
+            if (offline_ || settings_->log->flush_messages != 1) return;
+            log_->flush_async([this, alive](Status status) {
+                if (!alive || offline_) return;
+                if (status.ok() && (leader_ || (followed_leader() && follows_in_sync_))) status = storage::note_synced_acks(*log_);
+                if (!status.ok()) fail(status);
+            });
         });
     }
     settings_ = std::move(settings);

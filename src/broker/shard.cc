@@ -30,6 +30,7 @@
 #include "millrace/control/controller_link.h"
 #include "millrace/env/clock.h"
 #include "millrace/metadata/controller_request.h"
+#include "millrace/storage/synced_acks.h"
 #include "millrace/telemetry/client_telemetry.h"
 
 namespace millrace::broker {
@@ -401,6 +402,9 @@ void Shard::take_role(Partition& partition, const metadata::PartitionImage& stat
         const WallMs now = parts_.env.clock.wall();
         Status settled = settle_log_start(partition.log(), state, self, now);
         if (settled.ok()) settled = settle_lost_end(partition.log(), state, self, followed_in, now);
+        if (settled.ok() && state.replicas.size() > 1 && state.has_leader() && state.in_isr(self)) {
+            settled = storage::note_synced_acks(partition.log());
+        }
         if (!settled.ok()) partition.on_load_failed(settled);
     }
     // A replica that is offline by itself, damaged or tiered, is nowhere: the controller elects another one.

@@ -103,7 +103,7 @@ const ConfigKey kNodeKeys[] = {
      "", true},
     {"balancer.max.offline.percent", kInt, "34", between(0, 100), kLow, kClusterWide, kWorks,
      "Millrace only. Largest share of the brokers that may be down for the balancer to replace "
-     "them. If more are down, it waits for them to return.",
+     "them. If more are down, it waits for them to return. One lost domain does not count.",
      "", true},
     {"balancer.mode", kString, "off", one_of("off, advise, repair, continuous"),
      kHigh, kClusterWide, kWorks,

@@ -58,6 +58,10 @@ const ConfigKey kReplicaKeys[] = {
      "Time for which Kafka caches an unused remote index file. Millrace keeps indexes in memory; "
      "see remote.log.read.buffer.bytes.",
      "", true},
+    {"remote.log.keep.deleted.topics", kBoolean, "false", any(), kLow, kClusterWide, kWorks,
+     "Millrace only. Keeps the remote segments of topics that the metadata lacks. "
+     "`millrace quorum recover` sets it. It has no effect in the config file.",
+     "", true},
     {"remote.log.manager.copier.thread.pool.size", kInt, "10", at_least(1), kMedium, kClusterWide,
      kWorks,
      "Number of segments that a broker uploads at once."},

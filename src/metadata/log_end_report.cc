@@ -22,7 +22,26 @@ bool diverges(const LogEnd& later, const LogEnd& older) {
     }
     return there != older.last_epoch;
 }
+
+void read_synced_logs(const wire::UnknownTags& tags, std::vector<LogEnd>& logs) {
+    for (uint32_t i = 0; i < tags.count(); ++i) {
+        wire::Reader reader(tags[i].data);
+        if (tags[i].tag != kSyncedLogsTag || reader.i8() != kLogEndReportVersion ||
+            reader.remaining() != logs.size())
+            continue;
+        for (LogEnd& log : logs)
+            log.was_synced = reader.boolean();
+    }
+}
 }  // namespace
+
+wire::RawTag encode_synced_logs(const std::vector<LogEnd>& logs) {
+    wire::Writer writer;
+    writer.i8(kLogEndReportVersion);
+    for (const LogEnd& log : logs)
+        writer.boolean(log.was_synced);
+    return {kSyncedLogsTag, writer.finish_flat()};
+}
 
 wire::RawTag encode_log_ends(const std::vector<LogEnd>& logs) {
     MILLRACE_ASSERT(logs.size() <= kReportedLogsMax, "a report is bounded");
@@ -72,6 +91,7 @@ std::vector<LogEnd> find_log_ends(const wire::UnknownTags& tags) {
                 start.value = reader.i64();
             }
         }
+        read_synced_logs(tags, logs);
         if (reader.ok()) return logs;
     }
     return {};

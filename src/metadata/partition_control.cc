@@ -8,6 +8,7 @@
 #include "metadata/make_records.h"
 #include "metadata/wire_nodes.h"
 #include "millrace/base/internal_topics.h"
+#include "millrace/metadata/recovery_marks.h"
 #include "millrace/wire/expected_assignment.h"
 
 namespace millrace::metadata {
@@ -180,18 +181,19 @@ void update_leaders(const CommandContext& context, const std::vector<PartitionKe
     const TopicImage* topic = nullptr;
     ElectionRules rules;
     PartitionTargets targets;
+    bool allows_unclean = false;
     for (const PartitionKey& key : keys) {
         if (topic == nullptr || topic->id != key.topic) {  // keys come topic by topic
             topic = context.image().topics.find(key.topic);
             MILLRACE_ASSERT(topic != nullptr, "an indexed partition has a topic");
             rules = context.election_rules(*topic);
-            targets.election = context.unclean_election(topic->name) ? ElectionMode::Unclean
-                                                                     : ElectionMode::Online;
+            allows_unclean = context.unclean_election(topic->name);
         }
         const PartitionImage* partition = topic->partition(key.index);
         MILLRACE_ASSERT(partition != nullptr, "an indexed partition exists");
         targets.isr = without(partition->isr, removed, unclean);
         targets.unclean_shutdown = unclean;
+        targets.election = allows_unclean && !awaits_first_election(*partition) ? ElectionMode::Unclean : ElectionMode::Online;
         if (targets.election == ElectionMode::Unclean) targets.unclean_order = most_complete_first(context, key);
         const LeaderAcceptor acceptor{context.image().cluster, *partition,
                                       unclean != kNoNode ? unclean : removed, added};
@@ -227,7 +229,7 @@ std::vector<Record> elect_unclean_leaders(const CommandContext& context) {
     for (const PartitionKey& key : context.state.indexes.leaderless(context.image())) {
         if (records.size() >= kElectionsPerSweepMax) break;
         const TopicImage* topic = context.image().topics.find(key.topic);
-        if (!context.unclean_election(topic->name)) continue;
+        if (!context.unclean_election(topic->name) || awaits_first_election(*topic->partition(key.index))) continue;
         const ApiError ignored =
             elect_one(context, topic, topic->name, key.index, ElectionType::Unclean, records);
         static_cast<void>(ignored);  // the next sweep tries again

@@ -29,6 +29,14 @@ Nodes sorted(Nodes nodes) {
     return nodes;
 }
 
+/// Whether one of these in-sync replicas is not known to be damaged.
+bool has_intact(const PartitionImage& partition, const Nodes& isr, const ElectionRules& rules) {
+    return std::ranges::any_of(isr, [&](NodeId node) {
+        return partition.directory_of(node) != kDirectoryLost &&
+               std::ranges::count(rules.damaged, std::pair(&partition, node)) == 0;
+    });
+}
+
 /// Back to the replicas before the reassignment began.
 ApiError cancel_targets(const CommandContext& context, const TopicImage& topic,
                         PartitionIndex index, const PartitionImage& partition,
@@ -52,7 +60,12 @@ ApiError cancel_targets(const CommandContext& context, const TopicImage& topic,
                                 "require an unclean leader election.",
                                 topic.name, index.value)};
         }
-        targets.isr->push_back(targets.replicas->front());
+    }
+    if (!partition.adding.empty() && !has_intact(partition, *targets.isr, context.election_rules(topic))) {
+        // The added replicas may have the only copy. They leave once another replica is in sync and intact.
+        targets.replicas->insert(targets.replicas->end(), partition.adding.begin(), partition.adding.end());
+        targets.isr.reset();
+        targets.removing = partition.adding;
     }
     if (unclean_allowed) targets.election = ElectionMode::Unclean;
     return {};
@@ -63,14 +76,14 @@ ApiError cancel_targets(const CommandContext& context, const TopicImage& topic,
 /// When a reassignment runs already, Kafka's controller counts the replicas that it adds as
 /// members: a cancel would keep them, and going back to the old replicas never completes. Here, as
 /// KIP-455 has it, "new" is what was not there before the first of these reassignments, and those
-/// that nobody wants any more leave at once unless the ISR needs them.
-void set_targets(const PartitionImage& partition, const Nodes& wanted, int32_t min_isr,
+/// that nobody wants any more leave at once unless the ISR needs them, or they may have the only copy.
+void set_targets(const PartitionImage& partition, const Nodes& wanted, const ElectionRules& rules,
                  PartitionTargets& targets) {
     const Nodes before = without(partition.replicas, partition.adding);
     const Nodes unwanted = without(partition.adding, wanted);
     const Nodes isr = without(partition.isr, unwanted);
-    const bool needed = isr.size() != partition.isr.size() &&
-                        isr.size() < static_cast<size_t>(std::max(min_isr, 1));
+    const bool needed = !has_intact(partition, isr, rules) ||
+                        (isr.size() != partition.isr.size() && std::ssize(isr) < rules.min_isr);
     Nodes removing = sorted(without(needed ? partition.replicas : before, wanted));
     Nodes replicas = wanted;
     replicas.insert(replicas.end(), removing.begin(), removing.end());
@@ -95,7 +108,7 @@ ApiError change_targets(const CommandContext& context, const TopicImage& topic,
                                 asked.size())};
         }
     }
-    set_targets(partition, to_nodes(asked), context.election_rules(topic).min_isr, targets);
+    set_targets(partition, to_nodes(asked), context.election_rules(topic), targets);
     return {};
 }
 

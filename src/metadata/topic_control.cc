@@ -275,15 +275,16 @@ ApiError check_manual_assignment(const CommandContext& context, const std::vecto
     std::sort(sorted.begin(), sorted.end());
     for (size_t i = 0; i < sorted.size(); ++i) {
         const BrokerImage* broker = context.image().cluster.broker(NodeId(sorted[i]));
-        if (broker == nullptr) {
+        // Unlike in Kafka, a replica may stay on an unregistered broker, so that lost ones can leave one by one.
+        const bool holds =
+            std::find(holders.begin(), holders.end(), NodeId(sorted[i])) != holders.end();
+        if (!holds && broker == nullptr) {
             return bad(
                 fmt::format("The manual partition assignment includes broker {}, but no "
                             "such broker is registered.",
                             sorted[i]));
         }
-        const bool holds =
-            std::find(holders.begin(), holders.end(), NodeId(sorted[i])) != holders.end();
-        if (fully_cordoned(*broker) && !holds) {
+        if (!holds && fully_cordoned(*broker)) {
             return bad(
                 fmt::format("The manual partition assignment includes broker {}, but all its log "
                             "directories are cordoned.",

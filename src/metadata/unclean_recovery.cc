@@ -12,6 +12,8 @@ namespace millrace::metadata {
 
 namespace {
 
+constexpr Duration kAbsentReplicaWait = seconds(30);
+
 /// kNoNode if none has reported. Among equal logs, the first that can lead and has the most
 /// deleted.
 NodeId most_complete(const CommandContext& context, const PartitionKey& key,
@@ -65,6 +67,34 @@ NodeId recovered_leader(const CommandContext& context, const PartitionKey& key,
         if (!reports_log_ends(cluster, partition.last_known_elr[0]))
             return partition.last_known_elr[0];
     }
+    return most_complete(context, key, partition.replicas);
+}
+
+/// A replica that was eligible until its crash, and synced what it acknowledged, has every
+/// committed record. Its disk may still be an older copy. So the others get some time to report,
+/// and it does not outvote an eligible replica alone.
+NodeId synced_leader(const CommandContext& context, const PartitionKey& key,
+                     const PartitionImage& partition, const std::vector<NodeId>& silent) {
+    // The last leader has lost records, or a recovery of the quorum may have lost changes of the
+    // ISR.
+    if (partition.last_known_elr.empty()) return kNoNode;
+    size_t witnesses = 0;
+    bool is_complete = false;
+    bool lacks_eligible = !partition.elr.empty();
+    for (const NodeId node : partition.replicas) {
+        const bool was_eligible = std::ranges::count(partition.last_eligible, node) > 0;
+        if (const LogEnd* log = context.log_ends.find(context.image(), key, node)) {
+            const bool is_witness = log->was_synced && !log->lost_records && !log->damaged;
+            witnesses += is_witness ? 1 : 0;
+            is_complete = is_complete || (is_witness && was_eligible);
+            continue;
+        }
+        if (context.image().cluster.broker(node) != nullptr &&
+            std::ranges::count(silent, node) == 0)
+            return kNoNode;
+        lacks_eligible = lacks_eligible || was_eligible;
+    }
+    if (!is_complete || (lacks_eligible && witnesses < 2)) return kNoNode;
     return most_complete(context, key, partition.replicas);
 }
 
@@ -188,12 +218,17 @@ std::vector<Record> disqualify_lost_replicas(const CommandContext& context, Node
 }
 
 std::vector<Record> recover_leaders(const CommandContext& context) {
+    const std::vector<NodeId> silent =
+        context.heartbeats.silent(context.tick.now, kAbsentReplicaWait);
     std::vector<Record> records;
     for (const PartitionKey& key : context.state.indexes.leaderless(context.image())) {
         const PartitionImage& partition = *context.image().topics.partition(key.topic, key.index);
-        if (!partition.isr.empty() || !partition.elr.empty()) continue;
+        if (!partition.isr.empty()) continue;
         PartitionTargets targets;
-        targets.most_complete = recovered_leader(context, key, partition);
+        if (partition.elr.empty())
+            targets.most_complete = recovered_leader(context, key, partition);
+        if (targets.most_complete == kNoNode)
+            targets.most_complete = synced_leader(context, key, partition, silent);
         if (targets.most_complete != kNoNode) add_change(context, key, targets, records);
     }
     return records;

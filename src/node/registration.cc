@@ -297,6 +297,7 @@ void Registration::send_heartbeat() {
     if (const auto kept = broker::kept_replicas(shard_); !kept.empty()) {
         request.unknown_tags.add(metadata::encode_kept_replicas(kept));
     }
+    if (!log_ends_.report().empty()) request.unknown_tags.add(metadata::encode_synced_logs(log_ends_.report()));
     if (lifecycle_.state() == control::BrokerLifecycle::State::Running) log_ends_.on_heartbeat();
     shard_.controller().run(
         std::move(request), {},

@@ -147,11 +147,7 @@ class LogRepair {
         // Without the note, the node has fetched everything that the older files held.
         if (!earlier) MILLRACE_TRY(remove_damaged_files());
         MILLRACE_TRY(remove_if_present(files_, directory_ + kAllowVoteFile));
-        MILLRACE_TRY_ASSIGN(const auto file,
-                            files_.open(directory_ + kLossFile, env::OpenMode::CreateOrOpen));
-        MILLRACE_TRY(file->write_at(0, ByteView(std::string_view("0\n"))));
-        MILLRACE_TRY(file->sync());
-        return files_.sync_directory(directory_);
+        return store_loss(files_, directory_);
     }
 
     Status remove_damaged_files() {
@@ -239,6 +235,14 @@ Result<raft::Participation> read_participation(env::FileSystem& files,
     if (!loss) return raft::Participation::Full;
     MILLRACE_TRY_ASSIGN(const auto allowed, files.stat(directory + kAllowVoteFile));
     return allowed ? raft::Participation::VotesOnly : raft::Participation::Abstains;
+}
+
+Status store_loss(env::FileSystem& files, const std::string& directory) {
+    MILLRACE_TRY_ASSIGN(const auto file,
+                        files.open(directory + kLossFile, env::OpenMode::CreateOrOpen));
+    MILLRACE_TRY(file->write_at(0, ByteView(std::string_view("0\n"))));
+    MILLRACE_TRY(file->sync());
+    return files.sync_directory(directory);
 }
 
 Status forget_loss(env::FileSystem& files, const std::string& directory) {

@@ -27,6 +27,8 @@ Result<std::unique_ptr<QuorumLog>> open_repaired_log(env::Env& env,
 /// What the note of a loss and the operator's permission allow.
 Result<raft::Participation> read_participation(env::FileSystem& files,
                                                const std::string& directory);
+/// Writes that note. Blocking.
+Status store_loss(env::FileSystem& files, const std::string& directory);
 /// Removes both. Blocking.
 Status forget_loss(env::FileSystem& files, const std::string& directory);
 /// What a controller that has lost records waits for, and what an operator can do.

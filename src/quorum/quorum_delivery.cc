@@ -186,6 +186,7 @@ bool QuorumDriverImpl::deliver_batches() {
     delivered_only_snapshot_ = false;
     last_delivered_ = SnapshotPoint{{delivered_, batches.back().epoch}, batches.back().append_timestamp};
     MILLRACE_ASSERT(delivered_ <= committed_, "only what is committed is delivered");
+    on_delivered(last_delivered_->id);
     for (QuorumListener* listener : listeners_)
         listener->on_commit(batches);
     return true;
@@ -197,6 +198,7 @@ void QuorumDriverImpl::note_election(const record::BatchView& batch,
     for (const raft::ControlRecord& record : records) {
         const auto* change = std::get_if<raft::LeaderChange>(&record);
         if (change == nullptr) continue;
+        past_.history.on_election(batch.leader_epoch(), batch.max_timestamp());
         if (!elections_.empty() && elections_.back().epoch >= batch.leader_epoch()) continue;
         elections_.push_back({batch.leader_epoch(), change->leader_id, batch.max_timestamp()});
         if (elections_.size() > kQuorumElectionsMax) elections_.pop_front();

@@ -42,6 +42,7 @@ QuorumDriverImpl::~QuorumDriverImpl() {
 }
 
 Status QuorumDriverImpl::load() {
+    MILLRACE_TRY(check_refusal());
     MILLRACE_TRY_ASSIGN(
         log_, open_repaired_log(env_, config_, [this](Status cause) { fail(std::move(cause)); }));
     MILLRACE_TRY_ASSIGN(participation_, read_participation(env_.files, log_->directory()));
@@ -59,21 +60,29 @@ Status QuorumDriverImpl::load() {
         delivered_ = scan_from;
         if (*newest != raft::kBootstrapSnapshotId) snapshot_to_load_ = newest;
     }
+    Offset elected{0};
     while (scan_from < log_->log_end_offset()) {
         MILLRACE_TRY_ASSIGN(auto batches,
                             log_->read(scan_from, log_->log_end_offset(), kScanBytes));
         for (const StoredBatch& batch : batches) {
             scan_from = batch.view.next_offset();
-            if (!batch.view.is_control()) continue;
+            if (!batch.view.is_control()) {
+                start_.committed = elected;  // a controller writes only once its election is committed
+                continue;
+            }
             raft::ReplicatedBatch control;
             control.base_offset = batch.view.base_offset();
             control.last_offset = batch.view.last_offset();
             control.epoch = batch.view.leader_epoch();
             MILLRACE_TRY_ASSIGN(control.control_records, decode_control_batch(batch.view));
             note_election(batch.view, control.control_records);
+            for (const raft::ControlRecord& record : control.control_records) {
+                if (std::holds_alternative<raft::LeaderChange>(record)) elected = scan_from;
+            }
             start_.log_control_batches.push_back(std::move(control));
         }
     }
+    MILLRACE_TRY(open_history());
     if (election_state.ok()) {
         start_.election_state = *std::move(election_state);
         // With a flipped bit in that epoch, or its own id as the leader, a broker would follow no
@@ -133,8 +142,7 @@ Status QuorumDriverImpl::check_spared_state(const Status& unreadable) const {
 }
 
 /// A config that names only few of those who voted so far would let them lead beside the rest,
-/// and what one side has committed is lost when the two meet. An operator who means it, because
-/// the rest is gone for good, takes quorum-state away.
+/// and what one side has committed is lost when the two meet.
 Status QuorumDriverImpl::check_former_voters() const {
     if (config_.static_voters.empty() || !start_.election_state.has_value()) return {};
     const raft::LeaderChange* last = nullptr;
@@ -164,8 +172,8 @@ Status QuorumDriverImpl::check_former_voters() const {
     return {Errc::InvalidInput,
             fmt::format("controller.quorum.voters lists{}, but the previous voters are{}: the two sets could form "
                         "separate quorums. Configure the same voters on all nodes. If the other voters are permanently "
-                        "lost, remove {}/quorum-state",
-                        named, former, log_->directory())};
+                        "lost, restore this setting and see: millrace quorum recover --help",
+                        named, former)};
 }
 
 /// The log's only voter is this node with another directory: nobody else can ever lead, so the node
@@ -216,6 +224,7 @@ void QuorumDriverImpl::start() {
     schedule_delivery();
     report_loss();
     arm_scrub();
+    tell_lost_voters();
 }
 
 void QuorumDriverImpl::report_loss() {
@@ -284,6 +293,7 @@ void QuorumDriverImpl::carry_out(raft::QuorumOutput& out) {
         }
     }
     if (out.committed.has_value() || !out.role_changes.empty()) schedule_delivery();
+    if (out.is_foreign) return refuse_to_run(fmt::format("{}. {}. {}", *out.fatal, kRecoverAdvice, kRejoinAdvice));
     if (out.fatal.has_value()) return fail({Errc::Corrupt, *out.fatal});
     arm(out.wake_at);
 }
@@ -304,6 +314,7 @@ Status QuorumDriverImpl::change_log(raft::QuorumOutput& out) {
     }
     for (const raft::AppendBatch& batch : out.append_records) {
         note_voters(batch);
+        if (batch.replicated_bytes.empty() && batch.epoch > log_->last_epoch()) past_.history.on_election(batch.epoch, wall);
         MILLRACE_TRY(batch.replicated_bytes.empty()
                          ? log_->append(batch, wall)
                          : log_->append_replicated(batch.replicated_bytes, batch.epoch, wall));
@@ -464,13 +475,15 @@ void QuorumDriverImpl::shutdown(MoveFunction<void(Status)> done) {
 
 void QuorumDriverImpl::close_now() {
     if (!on_closed_) return;
+    const Status saved = progress_timer_.is_armed() && !stopped_ ? save_progress() : Status();
     stopped_ = true;
     refuse_waiting();
     env_.timers.cancel(timer_);
     env_.timers.cancel(clean_timer_);
     env_.timers.cancel(farewell_timer_);
     scrub_timer_.cancel();
-    std::exchange(on_closed_, nullptr)(log_->close(env_.clock.wall()));
+    const Status closed = log_->close(env_.clock.wall());
+    std::exchange(on_closed_, nullptr)(closed.ok() ? saved : closed);
 }
 
 QuorumStatus QuorumDriverImpl::status() const {
@@ -493,7 +506,8 @@ QuorumStatus QuorumDriverImpl::status() const {
         return status;
     }
     status.role = quorum_->role();
-    status.leader_id = quorum_->leader_id();
+    const auto leader = address_of(quorum_->leader_endpoints());
+    status.leader_id = leader && foreign_.contains(*leader) ? kNoNode : quorum_->leader_id();
     status.former_leader_id = former_leader_;
     status.epoch = quorum_->epoch();
     status.high_watermark = quorum_->high_watermark().value_or(kNoOffset);

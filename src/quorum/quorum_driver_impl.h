@@ -5,6 +5,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "millrace/base/lifetime.h"
@@ -12,6 +13,7 @@
 #include "millrace/env/timer.h"
 #include "millrace/env/timers.h"
 #include "millrace/quorum/quorum_driver.h"
+#include "quorum/history_files.h"
 #include "quorum/mend_plan.h"
 #include "quorum/quorum_log.h"
 #include "quorum/quorum_wire.h"
@@ -110,7 +112,9 @@ class QuorumDriverImpl : public QuorumDriver {
     void note_problem(const std::string& who, const std::string& text);
     /// True when the request never reaches the quorum; then it is answered, and said why.
     template <class Response>
-    bool refuse(const char* api, const QuorumCaller& who, ErrorCode error, Reply<Response>& reply);
+    bool refuse(const char* api, const QuorumCaller& who, ErrorCode error, const wire::UnknownTags& tags,
+                Reply<Response>& reply);
+    std::optional<env::PeerAddress> address_of(const raft::Endpoints& endpoints) const;
     void answer_ready();
     /// What the answer needs from the device; without a file: nothing.
     storage::MissingBytes missing_for(const raft::PeerResponse& response);
@@ -130,6 +134,24 @@ class QuorumDriverImpl : public QuorumDriver {
     void announce_roles();
     void check_snapshot_due();
     void clean();
+
+    // quorum_history.cc
+    Status check_refusal() const;
+    /// Stops the node, and refuses its later starts.
+    void refuse_to_run(const std::string& reason);
+    Status open_history();
+    void find_origin();
+    const raft::History& history();
+    void on_delivered(const raft::SnapshotId& end);
+    Status save_progress();
+    /// Also logs that, or stops the node.
+    bool is_foreign(const std::string& who, const raft::History& peer);
+    Status check_history(const env::PeerAddress& from, const wire::UnknownTags& tags,
+                         const Result<raft::PeerResponse>& response);
+    void tell_lost_voters();
+    /// True: the response was taken, and release_votes() gives it to the quorum.
+    bool holds_vote(const Outgoing& request, const Result<raft::PeerResponse>& response);
+    void release_votes();
 
     // quorum_damage.cc
     struct Scrub;
@@ -228,6 +250,16 @@ class QuorumDriverImpl : public QuorumDriver {
     SnapshotVerifier verifier_;                        // of the snapshot being fetched
     Duration scrub_interval_{};
     env::Timer scrub_timer_;
+
+    StoredHistory past_;
+    Instant progress_due_;
+    env::Timer progress_timer_;
+    std::set<env::PeerAddress> foreign_;       // by their last responses; at most kProblemsMax
+    std::map<env::PeerAddress, bool> untold_;  // lost voters; true while a request is in flight
+    env::Timer notice_timer_;
+    std::set<uint64_t> first_votes_;  // requests in flight, before this process has seen a commit
+    std::map<uint64_t, raft::PeerResponse> held_votes_;
+    env::Timer vote_timer_;
 };
 
 template <class Event>

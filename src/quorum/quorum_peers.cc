@@ -8,6 +8,7 @@
 #include "millrace/base/log.h"
 #include "millrace/env/clock.h"
 #include "millrace/env/peers.h"
+#include "millrace/quorum/history_codec.h"
 #include "millrace/quorum/peer_call.h"
 #include "millrace/wire/gen/api_versions_response.h"
 #include "quorum/quorum_driver_impl.h"
@@ -48,7 +49,8 @@ const char* cure_of(ErrorCode error) {
     }
     if (error == ErrorCode::InvalidVoterKey) {
         return "the peer is not the expected voter: two nodes share an address or an id, or the peer's directory was "
-               "replaced. Remove the old voter and add the new one";
+               "replaced. While the quorum has a leader, remove the old voter and add the new one. If most voters have lost "
+               "their directories, see: millrace quorum recover --help";
     }
     if (error == ErrorCode::InvalidRequest) {
         return "the peer rejected a request as invalid. Check that it is a controller of this cluster, then compare "
@@ -80,6 +82,8 @@ void QuorumDriverImpl::note_problem(const std::string& who, const std::string& t
 }
 
 void QuorumDriverImpl::send(raft::PeerSend out) {
+    const bool is_restarted = committed_ == Offset(0) && log_->log_end_offset() > Offset(0);
+    if (is_restarted && std::holds_alternative<raft::VoteRequest>(out.request)) first_votes_.insert(out.correlation);
     env::PeerAddress to;
     const auto bootstrap = static_cast<size_t>(-2 - out.destination.value);
     if (out.destination.value < -1 && bootstrap < config_.bootstrap_servers.size()) {
@@ -160,6 +164,7 @@ void QuorumDriverImpl::transmit(const env::PeerAddress& to, Outgoing outgoing) {
         }
         outgoing.version = std::min(wanted.newest, range->second.second);
     }
+    wire_.history = encode_history(history());
     BufferChain frame =
         encode_quorum_request(wire_, next_correlation_++, outgoing.request, outgoing.version);
     channel_.requests += 1;
@@ -188,10 +193,13 @@ void QuorumDriverImpl::on_answer(const env::PeerAddress& to, const Outgoing& out
         log_debug(kLog, "{}: {}", name_of(to), frame.status().message());
         spoken_.erase(to);  // who connects there next may be of another release
     }
+    wire::UnknownTags tags;
     Result<raft::PeerResponse> response =
-        frame.ok() ? decode_quorum_response(wire_, outgoing.request, outgoing.version, *frame)
+        frame.ok() ? decode_quorum_response(wire_, outgoing.request, outgoing.version, *frame, &tags)
                    : frame.status();
-    if (frame.ok() && !response.ok()) {
+    if (Status checked = check_history(to, tags, response); !checked.ok()) {
+        response = std::move(checked);
+    } else if (frame.ok() && !response.ok()) {
         const char* cure = "";
         for (const ErrorCode error : {ErrorCode::InconsistentClusterId, ErrorCode::ClusterAuthorizationFailed}) {
             if (response.status().message().ends_with(error_code_name(error))) cure = cure_of(error);
@@ -209,6 +217,7 @@ void QuorumDriverImpl::on_answer(const env::PeerAddress& to, const Outgoing& out
         schedule_delivery();
     }
     if (response.ok()) check_fetched(name_of(to), outgoing.request, *response);
+    if (holds_vote(outgoing, response)) return;
     event([&](Instant now, raft::QuorumOutput& out) {
         if (response.ok()) {
             quorum_->on_response(now, outgoing.correlation, *std::move(response), out);
@@ -291,7 +300,11 @@ std::optional<env::PeerAddress> QuorumDriverImpl::leader_address() const {
         quorum_->leader_id() == config_.quorum.local.id) {
         return std::nullopt;
     }
-    const raft::Endpoints endpoints = quorum_->leader_endpoints();
+    const auto address = address_of(quorum_->leader_endpoints());
+    return address && foreign_.contains(*address) ? std::nullopt : address;
+}
+
+std::optional<env::PeerAddress> QuorumDriverImpl::address_of(const raft::Endpoints& endpoints) const {
     const raft::Endpoint* endpoint = reachable(endpoints, config_.listener);
     if (endpoint == nullptr) return std::nullopt;
     return env::PeerAddress{endpoint->host, endpoint->port, env::PeerPurpose::Quorum};
@@ -299,10 +312,18 @@ std::optional<env::PeerAddress> QuorumDriverImpl::leader_address() const {
 
 template <class Response>
 bool QuorumDriverImpl::refuse(const char* api, const QuorumCaller& who, ErrorCode error,
-                              Reply<Response>& reply) {
+                              const wire::UnknownTags& tags, Reply<Response>& reply) {
     if (stopped_) error = ErrorCode::BrokerNotAvailable;
-    if (error == ErrorCode::None) return false;
-    if (!stopped_) {
+    if (error == ErrorCode::None) {
+        const std::optional<raft::History> peer = find_history(tags);
+        if (!peer) return false;
+        reply = Reply<Response>([this, plain = std::move(reply)](Response response) mutable {
+            response.unknown_tags.add(encode_history(history()));
+            plain.send(std::move(response));
+        });
+        if (!is_foreign(who.peer, *peer)) return false;
+        error = ErrorCode::InconsistentClusterId;
+    } else if (!stopped_) {
         const char* cause = error == ErrorCode::InconsistentClusterId
                                 ? "the sender belongs to another cluster; correct its controller.quorum settings or "
                                   "its log directory"
@@ -319,7 +340,7 @@ bool QuorumDriverImpl::refuse(const char* api, const QuorumCaller& who, ErrorCod
 void QuorumDriverImpl::vote(QuorumCaller who, wire::VoteRequest request,
                             Reply<wire::VoteResponse> reply) {
     const auto checked = to_raft(config_.cluster_id, request);
-    if (refuse("Vote", who, checked.error, reply)) return;
+    if (refuse("Vote", who, checked.error, request.unknown_tags, reply)) return;
     const auto id = park(raft::VoteResponse(),
                          [who, reply = std::move(reply)](raft::PeerResponse response) mutable {
                              reply.send(to_wire(who, std::get<raft::VoteResponse>(response)));
@@ -332,7 +353,7 @@ void QuorumDriverImpl::vote(QuorumCaller who, wire::VoteRequest request,
 void QuorumDriverImpl::begin_epoch(QuorumCaller who, wire::BeginQuorumEpochRequest request,
                                    Reply<wire::BeginQuorumEpochResponse> reply) {
     const auto checked = to_raft(config_.cluster_id, request);
-    if (refuse("BeginQuorumEpoch", who, checked.error, reply)) return;
+    if (refuse("BeginQuorumEpoch", who, checked.error, request.unknown_tags, reply)) return;
     const auto id =
         park(raft::EpochResponse(),
              [who, reply = std::move(reply)](raft::PeerResponse response) mutable {
@@ -346,7 +367,7 @@ void QuorumDriverImpl::begin_epoch(QuorumCaller who, wire::BeginQuorumEpochReque
 void QuorumDriverImpl::end_epoch(QuorumCaller who, wire::EndQuorumEpochRequest request,
                                  Reply<wire::EndQuorumEpochResponse> reply) {
     const auto checked = to_raft(config_.cluster_id, who.version, request);
-    if (refuse("EndQuorumEpoch", who, checked.error, reply)) return;
+    if (refuse("EndQuorumEpoch", who, checked.error, request.unknown_tags, reply)) return;
     const auto id = park(raft::EpochResponse(),
                          [who, reply = std::move(reply)](raft::PeerResponse response) mutable {
                              reply.send(to_end_wire(who, std::get<raft::EpochResponse>(response)));
@@ -359,7 +380,7 @@ void QuorumDriverImpl::end_epoch(QuorumCaller who, wire::EndQuorumEpochRequest r
 void QuorumDriverImpl::fetch(QuorumCaller who, wire::FetchRequest request,
                              Reply<wire::FetchResponse> reply) {
     const auto checked = to_raft(config_.cluster_id, who.version, request);
-    if (refuse("Fetch", who, checked.error, reply)) return;
+    if (refuse("Fetch", who, checked.error, request.unknown_tags, reply)) return;
     const auto id = park(raft::FetchResponse(), [this, who, reply = std::move(reply)](
                                                     raft::PeerResponse response) mutable {
         auto& answer = std::get<raft::FetchResponse>(response);
@@ -378,7 +399,7 @@ void QuorumDriverImpl::fetch(QuorumCaller who, wire::FetchRequest request,
 void QuorumDriverImpl::fetch_snapshot(QuorumCaller who, wire::FetchSnapshotRequest request,
                                       Reply<wire::FetchSnapshotResponse> reply) {
     const auto checked = to_raft(config_.cluster_id, request);
-    if (refuse("FetchSnapshot", who, checked.error, reply)) return;
+    if (refuse("FetchSnapshot", who, checked.error, request.unknown_tags, reply)) return;
     const auto id = park(raft::FetchSnapshotResponse(), [this, who, reply = std::move(reply)](
                                                             raft::PeerResponse response) mutable {
         auto& answer = std::get<raft::FetchSnapshotResponse>(response);
@@ -404,7 +425,7 @@ void QuorumDriverImpl::fetch_snapshot(QuorumCaller who, wire::FetchSnapshotReque
 void QuorumDriverImpl::add_voter(QuorumCaller who, wire::AddRaftVoterRequest request,
                                  Reply<wire::AddRaftVoterResponse> reply) {
     const auto checked = to_raft(config_.cluster_id, request);
-    if (refuse("AddRaftVoter", who, checked.error, reply)) return;
+    if (refuse("AddRaftVoter", who, checked.error, request.unknown_tags, reply)) return;
     const auto id = park(raft::VoterChangeResponse(),
                          [reply = std::move(reply)](raft::PeerResponse response) mutable {
                              reply.send(to_add_wire(std::get<raft::VoterChangeResponse>(response)));
@@ -417,7 +438,7 @@ void QuorumDriverImpl::add_voter(QuorumCaller who, wire::AddRaftVoterRequest req
 void QuorumDriverImpl::remove_voter(QuorumCaller who, wire::RemoveRaftVoterRequest request,
                                     Reply<wire::RemoveRaftVoterResponse> reply) {
     const auto checked = to_raft(config_.cluster_id, request);
-    if (refuse("RemoveRaftVoter", who, checked.error, reply)) return;
+    if (refuse("RemoveRaftVoter", who, checked.error, request.unknown_tags, reply)) return;
     const auto id =
         park(raft::VoterChangeResponse(),
              [reply = std::move(reply)](raft::PeerResponse response) mutable {
@@ -431,7 +452,7 @@ void QuorumDriverImpl::remove_voter(QuorumCaller who, wire::RemoveRaftVoterReque
 void QuorumDriverImpl::update_voter(QuorumCaller who, wire::UpdateRaftVoterRequest request,
                                     Reply<wire::UpdateRaftVoterResponse> reply) {
     const auto checked = to_raft(config_.cluster_id, request);
-    if (refuse("UpdateRaftVoter", who, checked.error, reply)) return;
+    if (refuse("UpdateRaftVoter", who, checked.error, request.unknown_tags, reply)) return;
     const auto id =
         park(raft::VoterChangeResponse(),
              [who, reply = std::move(reply)](raft::PeerResponse response) mutable {

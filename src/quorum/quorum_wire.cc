@@ -307,9 +307,14 @@ BufferChain encode_quorum_request(const QuorumWireContext& context, int32_t corr
             using Request = std::decay_t<decltype(typed)>;
             const PeerCallHead head{version, correlation_id, context.client_id};
             if constexpr (std::is_same_v<Request, raft::AddVoterRequest>) {
-                return encode_call(head, encode(context, typed, version));
+                auto message = encode(context, typed, version);
+                if (context.history) message.unknown_tags.add(*context.history);
+                return encode_call(head, message);
             } else {
                 auto message = encode(context, typed);
+                if (context.history && !std::is_same_v<Request, raft::VersionsRequest>) {
+                    message.unknown_tags.add(*context.history);
+                }
                 if constexpr (std::is_same_v<Request, raft::FetchRequest>) {
                     if (version < kHighWatermarkFrom) {
                         message.topics[0].partitions[0].high_watermark = INT64_MAX;
@@ -323,29 +328,33 @@ BufferChain encode_quorum_request(const QuorumWireContext& context, int32_t corr
 
 Result<raft::PeerResponse> decode_quorum_response(const QuorumWireContext& context,
                                                   const raft::PeerRequest& request, int16_t version,
-                                                  const Buffer& frame) {
+                                                  const Buffer& frame, wire::UnknownTags* tags) {
+    const auto noted = [tags](const auto& message) -> const auto& {
+        if (tags != nullptr) *tags = message.unknown_tags;
+        return message;
+    };
     if (std::holds_alternative<raft::VoteRequest>(request)) {
         MILLRACE_TRY_ASSIGN(const auto message, decode_answer<wire::VoteResponse>(frame, version));
-        return epoch_answer<raft::VoteResponse>(context, message);
+        return epoch_answer<raft::VoteResponse>(context, noted(message));
     }
     if (std::holds_alternative<raft::BeginQuorumEpochRequest>(request)) {
         MILLRACE_TRY_ASSIGN(const auto message,
                             decode_answer<wire::BeginQuorumEpochResponse>(frame, version));
-        return epoch_answer<raft::EpochResponse>(context, message);
+        return epoch_answer<raft::EpochResponse>(context, noted(message));
     }
     if (std::holds_alternative<raft::EndQuorumEpochRequest>(request)) {
         MILLRACE_TRY_ASSIGN(const auto message,
                             decode_answer<wire::EndQuorumEpochResponse>(frame, version));
-        return epoch_answer<raft::EpochResponse>(context, message);
+        return epoch_answer<raft::EpochResponse>(context, noted(message));
     }
     if (std::holds_alternative<raft::FetchRequest>(request)) {
         MILLRACE_TRY_ASSIGN(const auto message, decode_answer<wire::FetchResponse>(frame, version));
-        return fetch_answer(context, message);
+        return fetch_answer(context, noted(message));
     }
     if (std::holds_alternative<raft::FetchSnapshotRequest>(request)) {
         MILLRACE_TRY_ASSIGN(const auto message,
                             decode_answer<wire::FetchSnapshotResponse>(frame, version));
-        return snapshot_answer(context, message);
+        return snapshot_answer(context, noted(message));
     }
     return decode_voter_response(context, request, version, frame);
 }

@@ -41,6 +41,7 @@ struct QuorumWireContext {
     std::string listener;   // under whose name endpoints without a name are kept
     std::string client_id;  // raft-client-<id>
     int32_t request_timeout_ms = 0;
+    std::optional<wire::RawTag> history{};
 };
 
 /// The versions in which this node can say `request`; the peer's own decide which it uses.
@@ -58,7 +59,8 @@ BufferChain encode_quorum_request(const QuorumWireContext& context, int32_t corr
 /// InvalidInput: the peer refuses the whole request; Cancelled: it is stopping.
 Result<raft::PeerResponse> decode_quorum_response(const QuorumWireContext& context,
                                                   const raft::PeerRequest& request, int16_t version,
-                                                  const Buffer& frame);
+                                                  const Buffer& frame,
+                                                  wire::UnknownTags* tags = nullptr);
 /// The failure that a top-level error is.
 Status refused_by_peer(const char* message, int16_t error_code);
 

@@ -27,6 +27,7 @@ void QuorumMachine::start(Instant now, QuorumStart start, QuorumOutput& out) {
     }
     replicated_end_ = log_.log_end_offset();
     participation_ = start.participation;
+    committed_before_start_ = start.committed;
 
     // QuorumState.initialize: never resume leadership, because an unsynced tail may be gone and
     // (offset, epoch) would no longer name one record. Unlike Kafka 4.3.1, a candidate that lost

@@ -211,6 +211,8 @@ class QuorumMachine {
                            QuorumOutput& out);
     void check_loss_repaired(StateFollower& follower, const FetchResponse& response, QuorumOutput& out);
     void on_diverging(const EpochEndOffset& diverging, QuorumOutput& out);
+    /// Fails the machine if a log that ends there would lack committed records.
+    bool refuses_end(Offset end, QuorumOutput& out);
     void pause_fetching(Instant now);
     void append_fetched(std::vector<ReplicatedBatch> batches, QuorumOutput& out);
     void follow_high_watermark(Offset leader_high_watermark, QuorumOutput& out);
@@ -231,6 +233,7 @@ class QuorumMachine {
     int epochs_without_commit_ = 0;         // entered since a leader last showed a high watermark
     std::optional<Offset> high_watermark_;  // of the current state; a new leader forgets it
     Offset committed_{-1};                  // largest high watermark ever told
+    Offset committed_before_start_{0};
     Offset replicated_end_{0};              // follower: end after the appends ordered so far
     bool log_changed_ = false;              // this event ordered a change the log has not done yet
     bool awaiting_sync_ = false;            // follower: the last append is not durable yet

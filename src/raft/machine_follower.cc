@@ -238,6 +238,7 @@ void QuorumMachine::on_fetch_response(Instant now, const PeerLinks::InFlight& re
             links_.back_off(request.destination, now + config_.retry_backoff);
             return;
         }
+        if (refuses_end(id.end_offset, out)) return;
         follower->fetching_snapshot = id;
         follower->snapshot_position = 0;
         follower->saw_log_end = false;
@@ -280,6 +281,16 @@ void QuorumMachine::check_loss_repaired(StateFollower& follower, const FetchResp
     follower.saw_log_end = response.batches.empty() && response.high_watermark <= log_.log_end_offset();
 }
 
+bool QuorumMachine::refuses_end(Offset end, QuorumOutput& out) {
+    // After a start the watermark is unknown, yet a snapshot holds only what was committed.
+    const Offset in_snapshot = log_.latest_snapshot().value_or(SnapshotId{}).end_offset;
+    if (end >= std::max({committed_, committed_before_start_, in_snapshot})) return false;
+    fail(out, "the leader requested truncation to offset " + std::to_string(end.value) +
+                  ", which is below the committed offset");
+    out.is_foreign = true;
+    return true;
+}
+
 void QuorumMachine::on_diverging(const EpochEndOffset& diverging, QuorumOutput& out) {
     const Offset end = log_.log_end_offset();
     Offset cut;
@@ -290,12 +301,7 @@ void QuorumMachine::on_diverging(const EpochEndOffset& diverging, QuorumOutput& 
         cut = local.epoch == diverging.epoch ? std::min(local.end_offset, diverging.end_offset)
                                              : local.end_offset;
     }
-    // After a start the watermark is unknown, yet a snapshot holds only what was committed.
-    const Offset in_snapshot = log_.latest_snapshot().value_or(SnapshotId{}).end_offset;
-    if (cut < std::max(high_watermark_.value_or(Offset(0)), in_snapshot)) {
-        return fail(out, "the leader requested truncation to offset " + std::to_string(cut.value) +
-                             ", which is below the committed offset");
-    }
+    if (refuses_end(cut, out)) return;
     out.truncate = Truncation{cut, std::nullopt};
     history_.truncate_new(cut);
     replicated_end_ = cut;

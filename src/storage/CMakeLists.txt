@@ -10,7 +10,7 @@ millrace_floor(storage
             offset_index.cc offset_map.cc producer_snapshot.cc producer_state.cc segment.cc
             segment_age.cc segment_recovery.cc
             segment_time.cc sync_state.cc time_index.cc txn_index.cc txn_index_check.cc unwritten_batches.cc
-    SELDOM aborted_ranges.cc aside_reader.cc record_removal.cc batch_search.cc digest_rounds.cc log_prefix.cc index_bytes.cc journal_fit.cc log_tier.cc
+    SELDOM synced_acks.cc aborted_ranges.cc aside_reader.cc record_removal.cc batch_search.cc digest_rounds.cc log_prefix.cc index_bytes.cc journal_fit.cc log_tier.cc
            journal_checkpoint.cc journal_files.cc journal_reader.cc journal_replay.cc log_seed.cc
            load_checks.cc log_damage.cc log_markers.cc marker_values.cc offset_ranges.cc read_errors.cc segment_digests.cc segment_list.cc segment_rewrite.cc segment_scrub.cc set_aside.cc
            earlier_producers.cc log_comparison.cc presumed_gaps.cc record_cursor.cc retried_batch.cc tier_mark.cc topic_id_file.cc unconfirmed_offsets.cc

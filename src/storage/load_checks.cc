@@ -474,6 +474,9 @@ Status LoadChecks::check_end() {
 
 Status LoadChecks::finish() {
     Log::State& s = *log_;
+    // A directory from a clean stop is asked for its log ends only if it is an older copy.
+    const bool is_void = s.config->flush_messages != 1 || s.known_damage().lost_end;
+    if (is_void || input_.clean) MILLRACE_TRY(s.markers.end_synced_acks(s.home, is_void));
     MILLRACE_TRY(s.trim_damage());
     // A crash interrupted a rewrite, or an operator has put the file back.
     for (const OffsetRange& range : s.known_damage().missing.all()) {

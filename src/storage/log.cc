@@ -133,6 +133,9 @@ void Log::set_config(std::shared_ptr<const LogConfig> config) {
     State& s = *state_;
     const bool switches = config->tiered != s.config->tiered;
     s.config = std::move(config);
+    if (s.config->flush_messages != 1 && !s.failed) {
+        if (Status ended = s.markers.end_synced_acks(s.home, true); !ended.ok()) static_cast<void>(s.fail(std::move(ended)));
+    }
     if (!switches || s.failed) return;
     // A failure is final, and the next call reports it.
     if (Status status = s.raise_log_start(s.local_start); !status.ok()) static_cast<void>(s.fail(std::move(status)));

@@ -22,7 +22,7 @@ struct MarkerRow {
 
 /// In the order of Marker. Kafka removes the files that end in `.deleted` as it loads a log, so
 /// these exist only while Kafka has not had the directory.
-constexpr std::array<MarkerRow, 12> kMarkers{{
+constexpr std::array<MarkerRow, 13> kMarkers{{
     {"recovery-point-lowered", Durability::Synced, "the log is checked from its start"},
     {"gaps-below.deleted", Durability::Synced,
      "only the digests tell lost records from gaps of compaction"},
@@ -36,6 +36,7 @@ constexpr std::array<MarkerRow, 12> kMarkers{{
      "only the first segment's snapshot has the producers of the remote segments"},
     {"unconfirmed-offsets.deleted", Durability::Synced, "all offsets are reported as unconfirmed"},
     {"uncompared-v1.deleted", Durability::Buffered, ""},
+    {"synced-acks-v1.deleted", Durability::Buffered, ""},
     {"tier-mark-v1.", Durability::Buffered, ""},
     {"log-start-v1.", Durability::Buffered, ""},
     {"lost-producers-v1.", Durability::Buffered, ""},
@@ -330,6 +331,7 @@ Result<bool> LogMarkers::load_damage(const FileHome& home, bool was_damaged) {
 }
 
 Status LogMarkers::store_damage(const FileHome& home, LogDamage next, bool log_is_new) {
+    if (next.lost_end) MILLRACE_TRY(end_synced_acks(home, true));
     const LogDamage none;
     const LogDamage& known = damage_ ? *damage_ : none;
     // An empty file says only that the end is lost. It needs no sync, which matters on a new disk,
@@ -409,6 +411,22 @@ Status LogMarkers::store_unconfirmed(const FileHome& home, UnconfirmedOffsets ne
     if (!unconfirmed_unsaved_) MILLRACE_TRY(stored);
     if (unconfirmed().is_reported()) MILLRACE_TRY(mark_reported(home, true));
     return addition_unsaved_ ? remove_partial_report(home) : Status{};
+}
+
+// --- synced acknowledgements
+
+Status LogMarkers::begin_synced_acks(const FileHome& home, SyncState& sync) {
+    if (has_synced_acks_) return {};
+    sync.on_name_changed();
+    Status created = create_empty_marker(home, Marker::Synced);
+    has_synced_acks_ = created.ok();
+    return created.errc() == Errc::NoSpace ? Status{} : created;
+}
+
+Status LogMarkers::end_synced_acks(const FileHome& home, bool is_durable) {
+    if (!std::exchange(has_synced_acks_, false)) return {};
+    MILLRACE_TRY(remove_marker(home, Marker::Synced));
+    return is_durable ? home.files->sync_directory(home.directory) : Status{};
 }
 
 // --- the comparison with other replicas

@@ -41,7 +41,14 @@ class LogMarkers {
         start_ = found.start_;
         producers_lost_from_ = found.producers_lost_from_;
         awaits_comparison_ = found.has(Marker::Uncompared);
+        has_synced_acks_ = found.has(Marker::Synced);
     }
+
+    // --- synced acknowledgements (synced_acks.h)
+
+    bool has_synced_acks() const { return has_synced_acks_; }
+    Status begin_synced_acks(const FileHome& home, SyncState& sync);
+    Status end_synced_acks(const FileHome& home, bool is_durable);
 
     // --- the lowered recovery point; SyncState knows whether the file exists
 
@@ -205,6 +212,7 @@ class LogMarkers {
     bool cleaned_unlisted_ = false;
     bool is_moved_ = false;
     bool awaits_claim_ = false;
+    bool has_synced_acks_ = false;
     bool awaits_comparison_ = false;
     bool comparison_unsaved_ = false;
     bool unconfirmed_unsaved_ = false;

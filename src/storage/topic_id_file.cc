@@ -3,6 +3,7 @@
 
 #include <bit>
 
+#include "millrace/base/text.h"
 #include "storage/checkpoint_file.h"
 #include "storage/file_names.h"
 
@@ -33,6 +34,13 @@ Status create_lost_folder(env::FileSystem& files, const std::string& folder, con
     MILLRACE_TRY(replace_file(files, folder, kPartitionMetadataFile,
                               ByteView(topic_id_text(topic_id)), Durability::Synced));
     return files.sync_directory(folder.substr(0, folder.rfind('/')));
+}
+
+Uuid stored_topic_id(env::FileSystem& files, const std::string& folder) {
+    const auto text = read_small_file(files, join_path(folder, kPartitionMetadataFile));
+    if (!text.ok() || !*text) return kZeroUuid;
+    const std::string_view lines = trimmed(**text);
+    return Uuid::parse(lines.substr(lines.rfind(' ') + 1)).value_or(kZeroUuid);
 }
 
 }  // namespace millrace::storage

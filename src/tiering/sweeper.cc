@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "millrace/metadata/image.h"
+#include "millrace/metadata/recovery_marks.h"
 
 namespace millrace::tiering {
 
@@ -31,7 +32,10 @@ bool is_given_up(const RemoteSegment& segment) {
 
 TopicFate fate_of(const metadata::Image& image, const RemotePartition& partition) {
     const metadata::TopicImage* topic = image.topics.find(partition.topic_id);
-    if (topic == nullptr) return TopicFate::Deleted;
+    if (topic == nullptr)
+        return topic_key_is(image.configs.broker(""), metadata::kKeepUnknownTopicsKey, "true")
+                   ? TopicFate::Kept
+                   : TopicFate::Deleted;
     const metadata::ConfigMap& configs = image.configs.topic(topic->name);
     const bool is_off = !configs.contains("remote.storage.enable") ||
                         topic_key_is(configs, "remote.storage.enable", "false");

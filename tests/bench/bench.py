@@ -12,7 +12,8 @@ dev bench keyed [PART]     tables with current rows; the parts are stream, size,
 dev bench sync [PART]      topics with flush.messages=1; takes --earlier
 dev bench damage FILE      the cost of the checks for damage, beside a binary without them
 dev bench witness FILE     the same for the checks of indexes and checkpoints
-dev bench digests FILE     the same for the comparison of replicas"""
+dev bench digests FILE     the same for the comparison of replicas
+dev bench recovery         the recovery of a lost quorum"""
 
 import argparse
 import collections
@@ -37,6 +38,7 @@ import bench_mirror  # noqa: E402
 import bench_node  # noqa: E402
 import bench_page  # noqa: E402
 import bench_production  # noqa: E402
+import bench_recovery  # noqa: E402
 import bench_report  # noqa: E402
 import bench_scale  # noqa: E402
 import bench_security  # noqa: E402
@@ -324,7 +326,8 @@ def parse_options():
     parser.add_argument("--list", action="store_true")
     options = parser.parse_intermixed_args()
     options.guard = options.names[:1] in (["guard"], ["damage"], ["witness"], ["digests"])
-    options.suite = {"mirror": bench_mirror, "keyed": bench_keyed, "sync": bench_sync}.get("".join(options.names[:1]))
+    suites = {"mirror": bench_mirror, "keyed": bench_keyed, "sync": bench_sync, "recovery": bench_recovery}
+    options.suite = suites.get("".join(options.names[:1]))
     known = (options.names[0], *options.suite.PARTS) if options.suite else TEXTS
     if options.guard:
         if len(options.names) != 2:

@@ -253,7 +253,10 @@ def test_a_lost_quorum_is_said_first(world):
         began = time.monotonic()
         code, out, err = three.run(*arguments, code=None)
         check_equal((code, err.splitlines()),
-                    (10, [f"error: {missing}", "  fix: Start controllers 1001 and 1003."]),
+                    (10, [f"error: {missing}",
+                          "  fix: Start controllers 1001 and 1003. "
+                          "If most controllers have lost their disks, do not format them; "
+                          "see: millrace quorum recover --help"]),
                     arguments)
         check(out and time.monotonic() - began < 8, f"{arguments}: {out}")
         code, out, err = three.run(*arguments, "-o", "json", code=None)

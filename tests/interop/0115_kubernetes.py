@@ -26,6 +26,7 @@ from pods import NODES, Nodes, Pod
 PAGE = "docs/kubernetes.md"
 SECURITY = "TLS, users and external access"
 RESTORE = "Restore a lost cluster"
+RECOVER = "Recover the quorum"
 SECONDS = 180
 KUBECTL = """kubectl() {{
     [ "$1 $2 $4" = "exec -i --" ] || {{ {programs}/kubectl "$@"; return; }}
@@ -305,6 +306,7 @@ def test_the_manual(world: World) -> None:
             check_equal(pod.stop.exit_code, 0, f"the exit code of {pod.name}")
         secure_reinstall(user)
         user.section(RESTORE)  # test_a_restore runs it
+        user.section(RECOVER)  # and test_a_lost_quorum this
         check_equal(sorted(user.unused), [], "blocks of the page that were not run")
 
 
@@ -334,6 +336,16 @@ def test_a_restore(world: World) -> None:
         user.shell(user.section("Uninstall") + "kubectl delete pvc --all")
         user.shell(user.section(RESTORE).replace("s3://kafka-tier/prod", "file:///tier"))
         check_equal(user.shell("mr consume orders --from earliest -n 1 -f %s"), "0" * 1000, "the first record")
+
+
+def test_a_lost_quorum(world: World) -> None:
+    with operator(world, "quorum") as user:
+        (world.folder / "values.yaml").write_text("{}")
+        user.shell("helm install millrace docker/helm --wait; mr health --wait 2m --brokers 3")
+        user.shell("mr topic create orders -p 3; seq 30 | mr produce orders")
+        user.shell('LOST="data-millrace-0 data-millrace-2"\n' + user.section(RECOVER))
+        check_equal(len(user.shell("mr consume orders --from earliest -e -f '%s\\n'").split()), 30, "the records")
+        check_equal(sorted(voters(user)), [0, 1, 2], "voters")
 
 
 def test_separate_controllers(world: World) -> None:

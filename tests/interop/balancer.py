@@ -83,7 +83,7 @@ class Load:
                 batch = wire.batch([f"record {self.acknowledged} ".encode().ljust(200, b"x")])
                 with wire.Connection(self.cluster.nodes[partitions[index][0]].port) as connection:
                     self.acknowledged += connection.produce(self.topic, batch, index, acks=-1)[0] == 0
-            except (OSError, wire.Closed, KeyError, AttributeError):
+            except (OSError, wire.Closed, KeyError, AttributeError, ValueError):
                 continue  # a broker is down, or is being stopped
 
     def check_isrs(self):

@@ -27,7 +27,7 @@ target_link_libraries(millrace_share_sim PUBLIC millrace_api millrace_node millr
 
 # And those of --damage.
 add_library(millrace_damage_sim STATIC damage/faults.cc damage/file_faults.cc damage/ledger.cc damage/run.cc
-            damage/stream.cc)
+            damage/recovery_run.cc damage/stream.cc)
 # The names of the faults are those of the sweep on real nodes: the first word of each line that is no comment.
 set(faults_file "${CMAKE_SOURCE_DIR}/tests/chaos/faults.txt")
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${faults_file}")
@@ -110,6 +110,7 @@ add_test(NAME sim_mirror_determinism
 add_test(NAME sim_damage COMMAND millrace_sim --damage --shards any --seeds 1 40 --quiet)
 add_test(NAME sim_damage_determinism
          COMMAND millrace_sim --damage --shards any --seeds 41 3 --quiet --check-determinism)
+add_test(NAME sim_recovery COMMAND millrace_sim --recovery --shards any --seeds 1 15 --quiet --check-determinism)
 add_test(NAME sim_crash_steps COMMAND millrace_sim --crash-steps --stride 267)
 add_test(NAME sim_crash_steps_long COMMAND millrace_sim --crash-steps --stride 89)
 # Of the planted faults those that a few seeds find, by checks of different kinds.
@@ -121,12 +122,12 @@ add_test(NAME sim_zoo COMMAND millrace_sim --zoo acks-one votes-for-all isr-earl
                               mode-ignored delay-ignored undo-forgotten never-even busy-fenced
                               hang-unnoticed offsets-unseen waits-for-moves waits-for-replicas
                               deleted-early empty-leader-deletes swept-late put-lost local-for-all aborts-unlisted snapshot-unread
-                              remove-forgotten listing-short
+                              remove-forgotten listing-short second-quorum
                               mirror-alters mirror-skips gap-forgotten offsets-unlimited failback-uncut
                               release-archives renewal-unlocks accept-unstored revocation-assumed)
 set_tests_properties(sim_seeds sim_cluster sim_secure sim_cluster_of_five sim_zoo sim_share sim_share_determinism
                      sim_dedup sim_tables sim_tiered sim_tiered_determinism sim_plans sim_balancer sim_balancer_determinism
-                     sim_repair sim_repair_determinism sim_mirror sim_mirror_determinism
+                     sim_repair sim_repair_determinism sim_mirror sim_mirror_determinism sim_recovery
                      sim_damage sim_damage_determinism sim_cluster_determinism sim_smoke sim_determinism sim_crash_steps PROPERTIES
                      LABELS "sim" TIMEOUT 600)
 set_tests_properties(sim_smoke_long sim_plans_long sim_crash_steps_long PROPERTIES LABELS "sim;long" TIMEOUT 1800)

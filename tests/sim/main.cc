@@ -69,6 +69,7 @@ struct Options {
     bool tiered = false;  // a cluster with tiered topics
     bool share = false;  // a cluster with share and streams groups
     bool damage = false;  // a cluster with lost and corrupt copies
+    bool recovery = false;  // a cluster that loses its quorum
     bool mirror = false;  // two clusters with a mirror
     bool repair = false;  // a cluster whose faults last
     bool here = false;  // no process of its own, for debuggers
@@ -162,6 +163,7 @@ int run_one(uint64_t seed, Groups groups, const Options& options, const std::str
             options.tiered ? run_tiered_seed(seed, options.trace, commit, options.shards, fault)
             : options.share ? run_share_seed(seed, options.trace, commit, options.shards, fault)
             : options.damage ? run_damage_seed(seed, options.trace, commit, options.shards, fault)
+            : options.recovery ? run_recovery_seed(seed, options.trace, commit, options.shards, fault)
             : options.mirror ? run_mirror_seed(seed, options.trace, commit, options.shards, fault)
             : options.repair ? run_repair_seed(seed, options.trace, commit, options.shards, fault)
             : options.balancer || steady
@@ -204,6 +206,7 @@ struct Seed {
     bool tiered = false;
     bool share = false;
     bool damage = false;
+    bool recovery = false;
     bool mirror = false;
     bool repair = false;
 };
@@ -223,6 +226,7 @@ int run_seeds(const std::vector<Seed>& seeds, Options options, const std::string
         options.tiered = seed.tiered;
         options.share = seed.share;
         options.damage = seed.damage;
+        options.recovery = seed.recovery;
         options.mirror = seed.mirror;
         options.repair = seed.repair;
         options.nodes = seed.nodes;
@@ -308,6 +312,7 @@ int run_zoo(Options options, const std::string& commit) {
                 if (fault.tiered) return run_tiered_seed(seed, false, commit, shards, &fault).hash;
                 if (fault.share) return run_share_seed(seed, false, commit, shards, &fault).hash;
                 if (fault.damage) return run_damage_seed(seed, false, commit, shards, &fault).hash;
+                if (fault.recovery) return run_recovery_seed(seed, false, commit, shards, &fault).hash;
                 if (fault.mirror) return run_mirror_seed(seed, false, commit, shards, &fault).hash;
                 if (fault.repair) return run_repair_seed(seed, false, commit, shards, &fault).hash;
                 if (fault.balancer) return run_balancer_seed(seed, false, commit, shards, &fault).hash;
@@ -397,6 +402,7 @@ std::vector<Seed> seeds_of_file(const std::string& path) {
             if (word == "tiered") seed.tiered = true;
             if (word == "share") seed.share = true;
             if (word == "damage") seed.damage = true;
+            if (word == "recovery") seed.recovery = true;
             if (word == "mirror") seed.mirror = true;
             if (word == "repair") seed.repair = true;
             if (word.starts_with("nodes=")) seed.nodes = std::atoi(word.c_str() + 6);
@@ -422,6 +428,7 @@ int usage() {
                  "       millrace_sim --tiered with --seed, --seeds or --hours: tiered storage\n"
                  "       millrace_sim --share with --seed, --seeds or --hours: share and streams groups\n"
                  "       millrace_sim --damage with --seed, --seeds or --hours: lost and corrupt copies\n"
+                 "       millrace_sim --recovery with --seed, --seeds or --hours: a lost quorum\n"
                  "       millrace_sim --mirror with --seed, --seeds or --hours: two clusters with a mirror\n"
                  "       millrace_sim --repair with --seed, --seeds or --hours: repair while the faults last\n"
                  "       millrace_sim --steady HOURS with --seed or --seeds: the balancer under unchanged load\n"
@@ -452,6 +459,8 @@ bool parse(int argc, char** argv, Options& options) {
             options.share = true;
         } else if (word == "--damage") {
             options.damage = true;
+        } else if (word == "--recovery") {
+            options.recovery = true;
         } else if (word == "--mirror") {
             options.mirror = true;
         } else if (word == "--repair") {
@@ -508,6 +517,8 @@ bool parse(int argc, char** argv, Options& options) {
                 options.share = true;
             } else if (find_fault(options.plant)->damage) {
                 options.damage = true;
+            } else if (find_fault(options.plant)->recovery) {
+                options.recovery = true;
             } else if (find_fault(options.plant)->mirror) {
                 options.mirror = true;
             } else if (find_fault(options.plant)->repair) {
@@ -551,6 +562,7 @@ int main_of(int argc, char** argv) {
             seeds.back().tiered = options.tiered;
             seeds.back().share = options.share;
             seeds.back().damage = options.damage;
+            seeds.back().recovery = options.recovery;
             seeds.back().mirror = options.mirror;
             seeds.back().repair = options.repair;
         }

@@ -72,4 +72,8 @@ RunReport run_mirror_seed(uint64_t seed, bool trace, const std::string& commit, 
 /// that it made.
 uint64_t run_crash_step(uint64_t step, bool machine, bool trace, const std::string& commit);
 
+/// The loss of the quorum, and its recovery.
+RunReport run_recovery_seed(uint64_t seed, bool trace, const std::string& commit, int shards = 1,
+                            const PlantedFault* fault = nullptr);
+
 }  // namespace millrace::sim

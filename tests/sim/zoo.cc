@@ -451,6 +451,7 @@ const std::vector<PlantedFault>& planted_faults() {
         for (PlantedFault& fault : dedup_faults()) all->push_back(std::move(fault));
         for (PlantedFault& fault : tier_faults()) all->push_back(std::move(fault));
         for (PlantedFault& fault : damage_faults()) all->push_back(std::move(fault));
+        all->push_back(second_quorum());
         for (PlantedFault& fault : mirror_faults()) all->push_back(std::move(fault));
         for (PlantedFault& fault : share_faults()) all->push_back(std::move(fault));
         return all;

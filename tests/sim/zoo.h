@@ -40,6 +40,7 @@ struct PlantedFault {
     bool syncs_late = false;        // support::SimDisk::sync_after_reporting
     bool repair = false;            // of the runs of --repair
     bool mirror = false;            // of the runs of --mirror
+    bool recovery = false;          // of the runs of --recovery
     const char* invariant = "";     // that must find it; empty: any
 };
 
@@ -48,6 +49,7 @@ const std::vector<PlantedFault>& planted_faults();
 std::vector<PlantedFault> door_faults();
 /// Those in plans, the balancer and failover.
 std::vector<PlantedFault> plan_faults();
+PlantedFault second_quorum();
 /// Those in de-duplication by message id.
 std::vector<PlantedFault> dedup_faults();
 /// Those in tiered storage.

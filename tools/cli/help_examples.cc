@@ -414,6 +414,10 @@ constexpr Row kRows[] = {
     {"feature upgrade",
      "millrace feature upgrade --dry-run\n"
      "millrace feature upgrade -r 4.4"},
+    {"quorum recover",
+     "millrace quorum recover -c server.properties --export exports\n"
+     "millrace quorum recover -c server.properties --from exports --survivors 2,4 --dry-run\n"
+     "millrace quorum recover -c server.properties --from exports --survivors 2,4 --yes"},
     {"journal replay",
      "millrace journal replay -c server.properties\n"
      "millrace journal replay -c server.properties --discard --yes"},

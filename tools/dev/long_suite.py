@@ -124,6 +124,11 @@ def damage_runs(first: int, count: int) -> list[tuple[str, ...]]:
     return [("--damage", *run[1:]) for run in tiered_runs(first, count)]
 
 
+def recovery_runs(first: int, count: int) -> list[tuple[str, ...]]:
+    """The same seeds with --recovery."""
+    return [("--recovery", *run[1:]) for run in tiered_runs(first, count)]
+
+
 def mirror_runs(first: int, count: int) -> list[tuple[str, ...]]:
     """The same seeds with --mirror."""
     return [("--mirror", *run[1:]) for run in tiered_runs(first, count)]
@@ -138,7 +143,7 @@ def seeds_pass(simulator: pathlib.Path, first: int, count: int) -> bool:
     print(f"seeds {first} to {first + count - 1}", flush=True)
     steady = ("--steady", str(STEADY_HOURS), "--seed", str(first))
     tables = ("--tables", "--seeds", str(first), str(count), "--quiet")
-    runs: list[tuple[str, ...]] = [steady, tables]
+    runs: list[tuple[str, ...]] = [steady, tables, *recovery_runs(first, count)]
     for make_runs in (balancer_runs, repair_runs, tiered_runs, share_runs, damage_runs, mirror_runs, seed_runs):
         runs += make_runs(first, count)
     with concurrent.futures.ThreadPoolExecutor(resources.machine().jobs(resources.TEST_BYTES)) as pool:

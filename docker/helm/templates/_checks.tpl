@@ -14,6 +14,7 @@
   "controllers.separate" (toString .Values.controllers.separate)
   "tls.secret" (ternary "not set" "set" (empty .Values.tls.secret))
   "restore.from" (ternary "not set" "set" (empty (include "millrace.restoreFrom" .)))
+  "quorumRecovery" (ternary "not set" "set" (empty .Values.quorumRecovery))
   "auth.secret" (ternary "not set" "set" (empty .Values.auth.secret))
   | toJson -}}
 {{- end }}
@@ -33,10 +34,11 @@
 {{- $wanted := include "millrace.fixedSettings" . | fromJson -}}
 {{- $fixed := dig "metadata" "annotations" "millrace/fixed-settings" "{}" $installed | fromJson -}}
 {{- if and $fixed (not (hasKey $fixed "restore.from")) }}{{ $_ := set $fixed "restore.from" "not set" }}{{ end -}}
+{{- if and $fixed (not (hasKey $fixed "quorumRecovery")) }}{{ $_ := set $fixed "quorumRecovery" "not set" }}{{ end -}}
 {{- range $key, $old := $fixed -}}
   {{- if ne $old (get $wanted $key) -}}
     {{- $fix := "Keep the installed value. To change it, create a new cluster." -}}
-    {{- if or (hasSuffix ".secret" $key) (eq $key "restore.from") -}}
+    {{- if or (hasSuffix ".secret" $key) (eq $key "restore.from" "quorumRecovery") -}}
       {{- $fix = "Run helm uninstall, which keeps the volumes. Then install the chart with the new value." -}}
     {{- end -}}
     {{- include "millrace.fail" (list (printf "%s cannot change from '%s' to '%s' in a running cluster" $key $old (get $wanted $key)) $fix) -}}

@@ -90,7 +90,7 @@ spec:
       containers:
         - name: millrace
           {{- include "millrace.containerSettings" $ | nindent 10 }}
-          command: [sh, /opt/millrace/chart/{{ if $restore.from }}restore{{ else }}start{{ end }}.sh]
+          command: [sh, /opt/millrace/chart/{{ if $restore.from }}restore{{ else if $.Values.quorumRecovery }}recover{{ else }}start{{ end }}.sh]
           # Commands such as rebalance-rackaware write their plan to the current directory.
           workingDir: /tmp
           env:
@@ -125,10 +125,10 @@ spec:
             - {name: external, containerPort: 9095}
             {{- end }}
             {{- end }}
-          {{- if $restore.from }}
+          {{- if or $restore.from $.Values.quorumRecovery }}
           readinessProbe:
             exec:
-              command: [test, -f, /tmp/restored]
+              command: [test, -f, /tmp/{{ if $restore.from }}restored{{ else }}exported{{ end }}]
             periodSeconds: 2
             timeoutSeconds: 3
           {{- else }}

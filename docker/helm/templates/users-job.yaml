@@ -1,5 +1,5 @@
 {{- /* docker/helm/templates/users-job.yaml: sets the SCRAM users of auth.secret after each install and upgrade. */ -}}
-{{- if and .Values.auth.secret (not (include "millrace.restoreFrom" .)) }}
+{{- if and .Values.auth.secret (not .Values.quorumRecovery) (not (include "millrace.restoreFrom" .)) }}
 {{- $name := include "millrace.name" . }}
 {{- $servers := list }}
 {{- range until (int (min 3 (int .Values.brokers.replicas))) }}

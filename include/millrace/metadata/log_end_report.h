@@ -15,6 +15,9 @@ namespace millrace::metadata {
 inline constexpr uint32_t kLogEndReportTag = 19'840;
 /// Of PartitionRecord and PartitionChangeRecord: PartitionImage::last_eligible.
 inline constexpr uint32_t kLastEligibleTag = 19'841;
+/// Follows kKeptReplicasTag in a heartbeat: int8 version 1, and LogEnd::was_synced of each reported
+/// log.
+inline constexpr uint32_t kSyncedLogsTag = 19'843;
 inline constexpr size_t kReportedLogsMax = 100'000;
 inline constexpr size_t kReportedEpochsMax = 8;
 /// In the registration of a broker that sends these reports (pipeline_features.h).
@@ -37,11 +40,14 @@ struct LogEnd {
     std::vector<std::pair<LeaderEpoch, Offset>> earlier_epochs{};
     /// Not in the report: the controller takes it from PartitionImage::last_eligible.
     bool was_eligible = false;
+    /// It has synced each record before it acknowledged it, so a crash has cost it none.
+    bool was_synced = false;
     friend bool operator==(const LogEnd&, const LogEnd&) = default;
 };
 
 /// REQUIRES: at most kReportedLogsMax.
 wire::RawTag encode_log_ends(const std::vector<LogEnd>& logs);
+wire::RawTag encode_synced_logs(const std::vector<LogEnd>& logs);
 /// Empty if the field is absent, malformed or of a later version.
 std::vector<LogEnd> find_log_ends(const wire::UnknownTags& tags);
 

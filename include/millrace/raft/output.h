@@ -90,6 +90,7 @@ struct QuorumOutput {
     std::optional<std::string> fatal;             // 10. the quorum broke its own rules: stop the node
     Instant wake_at = Instant::never();           // 11. call on_tick then
     bool loss_repaired = false;                   // at any point: later starts are Participation::Full
+    bool is_foreign = false;                      // with `fatal`: the leader lacks committed records
 
     void clear() { *this = QuorumOutput{}; }
 };

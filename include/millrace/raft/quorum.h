@@ -59,6 +59,7 @@ struct QuorumStart {
     /// Control batches of the log behind that snapshot, in order.
     std::vector<ReplicatedBatch> log_control_batches;
     Participation participation = Participation::Full;
+    Offset committed{0};  // of the log, as far as an earlier process has stored that
 };
 
 /// Control records that an upgrade of kraft.version appends: KRaftVersionRecord and VotersRecord.

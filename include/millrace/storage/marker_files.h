@@ -21,6 +21,7 @@ enum class Marker : uint8_t {
     RemoteProducers,
     Unconfirmed,  // its value is UnconfirmedOffsets
     Uncompared,   // has no value
+    Synced,       // has no value
     Tier,
     Start,
     LostProducers,

@@ -11,6 +11,8 @@
 namespace millrace::storage {
 
 std::string topic_id_text(const Uuid& topic_id);
+/// Zero if the file is missing or damaged.
+Uuid stored_topic_id(env::FileSystem& files, const std::string& folder);
 /// True if the file named this topic except for one flipped bit, and is right now.
 Result<bool> correct_topic_id(env::FileSystem& files, const std::string& folder,
                               const Uuid& topic_id);

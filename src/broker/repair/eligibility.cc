@@ -10,6 +10,7 @@
 #include "millrace/broker/shards.h"
 #include "millrace/storage/earlier_producers.h"
 #include "millrace/storage/presumed_gaps.h"
+#include "millrace/storage/synced_acks.h"
 #include "millrace/storage/unconfirmed_offsets.h"
 
 namespace millrace::broker {
@@ -39,6 +40,7 @@ metadata::LogEnd end_of(const storage::Log& log) {
         end.last_epoch_start = entry.start_offset;
     }
     end.lost_records = storage::damage_of(log).lost_end;
+    end.was_synced = storage::has_synced_acks(log);
     // Only a follower gets lost producers back, so an equal log that has them should lead.
     end.damaged = storage::damage_of(log).needs_repair() || storage::lacks_earlier_producers(log);
     // As the leader it would delete records on the word of one file, so it is the last choice.

@@ -135,11 +135,11 @@ void read_from_store(Shard& shard, Partition& partition, storage::OffsetRange la
 /// them would later pass for their witness.
 Status report_doubted(storage::Log& log, Offset from) {
     const auto doubted = storage::damage_of(log).doubted.next(from);
-    if (!doubted || doubted->begin > from || doubted->begin <= log.local_start_offset() ||
-        from >= log.high_watermark() || storage::may_be_compacted(log))
+    if (!doubted || doubted->begin > from || from >= log.high_watermark() ||
+        storage::may_be_compacted(log))
         return {};
     storage::UnconfirmedOffsets report = storage::unconfirmed_of(log);
-    report.served.add(*doubted);
+    report.served.add({from, doubted->end});
     return storage::store_unconfirmed(log, report);
 }
 

@@ -118,6 +118,7 @@ void TierUnrecorded::list(std::string page) {
         watch_silence();
         for (const env::ObjectEntry& entry : response.entries)
             note_listed(*view, entry);
+        if (search_->unlisted) search_->next_page = response.next_page;
         if (response.next_page.empty() || search_->found.size() >= kFoundMax) return read_next();
         list(std::move(response.next_page));
     };
@@ -142,7 +143,8 @@ void TierUnrecorded::note_listed(const tiering::LeaderView& view, const env::Obj
 
 void TierUnrecorded::read_next() {
     watch_silence();
-    if (search_->found.empty()) return end_search(true);
+    if (search_->found.empty())
+        return search_->next_page.empty() ? end_search(true) : list(search_->next_page);
     // The last segment shows whether the store continues the log at all.
     const auto next =
         search_->is_awaited ? std::prev(search_->found.end()) : search_->found.begin();

@@ -58,6 +58,7 @@ class TierUnrecorded final : public TierPart {
         std::map<std::pair<Offset, Uuid>, tiering::StoredSegment> found;
         size_t recorded = 0;
         bool unlisted = false;  // for TierReuse
+        std::string next_page;  // such a search goes on after kFoundMax
         bool has_found = false;
         bool is_awaited = false;  // by search_later_segments()
     };

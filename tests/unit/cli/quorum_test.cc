@@ -91,7 +91,9 @@ TEST(CliQuorum, SaysThatNobodyLeads) {
     quorum.voters[2].away = true;
     EXPECT_EQ(quorum.trouble()->error,
               "no active controller: controllers 1 and 3 do not respond, and 2 of 3 controllers must be running");
-    EXPECT_EQ(quorum.trouble()->fix, "Start controllers 1 and 3.");
+    EXPECT_EQ(quorum.trouble()->fix,
+              "Start controllers 1 and 3. If most controllers have lost their disks, do not format them; "
+              "see: millrace quorum recover --help");
 }
 
 TEST(CliQuorum, WhoMayNotAskKnowsNothing) {

@@ -79,6 +79,17 @@ class Reassignment : public ::testing::Test {
     wire::UnknownTags topic_tags, partition_tags;  // of the next move()
 };
 
+TEST_F(Reassignment, ASecondTargetKeepsTheOnlyCopyOfAnOfflinePartition) {
+    move({{4, 5}});
+    in_sync({1, 4});
+    for (const int32_t id : {1, 4}) f.run<wire::BrokerHeartbeatResponse>(f.heartbeat(id, true));
+    move({{1, 6}});
+    EXPECT_TRUE(f.partition("t").has_replica(NodeId(4)));
+    move(std::nullopt);
+    f.run<wire::BrokerHeartbeatResponse>(f.heartbeat(4));
+    EXPECT_EQ(f.partition("t").leader, NodeId(4));
+}
+
 TEST_F(Reassignment, CompletesWhenWhatIsAddedIsInSync) {
     EXPECT_EQ(move({{4, 5, 3}}), "NONE - | 4,5,3,1,2 isr 1,2,3 leader 1 +4,5 -1,2");
     EXPECT_EQ(listed(), 1U);

@@ -75,6 +75,7 @@ class UncleanRecovery : public testing::Test, public ControllerFixture {
         log.leader_epoch = has_end ? partition("t").leader_epoch : kNoLeaderEpoch;
         auto request = heartbeat(id, stays_fenced);
         request.unknown_tags.add(encode_log_ends({log}));
+        request.unknown_tags.add(encode_synced_logs({log}));
         run<wire::BrokerHeartbeatResponse>(request);
         return partition("t").leader.value;
     }
@@ -91,6 +92,18 @@ TEST_F(UncleanRecovery, WaitsForEveryReplicaAndElectsTheLongestLog) {
     EXPECT_EQ(awaited_replicas(controller.image().cluster, partition("t")), std::vector{NodeId(1)});
     EXPECT_EQ(report(1, 40), 2);
     EXPECT_EQ(partition("t").isr, std::vector{NodeId(2)});
+}
+
+TEST_F(UncleanRecovery, OnlyASyncedLogThatWasEligibleEndsTheWaitForASilentBroker) {
+    restart(2);
+    restart(3);
+    LogEnd synced;
+    synced.end = Offset(40);
+    synced.was_synced = true;
+    EXPECT_EQ(report(2, synced), -1);
+    EXPECT_EQ(report(3, 50), -1);
+    synced.end = Offset(50);
+    EXPECT_EQ(report(3, synced), 3);
 }
 
 TEST_F(UncleanRecovery, AnOrderElectsTheLongestLogThatIsThere) {

@@ -146,16 +146,18 @@ std::optional<Failure> QuorumState::trouble() const {
             fmt::format("Start {}. If a controller is permanently lost, remove it: millrace quorum remove-voter {}",
                         controllers(gone), gone.front())};
     }
+    const std::string recover =
+        " If most controllers have lost their disks, do not format them; see: millrace quorum recover --help";
     if (voters.empty()) {
         return Failure{kUnhealthy, "no active controller: cluster metadata cannot be changed",
-                       "Start the controllers. A majority of them must be running."};
+                       "Start the controllers. A majority of them must be running." + recover};
     }
     if (gone.empty()) {
         return Failure{
             kUnhealthy,
             fmt::format("no active controller: {} of {} controllers must be running and able to reach each other",
                         majority(), voters.size()),
-            "Start the controllers that are down. If all are running, check their logs for election errors."};
+            "Start the controllers that are down. If all are running, check their logs for election errors." + recover};
     }
     if (voters.size() - gone.size() >= majority()) {
         return Failure{kUnhealthy,
@@ -167,7 +169,7 @@ std::optional<Failure> QuorumState::trouble() const {
                    fmt::format("no active controller: {} not respond, and {} of {} controllers must be running",
                                controllers(gone) + (gone.size() == 1 ? " does" : " do"), majority(),
                                voters.size()),
-                   "Start " + controllers(gone) + "."};
+                   "Start " + controllers(gone) + "." + recover};
 }
 
 QuorumState read_quorum(Client& client) {

@@ -86,7 +86,8 @@ void check_stopped(const StoredPlan& plan, const Stopped& stopped) {
         fmt::format("cannot cancel {} of {}: too few of the original replicas are in sync; {}: {}",
                     counted(static_cast<int64_t>(stopped.bound.size()), "reassignment"), plan.id,
                     stopped.bound.size() == 1 ? "it continues" : "they continue", some_names(stopped.bound)),
-        fmt::format("Start the brokers that are down, or cancel anyway: millrace reassign-partitions cancel {} --force",
+        fmt::format("Start the brokers that are down. If one original replica is in sync, you can cancel anyway: "
+                    "millrace reassign-partitions cancel {} --force",
                     plan.id)};
 }
 

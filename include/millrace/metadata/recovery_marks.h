@@ -1,0 +1,25 @@
+// include/millrace/metadata/recovery_marks.h: what `millrace quorum recover` leaves in the
+// metadata.
+#pragma once
+
+#include "millrace/metadata/image.h"
+
+namespace millrace::metadata {
+
+/// The lost controllers may have gone on after the source's last record. The new history skips so
+/// many epochs of the quorum and of each partition.
+inline constexpr int32_t kRecoveryEpochGap = 1'000'000;
+/// And so many producer ids and metadata offsets. A broker's epoch is an offset.
+inline constexpr int64_t kRecoveryIdGap = 1'000'000'000;
+
+/// A cluster-wide config. A topic that the metadata lacks may be lost, and not deleted.
+inline constexpr const char* kKeepUnknownTopicsKey = "remote.log.keep.deleted.topics";
+
+/// The recovery has emptied the ISR only to have the logs compared. That is no reason for an
+/// automatic unclean election.
+inline bool awaits_first_election(const PartitionImage& partition) {
+    return partition.leader_epoch.value >= kRecoveryEpochGap && !partition.has_leader() &&
+           partition.isr.empty() && partition.elr.empty() && partition.last_known_elr.empty();
+}
+
+}  // namespace millrace::metadata

@@ -1,0 +1,174 @@
+// src/quorum/quorum_history.cc: the driver of raft/history.h. It keeps messages of another history
+// from the quorum.
+#include <fmt/core.h>
+
+#include <algorithm>
+
+#include "millrace/quorum/history_codec.h"
+#include "quorum/quorum_driver_impl.h"
+
+namespace millrace::quorum {
+namespace {
+constexpr Duration kProgressInterval = seconds(1);
+constexpr Duration kNoticeInterval = milliseconds(500);
+constexpr Duration kFirstVoteWait = milliseconds(300);
+}  // namespace
+
+Status QuorumDriverImpl::check_refusal() const {
+    const std::string directory = config_.metadata_log_dir + "/" + kClusterMetadataDirectory;
+    MILLRACE_TRY_ASSIGN(const auto reason, read_refusal(env_.files, directory));
+    if (!reason) return {};
+    return {Errc::Corrupt, fmt::format("{}/{}: {}", directory, kRefusalFile, *reason)};
+}
+
+void QuorumDriverImpl::refuse_to_run(const std::string& reason) {
+    const Status stored = store_refusal(env_.files, log_->directory(), reason);
+    fail({Errc::Corrupt, stored.ok() ? reason : stored.message() + "; " + reason});
+}
+
+Status QuorumDriverImpl::open_history() {
+    MILLRACE_TRY_ASSIGN(past_, load_history(env_.files, log_->directory()));
+    // A crash or a repair may have shortened the log.
+    const raft::EpochEndOffset end = log_->end_offset_for_epoch(past_.committed.epoch);
+    if (end.epoch == past_.committed.epoch)
+        start_.committed =
+            std::max(start_.committed, std::min(past_.committed.end_offset, end.end_offset));
+    for (const QuorumElection& election : elections_)
+        past_.history.on_election(election.epoch, election.at);
+    if (std::max(start_.committed, start_.snapshot_id.end_offset) > Offset(0)) find_origin();
+    for (const raft::Voter& voter : past_.lost_voters.voters()) {
+        if (const auto address = address_of(voter.endpoints)) untold_[*address] = false;
+    }
+    return {};
+}
+
+/// REQUIRES: offset 0 is committed.
+void QuorumDriverImpl::find_origin() {
+    if (past_.history.origin || log_->log_start_offset() > Offset(0)) return;
+    // The scrubber finds a batch that cannot be read.
+    const auto first = log_->read(Offset(0), log_->log_end_offset(), 1);
+    if (first.ok()) past_.history.origin = raft::Origin{first->front().view.max_timestamp().value};
+}
+
+const raft::History& QuorumDriverImpl::history() {
+    if (!stopped_) past_.history.last_epoch = log_->last_epoch();
+    return past_.history;
+}
+
+void QuorumDriverImpl::on_delivered(const raft::SnapshotId& end) {
+    find_origin();
+    // A deposed leader may rightly lack a record that was committed in a later epoch than its own.
+    if (end.epoch == quorum_->epoch()) past_.committed = {end.epoch, end.end_offset};
+    progress_timer_.arm_if_earlier(env_.timers, std::max(env_.clock.now(), progress_due_), [this] {
+        if (const Status stored = stopped_ ? Status{} : save_progress(); !stored.ok()) fail(stored);
+    });
+}
+
+Status QuorumDriverImpl::save_progress() {
+    progress_due_ = env_.clock.now() + kProgressInterval;
+    Status stored = store_progress(env_.files, log_->directory(), past_);
+    // A log that begins with a snapshot has no other record of its origin.
+    if (stored.ok() && past_.history.origin && !past_.has_origin_file &&
+        log_->log_start_offset() > Offset(0)) {
+        stored = store_origin(env_.files, log_->directory(), past_);
+        past_.has_origin_file = stored.ok();
+    }
+    // A node must run on a full disk, because only then retention frees space.
+    return stored.errc() == Errc::NoSpace ? Status{} : stored;
+}
+
+bool QuorumDriverImpl::is_foreign(const std::string& who, const raft::History& peer) {
+    const raft::Kinship kinship = raft::compare_histories(history(), peer);
+    if (kinship == raft::Kinship::Same) return false;
+    if (kinship == raft::Kinship::Superseded) {
+        refuse_to_run(fmt::format("the quorum was recovered without this node, as {} reports. {}",
+                                  who, kRejoinAdvice));
+    } else if (raft::compare_histories(peer, past_.history) == raft::Kinship::Superseded) {
+        note_problem(who,
+                     "the peer has the metadata from before the recovery of the quorum, and is "
+                     "told to stop");
+    } else {
+        note_problem(who, fmt::format("the peer's metadata log has another history, so its "
+                                      "messages are refused. Controllers have elected a "
+                                      "leader without their logs, or with older copies. {}. {}",
+                                      kRecoverAdvice, kRejoinAdvice));
+    }
+    return true;
+}
+
+Status QuorumDriverImpl::check_history(const env::PeerAddress& from, const wire::UnknownTags& tags,
+                                       const Result<raft::PeerResponse>& response) {
+    const std::optional<raft::History> peer = find_history(tags);
+    if (peer && is_foreign(fmt::format("{}:{}", from.host, from.port), *peer)) {
+        if (foreign_.size() == kProblemsMax) foreign_.clear();
+        foreign_.insert(from);
+        return {Errc::Permission, "the peer has another history"};
+    }
+    if (response.ok()) foreign_.erase(from);
+    const auto* fetched = response.ok() ? std::get_if<raft::FetchResponse>(&*response) : nullptr;
+    if (peer && fetched != nullptr && fetched->error == ErrorCode::None &&
+        !fetched->diverging_epoch && !fetched->snapshot_id)
+        past_.history.adopt(*peer);
+    return {};
+}
+
+/// Lost voters that return together are a majority, and may know no address of the new voters.
+void QuorumDriverImpl::tell_lost_voters() {
+    if (stopped_ || untold_.empty() || env_.clock.wall() > past_.tell_until) return;
+    notice_timer_.arm(env_.timers, env_.clock.now() + kNoticeInterval,
+                      [this] { tell_lost_voters(); });
+    // Apart from the history, such a request changes nothing on any node.
+    const raft::PeerRequest request =
+        raft::FetchRequest{{}, LeaderEpoch(0), Offset(0), LeaderEpoch(0), Offset(0), {}};
+    const int16_t version = versions_of(request).oldest;
+    wire_.history = encode_history(history());
+    for (const auto& [address, is_asked] : std::map(untold_)) {
+        if (is_asked) continue;
+        untold_[address] = true;
+        env_.peers.send(address,
+                        encode_quorum_request(wire_, next_correlation_++, request, version),
+                        config_.quorum.request_timeout,
+                        [this, alive = alive_.watch(), to = address, request,
+                         version](const Result<Buffer>& frame) {
+                            if (!alive) return;
+                            wire::UnknownTags tags;
+                            const bool is_served =
+                                frame.ok() &&
+                                decode_quorum_response(wire_, request, version, *frame, &tags).ok();
+                            untold_[to] = false;
+                            // An empty voter, or one that is installed again, may still begin
+                            // another history.
+                            const auto peer = find_history(tags);
+                            if (peer ? peer->origin == past_.history.origin : is_served)
+                                untold_.erase(to);
+                        });
+    }
+}
+
+/// In its first election, a voter also waits for those that it does not need. They may know of a
+/// recovery.
+bool QuorumDriverImpl::holds_vote(const Outgoing& request,
+                                  const Result<raft::PeerResponse>& response) {
+    if (first_votes_.erase(request.correlation) == 0) return false;
+    if (first_votes_.empty()) release_votes();
+    if (first_votes_.empty() || !response.ok() ||
+        std::get<raft::VoteRequest>(request.request).pre_vote)
+        return false;
+    if (!std::get<raft::VoteResponse>(*response).vote_granted) return false;
+    held_votes_.emplace(request.correlation, *response);
+    const Duration wait =
+        std::min(kFirstVoteWait, Duration{config_.quorum.election_timeout.nanos / 3});
+    vote_timer_.arm_if_earlier(env_.timers, env_.clock.now() + wait, [this] { release_votes(); });
+    return true;
+}
+
+void QuorumDriverImpl::release_votes() {
+    vote_timer_.cancel();
+    for (auto& held : std::exchange(held_votes_, {})) {
+        event([&](Instant now, raft::QuorumOutput& out) {
+            quorum_->on_response(now, held.first, std::move(held.second), out);
+        });
+    }
+}
+
+}  // namespace millrace::quorum

@@ -1,0 +1,44 @@
+// src/raft/history.cc: the contradictions between two histories.
+#include "millrace/raft/history.h"
+
+#include <algorithm>
+
+namespace millrace::raft {
+namespace {
+
+bool supersedes(const History& later, const History& earlier) {
+    if (!later.origin || later.origin == earlier.origin) return false;
+    const LeaderEpoch reached =
+        std::max(earlier.last_epoch, earlier.origin.value_or(Origin()).recovered_in);
+    return (earlier.origin || reached > LeaderEpoch(0)) && reached < later.origin->recovered_in;
+}
+
+}  // namespace
+
+void History::on_election(LeaderEpoch epoch, WallMs at) {
+    // No checksum covers a batch's epoch, so a known time under another epoch is damage.
+    if (std::ranges::any_of(elections, [at](const auto& known) { return known.second == at; }))
+        return;
+    elections.emplace(epoch, at);
+    if (elections.size() > kElectionsMax) elections.erase(elections.begin());
+}
+
+void History::adopt(const History& leader) {
+    if (!origin) origin = leader.origin;
+    for (const auto& [epoch, at] : leader.elections)
+        on_election(epoch, at);
+}
+
+Kinship compare_histories(const History& own, const History& peer) {
+    if (supersedes(peer, own)) return Kinship::Superseded;
+    const auto is_contradicted = [&peer](const auto& election) {
+        const auto same = peer.elections.find(election.first);
+        return same != peer.elections.end() && same->second != election.second;
+    };
+    const bool differs = supersedes(own, peer) ||
+                         (own.origin && peer.origin && own.origin != peer.origin) ||
+                         std::ranges::any_of(own.elections, is_contradicted);
+    return differs ? Kinship::Foreign : Kinship::Same;
+}
+
+}  // namespace millrace::raft
