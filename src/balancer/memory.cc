@@ -243,7 +243,8 @@ class Memory::Learner {
         if (plan.origin == plans::PlanOrigin::Balancer) hold.goal = goal_of(plan.reason);
         hold.since_ms = at;
         hold.members = members_key(brokers_);
-        for (const plans::PlannedMove& move : plan.moves) {
+        for (plans::PlannedMove move : plan.moves) {
+            if (is_refill(plan.reason)) move.partition.topic += kHeldRefillSuffix;
             if (hold.partitions.size() < kHeldPartitionsMax)
                 hold.partitions.insert(partition_key(move));
             if (hold.goal != Goal::Repair) continue;

@@ -3,6 +3,7 @@
 // The broker copies them by itself. The plan changes no assignment. Each move names the directory
 // that the replica is in, and the executor throttles such a move until the replica is in sync.
 #include "balancer/goals.h"
+#include "balancer/memory_limits.h"
 #include "millrace/placement/throttle_note.h"
 
 namespace millrace::balancer {
@@ -22,7 +23,9 @@ int64_t bytes_to_refill(Layout& layout, const Input& input, const Part& part, si
     const int32_t id = layout.nodes[node].id;
     if (partition.leader < 0 || partition.reassigning || has_id(partition.isr, id) ||
         lacks_min_isr(part) || part.setback != nullptr ||
-        part.topic->name == placement::kPlansTopic || wait_for_objection(input, part))
+        part.topic->name == placement::kPlansTopic ||
+        input.memory.sparing(part.topic->name + kHeldRefillSuffix, partition.index, input.wall) !=
+            nullptr)
         return 0;
     const Dir* dir = layout.dir_of(part, node);
     if (dir == nullptr || dir->source->cordoned) return 0;

@@ -6,6 +6,7 @@
 #include <map>
 #include <set>
 #include <tuple>
+#include <utility>
 
 #include "balancer/goals.h"
 #include "balancer/planning.h"
@@ -177,6 +178,31 @@ class Replacement {
         }
         // The planner knows lost brokers, but not single failed replicas.
         const Proposal proposal = propose(layout_, chosen, Ask::Heal);
+        // Another broker of a lost one's domain comes first, even if it is behind or nearly full.
+        Set given_up;
+        for (size_t n = 0; n < layout_.nodes.size(); ++n) {
+            if (layout_.nodes[n].broker != nullptr &&
+                std::exchange(layout_.nodes[n].given_up, false))
+                given_up.push_back(n);
+        }
+        place_in_passes(proposal);
+        for (const size_t n : given_up)
+            layout_.nodes[n].given_up = true;
+        if (!given_up.empty()) {
+            layout_.reset_steps();
+            place_in_passes(proposal);
+        }
+        place_on_emptied(layout_.settings.high_water_percent);
+        for (const size_t at : hit_) {
+            Part& part = layout_.parts[at];
+            if (is_open(part) && !(is_better_undone(part) && layout_.move_back(part)))
+                note_no_place(part);
+        }
+        return left_;
+    }
+
+  private:
+    void place_in_passes(const Proposal& proposal) {
         const int32_t mark = layout_.settings.high_water_percent;
         for (const int32_t percent : {mark, std::max(mark, kRepairFillPercent)}) {
             layout_.lacked_readiness.reset();
@@ -188,16 +214,8 @@ class Replacement {
             }
             if (!layout_.lacked_space) break;
         }
-        place_on_emptied(mark);
-        for (const size_t at : hit_) {
-            Part& part = layout_.parts[at];
-            if (is_open(part) && !(is_better_undone(part) && layout_.move_back(part)))
-                note_no_place(part);
-        }
-        return left_;
     }
 
-  private:
     void note_no_place(const Part& part) {
         ++left_.no_place;
         const SetView set = layout_.set(part);

@@ -234,7 +234,7 @@ class RecoveryPlanner {
             kept.size() < std::min(min_isr_of(image_, name.topic), partition.replicas.size()))
             plan_.below_min_isr.push_back(folder);
         partition.leader = kNoNode;
-        partition.leader_epoch = LeaderEpoch(partition.leader_epoch.value + kRecoveryEpochGap);
+        partition.leader_epoch = metadata::recovered_epoch(partition.leader_epoch);
         partition.partition_epoch += kRecoveryEpochGap;
         partition.isr = partition.elr = partition.last_known_elr = {};
         partition.last_eligible = std::move(kept_eligible);

@@ -7,6 +7,7 @@
 #include "metadata/commands.h"
 #include "metadata/make_records.h"
 #include "metadata/wire_nodes.h"
+#include "millrace/metadata/recovery_marks.h"
 #include "millrace/wire/expected_assignment.h"
 
 namespace millrace::metadata {
@@ -44,7 +45,7 @@ ApiError cancel_targets(const CommandContext& context, const TopicImage& topic,
     if (!partition.is_reassigning()) {
         return {ErrorCode::NoReassignmentInProgress, std::nullopt};  // clients know the text
     }
-    const bool unclean_allowed = context.unclean_election(topic.name);
+    const bool unclean_allowed = context.unclean_election(topic.name) && !awaits_first_election(partition);
     targets.replicas = without(partition.replicas, partition.adding);
     targets.isr = without(partition.isr, partition.adding);
     targets.removing.emplace();
@@ -62,10 +63,10 @@ ApiError cancel_targets(const CommandContext& context, const TopicImage& topic,
         }
     }
     if (!partition.adding.empty() && !has_intact(partition, *targets.isr, context.election_rules(topic))) {
-        // The added replicas may have the only copy. They leave once another replica is in sync and intact.
-        targets.replicas->insert(targets.replicas->end(), partition.adding.begin(), partition.adding.end());
-        targets.isr.reset();
-        targets.removing = partition.adding;
+        return {ErrorCode::InvalidReplicaAssignment,
+                fmt::format("Unable to revert partition assignment for {}:{} because an added replica may have the "
+                            "only copy of committed records.",
+                            topic.name, index.value)};
     }
     if (unclean_allowed) targets.election = ElectionMode::Unclean;
     return {};

@@ -184,7 +184,7 @@ def test_every_command_speaks_json(world):
                  *(("broker", verb) for verb in ("drain", "undrain", "decommission")),
                  ("rack", "set"), ("rack", "import"), ("quorum", "add-voter"),
                  ("quorum", "remove-voter"), ("maintenance", "begin"), ("tier", "restore"), ("tier", "verify"), ("tier", "mount"),
-                 ("journal", "replay")}
+                 ("journal", "replay"), ("quorum", "recover")}
     missing = {p for p in leaves(world) if p not in known | elsewhere and p[0] not in OTHERS}
     check_equal(missing, set(), "commands that no table names")
 

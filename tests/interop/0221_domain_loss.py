@@ -2,6 +2,7 @@
 # tests/interop/0221_domain_loss.py: the loss of each fault domain, and the procedures of docs/domain-loss.md.
 """A domain is destroyed under load. Afterwards the cluster has its records, groups, ACLs, tiers and tables."""
 
+import json
 import shutil
 
 import balancer
@@ -12,7 +13,7 @@ import tiered
 from cluster import APACHE_KAFKA, DEDICATED, QUICK, SECONDS, Cluster, wait_for_value
 from coordinators import Client
 from domain_loss import RACKS, RECOVER, destroy, follow, recover
-from harness import check, check_equal, check_in, long_only, main, wait_for
+from harness import check, check_equal, check_in, command, long_only, main, wait_for
 from record_fixtures import Record
 from table_readers import Table
 
@@ -183,6 +184,9 @@ def test_an_empty_survivor_wins_no_unclean_election(world):
     for index in (0, 2):
         for number in (1, 4):
             follow(cluster, RECOVER, index, number, SURVIVORS="1,4")
+    again = ["-c", cluster.nodes[1].config, "--from", world.folder / ".exports", "--survivors", "1,4", "-y"]
+    (plan,) = json.loads(command([world.millrace, "quorum", "recover", *again, "-o", "json"]))["items"]
+    check_equal((plan["source"], plan["voters"], plan["lostBrokers"]), (4, [1], [2, 3]), "the plan")
     cluster.start(1)
     cluster.start(4)
     cluster.wait_until_in_sync("t", [1, 4])

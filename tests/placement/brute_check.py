@@ -521,7 +521,7 @@ def check(binary, seed, path, tally):
     assert done.returncode in (0, 11), f"exit {done.returncode}: {done.stderr}"
     plan = json.loads(done.stdout)
     cost, final = consistent(case, plan)
-    pending = plan["partitions"] or case.unmet(final) or case.violations(final)
+    pending = plan["partitions"] or case.unmet(final)
     assert done.returncode == (11 if case.check and pending else 0), "exit code"
     again = run(binary, shuffled(case), case.args, path)
     assert again.stdout == done.stdout, "another order, another plan"

@@ -415,9 +415,9 @@ constexpr Row kRows[] = {
      "millrace feature upgrade --dry-run\n"
      "millrace feature upgrade -r 4.4"},
     {"quorum recover",
-     "millrace quorum recover -c server.properties --export exports\n"
-     "millrace quorum recover -c server.properties --from exports --survivors 2,4 --dry-run\n"
-     "millrace quorum recover -c server.properties --from exports --survivors 2,4 --yes"},
+     "millrace quorum recover -c node.yaml --export saved\n"
+     "millrace quorum recover -c node.yaml --from saved --survivors 2,4 --dry-run\n"
+     "millrace quorum recover -c node.yaml --from saved --survivors 2,4 --yes"},
     {"journal replay",
      "millrace journal replay -c server.properties\n"
      "millrace journal replay -c server.properties --discard --yes"},

@@ -15,10 +15,16 @@ inline constexpr int64_t kRecoveryIdGap = 1'000'000'000;
 /// A cluster-wide config. A topic that the metadata lacks may be lost, and not deleted.
 inline constexpr const char* kKeepUnknownTopicsKey = "remote.log.keep.deleted.topics";
 
+/// A multiple of the gap, which marks the partition until its next election.
+inline LeaderEpoch recovered_epoch(LeaderEpoch last) {
+    return LeaderEpoch((last.value / kRecoveryEpochGap + 2) * kRecoveryEpochGap);
+}
+
 /// The recovery has emptied the ISR only to have the logs compared. That is no reason for an
 /// automatic unclean election.
 inline bool awaits_first_election(const PartitionImage& partition) {
-    return partition.leader_epoch.value >= kRecoveryEpochGap && !partition.has_leader() &&
+    return partition.leader_epoch.value > 0 &&
+           partition.leader_epoch.value % kRecoveryEpochGap == 0 && !partition.has_leader() &&
            partition.isr.empty() && partition.elr.empty() && partition.last_known_elr.empty();
 }
 

@@ -306,7 +306,9 @@ TEST_F(EmptyDisk, StaysUnthrottledWhenAUserCancelsThePlan) {
     plans::StoredPlan& plan = start(decide());
     plan.phase = plans::PlanPhase::Cancelled;
     plan.by = "ann@host";
+    const plans::TopicPartition name = plan.moves.front().partition;
     EXPECT_TRUE(decide().moves.empty());
+    EXPECT_EQ(input.memory.sparing(name.topic, name.partition, input.wall), nullptr);
 }
 
 TEST_F(EmptyDisk, ItsPartitionsAreBalancedAfterwards) {

@@ -104,6 +104,16 @@ TEST(Repair, GivesUpADomainAfterSixDelaysAndSeparatesWhenItReturns) {
     }
 }
 
+TEST(Repair, KeepsADomainWhoseOtherBrokerIsNotReady) {
+    ModelCluster cluster({"a", "a", "b", "b", "c", "c"});
+    cluster.add_topic("t", 1, {{1, 3, 5}});
+    cluster.set_up(5, false);
+    cluster.input.cluster.brokers.back().reported = false;
+    const Decision decision = cluster.decide(seconds(2'000));
+    ASSERT_EQ(decision.moves.size(), 1U);
+    EXPECT_EQ(std::ranges::count(decision.moves[0].to, 6), 1);
+}
+
 TEST(Repair, TheLimitOfOfflineBrokersLeavesOutOnlyOneDomain) {
     ModelCluster cluster(grid_racks());
     cluster.add_topic("t", 9, grid_diagonals());

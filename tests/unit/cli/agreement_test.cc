@@ -191,10 +191,13 @@ TEST(CliAgreement, EveryPlanCountsAsTheCheckDoesBeforeAndAfter) {
         if (refusal) continue;
         const int64_t after = checked(after_moves(before, moves_of(plan)));
         corrected += plan.summary.violations_after == after ? 0 : 1;
+        const bool is_met = plan.summary.violations_before == 0;
         const bool pending = judge_plan(before, request, plan).pending;
         ASSERT_EQ(plan.summary.violations_before, checked(before));
         ASSERT_EQ(plan.summary.violations_after, after);
-        ASSERT_TRUE(pending || checked(before) == 0);
+        // A request to empty a broker is also met if only that broker could separate the replicas.
+        const bool empties = !request.away_from.empty() || !request.dead.empty();
+        ASSERT_TRUE(pending || (empties ? is_met : checked(before) == 0));
     }
     EXPECT_GT(corrected, 10);
 }

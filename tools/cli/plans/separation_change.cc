@@ -87,6 +87,7 @@ class AxisDomains {
     struct WorstLoss {
         const std::string* domain = nullptr;  // null: no replica is in a domain
         int64_t left = 0;                     // replicas
+        int64_t ties = 0;                     // further replicas in a domain whose loss is as bad
     };
 
     WorstLoss worst_loss(ReplicaList replicas) {
@@ -97,6 +98,7 @@ class AxisDomains {
         WorstLoss worst{nullptr, std::ssize(replicas)};
         for (const std::string* domain : held_) {
             const int64_t left = std::ssize(replicas) - std::ranges::count(held_, domain);
+            if (left == worst.left) ++worst.ties;
             if (left < worst.left) worst = {domain, left};
         }
         return worst;
@@ -114,9 +116,10 @@ void warn_of_losses(AxisDomains domains, const ReplicaLists& lists, const MinIsr
     std::map<std::pair<std::string, std::string_view>, std::vector<TopicPartition>> harmed;
     for (size_t at = 0; at < lists.names.size(); ++at) {
         if (std::ranges::equal(lists.before[at], lists.after[at])) continue;
-        const int64_t before = domains.worst_loss(lists.before[at]).left;
-        const auto [domain, after] = domains.worst_loss(lists.after[at]);
-        if (domain == nullptr || after >= before) continue;
+        const auto before = domains.worst_loss(lists.before[at]);
+        const auto [domain, after, ties] = domains.worst_loss(lists.after[at]);
+        if (domain == nullptr || std::pair(after, -ties) >= std::pair(before.left, -before.ties))
+            continue;
         const auto needed = min_isr.find(*lists.names[at].first);
         std::string_view harm;
         if (after == 0)
@@ -181,7 +184,7 @@ PlanVerdict judge_plan(const placement::Snapshot& cluster, const placement::Requ
                            {cordoned, -1, request.soft_axes, std::move(min_isr), request.topics,
                             request.exclude_internal});
     placement::Summary& summary = plan.summary;
-    const bool pending = !plan.changes.empty() || summary.violations_after > 0 || change.after > 0;
+    const bool pending = !plan.changes.empty() || summary.violations_after > 0;
     summary.violations_before = change.before.value_or(summary.violations_before);
     summary.violations_after = change.after.value_or(summary.violations_after);
     return {std::move(change), pending};
