@@ -311,6 +311,8 @@ void Partition::follow_marks(const FetchedRecords& fetched) {
     if (std::exchange(leader_start_, fetched.log_start) != fetched.log_start) {
         const Status compared = storage::compare_unconfirmed_start(*log_, fetched.log_start);
         if (!compared.ok()) return fail(compared);
+        // A log that began from the store may have taken this start before the leader explained it.
+        if (start_witness_.leader_explains(fetched.log_start)) start_witness_.on_ordered(fetched.log_start);
     }
     follow_watermark();
     follow_start();

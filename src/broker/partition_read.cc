@@ -128,7 +128,9 @@ PartitionRead Partition::read_records(const PartitionFetch& fetch) {
     const int64_t high_watermark_now = high_watermark().value;
     const int64_t stable = log_->last_stable_offset().value;
     const int64_t start = log_->log_start_offset().value;
-    if (fetch.replica.value >= 0 && fetch.log_start >= 0 && fetch.log_start < start) [[unlikely]] {
+    // A tiered follower outside the ISR may have taken the start from ListOffsets, which explains nothing.
+    if (fetch.replica.value >= 0 && fetch.log_start >= 0 &&
+        (fetch.log_start < start || (tier_ && start > 0 && !leader_->in_isr(fetch.replica)))) [[unlikely]] {
         result.add_extras().witnessed_start = inherited_start();
     }
     if (fetch.last_fetched_epoch >= 0) {
