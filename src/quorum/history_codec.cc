@@ -12,6 +12,8 @@ constexpr int8_t kHistoryVersion = 1;
 
 void write_history(wire::Writer& writer, const raft::History& history) {
     writer.i32(history.last_epoch.value);
+    writer.i32(history.committed.epoch.value);
+    writer.i64(history.committed.end_offset.value);
     writer.boolean(history.origin.has_value());
     if (history.origin) {
         writer.i64(history.origin->stamp);
@@ -27,6 +29,7 @@ void write_history(wire::Writer& writer, const raft::History& history) {
 raft::History read_history(wire::Reader& reader) {
     raft::History history;
     history.last_epoch = LeaderEpoch(reader.i32());
+    history.committed = {LeaderEpoch(reader.i32()), Offset(reader.i64())};
     if (reader.boolean()) history.origin = raft::Origin{reader.i64(), LeaderEpoch(reader.i32())};
     for (int8_t left = reader.i8(); left > 0; --left) {
         const LeaderEpoch epoch(reader.i32());

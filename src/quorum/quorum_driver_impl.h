@@ -152,6 +152,9 @@ class QuorumDriverImpl : public QuorumDriver {
     /// True: the response was taken, and release_votes() gives it to the quorum.
     bool holds_vote(const Outgoing& request, const Result<raft::PeerResponse>& response);
     void release_votes();
+    /// No vote counts while another voter has committed records that this log lacks.
+    void discount_vote(raft::PeerResponse& response) const;
+    raft::EpochEndOffset log_end() const { return {log_->last_epoch(), log_->log_end_offset()}; }
 
     // quorum_damage.cc
     struct Scrub;
@@ -260,6 +263,10 @@ class QuorumDriverImpl : public QuorumDriver {
     std::set<uint64_t> first_votes_;  // requests in flight, before this process has seen a commit
     std::map<uint64_t, raft::PeerResponse> held_votes_;
     env::Timer vote_timer_;
+    struct Outrun {
+        raft::EpochEndOffset log_end;  // of this node, when a voter said so
+        Instant until;
+    } outrun_;
 };
 
 template <class Event>

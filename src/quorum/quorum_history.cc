@@ -12,6 +12,7 @@ namespace {
 constexpr Duration kProgressInterval = seconds(1);
 constexpr Duration kNoticeInterval = milliseconds(500);
 constexpr Duration kFirstVoteWait = milliseconds(300);
+constexpr int64_t kOutrunElections = 5;
 }  // namespace
 
 Status QuorumDriverImpl::check_refusal() const {
@@ -51,7 +52,12 @@ void QuorumDriverImpl::find_origin() {
 }
 
 const raft::History& QuorumDriverImpl::history() {
-    if (!stopped_) past_.history.last_epoch = log_->last_epoch();
+    if (stopped_) return past_.history;
+    past_.history.last_epoch = log_->last_epoch();
+    // A node that cannot be elected with these records must not stop other candidates.
+    const bool has_them =
+        participation_ == raft::Participation::Full && past_.committed <= log_end();
+    past_.history.committed = has_them ? past_.committed : raft::EpochEndOffset{};
     return past_.history;
 }
 
@@ -105,6 +111,10 @@ Status QuorumDriverImpl::check_history(const env::PeerAddress& from, const wire:
         return {Errc::Permission, "the peer has another history"};
     }
     if (response.ok()) foreign_.erase(from);
+    if (peer && response.ok() && std::holds_alternative<raft::VoteResponse>(*response) &&
+        peer->committed > log_end())
+        outrun_ = {log_end(),
+                   env_.clock.now() + config_.quorum.election_timeout * kOutrunElections};
     const auto* fetched = response.ok() ? std::get_if<raft::FetchResponse>(&*response) : nullptr;
     if (peer && fetched != nullptr && fetched->error == ErrorCode::None &&
         !fetched->diverging_epoch && !fetched->snapshot_id)
@@ -162,10 +172,17 @@ bool QuorumDriverImpl::holds_vote(const Outgoing& request,
     return true;
 }
 
+void QuorumDriverImpl::discount_vote(raft::PeerResponse& response) const {
+    auto* vote = std::get_if<raft::VoteResponse>(&response);
+    if (vote != nullptr && env_.clock.now() < outrun_.until && log_end() == outrun_.log_end)
+        vote->vote_granted = false;
+}
+
 void QuorumDriverImpl::release_votes() {
     vote_timer_.cancel();
     for (auto& held : std::exchange(held_votes_, {})) {
         event([&](Instant now, raft::QuorumOutput& out) {
+            discount_vote(held.second);
             quorum_->on_response(now, held.first, std::move(held.second), out);
         });
     }

@@ -220,6 +220,7 @@ void QuorumDriverImpl::on_answer(const env::PeerAddress& to, const Outgoing& out
     if (holds_vote(outgoing, response)) return;
     event([&](Instant now, raft::QuorumOutput& out) {
         if (response.ok()) {
+            discount_vote(*response);
             quorum_->on_response(now, outgoing.correlation, *std::move(response), out);
         } else {
             quorum_->on_request_failed(now, outgoing.correlation, failure_of(response.status()),

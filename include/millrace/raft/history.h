@@ -10,6 +10,7 @@
 
 #include "millrace/base/ids.h"
 #include "millrace/base/time.h"
+#include "millrace/raft/messages.h"
 
 namespace millrace::raft {
 
@@ -29,6 +30,8 @@ struct History {
     std::optional<Origin> origin{};
     std::map<LeaderEpoch, WallMs> elections{};  // the latest ones
     LeaderEpoch last_epoch{0};                  // of the log; 0 if it is empty
+    /// A candidate with a shorter log could win only with the vote of a node that has lost records.
+    EpochEndOffset committed{};
 
     /// For an election of this node, or a committed one.
     void on_election(LeaderEpoch epoch, WallMs at);
