@@ -34,6 +34,8 @@ Status QuorumDriverImpl::open_history() {
     if (end.epoch == past_.committed.epoch)
         start_.committed =
             std::max(start_.committed, std::min(past_.committed.end_offset, end.end_offset));
+    past_.committed =
+        std::max(past_.committed, {start_.snapshot_id.epoch, start_.snapshot_id.end_offset});
     for (const QuorumElection& election : elections_)
         past_.history.on_election(election.epoch, election.at);
     if (std::max(start_.committed, start_.snapshot_id.end_offset) > Offset(0)) find_origin();
@@ -111,8 +113,7 @@ Status QuorumDriverImpl::check_history(const env::PeerAddress& from, const wire:
         return {Errc::Permission, "the peer has another history"};
     }
     if (response.ok()) foreign_.erase(from);
-    if (peer && response.ok() && std::holds_alternative<raft::VoteResponse>(*response) &&
-        peer->committed > log_end())
+    if (peer && response.ok() && peer->committed > log_end())
         outrun_ = {log_end(),
                    env_.clock.now() + config_.quorum.election_timeout * kOutrunElections};
     const auto* fetched = response.ok() ? std::get_if<raft::FetchResponse>(&*response) : nullptr;

@@ -635,9 +635,10 @@ Status LoadChecks::note_outdated(const DigestFindings& found) {
     OffsetRanges outdated = unknown_mended();
     for (const OffsetRange& range : found.outdated.all())
         outdated.add(range);
-    if (!log_->known_damage().missing.empty()) {
+    const bool lacks_offsets = !log_->known_damage().missing.empty();
+    if (lacks_offsets || (damage_is_whole_ && !log_->known_damage().doubted.empty())) {
         // What the repair has changed stays readable, because another replica may need it.
-        outdated = without_mended(std::move(outdated));
+        if (lacks_offsets) outdated = without_mended(std::move(outdated));
         for (const OffsetRange& range : found.repaired.all())
             outdated.remove(range);
         for (const OffsetRange& range : log_->known_damage().missing.all())
