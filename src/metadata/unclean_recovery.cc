@@ -89,8 +89,10 @@ NodeId synced_leader(const CommandContext& context, const PartitionKey& key,
             is_complete = is_complete || (is_witness && was_eligible);
             continue;
         }
-        if (context.image().cluster.broker(node) != nullptr &&
-            std::ranges::count(silent, node) == 0)
+        // A replica on a failed disk never reports.
+        const BrokerImage* broker = context.image().cluster.broker(node);
+        if (broker != nullptr && std::ranges::count(silent, node) == 0 &&
+            broker->directory_online(partition.directory_of(node).value_or(kDirectoryUnassigned)))
             return kNoNode;
         lacks_eligible = lacks_eligible || was_eligible;
     }

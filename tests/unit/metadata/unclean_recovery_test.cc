@@ -106,6 +106,19 @@ TEST_F(UncleanRecovery, OnlyASyncedLogThatWasEligibleEndsTheWaitForASilentBroker
     EXPECT_EQ(report(3, synced), 3);
 }
 
+TEST_F(UncleanRecovery, ASyncedLogEndsTheWaitForAReplicaOnAFailedDisk) {
+    for (const int32_t id : {1, 2, 3})
+        restart(id);
+    LogEnd synced;
+    synced.end = Offset(50);
+    synced.was_synced = true;
+    run<wire::BrokerHeartbeatResponse>(heartbeat(1));
+    EXPECT_EQ(report(3, synced), -1);
+    assign(1, kDirectoryLost);
+    EXPECT_EQ(report(3, synced), -1) << "broker 2 may still report";
+    EXPECT_EQ(report(2, 40), 3);
+}
+
 TEST_F(UncleanRecovery, AnOrderElectsTheLongestLogThatIsThere) {
     restart(1);
     restart(2);
