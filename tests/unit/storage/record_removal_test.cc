@@ -3,6 +3,7 @@
 
 #include "millrace/storage/aside_reader.h"
 #include "millrace/storage/set_aside.h"
+#include "millrace/storage/unconfirmed_offsets.h"
 #include "unit/storage/witness_world.h"
 
 namespace millrace::storage {
@@ -99,6 +100,24 @@ TEST(RecordRemoval, ATruncationWaitsForSpace) {
     removal.spare_bytes = UINT64_MAX;
     EXPECT_TRUE(remove_from(*w.log, Offset(7), removal).ok());
     EXPECT_EQ(w.given_back(), "7-19");
+}
+
+TEST(RecordRemoval, ATruncationThatCannotWaitReportsWhatItCouldNotCopy) {
+    RemovalWorld w;
+    Removal removal = w.because(RemovalReason::OneWitness);
+    removal.spare_bytes = 1;
+    ASSERT_TRUE(remove_from(*w.log, Offset(7), removal).ok());
+    EXPECT_EQ(w.given_back(), "10-19");
+    EXPECT_EQ(unconfirmed_of(*w.log).uncompared.to_string(), "7-9");
+}
+
+TEST(RecordRemoval, WithoutSpaceForACopyTheActiveSegmentIsRolledAndRenamed) {
+    RemovalWorld w;
+    Removal removal = w.because(RemovalReason::OneWitness);
+    removal.spare_bytes = 0;
+    removal.may_roll = true;
+    ASSERT_TRUE(remove_below(*w.log, Offset(20), removal).ok());
+    EXPECT_EQ(w.given_back(), "0-19");
 }
 
 TEST(RecordRemoval, ARejectedLogDoesNotComeBack) {
