@@ -27,12 +27,14 @@ namespace {
 
 constexpr std::chrono::seconds kVoterProbeTime{2};
 constexpr size_t kRecoveryNamesShown = 10;
+constexpr int32_t kEarlierRecoveriesMax = 100;
 
 struct RecoverFlags {
     std::string config;
     std::string export_to;
     std::string from;
     std::string survivors;
+    int32_t earlier = 0;
     bool rejoin = false;
     bool dry_run = false;
     bool force = false;
@@ -251,6 +253,10 @@ class RecoverCommand {
                 throw cli::Failure{cli::kFailed, path + " is from another node", fix};
             if (!survivor->log.damage.empty())
                 std::cerr << fmt::format("warning: node {}: {}\n", id.value, survivor->log.damage);
+            survivor->log.left_out_in =
+                std::max(survivor->log.left_out_in,
+                         LeaderEpoch(flags_.earlier * metadata::kRecoveryStepsApart *
+                                     metadata::kRecoveryEpochGap));
             survivors[id] = *std::move(survivor);
         }
         return survivors;
@@ -275,9 +281,15 @@ void run_recover(cli::Context& context, const RecoverFlags& flags) {
         throw cli::Failure{
             cli::kUsage, "--from needs --survivors",
             "List all brokers and controllers that remain, such as --survivors 2,4."};
-    if (!recovers && (flags.dry_run || flags.force || !flags.survivors.empty()))
-        throw cli::Failure{cli::kUsage, "--survivors, --dry-run and --force need --from",
+    if (!recovers &&
+        (flags.dry_run || flags.force || flags.earlier != 0 || !flags.survivors.empty()))
+        throw cli::Failure{cli::kUsage,
+                           "--survivors, --earlier-recoveries, --dry-run and --force need --from",
                            "Leave them out."};
+    if (flags.earlier < 0 || flags.earlier > kEarlierRecoveriesMax)
+        throw cli::Failure{
+            cli::kUsage, fmt::format("--earlier-recoveries must be 0 to {}", kEarlierRecoveriesMax),
+            "Give the number of times that this cluster's quorum was recovered."};
     RecoverCommand command(context, flags);
     if (recovers) return command.recover();
     flags.rejoin ? command.rejoin() : command.export_log();
@@ -305,6 +317,10 @@ void add_quorum_recover(cli::Command quorum, cli::Context& context) {
         ->add_option("--survivors", flags->survivors,
                      "All brokers and controllers that remain; the others are declared lost")
         ->type_name("IDS");
+    command
+        ->add_option("--earlier-recoveries", flags->earlier,
+                     "If a recovery has left these nodes out: how many the cluster has had")
+        ->type_name("N");
     command->add_flag("--dry-run", flags->dry_run,
                       "Show the source and the losses, and change nothing");
     command->add_flag("--force", flags->force, "Do not check that the old controllers are down");

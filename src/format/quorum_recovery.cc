@@ -20,7 +20,6 @@ namespace {
 using metadata::kRecoveryEpochGap;
 using metadata::kRecoveryIdGap;
 
-constexpr int32_t kRecoverableEpochMax = INT32_MAX - (4 * kRecoveryEpochGap);
 constexpr int64_t kRecoverableIdMax = INT64_MAX / 2;
 
 Status refuse_recovery(std::string text) { return {Errc::InvalidInput, std::move(text)}; }
@@ -98,13 +97,28 @@ class RecoveryPlanner {
             }
         }
         if (image_.producer_ids.next_producer_id > kRecoverableIdMax) return too_high();
-        image_.producer_ids.next_producer_id += kRecoveryIdGap;
+        image_.producer_ids.next_producer_id += steps_ * kRecoveryIdGap;
         for (const metadata::Record& record : metadata::snapshot_records(image_))
             plan_.log.records.push_back(metadata::encode_record(record));
         return std::move(plan_);
     }
 
   private:
+    bool can_raise(int32_t epoch) const {
+        return epoch + (int64_t{2} * (steps_ + 1) * kRecoveryEpochGap) <= INT32_MAX;
+    }
+
+    /// A recovery without these nodes has used the next epochs and ids, so this one skips those
+    /// too.
+    void count_steps(LeaderEpoch known) {
+        for (const auto& [id, survivor] : survivors_) {
+            const int64_t ahead = int64_t{survivor.log.left_out_in.value} - known.value;
+            if (survivor.log.left_out_in > LeaderEpoch(0))
+                steps_ = std::max(steps_, static_cast<int32_t>(ahead / kRecoveryEpochGap) +
+                                              metadata::kRecoveryStepsApart);
+        }
+    }
+
     Status choose_source() {
         const auto best = std::ranges::max_element(
             survivors_, {}, [](const auto& one) { return one.second.log.end; });
@@ -119,11 +133,12 @@ class RecoveryPlanner {
             if (survivor.log.committed > source.log.end) plan_.knew_more.push_back(id);
             known = std::max(known, survivor.log.committed);
         }
-        if (known.epoch.value > kRecoverableEpochMax || known.end_offset.value > kRecoverableIdMax)
+        count_steps(known.epoch);
+        if (!can_raise(known.epoch.value) || known.end_offset.value > kRecoverableIdMax)
             return too_high();
         plan_.log.origin = {stamp_of(survivors_),
-                            LeaderEpoch(known.epoch.value + kRecoveryEpochGap)};
-        plan_.log.end_offset = known.end_offset + kRecoveryIdGap;
+                            LeaderEpoch(known.epoch.value + (steps_ * kRecoveryEpochGap))};
+        plan_.log.end_offset = known.end_offset + (steps_ * kRecoveryIdGap);
         metadata::SnapshotReader reader({});
         for (const Buffer& value : source.records) {
             MILLRACE_TRY_ASSIGN(const auto record,
@@ -203,7 +218,7 @@ class RecoveryPlanner {
     Status reset_topic(const metadata::TopicImage& before) {
         auto topic = std::make_shared<metadata::TopicImage>(before);
         for (const auto& [index, state] : before.partitions) {
-            if (std::max(state->leader_epoch.value, state->partition_epoch) > kRecoverableEpochMax)
+            if (!can_raise(std::max(state->leader_epoch.value, state->partition_epoch)))
                 return too_high();
             auto partition = std::make_shared<metadata::PartitionImage>(*state);
             reset_partition({before.name, index}, before.id, *partition);
@@ -234,8 +249,8 @@ class RecoveryPlanner {
             kept.size() < std::min(min_isr_of(image_, name.topic), partition.replicas.size()))
             plan_.below_min_isr.push_back(folder);
         partition.leader = kNoNode;
-        partition.leader_epoch = metadata::recovered_epoch(partition.leader_epoch);
-        partition.partition_epoch += kRecoveryEpochGap;
+        partition.leader_epoch = metadata::recovered_epoch(partition.leader_epoch, steps_);
+        partition.partition_epoch += steps_ * kRecoveryEpochGap;
         partition.isr = partition.elr = partition.last_known_elr = {};
         partition.last_eligible = std::move(kept_eligible);
         // Such a partition waits for a lost broker, or for an unclean election.
@@ -244,6 +259,7 @@ class RecoveryPlanner {
     }
 
     const Survivors& survivors_;
+    int32_t steps_ = 1;  // each skips the epochs and ids of one recovery
     metadata::Image image_;
     std::set<std::pair<NodeId, std::string>> replicas_;  // the folders that stay in use
     QuorumRecovery plan_;

@@ -91,6 +91,7 @@ Buffer encode_survivor(const Survivor& survivor) {
         writer.i32(point.epoch.value);
         writer.i64(point.end_offset.value);
     }
+    writer.i32(survivor.log.left_out_in.value);
     quorum::write_history(writer, survivor.log.history);
     quorum::write_voters(writer, survivor.log.voters);
     writer.string(survivor.log.damage, false);
@@ -113,6 +114,7 @@ Result<Survivor> decode_survivor(const Buffer& file) {
     survivor.as_voter = quorum::read_voters(reader);
     for (raft::EpochEndOffset* point : {&survivor.log.end, &survivor.log.committed})
         *point = {LeaderEpoch(reader.i32()), Offset(reader.i64())};
+    survivor.log.left_out_in = LeaderEpoch(reader.i32());
     survivor.log.history = quorum::read_history(reader);
     survivor.log.voters = quorum::read_voters(reader);
     survivor.log.damage = reader.string(false);

@@ -51,6 +51,7 @@ Result<StoredHistory> load_history(env::FileSystem& files, const std::string& di
         wire::Reader reader(*progress);
         stored.history = read_history(reader);
         stored.committed = {LeaderEpoch(reader.i32()), Offset(reader.i64())};
+        stored.last_contact = WallMs{reader.i64()};
     }
     MILLRACE_TRY_ASSIGN(const auto origin, read_checked_file(files, directory, kOriginFile));
     if (origin) {
@@ -73,15 +74,20 @@ Status store_origin(env::FileSystem& files, const std::string& directory,
                           with_checksum(writer.finish_flat()).view());
 }
 
-Status store_progress(env::FileSystem& files, const std::string& directory,
-                      const StoredHistory& stored) {
+Result<std::shared_ptr<env::File>> store_progress(env::FileSystem& files,
+                                                  const std::string& directory,
+                                                  const StoredHistory& stored) {
     wire::Writer writer;
     write_history(writer, stored.history);
     writer.i32(stored.committed.epoch.value);
     writer.i64(stored.committed.end_offset.value);
-    MILLRACE_TRY_ASSIGN(const auto file,
+    writer.i64(stored.last_contact.value);
+    MILLRACE_TRY_ASSIGN(auto file,
                         files.open(directory + "/" + kProgressFile, env::OpenMode::CreateOrOpen));
-    return file->write_at(0, with_checksum(writer.finish_flat()).view());
+    MILLRACE_TRY_ASSIGN(const auto size, file->size());
+    MILLRACE_TRY(file->write_at(0, with_checksum(writer.finish_flat()).view()));
+    if (size == 0) MILLRACE_TRY(files.sync_directory(directory));
+    return file;
 }
 
 Result<std::optional<std::string>> read_refusal(env::FileSystem& files,

@@ -20,9 +20,14 @@ inline constexpr const char* kRejoinAdvice =
 inline constexpr const char* kRecoverAdvice =
     "If this node has the right metadata, stop all nodes and see: millrace quorum recover --help";
 
+/// The start of a refusal. The recovery's epoch follows.
+inline constexpr std::string_view kLeftOutIn =
+    "the quorum was recovered without this node in epoch ";
+
 struct StoredHistory {
     raft::History history{};
     raft::EpochEndOffset committed{};
+    WallMs last_contact{0};  // with another node
     /// The voters that a recovery has left out, and until when they are told so.
     raft::VoterSet lost_voters{};
     WallMs tell_until{0};
@@ -33,9 +38,10 @@ Result<StoredHistory> load_history(env::FileSystem& files, const std::string& di
 /// The origin and the lost voters. Waits for the device.
 Status store_origin(env::FileSystem& files, const std::string& directory,
                     const StoredHistory& stored);
-/// The history and the committed offset. Not synced, because any older version is true too.
-Status store_progress(env::FileSystem& files, const std::string& directory,
-                      const StoredHistory& stored);
+/// The history and the committed offset. The caller syncs the returned file.
+Result<std::shared_ptr<env::File>> store_progress(env::FileSystem& files,
+                                                  const std::string& directory,
+                                                  const StoredHistory& stored);
 
 /// Why the node must not start. Nothing if it may.
 Result<std::optional<std::string>> read_refusal(env::FileSystem& files,

@@ -187,6 +187,7 @@ bool QuorumDriverImpl::deliver_batches() {
     last_delivered_ = SnapshotPoint{{delivered_, batches.back().epoch}, batches.back().append_timestamp};
     MILLRACE_ASSERT(delivered_ <= committed_, "only what is committed is delivered");
     on_delivered(last_delivered_->id);
+    if (stopped_) return false;
     for (QuorumListener* listener : listeners_)
         listener->on_commit(batches);
     return true;

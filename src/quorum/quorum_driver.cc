@@ -475,7 +475,7 @@ void QuorumDriverImpl::shutdown(MoveFunction<void(Status)> done) {
 
 void QuorumDriverImpl::close_now() {
     if (!on_closed_) return;
-    const Status saved = progress_timer_.is_armed() && !stopped_ ? save_progress() : Status();
+    const Status saved = close_progress();
     stopped_ = true;
     refuse_waiting();
     env_.timers.cancel(timer_);

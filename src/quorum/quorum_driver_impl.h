@@ -144,10 +144,16 @@ class QuorumDriverImpl : public QuorumDriver {
     const raft::History& history();
     void on_delivered(const raft::SnapshotId& end);
     Status save_progress();
+    void schedule_progress_sync();
+    Status close_progress();
     /// Also logs that, or stops the node.
     bool is_foreign(const std::string& who, const raft::History& peer);
     Status check_history(const env::PeerAddress& from, const wire::UnknownTags& tags,
                          const Result<raft::PeerResponse>& response);
+    std::optional<StoredBatch> last_shared_batch(const raft::FetchResponse& fetched);
+    /// True: the response was taken. on_answer() gets it again later, or a failure in its place.
+    bool compares_last_batch(const env::PeerAddress& from, const Outgoing& outgoing, const Result<Buffer>& frame,
+                             const Result<raft::PeerResponse>& response);
     void tell_lost_voters();
     /// True: the response was taken, and release_votes() gives it to the quorum.
     bool holds_vote(const Outgoing& request, const Result<raft::PeerResponse>& response);
@@ -255,7 +261,8 @@ class QuorumDriverImpl : public QuorumDriver {
     env::Timer scrub_timer_;
 
     StoredHistory past_;
-    Instant progress_due_;
+    std::shared_ptr<env::File> unsynced_progress_;
+    std::optional<Instant> progress_due_{Instant{}};  // of the next sync; nothing while one runs
     env::Timer progress_timer_;
     std::set<env::PeerAddress> foreign_;       // by their last responses; at most kProblemsMax
     std::map<env::PeerAddress, bool> untold_;  // lost voters; true while a request is in flight
@@ -267,6 +274,11 @@ class QuorumDriverImpl : public QuorumDriver {
         raft::EpochEndOffset log_end;  // of this node, when a voter said so
         Instant until;
     } outrun_;
+    struct Matched {
+        env::PeerAddress leader;  // it has had this node's last batch
+        LeaderEpoch epoch;
+        Instant until;
+    } matched_;
 };
 
 template <class Event>

@@ -13,6 +13,30 @@ constexpr Duration kProgressInterval = seconds(1);
 constexpr Duration kNoticeInterval = milliseconds(500);
 constexpr Duration kFirstVoteWait = milliseconds(300);
 constexpr int64_t kOutrunElections = 5;
+/// A follower hears from its leader twice a second. After a longer gap, another process may answer.
+constexpr Duration kMatchLifetime = seconds(2);
+constexpr const char* kUncheckedHistory =
+    "the leader runs Apache Kafka or an older release, and its metadata log shares no batch with "
+    "this node's. This node follows it without a check of its history";
+
+/// A node must run on a full disk, because only then retention frees space.
+Status unless_full(const Status& status) {
+    return status.errc() == Errc::NoSpace ? Status() : status;
+}
+
+const raft::FetchResponse* served_fetch(const Result<raft::PeerResponse>& response) {
+    const auto* fetched = response.ok() ? std::get_if<raft::FetchResponse>(&*response) : nullptr;
+    return fetched != nullptr && fetched->error == ErrorCode::None && !fetched->diverging_epoch
+               ? fetched
+               : nullptr;
+}
+
+std::string foreign_log_text() {
+    return fmt::format(
+        "the peer's metadata log has another history, so its messages are refused. Controllers "
+        "have elected a leader without their logs, or with older copies. {}. {}",
+        kRecoverAdvice, kRejoinAdvice);
+}
 }  // namespace
 
 Status QuorumDriverImpl::check_refusal() const {
@@ -29,6 +53,12 @@ void QuorumDriverImpl::refuse_to_run(const std::string& reason) {
 
 Status QuorumDriverImpl::open_history() {
     MILLRACE_TRY_ASSIGN(past_, load_history(env_.files, log_->directory()));
+    // Apache Kafka and older releases do not store that time.
+    const bool has_peers = std::max({config_.static_voters.size(), config_.bootstrap_servers.size(),
+                                     start_.snapshot_voters.value_or(raft::VoterSet()).size()}) > 1;
+    if (has_peers && log_->log_end_offset() > Offset(0))
+        past_.last_contact = std::max(past_.last_contact, WallMs{1});
+    start_.election_delay = raft::first_election_delay(past_.last_contact, env_.clock.wall());
     // A crash or a repair may have shortened the log.
     const raft::EpochEndOffset end = log_->end_offset_for_epoch(past_.committed.epoch);
     if (end.epoch == past_.committed.epoch)
@@ -66,40 +96,55 @@ const raft::History& QuorumDriverImpl::history() {
 void QuorumDriverImpl::on_delivered(const raft::SnapshotId& end) {
     find_origin();
     // A deposed leader may rightly lack a record that was committed in a later epoch than its own.
-    if (end.epoch == quorum_->epoch()) past_.committed = {end.epoch, end.end_offset};
-    progress_timer_.arm_if_earlier(env_.timers, std::max(env_.clock.now(), progress_due_), [this] {
-        if (const Status stored = stopped_ ? Status{} : save_progress(); !stored.ok()) fail(stored);
-    });
+    if (end.epoch == quorum_->epoch())
+        past_.committed = std::max(past_.committed, {end.epoch, end.end_offset});
+    if (const Status stored = unless_full(save_progress()); !stored.ok()) fail(stored);
 }
 
 Status QuorumDriverImpl::save_progress() {
-    progress_due_ = env_.clock.now() + kProgressInterval;
-    Status stored = store_progress(env_.files, log_->directory(), past_);
+    MILLRACE_TRY_ASSIGN(unsynced_progress_, store_progress(env_.files, log_->directory(), past_));
+    schedule_progress_sync();
     // A log that begins with a snapshot has no other record of its origin.
-    if (stored.ok() && past_.history.origin && !past_.has_origin_file &&
-        log_->log_start_offset() > Offset(0)) {
-        stored = store_origin(env_.files, log_->directory(), past_);
-        past_.has_origin_file = stored.ok();
+    if (past_.history.origin && !past_.has_origin_file && log_->log_start_offset() > Offset(0)) {
+        MILLRACE_TRY(store_origin(env_.files, log_->directory(), past_));
+        past_.has_origin_file = true;
     }
-    // A node must run on a full disk, because only then retention frees space.
-    return stored.errc() == Errc::NoSpace ? Status{} : stored;
+    return {};
+}
+
+void QuorumDriverImpl::schedule_progress_sync() {
+    if (!unsynced_progress_ || !progress_due_) return;
+    progress_timer_.arm_if_earlier(env_.timers, std::max(env_.clock.now(), *progress_due_), [this] {
+        if (stopped_) return;
+        progress_due_.reset();
+        const auto file = std::exchange(unsynced_progress_, nullptr);
+        file->sync_async([this, alive = alive_.watch(), file](const Status& synced) {
+            if (!alive) return;
+            if (!unless_full(synced).ok()) return fail(synced);
+            progress_due_ = env_.clock.now() + kProgressInterval;
+            schedule_progress_sync();
+        });
+    });
+}
+
+Status QuorumDriverImpl::close_progress() {
+    const auto file = std::exchange(unsynced_progress_, nullptr);
+    return file && !stopped_ ? unless_full(file->sync()) : Status();
 }
 
 bool QuorumDriverImpl::is_foreign(const std::string& who, const raft::History& peer) {
     const raft::Kinship kinship = raft::compare_histories(history(), peer);
     if (kinship == raft::Kinship::Same) return false;
     if (kinship == raft::Kinship::Superseded) {
-        refuse_to_run(fmt::format("the quorum was recovered without this node, as {} reports. {}",
-                                  who, kRejoinAdvice));
+        refuse_to_run(fmt::format("{}{}, as {} reports. {}", kLeftOutIn,
+                                  peer.origin.value_or(raft::Origin()).recovered_in.value, who,
+                                  kRejoinAdvice));
     } else if (raft::compare_histories(peer, past_.history) == raft::Kinship::Superseded) {
         note_problem(who,
                      "the peer has the metadata from before the recovery of the quorum, and is "
                      "told to stop");
     } else {
-        note_problem(who, fmt::format("the peer's metadata log has another history, so its "
-                                      "messages are refused. Controllers have elected a "
-                                      "leader without their logs, or with older copies. {}. {}",
-                                      kRecoverAdvice, kRejoinAdvice));
+        note_problem(who, foreign_log_text());
     }
     return true;
 }
@@ -112,15 +157,84 @@ Status QuorumDriverImpl::check_history(const env::PeerAddress& from, const wire:
         foreign_.insert(from);
         return {Errc::Permission, "the peer has another history"};
     }
-    if (response.ok()) foreign_.erase(from);
+    if (response.ok()) {
+        foreign_.erase(from);
+        past_.last_contact = env_.clock.wall();
+    }
     if (peer && response.ok() && peer->committed > log_end())
         outrun_ = {log_end(),
                    env_.clock.now() + config_.quorum.election_timeout * kOutrunElections};
-    const auto* fetched = response.ok() ? std::get_if<raft::FetchResponse>(&*response) : nullptr;
-    if (peer && fetched != nullptr && fetched->error == ErrorCode::None &&
-        !fetched->diverging_epoch && !fetched->snapshot_id)
-        past_.history.adopt(*peer);
+    const raft::FetchResponse* fetched = served_fetch(response);
+    if (peer && fetched != nullptr && !fetched->snapshot_id) past_.history.adopt(*peer);
     return {};
+}
+
+/// A leader that accepts this log's end has its last batch. Every leader has the committed ones.
+std::optional<StoredBatch> QuorumDriverImpl::last_shared_batch(const raft::FetchResponse& fetched) {
+    const raft::EpochEndOffset end = fetched.snapshot_id ? past_.committed : log_end();
+    // The scrubber finds a batch that cannot be read.
+    const auto read = log_->read_batch_at(end.end_offset - 1);
+    std::optional<StoredBatch> last = read.ok() ? *read : std::nullopt;
+    if (last && last->view.leader_epoch() != end.epoch) last.reset();
+    return last;
+}
+
+/// Apache Kafka and release 1.0.0 name no history, so this node reads one of its batches from such
+/// a leader again.
+bool QuorumDriverImpl::compares_last_batch(const env::PeerAddress& from, const Outgoing& outgoing,
+                                           const Result<Buffer>& frame,
+                                           const Result<raft::PeerResponse>& response) {
+    const Instant now = env_.clock.now();
+    if (matched_.leader == from)
+        matched_ = frame.ok() && now < matched_.until
+                       ? Matched{from, matched_.epoch, now + kMatchLifetime}
+                       : Matched{};
+    const raft::FetchResponse* fetched = served_fetch(response);
+    if (fetched == nullptr || (matched_.leader == from && matched_.epoch == fetched->epoch))
+        return false;
+    // The quorum itself refuses an outdated response, and a snapshot that lacks committed records.
+    const auto& asked = std::get<raft::FetchRequest>(outgoing.request);
+    if (raft::EpochEndOffset{asked.last_fetched_epoch, asked.fetch_offset} != log_end() ||
+        (fetched->snapshot_id && fetched->snapshot_id->end_offset < past_.committed.end_offset))
+        return false;
+    const std::string who = fmt::format("{}:{}", from.host, from.port);
+    const std::optional<StoredBatch> last = last_shared_batch(*fetched);
+    if (!last) {
+        if (asked.fetch_offset > Offset(0)) note_problem(who, kUncheckedHistory);
+        matched_ = {from, fetched->epoch, now + kMatchLifetime};
+        return false;
+    }
+    // With its own epoch as the last one, the leader serves any offset that it still has.
+    raft::FetchRequest request{
+        {}, fetched->epoch, last->view.base_offset(), fetched->epoch, Offset(0), {}};
+    request.bytes_max = static_cast<int32_t>(last->view.size_bytes());
+    auto on_read = [this, alive = alive_.watch(), from, who, outgoing, held = *frame, request,
+                    crc = last->view.crc()](const Result<Buffer>& reply) {
+        if (!alive || stopped_) return;
+        if (!reply.ok()) return on_answer(from, outgoing, reply.status());
+        const auto decoded = decode_quorum_response(wire_, request, outgoing.version, *reply);
+        const raft::FetchResponse* again = served_fetch(decoded);
+        if (decoded.status().errc() == Errc::Corrupt || (again != nullptr && again->snapshot_id)) {
+            note_problem(who, kUncheckedHistory);
+        } else if (again == nullptr || again->batches.empty()) {
+            return on_answer(from, outgoing, Status(Errc::Busy, "the leader has changed"));
+        } else if (record::BatchView(again->batches.front().bytes.view()).crc() != crc) {
+            // Once that leader has deleted the batch, nothing would show the difference.
+            return refuse_to_run(who + ": " + foreign_log_text());
+        }
+        matched_ = {from, request.current_leader_epoch, env_.clock.now() + kMatchLifetime};
+        on_answer(from, outgoing, held);
+    };
+    env_.peers.send(
+        from, encode_quorum_request(wire_, next_correlation_++, request, outgoing.version),
+        config_.quorum.request_timeout,
+        [this, alive = alive_.watch(), on_read = std::move(on_read)](Result<Buffer> reply) mutable {
+            // A connection may fail inside an event of the quorum.
+            if (alive)
+                env_.timers.post(
+                    [run = std::move(on_read), reply = std::move(reply)] { run(reply); });
+        });
+    return true;
 }
 
 /// Lost voters that return together are a majority, and may know no address of the new voters.

@@ -197,6 +197,7 @@ void QuorumDriverImpl::on_answer(const env::PeerAddress& to, const Outgoing& out
     Result<raft::PeerResponse> response =
         frame.ok() ? decode_quorum_response(wire_, outgoing.request, outgoing.version, *frame, &tags)
                    : frame.status();
+    if (!find_history(tags) && compares_last_batch(to, outgoing, frame, response)) return;
     if (Status checked = check_history(to, tags, response); !checked.ok()) {
         response = std::move(checked);
     } else if (frame.ok() && !response.ok()) {
@@ -316,6 +317,7 @@ bool QuorumDriverImpl::refuse(const char* api, const QuorumCaller& who, ErrorCod
                               const wire::UnknownTags& tags, Reply<Response>& reply) {
     if (stopped_) error = ErrorCode::BrokerNotAvailable;
     if (error == ErrorCode::None) {
+        past_.last_contact = env_.clock.wall();
         const std::optional<raft::History> peer = find_history(tags);
         if (!peer) return false;
         reply = Reply<Response>([this, plain = std::move(reply)](Response response) mutable {

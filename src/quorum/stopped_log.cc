@@ -4,6 +4,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <charconv>
 
 #include "millrace/quorum/quorum_records.h"
 #include "millrace/storage/metadata_snapshot.h"
@@ -184,7 +185,11 @@ Result<StoppedLog> read_stopped_log(env::FileSystem& files, const std::string& l
     if (!found) return StoppedLog();
     MILLRACE_TRY_ASSIGN(const auto refusal, read_refusal(files, directory));
     if (refusal && refusal->starts_with(kInterrupted)) return Status(Errc::Busy, *refusal);
-    return StoppedLogReader(files, directory, on_record).read();
+    MILLRACE_TRY_ASSIGN(StoppedLog log, StoppedLogReader(files, directory, on_record).read());
+    if (refusal && refusal->starts_with(kLeftOutIn))
+        std::from_chars(refusal->data() + kLeftOutIn.size(), refusal->data() + refusal->size(),
+                        log.left_out_in.value);
+    return log;
 }
 
 Result<bool> has_begun(env::FileSystem& files, const std::string& log_dir,
@@ -207,7 +212,7 @@ Result<std::string> replace_log(env::FileSystem& files, const std::string& log_d
         MILLRACE_TRY(write_first_snapshot(files, directory, log, now));
         MILLRACE_TRY(store_origin(
             files, directory,
-            {{log.origin}, {}, log.lost_voters, WallMs{now.value + kTellLostVotersMs}}));
+            {{log.origin}, {}, {}, log.lost_voters, WallMs{now.value + kTellLostVotersMs}}));
     }
     MILLRACE_TRY_ASSIGN(const auto refusal, read_refusal(files, directory));
     MILLRACE_TRY(refusal == interruption_of(log) ? end_replacement(files, directory)

@@ -6,6 +6,11 @@
 namespace millrace::raft {
 namespace {
 
+/// No operator declares a node lost and recovers the quorum in less.
+constexpr Duration kShortAbsence = seconds(30);
+/// Above the interval of the survivors' calls plus their longest pause between connections.
+constexpr Duration kNoticeWait = seconds(2);
+
 bool supersedes(const History& later, const History& earlier) {
     if (!later.origin || later.origin == earlier.origin) return false;
     const LeaderEpoch reached =
@@ -39,6 +44,12 @@ Kinship compare_histories(const History& own, const History& peer) {
                          (own.origin && peer.origin && own.origin != peer.origin) ||
                          std::ranges::any_of(own.elections, is_contradicted);
     return differs ? Kinship::Foreign : Kinship::Same;
+}
+
+Duration first_election_delay(WallMs last_contact, WallMs now) {
+    const bool is_recent =
+        last_contact <= now && now.value - kShortAbsence.millis() < last_contact.value;
+    return last_contact.value == 0 || is_recent ? Duration{} : kNoticeWait;
 }
 
 }  // namespace millrace::raft

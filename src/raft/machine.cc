@@ -28,6 +28,7 @@ void QuorumMachine::start(Instant now, QuorumStart start, QuorumOutput& out) {
     replicated_end_ = log_.log_end_offset();
     participation_ = start.participation;
     committed_before_start_ = start.committed;
+    if (start.election_delay > Duration{}) electable_from_ = now + start.election_delay;
 
     // QuorumState.initialize: never resume leadership, because an unsynced tail may be gone and
     // (offset, epoch) would no longer name one record. Unlike Kafka 4.3.1, a candidate that lost
@@ -73,7 +74,7 @@ void QuorumMachine::start(Instant now, QuorumStart start, QuorumOutput& out) {
 
     if (!history_.last().is_only_voter(config_.local) || has_lost_records()) return;
     if (role() == QuorumRole::Candidate) {
-        to_leader(now, out);
+        after_tally(now, out);
     } else {
         to_prospective(now, out);
     }
@@ -133,8 +134,8 @@ void QuorumMachine::enter_epoch(LeaderEpoch epoch) {
 
 Instant QuorumMachine::random_election_deadline(Instant now) {
     const int64_t timeout = stretched(config_.election_timeout).nanos;
-    if (timeout == 0) return now;
-    return now + Duration{timeout + rng_.between(0, timeout - 1)};
+    const Instant earliest = std::max(now + Duration{timeout}, electable_from_.value_or(now));
+    return timeout == 0 ? earliest : earliest + Duration{rng_.between(0, timeout - 1)};
 }
 
 Endpoints QuorumMachine::endpoints_of(NodeId id) const {
@@ -356,6 +357,10 @@ void QuorumMachine::resign(LeaderEpoch epoch) {
 }
 
 void QuorumMachine::drive(Instant now, QuorumOutput& out) {
+    if (electable_from_ && *electable_from_ <= now) {
+        electable_from_.reset();
+        if (!failed_ && !shutting_down_) after_tally(now, out);
+    }
     for (int i = 0; i < kStepsPerEventMax && !failed_; ++i) {
         if (!step(now, out)) break;
     }
@@ -413,7 +418,7 @@ bool QuorumMachine::step(Instant now, QuorumOutput& out) {
 
 /// The earliest moment at which step would do something that it cannot do now.
 void QuorumMachine::set_wake(Instant now, QuorumOutput& out) const {
-    Instant wake = log_changed_ ? now : Instant::never();
+    Instant wake = log_changed_ ? now : electable_from_.value_or(Instant::never());
     auto consider = [&](Instant when) { wake = std::min(wake, when); };
     auto consider_links = [&](const std::vector<NodeId>& peers) {
         for (const NodeId peer : peers) {

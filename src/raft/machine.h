@@ -234,6 +234,7 @@ class QuorumMachine {
     std::optional<Offset> high_watermark_;  // of the current state; a new leader forgets it
     Offset committed_{-1};                  // largest high watermark ever told
     Offset committed_before_start_{0};
+    std::optional<Instant> electable_from_;  // until it has passed
     Offset replicated_end_{0};              // follower: end after the appends ordered so far
     bool log_changed_ = false;              // this event ordered a change the log has not done yet
     bool awaiting_sync_ = false;            // follower: the last append is not durable yet

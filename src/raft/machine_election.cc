@@ -172,13 +172,13 @@ void QuorumMachine::on_vote_response(Instant now, const PeerLinks::InFlight& req
 void QuorumMachine::after_tally(Instant now, QuorumOutput& out) {
     if (const auto* prospective = std::get_if<StateProspective>(&state_)) {
         if (prospective->tally.is_granted()) {
-            to_candidate(now, out);
+            if (!electable_from_) to_candidate(now, out);
         } else if (prospective->tally.is_rejected()) {
             prospective_lost(now, out);
         }
     } else if (const auto* candidate = std::get_if<StateCandidate>(&state_)) {
         // A candidate that lost waits for its timer; more rounds would only disturb the winner.
-        if (candidate->tally.is_granted()) to_leader(now, out);
+        if (candidate->tally.is_granted() && !electable_from_) to_leader(now, out);
     }
 }
 

@@ -3,11 +3,12 @@
 
 import time
 
-import balancer
 import domain_loss
 from bench_damage import show
 from cluster import SECONDS, Cluster
 from harness import wait_for
+
+import balancer
 
 PARTS = ()
 PARTITIONS = 1000

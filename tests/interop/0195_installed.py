@@ -5,6 +5,7 @@
 import json
 import os
 import pathlib
+import re
 import shutil
 
 import object_stores
@@ -115,6 +116,23 @@ def test_the_package(world):
     machine = use(world, "DEB")
     machine.shell("apt-get update; apt-get install python3")
     check_in("--rebalancePlanDir", machine("rebalance_rackaware.py", "--help"))
+
+
+def test_the_package_recovers_its_quorum(world):
+    machine = Machine(world, "trixie")
+    install_debs(machine, [make_package(world)])
+    node = machine.start_node()
+    machine("millrace", "topic", "create", "orders")
+    machine("millrace", "produce", "orders", stdin='{"id": 0}\n')
+    node.terminate()
+    node.wait(60)
+    for block in sections("docs/domain-loss.md")["Recover the quorum"][:4]:
+        script = re.sub(r"sudo systemctl .*", "", block).replace("sudo -u millrace", "runuser -u millrace --")
+        machine.shell("SURVIVORS=1\n" + script)
+    check(any(machine.root.glob("var/lib/millrace/__cluster_metadata-0/before-recovery-*")), "no copy of the log")
+    machine.start_node()
+    machine("millrace", "produce", "orders", stdin='{"id": 1}\n')
+    check_records(machine, 2)
 
 
 def test_the_tarball(world):

@@ -2,23 +2,27 @@
 # tests/interop/0221_domain_loss.py: the loss of each fault domain, and the procedures of docs/domain-loss.md.
 """A domain is destroyed under load. Afterwards the cluster has its records, groups, ACLs, tiers and tables."""
 
+import concurrent.futures
 import json
 import shutil
+import time
 
-import balancer
 import domain_loss
 import groups
 import object_stores
 import tiered
-from cluster import APACHE_KAFKA, DEDICATED, QUICK, SECONDS, Cluster, wait_for_value
+from cluster import APACHE_KAFKA, DEDICATED, QUICK, SECONDS, Cluster, set_program, wait_for_value
 from coordinators import Client
 from domain_loss import RACKS, RECOVER, destroy, follow, recover
 from harness import check, check_equal, check_in, command, long_only, main, wait_for
 from record_fixtures import Record
 from table_readers import Table
 
+import balancer
+
 SEPARATE = (101, 102, 103)
 CONFLICT = 6
+LONG_ABSENCE_SECONDS = 30
 
 
 def write(cluster, topic, *values):
@@ -213,13 +217,112 @@ def test_survivors_refuse_the_leader_of_empty_voters(world):
     check_equal(cluster.consume("t"), ["first"], "the records")
 
 
+def refuse_apache_kafka(world, offers_snapshot):
+    cluster = small(world, controllers=DEDICATED, static_quorum=True)
+    controller, broker = cluster.node(*DEDICATED), cluster.nodes[1]
+    destroy(cluster, (1,), keep_disks=True)
+    (log,) = broker.data.glob("__cluster*/*.log")
+    before = log.read_bytes()
+    destroy(cluster, (*DEDICATED, 2, 3, 4))
+    set_program(controller, APACHE_KAFKA)
+    for number in (*DEDICATED, 2):
+        cluster.format(number)
+    cluster.start(*DEDICATED, 2)
+    cluster.create("longer", 200, 1)
+    if offers_snapshot:  # as a leader does whose first snapshot has a later epoch than the follower's log
+        cluster.settings["metadata.log.max.snapshot.interval.ms"] = 5000
+        cluster.write_config(*DEDICATED)
+        cluster.restart(*DEDICATED)
+        wait_for(lambda: any(controller.data.glob("__cluster*/*[1-9].checkpoint")), "a snapshot", SECONDS)
+    broker.start(wait=False)
+    wait_for(lambda: "another history" in broker.log.read_text(), "the refusal", SECONDS)
+    broker.kill()
+    check(log.read_bytes() == before, "the metadata log has changed")
+
+
+def test_a_broker_refuses_an_empty_controller_of_apache_kafka(world):
+    refuse_apache_kafka(world, offers_snapshot=False)
+
+
+@long_only
+def test_a_broker_refuses_the_snapshot_of_an_empty_controller_of_apache_kafka(world):
+    refuse_apache_kafka(world, offers_snapshot=True)
+
+
+@long_only
+def test_a_lost_sole_controller_that_returns_does_not_lead(world):
+    cluster = small(world, controllers=DEDICATED)
+    lost = cluster.node(*DEDICATED).kill()
+    absent_until = time.monotonic() + LONG_ABSENCE_SECONDS
+    cluster.voters = {2: cluster.nodes[2]}
+    for number in cluster.nodes:
+        cluster.nodes[number].kill()
+        cluster.write_config(number)
+    recover(cluster, (1, 2, 3, 4))
+    wait_until_ready(cluster)
+    wait_for(lambda: time.monotonic() > absent_until, "a long absence", SECONDS)
+    (log,) = lost.data.glob("__cluster*/*.log")
+    before = log.read_bytes()
+    lost.start(wait=False).process.wait(SECONDS)
+    check_in("recovered without this node", lost.kill().log.read_text())
+    check(log.read_bytes() == before, "the lost controller has led")
+
+
+@long_only
+def test_a_running_cluster_is_converted_and_java_clients_outlast_the_recovery(world):
+    cluster = small(world, schema_registry_enable="true")
+    cluster.create("orders", 4, 3)
+    cluster.run("consume", "t", "--group", "g", "--from", "earliest", "--exit")
+    cluster.run("schema", "register", "s", "-", "--type", "avro", stdin='"int"')
+    for index in (0, 0, 1):
+        follow(cluster, "Convert a running cluster", index, 1)
+    sizes = {topic: {len(replicas) for replicas in cluster.assignment(topic).values()} for topic in cluster.topics()}
+    check_equal(sizes, dict.fromkeys(sizes, {4}), "the replication factors")
+    count = 3000
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        load = f"--topic orders --num-records {count} --throughput 100 --payload-monotonic".split()
+        producer = pool.submit(cluster.tool, "producer-perf-test", *load, seconds=2 * SECONDS)
+        read = f"--topic orders --group java --from-beginning --max-messages {count}".split()
+        consumer = pool.submit(cluster.tool, "console-consumer", *read, seconds=2 * SECONDS)
+        wait_for(lambda: len(cluster.consume("orders")) > count // 4, "the load", SECONDS)
+        destroy(cluster, (1, 3))
+        recover(cluster, (2, 4))
+        wait_until_ready(cluster)
+        cluster.add(5, 6)
+        for number in (1, 3):
+            follow(cluster, "Restore the replicas", 0, number)
+        producer.result()
+        check_equal(sorted(map(int, consumer.result().split())), list(range(count)), "the consumer's records")
+    check_equal(sorted(map(int, cluster.consume("orders"))), list(range(count)), "the records")
+    check_equal(cluster.items("schema", "show", "s")[0]["id"], 1, "the schema's id")
+
+
+def test_a_recovery_from_nodes_that_were_left_out_uses_higher_epochs(world):
+    cluster = small(world)
+    destroy(cluster, (1, 3), keep_disks=True)
+    recover(cluster, (2, 4))
+    wait_until_ready(cluster)
+    cluster.wait_until_in_sync("t", [2, 4])
+    cluster.nodes[1].start(wait=False).process.wait(SECONDS)
+    # Node 1 has heard of the first recovery, and node 3 of neither.
+    for number, flags in ((1, []), (3, ["--earlier-recoveries", "2"])):
+        before = cluster.leader_epoch("t")
+        destroy(cluster, list(cluster.living()))
+        common = [world.millrace, "quorum", "recover", "-c", cluster.nodes[number].kill().config]
+        command([*common, "--export", world.folder])
+        command([*common, "--from", world.folder, "--survivors", str(number), "--yes", *flags])
+        cluster.start(number)
+        check_equal(cluster.consume("t"), ["first"], "the records")
+        check(cluster.leader_epoch("t") > before + 1_000_000, "leader epochs may be used twice")
+
+
 def test_a_broker_refuses_an_older_copy_of_the_controller_also_after_a_restart(world):
     cluster = small(world, controllers=DEDICATED)
     controller, broker = cluster.node(*DEDICATED), cluster.nodes[1]
     copy = shutil.copytree(controller.stop().data, world.folder / "copy")
     cluster.start(*DEDICATED)
     cluster.create("later", replicas=[[1]])
-    broker.stop()
+    broker.kill()
     shutil.rmtree(controller.stop().data)
     copy.rename(controller.data)
     controller.start(wait=False)

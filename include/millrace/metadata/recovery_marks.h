@@ -11,13 +11,15 @@ namespace millrace::metadata {
 inline constexpr int32_t kRecoveryEpochGap = 1'000'000;
 /// And so many producer ids and metadata offsets. A broker's epoch is an offset.
 inline constexpr int64_t kRecoveryIdGap = 1'000'000'000;
+/// A recovery begins at most so many gaps above the one before, even if that left its nodes out.
+inline constexpr int32_t kRecoveryStepsApart = 3;
 
 /// A cluster-wide config. A topic that the metadata lacks may be lost, and not deleted.
 inline constexpr const char* kKeepUnknownTopicsKey = "remote.log.keep.deleted.topics";
 
 /// A multiple of the gap, which marks the partition until its next election.
-inline LeaderEpoch recovered_epoch(LeaderEpoch last) {
-    return LeaderEpoch((last.value / kRecoveryEpochGap + 2) * kRecoveryEpochGap);
+inline LeaderEpoch recovered_epoch(LeaderEpoch last, int32_t steps) {
+    return LeaderEpoch(((last.value / kRecoveryEpochGap) + (2 * steps)) * kRecoveryEpochGap);
 }
 
 /// The recovery has emptied the ISR only to have the logs compared. That is no reason for an

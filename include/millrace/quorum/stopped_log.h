@@ -21,8 +21,9 @@ struct StoppedLog {
     /// As far as the node knew that its log is committed.
     raft::EpochEndOffset committed{};
     raft::History history{};
-    raft::VoterSet voters{};  // empty in a static quorum
-    std::string damage{};     // why synced records after `end` cannot be read
+    raft::VoterSet voters{};     // empty in a static quorum
+    std::string damage{};        // why synced records after `end` cannot be read
+    LeaderEpoch left_out_in{0};  // the epoch of a recovery without this node, if one is known
 };
 
 /// Gives the record values of the newest intact snapshot, and of all intact batches after it. The

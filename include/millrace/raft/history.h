@@ -47,4 +47,8 @@ enum class Kinship : uint8_t {
 };
 Kinship compare_histories(const History& own, const History& peer);
 
+/// How long a node that starts waits before it can lead. The quorum may have been recovered while
+/// it was down, and the survivors then call it. `last_contact` is 0 if it has never had a peer.
+Duration first_election_delay(WallMs last_contact, WallMs now);
+
 }  // namespace millrace::raft

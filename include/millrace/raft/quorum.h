@@ -60,6 +60,7 @@ struct QuorumStart {
     std::vector<ReplicatedBatch> log_control_batches;
     Participation participation = Participation::Full;
     Offset committed{0};  // of the log, as far as an earlier process has stored that
+    Duration election_delay{};  // the node wins no election before this has passed
 };
 
 /// Control records that an upgrade of kraft.version appends: KRaftVersionRecord and VotersRecord.

@@ -24,6 +24,8 @@ namespace {
 constexpr Duration kWaitMax = seconds(90);
 /// Lost voters that know no new voter run until a survivor tells them.
 constexpr Duration kNoticeTimeMax = seconds(5);
+/// From the loss of all controllers to the end of a recovery with a new one, at least.
+constexpr Duration kOperatorTime = seconds(30);
 
 struct Layout {
     int nodes;
@@ -174,7 +176,7 @@ class RecoveryRun {
         if (!one.started()) return;
         if (left_out_.contains(number)) {
             const bool leads = one.node().shard().quorum->status().role == raft::QuorumRole::Leader;
-            return world.check(!leads || world.now() < told_by_, "Q2",
+            return world.check(!leads || !have_returned_, "Q2",
                                "a lost node leads a second quorum");
         }
         if (one.up()) watch_epochs(number, one);
@@ -281,6 +283,7 @@ class RecoveryRun {
     }
 
     void recover() {
+        lost_at_ = world.now();
         format::Survivors survivors;
         for (const int number : layout_.survivors) {
             if (node(number).up() && rng_.chance(1, 2)) {
@@ -315,7 +318,9 @@ class RecoveryRun {
     }
 
     void return_lost_nodes() {
-        told_by_ = world.now() + (layout_.spare != 0 ? kNoticeTimeMax : Duration{});
+        if (layout_.spare != 0)
+            world.run_for(std::max(Duration{}, lost_at_ + kOperatorTime - world.now()));
+        have_returned_ = true;
         for (const int number : layout_.lost)
             node(number).start();
         world.run_for(kNoticeTimeMax + seconds(1));
@@ -357,7 +362,8 @@ class RecoveryRun {
     std::deque<damage::Stream> streams_;
     std::set<int> left_out_;
     bool is_recovered_ = false;
-    Instant told_by_ = Instant::never();
+    bool have_returned_ = false;
+    Instant lost_at_;
     // The highest before the recovery.
     int64_t producer_id_ = 0;
     int64_t broker_epoch_ = 0;

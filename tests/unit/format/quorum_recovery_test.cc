@@ -55,6 +55,25 @@ TEST(QuorumRecoveryPlan, TakesTheHighestEpochThenTheLongestLog) {
               std::string::npos);
 }
 
+TEST(QuorumRecoveryPlan, SkipsTheEpochsAndIdsOfARecoveryThatLeftTheNodeOut) {
+    const auto first = plan_quorum_recovery({{NodeId(2), survivor_at(2, 4, 60)}});
+    Survivor left_out = survivor_at(1, 9, 90);
+    left_out.log.left_out_in = first->log.origin.recovered_in;
+    const auto second =
+        plan_quorum_recovery({{NodeId(1), *decode_survivor(encode_survivor(left_out))}});
+    const auto numbers = [](const QuorumRecovery& plan) {
+        const auto image = recovered_image(plan);
+        const auto& partition = *image->topics.partition(kRecoveredTopic, PartitionIndex(0));
+        return std::vector<int64_t>{plan.log.origin.recovered_in.value, plan.log.end_offset.value,
+                                    image->producer_ids.next_producer_id,
+                                    partition.leader_epoch.value, partition.partition_epoch};
+    };
+    for (size_t i = 0; i < numbers(*first).size(); ++i)
+        EXPECT_GT(numbers(*second)[i], 2 * numbers(*first)[i]) << i;
+    left_out.log.left_out_in = LeaderEpoch(INT32_MAX);
+    EXPECT_FALSE(plan_quorum_recovery({{NodeId(1), left_out}}).ok());
+}
+
 TEST(QuorumRecoveryPlan, CountsAFolderByItsTopicIdAndKeepsTheLastCopy) {
     Survivors survivors{{NodeId(2), survivor_at(2, 1, 9)}, {NodeId(3), survivor_at(3, 1, 9)}};
     survivors[NodeId(2)].folders[kRecoveredFolder] = Uuid{8, 8};

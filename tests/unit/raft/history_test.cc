@@ -36,6 +36,14 @@ TEST(History, PartsOfOneHistoryAgreeAndARecoverySupersedesThem) {
     EXPECT_EQ(compare_histories({Origin{78, LeaderEpoch(1000)}}, recovered), Kinship::Foreign);
 }
 
+TEST(History, OnlyANodeWithPeersWaitsAfterALongAbsence) {
+    const WallMs now{100'000};
+    EXPECT_EQ(first_election_delay(WallMs{0}, now), Duration{});
+    EXPECT_EQ(first_election_delay(WallMs{90'000}, now), Duration{});
+    EXPECT_EQ(first_election_delay(WallMs{70'000}, now), seconds(2));
+    EXPECT_EQ(first_election_delay(WallMs{200'000}, now), seconds(2)) << "the clock was set back";
+}
+
 TEST(History, AnEpochThatBeganTwiceIsForeign) {
     History own{Origin{10}, {{LeaderEpoch(2), WallMs{20}}}};
     EXPECT_EQ(compare_histories(own, {Origin{10}, {{LeaderEpoch(2), WallMs{25}}}}),
