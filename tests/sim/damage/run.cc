@@ -677,6 +677,17 @@ void DamageRun::forget_cleanings() {
     start_all();
     wait([this] { return unrest(); });
     wait([&] { return health().uncompared == 0 ? "" : "a comparison does not end"; });
+    // Log starts do differ after a failed DeleteRecords. The writer's next one must end the report.
+    wait([&] {
+        for (const auto& [key, replica] : health().unconfirmed) {
+            for (const Stream& stream : streams_) {
+                if (stream.topic() == replica.partition.topic && !replica.differing.empty() &&
+                    stream.has_failed_deletion(replica.differing.back().last + 1))
+                    return "a repeated DeleteRecords does not end the difference";
+            }
+        }
+        return "";
+    });
     for (const auto& [key, replica] : health().unconfirmed) {
         const auto offsets = [](const auto& range) { return std::pair(range.first, range.last); };
         const bool is_earlier =

@@ -180,6 +180,8 @@ void Stream::send_deletion(int64_t offset) {
                 world_.say(fmt::format("{}: records below {} are deleted", topic_, offset));
                 coverage_.add(Covered::DeletionAcked);
                 deletion_acked_ = offset;
+            } else {
+                failed_deletions_.insert(offset);
             }
             after_pause([this] { write(); });
         });

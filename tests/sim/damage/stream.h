@@ -7,6 +7,8 @@
 
 #include <array>
 
+#include <set>
+
 #include "millrace/wire/gen/fetch_response.h"
 #include "sim/cluster.h"
 #include "sim/damage/ledger.h"
@@ -28,6 +30,8 @@ class Stream {
     int64_t acked() const { return ledger_.end(); }
     /// No DeleteRecords has asked for more.
     int64_t kept_from() const { return deletion_asked_; }
+    /// A DeleteRecords up to `end` was not acknowledged, so only some replicas may have obeyed it.
+    bool has_failed_deletion(int64_t end) const { return failed_deletions_.contains(end); }
     LeaderEpoch leader_epoch() const { return leader_epoch_; }
     /// D1: the log of a new leader reaches as far as the acknowledgements.
     void on_leader(int node, LeaderEpoch epoch, int64_t log_end);
@@ -90,6 +94,7 @@ class Stream {
     int64_t values_ = 0;
     int64_t deletion_asked_ = 0;
     int64_t deletion_acked_ = 0;
+    std::set<int64_t> failed_deletions_;
     int16_t write_error_ = 0;
     bool finishing_ = false;
     bool finished_ = false;
