@@ -62,7 +62,7 @@ class Nemesis {
     World& world_;
     Process& process_;
     Model& model_;
-    SwarmOptions options_;
+    const SwarmOptions& options_;
     Rng rng_;
     bool active_ = false;
     bool injected_ = false;     // a fault that the present process may die of

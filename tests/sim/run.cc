@@ -74,7 +74,13 @@ class Run {
     void plant(const PlantedFault& fault) {
         world_.disk().lie_about_syncs(fault.sync_lie);
         if (fault.write_lie) world_.disk().lie_about_writes();
-        if (fault.syncs_late) world_.disk().sync_after_reporting();
+        if (fault.syncs_late) {
+            world_.disk().sync_after_reporting();
+            // Only a crash of the machine just after a synced acknowledgement shows it.
+            options_.crash_machine = options_.all_durable = admin_.all_durable = true;
+            options_.kill_process = false;
+            options_.fault_interval = milliseconds(300);
+        }
         process_.shard_lie = fault.shard_lie;
         if (fault.make != nullptr) meddler_ = fault.make();
         process_.meddler = meddler_.get();

@@ -399,7 +399,9 @@ std::vector<PlantedFault> make_faults() {
         {"acks-one", "acks=all is answered as acks=1", acks_one},
         last_stand({"min-isr-one", "min.insync.replicas is taken for 1", min_isr_one}),
         {"timeout-as-ack", "a batch that was not replicated in time is acked", timeouts_as_acks},
-        {"votes-for-all", "a voter votes for everyone in one epoch", votes_for_all},
+        // With a short timeout, two voters often stand at once.
+        {"votes-for-all", "a voter votes for everyone in one epoch", votes_for_all,
+         {{"controller.quorum.election.timeout.ms", "20"}}},
         {"isr-lie", "the leader leaves a member of the ISR out of account", isr_accepted},
         {"isr-stuck", "no follower comes back into the ISR", isr_refused},
         {"isr-early", "a replica is taken into the ISR while it lags", isr_early},

@@ -320,6 +320,13 @@ class RecoveryRun {
     void return_lost_nodes() {
         if (layout_.spare != 0)
             world.run_for(std::max(Duration{}, lost_at_ + kOperatorTime - world.now()));
+        // Then only the surviving brokers' calls can stop the lost voters.
+        if (layout_.spare != 0 && rng_.chance(1, 2)) {
+            for (const int number : layout_.lost) {
+                cluster_.links.cut(number, layout_.spare);
+                cluster_.links.cut(layout_.spare, number);
+            }
+        }
         have_returned_ = true;
         for (const int number : layout_.lost)
             node(number).start();
@@ -330,6 +337,7 @@ class RecoveryRun {
                         "a lost controller goes on running");
             crash(number);
         }
+        cluster_.links.mend_all();
         for (const int number : layout_.lost) {
             Process& one = node(number);
             with_crashes(one, [&] {

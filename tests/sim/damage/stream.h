@@ -6,7 +6,6 @@
 #pragma once
 
 #include <array>
-
 #include <set>
 
 #include "millrace/wire/gen/fetch_response.h"
