@@ -392,6 +392,15 @@ void FetchDriver::on_refused(Link& link, Partition& here, const wire::FetchRespo
     if (refusals[error].count++ == 0) refusals[error].first = here.name().to_string();
 }
 
+void FetchDriver::count_cut(const FetchKey& key, const Partition& here, Offset told) {
+    Followed& followed = followed_.at(key);
+    followed.cuts.on_cut(told);
+    if (followed.cuts.allows(told)) return;
+    log_error(kLog, "{}: broker {} keeps reporting a divergence at offset {}, so this replica stops truncating and "
+                    "waits. That broker's leader-epoch-checkpoint may be damaged",
+              here.name().to_string(), followed.leader.value, told.value);
+}
+
 void FetchDriver::take(Link& link, const FetchKey& key, const replication::FetchPosition& asked,
                        wire::FetchResponsePartitionData& answer, Refusals& refusals) {
     Partition* const here = partition(key);
@@ -421,7 +430,12 @@ void FetchDriver::take(Link& link, const FetchKey& key, const replication::Fetch
             if (!answer.unknown_tags.empty()) {
                 if (const auto captured = wire::find_captured_offset(answer.unknown_tags)) here->set_captured(*captured);
             }
+            const Offset told(answer.diverging_epoch.end_offset);
+            const bool diverges = fetched.diverging.has_value() && followed != followed_.end();
+            if (diverges && !followed->second.cuts.allows(told)) return link.machine.pause(now, key);
+            const Offset end = here->log().log_end_offset();
             const FollowResult result = here->on_fetched(asked, std::move(fetched));
+            if (diverges && result == FollowResult::Done && here->log().log_end_offset() < end) count_cut(key, *here, told);
             note_position(link, key, Offset(answer.high_watermark));
             if (here->is_writing()) {
                 wait_for_write(link, key, Offset(answer.high_watermark));

@@ -12,6 +12,7 @@
 #include <string>
 
 #include "broker/client/broker_calls.h"
+#include "broker/follow_rules.h"
 #include "millrace/base/lifetime.h"
 #include "millrace/base/silence_timer.h"
 #include "millrace/broker/partition.h"
@@ -66,6 +67,7 @@ class FetchDriver {
         bool caught_up = false;  // the last answer left nothing to fetch below its high watermark
         bool asked_producers = false;
         uint8_t producer_failures = 0;
+        RepeatedCuts cuts{};
     };
     /// What ListOffsets says of one log, while it is being asked.
     struct Offsets;
@@ -94,6 +96,7 @@ class FetchDriver {
     void take_all(Link& link, wire::FetchResponse& response, bool of_side);
     void take(Link& link, const replication::FetchKey& key, const replication::FetchPosition& asked,
               wire::FetchResponsePartitionData& answer, Refusals& refusals);
+    void count_cut(const replication::FetchKey& key, const Partition& here, Offset told);
     void on_refused(Link& link, Partition& here, const wire::FetchResponsePartitionData& answer, Refusals& refusals);
     void note_position(Link& link, const replication::FetchKey& key, Offset leader_mark);
     void wait_for_write(Link& link, const replication::FetchKey& key, Offset leader_mark);

@@ -104,4 +104,21 @@ inline bool lacks_offsets(ByteView batches, Offset local_end) {
     return false;
 }
 
+/// The truncations that one leader epoch has caused. A leader whose epoch file contradicts its
+/// batches sends the same records again after each, and every round would set another copy aside.
+class RepeatedCuts {
+  public:
+    static constexpr uint8_t kCutsMax = 3;
+
+    bool allows(Offset told) const { return told != told_ || count_ < kCutsMax; }
+    void on_cut(Offset told) {
+        count_ = told == told_ ? static_cast<uint8_t>(count_ + 1) : uint8_t{1};
+        told_ = told;
+    }
+
+  private:
+    Offset told_ = kNoOffset;
+    uint8_t count_ = 0;
+};
+
 }  // namespace millrace::broker

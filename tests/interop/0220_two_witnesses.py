@@ -4,7 +4,18 @@
 
 import shutil
 
-from cluster import APACHE_KAFKA, DEDICATED, EARLIEST, QUICK, SECONDS, THIS_BUILD, Cluster, list_offset, wait_for_value
+from cluster import (
+    APACHE_KAFKA,
+    DEDICATED,
+    EARLIEST,
+    QUICK,
+    SECONDS,
+    THIS_BUILD,
+    Cluster,
+    list_offset,
+    set_program,
+    wait_for_value,
+)
 from harness import check, check_equal, check_in, long_only, main, wait_for
 from record_fixtures import Record
 
@@ -221,6 +232,23 @@ def test_a_lower_replication_factor_reads_the_replica_that_stays(world):
     cluster.move("t", [1])
     check_equal(path.read_bytes(), intact.read_bytes(), "the segment")
     check_equal((cluster.offset("t", EARLIEST), cluster.consume("t")), (0, VALUES), "the records")
+
+
+def test_a_leader_with_wrong_epochs_does_not_fill_the_disk_of_a_follower(world):
+    cluster = filled(world, (1, 2))
+    for number in (2, 1):
+        cluster.nodes[number].stop()
+    (cluster.nodes[1].data / "t-0/leader-epoch-checkpoint").write_text("0\n2\n0 0\n1 45\n")
+    set_program(cluster.nodes[1], APACHE_KAFKA)
+    cluster.start(1, 2)
+    log = cluster.nodes[2].log
+    wait_for(lambda: "keeps reporting a divergence" in log.read_text(), "the error", SECONDS)
+    cluster.nodes[1].stop()
+    check_equal(log.read_text().count("truncating from 50 to 45"), 3, "the truncations")
+    set_program(cluster.nodes[1], THIS_BUILD)
+    cluster.start(1)
+    cluster.wait_until_in_sync("t")
+    check_equal(cluster.consume("t"), VALUES, "the records")
 
 
 if __name__ == "__main__":
