@@ -110,15 +110,18 @@ class RepeatedCuts {
   public:
     static constexpr uint8_t kCutsMax = 3;
 
-    bool allows(Offset told) const { return told != told_ || count_ < kCutsMax; }
+    bool allows(Offset told) const { return is_lower(told) || count_ < kCutsMax; }
     void on_cut(Offset told) {
-        count_ = told == told_ ? static_cast<uint8_t>(count_ + 1) : uint8_t{1};
-        told_ = told;
+        if (is_lower(told)) lowest_ = told;
+        else ++count_;
     }
 
   private:
-    Offset told_ = kNoOffset;
-    uint8_t count_ = 0;
+    /// A correct leader may need many rounds, but names a lower offset in each.
+    bool is_lower(Offset told) const { return told < lowest_; }
+
+    Offset lowest_{INT64_MAX};
+    uint8_t count_ = 1;  // all descending truncations count as one
 };
 
 }  // namespace millrace::broker

@@ -74,6 +74,23 @@ TEST(FollowRules, CompactionShowsAsMissingOffsets) {
     EXPECT_TRUE(lacks_offsets(ByteView(batch_at(5, 1)), Offset(5)));
 }
 
+TEST(FollowRules, OnlyDescendingTruncationsAreUnlimited) {
+    const auto allowed = [](std::initializer_list<int64_t> offsets) {
+        RepeatedCuts cuts;
+        int count = 0;
+        for (const int64_t offset : offsets) {
+            if (!cuts.allows(Offset(offset))) break;
+            cuts.on_cut(Offset(offset));
+            ++count;
+        }
+        return count;
+    };
+    EXPECT_EQ(allowed({90, 70, 50, 30, 10, 0}), 6);
+    EXPECT_EQ(allowed({45, 45, 45, 45, 45, 45}), 3);
+    EXPECT_EQ(allowed({45, 40, 45, 40, 45, 40}), 4);
+    EXPECT_EQ(allowed({10, 20, 30, 40, 50, 60}), 3);
+}
+
 TEST(FollowRules, TombstonesAreKeptForAReplicaThatIsCatchingUp) {
     const auto kept = [](bool in_sync, bool fenced, Uuid directory) {
         auto broker = std::make_shared<metadata::BrokerImage>();
