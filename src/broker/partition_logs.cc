@@ -150,7 +150,15 @@ void PartitionLogs::adopt_futures(LogDir& dir) {
     }
 }
 
-void PartitionLogs::on_image() { turns_left_ = kLogsAtOnceMax; }
+void PartitionLogs::on_image(bool from_snapshot) {
+    turns_left_ = kLogsAtOnceMax;
+    if (!from_snapshot) return;
+    shard_.for_each_partition([this](const Partition& hosted) {
+        const auto* state = shard_.image().topics.partition(hosted.topic_id(), hosted.name().partition);
+        if (state == nullptr || !state->has_replica(shard_.config().node_id))
+            absent_.emplace(hosted.topic_id(), hosted.name().partition);
+    });
+}
 
 void PartitionLogs::apply(const metadata::TopicImage& topic, PartitionIndex index) {
     if (shard_.shards().owner(topic.id, index) != shard_.shards().here()) return;
@@ -164,6 +172,7 @@ void PartitionLogs::apply(const metadata::TopicImage& topic, PartitionIndex inde
         if (hosted != nullptr) drop(topic.id, index);
         return;
     }
+    absent_.erase(key);
     if ((hosted != nullptr ? hosted->settings() : *shard_.settings_for(topic.name)).log->withheld) {
         waiting_.erase(key);
         blocked_.erase(key);
@@ -425,7 +434,12 @@ void PartitionLogs::drop(const Uuid& topic_id, PartitionIndex index) {
     if (turns_left_ > 0) --turns_left_;
     const TopicPartition name = hosted->name();
     LogDir* dir = shard_.log_dirs().find(hosted->directory_id());
-    const bool is_kept = !deleted && dir != nullptr && dir->online && may_be_last_good_copy(shard_, *hosted);
+    const bool is_absent = absent_.erase({topic_id, index}) > 0;
+    const bool is_kept =
+        dir != nullptr && dir->online && (is_absent || (!deleted && may_be_last_good_copy(shard_, *hosted)));
+    if (is_kept && is_absent)
+        log_warn(kLog, "the metadata snapshot lacks {} on this broker; keeping its directory with the suffix -stray",
+                 name.to_string());
     const bool differs = is_kept && !storage::unconfirmed_of(hosted->log()).differing.empty();
     shard_.remove_partition(topic_id, index);
     if (dir == nullptr || !dir->online) return;

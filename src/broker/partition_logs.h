@@ -9,6 +9,7 @@
 #include <cstddef>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -37,7 +38,7 @@ class PartitionLogs {
     /// Brings every partition of the image to what it says, at once.
     void apply_all();
     /// An image comes: some logs may be made and taken away with it.
-    void on_image();
+    void on_image(bool from_snapshot);
     /// Brings one partition to what the image says: there, gone, or waiting for its turn. Other
     /// shards' are no business of ours.
     void apply(const metadata::TopicImage& topic, PartitionIndex index);
@@ -83,6 +84,8 @@ class PartitionLogs {
     bool unblock_armed_ = false;
     /// Logs that wait for stale checkpoint lines to go, or for free space. The values are as in waiting_.
     std::map<std::pair<Uuid, PartitionIndex>, bool> held_;
+    /// Hosted partitions that a snapshot lacks. It may be of another history, so it is no order to delete them.
+    std::set<std::pair<Uuid, PartitionIndex>> absent_;
     bool held_at_start_ = false;  // they are all created at once
     bool retry_armed_ = false;
     size_t turns_left_ = 0;  // logs that this event may make or take away

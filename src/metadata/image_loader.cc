@@ -49,7 +49,9 @@ void ImageLoader::on_control(Offset last_offset, LeaderEpoch epoch, WallMs times
 
 void ImageLoader::on_snapshot(ImagePtr image) {
     // What was accumulated since the last publish is part of the difference as well.
-    delta_ = Delta(*image, difference(*published_, *image));
+    Changes changes = difference(*published_, *image);
+    changes.from_snapshot = true;
+    delta_ = Delta(*image, std::move(changes));
     provenance_ = image->provenance;
     transaction_.reset();
     dirty_ = true;

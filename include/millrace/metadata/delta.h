@@ -34,6 +34,7 @@ struct Changes {
     std::set<ScramKey> scram;
     std::set<std::string> delegation_tokens;
     bool producer_ids = false;
+    bool from_snapshot = false;  // the node has not seen the records that made these changes
 
     bool empty() const;
 };
