@@ -38,10 +38,27 @@ raft::History read_history(wire::Reader& reader) {
     return history;
 }
 
+void write_epoch_starts(wire::Writer& writer, const raft::History& history) {
+    writer.i8(static_cast<int8_t>(history.epoch_starts.size()));
+    for (const auto& [epoch, offset] : history.epoch_starts) {
+        writer.i32(epoch.value);
+        writer.i64(offset.value);
+    }
+}
+
+void read_epoch_starts(wire::Reader& reader, raft::History& history) {
+    if (reader.remaining() == 0) return;
+    for (int8_t left = reader.i8(); left > 0; --left) {
+        const LeaderEpoch epoch(reader.i32());
+        history.on_epoch_start(epoch, Offset(reader.i64()));
+    }
+}
+
 wire::RawTag encode_history(const raft::History& history) {
     wire::Writer writer;
     writer.i8(kHistoryVersion);
     write_history(writer, history);
+    write_epoch_starts(writer, history);
     return {kHistoryTag, writer.finish_flat()};
 }
 
@@ -50,6 +67,7 @@ std::optional<raft::History> find_history(const wire::UnknownTags& tags) {
         wire::Reader reader(tags[i].data);
         if (tags[i].tag != kHistoryTag || reader.i8() != kHistoryVersion) continue;
         raft::History history = read_history(reader);
+        read_epoch_starts(reader, history);
         if (reader.ok()) return history;
     }
     return std::nullopt;

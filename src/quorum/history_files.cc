@@ -52,6 +52,7 @@ Result<StoredHistory> load_history(env::FileSystem& files, const std::string& di
         stored.history = read_history(reader);
         stored.committed = {LeaderEpoch(reader.i32()), Offset(reader.i64())};
         stored.last_contact = WallMs{reader.i64()};
+        read_epoch_starts(reader, stored.history);
     }
     MILLRACE_TRY_ASSIGN(const auto origin, read_checked_file(files, directory, kOriginFile));
     if (origin) {
@@ -82,6 +83,7 @@ Result<std::shared_ptr<env::File>> store_progress(env::FileSystem& files,
     writer.i32(stored.committed.epoch.value);
     writer.i64(stored.committed.end_offset.value);
     writer.i64(stored.last_contact.value);
+    write_epoch_starts(writer, stored.history);
     MILLRACE_TRY_ASSIGN(auto file,
                         files.open(directory + "/" + kProgressFile, env::OpenMode::CreateOrOpen));
     MILLRACE_TRY_ASSIGN(const auto size, file->size());

@@ -170,6 +170,10 @@ bool QuorumDriverImpl::deliver_batches() {
                 return false;
             }
             note_election(one.view, *records);
+            // No checksum covers a batch's epoch, so only the present one is believed.
+            if (batch.epoch == quorum_->epoch() && !records->empty() &&
+                std::holds_alternative<raft::LeaderChange>(records->front()))
+                past_.history.on_epoch_start(batch.epoch, batch.base_offset);
         } else {
             auto values = decode_record_values(one.bytes);
             if (!values.ok()) {

@@ -301,6 +301,7 @@ void QuorumDriverImpl::carry_out(raft::QuorumOutput& out) {
 /// Snapshot, truncation, appends: what changes the disk besides quorum-state.
 Status QuorumDriverImpl::change_log(raft::QuorumOutput& out) {
     const WallMs wall = env_.clock.wall();
+    MILLRACE_TRY(keep_replaced(out));
     if (out.drop_partial_snapshot) partial_snapshot_.reset();
     if (out.snapshot_chunk.has_value()) MILLRACE_TRY(store_snapshot(*out.snapshot_chunk));
     if (out.truncate.has_value()) {

@@ -143,6 +143,10 @@ class QuorumDriverImpl : public QuorumDriver {
     void find_origin();
     const raft::History& history();
     void on_delivered(const raft::SnapshotId& end);
+    /// Copies the log (log_copies.h), and warns.
+    Status keep_copy(const std::string& who, const std::string& reason, std::optional<Offset> cut = {});
+    /// Before `out` changes the log.
+    Status keep_replaced(const raft::QuorumOutput& out);
     Status save_progress();
     void schedule_progress_sync();
     Status close_progress();
@@ -261,6 +265,7 @@ class QuorumDriverImpl : public QuorumDriver {
     env::Timer scrub_timer_;
 
     StoredHistory past_;
+    Offset uncopied_end_{0};  // of the records from before the start
     std::shared_ptr<env::File> unsynced_progress_;
     std::optional<Instant> progress_due_{Instant{}};  // of the next sync; nothing while one runs
     env::Timer progress_timer_;

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "millrace/quorum/history_codec.h"
+#include "quorum/log_copies.h"
 #include "quorum/quorum_driver_impl.h"
 
 namespace millrace::quorum {
@@ -18,11 +19,6 @@ constexpr Duration kMatchLifetime = seconds(2);
 constexpr const char* kUncheckedHistory =
     "the leader runs Apache Kafka or an older release, and its metadata log shares no batch with "
     "this node's. This node follows it without a check of its history";
-
-/// A node must run on a full disk, because only then retention frees space.
-Status unless_full(const Status& status) {
-    return status.errc() == Errc::NoSpace ? Status() : status;
-}
 
 const raft::FetchResponse* served_fetch(const Result<raft::PeerResponse>& response) {
     const auto* fetched = response.ok() ? std::get_if<raft::FetchResponse>(&*response) : nullptr;
@@ -59,6 +55,7 @@ Status QuorumDriverImpl::open_history() {
     if (has_peers && log_->log_end_offset() > Offset(0))
         past_.last_contact = std::max(past_.last_contact, WallMs{1});
     start_.election_delay = raft::first_election_delay(past_.last_contact, env_.clock.wall());
+    uncopied_end_ = log_->log_end_offset();
     // A crash or a repair may have shortened the log.
     const raft::EpochEndOffset end = log_->end_offset_for_epoch(past_.committed.epoch);
     if (end.epoch == past_.committed.epoch)
@@ -98,7 +95,35 @@ void QuorumDriverImpl::on_delivered(const raft::SnapshotId& end) {
     // A deposed leader may rightly lack a record that was committed in a later epoch than its own.
     if (end.epoch == quorum_->epoch())
         past_.committed = std::max(past_.committed, {end.epoch, end.end_offset});
-    if (const Status stored = unless_full(save_progress()); !stored.ok()) fail(stored);
+    const Status stored = save_progress();
+    if (stored.ok()) return;
+    if (stored.errc() != Errc::NoSpace) return fail(stored);
+    // A node must run on a full disk, because only then retention frees space. keep_replaced()
+    // does not rely on the file.
+    note_problem("the committed offset is not stored", stored.message());
+}
+
+Status QuorumDriverImpl::keep_copy(const std::string& who, const std::string& reason,
+                                   std::optional<Offset> cut) {
+    if (log_->log_end_offset() == Offset(0)) return {};
+    MILLRACE_TRY_ASSIGN(const LogCopy copy, keep_log_copy(env_.files, *log_, cut));
+    if (copy.is_whole) uncopied_end_ = Offset(0);
+    note_problem(who, fmt::format("{}. {} node's metadata is kept in {}", reason,
+                                  copy.is_whole ? "This" : "A part of this", copy.folder));
+    return {};
+}
+
+/// The checks of a leader have limits: a power failure sets the committed offset back, and a
+/// history has only the latest epochs.
+Status QuorumDriverImpl::keep_replaced(const raft::QuorumOutput& out) {
+    if (out.snapshot_chunk && out.snapshot_chunk->last)
+        return keep_copy(kClusterMetadataDirectory, "the leader's snapshot replaces the log");
+    if (!out.truncate || out.truncate->end_offset >= uncopied_end_) return {};
+    return keep_copy(kClusterMetadataDirectory,
+                     fmt::format("the leader lacks the records from offset {}, which this node "
+                                 "had before its start",
+                                 out.truncate->end_offset.value),
+                     out.truncate->end_offset);
 }
 
 Status QuorumDriverImpl::save_progress() {
@@ -120,7 +145,7 @@ void QuorumDriverImpl::schedule_progress_sync() {
         const auto file = std::exchange(unsynced_progress_, nullptr);
         file->sync_async([this, alive = alive_.watch(), file](const Status& synced) {
             if (!alive) return;
-            if (!unless_full(synced).ok()) return fail(synced);
+            if (!synced.ok()) return fail(synced);
             progress_due_ = env_.clock.now() + kProgressInterval;
             schedule_progress_sync();
         });
@@ -129,7 +154,7 @@ void QuorumDriverImpl::schedule_progress_sync() {
 
 Status QuorumDriverImpl::close_progress() {
     const auto file = std::exchange(unsynced_progress_, nullptr);
-    return file && !stopped_ ? unless_full(file->sync()) : Status();
+    return file && !stopped_ ? file->sync() : Status();
 }
 
 bool QuorumDriverImpl::is_foreign(const std::string& who, const raft::History& peer) {
@@ -165,7 +190,13 @@ Status QuorumDriverImpl::check_history(const env::PeerAddress& from, const wire:
         outrun_ = {log_end(),
                    env_.clock.now() + config_.quorum.election_timeout * kOutrunElections};
     const raft::FetchResponse* fetched = served_fetch(response);
-    if (peer && fetched != nullptr && !fetched->snapshot_id) past_.history.adopt(*peer);
+    if (!peer || fetched == nullptr) return {};
+    if (!fetched->snapshot_id) {
+        past_.history.adopt(*peer);
+    } else if (peer->overwrites(past_.committed)) {
+        refuse_to_run(fmt::format("{}:{}: {}", from.host, from.port, foreign_log_text()));
+        return {Errc::Permission, "the peer has another history"};
+    }
     return {};
 }
 
@@ -197,12 +228,13 @@ bool QuorumDriverImpl::compares_last_batch(const env::PeerAddress& from, const O
     if (raft::EpochEndOffset{asked.last_fetched_epoch, asked.fetch_offset} != log_end() ||
         (fetched->snapshot_id && fetched->snapshot_id->end_offset < past_.committed.end_offset))
         return false;
-    const std::string who = fmt::format("{}:{}", from.host, from.port);
+    const std::string who = fmt::format("{}:{}{}", from.host, from.port,
+                                        fetched->snapshot_id ? ", which offers a snapshot" : "");
     const std::optional<StoredBatch> last = last_shared_batch(*fetched);
     if (!last) {
-        if (asked.fetch_offset > Offset(0)) note_problem(who, kUncheckedHistory);
-        matched_ = {from, fetched->epoch, now + kMatchLifetime};
-        return false;
+        if (const Status kept = keep_copy(who, kUncheckedHistory); !kept.ok()) fail(kept);
+        matched_ = {from, fetched->epoch, env_.clock.now() + kMatchLifetime};
+        return stopped_;
     }
     // With its own epoch as the last one, the leader serves any offset that it still has.
     raft::FetchRequest request{
@@ -215,7 +247,8 @@ bool QuorumDriverImpl::compares_last_batch(const env::PeerAddress& from, const O
         const auto decoded = decode_quorum_response(wire_, request, outgoing.version, *reply);
         const raft::FetchResponse* again = served_fetch(decoded);
         if (decoded.status().errc() == Errc::Corrupt || (again != nullptr && again->snapshot_id)) {
-            note_problem(who, kUncheckedHistory);
+            if (const Status kept = keep_copy(who, kUncheckedHistory); !kept.ok())
+                return fail(kept);
         } else if (again == nullptr || again->batches.empty()) {
             return on_answer(from, outgoing, Status(Errc::Busy, "the leader has changed"));
         } else if (record::BatchView(again->batches.front().bytes.view()).crc() != crc) {

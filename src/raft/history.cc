@@ -28,10 +28,22 @@ void History::on_election(LeaderEpoch epoch, WallMs at) {
     if (elections.size() > kElectionsMax) elections.erase(elections.begin());
 }
 
+void History::on_epoch_start(LeaderEpoch epoch, Offset offset) {
+    epoch_starts.emplace(epoch, offset);
+    if (epoch_starts.size() > kElectionsMax) epoch_starts.erase(epoch_starts.begin());
+}
+
+bool History::overwrites(const EpochEndOffset& records) const {
+    const auto next = epoch_starts.upper_bound(records.epoch);
+    return next != epoch_starts.end() && next->second < records.end_offset;
+}
+
 void History::adopt(const History& leader) {
     if (!origin) origin = leader.origin;
     for (const auto& [epoch, at] : leader.elections)
         on_election(epoch, at);
+    for (const auto& [epoch, offset] : leader.epoch_starts)
+        on_epoch_start(epoch, offset);
 }
 
 Kinship compare_histories(const History& own, const History& peer) {

@@ -9,7 +9,8 @@ namespace {
 
 void read_any_history(ByteView input) {
     wire::Reader reader(input);
-    const raft::History history = quorum::read_history(reader);
+    raft::History history = quorum::read_history(reader);
+    quorum::read_epoch_starts(reader, history);
     wire::UnknownTags tags;
     tags.add(quorum::encode_history(history));
     MILLRACE_ASSERT(quorum::find_history(tags) == history, "a history is stable");

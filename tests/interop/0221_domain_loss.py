@@ -4,6 +4,7 @@
 
 import concurrent.futures
 import json
+import re
 import shutil
 import time
 
@@ -11,7 +12,7 @@ import domain_loss
 import groups
 import object_stores
 import tiered
-from cluster import APACHE_KAFKA, DEDICATED, QUICK, SECONDS, Cluster, set_program, wait_for_value
+from cluster import APACHE_KAFKA, DEDICATED, QUICK, SECONDS, THIS_BUILD, Cluster, set_program, wait_for_value
 from coordinators import Client
 from domain_loss import RACKS, RECOVER, destroy, follow, recover
 from harness import check, check_equal, check_in, command, long_only, main, wait_for
@@ -217,6 +218,100 @@ def test_survivors_refuse_the_leader_of_empty_voters(world):
     check_equal(cluster.consume("t"), ["first"], "the records")
 
 
+def offer_snapshot(cluster):
+    """A leader does so if its first snapshot has a later epoch than the follower's log."""
+    cluster.settings["metadata.log.max.snapshot.interval.ms"] = 5000
+    cluster.write_config(*DEDICATED)
+    cluster.node(*DEDICATED).stop()
+    data = cluster.node(*DEDICATED).data
+    next(data.glob(f"__cluster*/{0:020}-*.checkpoint")).unlink()
+    cluster.start(*DEDICATED)
+    wait_for(lambda: any(data.glob("__cluster*/*[1-9].checkpoint")), "a snapshot", SECONDS)
+
+
+def with_older_copies(world):
+    """Only broker 1 knows the topic `late`. Its controller is down, and has an older copy of its disk."""
+    world.only_millrace()
+    cluster = Cluster(world, 2, controllers=DEDICATED, static_quorum=True, **QUICK)
+    cluster.nodes[2].stop()
+    data, older = cluster.node(*DEDICATED).data, world.folder / "older"
+    (progress,) = cluster.nodes[1].data.glob("__cluster*/committed-v1.deleted")
+    shutil.copy(progress, world.folder)
+    with cluster.paused(*DEDICATED):
+        shutil.copytree(data, older)
+    cluster.create("late", replicas=[[1]])
+    write(cluster, "late", b"kept")
+    destroy(cluster, DEDICATED)
+    older.rename(data)
+    return cluster, progress
+
+
+def restore_replaced(cluster, reason):
+    broker = cluster.nodes[1]
+    wait_for(lambda: any(broker.data.glob("late-0.*-stray")), "the kept replica", SECONDS)
+    (copy,) = re.findall(f"{reason}. This node's metadata is kept in (.*)", broker.log.read_text())
+    destroy(cluster, (1, 2, *DEDICATED), keep_disks=True)
+    follow(cluster, "Restore metadata that a leader has replaced", 0, 1, COPY=copy)
+    for number in (2, *DEDICATED):
+        command([cluster.world.millrace, "quorum", "recover", "-c", cluster.node(number).config, "--rejoin", "--yes"])
+        set_program(cluster.node(number), THIS_BUILD)
+    next(broker.data.glob("late-0.*-stray")).rename(broker.data / "late-0")
+    recover(cluster, (1, 2, *DEDICATED))
+    wait_until_ready(cluster)
+    write(cluster, "late", b"next")
+    check_equal(cluster.consume("late"), ["kept", "next"], "the records")
+
+
+def test_commits_that_a_power_failure_hid_can_be_restored(world):
+    cluster, progress = with_older_copies(world)
+    cluster.nodes[1].kill()
+    shutil.copy(world.folder / progress.name, progress)
+    cluster.start(*DEDICATED, 1, 2)
+    restore_replaced(cluster, "had before its start")
+
+
+def test_a_broker_refuses_the_snapshot_of_an_older_controller(world):
+    cluster, _ = with_older_copies(world)
+    with cluster.paused(1):
+        cluster.start(*DEDICATED, 2)
+        cluster.create("longer", replicas=[[2]] * 200)
+        offer_snapshot(cluster)
+    broker = cluster.nodes[1]
+    broker.process.wait(SECONDS)
+    check_in("another history", broker.kill().log.read_text())
+    check((broker.data / "late-0").exists(), "the replica is gone")
+
+
+def test_a_snapshot_deletes_no_replica(world):
+    world.only_millrace()
+    cluster = Cluster(world, 2, controllers=DEDICATED, static_quorum=True, **QUICK)
+    cluster.create("orders", replicas=[[2]])
+    write(cluster, "orders", b"kept")
+    with cluster.paused(2):
+        offer_snapshot(cluster)
+        wait_for_value(cluster.unfenced, {1}, "the brokers")
+        cluster.run("topic", "delete", "orders", "--yes")
+        data = cluster.node(*DEDICATED).data
+        wait_for(lambda: b"orders" not in max(data.glob("__cluster*/*.checkpoint")).read_bytes(), "a snapshot", SECONDS)
+    data = cluster.nodes[2].data
+    wait_for(lambda: any(data.glob("orders-0.*-stray/*.log")), "the kept replica", SECONDS)
+    check(any(data.glob("__cluster*/before-leader-1-*/*.log")), "no copy of the metadata")
+
+
+@long_only
+def test_a_controller_of_apache_kafka_without_a_shared_batch_destroys_nothing(world):
+    cluster, _ = with_older_copies(world)
+    cluster.nodes[1].kill()
+    controller = set_program(cluster.node(*DEDICATED), APACHE_KAFKA)
+    cluster.start(*DEDICATED, 2)
+    cluster.create("longer", replicas=[[2]] * 200)
+    cluster.settings |= {"metadata.max.retention.ms": 1, "metadata.log.segment.ms": 1000}
+    offer_snapshot(cluster)
+    wait_for(lambda: not any(controller.data.glob(f"__cluster*/{0:020}.log")), "the retention", 2 * SECONDS)
+    cluster.start(1)
+    restore_replaced(cluster, "without a check of its history")
+
+
 def refuse_apache_kafka(world, offers_snapshot):
     cluster = small(world, controllers=DEDICATED, static_quorum=True)
     controller, broker = cluster.node(*DEDICATED), cluster.nodes[1]
@@ -229,14 +324,11 @@ def refuse_apache_kafka(world, offers_snapshot):
         cluster.format(number)
     cluster.start(*DEDICATED, 2)
     cluster.create("longer", 200, 1)
-    if offers_snapshot:  # as a leader does whose first snapshot has a later epoch than the follower's log
-        cluster.settings["metadata.log.max.snapshot.interval.ms"] = 5000
-        cluster.write_config(*DEDICATED)
-        cluster.restart(*DEDICATED)
-        wait_for(lambda: any(controller.data.glob("__cluster*/*[1-9].checkpoint")), "a snapshot", SECONDS)
+    if offers_snapshot:
+        offer_snapshot(cluster)
     broker.start(wait=False)
     wait_for(lambda: "another history" in broker.log.read_text(), "the refusal", SECONDS)
-    broker.kill()
+    check_equal("offers a snapshot" in broker.kill().log.read_text(), offers_snapshot, "the offer")
     check(log.read_bytes() == before, "the metadata log has changed")
 
 

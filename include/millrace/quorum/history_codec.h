@@ -21,6 +21,9 @@ std::optional<raft::History> find_history(const wire::UnknownTags& tags);
 
 void write_history(wire::Writer& writer, const raft::History& history);
 raft::History read_history(wire::Reader& reader);
+/// They are the last field of a tag or a file, and may be absent.
+void write_epoch_starts(wire::Writer& writer, const raft::History& history);
+void read_epoch_starts(wire::Reader& reader, raft::History& history);
 void write_voters(wire::Writer& writer, const raft::VoterSet& voters);
 raft::VoterSet read_voters(wire::Reader& reader);
 

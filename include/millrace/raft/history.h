@@ -32,9 +32,14 @@ struct History {
     LeaderEpoch last_epoch{0};                  // of the log; 0 if it is empty
     /// A candidate with a shorter log could win only with the vote of a node that has lost records.
     EpochEndOffset committed{};
+    std::map<LeaderEpoch, Offset> epoch_starts{};  // of the latest committed LeaderChange records
 
     /// For an election of this node, or a committed one.
     void on_election(LeaderEpoch epoch, WallMs at);
+    void on_epoch_start(LeaderEpoch epoch, Offset offset);
+    /// Whether a later epoch has used the offsets of those committed records. A leader that was
+    /// restored from a copy of their own epoch contradicts no election, but shows this.
+    bool overwrites(const EpochEndOffset& records) const;
     /// The leader has accepted this log as a beginning of its own.
     void adopt(const History& leader);
     friend bool operator==(const History&, const History&) = default;

@@ -21,6 +21,7 @@ struct StoredBatch {
 std::vector<StoredBatch> stored_batches(Process& node, const std::string& folder) {
     std::vector<StoredBatch> batches;
     for (const auto& [path, bytes] : files_below(node, folder)) {
+        if (path.rfind('/') != folder.size()) continue;  // a copy, which no node reads
         for (record::BatchIterator walk{ByteView(bytes)};
              path.ends_with(".log") && walk.next() && walk.valid_crc();) {
             const record::BatchView header = walk.header();

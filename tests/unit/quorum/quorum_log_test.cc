@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include "quorum/log_copies.h"
 #include "support/stub_env.h"
 
 namespace millrace::quorum {
@@ -91,6 +92,84 @@ TEST(QuorumLog, WhatWasSyncedIsNeverCut) {
     ASSERT_TRUE(w.disk.remove(kMarkFile).ok());
     ASSERT_TRUE(w.open().ok());
     EXPECT_EQ(w.end(), 7);
+}
+
+std::vector<std::string> folders_of(LogWorld& w) {
+    std::vector<std::string> names;
+    const auto entries = w.disk.list("/d/__cluster_metadata-0");
+    for (const env::DirectoryEntry& entry : *entries) {
+        if (entry.is_directory) names.push_back(entry.name);
+    }
+    std::ranges::sort(names);
+    return names;
+}
+
+TEST(QuorumLog, ACopyIsWholeAfterACrashAtAnyStep) {
+    bool is_done = false;
+    for (uint64_t steps = 0; !is_done; ++steps) {
+        LogWorld w;
+        ASSERT_TRUE(w.open().ok());
+        w.fill(10, 1);
+        ASSERT_TRUE(w.snapshot(4).ok());
+        ASSERT_TRUE(w.log->refresh_snapshots().ok());
+        w.disk.halt_after(w.disk.steps() + steps);
+        Result<LogCopy> copy = keep_log_copy(w.disk, *w.log);
+        is_done = copy.ok();
+        w.log.reset();
+        Rng rng(steps);
+        w.disk.crash(support::CrashStyle::DropUnsynced, rng);
+        w.disk.clear_faults();
+        ASSERT_TRUE(w.open().ok());
+        if (!is_done) copy = keep_log_copy(w.disk, *w.log);
+        ASSERT_TRUE(copy.ok());
+        EXPECT_EQ(folders_of(w), std::vector<std::string>{"before-leader-1-epoch-1-offset-10"});
+        const std::string snapshot = "/00000000000000000004-0000000001.checkpoint";
+        EXPECT_EQ(w.disk.contents(copy->folder + snapshot), w.disk.contents(w.log->directory() + snapshot));
+        EXPECT_EQ(w.disk.contents(copy->folder + "/00000000000000000004.log"),
+                  w.disk.contents(kLogFile).substr(4 * w.batch_bytes()));
+    }
+}
+
+TEST(QuorumLog, OnlyTheLatestDifferentCopiesStay) {
+    LogWorld w;
+    ASSERT_TRUE(w.open().ok());
+    for (int round = 0; round < 20; ++round) {
+        if (round < 9) w.fill(1, 1);
+        ASSERT_TRUE(keep_log_copy(w.disk, *w.log).ok());
+    }
+    ASSERT_EQ(folders_of(w).size(), kLogCopiesMax);
+    EXPECT_EQ(folders_of(w).front(), "before-leader-2-epoch-1-offset-2");
+}
+
+TEST(QuorumLog, ACopyNeedsSpaceAndEndsBeforeDamage) {
+    LogWorld w;
+    ASSERT_TRUE(w.open().ok());
+    w.fill(10, 1);
+    w.disk.flip_bit(kLogFile, 7 * w.batch_bytes() + 70, 3);
+    w.disk.set_capacity_bytes(w.disk.used_bytes());
+    EXPECT_EQ(keep_log_copy(w.disk, *w.log).status().errc(), Errc::NoSpace);
+    EXPECT_TRUE(folders_of(w).empty());
+    w.disk.set_capacity_bytes(2 * w.disk.used_bytes());
+    const Result<LogCopy> copy = keep_log_copy(w.disk, *w.log);
+    ASSERT_TRUE(copy.ok());
+    EXPECT_EQ(w.disk.contents(copy->folder + "/00000000000000000000.log").size(), 7 * w.batch_bytes());
+    EXPECT_FALSE(copy->is_whole);
+}
+
+TEST(QuorumLog, ACopySkipsADamagedSnapshotAndSparesAFullDisk) {
+    LogWorld w;
+    ASSERT_TRUE(w.open().ok());
+    w.fill(10, 1);
+    ASSERT_TRUE(w.snapshot(4).ok());
+    ASSERT_TRUE(w.log->refresh_snapshots().ok());
+    w.disk.flip_bit(w.log->snapshot_path({Offset(4), LeaderEpoch(1)}), 40, 3);
+    w.disk.set_capacity_bytes(4 * w.disk.used_bytes());
+    const Result<LogCopy> tail = keep_log_copy(w.disk, *w.log, Offset(8));
+    ASSERT_TRUE(tail.ok() && !tail->is_whole);
+    EXPECT_EQ(w.disk.contents(tail->folder + "/00000000000000000008.log").size(), 2 * w.batch_bytes());
+    const Result<LogCopy> copy = keep_log_copy(w.disk, *w.log);
+    ASSERT_TRUE(copy.ok() && copy->is_whole);
+    EXPECT_EQ(w.disk.contents(copy->folder + "/00000000000000000000.log"), w.disk.contents(kLogFile));
 }
 
 TEST(QuorumLog, AnEndThatIsGoneIsDamageToo) {

@@ -44,6 +44,18 @@ TEST(History, OnlyANodeWithPeersWaitsAfterALongAbsence) {
     EXPECT_EQ(first_election_delay(WallMs{200'000}, now), seconds(2)) << "the clock was set back";
 }
 
+TEST(History, ALaterEpochMustBeginAfterTheCommittedRecords) {
+    History leader;
+    leader.on_epoch_start(LeaderEpoch(2), Offset(0));
+    leader.on_epoch_start(LeaderEpoch(5), Offset(40));
+    History follower;
+    follower.adopt(leader);
+    EXPECT_TRUE(follower.overwrites({LeaderEpoch(2), Offset(41)}));
+    EXPECT_FALSE(follower.overwrites({LeaderEpoch(2), Offset(40)}));
+    EXPECT_FALSE(follower.overwrites({LeaderEpoch(5), Offset(90)}));
+    EXPECT_FALSE(follower.overwrites({}));
+}
+
 TEST(History, AnEpochThatBeganTwiceIsForeign) {
     History own{Origin{10}, {{LeaderEpoch(2), WallMs{20}}}};
     EXPECT_EQ(compare_histories(own, {Origin{10}, {{LeaderEpoch(2), WallMs{25}}}}),
