@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <charconv>
 #include <map>
+#include <vector>
 
 #include "millrace/base/log.h"
 #include "quorum/log_check.h"
@@ -15,6 +16,7 @@ namespace {
 
 constexpr LogChannel kCopyLog{"quorum"};
 constexpr std::string_view kCopyPrefix = "before-leader-";
+constexpr const char* kIncomplete = "-incomplete";
 constexpr const char* kPartialCopy = "next-copy";
 constexpr size_t kCopyStepBytes = size_t{1} << 20;
 /// Beside the snapshot: for the batches after it, and for the node's other writes.
@@ -113,33 +115,72 @@ Result<bool> write_copy(env::FileSystem& files, QuorumLog& log, std::optional<Of
     return has_start && has_end;
 }
 
+/// For two copies of the same log: whether `kept` has every byte of `next`.
+Result<bool> covers(env::FileSystem& files, const std::string& kept, const std::string& next) {
+    MILLRACE_TRY_ASSIGN(const auto entries, files.list(next));
+    for (const env::DirectoryEntry& entry : entries) {
+        MILLRACE_TRY_ASSIGN(const auto earlier, files.stat(kept + "/" + entry.name));
+        MILLRACE_TRY_ASSIGN(const auto later, files.stat(next + "/" + entry.name));
+        if (!earlier || !later || earlier->size_bytes < later->size_bytes) return false;
+    }
+    return true;
+}
+
+/// Each kind has its own limit, so that no incomplete copy takes the place of a whole one.
+Status remove_oldest(env::FileSystem& files, const std::map<uint64_t, std::string>& copies,
+                     bool whole, const std::string& directory) {
+    std::vector<std::string> of_kind;
+    for (const auto& [number, folder] : copies) {
+        if (folder.ends_with(kIncomplete) != whole) of_kind.push_back(folder);
+    }
+    // After a crash, a half-removed copy must not have the name of a whole one.
+    const std::string partial = directory + "/" + kPartialCopy;
+    for (size_t i = 0; i + kLogCopiesMax < of_kind.size(); ++i) {
+        log_info(kCopyLog, "removing the oldest copy, {}", of_kind[i]);
+        MILLRACE_TRY(remove_copy(files, partial));
+        MILLRACE_TRY(files.rename(of_kind[i], partial));
+        MILLRACE_TRY(files.sync_directory(directory));
+    }
+    return remove_copy(files, partial);
+}
+
 }  // namespace
 
 Result<LogCopy> keep_log_copy(env::FileSystem& files, QuorumLog& log, std::optional<Offset> cut) {
     MILLRACE_TRY_ASSIGN(auto copies, list_copies(files, log.directory()));
     const std::string end =
         fmt::format("-epoch-{}-offset-{}", log.last_epoch().value, log.log_end_offset().value);
+    const std::string last = copies.empty() ? "" : copies.rbegin()->second;
     // A node that restarts again and again must not push the earlier copies out.
-    if (copies.empty() || !copies.rbegin()->second.ends_with(end)) {
-        for (; copies.size() >= kLogCopiesMax; copies.erase(copies.begin())) {
-            log_info(kCopyLog, "removing the oldest copy, {}", copies.begin()->second);
-            MILLRACE_TRY(remove_copy(files, copies.begin()->second));
-        }
+    if (!last.ends_with(end)) {
         const std::string partial = log.directory() + "/" + kPartialCopy;
         const Result<bool> is_whole = write_copy(files, log, cut, partial);
         if (!is_whole.ok()) {
             const Status& cause = is_whole.status();
             if (cause.errc() == Errc::NoSpace) MILLRACE_TRY(remove_copy(files, partial));
-            return Status(cause.errc(), "cannot copy the metadata before the leader replaces it: " +
-                                            cause.message());
+            return Status(
+                cause.errc(),
+                fmt::format(
+                    "cannot copy the metadata before the leader replaces it: {}{}", cause.message(),
+                    cause.errc() == Errc::NoSpace && !copies.empty()
+                        ? ". Free space, or move earlier before-leader-* folders to another disk"
+                        : ""));
         }
-        const uint64_t number = copies.empty() ? 1 : copies.rbegin()->first + 1;
-        copies[number] = fmt::format("{}/{}{}{}{}", log.directory(), kCopyPrefix, number, end,
-                                     *is_whole ? "" : "-incomplete");
-        MILLRACE_TRY(files.rename(partial, copies[number]));
+        bool is_repeated = !*is_whole && last.ends_with(end + kIncomplete);
+        if (is_repeated) {
+            MILLRACE_TRY_ASSIGN(is_repeated, covers(files, last, partial));
+        }
+        if (!is_repeated) {
+            const uint64_t number = copies.empty() ? 1 : copies.rbegin()->first + 1;
+            copies[number] = fmt::format("{}/{}{}{}{}", log.directory(), kCopyPrefix, number, end,
+                                         *is_whole ? "" : kIncomplete);
+            MILLRACE_TRY(files.rename(partial, copies[number]));
+        }
     }
     MILLRACE_TRY(files.sync_directory(log.directory()));
-    return LogCopy{copies.rbegin()->second, copies.rbegin()->second.ends_with(end)};
+    LogCopy copy{copies.rbegin()->second, copies.rbegin()->second.ends_with(end)};
+    MILLRACE_TRY(remove_oldest(files, copies, copy.is_whole, log.directory()));
+    return copy;
 }
 
 }  // namespace millrace::quorum

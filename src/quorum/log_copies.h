@@ -11,6 +11,7 @@
 
 namespace millrace::quorum {
 
+/// Of whole copies, and again of incomplete ones.
 inline constexpr size_t kLogCopiesMax = 8;
 
 struct LogCopy {

@@ -2,8 +2,10 @@
 #include <fstream>
 #include <iterator>
 
+#include "millrace/quorum/history_codec.h"
 #include "millrace/quorum/quorum_records.h"
 #include "millrace/record/batch.h"
+#include "quorum/history_files.h"
 #include "quorum/quorum_wire.h"
 #include "support/source_dir.h"
 #include "unit/quorum/quorum_world.h"
@@ -251,8 +253,9 @@ TEST(QuorumDriver, APeerThatIsFarBehindWaitsForTheDeviceAlone) {
     question.current_leader_epoch = LeaderEpoch(1);
     question.last_fetched_epoch = LeaderEpoch(0);
     question.bytes_max = 1000;
-    const Buffer frame = *encode_quorum_request({w.config.cluster_id, "CONTROLLER", "peer"}, 1, question, 17)
-                              .flatten();
+    const Buffer frame =
+        *encode_quorum_request({w.config.cluster_id, "CONTROLLER", "peer"}, 1, question, 17)
+             .flatten();
     wire::Reader reader(frame);
     wire::RequestHead head;
     ASSERT_EQ(wire::decode_request_head(reader, head), wire::HeaderError::None);
@@ -264,7 +267,8 @@ TEST(QuorumDriver, APeerThatIsFarBehindWaitsForTheDeviceAlone) {
     w.disk.set_cold([] { return true; });
     std::optional<wire::FetchResponse> answer;
     w.driver->fetch({17, "CONTROLLER", "peer"}, std::move(request),
-                    Reply<wire::FetchResponse>([&](wire::FetchResponse response) { answer = std::move(response); }));
+                    Reply<wire::FetchResponse>(
+                        [&](wire::FetchResponse response) { answer = std::move(response); }));
     ASSERT_FALSE(answer.has_value()) << answer->error_code;
     ASSERT_EQ(waiting.size(), 1U) << "the device is asked";
     w.disk.set_post(nullptr);
@@ -282,7 +286,8 @@ TEST(QuorumDriver, ABatchMayBeLargerThanASegment) {
     ASSERT_TRUE(w.format().ok());
     ASSERT_TRUE(w.open().ok());
     w.settle();
-    for (const size_t bytes : {10U, 20'000U, 10U}) w.propose({std::string(bytes, 'x')});
+    for (const size_t bytes : {10U, 20'000U, 10U})
+        w.propose({std::string(bytes, 'x')});
     w.run(milliseconds(100));
     EXPECT_FALSE(w.listener->fatal);
     EXPECT_EQ(w.listener->records.size(), 3U);
@@ -315,8 +320,8 @@ TEST(QuorumDriver, DamageBelowASnapshotIsNoTornTail) {
 }
 
 TEST(QuorumDriver, WhoDoesNotVoteOnlyLooksForTheLeader) {
-    for (const raft::ReplicaKey& key : {raft::ReplicaKey{NodeId(2), Uuid{1, 2}},
-                                        raft::ReplicaKey{NodeId(1), Uuid{1, 2}}}) {
+    for (const raft::ReplicaKey& key :
+         {raft::ReplicaKey{NodeId(2), Uuid{1, 2}}, raft::ReplicaKey{NodeId(1), Uuid{1, 2}}}) {
         QuorumDriverWorld w;
         ASSERT_TRUE(w.format().ok());
         ASSERT_TRUE(w.open_as(key).ok()) << "another node, or the voter's id on another disk";
@@ -341,6 +346,52 @@ TEST(QuorumDriver, ADiskFailureIsFinal) {
     EXPECT_TRUE(w.listener->fatal);
     EXPECT_TRUE(w.listener->records.empty()) << "what was not synced is not committed";
     EXPECT_EQ(w.propose({"b"}).error, raft::ProposeError::NotLeader);
+}
+
+TEST(QuorumDriver, NoSpaceForTheCommittedOffsetIsFinalOnlyInASync) {
+    for (const auto failing : {support::DiskOp::Write, support::DiskOp::SyncAsync}) {
+        int refused = 0;
+        QuorumDriverWorld w;
+        ASSERT_TRUE(w.format().ok());
+        ASSERT_TRUE(w.open().ok());
+        w.run(seconds(3));
+        w.disk.set_hook([&](support::DiskOp op, const std::string& path) -> std::optional<Status> {
+            if (op != failing || !path.ends_with("committed-v1.deleted")) return std::nullopt;
+            ++refused;
+            return Status(Errc::NoSpace, "no space");
+        });
+        w.propose({"a"});
+        w.run(seconds(3));
+        EXPECT_GT(refused, 0);
+        EXPECT_EQ(static_cast<bool>(w.listener->fatal), failing == support::DiskOp::SyncAsync);
+        EXPECT_EQ(texts(*w.listener), std::vector<std::string>{"a"});
+    }
+}
+
+TEST(QuorumDriver, AHistoryNeedsNoEpochStarts) {
+    raft::History history;
+    history.on_election(LeaderEpoch(3), WallMs{77});
+    wire::Writer tag;
+    tag.i8(1);
+    write_history(tag, history);
+    wire::UnknownTags tags;
+    tags.add({kHistoryTag, tag.finish_flat()});
+    EXPECT_EQ(find_history(tags).value_or(raft::History()).elections, history.elections);
+
+    wire::Writer file;
+    write_history(file, history);
+    file.i32(3);
+    file.i64(40);
+    file.i64(99);
+    QuorumDriverWorld w;
+    ASSERT_TRUE(w.format().ok());
+    w.disk.put(std::string(kDirectory) + "/committed-v1.deleted",
+               std::string(with_checksum(file.finish_flat()).text()));
+    const Result<StoredHistory> stored = load_history(w.disk, kDirectory);
+    ASSERT_TRUE(stored.ok());
+    EXPECT_EQ(stored->history.elections, history.elections);
+    EXPECT_EQ(stored->committed.end_offset, Offset(40));
+    EXPECT_TRUE(stored->history.epoch_starts.empty());
 }
 
 /// Format, start, propose, snapshot: stopped after every single step of the disk. What a listener

@@ -82,8 +82,9 @@ TEST(QuorumLog, WhatWasSyncedIsNeverCut) {
         const Status refused = w.open();
         ASSERT_EQ(refused.errc(), Errc::Corrupt) << "a start that is refused changes nothing";
         const std::string& text = refused.message();
-        EXPECT_NE(text.find(kLogFile + " at " + std::to_string(at) + ": the batch fails its checksum"),
-                  std::string::npos)
+        EXPECT_NE(
+            text.find(kLogFile + " at " + std::to_string(at) + ": the batch fails its checksum"),
+            std::string::npos)
             << text;
         EXPECT_NE(text.find("from offset 7 were synced"), std::string::npos) << text;
         EXPECT_NE(text.find("remove " + kMarkFile), std::string::npos) << text;
@@ -124,7 +125,8 @@ TEST(QuorumLog, ACopyIsWholeAfterACrashAtAnyStep) {
         ASSERT_TRUE(copy.ok());
         EXPECT_EQ(folders_of(w), std::vector<std::string>{"before-leader-1-epoch-1-offset-10"});
         const std::string snapshot = "/00000000000000000004-0000000001.checkpoint";
-        EXPECT_EQ(w.disk.contents(copy->folder + snapshot), w.disk.contents(w.log->directory() + snapshot));
+        EXPECT_EQ(w.disk.contents(copy->folder + snapshot),
+                  w.disk.contents(w.log->directory() + snapshot));
         EXPECT_EQ(w.disk.contents(copy->folder + "/00000000000000000004.log"),
                   w.disk.contents(kLogFile).substr(4 * w.batch_bytes()));
     }
@@ -141,6 +143,33 @@ TEST(QuorumLog, OnlyTheLatestDifferentCopiesStay) {
     EXPECT_EQ(folders_of(w).front(), "before-leader-2-epoch-1-offset-2");
 }
 
+TEST(QuorumLog, NoFailedOrIncompleteCopyRemovesAWholeOne) {
+    LogWorld w;
+    ASSERT_TRUE(w.open().ok());
+    for (size_t round = 0; round < kLogCopiesMax; ++round) {
+        w.fill(1, 1);
+        ASSERT_TRUE(keep_log_copy(w.disk, *w.log).ok());
+    }
+    const std::vector<std::string> whole = folders_of(w);
+    w.fill(1, 1);
+    w.disk.set_capacity_bytes(w.disk.used_bytes());
+    EXPECT_EQ(keep_log_copy(w.disk, *w.log).status().errc(), Errc::NoSpace);
+    EXPECT_EQ(folders_of(w), whole);
+    w.disk.set_capacity_bytes(20 * w.disk.used_bytes());
+    for (const int cut : {8, 8, 8, 7, 7})
+        ASSERT_TRUE(keep_log_copy(w.disk, *w.log, Offset(cut)).ok());
+    EXPECT_EQ(folders_of(w).size(), kLogCopiesMax + 2);
+    for (size_t round = 0; round < kLogCopiesMax; ++round) {
+        w.fill(1, 1);
+        ASSERT_TRUE(keep_log_copy(w.disk, *w.log, Offset(8)).ok());
+    }
+    std::vector<std::string> left = folders_of(w);
+    EXPECT_EQ(
+        std::erase_if(left, [](const std::string& name) { return name.ends_with("-incomplete"); }),
+        kLogCopiesMax);
+    EXPECT_EQ(left, whole);
+}
+
 TEST(QuorumLog, ACopyNeedsSpaceAndEndsBeforeDamage) {
     LogWorld w;
     ASSERT_TRUE(w.open().ok());
@@ -152,7 +181,8 @@ TEST(QuorumLog, ACopyNeedsSpaceAndEndsBeforeDamage) {
     w.disk.set_capacity_bytes(2 * w.disk.used_bytes());
     const Result<LogCopy> copy = keep_log_copy(w.disk, *w.log);
     ASSERT_TRUE(copy.ok());
-    EXPECT_EQ(w.disk.contents(copy->folder + "/00000000000000000000.log").size(), 7 * w.batch_bytes());
+    EXPECT_EQ(w.disk.contents(copy->folder + "/00000000000000000000.log").size(),
+              7 * w.batch_bytes());
     EXPECT_FALSE(copy->is_whole);
 }
 
@@ -166,10 +196,12 @@ TEST(QuorumLog, ACopySkipsADamagedSnapshotAndSparesAFullDisk) {
     w.disk.set_capacity_bytes(4 * w.disk.used_bytes());
     const Result<LogCopy> tail = keep_log_copy(w.disk, *w.log, Offset(8));
     ASSERT_TRUE(tail.ok() && !tail->is_whole);
-    EXPECT_EQ(w.disk.contents(tail->folder + "/00000000000000000008.log").size(), 2 * w.batch_bytes());
+    EXPECT_EQ(w.disk.contents(tail->folder + "/00000000000000000008.log").size(),
+              2 * w.batch_bytes());
     const Result<LogCopy> copy = keep_log_copy(w.disk, *w.log);
     ASSERT_TRUE(copy.ok() && copy->is_whole);
-    EXPECT_EQ(w.disk.contents(copy->folder + "/00000000000000000000.log"), w.disk.contents(kLogFile));
+    EXPECT_EQ(w.disk.contents(copy->folder + "/00000000000000000000.log"),
+              w.disk.contents(kLogFile));
 }
 
 TEST(QuorumLog, AnEndThatIsGoneIsDamageToo) {
@@ -205,7 +237,8 @@ TEST(QuorumLog, ASnapshotMayCoverWhatACrashTook) {
     LogWorld w;
     ASSERT_TRUE(w.open().ok());
     w.fill(4, 1);
-    for (int i = 0; i < 3; ++i) ASSERT_TRUE(w.append(1).ok());
+    for (int i = 0; i < 3; ++i)
+        ASSERT_TRUE(w.append(1).ok());
     ASSERT_TRUE(w.snapshot(6).ok());
     const uint64_t at = 5 * w.batch_bytes();
     w.kill();
@@ -220,7 +253,8 @@ TEST(QuorumLog, IsCleanedAlsoWhereNoLeaderWasHeard) {
     w.config.retention_bytes_max = 0;
     ASSERT_TRUE(w.open().ok());
     w.fill(6, 1);
-    for (const int64_t end : {3, 5}) ASSERT_TRUE(w.snapshot(end).ok());
+    for (const int64_t end : {3, 5})
+        ASSERT_TRUE(w.snapshot(end).ok());
     w.kill();
     ASSERT_TRUE(w.open().ok());
     const Result<bool> cleaned = w.log->clean(w.clock.wall());
