@@ -96,7 +96,7 @@ void print_recovery(const format::Survivors& survivors, const format::QuorumReco
     print_recovery_row("folders without metadata", plan.unknown_folders,
                        "they get the suffix -stray");
     if (plan.keeps_remote_segments)
-        std::cout << fmt::format("remote segments of deleted topics stay until you unset {}\n",
+        std::cout << fmt::format("remote segments of deleted topics stay while {} is true\n",
                                  metadata::kKeepUnknownTopicsKey);
 }
 

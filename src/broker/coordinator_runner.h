@@ -182,6 +182,7 @@ class CoordinatorRunner {
         if constexpr (requires(Machine& m, Tick t, Output& o) {
                           m.on_image(t, shard_.image_pointer(), o);
                       }) {
+            led->machine->set_missing_topics(shard_.missing_topics());
             drive(led, [&](Machine& machine, const Tick& now, Output& out) {
                 machine.on_image(now, shard_.image_pointer(), out);
             });

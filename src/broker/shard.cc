@@ -250,6 +250,7 @@ void Shard::publish(const metadata::ImageLoader::Published& published, const Uui
     const metadata::ImagePtr before = image_;
     image_ = published.image;
     incarnation_ = incarnation;
+    missing_topics_.on_image(env().clock.now(), published);
     logs_->on_image(published.changes.from_snapshot);
     for (const auto& [id, name] : published.changes.topics_deleted) own_settings_.erase(name);
     apply_configs(published.changes);

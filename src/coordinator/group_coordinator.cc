@@ -86,26 +86,39 @@ class GroupCoordinator::Impl {
     }
     void set_message_bytes_max(size_t bytes) { context_.core.set_message_bytes_max(bytes); }
     void set_replicated(bool replicated) { context_.core.set_replicated(replicated); }
+    void set_missing_topics(const metadata::MissingTopics& missing) { missing_ = &missing; }
     void on_image(const Tick& tick, const metadata::ImagePtr& image, Output& out) {
         const metadata::ImagePtr before = std::exchange(context_.image, image);
         if (!before->topics.ids_by_name.same_version(image->topics.ids_by_name)) {
             context_.topic_names_offset = image->provenance.offset;
         }
         if (!context_.core.active()) return finish(out);
-        std::map<Uuid, std::string> deleted;
         if (!before->topics.by_id.same_version(image->topics.by_id)) {
             for (const auto& [id, topic] : before->topics.by_id) {
-                if (!image->topics.by_id.contains(id)) deleted.emplace(id, topic->name);
+                if (!image->topics.by_id.contains(id)) vanished_.emplace(id, topic->name);
             }
             for (auto& [id, soft] : context_.share_groups) soft.settled = false;
             for (auto& [id, soft] : context_.streams_groups) soft.topics_changed = true;
         }
         refresh_consumer_groups(context_, *before, *image);
-        if (!deleted.empty()) {
-            forget_deleted_topics(context_, tick, deleted, out);
-            forget_deleted_share_topics(context_, tick, deleted, out);
-        }
+        forget_vanished_topics(tick, out);
         finish(out);
+    }
+    void forget_vanished_topics(const Tick& tick, Output& out) {
+        const metadata::TopicsImage& topics = context_.image->topics;
+        std::erase_if(vanished_, [&](const auto& topic) { return topics.by_id.contains(topic.first); });
+        std::map<Uuid, std::string> deleted;
+        std::map<Uuid, std::string> without_offsets;
+        for (auto& [id, name] : vanished_) {
+            const bool is_deleted = missing_ == nullptr || !missing_->may_be_lost(id, tick.now);
+            if (is_deleted) deleted.emplace(id, name);
+            // Offsets are stored by name, and must not pass for those of a new topic.
+            if (!name.empty() && (is_deleted || topics.ids_by_name.contains(name)))
+                without_offsets.emplace(id, std::exchange(name, {}));
+        }
+        for (const auto& [id, name] : deleted) vanished_.erase(id);
+        if (!without_offsets.empty()) forget_deleted_topics(context_, tick, without_offsets, out);
+        if (!deleted.empty()) forget_deleted_share_topics(context_, tick, deleted, out);
     }
     void run(const Tick& tick, RequestId id, const GroupCaller& caller, Request request,
              Output& out) {
@@ -326,6 +339,8 @@ class GroupCoordinator::Impl {
     }
 
     GroupContext context_;
+    const metadata::MissingTopics* missing_ = nullptr;
+    std::map<Uuid, std::string> vanished_;  // topics that may be lost; no name: the offsets are gone
 };
 
 GroupCoordinator::GroupCoordinator(std::shared_ptr<const GroupSettings> settings, uint64_t seed)
@@ -356,6 +371,9 @@ void GroupCoordinator::on_image(const Tick& tick, const metadata::ImagePtr& imag
 }
 void GroupCoordinator::set_message_bytes_max(size_t bytes) { impl_->set_message_bytes_max(bytes); }
 void GroupCoordinator::set_replicated(bool replicated) { impl_->set_replicated(replicated); }
+void GroupCoordinator::set_missing_topics(const metadata::MissingTopics& missing) {
+    impl_->set_missing_topics(missing);
+}
 void GroupCoordinator::run(const Tick& tick, RequestId id, const GroupCaller& caller,
                            GroupRequest request, Output& out) {
     impl_->run(tick, id, caller, std::move(request), out);

@@ -142,6 +142,7 @@ Status ShareCoordinator::on_load_batch(const Tick&, const LoadedBatch& batch, Of
 void ShareCoordinator::on_loaded(const Tick& tick, Offset log_end, Offset high_watermark,
                                  Output& out) {
     core_.finish_loading(log_end, high_watermark);
+    loaded_at_ = tick.now;
     next_snapshots_ = tick.now + settings_.cold_snapshot_interval;
     next_pruning_ = tick.now + settings_.prune_interval;
     remove_deleted_topics(tick, out);
@@ -199,11 +200,14 @@ void ShareCoordinator::write_unasked(const Tick& tick, std::vector<CoordinatorRe
 }
 
 /// An earlier leader knew each entry's topic. This leader's image is newer, so a topic that it
-/// lacks has been deleted.
+/// lacks has been deleted, or lost with the metadata.
 void ShareCoordinator::remove_deleted_topics(const Tick& tick, Output& out) {
     std::vector<CoordinatorRecord> records;
     for (const auto& [key, entry] : core_.state().entries) {
         if (image_->topics.find(key.partition.topic_id) != nullptr) continue;
+        if (missing_ != nullptr &&
+            missing_->may_be_lost(key.partition.topic_id, tick.now, loaded_at_))
+            continue;
         records.push_back(state_tombstone(key));
     }
     write_unasked(tick, std::move(records), out);

@@ -179,7 +179,8 @@ const ConfigKey kLogKeys[] = {
      "Millrace only. Share of a log directory's disk for truncated committed records and damaged bytes. Above it, "
      "the oldest files are deleted.", "", true},
     {"log.set.aside.retention.ms", kLong, "604800000", at_least(0), kLow, kReadOnly, kWorks,
-     "Millrace only. How long truncated committed records and damaged bytes are kept.", "", true},
+     "Millrace only. How long truncated committed records and damaged bytes are kept, "
+     "and the data of a missing topic whose deletion the broker has not seen.", "", true},
     {"log.segment.bytes", kInt, "1073741824", at_least(1048576), kHigh, kClusterWide, kWorks,
      "Size at which the log rolls to a new segment. Default for the topic config segment.bytes."},
     {"log.segment.delete.delay.ms", kLong, "60000", at_least(0), kHigh, kClusterWide, kWorks,

@@ -58,9 +58,10 @@ const ConfigKey kReplicaKeys[] = {
      "Time for which Kafka caches an unused remote index file. Millrace keeps indexes in memory; "
      "see remote.log.read.buffer.bytes.",
      "", true},
-    {"remote.log.keep.deleted.topics", kBoolean, "false", any(), kLow, kClusterWide, kWorks,
-     "Millrace only. Keeps the remote segments of topics that the metadata lacks. "
-     "`millrace quorum recover` sets it. It has no effect in the config file.",
+    {"remote.log.keep.deleted.topics", kBoolean, kNull, any(), kLow, kClusterWide, kWorks,
+     "Millrace only. Whether the remote segments of topics that the metadata lacks stay. If unset, "
+     "they stay for log.set.aside.retention.ms unless the broker has seen the deletion. "
+     "`millrace quorum recover` sets it to true. It has no effect in the config file.",
      "", true},
     {"remote.log.manager.copier.thread.pool.size", kInt, "10", at_least(1), kMedium, kClusterWide,
      kWorks,

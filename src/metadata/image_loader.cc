@@ -36,6 +36,9 @@ Status ImageLoader::on_record(Offset offset, LeaderEpoch epoch, WallMs timestamp
             return Status(status.errc(),
                           fmt::format("metadata offset {}: {}", offset.value, status.message()));
         }
+        // A transaction may be aborted. Controllers delete topics outside of transactions.
+        const auto* removal = std::get_if<wire::RemoveTopicRecord>(&record.body);
+        if (removal != nullptr && !transaction_) removed_topics_.push_back(removal->topic_id);
     }
     provenance_ = {offset, epoch, timestamp};
     if (!transaction_) dirty_ = true;
@@ -61,6 +64,7 @@ std::optional<ImageLoader::Published> ImageLoader::publish() {
     if (!dirty_) return std::nullopt;
     dirty_ = false;
     Published result;
+    result.removed_topics = std::exchange(removed_topics_, {});
     if (transaction_) {
         result.image = std::make_shared<const Image>(transaction_->before);
         result.changes = std::move(transaction_->changes_before);

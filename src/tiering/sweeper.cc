@@ -44,6 +44,10 @@ TopicFate fate_of(const metadata::Image& image, const RemotePartition& partition
                : TopicFate::Kept;
 }
 
+bool sweeps_without_proof(const metadata::Image& image) {
+    return topic_key_is(image.configs.broker(""), metadata::kKeepUnknownTopicsKey, "false");
+}
+
 void Sweeper::on_unwanted(WallMs wall, const RemotePartition& partition, TopicFate fate,
                           const Catalog& catalog, const Deleter* deleter, SweeperOutput& out) {
     if (!has_room()) return;
@@ -57,16 +61,17 @@ void Sweeper::on_unwanted(WallMs wall, const RemotePartition& partition, TopicFa
         out.writes.push_back({partition, {SweepStep::Kind::Mark}});
     }
     if (deleter != nullptr && deleter->queued() >= Garbage::kSegmentsMax) return;
+    const bool is_deleted = fate == TopicFate::Deleted && !may_be_lost_(partition);
     Garbage garbage;
     for (const RemoteSegment& segment : catalog.segments()) {
-        if (fate != TopicFate::Deleted && !is_given_up(segment)) continue;
+        if (!is_deleted && !is_given_up(segment)) continue;
         if (deleter == nullptr || !deleter->handles(segment.id, wall)) {
             garbage.add(segment, wall, settle_);
         }
         if (garbage.more_segments > 0) break;
     }
     if (garbage.segments.empty()) return;
-    if (fate == TopicFate::Deleted) {
+    if (is_deleted) {
         noted_.push_back({{partition, std::move(garbage)}, std::nullopt});
     } else {
         out.doomed.push_back({partition, std::move(garbage)});
@@ -91,7 +96,7 @@ void Sweeper::on_turn(const metadata::Image& image, SweeperOutput& out) {
         if (mark && fate == TopicFate::SwitchedOff) {
             out.writes.push_back({swept.partition, {SweepStep::Kind::Confirm, *mark}});
         }
-        if (mark || fate != TopicFate::Deleted) continue;
+        if (mark || fate != TopicFate::Deleted || may_be_lost_(swept.partition)) continue;
         if (swept.garbage.more_segments == 0 && listings_.size() < kListingsMax) {
             listings_[swept.partition.id()] = {swept.partition, std::nullopt};
         }

@@ -270,6 +270,32 @@ def test_commits_that_a_power_failure_hid_can_be_restored(world):
     restore_replaced(cluster, "had before its start")
 
 
+def test_a_broker_that_never_knew_a_topic_keeps_its_remote_segments(world):
+    cluster = tiered.start(world, brokers=1, controllers=DEDICATED, static_quorum=True)
+    tiered.create(cluster, "early")
+    tiered.write(cluster, "early", 1)
+    tiered.wait_until_tiered(cluster, "early")
+    logs = {number: cluster.node(number).data / "__cluster_metadata-0" for number in (1, *DEDICATED)}
+    for number, log in logs.items():
+        with cluster.paused(number):
+            shutil.copytree(log, world.folder / f"older{number}")
+    tiered.create(cluster, "late")
+    tiered.write(cluster, "late", 2)
+    tiered.wait_until_tiered(cluster, "late")
+    stored = tiered.objects(cluster, "late")
+    for number, log in logs.items():
+        cluster.node(number).stop()
+        shutil.rmtree(log)
+        (world.folder / f"older{number}").rename(log)
+    cluster.start(*DEDICATED, 1)
+    wait_for_output(cluster, "lacks the topic late", "tier", "status")
+    cluster.run("topic", "delete", "early", "--yes")
+    wait_for(lambda: not tiered.objects(cluster, "early"), "the deletion", SECONDS)
+    check_equal(tiered.objects(cluster, "late"), stored, "the objects of the lost topic")
+    cluster.run("config", "set", "broker", "all", "remote.log.keep.deleted.topics=false")
+    wait_for(lambda: not tiered.objects(cluster, "late"), "the ordered deletion", SECONDS)
+
+
 def test_a_broker_refuses_the_snapshot_of_an_older_controller(world):
     cluster, _ = with_older_copies(world)
     with cluster.paused(1):

@@ -28,6 +28,7 @@
 #include "millrace/env/env.h"
 #include "millrace/metadata/delta.h"
 #include "millrace/metadata/image.h"
+#include "millrace/metadata/missing_topics.h"
 
 namespace millrace::control {
 class ControllerLink;
@@ -108,6 +109,7 @@ class Shard {
     // --- metadata
     const metadata::Image& image() const { return *image_; }
     const metadata::ImagePtr& image_pointer() const { return image_; }
+    const metadata::MissingTopics& missing_topics() const { return missing_topics_; }
     metadata::BrokerConfigLayers config_layers() const;
     const config::DynamicSettings& dynamic_settings() const { return dynamic_; }
     std::shared_ptr<const TopicSettings> settings_for(std::string_view topic);
@@ -200,6 +202,7 @@ class Shard {
 
     ShardParts parts_;
     metadata::ImagePtr image_;
+    metadata::MissingTopics missing_topics_{parts_.config.number("log.set.aside.retention.ms")};
     config::DynamicSettings dynamic_;
     std::shared_ptr<const TopicSettings> default_settings_;
     /// Of topics with configs of their own, as long as these stay: shared by their partitions.

@@ -21,6 +21,7 @@
 
 #include "millrace/coordinator/coordinator_output.h"
 #include "millrace/metadata/image.h"
+#include "millrace/metadata/missing_topics.h"
 
 namespace millrace::coordinator {
 
@@ -128,6 +129,8 @@ class GroupCoordinator {
     void set_message_bytes_max(size_t bytes);
     /// Whether the partition has other replicas, at election and whenever that changes.
     void set_replicated(bool replicated);
+    /// `missing` outlives the machine. Without it, every missing topic counts as deleted.
+    void set_missing_topics(const metadata::MissingTopics& missing);
 
     /// One request, in any phase.
     void run(const Tick& tick, RequestId id, const GroupCaller& caller, GroupRequest request,

@@ -13,6 +13,7 @@
 #include "millrace/base/persistent_map.h"
 #include "millrace/coordinator/coordinator.h"
 #include "millrace/metadata/image.h"
+#include "millrace/metadata/missing_topics.h"
 #include "millrace/share/state.h"
 
 namespace millrace::coordinator {
@@ -69,6 +70,8 @@ class ShareCoordinator {
     void on_image(const Tick& tick, const metadata::ImagePtr& image, Output& out);
     void set_message_bytes_max(size_t bytes) { core_.set_message_bytes_max(bytes); }
     void set_replicated(bool replicated) { core_.set_replicated(replicated); }
+    /// `missing` outlives the machine. Without it, every missing topic counts as deleted.
+    void set_missing_topics(const metadata::MissingTopics& missing) { missing_ = &missing; }
 
     /// In any phase.
     void run(const Tick& tick, RequestId id, const share::StateCall& call, Output& out);
@@ -88,6 +91,8 @@ class ShareCoordinator {
     ShareCoordinatorSettings settings_;
     CoordinatorCore<ShareStates, share::StateResult> core_;
     metadata::ImagePtr image_;
+    const metadata::MissingTopics* missing_ = nullptr;
+    Instant loaded_at_;
     Instant next_snapshots_ = Instant::never();
     Instant next_pruning_ = Instant::never();
     Offset redundant_below_ = kNoOffset;  // at the last pruning

@@ -12,6 +12,7 @@
 #include <set>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "millrace/base/result.h"
 #include "millrace/metadata/image.h"
@@ -87,6 +88,8 @@ class ImageLoader {
     struct Published {
         ImagePtr image;
         Changes changes;  // since the previous publish()
+        /// By RemoveTopic records, also of topics that no published image had.
+        std::vector<Uuid> removed_topics{};
     };
     /// The image of everything visible; nothing when no record came since the last publish.
     /// Inside an open transaction it is the image before the Begin record.
@@ -103,6 +106,7 @@ class ImageLoader {
     Delta delta_;
     Provenance provenance_;
     std::optional<Transaction> transaction_;
+    std::vector<Uuid> removed_topics_;
     bool dirty_ = false;
 };
 

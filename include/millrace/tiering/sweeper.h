@@ -23,6 +23,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "millrace/tiering/expiry.h"
@@ -36,6 +37,8 @@ namespace millrace::tiering {
 enum class TopicFate : uint8_t { Kept, SwitchedOff, Deleted };
 /// SwitchedOff needs remote.log.delete.on.disable.
 TopicFate fate_of(const metadata::Image& image, const RemotePartition& partition);
+/// An operator has ordered that every missing topic counts as deleted.
+bool sweeps_without_proof(const metadata::Image& image);
 /// A sweep that has begun is ended even if the topic is tiered again.
 inline bool needs_sweep(TopicFate fate, const Catalog& catalog) {
     return fate == TopicFate::Kept ? catalog.is_in_sweep() : !catalog.empty();
@@ -63,7 +66,11 @@ class Sweeper {
     static constexpr size_t kNotedMax = 64;
     static constexpr size_t kListingsMax = 100'000;
 
-    explicit Sweeper(Duration settle) : settle_(settle) {}
+    /// Whether a missing topic must keep its segments for now; see metadata/missing_topics.h.
+    using MayBeLost = std::function<bool(const RemotePartition&)>;
+
+    Sweeper(Duration settle, MayBeLost may_be_lost)
+        : settle_(settle), may_be_lost_(std::move(may_be_lost)) {}
 
     /// Whether on_unwanted() would note a partition.
     bool has_room() const { return !asked_ && noted_.size() < kNotedMax; }
@@ -94,6 +101,7 @@ class Sweeper {
     };
 
     Duration settle_;
+    MayBeLost may_be_lost_;
     std::vector<Note> noted_;
     bool asked_ = false;
     std::optional<int64_t> proof_;

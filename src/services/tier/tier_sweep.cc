@@ -1,10 +1,13 @@
 // src/services/tier/tier_sweep.cc: the driver of tiering::Sweeper.
 #include "services/tier/tier_sweep.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 
 #include "millrace/control/controller_link.h"
 #include "millrace/env/clock.h"
+#include "millrace/metadata/recovery_marks.h"
 #include "millrace/tiering/keys.h"
 #include "millrace/wire/gen/allocate_producer_ids_request.h"
 #include "millrace/wire/gen/allocate_producer_ids_response.h"
@@ -14,7 +17,8 @@ namespace millrace::services {
 TierSweep::TierSweep(TierContext& context, TierDeletions& deletions)
     : context_(context),
       deletions_(deletions),
-      machine_(tiering::settle_time(tier_task_interval(context))) {
+      machine_(tiering::settle_time(tier_task_interval(context)),
+               [this](const auto& partition) { return may_be_lost(partition); }) {
     deletions_.when_done([this](const tiering::PartitionId& id) {
         if (unwanted_.contains(id) || machine_.has_listings()) scan_within(kScanDelay);
     });
@@ -22,10 +26,13 @@ TierSweep::TierSweep(TierContext& context, TierDeletions& deletions)
 
 void TierSweep::add_status(tiering::StatusReport& report) const {
     const tiering::StepOutcome* failure = &failure_;
+    std::set<std::string> kept;
     for (const auto& [id, unwanted] : unwanted_) {
         const tiering::Catalog* catalog = context_.catalog_of(id);
         if (catalog == nullptr || catalog->empty()) continue;
         const tiering::TopicFate fate = tiering::fate_of(context_.shard().image(), unwanted.name);
+        if (fate == tiering::TopicFate::Deleted && may_be_lost(unwanted.name))
+            kept.insert(unwanted.name.topic);
         report.sweep_partitions += 1;
         report.sweep_segments +=
             std::ranges::count_if(catalog->segments(), [fate](const auto& segment) {
@@ -38,6 +45,15 @@ void TierSweep::add_status(tiering::StatusReport& report) const {
     }
     report.sweep_problem = failure->problem;
     report.sweep_fix = failure->fix;
+    if (kept.empty() || !failure->problem.empty()) return;
+    report.sweep_problem = fmt::format(
+        "the metadata lacks the topic {}{}, but this broker has seen no deletion", *kept.begin(),
+        kept.size() > 1 ? fmt::format(" and {} more", kept.size() - 1) : "");
+    report.sweep_fix = fmt::format(
+        "If a topic is lost, restore the metadata; see docs/domain-loss.md. The segments stay for "
+        "log.set.aside.retention.ms. To delete all of them now, run `millrace config set broker "
+        "all {}=false`, and unset the key when they are gone.",
+        metadata::kKeepUnknownTopicsKey);
 }
 
 void TierSweep::stop() {
@@ -53,6 +69,15 @@ void TierSweep::on_image(const metadata::Changes& changes) {
 void TierSweep::on_led_catalogs(PartitionIndex metadata_partition) {
     changed_.insert(metadata_partition);
     scan_within(kScanDelay * 5);
+}
+
+bool TierSweep::may_be_lost(const tiering::RemotePartition& partition) const {
+    broker::Shard& shard = context_.shard();
+    const Instant now = shard.env().clock.now();
+    const auto known = unwanted_.find(partition.id());
+    const Instant found = known == unwanted_.end() ? now : known->second.found;
+    return shard.missing_topics().may_be_lost(partition.topic_id, now, found) &&
+           !tiering::sweeps_without_proof(shard.image());
 }
 
 void TierSweep::scan_all() {
@@ -76,7 +101,8 @@ void TierSweep::scan() {
         if (!led.contains(partition)) continue;
         context_.for_each_led_catalog(partition, [&](const LedCatalog& entry) {
             if (!tiering::needs_sweep(tiering::fate_of(image, entry.name), entry.catalog)) return;
-            unwanted_.try_emplace(entry.name.id(), Unwanted{entry.name, partition});
+            unwanted_.try_emplace(entry.name.id(), Unwanted{entry.name, partition,
+                                                            context_.shard().env().clock.now()});
         });
     }
     size_t deleting = writing_.size();

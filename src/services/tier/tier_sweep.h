@@ -33,8 +33,10 @@ class TierSweep final : public TierPart {
     struct Unwanted {
         tiering::RemotePartition name;
         PartitionIndex metadata_partition;
+        Instant found;
     };
 
+    bool may_be_lost(const tiering::RemotePartition& partition) const;
     void scan_all();
     void scan_within(Duration delay);
     void scan();

@@ -106,6 +106,7 @@ class Run {
             {"log.retention.check.interval.ms", "700"},
             {"log.initial.task.delay.ms", "300"},
             {"log.scrub.interval.ms", "3000"},
+            {"log.set.aside.retention.ms", "20000"},  // for a deletion that a node has missed
             {"log.segment.delete.delay.ms", "200"},
             {"controller.quorum.append.linger.ms", "5"},
             {"min.insync.replicas", "2"},

@@ -1,8 +1,10 @@
-// tests/unit/coordinator/copied_offsets_test.cc: a mirror's commit beside those of a consumer.
+// tests/unit/coordinator/copied_offsets_test.cc: offsets that a mirror or an image must not
+// replace.
 #include <gtest/gtest.h>
 
 #include "millrace/coordinator/group_coordinator.h"
 #include "millrace/coordinator/group_request.h"
+#include "unit/coordinator/group_machine.h"
 
 namespace millrace::coordinator {
 namespace {
@@ -50,6 +52,40 @@ TEST(CopiedOffsets, ACommitThatIsStillBeingReplicatedIsNotOverwritten) {
     for (const auto& partition : response.groups.at(0).topics.at(0).partitions)
         offsets.push_back(partition.committed_offset);
     EXPECT_EQ(offsets, (std::vector<int64_t>{9, 8, 8}));
+}
+
+TEST(LostTopics, OffsetsStayUntilTheRetentionEndsOrTheNameIsUsedAgain) {
+    for (const bool is_used_again : {false, true}) {
+        Tick tick{Instant{}, WallMs{1'700'000'000'000}};
+        metadata::MissingTopics missing(1'000);
+        missing.on_image(tick.now, {});
+        GroupCoordinator machine(std::make_shared<GroupSettings>(), 1);
+        machine.set_missing_topics(missing);
+        const auto deletes = [&](const metadata::ImagePtr& image) {
+            GroupCoordinator::Output out;
+            machine.on_image(tick, image, out);
+            if (!out.append.empty()) machine.on_high_watermark(tick, out.append.back().end(), out);
+            return !out.append.empty();
+        };
+        GroupCoordinator::Output out;
+        const auto commit = [&](RequestId id) {
+            machine.run(tick, id, {9, "", ""}, commit_of_all(1, 7), out);
+            machine.on_high_watermark(tick, out.append.back().end(), out);
+        };
+        machine.on_elected(tick, LeaderEpoch(1), out);
+        machine.on_image(tick, image_with_topics({{"t", 1}}), out);
+        machine.on_loaded(tick, Offset(0), Offset(0), out);
+        commit(1);
+        auto image = std::make_shared<metadata::Image>(
+            *image_with_topics({{"u", 1}, {is_used_again ? "t" : "v", 1}}));
+        image->topics.by_id.erase(Uuid{0, 1});
+        image->topics.ids_by_name.erase("u");
+        EXPECT_FALSE(deletes(metadata::empty_image()));
+        EXPECT_EQ(deletes(image), is_used_again);
+        if (is_used_again) commit(2);
+        tick.now = tick.now + seconds(1);
+        EXPECT_NE(deletes(image), is_used_again);
+    }
 }
 
 TEST(CopiedOffsets, AGroupWithMembersIsRefusedAsSuchAlthoughItsOffsetsChange) {

@@ -17,6 +17,7 @@ struct ShareLog {
     ShareCoordinatorSettings settings;
     Tick tick{Instant(), WallMs{1'000'000}};
     metadata::ImagePtr image;
+    metadata::MissingTopics missing{0};
     std::vector<CoordinatorRecord> log;
     int64_t start = 0;
     std::unique_ptr<ShareCoordinator> machine;
@@ -44,6 +45,7 @@ struct ShareLog {
     void elect() {
         ShareCoordinator::Output out;
         machine = std::make_unique<ShareCoordinator>(settings);
+        machine->set_missing_topics(missing);
         machine->on_elected(tick, LeaderEpoch(0), out);
         machine->on_image(tick, image, out);
         for (Offset at(start); at < end(); at = at + 1) {
@@ -142,6 +144,23 @@ TEST(ShareCoordinator, ANewLeaderRemovesTheStateOfDeletedTopics) {
     w.elect();
     ASSERT_EQ(w.log.size(), 2U);
     EXPECT_FALSE(w.log.back().value);
+}
+
+TEST(ShareCoordinator, TheStateOfATopicThatMayBeLostStaysForTheRetention) {
+    for (const bool is_lost : {false, true}) {
+        ShareLog w;
+        w.call(StateOp::Initialize);
+        w.image = metadata::empty_image();
+        metadata::ImageLoader::Published published;
+        if (!is_lost) published.removed_topics = {w.topic_id};
+        w.missing = metadata::MissingTopics(2 * w.settings.prune_interval.millis());
+        w.missing.on_image(w.tick.now, published);
+        w.elect();
+        w.pass_interval();
+        EXPECT_EQ(w.log.back().value.has_value(), is_lost);
+        w.pass_interval();
+        EXPECT_FALSE(w.log.back().value);
+    }
 }
 
 TEST(ShareCoordinator, APrunedLogGivesTheSameState) {

@@ -302,6 +302,15 @@ TEST_F(Transactions, BecomeVisibleAtTheEnd) {
     EXPECT_EQ(published->changes.topics_created, (std::set<Uuid>{Uuid{9, 2}}));
 }
 
+TEST_F(Transactions, OnlyARemovalThatHoldsIsReportedAlsoOfAnUnpublishedTopic) {
+    wire::RemoveTopicRecord removal;
+    removal.topic_id = Uuid{9, 1};
+    for (const Record& record : {topic("t", 1), Record(wire::BeginTransactionRecord{}), Record(removal),
+                                 Record(wire::AbortTransactionRecord{}), Record(removal)})
+        ASSERT_TRUE(feed(record).ok());
+    EXPECT_EQ(loader_.publish()->removed_topics, std::vector{removal.topic_id});
+}
+
 TEST_F(Transactions, AbortDiscards) {
     ASSERT_TRUE(feed(Record(wire::BeginTransactionRecord{})).ok());
     ASSERT_TRUE(feed(topic("inside", 2)).ok());

@@ -405,7 +405,7 @@ TEST_F(Leading, KeepsItsOwnUploadWhoseFinishMayBeOnTheWay) {
 TEST_F(Leading, TheSweepWaitsForAnImageThatIsNewerThanItsNote) {
     finished(1, 0, 10);
     metadata::Image image;
-    Sweeper sweeper(kSettle);
+    Sweeper sweeper(kSettle, [](const RemotePartition&) { return false; });
     const auto turn = [&] {
         SweeperOutput out;
         sweeper.on_turn(image, out);
@@ -431,6 +431,30 @@ TEST_F(Leading, TheSweepWaitsForAnImageThatIsNewerThanItsNote) {
     EXPECT_TRUE(due(WallMs{kSettle.millis()}));
     sweeper.on_listed({}, the_partition().id(), true);
     EXPECT_FALSE(sweeper.has_listings());
+}
+
+TEST_F(Leading, TheSweepSparesATopicThatMayBeLost) {
+    finished(1, 0, 10);
+    metadata::Image image;
+    image.producer_ids.next_producer_id = 1'000;
+    bool may_be_lost = true;
+    Sweeper sweeper(kSettle, [&](const RemotePartition&) { return may_be_lost; });
+    SweeperOutput out;
+    const auto asks = [&] {
+        sweeper.on_unwanted({}, the_partition(), TopicFate::Deleted, catalog, nullptr, out);
+        sweeper.on_turn(image, out);
+        return out.ask_for_proof;
+    };
+    EXPECT_FALSE(asks());
+    for (const bool snapshot_comes_first : {true, false}) {
+        may_be_lost = false;
+        EXPECT_TRUE(asks());
+        may_be_lost = snapshot_comes_first;
+        sweeper.on_proof(0);
+        sweeper.on_turn(image, out);
+        EXPECT_EQ(out.doomed.empty(), snapshot_comes_first);
+        EXPECT_NE(sweeper.has_listings(), snapshot_comes_first);
+    }
 }
 
 /// A sweeper whose records arrive when the test says so.
@@ -493,7 +517,7 @@ class SwitchingOff : public Leading {
     Replay replay{ReplaySource{}};
 
   private:
-    Sweeper sweeper_{kSettle};
+    Sweeper sweeper_{kSettle, [](const RemotePartition&) { return false; }};
     int64_t next_ = 0;
 };
 

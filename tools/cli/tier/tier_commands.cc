@@ -125,10 +125,12 @@ std::string tiered_topics_text(const TierSurvey& survey) {
     for (const auto& [broker, report] : survey.brokers) {
         if (report.sweep_segments == 0 && report.sweep_problem.empty()) continue;
         notes += fmt::format(
-            "\nbroker {} is deleting {} of topics that are deleted or no longer "
+            "\nbroker {} {} {} of topics that are deleted or no longer "
             "tiered{}{}\n",
-            broker, counted(report.sweep_segments, "remote segment"),
+            broker, report.sweep_problem.empty() ? "is deleting" : "still keeps",
+            counted(report.sweep_segments, "remote segment"),
             report.sweep_problem.empty() ? "" : ": ", printable(report.sweep_problem));
+        if (!report.sweep_fix.empty()) notes += "fix: " + printable(report.sweep_fix) + "\n";
     }
     if (!survey.topics.empty()) return table.to_string() + notes;
     if (survey.brokers.empty()) {
