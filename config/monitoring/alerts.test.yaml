@@ -173,6 +173,20 @@ tests:
               summary: "a: the root certificate of listener TLS is due for renewal"
               fix: "Replace the key store or trust store file. No restart is needed. See the subject and expiry date: millrace doctor"
 
+  - name: remote segments that stay without their topic
+    interval: 5m
+    input_series:
+      - {series: 'millrace_tier_sweep_segments{job="millrace", instance="a"}', values: "3x100"}
+    alert_rule_test:
+      - {eval_time: 1h, alertname: TierSegmentsWithoutTopic}
+      - eval_time: 7h
+        alertname: TierSegmentsWithoutTopic
+        exp_alerts:
+          - exp_labels: {severity: warning, job: millrace, instance: a}
+            exp_annotations:
+              summary: "a has remote segments of a missing topic, which may be its only copy"
+              fix: "See whether the topic is lost, and when they are deleted: millrace tier status"
+
   - name: a mirror that is behind, and one with a failed topic
     interval: 5m
     input_series:

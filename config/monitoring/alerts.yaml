@@ -138,6 +138,14 @@ groups:
           summary: "Remote segments of {{ $labels.topic }} cannot be deleted"
           fix: "See the cause: millrace tier status"
 
+      - alert: TierSegmentsWithoutTopic
+        expr: millrace_tier_sweep_segments{job="millrace"} > 0
+        for: 6h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has remote segments of a missing topic, which may be its only copy"
+          fix: "See whether the topic is lost, and when they are deleted: millrace tier status"
+
       - alert: TierMetadataNotRead
         expr: millrace_tier_catalogs_not_ready{job="millrace"} > 0
         for: 15m

@@ -214,9 +214,9 @@ void expire_offsets(GroupContext& context, const Tick& tick, GroupOutput& out);
 bool is_subscribed(GroupContext& context, const std::string& group, const std::string& topic);
 /// Tombstones for every offset of the group, committed and pending.
 void append_offset_tombstones(const GroupState& state, const std::string& group, Records& records);
-/// Tombstones for every offset of topics that are gone: id in `deleted`, or no id and that name.
+/// Tombstones for every offset that is stored with one of these names and ids. The id may be zero.
 void forget_deleted_topics(GroupContext& context, const Tick& tick,
-                           const std::map<Uuid, std::string>& deleted, GroupOutput& out);
+                           const std::set<std::pair<std::string, Uuid>>& deleted, GroupOutput& out);
 
 /// The response that gives every partition of the request the same code. OffsetCommit and
 /// TxnOffsetCommit differ in the names of their structs only.

@@ -95,7 +95,7 @@ class GroupCoordinator::Impl {
         if (!context_.core.active()) return finish(out);
         if (!before->topics.by_id.same_version(image->topics.by_id)) {
             for (const auto& [id, topic] : before->topics.by_id) {
-                if (!image->topics.by_id.contains(id)) vanished_.emplace(id, topic->name);
+                if (!image->topics.by_id.contains(id)) vanished_.emplace(id, Vanished{topic->name});
             }
             for (auto& [id, soft] : context_.share_groups) soft.settled = false;
             for (auto& [id, soft] : context_.streams_groups) soft.topics_changed = true;
@@ -108,13 +108,17 @@ class GroupCoordinator::Impl {
         const metadata::TopicsImage& topics = context_.image->topics;
         std::erase_if(vanished_, [&](const auto& topic) { return topics.by_id.contains(topic.first); });
         std::map<Uuid, std::string> deleted;
-        std::map<Uuid, std::string> without_offsets;
-        for (auto& [id, name] : vanished_) {
+        std::set<std::pair<std::string, Uuid>> without_offsets;
+        for (auto& [id, topic] : vanished_) {
             const bool is_deleted = missing_ == nullptr || !missing_->may_be_lost(id, tick.now);
-            if (is_deleted) deleted.emplace(id, name);
-            // Offsets are stored by name, and must not pass for those of a new topic.
-            if (!name.empty() && (is_deleted || topics.ids_by_name.contains(name)))
-                without_offsets.emplace(id, std::exchange(name, {}));
+            if (is_deleted) {
+                deleted.emplace(id, topic.name);
+                without_offsets.emplace(topic.name, id);
+            }
+            // An offset without a topic id would pass for one of a new topic of that name.
+            if ((is_deleted || topics.ids_by_name.contains(topic.name)) &&
+                std::exchange(topic.has_offsets_without_id, false))
+                without_offsets.emplace(topic.name, Uuid());
         }
         for (const auto& [id, name] : deleted) vanished_.erase(id);
         if (!without_offsets.empty()) forget_deleted_topics(context_, tick, without_offsets, out);
@@ -340,7 +344,11 @@ class GroupCoordinator::Impl {
 
     GroupContext context_;
     const metadata::MissingTopics* missing_ = nullptr;
-    std::map<Uuid, std::string> vanished_;  // topics that may be lost; no name: the offsets are gone
+    struct Vanished {
+        std::string name;
+        bool has_offsets_without_id = true;
+    };
+    std::map<Uuid, Vanished> vanished_;  // topics that may be lost
 };
 
 GroupCoordinator::GroupCoordinator(std::shared_ptr<const GroupSettings> settings, uint64_t seed)

@@ -94,19 +94,13 @@ void append_offset_tombstones(const GroupState& state, const std::string& group,
 }
 
 void forget_deleted_topics(GroupContext& context, const Tick& tick,
-                           const std::map<Uuid, std::string>& deleted, GroupOutput& out) {
-    std::map<std::string, Uuid> by_name;
-    for (const auto& [topic, name] : deleted)
-        by_name.emplace(name, topic);
+                           const std::set<std::pair<std::string, Uuid>>& deleted, GroupOutput& out) {
     Records records;
     for (const auto& [group, table] : context.state().offsets) {
         std::set<TopicPartition> gone;
         const auto look = [&](const OffsetMap& offsets) {
             for (const auto& [key, offset] : offsets) {
-                auto found = by_name.find(key.topic);
-                if (found == by_name.end()) continue;
-                const Uuid& stored = offset->topic_id;
-                if (stored == Uuid() || stored == found->second) gone.insert(key);
+                if (deleted.contains({key.topic, offset->topic_id})) gone.insert(key);
             }
         };
         look(table->committed);

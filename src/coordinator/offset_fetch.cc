@@ -83,8 +83,12 @@ void answer_named(const OffsetTable& table, bool stable,
     }
 }
 
-void answer_all(const OffsetTable& table, bool stable, GroupAnswer& into) {
+void answer_all(const OffsetTable& table, const metadata::TopicsImage& topics, bool stable,
+                GroupAnswer& into) {
     for (const auto& [key, offset] : table.committed) {
+        // The offsets of a topic that may be lost stay stored, also if its name is used again.
+        const Uuid* present = topics.ids_by_name.find(key.topic);
+        if (present != nullptr && offset->topic_id != Uuid() && offset->topic_id != *present) continue;
         if (into.topics.empty() || into.topics.back().name != key.topic) {
             into.topics.emplace_back().name = key.topic;
         }
@@ -119,7 +123,7 @@ void fetch_offsets(GroupContext& context, const Tick& tick, RequestId id, const 
         if (group.topics) {
             answer_named(table, stable, group, answer);
         } else {
-            answer_all(table, stable, answer);
+            answer_all(table, context.image->topics, stable, answer);
         }
     }
     if (!stable) {

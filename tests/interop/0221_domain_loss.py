@@ -289,6 +289,7 @@ def test_a_broker_that_never_knew_a_topic_keeps_its_remote_segments(world):
         (world.folder / f"older{number}").rename(log)
     cluster.start(*DEDICATED, 1)
     wait_for_output(cluster, "lacks the topic late", "tier", "status")
+    check_in("has seen no deletion", cluster.nodes[1].log.read_text())
     cluster.run("topic", "delete", "early", "--yes")
     wait_for(lambda: not tiered.objects(cluster, "early"), "the deletion", SECONDS)
     check_equal(tiered.objects(cluster, "late"), stored, "the objects of the lost topic")

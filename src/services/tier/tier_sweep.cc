@@ -101,8 +101,15 @@ void TierSweep::scan() {
         if (!led.contains(partition)) continue;
         context_.for_each_led_catalog(partition, [&](const LedCatalog& entry) {
             if (!tiering::needs_sweep(tiering::fate_of(image, entry.name), entry.catalog)) return;
-            unwanted_.try_emplace(entry.name.id(), Unwanted{entry.name, partition,
-                                                            context_.shard().env().clock.now()});
+            const Unwanted found{entry.name, partition, context_.shard().env().clock.now()};
+            if (unwanted_.try_emplace(entry.name.id(), found).second &&
+                tiering::fate_of(image, entry.name) == tiering::TopicFate::Deleted &&
+                may_be_lost(entry.name)) {
+                log_warn(kLeadingLog,
+                         "the metadata lacks {}, but this broker has seen no deletion; its remote "
+                         "segments stay for log.set.aside.retention.ms",
+                         entry.name.to_string());
+            }
         });
     }
     size_t deleting = writing_.size();

@@ -54,7 +54,39 @@ TEST(CopiedOffsets, ACommitThatIsStillBeingReplicatedIsNotOverwritten) {
     EXPECT_EQ(offsets, (std::vector<int64_t>{9, 8, 8}));
 }
 
-TEST(LostTopics, OffsetsStayUntilTheRetentionEndsOrTheNameIsUsedAgain) {
+TEST(LostTopics, OffsetsWithAnIdOutlastANewTopicOfTheSameName) {
+    const Tick tick{Instant{}, WallMs{1'700'000'000'000}};
+    metadata::MissingTopics missing(1'000);
+    missing.on_image(tick.now, {});
+    GroupCoordinator machine(std::make_shared<GroupSettings>(), 1);
+    machine.set_missing_topics(missing);
+    GroupCoordinator::Output out;
+    const metadata::ImagePtr first = image_with_topics({{"t", 1}});
+    machine.on_elected(tick, LeaderEpoch(1), out);
+    machine.on_image(tick, first, out);
+    machine.on_loaded(tick, Offset(0), Offset(0), out);
+    wire::OffsetCommitRequest commit = commit_of_all(1, 7);
+    commit.topics[0].topic_id = Uuid{0, 1};
+    machine.run(tick, 1, {9, "", ""}, commit, out);
+    const auto listed_topics = [&](const metadata::ImagePtr& image) {
+        machine.on_image(tick, image, out);
+        machine.on_high_watermark(tick, out.append.back().end(), out);
+        wire::OffsetFetchRequest fetch;
+        fetch.groups.emplace_back().group_id = "g";
+        fetch.groups[0].topics.reset();
+        machine.run(tick, 2, {9, "", ""}, fetch, out);
+        const auto& response = std::get<wire::OffsetFetchResponse>(out.replies.back().response);
+        return response.groups.at(0).topics.size();
+    };
+    auto second = std::make_shared<metadata::Image>(*image_with_topics({{"u", 1}, {"t", 1}}));
+    second->topics.by_id.erase(Uuid{0, 1});
+    second->topics.ids_by_name.erase("u");
+    EXPECT_EQ(listed_topics(first), 1U);
+    EXPECT_EQ(listed_topics(second), 0U) << "the new topic has no offsets";
+    EXPECT_EQ(listed_topics(first), 1U) << "the metadata was restored";
+}
+
+TEST(LostTopics, OffsetsWithoutAnIdStayUntilTheRetentionEndsOrTheNameIsUsedAgain) {
     for (const bool is_used_again : {false, true}) {
         Tick tick{Instant{}, WallMs{1'700'000'000'000}};
         metadata::MissingTopics missing(1'000);
