@@ -210,6 +210,39 @@ tests:
               summary: "The mirror m no longer copies 2 of its topics"
               fix: "See the cause: millrace mirror status m"
 
+  - name: skipped records alert while they grow, and not when another broker reports the same count
+    interval: 5m
+    input_series:
+      - {series: 'millrace_mirror_skipped_records{job="millrace", instance="a", mirror="m", topic="t"}', values: "0x3 40x20 stale"}
+      - {series: 'millrace_mirror_skipped_records{job="millrace", instance="b", mirror="m", topic="t"}', values: "_x25 40x3 0x3"}
+    alert_rule_test:
+      - {eval_time: 15m, alertname: MirrorSkipsRecords}
+      - eval_time: 25m
+        alertname: MirrorSkipsRecords
+        exp_alerts:
+          - exp_labels: {severity: critical, mirror: m, topic: t}
+            exp_annotations:
+              summary: "The source deleted records of t before the mirror m copied them"
+              fix: "Raise the source's retention, or the mirror's speed: millrace mirror status m"
+      - {eval_time: 90m, alertname: MirrorSkipsRecords}
+      - {eval_time: 130m, alertname: MirrorSkipsRecords}
+      - {eval_time: 150m, alertname: MirrorSkipsRecords}
+
+  - name: only lasting warnings of a mirror alert
+    interval: 5m
+    input_series:
+      - {series: 'millrace_mirror_warnings{job="millrace", instance="a", mirror="m"}', values: "1x2 0x1 2x8 0x2"}
+    alert_rule_test:
+      - {eval_time: 40m, alertname: MirrorHasWarnings}
+      - eval_time: 60m
+        alertname: MirrorHasWarnings
+        exp_alerts:
+          - exp_labels: {severity: warning, mirror: m}
+            exp_annotations:
+              summary: "The mirror m may lack ACLs, configs or group offsets of its source"
+              fix: "Read its warnings: millrace mirror status m"
+      - {eval_time: 75m, alertname: MirrorHasWarnings}
+
   - name: a paused table and a table that is behind are one alert each
     interval: 5m
     input_series:

@@ -105,6 +105,24 @@ groups:
           summary: "A failover of the mirror {{ $labels.mirror }} would lose more than five minutes of records"
           fix: "Check the source and the network: millrace mirror status {{ $labels.mirror }}"
 
+      # The count is a stored gauge. It falls with a resync, and moves to another instance with the mirror's work.
+      - alert: MirrorSkipsRecords
+        expr: >-
+          max by (mirror, topic) (millrace_mirror_skipped_records{job="millrace"})
+          > min by (mirror, topic) (min_over_time(millrace_mirror_skipped_records{job="millrace"}[1h]))
+        labels: {severity: critical}
+        annotations:
+          summary: "The source deleted records of {{ $labels.topic }} before the mirror {{ $labels.mirror }} copied them"
+          fix: "Raise the source's retention, or the mirror's speed: millrace mirror status {{ $labels.mirror }}"
+
+      - alert: MirrorHasWarnings
+        expr: max by (mirror) (millrace_mirror_warnings{job="millrace"}) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "The mirror {{ $labels.mirror }} may lack ACLs, configs or group offsets of its source"
+          fix: "Read its warnings: millrace mirror status {{ $labels.mirror }}"
+
       - alert: TierUploadsStalled
         expr: >-
           max by (topic) (millrace_tier_upload_wait_seconds{job="millrace", reason!~"none|copy-lag|copy-disabled"}) > 600

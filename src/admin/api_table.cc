@@ -360,6 +360,8 @@ constexpr ApiRoute kRoutes[] = {
     {"GET", "/mirrors/{name}", "mirror status", "{name}", "Get the lag and the state of a mirror's topics"},
     {"POST", "/mirrors/{name}/pause", "mirror pause", "{name}", "Pause the topics of a mirror", {}, kJson, kFields},
     {"POST", "/mirrors/{name}/resume", "mirror resume", "{name}", "Resume the topics of a mirror", {}, kJson, kFields},
+    {"POST", "/mirrors/{name}/verify", "mirror verify", "{name}", "Compare the ends and samples of a mirror with its source",
+     {}, kJson, kFields},
     {"GET", "/tiers", "tier status", "", "List the tiered topics with their local and remote bytes"},
     {"GET", "/tiers/{topic}", "tier status", "{topic}", "Get the offsets, bytes and upload lag of a tiered topic"},
     {"GET", "/balancer", "balancer status", "", "Get what the balancer does or waits for"},

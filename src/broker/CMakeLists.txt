@@ -12,7 +12,7 @@ millrace_floor(broker
            captured_offsets.cc client/group_offsets.cc client/conditional_append.cc remote_reads.cc
            partition_tier.cc tier_requests.cc tiered_starts.cc
            mirror/mirror_fetcher.cc mirror/mirror_host.cc mirror/mirror_reports.cc mirror/partition_mirror.cc
-           mirror/source_client.cc mirror/source_lane.cc
+           mirror/mirror_reads.cc mirror/source_client.cc mirror/source_lane.cc
            partition_schemas.cc schema_uses.cc
            dedup_windows.cc window_rebuild.cc share/share_dead_letters.cc share/share_settings.cc
            share/share_state_client.cc

@@ -16,6 +16,7 @@
 #include "millrace/env/clock.h"
 #include "millrace/env/shards.h"
 #include "millrace/env/timers.h"
+#include "millrace/metadata/mirror_state.h"
 #include "millrace/storage/record_removal.h"
 #include "millrace/storage/unconfirmed_offsets.h"
 
@@ -419,6 +420,12 @@ LogDir* PartitionLogs::preferred_dir(const TopicPartition& name,
     return assigned ? shard_.log_dirs().find(*assigned) : nullptr;
 }
 
+/// A resync deletes such a copy of a mirror on the source's word.
+static bool has_outlived_source(const Partition& partition) {
+    const auto& mirror = partition.settings().mirror;
+    return mirror && (mirror->failure.reason == "recreated" || mirror->failure.reason == "deleted");
+}
+
 /// The partition is silent at once. Its folder costs a rename, and waits for its turn where one image
 /// takes away thousands.
 void PartitionLogs::drop(const Uuid& topic_id, PartitionIndex index) {
@@ -436,7 +443,8 @@ void PartitionLogs::drop(const Uuid& topic_id, PartitionIndex index) {
     LogDir* dir = shard_.log_dirs().find(hosted->directory_id());
     const bool is_absent = absent_.erase({topic_id, index}) > 0;
     const bool is_kept =
-        dir != nullptr && dir->online && (is_absent || (!deleted && may_be_last_good_copy(shard_, *hosted)));
+        dir != nullptr && dir->online &&
+        (is_absent || (deleted ? has_outlived_source(*hosted) : may_be_last_good_copy(shard_, *hosted)));
     if (is_kept && is_absent)
         log_warn(kLog, "the metadata snapshot lacks {} on this broker; keeping its directory with the suffix -stray",
                  name.to_string());

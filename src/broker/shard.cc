@@ -255,6 +255,8 @@ void Shard::publish(const metadata::ImageLoader::Published& published, const Uui
     for (const auto& [id, name] : published.changes.topics_deleted) own_settings_.erase(name);
     apply_configs(published.changes);
     client_quotas_.follow(image_);
+    if (published.changes.producer_ids && metadata::mirror_names(*image_) != metadata::mirror_names(*before))
+        producer_ids_.drop_blocks();
     if (!taken_over_) return;
     for (const auto& [id, name] : published.changes.topics_deleted) {
         logs_->on_topic_deleted(name);

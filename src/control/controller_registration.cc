@@ -5,6 +5,7 @@
 
 #include "millrace/base/log.h"
 #include "millrace/metadata/features.h"
+#include "millrace/metadata/mirror_state.h"
 #include "millrace/metadata/pipeline_features.h"
 
 namespace millrace::control {
@@ -79,6 +80,7 @@ wire::ControllerRegistrationRequest ControllerRegistration::make_request() const
     metadata::announce_feature(request, metadata::kSchemaKeysFeature);
     metadata::announce_feature(request, metadata::kKeyedTablesFeature);
     metadata::announce_feature(request, metadata::kMirrorsFeature);
+    metadata::announce_feature(request, metadata::kMirrorNotesFeature);
     return request;
 }
 

@@ -7,6 +7,7 @@
 #include "coordinator/group_records.h"
 #include "coordinator/streams_group.h"
 #include "coordinator/utf16.h"
+#include "millrace/wire/copied_offset.h"
 
 namespace millrace::coordinator {
 
@@ -186,6 +187,7 @@ Response make_commit(const GroupContext& context, const Tick& tick, const Reques
             offset.commit_timestamp_ms = tick.wall.value;
             offset.expire_timestamp_ms = expire_timestamp_ms;
             offset.topic_id = topic.topic_id;
+            offset.is_copied = wire::is_marked_as_copied(partition.unknown_tags);
             records.push_back(make_offset_record(
                 request.group_id, {topic.name, PartitionIndex(partition.partition_index)}, offset));
         }

@@ -2,6 +2,7 @@
 #include "coordinator/group_records.h"
 
 #include "millrace/wire/gen/group_metadata_key.h"
+#include "millrace/wire/copied_offset.h"
 #include "millrace/wire/gen/offset_commit_key.h"
 #include "millrace/wire/gen/offset_commit_value.h"
 
@@ -47,6 +48,7 @@ CoordinatorRecord make_offset_record(const std::string& group, const TopicPartit
     } else {
         value.leader_epoch = offset.leader_epoch;
         value.topic_id = offset.topic_id;
+        if (offset.is_copied) wire::mark_as_copied(value.unknown_tags);
     }
     return make_record(offset_key(group, partition), value,
                        expires ? kOffsetVersionWithExpiry : kOffsetVersion);

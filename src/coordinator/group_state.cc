@@ -4,6 +4,7 @@
 #include <fmt/core.h>
 
 #include "millrace/base/log.h"
+#include "millrace/wire/copied_offset.h"
 #include "millrace/wire/gen/group_metadata_key.h"
 #include "millrace/wire/gen/legacy_offset_commit_value.h"
 #include "millrace/wire/gen/offset_commit_key.h"
@@ -37,6 +38,7 @@ bool decode_offset(int16_t type, ByteView bytes, CommittedOffset& into) {
     into.commit_timestamp_ms = value.commit_timestamp;
     into.expire_timestamp_ms = value.expire_timestamp;
     into.topic_id = value.topic_id;
+    into.is_copied = wire::is_marked_as_copied(value.unknown_tags);
     return true;
 }
 

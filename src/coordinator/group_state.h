@@ -34,6 +34,7 @@ struct CommittedOffset {
     int64_t commit_timestamp_ms = -1;
     int64_t expire_timestamp_ms = -1;  // -1: by the broker's retention
     Uuid topic_id;
+    bool is_copied = false;  // a mirror has committed it
 };
 using OffsetPtr = std::shared_ptr<const CommittedOffset>;
 using OffsetMap = PersistentMap<TopicPartition, OffsetPtr>;

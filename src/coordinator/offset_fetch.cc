@@ -3,6 +3,7 @@
 // Source: KAFKA.md 5.3; OffsetMetadataManager.fetchOffsets and fetchAllOffsets.
 #include "coordinator/group_context.h"
 #include "coordinator/streams_group.h"
+#include "millrace/wire/copied_offset.h"
 
 namespace millrace::coordinator {
 
@@ -84,7 +85,7 @@ void answer_named(const OffsetTable& table, bool stable,
 }
 
 void answer_all(const OffsetTable& table, const metadata::TopicsImage& topics, bool stable,
-                GroupAnswer& into) {
+                bool marks_copies, GroupAnswer& into) {
     for (const auto& [key, offset] : table.committed) {
         // The offsets of a topic that may be lost stay stored, also if its name is used again.
         const Uuid* present = topics.ids_by_name.find(key.topic);
@@ -98,6 +99,7 @@ void answer_all(const OffsetTable& table, const metadata::TopicsImage& topics, b
         answers.partitions.push_back(stable && table.is_pending(key)
                                          ? no_offset(partition, ErrorCode::UnstableOffsetCommit)
                                          : answer_of(partition, *offset));
+        if (marks_copies && offset->is_copied) wire::mark_as_copied(answers.partitions.back().unknown_tags);
     }
 }
 
@@ -123,7 +125,7 @@ void fetch_offsets(GroupContext& context, const Tick& tick, RequestId id, const 
         if (group.topics) {
             answer_named(table, stable, group, answer);
         } else {
-            answer_all(table, context.image->topics, stable, answer);
+            answer_all(table, context.image->topics, stable, wire::is_marked_as_copied(group.unknown_tags), answer);
         }
     }
     if (!stable) {

@@ -60,7 +60,7 @@ struct MirrorReader {
     }
     void one(MirrorStep::Kind& kind) {
         kind = static_cast<MirrorStep::Kind>(in.i8());
-        if (kind > MirrorStep::Kind::FinishCut) in.fail("unknown step");
+        if (kind > MirrorStep::Kind::AdoptAcls) in.fail("unknown step");
     }
     void one(int8_t& number) { number = in.i8(); }
     void one(int64_t& number) { number = in.varlong(); }
@@ -89,6 +89,24 @@ const wire::RawTag* mirror_tag(const wire::UnknownTags& tags) {
 }
 
 }  // namespace
+
+MirrorStep MirrorStep::in_epochs(Kind kind, const TopicImage& topic) {
+    MirrorStep step = of(kind, topic);
+    for (const auto& [index, partition] : topic.partitions)
+        step.epochs.push_back(partition->leader_epoch.value);
+    return step;
+}
+
+std::optional<MirrorStep> note_step(const TopicImage& topic, const MirrorNotes& before,
+                                    const MirrorNotes& after) {
+    if (before == after) return std::nullopt;
+    MirrorStep step = MirrorStep::in_epochs(MirrorStep::Kind::Note, topic);
+    step.values = after.to_fields();
+    const ConfigMap stored = before.to_fields();
+    std::erase_if(step.values,
+                  [&](const auto& field) { return stored.at(field.first) == field.second; });
+    return step;
+}
 
 wire::IncrementalAlterConfigsRequest mirror_request(const MirrorChange& change) {
     MirrorWriter writer;

@@ -66,9 +66,28 @@ class MirrorCommand {
             case StepKind::CloseLink: link_->finds_topics = false; return {};
             case StepKind::DeleteLink: return delete_link();
             case StepKind::ChangeAcls: return change_acls(step);
+            case StepKind::AdoptAcls: return adopt_acls(step);
             case StepKind::AddTopic: return plan_topic(step, place);
-            default: return change_mirror_topic(context_, change_.link, step, result_.records);
+            default: return change_topic(step);
         }
+    }
+
+    ApiError change_topic(const MirrorStep& step) {
+        ApiError outcome = change_mirror_topic(context_, change_.link, step, result_.records);
+        if (!outcome.failed() && step.kind == StepKind::Stop && link_->finds_topics) {
+            link_->ended.insert(step.topic);
+        }
+        return outcome;
+    }
+
+    ApiError adopt_acls(const MirrorStep& step) {
+        std::set<Uuid> own(link_->acls.begin(), link_->acls.end());
+        for (const std::string& name : step.names) {
+            const Uuid id = Uuid::parse(name).value_or(Uuid());
+            if (context_.image().acls.contains(id) && own.insert(id).second)
+                link_->acls.push_back(id);
+        }
+        return {};
     }
 
     ApiError create_link(const MirrorStep& step) {
@@ -108,6 +127,7 @@ class MirrorCommand {
         link_->settings = wanted->settings;
         link_->login = wanted->login;
         link_->finds_topics = link_->finds_topics || step.number != 0;
+        if (!step.names.empty()) link_->ended.clear();
         return {};
     }
 
@@ -120,8 +140,15 @@ class MirrorCommand {
                                 mirror_state_name(mirror.state))};
         }
         for (const auto& [topic, mirror] : topics) {
-            append_config_changes({ConfigResource::Topic, topic->name}, mirror.to_configs(), {},
+            const ConfigTarget target{ConfigResource::Topic, topic->name};
+            const MirrorNotes notes = mirror_notes_of(context_.image().configs.topic(topic->name));
+            // Without these, a repeated failback would cut the topic again.
+            MirrorNotes left;
+            left.reversed_origin = notes.reversed_origin;
+            left.reversed_generation = notes.reversed_generation;
+            append_config_changes(target, mirror_note_configs(notes), mirror_note_configs(left),
                                   result_.records);
+            append_config_changes(target, mirror.to_configs(), {}, result_.records);
         }
         result_.atomic = false;  // any number of topics; the mirror's own keys go last
         link_.reset();
@@ -173,7 +200,7 @@ class MirrorCommand {
             return {ErrorCode::InvalidRequest, "the topic cannot be mirrored"};
         }
         // The step may be from before a failover of all topics.
-        if (!link_->finds_topics && step.names.empty()) {
+        if ((!link_->finds_topics || link_->ended.contains(step.topic)) && step.names.empty()) {
             return {ErrorCode::PolicyViolation, "the mirror takes no new topics"};
         }
         ApiError outcome;
@@ -203,7 +230,11 @@ class MirrorCommand {
             MirrorTopic mirror;
             mirror.link = change_.link;
             mirror.origin = change_.steps[place].origin;
-            append_config_changes({ConfigResource::Topic, topic.name}, {}, mirror.to_configs(),
+            MirrorNotes notes;
+            notes.current_ms = context_.tick.wall.value;  // an empty copy has no deleted key
+            ConfigMap configs = mirror.to_configs();
+            configs.merge(mirror_note_configs(notes));
+            append_config_changes({ConfigResource::Topic, topic.name}, {}, configs,
                                   result_.records);
         }
     }

@@ -13,6 +13,7 @@ namespace millrace::metadata {
 namespace {
 
 constexpr std::string_view kMirrorLinkPrefix = "mirror.link.";
+constexpr const char* kMirrorNotePrefix = "mirror.note.v1.";
 constexpr size_t kMirrorPieceBytes = 30'000;  // a config value has at most 32,767
 constexpr std::array kMirrorStateNames = {"mirroring",  "paused",   "failed",
                                           "truncating", "stopping", "stopped"};
@@ -45,9 +46,8 @@ std::string joined_pieces(const ConfigMap& configs, const std::string& key) {
     }
 }
 
-std::vector<int64_t> mirror_numbers(const ConfigMap& configs, const std::string& key) {
+std::vector<int64_t> mirror_numbers(std::string_view text) {
     std::vector<int64_t> numbers;
-    const std::string text = joined_pieces(configs, key);
     for (const std::string_view item : split_nonempty(text, ','))
         numbers.push_back(mirror_number(item));
     return numbers;
@@ -100,9 +100,68 @@ std::optional<MirrorTopic> mirror_of(const ConfigMap& topic_configs) {
     topic.generation = std::max<int64_t>(1, mirror_number(value("mirror.generation")));
     topic.offset_gap = mirror_number(value("mirror.offset.gap"));
     topic.failure = {value("mirror.failure.reason"), value("mirror.failure.cause"),
-                     mirror_numbers(topic_configs, "mirror.failure.partitions")};
-    topic.stop_offsets = mirror_numbers(topic_configs, "mirror.stop.offsets");
+                     mirror_numbers(joined_pieces(topic_configs, "mirror.failure.partitions"))};
+    topic.stop_offsets = mirror_numbers(joined_pieces(topic_configs, "mirror.stop.offsets"));
     return topic;
+}
+
+ConfigMap MirrorNotes::to_fields() const {
+    const auto flag = [](bool is_set) { return is_set ? "true" : ""; };
+    return {{"current.ms", current_ms < 0 ? "" : std::to_string(current_ms)},
+            {"behind", flag(is_behind)},
+            {"paused", flag(was_paused)},
+            {"skipped", joined(skipped, ",")},
+            {"verified", joined(verified, ",")},
+            {"suspects", joined(suspects, ",")},
+            {"last.ends", joined(last_ends, ",")},
+            {"last.times", joined(last_times, ",")},
+            {"kept.start", flag(keeps_start)},
+            {"kept.keys", joined(kept_keys, ",")},
+            {"reversed.origin", reversed_origin},
+            {"reversed.generation",
+             reversed_generation == 0 ? "" : std::to_string(reversed_generation)}};
+}
+
+MirrorNotes MirrorNotes::from_fields(const ConfigMap& fields) {
+    const auto text = [&](const char* name) { return mirror_value(fields, name); };
+    return {text("current.ms").empty() ? -1 : mirror_number(text("current.ms")),
+            !text("behind").empty(),
+            !text("paused").empty(),
+            mirror_numbers(text("skipped")),
+            mirror_numbers(text("verified")),
+            mirror_numbers(text("last.ends")),
+            mirror_numbers(text("last.times")),
+            !text("kept.start").empty(),
+            split_list(text("kept.keys")),
+            text("reversed.origin"),
+            mirror_number(text("reversed.generation")),
+            mirror_numbers(text("suspects"))};
+}
+
+MirrorNotes mirror_notes_of(const ConfigMap& topic_configs) {
+    ConfigMap fields = MirrorNotes().to_fields();
+    for (auto& [name, text] : fields)
+        text = joined_pieces(topic_configs, kMirrorNotePrefix + name);
+    return MirrorNotes::from_fields(fields);
+}
+
+ConfigMap mirror_note_configs(const MirrorNotes& notes) {
+    ConfigMap configs;
+    for (const auto& [name, text] : notes.to_fields())
+        put_pieces(configs, kMirrorNotePrefix + name, text);
+    return configs;
+}
+
+int64_t noted_at(const std::vector<int64_t>& list, int32_t partition, int64_t otherwise) {
+    const auto place = static_cast<size_t>(partition);
+    return place < list.size() ? list[place] : otherwise;
+}
+
+void note_at(std::vector<int64_t>& list, int32_t partition, int64_t value) {
+    if (noted_at(list, partition) == value) return;
+    const auto place = static_cast<size_t>(partition);
+    list.resize(std::max(list.size(), place + 1));
+    list[place] = value;
 }
 
 ConfigMap MirrorLink::to_configs() const {
@@ -116,6 +175,7 @@ ConfigMap MirrorLink::to_configs() const {
         configs[fmt::format("{}set.{}", prefix, key)] = value;
     put_pieces(configs, prefix + "login", login);
     put_pieces(configs, prefix + "acls", joined(acls, ",", &Uuid::to_string));
+    put_pieces(configs, prefix + "ended", joined(ended, ","));
     return configs;
 }
 
@@ -153,6 +213,8 @@ std::optional<MirrorLink> find_mirror(const Image& image, std::string_view name)
     link.login = joined_pieces(configs, prefix + "login");
     for (const std::string& id : split_list(joined_pieces(configs, prefix + "acls")))
         link.acls.push_back(Uuid::parse(id).value_or(Uuid()));
+    for (std::string& topic : split_list(joined_pieces(configs, prefix + "ended")))
+        link.ended.insert(std::move(topic));
     return link;
 }
 

@@ -6,6 +6,7 @@
 
 #include "metadata/make_records.h"
 #include "metadata/mirror_control.h"
+#include "metadata/pipeline_control.h"
 #include "millrace/base/internal_topics.h"
 
 namespace millrace::metadata {
@@ -24,11 +25,14 @@ class MirrorTransition {
           step_(step),
           records_(records),
           before_(mirror_of(context.image().configs.topic(topic.name))),
-          mirror_(before_.value_or(MirrorTopic())) {}
+          mirror_(before_.value_or(MirrorTopic())),
+          notes_(mirror_notes_of(context.image().configs.topic(topic.name))) {}
 
     ApiError run(const std::string& link) {
+        const ConfigMap noted = mirror_note_configs(notes_);
         ApiError outcome;
-        if (step_.kind == Kind::AdoptTopic || step_.kind == Kind::FailBack) {
+        if (step_.kind == Kind::AdoptTopic || step_.kind == Kind::FailBack ||
+            step_.kind == Kind::KeepingFailBack) {
             outcome = take_over(link);
         } else if (mirror_.link != link) {
             return {ErrorCode::UnknownTopicOrPartition, "the topic does not belong to the mirror"};
@@ -36,6 +40,7 @@ class MirrorTransition {
             outcome = change();
         }
         if (outcome.failed()) return outcome;
+        append_config_changes(target(), noted, mirror_note_configs(notes_), records_);
         append_config_changes(target(), before_ ? before_->to_configs() : ConfigMap(),
                               mirror_.to_configs(), records_);
         return outcome;
@@ -71,24 +76,59 @@ class MirrorTransition {
             case Kind::FinishStop: return finish_stop();
             case Kind::Resync: return resync();
             case Kind::FinishCut: return finish_cut();
+            case Kind::Note: return note();
+            case Kind::Recover: return recover();
             default: return {ErrorCode::InvalidRequest, "the step does not concern a topic"};
         }
     }
 
     ApiError take_over(const std::string& link) {
-        const bool fails_back = step_.kind == Kind::FailBack;
+        const bool fails_back = step_.kind != Kind::AdoptTopic;
         if (internal_topics::is_reserved_name(topic_.name) ||
             (fails_back && step_.offsets.empty())) {
             return {ErrorCode::InvalidRequest, "the topic cannot be mirrored"};
         }
         if (before_ && fails_back && mirror_.generation >= step_.number) return {};
+        if (fails_back && notes_.reversed_origin == step_.origin.to_text() &&
+            notes_.reversed_generation >= step_.number) {
+            return {ErrorCode::PolicyViolation,
+                    fmt::format("the topic {} has already been failed back", topic_.name)};
+        }
         if (before_ && !(fails_back && mirror_.is_writable())) return wrong_state();
+        if (const auto node = broker_or_voter_without(context_, kMirrorNotesFeature);
+            node && step_.kind == Kind::KeepingFailBack) {
+            return {ErrorCode::PolicyViolation,
+                    fmt::format("node {} would delete older records of {}; upgrade it first",
+                                node->value, topic_.name)};
+        }
+        notes_ = MirrorNotes::from_fields(step_.values);
         mirror_ = MirrorTopic();
         mirror_.link = link;
         mirror_.origin = step_.origin;
         if (!fails_back) return {};
-        mirror_.generation = step_.number;
+        mirror_.generation = notes_.reversed_generation = step_.number;
+        notes_.reversed_origin = step_.origin.to_text();
         cut_at(step_.offsets);
+        return {};
+    }
+
+    /// A cut raises the leader epochs, so what was learned before it is refused.
+    ApiError note() {
+        if (is(MirrorState::Truncating)) return wrong_state();
+        if (!has_present_epochs()) return old_epoch();
+        ConfigMap fields = step_.values;
+        fields.merge(notes_.to_fields());
+        notes_ = MirrorNotes::from_fields(fields);
+        return {};
+    }
+
+    ApiError recover() {
+        if (!is(MirrorState::Failed) || mirror_.failure != step_.failure) return wrong_state();
+        if (!has_present_epochs()) return old_epoch();
+        mirror_.state =
+            std::exchange(notes_.was_paused, false) ? MirrorState::Paused : MirrorState::Mirroring;
+        mirror_.failure = {};
+        mirror_.origin = step_.origin;
         return {};
     }
 
@@ -146,6 +186,7 @@ class MirrorTransition {
             }
         }
         std::vector<int64_t>& known = mirror_.failure.partitions;
+        if (is_running()) notes_.was_paused = is(MirrorState::Paused);
         if (is_running() || failed.empty()) {
             mirror_.state = MirrorState::Failed;
             mirror_.failure = step_.failure;
@@ -189,6 +230,9 @@ class MirrorTransition {
                 offsets[static_cast<size_t>(partition)] = 0;
             }
         }
+        notes_.verified = notes_.suspects = notes_.skipped = notes_.last_ends =
+            notes_.last_times = {};
+        if (failed.empty()) notes_.current_ms = context_.tick.wall.value;
         cut_at(std::move(offsets));
         return {};
     }
@@ -232,6 +276,7 @@ class MirrorTransition {
     std::vector<Record>& records_;
     std::optional<MirrorTopic> before_;
     MirrorTopic mirror_;
+    MirrorNotes notes_;
 };
 
 }  // namespace

@@ -1,4 +1,4 @@
 millrace_floor(mirroring
-    SOURCES batches.cc partition_copy.cc
-    SELDOM acls.cc group_offsets.cc overlap.cc progress.cc refresh.cc settings.cc
+    SOURCES batches.cc overlap.cc partition_copy.cc record_comparison.cc
+    SELDOM acls.cc failback.cc findings.cc group_offsets.cc progress.cc refresh.cc settings.cc source_view.cc
     DEPS base record wire security metadata)

@@ -1,7 +1,10 @@
 // src/mirroring/acls.cc: which of the source's ACL bindings the target gets, and loses again.
+#include <fmt/core.h>
+
 #include <algorithm>
 
 #include "millrace/mirroring/refresh.h"
+#include "millrace/security/authorizer.h"
 
 namespace millrace::mirroring {
 namespace {
@@ -47,8 +50,12 @@ std::optional<metadata::MirrorStep> acl_step(const metadata::Image& image,
         if (mirror.is_writable()) stopped.insert(topic->name);
     }
     std::set<metadata::AclImage> present;
-    for (const auto& [id, acl] : image.acls)
+    std::set<std::string> moved;  // principals
+    for (const auto& [id, acl] : image.acls) {
         present.insert(*acl);
+        if (acl->resource_type == kAclTopic && applies_to_any(*acl, stopped))
+            moved.insert(acl->principal);
+    }
     metadata::MirrorStep step{metadata::MirrorStep::Kind::ChangeAcls};
     for (const metadata::AclImage& acl : source) {
         if (!is_selected_acl(acl, settings, topics, groups)) continue;
@@ -63,13 +70,40 @@ std::optional<metadata::MirrorStep> acl_step(const metadata::Image& image,
     for (const Uuid& id : link.acls) {
         const metadata::AclPtr* own = image.acls.find(id);
         if (own == nullptr || listed.contains(**own)) continue;
-        if ((*own)->resource_type == kAclTopic && applies_to_any(**own, stopped)) continue;
+        const bool is_in_use = (*own)->resource_type == kAclTopic
+                                   ? applies_to_any(**own, stopped)
+                                   : moved.contains((*own)->principal);
+        if (is_in_use) continue;
         ((*own)->permission == kAclDeny ? denials : step.names).push_back(id.to_string());
     }
     step.names.insert(step.names.end(), denials.begin(), denials.end());
     step.names.resize(std::min(step.names.size(), kEachMax));
     if (step.acls.empty() && step.names.empty()) return std::nullopt;
     return step;
+}
+
+std::vector<Uuid> acls_to_adopt(const metadata::Image& image, const Settings& reversed,
+                                const std::vector<metadata::AclImage>& source,
+                                const std::set<std::string>& topics) {
+    const std::set<metadata::AclImage> listed(source.begin(), source.end());
+    std::vector<Uuid> ids;
+    for (const auto& [id, acl] : image.acls) {
+        if (is_selected_acl(*acl, reversed, topics, {}) &&
+            (acl->permission != kAclDeny || listed.contains(*acl))) {
+            ids.push_back(id);
+        }
+    }
+    return ids;
+}
+
+std::string acl_text(const metadata::AclImage& acl) {
+    return fmt::format("{} {} for {} on the {} {}{}", acl.permission == kAclDeny ? "deny" : "allow",
+                       security::operation_name(static_cast<security::Operation>(acl.operation)),
+                       acl.principal,
+                       acl.resource_type == kAclTopic   ? "topic"
+                       : acl.resource_type == kAclGroup ? "group"
+                                                        : "transactional id",
+                       acl.resource_name, acl.pattern_type == kAclPrefixed ? "*" : "");
 }
 
 }  // namespace millrace::mirroring

@@ -148,6 +148,8 @@ class BatchPreparer {
             store_big(bytes.mutable_data() + record::kCrcAt, batch.compute_crc());
         }
         next_ = batch.next_offset();
+        result_.last = {next_, batch.max_timestamp()};
+        result_.is_transactional = result_.is_transactional || batch.is_transactional();
         if (!is_in_place) return result_.batches.append(std::move(bytes));
         if (run_bytes_ == 0) run_start_ = walk_.start();
         run_bytes_ += bytes.size();

@@ -40,7 +40,7 @@ void SourceOffsets::on_delivered(const std::string& group) {
 bool is_to_commit(const GroupOffset& wanted, const std::optional<CommittedOffset>& present,
                   bool renews) {
     if (!present || wanted.offset > present->offset) return true;
-    if (wanted.offset < present->offset) return wanted.may_lower;
+    if (wanted.offset < present->offset) return wanted.may_lower || present->is_copied;
     return renews || wanted.metadata != present->metadata;
 }
 

@@ -59,14 +59,16 @@ Offset PartitionCopy::on_fetch(const TargetLog& log) {
                          : check_ == Check::Wide ? kWideCheckOffsets
                                                  : 1;
     asked_at_end_ = log.end;
-    asked_ = std::max({log.end - back, log.local_start, source_start_});
+    const Offset first = has_only_mark(log) ? log.end - 1 : log.local_start;
+    asked_ = std::max({log.end - back, first, source_start_});
     check_invariants();
     return asked_;
 }
 
 std::optional<Offset> PartitionCopy::overlap_start(const TargetLog& log, ByteView records) const {
     record::BatchIterator walk(records);
-    if (is_checked() || asked_ >= log.end || !walk.next()) return std::nullopt;
+    if (is_checked() || asked_ >= log.end || has_only_mark(log) || !walk.next())
+        return std::nullopt;
     return std::max(log.local_start, std::min(asked_, walk.header().base_offset()));
 }
 
@@ -155,9 +157,22 @@ bool PartitionCopy::lags_beyond_tombstones(WallMs now, const TargetLog& log, Off
     return now.value - current_at_.value > std::max(log.delete_retention_ms, kStaleLagMsMin);
 }
 
+bool PartitionCopy::has_only_mark(const TargetLog& log) const {
+    return log.local_start >= log.end && last_.end == log.end && last_.max_timestamp > kNoTimestamp;
+}
+
 bool PartitionCopy::passes_check(const TargetLog& log, const SourceAnswer& answer,
                                  CopyOutput& out) {
     if (asked_ >= log.end) return true;
+    const auto diverge_at = [&out](Offset offset) {
+        out.failure = {"diverged",
+                       fmt::format("the source has another record at offset {}", offset.value),
+                       {}};
+    };
+    if (has_only_mark(log) && record::BatchIterator(answer.records.view()).next()) {
+        if (contradicts_mark(answer.records.view(), last_)) diverge_at(log.end - 1);
+        return !out.failure;
+    }
     const std::optional<Offset> from = overlap_start(log, answer.records.view());
     if (!from) {
         // An empty response proves nothing.
@@ -174,11 +189,12 @@ bool PartitionCopy::passes_check(const TargetLog& log, const SourceAnswer& answe
         return false;
     }
     if (overlap->differs_at) {
-        out.failure = {
-            "diverged",
-            fmt::format("the source has another record at offset {}", overlap->differs_at->value),
-            {}};
+        diverge_at(*overlap->differs_at);
         return false;
+    }
+    for (record::BatchIterator walk(answer.local_records.view()); walk.next();) {
+        last_ = {walk.header().next_offset(), walk.header().max_timestamp()};
+        is_transactional_ = is_transactional_ || walk.header().is_transactional();
     }
     if (overlap->equal_records > 0 || check_ == Check::Wide) return true;
     check_ = Check::Wide;
@@ -241,6 +257,8 @@ void PartitionCopy::take(Moment now, const TargetLog& log, const SourceAnswer& a
     if (!prepared.batches.empty() || answer.high_watermark == log.end) unreadable_ = 0;
     contact_ = now.wall;
     source_start_ = confirmed_start_ = start;
+    if (prepared.last.end > Offset(0)) last_ = prepared.last;
+    is_transactional_ = is_transactional_ || prepared.is_transactional;
     out.append = std::move(prepared.batches);
     on_appended(now.at, log.end);
 }

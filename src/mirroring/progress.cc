@@ -49,6 +49,39 @@ std::optional<MirrorStep> next_transition(const metadata::MirroredTopic& topic,
     return step;
 }
 
+metadata::MirrorNotes updated_notes(metadata::MirrorNotes notes, const metadata::TopicImage& topic,
+                                    const Reports& reports, const NoteRules& rules) {
+    constexpr int64_t kBehindMs = 15'000;
+    constexpr int64_t kBehindStepMs = 60'000;
+    constexpr int64_t kCompactedStepMsMin = 2'000;
+    int64_t current_ms = rules.now.value;
+    for (const auto& [index, state] : topic.partitions) {
+        const PartitionReport* report = report_of(reports, topic, index);
+        current_ms = std::min(current_ms, report == nullptr ? -1 : report->current_ms);
+        if (report == nullptr) continue;
+        if (report->skipped > metadata::noted_at(notes.skipped, index.value))
+            metadata::note_at(notes.skipped, index.value, report->skipped);
+        if (report->damaged_from >= 0 && metadata::noted_at(notes.suspects, index.value) == 0)
+            metadata::note_at(notes.suspects, index.value, report->damaged_from + 1);
+        if (rules.retention_ms >= 0 && report->last_time >= 0 &&
+            report->last_end == report->high_watermark &&
+            rules.now.value - report->last_time > rules.retention_ms / 2) {
+            metadata::note_at(notes.last_ends, index.value, report->last_end);
+            metadata::note_at(notes.last_times, index.value, report->last_time);
+        }
+    }
+    if (current_ms < 0) return notes;
+    const bool is_behind = rules.now.value - current_ms > kBehindMs;
+    int64_t step_ms = is_behind ? kBehindStepMs : INT64_MAX;
+    if (rules.is_compacted)
+        step_ms = std::min(step_ms, std::max(rules.delete_retention_ms / 4, kCompactedStepMsMin));
+    if (is_behind != notes.is_behind || current_ms - notes.current_ms > step_ms) {
+        notes.current_ms = std::max(notes.current_ms, current_ms);
+        notes.is_behind = is_behind;
+    }
+    return notes;
+}
+
 void CatchUpEstimate::on_lag(Instant now, int64_t lag) {
     constexpr Duration kSampleTime = seconds(15);
     // A lag that rises, as with a new topic, begins another estimate.

@@ -13,6 +13,7 @@
 #include "millrace/env/timers.h"
 #include "millrace/metadata/controller_request.h"
 #include "millrace/metadata/features.h"
+#include "millrace/metadata/mirror_state.h"
 #include "millrace/metadata/pipeline_features.h"
 #include "millrace/metadata/repair_claim.h"
 
@@ -229,6 +230,7 @@ void Registration::send_registration() {
     metadata::announce_feature(request, metadata::kSchemaKeysFeature);
     metadata::announce_feature(request, metadata::kKeyedTablesFeature);
     metadata::announce_feature(request, metadata::kMirrorsFeature);
+    metadata::announce_feature(request, metadata::kMirrorNotesFeature);
     if (config_.schema_registry_enable || !config_.schema_registry_url.empty()) {
         metadata::announce_feature(request, metadata::kRegistryFeature);
     }

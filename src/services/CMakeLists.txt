@@ -17,7 +17,8 @@ millrace_floor(services
            tier/tier_continuations.cc tier/tier_ownership.cc tier/tier_presence.cc tier/tier_switch_off.cc
            mirror/mirror_actions.cc mirror/mirror_context.cc mirror/mirror_groups.cc mirror/mirror_runner.cc
            mirror/mirror_service.cc mirror/mirror_setup.cc mirror/mirror_status.cc mirror/mirror_survey.cc
-           mirror/mirror_watch.cc mirror/source_reads.cc
+           mirror/mirror_watch.cc mirror/mirror_failback.cc mirror/mirror_group_rounds.cc mirror/mirror_proofs.cc
+           mirror/mirror_verification.cc mirror/record_check.cc mirror/source_groups.cc mirror/source_reads.cc
            internal_topic.cc
     DEPS base env worker_link record wire security placement plans balancer metadata config control broker registry
          tiering mirroring columns

@@ -1,9 +1,10 @@
-# tests/bench/bench_mirror.py: `dev bench mirror`; the first copy, the lag, a failover, and idle partitions.
+# tests/bench/bench_mirror.py: `dev bench mirror`; first copy, lag, verification, failover, and idle partitions.
 """Each line has the values of all rounds. tests/bench/README.md has the set-up."""
 
 import asyncio
 import multiprocessing
 import os
+import pathlib
 import subprocess
 import threading
 import time
@@ -11,8 +12,9 @@ import time
 import harness
 from bench_damage import show
 from bench_node import BATCHES_16K
-from cluster import Cluster, batches_of
-from harness import free_ports, wait_for
+from bench_tables import memory_kib
+from cluster import Cluster, Program, batches_of
+from harness import check_equal, free_ports, wait_for
 from mirrors import SOURCE_ID
 from zookeeper_kafka import fetch_jars
 
@@ -23,7 +25,9 @@ PARTITIONS = 16
 ROUND_TRIP = 0.05
 SECONDS = 180
 MIRROR_MAKER = "4.3.0"
-PARTS = ("copy", "lag", "failover", "idle")
+FILLED_PARTITIONS = 1000
+FILLED_BATCHES = 16  # of 16 KiB in each partition, so that a verification takes samples
+PARTS = ("copy", "lag", "verify", "full", "failover", "idle")
 
 
 def cpu_of(*processes):
@@ -86,6 +90,7 @@ class Rows:
         node.write_config()
         self.source.format_and_start()
         self.topic, self.targets = self.fill(node), 0
+        self.earlier = bench.options.earlier and Program(path=str(bench.options.earlier))
 
     def fill(self, node):
         topic = self.bench.topic(node, PARTITIONS)
@@ -121,12 +126,16 @@ class Rows:
         copied = self.bytes * (1 - first / wanted)
         return copied / (time.monotonic() - began) / 1e6, (cpu_of(*processes) - cpu) / copied * (1 << 30)
 
-    def by_mirror(self, servers):
-        target = self.new_target()
+    def copy_into(self, target, servers):
         words = [self.world.millrace, "mirror", "create", "m", "--source", servers, "--set", f"topics={self.topic}"]
         creating = subprocess.Popen([*words, "-b", target.servers], stdout=subprocess.DEVNULL)
         result = self.timed_copy(target, self.topic, lambda: None)
         creating.wait()
+        return result
+
+    def by_mirror(self, servers, **options):
+        target = self.new_target(**options)
+        result = self.copy_into(target, servers)
         self.drop(target)
         return result
 
@@ -177,13 +186,18 @@ class Rows:
             "mirror through the relay": lambda: self.by_mirror(self.relays["NEAR"]),
             "the same with 50 ms": lambda: self.by_mirror(self.relays["FAR"]),
         }
-        results = self.bench.alternate(ways, lambda way: way(), 3)
+        if self.earlier:
+            ways = {
+                "mirror": ways["mirror"],
+                "earlier": lambda: self.by_mirror(self.source.servers, program=self.earlier),
+            }
+        results = self.bench.alternate(ways, lambda way: way(), None if self.earlier else 3)
         for place, what in enumerate(("first copy in MB/s", "its CPU in s/GiB")):
             show(what, {way: [pair[place] for pair in pairs] for way, pairs in results.items()})
 
-    def lag(self, servers):
+    def lag(self, servers, **options):
         """The p99, in ms, from the source's Produce request to a consumer of the target."""
-        topic, target, count = self.bench.topic(self.source.nodes[1], 1), self.new_target(), 5000
+        topic, target, count = self.bench.topic(self.source.nodes[1], 1), self.new_target(**options), 5000
         target.run("mirror", "create", "m", "--source", servers, "--set", f"topics={topic}")
         batch, sent, lags = wire.batch([b"x" * 100]), [], []
 
@@ -202,6 +216,68 @@ class Rows:
                 lags += [now - sent[first] for first, _, _ in batches_of(data)]
         self.drop(target)
         return sorted(lags[1000:])[(count - 1000) * 99 // 100] * 1000
+
+    def lags(self):
+        ways = {"direct": lambda: self.lag(self.source.servers)}
+        if self.earlier:
+            ways["earlier"] = lambda: self.lag(self.source.servers, program=self.earlier)
+        else:
+            ways["with 50 ms"] = lambda: self.lag(self.relays["FAR"])
+        results = self.bench.alternate(ways, lambda way: way(), None if self.earlier else 3)
+        show("lag at 1,000 records/s, p99 in ms", results)
+
+    @staticmethod
+    def timed(target, action, *words):
+        """The seconds and the item of a mirror's command, which must exit with 0."""
+        began = time.monotonic()
+        (item,) = target.items("mirror", action, "m", *words)
+        return time.monotonic() - began, item
+
+    def show_rounds(self, what, measure):
+        """`measure` returns a dict of figures."""
+        (rounds,) = self.bench.alternate({what: None}, lambda _: measure(), 3).values()
+        show(what, {name: [figures[name] for figures in rounds] for name in rounds[0]}, 4)
+
+    def verify(self):
+        partitions = max(1, int(FILLED_PARTITIONS * self.bench.scale))
+        node, batch = self.source.nodes[1], wire.batch([os.urandom(1024) for _ in range(16)])
+        topic = self.bench.topic(node, partitions)
+        with wire.Connection(node.port, SECONDS) as connection:
+            for _ in range(FILLED_BATCHES):
+                errors = connection.produce_many(topic, batch, range(partitions))
+                check_equal(set(errors.values()), {0}, "the errors of Produce")
+
+        def measure():
+            target = self.new_target()
+            target.run("mirror", "create", "m", "--source", self.source.servers, "--set", f"topics={topic}")
+
+            def is_copied():
+                (status,) = target.items("mirror", "status", "m")
+                return all(one["endOffset"] == FILLED_BATCHES * 16 for one in status["topics"][0]["partitions"])
+
+            wait_for(is_copied, "the first copy", SECONDS)
+            verifying, report = self.timed(target, "verify")
+            check_equal(report["partitions"], partitions, "the verified partitions")
+            figures = {"verify": verifying, "promote after it": self.timed(target, "promote", "--yes")[0]}
+            self.drop(target)
+            return figures
+
+        self.show_rounds(f"{partitions:,} partitions with records, in s", measure)
+        self.bench.delete(node, topic)
+
+    def full(self):
+        target = self.new_target()
+        pid = target.nodes[1].process.pid
+        figures = {"first copy in MB/s": self.copy_into(target, self.source.servers)[0]}
+        figures["peak MiB of the first copy"] = memory_kib(pid, "VmHWM") / 1024
+        pathlib.Path(f"/proc/{pid}/clear_refs").write_text("5")  # resets VmHWM
+        figures["MiB before --full"] = memory_kib(pid, "VmRSS") / 1024
+        seconds, report = self.timed(target, "verify", "--full")
+        check_equal(report["records"], self.records(self.source.nodes[1], self.topic), "the compared records")
+        figures |= {"--full in MB/s": self.bytes / seconds / 1e6, "peak MiB of --full": memory_kib(pid, "VmHWM") / 1024}
+        figures["a second --full in s"] = self.timed(target, "verify", "--full")[0]
+        self.drop(target)
+        return figures
 
     def with_partitions(self, prefix, brokers, **options):
         target = self.new_target(brokers, **options)
@@ -240,8 +316,13 @@ def run(bench, parts):
     if not parts or "copy" in parts:
         rows.first_copy()
     if not parts or "lag" in parts:
-        routes = {"direct": rows.source.servers, "with 50 ms": rows.relays["FAR"]}
-        show("lag at 1,000 records/s, p99 in ms", bench.alternate(routes, rows.lag, 3))
+        rows.lags()
+    if not parts or "verify" in parts:
+        rows.verify()
+    if not parts or "full" in parts:
+        rows.show_rounds("all records", rows.full)
+    if parts and not {"failover", "idle"} & set(parts):
+        return
     with wire.Connection(rows.source.nodes[1].port, SECONDS) as connection:
         for number in range(10):
             connection.create_topic(f"many-{number}", 1000)

@@ -54,6 +54,7 @@ FEATURES = (
     ("0146_tiered_replicas", "moved_lagging"),
     ("0155_share_partitions", ""),
     ("0158_group_commands", ""),
+    ("0224_mirror_verify", ""),
 )
 
 

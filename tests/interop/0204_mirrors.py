@@ -1,8 +1,7 @@
 #!/usr/bin/env python3
 # tests/interop/0204_mirrors.py: mirrors between Millrace clusters: copying, stopping, and sources that change.
-"""Sources of Apache Kafka are in 0205, and logins in 0206."""
+"""Sources of Apache Kafka are in 0205, logins in 0206, and verification and its uses in 0224 to 0227."""
 
-import json
 import os
 import shutil
 import struct
@@ -15,54 +14,26 @@ from console_browser import WIDE, Console, browser
 from coordinators import Client
 from harness import check, check_equal, check_in, long_only, main, skip, wait_for
 from mirrors import (
+    COMPACTED,
+    FAST_CLEANER,
     OTHER_ID,
     POLICY_VIOLATION,
     Mirror,
     batches,
+    begin_transaction,
     commit,
     committed,
+    compact_until,
+    delete_records,
     own_configs,
+    pair,
+    records,
     shown,
     source_cluster,
     target_cluster,
 )
 from record_fixtures import Node, Record, batch_of, press
 from schema_registries import Rest
-
-FAST_CLEANER = {"log_cleaner_backoff_ms": 100}
-COMPACTED = {"cleanup_policy": "compact", "segment_ms": 1, "min_cleanable_dirty_ratio": 0.01}
-
-
-def records(*values):
-    return [Record(b"k", str(value).encode()) for value in values]
-
-
-def pair(world, brokers=1, **settings):
-    world.only_millrace()
-    source, target = source_cluster(world, **settings), target_cluster(world, brokers, **settings)
-    return source, target, Mirror(source, target)
-
-
-def begin_transaction(world, cluster, name, topic):
-    with Client(world, cluster.nodes[1]) as client:
-        client.coordinator(name, 1)
-        producer = wait_for(lambda: client.init_producer(name), "a producer id")
-        client.begin_and_write(name, producer, topic, client)
-    return producer
-
-
-def delete_records(cluster, topic, offset):
-    path = cluster.world.folder / "offsets.json"
-    path.write_text(json.dumps({"version": 1, "partitions": [{"topic": topic, "partition": 0, "offset": offset}]}))
-    return cluster.tool("delete-records", "--offset-json-file", path)
-
-
-def compact_until(cluster, topic, gone):
-    def is_gone():
-        cluster.append(topic, [Record(b"filler", b"x")])
-        return gone not in cluster.read(topic)
-
-    wait_for(is_gone, f"the cleaner to remove offset {gone}", SECONDS)
 
 
 def test_copy_and_promote_on_three_nodes(world):

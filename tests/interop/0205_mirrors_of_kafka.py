@@ -1,10 +1,25 @@
 #!/usr/bin/env python3
 # tests/interop/0205_mirrors_of_kafka.py: mirrors whose source is Apache Kafka, with ZooKeeper and without.
-"""Kafka 2.4.1 runs in CI, with the commands of docs/hdinsight.md."""
+"""Kafka 2.4.1 runs in CI, with the commands of docs/hdinsight.md. MILLRACE_1_0_0 is the path of that release's
+program, whose mirrors go on after an upgrade."""
 
-from cluster import APACHE_KAFKA, PASSWORD, PLAIN, SECONDS, wait_for_value
-from harness import check, check_equal, check_in, command, free_ports, jvm, long_only, main, wait_for
-from mirrors import Mirror, commit, committed, manual_commands, own_configs, shown, source_cluster, target_cluster
+import os
+
+from cluster import APACHE_KAFKA, LATEST, PASSWORD, PLAIN, SECONDS, THIS_BUILD, Program, wait_for_value
+from harness import check, check_equal, check_in, command, free_ports, jvm, long_only, main, skip, wait_for
+from mirrors import (
+    COMPACTED,
+    OFTEN,
+    Mirror,
+    commit,
+    committed,
+    manual_commands,
+    own_configs,
+    records,
+    shown,
+    source_cluster,
+    target_cluster,
+)
 from record_fixtures import Record
 from zookeeper_kafka import ZooKeeperKafka
 
@@ -83,6 +98,10 @@ def move(world, source, servers, old_formats, has_topic_ids):
     mirror.check_same("again")
 
     commit(source, "billing", "orders", 22)
+    report = mirror.verify("--full")
+    count = sum(len(shown(target, name)) for name in ("orders", "again", *(old_formats or ())))
+    check(report["records"] >= count, f"fewer than {count} records were compared: {report}")
+    check_equal(report["wholePartitions"], report["partitions"], "the partitions that were compared whole")
     for words in manual_commands("Switch over", {}):
         target.run(*words)
     check_equal(shown(target, "orders", "read_committed"), shown(source, "orders", "read_committed"), "the records")
@@ -112,6 +131,80 @@ def test_kafka_4(world):
     world.only_millrace()
     source = source_cluster(world, program=APACHE_KAFKA)
     move(world, source, source.servers, None, has_topic_ids=True)
+
+
+@long_only
+def test_quota_of_kafka_2_4(world):
+    """It never serves a response that is larger than ten seconds of the quota."""
+    world.only_millrace()
+    source = ZooKeeperKafka(world, "2.4.1", settings={"quota.consumer.default": 300_000})
+    source.create("t")
+    source.kcat("-P", "-t", "t", "-X", "batch.num.messages=1", stdin=("x" * 20_000 + "\n") * 400)
+    mirror = Mirror(source, target_cluster(world))
+    mirror.create()
+    wait_for_value(lambda: mirror.target.offset("t", LATEST), 400, "the end of the copy")
+    words = ["mirror", "verify", "m", "--full", "-b", mirror.target.servers]
+    check_in("400 equal", command([world.millrace, *words], timeout=2 * SECONDS))
+
+
+def mirror_of_the_release(world):
+    """That release runs the target's three nodes, and the command that creates the mirror."""
+    world.only_millrace()
+    released = os.environ.get("MILLRACE_1_0_0") or skip("MILLRACE_1_0_0 names no program of that release")
+    source, target = source_cluster(world), target_cluster(world, 3, program=Program(path=released))
+    source.create("t", 3)
+    source.create("keys", **COMPACTED)
+    sets = [word for key, value in OFTEN.items() for word in ("--set", f"{key}={value}")]
+    command([released, "mirror", "create", "m", "--source", source.servers, *sets, "-b", target.servers])
+    mirror = Mirror(source, target)
+    goes_on(mirror, 1)
+    return mirror
+
+
+def goes_on(mirror, step):
+    """It uses no command, whose output depends on the node that responds."""
+    source, target = mirror.source, mirror.target
+    for topic, partition in (("t", 0), ("t", 1), ("t", 2), ("keys", 0)):
+        source.append(topic, [Record(b"%d" % step, b"v")], partition)
+        wait_for_value(lambda t=topic, p=partition: target.offset(t, LATEST, p), step, f"the end of {topic}")
+    commit(source, "g", "t", step)
+    wait_for_value(lambda: committed(target, "g", "t")[0], step, "the group's offset")
+
+
+def upgrade(mirror, number, step):
+    mirror.target.restart(number, THIS_BUILD)
+    mirror.target.wait_until_all_in_sync()
+    goes_on(mirror, step)
+
+
+@long_only
+def test_upgrade_of_a_mirror(world):
+    mirror = mirror_of_the_release(world)
+    for step, number in enumerate((3, 2, 1), 2):
+        upgrade(mirror, number, step)
+    mirror.check_same("t", "keys")
+    check_equal(mirror.verify("--full")["records"], 16, "the compared records")
+    mirror.run("promote", "--yes")
+    mirror.run("delete", "--yes")
+    check_equal(mirror.target.append("t", records("ours")), 4, "the next offset")
+
+
+@long_only
+def test_one_node_of_the_release_is_left(world):
+    mirror = mirror_of_the_release(world)
+    target = mirror.target
+    for step, number in enumerate((1, 2), 2):
+        upgrade(mirror, number, step)
+    target.move("keys", [3])
+    goes_on(mirror, 4)
+    mirror.verify("keys", result="unknown", obstacles=["unread"])
+    mirror.is_held_by("unread", "keys-0 cannot compare records", "keys")
+    check_in("keys-0", mirror.give_up("unread", "keys"))
+    check_equal(target.append("keys", records("ours")), 4, "the next offset")
+    target.restart(3, THIS_BUILD)
+    target.wait_until_all_in_sync()
+    mirror.run("promote", "--yes")
+    mirror.check_same("t")
 
 
 if __name__ == "__main__":

@@ -1,11 +1,16 @@
 # tests/interop/mirrors.py: a mirror between two test clusters, and checks of its copies.
+import contextlib
 import json
 import re
+import shutil
 import struct
+import time
 
 from cluster import EARLIEST, LATEST, QUICK, SECONDS, Cluster, batches_of, wait_for_value
-from harness import check, check_equal, command, wait_for
+from coordinators import Client
+from harness import Failure, check, check_equal, command, wait_for
 from manual import section, swapped
+from record_fixtures import Record
 
 import wire
 
@@ -13,6 +18,11 @@ SOURCE_ID, OTHER_ID = "c291cmNlLWNsdXN0ZXItMQ", "b3RoZXItY2x1c3Rlci0wMQ"
 OFTEN = {"refresh.interval.ms": 300, "groups.interval.ms": 200}
 POLICY_VIOLATION = 44
 OFFSET_COMMIT, OFFSET_FETCH = 8, 9
+HOUR_MS, DAY_MS = 3_600_000, 86_400_000
+VERIFY_CODES = {"equal": 0, "behind": 11, "different": 10, "unknown": 10}
+FAST_RETENTION = {"log_retention_check_interval_ms": 200, "log_initial_task_delay_ms": 100}
+FAST_CLEANER = {"log_cleaner_backoff_ms": 100}
+COMPACTED = {"cleanup_policy": "compact", "segment_ms": 1, "min_cleanable_dirty_ratio": 0.01}
 
 
 def source_cluster(world, brokers=1, cluster_id=SOURCE_ID, name="source", **settings):
@@ -21,6 +31,85 @@ def source_cluster(world, brokers=1, cluster_id=SOURCE_ID, name="source", **sett
 
 def target_cluster(world, brokers=1, **settings):
     return Cluster(world, brokers, name="target", **QUICK | {"default.replication.factor": brokers} | settings)
+
+
+def records(*values):
+    return [Record(b"k", str(value).encode()) for value in values]
+
+
+def pair(world, brokers=1, **settings):
+    world.only_millrace()
+    source, target = source_cluster(world, **settings), target_cluster(world, brokers, **settings)
+    return source, target, Mirror(source, target)
+
+
+def begin_transaction(world, cluster, name, topic):
+    with Client(world, cluster.nodes[1]) as client:
+        client.coordinator(name, 1)
+        producer = wait_for(lambda: client.init_producer(name), "a producer id")
+        client.begin_and_write(name, producer, topic, client)
+    return producer
+
+
+def delete_records(cluster, topic, offset):
+    path = cluster.world.folder / "offsets.json"
+    path.write_text(json.dumps({"version": 1, "partitions": [{"topic": topic, "partition": 0, "offset": offset}]}))
+    return cluster.tool("delete-records", "--offset-json-file", path)
+
+
+def compact_until(cluster, topic, gone):
+    def is_gone():
+        cluster.append(topic, [Record(b"filler", b"x")])
+        return gone not in cluster.read(topic)
+
+    wait_for(is_gone, f"the cleaner to remove offset {gone}", SECONDS)
+
+
+def ago(ms):
+    return int(time.time() * 1000) - ms
+
+
+@contextlib.contextmanager
+def stopped(cluster, number=1):
+    """Gives the node's log directory."""
+    yield cluster.nodes[number].stop().data
+    cluster.start(number)
+
+
+def change_value(cluster, topic, old, new):
+    """In the files of a single node. The batch gets a right checksum, so only a comparison can tell."""
+    with stopped(cluster) as data:
+        (path,) = (path for path in data.glob(f"{topic}-*/*.log") if old in path.read_bytes())
+        whole = path.read_bytes()
+        (batch,) = (batch for _, _, batch in batches_of(whole) if old in batch)
+        checked = batch[21:].replace(old, new)
+        path.write_bytes(whole.replace(batch, batch[:17] + struct.pack(">I", wire.crc32c(checked)) + checked))
+
+
+def back_up(cluster):
+    """Of a single node. The result is a function that restores the backup."""
+    backup = cluster.world.folder / "backup"
+    with stopped(cluster) as data:
+        shutil.copytree(data, backup)
+
+    def restore():
+        with stopped(cluster) as data:
+            shutil.rmtree(data)
+            shutil.move(backup, data)
+
+    return restore
+
+
+def set_aside(cluster):
+    """The values in the files that node 1 has set aside."""
+    data = cluster.nodes[1].data
+    paths = [*data.glob("*.aside.log"), *data.glob("*-stray/*.log")]
+    dumped = command([cluster.world.millrace, "log", "dump", "--print-data-log", *paths]) if paths else ""
+    return sorted(re.findall(r"payload: (.*)", dumped))
+
+
+def doctor_says(cluster):
+    return " ".join(cluster.run("doctor", code=None)[1].split())
 
 
 def batches(cluster, topic, partition=0):
@@ -82,6 +171,11 @@ def own_configs(cluster, topic):
     return {item["key"]: item["value"] for item in cluster.items("config", "get", "topic", topic)}
 
 
+def note(cluster, topic, name):
+    """What the mirror has stored about the topic, or None."""
+    return own_configs(cluster, topic).get(f"mirror.note.v1.{name}.0")
+
+
 def manual_commands(title, values):
     """The words of each `millrace` command in a section of the page on HDInsight."""
     text = swapped(section("docs/hdinsight.md", title), values)
@@ -106,11 +200,51 @@ class Mirror:
         check_equal(got, code, f"the exit code of {words}, which said {error!r}")
         check(text in error and "fix:" in error, f"{words} said {error!r}")
 
+    def report(self, *words):
+        """Of `mirror verify`."""
+        code, output, error = self.run("verify", *words, "-o", "json", code=None)
+        check(output, f"verify gave {code}: {error}")
+        (report,) = json.loads(output)["items"]
+        check_equal(code, VERIFY_CODES[report["result"]], f"the exit code of verify, which said {output}")
+        return report
+
+    def verify(self, *words, result="equal", obstacles=()):
+        report = self.report(*words)
+        found = report["result"], sorted(report["obstacles"])
+        check_equal(found, (result, sorted(obstacles)), f"verify {words}, which found {report['findings']}")
+        return report
+
+    def is_held_by(self, obstacle, text, *words, code=6):
+        """No promotion succeeds. On a busy machine, its time may end before it has come to this obstacle."""
+        words = ["mirror", "promote", self.name, *words, "--yes", "--timeout", "2s", "-b", self.target.servers]
+        seen = []
+
+        def names_it():
+            seen[:] = command([self.target.world.millrace, *words], code=None, timeout=SECONDS)
+            check(seen[0] not in (0, 10), f"{words} has promoted")
+            return seen[0] == code and all(part in seen[2] for part in (text, f"--accept {obstacle}."))
+
+        try:
+            wait_for(names_it, f"promote to name the obstacle {obstacle}")
+        except Failure as failure:
+            raise Failure(f"{failure}; the last result: {seen}") from None
+
+    def give_up(self, obstacles, *words):
+        """Promotes in spite of exactly these obstacles. Returns the text of what was given up."""
+        (item,) = json.loads(self.run("promote", *words, "--accept", obstacles, "--yes", "-o", "json"))["items"]
+        given_up = item["givenUp"]
+        check_equal({one["obstacle"] for one in given_up}, set(obstacles.split(",")), f"the obstacles in {given_up}")
+        return "\n".join(one["text"] for one in given_up)
+
+    def wait_for_warning(self, text):
+        wait_for(lambda: any(text in line for line in self.status()["warnings"]), f"the warning {text!r}", SECONDS)
+
     def status(self):
         code, output, error = self.run("status", "-o", "json", code=None)
         check(code in (0, 10), f"status gave {code}: {error}")
         (item,) = json.loads(output)["items"]
         unhealthy = not item["connected"] or any(topic["state"] == "failed" for topic in item["topics"])
+        unhealthy = unhealthy or item["lateOffsets"] > 0
         check_equal(code, 10 * unhealthy, "the exit code of status")
         return item
 

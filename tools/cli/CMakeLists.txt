@@ -25,7 +25,7 @@ add_library(millrace_cli STATIC
     profiles/profile_choice.cc
     cluster/store_commands.cc cluster/topic_sizes.cc
     mirrors/doctor_mirrors.cc mirrors/mirror_client.cc mirrors/mirror_commands.cc mirrors/mirror_setup_commands.cc
-    mirrors/mirror_stop_commands.cc mirrors/source_config.cc
+    mirrors/mirror_stop_commands.cc mirrors/mirror_verify.cc mirrors/promotion.cc mirrors/source_config.cc
     tables/doctor_tables.cc tables/table_commands.cc tables/table_survey.cc
     tier/bucket_access.cc tier/segment_records.cc tier/tier_verify.cc
     tier/doctor_tiers.cc tier/tier_commands.cc tier/tier_mount.cc tier/tier_survey.cc

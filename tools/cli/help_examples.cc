@@ -294,6 +294,9 @@ constexpr Row kRows[] = {
     {"mirror resume",
      "millrace mirror resume old\n"
      "millrace mirror resume old orders"},
+    {"mirror verify",
+     "millrace mirror verify old\n"
+     "millrace mirror verify old orders --full --throttle 50MB"},
     {"mirror promote",
      "millrace mirror promote old --dry-run\n"
      "millrace mirror promote old orders --yes"},

@@ -102,6 +102,8 @@ constexpr TextRow kTextRows[] = {
     {"CIDR-based ACL host", "When every node supports Kafka 4.4 metadata, run: millrace feature upgrade"},
     {"only per-listener", "Prefix the key with listener.name.NAME., where NAME is the listener name in lower case."},
     {"it is mounted from", "Produce to the topic in the cluster that owns it."},
+    {"read-only: the mirror", "Change the topic in the mirror's source. To change it here, promote the mirror. "
+                              "List the mirrors: millrace mirror list"},
     {"cannot accept message without key",
      "Give every record a key, because the topic is compacted: millrace produce -k SEPARATOR"},
 };

@@ -76,7 +76,7 @@ ROOMS_OPEN = {"tests/sim/": "net"}
 # Other trees, which are no floors but obey the doors too.
 TREES = {
     "tools/cli": ("base", "record", "wire", "security", "transport", "placement", "plans", "balancer", "env",
-                  "objects", "worker_link", "registry", "tiering", "columns", "storage"),
+                  "objects", "worker_link", "registry", "tiering", "columns", "storage", "mirroring"),
 }
 # The libraries that may include the headers of a tree, by the prefix of those headers.
 TREE_USERS = {"cli": ("app", "tools/cli")}

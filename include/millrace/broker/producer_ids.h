@@ -27,6 +27,9 @@ class ProducerIds {
 
     void next(Reply<ProducerIdAnswer> reply);
     void on_block(ErrorCode error, int64_t first, int32_t count);
+    /// Later ids come from a new block. It is for a mirror, which has raised the controller's ids
+    /// above those of the source's producers.
+    void drop_blocks() { next_ = end_ = next_block_ = next_block_end_ = 0; }
 
   private:
     void request();

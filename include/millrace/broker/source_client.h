@@ -21,7 +21,7 @@
 #include "millrace/broker/cluster_client.h"
 #include "millrace/env/env.h"
 #include "millrace/metadata/mirror_state.h"
-#include "millrace/mirroring/settings.h"
+#include "millrace/mirroring/source_view.h"
 #include "millrace/wire/gen/metadata_response.h"
 
 namespace millrace::broker {
@@ -65,12 +65,19 @@ class SourceClient {
     void metadata(std::optional<std::vector<std::string>> topics,
                   MoveFunction<void(Result<wire::MetadataResponse>)> done);
 
-    /// As of the last metadata().
+    /// metadata(), and then the same from `others` further brokers, which take turns. It waits only
+    /// briefly for those. The most current of them is asked first from then on.
+    void survey(const std::optional<std::vector<std::string>>& topics, size_t others,
+                MoveFunction<void(Result<mirroring::SourceView>)> done);
+
+    /// As of the last metadata() or survey().
     const std::map<int32_t, Address>& brokers() const { return brokers_; }
     /// The broker that has responded to it.
     Address any_broker() const { return preferred_.value_or(Address()); }
     /// Empty if the source has none.
     std::string cluster_id() const { return cluster_id_.value_or(""); }
+    /// Whether the broker that responded last has this version of a request.
+    bool serves(wire::ApiKey api, int16_t version) const;
     /// Of the fetch connection; zero before its first request.
     Duration round_trip(const Address& to) const;
     /// Fails the fetches that are open at this broker.
@@ -90,6 +97,7 @@ class SourceClient {
         Duration round_trip;
     };
     struct Search;
+    struct Survey;
 
     env::PeerAddress peer(const Address& to, bool is_fetch) const;
     Status check_host(const std::string& host) const;
@@ -103,6 +111,8 @@ class SourceClient {
                   Pending pending);
     void fail_later(Pending pending, Status why);
     void search_on(const std::shared_ptr<Search>& search);
+    std::vector<Address> next_witnesses(size_t count);
+    void end_survey(Survey& survey);
 
     env::Env env_;
     std::string client_id_;
@@ -114,6 +124,7 @@ class SourceClient {
     std::optional<Address> preferred_;
     std::map<env::PeerAddress, Connection> connections_;
     int32_t next_correlation_ = 1;
+    size_t surveys_ = 0;
     Lifetime alive_;
 };
 

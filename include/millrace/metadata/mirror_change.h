@@ -23,7 +23,8 @@ inline constexpr size_t kMirrorChangeRecordsMax = 4'000;
 struct MirrorStep {
     enum class Kind : uint8_t {
         CreateLink,  // `values`: MirrorLink::to_configs()
-        AlterLink,   // the same; `number` 1 resumes the search for new topics
+        AlterLink,   // the same; `number` 1 resumes the search for new topics; any `names`:
+                     // also for those that were stopped by name
         CloseLink,   // ends the search for new topics
         DeleteLink,
         ChangeAcls,   // adds `acls`; removes the mirror's own bindings whose ids are in `names`
@@ -38,9 +39,15 @@ struct MirrorStep {
         Stop,         // `number`: the offset gap
         RecordStops,  // `offsets`; `epochs`: in which the leaders reported them
         FinishStop,   // `epochs`
-        FailBack,     // cuts at `offsets`; `origin`; `number`: the new generation
+        FailBack,     // cuts at `offsets`; `origin`; `number`: the new generation;
+                      // `values`: fields of MirrorNotes
         Resync,       // cuts the failed partitions at 0
         FinishCut,    // `epochs`
+        // Release 1.0.0 refuses a change that has one of the following.
+        Note,             // `values`: fields of MirrorNotes; `epochs`
+        Recover,          // a failure has proved false; `origin`; `failure`: which one; `epochs`
+        KeepingFailBack,  // FailBack, whose notes every node must obey
+        AdoptAcls,        // the bindings whose ids are in `names` become the mirror's own
     };
     Kind kind = Kind::Pause;
     std::string topic{};
@@ -57,6 +64,8 @@ struct MirrorStep {
     static MirrorStep of(Kind kind, const TopicImage& topic) {
         return {kind, topic.name, topic.id};
     }
+    /// With the present leader epochs of all partitions.
+    static MirrorStep in_epochs(Kind kind, const TopicImage& topic);
     friend bool operator==(const MirrorStep&, const MirrorStep&) = default;
 };
 
@@ -65,6 +74,10 @@ struct MirrorChange {
     std::vector<MirrorStep> steps;
     friend bool operator==(const MirrorChange&, const MirrorChange&) = default;
 };
+
+/// Sets only the fields that differ, because others may change meanwhile. Nothing if none does.
+std::optional<MirrorStep> note_step(const TopicImage& topic, const MirrorNotes& before,
+                                    const MirrorNotes& after);
 
 /// A controller that does not know the field changes nothing, and responds for a broker resource.
 wire::IncrementalAlterConfigsRequest mirror_request(const MirrorChange& change);

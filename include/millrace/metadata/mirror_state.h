@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -16,6 +17,8 @@ namespace millrace::metadata {
 
 inline constexpr size_t kMirrorsMax = 16;
 inline constexpr size_t kMirrorNameBytesMax = 64;
+/// The node knows MirrorNotes. It is announced like the features of pipeline_features.h.
+inline constexpr const char* kMirrorNotesFeature = "millrace.mirrors.notes";
 
 enum class MirrorState : uint8_t { Mirroring, Paused, Failed, Truncating, Stopping, Stopped };
 const char* mirror_state_name(MirrorState state);
@@ -58,6 +61,40 @@ struct MirrorTopic {
 /// Nothing for an ordinary topic. An unknown state counts as paused.
 std::optional<MirrorTopic> mirror_of(const ConfigMap& topic_configs);
 
+/// What is known about a topic's copy, so that it outlives the replicas and their leaders. It is
+/// apart from MirrorTopic, because a change of that interrupts the copy. The lists have an entry
+/// for each partition, and may be shorter.
+struct MirrorNotes {
+    /// The copy has all that the source had at this time. It may be too early. -1: unknown.
+    int64_t current_ms = -1;
+    bool is_behind = false;   // and has not been caught up since
+    bool was_paused = false;  // when it failed
+    std::vector<int64_t> skipped;
+    std::vector<int64_t> verified;  // all records below it were compared with the source's
+    /// The end and the largest timestamp of the last batch, before retention deletes it.
+    std::vector<int64_t> last_ends;
+    std::vector<int64_t> last_times;
+    /// From a failback: the log start does not follow the source's, and these configs stay.
+    bool keeps_start = false;
+    std::vector<std::string> kept_keys;
+    /// The source's topic and the generation of the last failback. They outlive the mirror.
+    std::string reversed_origin;
+    int64_t reversed_generation = 0;
+    /// One more than an offset that has differed or was damaged, until it is seen to be equal.
+    std::vector<int64_t> suspects;
+
+    /// Each field as text. An empty text is the default.
+    ConfigMap to_fields() const;
+    static MirrorNotes from_fields(const ConfigMap& fields);
+    friend bool operator==(const MirrorNotes&, const MirrorNotes&) = default;
+};
+
+MirrorNotes mirror_notes_of(const ConfigMap& topic_configs);
+ConfigMap mirror_note_configs(const MirrorNotes& notes);
+/// The partition's entry in a list of the notes.
+int64_t noted_at(const std::vector<int64_t>& list, int32_t partition, int64_t otherwise = 0);
+void note_at(std::vector<int64_t>& list, int32_t partition, int64_t value);
+
 struct MirrorLink {
     std::string name;
     std::string source;  // HOST:PORT,...
@@ -67,6 +104,8 @@ struct MirrorLink {
     ConfigMap settings;        // of --set
     std::string login;         // secret; see security/source_login.h
     std::vector<Uuid> acls{};  // the bindings that the mirror has added
+    /// Topics that were stopped by name. They are not copied again after their deletion.
+    std::set<std::string> ended{};
 
     ConfigMap to_configs() const;
     /// Whether connections of `other` can stay.

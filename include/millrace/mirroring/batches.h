@@ -53,8 +53,16 @@ struct BatchRules {
     WallMs now{};
 };
 
+/// What is remembered of a copy's last batch, in case retention deletes it.
+struct LastBatch {
+    Offset end{0};
+    WallMs max_timestamp = kNoTimestamp;
+};
+
 struct PreparedBatches {
     BufferChain batches;
+    LastBatch last;
+    bool is_transactional = false;        // some batch is
     std::optional<Offset> first_missing;  // the first offset without a record, or its batch's
     Status fault;                         // of the bytes that follow `batches`
 };
@@ -82,5 +90,7 @@ struct Overlap {
 /// the source lacks do not count, nor do those that a compacted `local` lacks. Corrupt: the
 /// source's bytes cannot be read.
 Result<Overlap> compare_overlap(ByteView local, ByteView source, Offset from, bool is_compacted);
+/// Whether the source's record before `mark.end` is later than the copied one can have been.
+bool contradicts_mark(ByteView source, const LastBatch& mark);
 
 }  // namespace millrace::mirroring

@@ -22,8 +22,9 @@ struct GroupOffset {
     bool may_lower = false;
 };
 
-/// Remembers the source's offsets. The target's offset falls only after the source's has changed,
-/// so that consumers can move to the target before the mirror ends.
+/// Remembers the source's offsets. An offset that a client of the target has committed falls
+/// only after the source's has changed, so that consumers can move to the target before the mirror
+/// ends.
 class SourceOffsets {
   public:
     /// Forgets the offsets that were not seen since the last call. Without `has_all_topics`, only
@@ -47,6 +48,7 @@ class SourceOffsets {
 struct CommittedOffset {
     int64_t offset = 0;
     std::string metadata;
+    bool is_copied = false;  // a mirror has committed it, and no client of this cluster
 };
 
 /// `renews`: an equal offset is committed again, so that it does not expire.

@@ -1,7 +1,7 @@
 // include/millrace/mirroring/partition_copy.h: the copy of one partition, as a pure state machine.
 //
-// Its position is the log's end, so it stores nothing. After every interruption it compares the
-// last copied records with the source's before it takes new ones.
+// Its position is the log's end. What else it knows is kept in metadata::MirrorNotes. After every
+// interruption it compares the last copied records with the source's before it takes new ones.
 // Owner: broker/mirror, on the partition's leader.
 #pragma once
 
@@ -27,7 +27,7 @@ struct Moment {
 };
 
 struct TargetLog {
-    Offset local_start;
+    Offset local_start;  // the log start, if only the object store has records
     Offset end;
     Offset high_watermark;
     LeaderEpoch epoch;
@@ -55,9 +55,9 @@ struct CopyOutput {
 
 class PartitionCopy {
   public:
-    /// `written`: when the log was last appended to.
-    PartitionCopy(Instant now, WallMs written)
-        : caught_up_at_(now), contact_(written), current_at_(written) {}
+    /// `current`: the log has all that the source had at that time.
+    PartitionCopy(Instant caught_up, WallMs current, LastBatch last = {})
+        : caught_up_at_(caught_up), contact_(current), current_at_(current), last_(last) {}
 
     /// The offset of the next fetch. Answers belong to the last one.
     Offset on_fetch(const TargetLog& log);
@@ -80,6 +80,9 @@ class PartitionCopy {
     /// As of the last answer that continued the copy. The target's log start follows it.
     Offset source_start() const { return confirmed_start_; }
     int64_t skipped() const { return skipped_; }
+    WallMs current_at() const { return current_at_; }
+    const LastBatch& last_batch() const { return last_; }
+    bool is_transactional() const { return is_transactional_; }
 
   private:
     enum class Check : uint8_t { LastBatch, Wide, Passed };
@@ -90,6 +93,8 @@ class PartitionCopy {
     void judge_answer(Moment now, const TargetLog& log, const SourceAnswer& answer,
                       const ProducerIdMap& producer_ids, CopyOutput& out);
     void on_source_behind(Instant now, const TargetLog& log, CopyOutput& out);
+    /// Retention has emptied the log, and only `last_` can be compared.
+    bool has_only_mark(const TargetLog& log) const;
     bool passes_check(const TargetLog& log, const SourceAnswer& answer, CopyOutput& out);
     bool lags_beyond_tombstones(WallMs now, const TargetLog& log, Offset source_end);
     bool lacks_markers(const TargetLog& log, const SourceAnswer& answer);
@@ -111,9 +116,11 @@ class PartitionCopy {
     WallMs contact_;
     WallMs current_at_;                              // the copy has all that the source had then
     std::optional<std::pair<WallMs, Offset>> mark_;  // a later end of the source, not copied yet
+    LastBatch last_;
     int64_t skipped_ = 0;
     int unreadable_ = 0;
     bool is_caught_up_ = false;
+    bool is_transactional_ = false;  // a copied batch is
 };
 
 }  // namespace millrace::mirroring

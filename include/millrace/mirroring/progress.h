@@ -35,6 +35,15 @@ struct PartitionReport {
     /// First offsets of the open transactions, and of those that the stop has aborted.
     std::vector<int64_t> transactions{};
     std::string problem{};  // why the copy does not advance
+
+    // Release 1.0.0 does not report the following, and leaves `last_stable` at -1.
+    int64_t last_stable = -1;
+    int64_t current_ms = -1;  // the log has all that the source had then; -1: unknown
+    int64_t last_end = 0;     // of LastBatch
+    int64_t last_time = -1;
+    int64_t damaged_from = -1;  // the first offset that cannot be read
+    bool is_doubted = false;    // `log status` reports offsets that nothing confirms
+    bool is_transactional = false;
 };
 
 /// By topic id and partition. A partition whose leader did not respond is missing.
@@ -50,6 +59,17 @@ bool is_in_transition(metadata::MirrorState state);
 /// The next step of a topic that is stopping or truncating, once all its leaders are ready for it.
 std::optional<metadata::MirrorStep> next_transition(const metadata::MirroredTopic& topic,
                                                     const Reports& reports);
+
+struct NoteRules {
+    WallMs now;
+    bool is_compacted = false;
+    int64_t retention_ms = -1;
+    int64_t delete_retention_ms = 0;
+};
+/// The notes with what the reports add. They change seldom, and only where a new leader needs it:
+/// each change is a record in the metadata log.
+metadata::MirrorNotes updated_notes(metadata::MirrorNotes notes, const metadata::TopicImage& topic,
+                                    const Reports& reports, const NoteRules& rules);
 
 /// Estimates when the lag will be zero, from its fall in the last half minute.
 class CatchUpEstimate {

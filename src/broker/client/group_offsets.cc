@@ -9,6 +9,7 @@
 #include "millrace/broker/shard.h"
 #include "millrace/broker/shards.h"
 #include "millrace/coordinator/group_request.h"
+#include "millrace/wire/copied_offset.h"
 
 namespace millrace::broker {
 namespace {
@@ -110,6 +111,7 @@ void fetch_partition_offsets(Shard& here, const Uuid& topic_id, PartitionIndex p
         auto& wanted = request.groups.emplace_back();
         wanted.group_id = std::move(group);
         wanted.topics.reset();  // all
+        wire::mark_as_copied(wanted.unknown_tags);
         requests.emplace_back(std::move(request));
     }
     ask_group_partition(here, topic_id, partition, kVersionWithGroups, std::move(requests),

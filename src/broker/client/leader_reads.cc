@@ -179,6 +179,13 @@ std::map<FetchedPartition, LeaderRecords> records_in(const Result<wire::FetchRes
 
 }  // namespace
 
+void read_led_partition(Shard& shard, const Lifetime::Watch& alive, LeaderRead wanted,
+                        const LeaderReadOptions& options, MoveFunction<void(LeaderRecords)> done) {
+    std::make_shared<LocalRead>(shard, alive, std::move(wanted), options,
+                                deferred_answer(shard, alive, std::move(done)))
+        ->ask();
+}
+
 LeaderReads::LeaderReads(Shard& shard, ClusterClient& cluster, const char* name,
                          LeaderReadOptions options)
     : shard_(shard), cluster_(cluster), options_(options), fetches_(shard, options.purpose, name) {}
@@ -192,9 +199,7 @@ void LeaderReads::stop() {
 void LeaderReads::read(LeaderRead wanted, MoveFunction<void(LeaderRecords)> done) {
     const NodeId leader = wanted.route.leader;
     if (leader == shard_.config().node_id) {
-        return std::make_shared<LocalRead>(shard_, watch(), std::move(wanted), options_,
-                                           deferred_answer(shard_, watch(), std::move(done)))
-            ->ask();
+        return read_led_partition(shard_, watch(), std::move(wanted), options_, std::move(done));
     }
     const auto [link, is_new] = links_.try_emplace(leader);
     if (link->second.long_poll && !wanted.may_wait) return read_at_once(wanted, std::move(done));

@@ -56,6 +56,10 @@ struct LeaderOffset {
     Offset offset = kNoOffset;
 };
 
+/// A read at this broker. `done` is not called inside the call, nor once `alive` is false.
+void read_led_partition(Shard& shard, const Lifetime::Watch& alive, LeaderRead wanted,
+                        const LeaderReadOptions& options, MoveFunction<void(LeaderRecords)> done);
+
 class LeaderReads {
   public:
     /// The timestamps of ListOffsets. A new leader refuses End until its high watermark includes

@@ -8,10 +8,13 @@
 #include <vector>
 
 #include "broker/mirror/mirror_host.h"
+#include "broker/repair/log_repair.h"
 #include "millrace/base/backoff.h"
 #include "millrace/base/log.h"
+#include "millrace/broker/mirror_reads.h"
 #include "millrace/broker/shard.h"
 #include "millrace/env/clock.h"
+#include "millrace/record/batch_iterator.h"
 #include "millrace/wire/gen/list_offsets_request.h"
 
 namespace millrace::broker {
@@ -21,6 +24,12 @@ constexpr LogChannel kMirrorLog{"mirror"};
 constexpr Backoff kMirrorBackoff{milliseconds(50), seconds(2)};
 constexpr Duration kMirrorRoutePause = milliseconds(5);  // partitions of one image share a request
 constexpr Duration kMirrorLookInterval = seconds(2);
+/// Well below the time for which a source may end below the copy.
+constexpr Duration kMirrorSurveyIntervalMax = seconds(10);
+constexpr size_t kMirrorSurveyWitnesses = 1;
+/// Earlier versions may have a stale leader epoch during a reassignment (KAFKA-9212).
+constexpr int16_t kReliableEpochsFrom = 9;
+constexpr size_t kMirrorFillBytes = size_t{8} << 20;
 constexpr Duration kMirrorWarningInterval = seconds(60);
 constexpr Duration kMirrorCommitPause = milliseconds(10);
 constexpr Duration kMirrorBlockedPause = milliseconds(500);
@@ -50,6 +59,29 @@ Buffer read_overlap(Partition& partition, Offset from) {
     return {};
 }
 
+/// The source's batches from the first missing offset on, with the epochs that the log has there.
+storage::Patch patch_of(const Buffer& records, storage::OffsetRange missing,
+                        const mirroring::ProducerIdMap& producer_ids, const storage::Log& log) {
+    storage::Patch patch{{missing.begin, missing.begin}};
+    patch.is_compacted = log.config().cleanup_compact;
+    const storage::LeaderEpochs& epochs = log.leader_epochs();
+    const mirroring::BatchRules rules{producer_ids, kNoLeaderEpoch, missing.begin,
+                                      mirroring::kSourceOffsetMax, false};
+    const Result<Buffer> bytes = mirroring::prepare_batches(records, rules).batches.flatten();
+    if (!bytes.ok()) return patch;
+    for (record::BatchIterator walk(bytes->view()); walk.next();) {
+        const record::BatchView batch = walk.header();
+        const std::optional<LeaderEpoch> epoch = epochs.epoch_at(batch.base_offset());
+        if (batch.base_offset() > patch.range.end)
+            patch.pad_to(std::min(batch.base_offset(), missing.end), epochs);
+        if (!epoch || batch.next_offset() > missing.end) break;
+        record::stamp_leader_epoch({bytes->mutable_data() + walk.start(), walk.stored().size},
+                                   *epoch);
+        patch.append(bytes->slice(walk.start(), walk.stored().size), batch.next_offset());
+    }
+    return patch;
+}
+
 }  // namespace
 
 MirrorFetcher::MirrorFetcher(MirrorHost& host, Shard& shard, const metadata::MirrorLink& link)
@@ -65,6 +97,9 @@ void MirrorFetcher::set_link(const metadata::MirrorLink& link) {
     const Result<mirroring::Settings> settings = mirroring::Settings::parse(link.settings);
     const int64_t rate = settings.ok() ? settings->throttle_bytes : -1;
     if (std::exchange(throttle_bytes_, rate) != rate) free_at_ = {};
+    if (settings.ok())
+        survey_interval_ =
+            std::clamp(settings->refresh_interval, kMirrorLookInterval, kMirrorSurveyIntervalMax);
 }
 
 // --- limits
@@ -93,7 +128,10 @@ bool MirrorFetcher::expects_partitions() const { return shard_.env().clock.now()
 
 void MirrorFetcher::start(MirroredPartition& partition) {
     unrouted_[partition.key] = &partition;
-    route_soon(shard_.env().clock.now() + kMirrorRoutePause);
+    const Instant now = shard_.env().clock.now();
+    route_soon(now + kMirrorRoutePause);
+    survey_timer_.arm_if_earlier(shard_.env().timers, now + survey_interval_,
+                                 [this] { look_for_new_leaders(); });
 }
 
 void MirrorFetcher::stop(MirroredPartition& partition) {
@@ -141,7 +179,9 @@ void MirrorFetcher::route() {
     client_.metadata(std::vector(topics.begin(), topics.end()),
                      [this, topics](const Result<wire::MetadataResponse>& response) {
                          is_routing_ = false;
-                         if (response.ok()) on_metadata(response);
+                         if (response.ok()) {
+                             on_metadata(mirroring::merge_answers({{{}, *response}}).topics);
+                         }
                          for (const auto& [key, partition] : Partitions(unrouted_)) {
                              if (response.ok() && !topics.contains(partition->name.topic)) continue;
                              retry_later(*partition, response.ok()
@@ -152,11 +192,7 @@ void MirrorFetcher::route() {
                      });
 }
 
-void MirrorFetcher::on_metadata(const Result<wire::MetadataResponse>& response) {
-    std::map<std::string_view, const wire::MetadataResponse::MetadataResponseTopic*> topics;
-    for (const auto& topic : response->topics) {
-        if (topic.name) topics[*topic.name] = &topic;
-    }
+void MirrorFetcher::on_metadata(const mirroring::SourceTopics& topics) {
     Partitions asking = unrouted_;
     for (const auto& [address, lane] : lanes_) {
         if (!lane->is_overdue(shard_.env().clock.now())) continue;
@@ -164,37 +200,58 @@ void MirrorFetcher::on_metadata(const Result<wire::MetadataResponse>& response) 
     }
     for (const auto& [key, partition] : asking) {
         const auto topic = topics.find(partition->name.topic);
-        if (topic != topics.end()) place(*partition, *topic->second);
+        if (topic != topics.end()) place(*partition, topic->second);
     }
 }
 
-void MirrorFetcher::place(MirroredPartition& partition,
-                          const wire::MetadataResponse::MetadataResponseTopic& topic) {
-    if (topic.error_code != 0) return on_error(partition, static_cast<ErrorCode>(topic.error_code));
+void MirrorFetcher::place(MirroredPartition& partition, const mirroring::SourceTopic& topic) {
+    if (topic.is_denied) return on_error(partition, ErrorCode::TopicAuthorizationFailed);
+    if (topic.partitions.empty()) return on_error(partition, ErrorCode::LeaderNotAvailable);
     const Uuid& origin = partition.mirror->origin.topic_id;
-    if (!origin.is_zero() && !topic.topic_id.is_zero() && origin != topic.topic_id) {
+    if (!origin.is_zero() && !topic.id.is_zero() && origin != topic.id) {
         stop(partition);
-        return host_.fail(partition,
-                          {"recreated",
-                           "the source's topic has another id: it was deleted and created again",
-                           {}});
+        return host_.fail(partition, {"recreated", mirroring::kAnotherTopicId, {}});
     }
-    const int32_t index = partition.name.partition.value;
-    const auto is_it = [index](const auto& one) { return one.partition_index == index; };
-    // Millrace lists the partitions in order, and Kafka does not.
-    auto found =
-        topic.partitions.begin() + std::min<ptrdiff_t>(index, std::ssize(topic.partitions));
-    if (found == topic.partitions.end() || !is_it(*found))
-        found = std::ranges::find_if(topic.partitions, is_it);
-    if (found == topic.partitions.end())
+    const auto index = static_cast<size_t>(partition.name.partition.value);
+    if (index >= topic.partitions.size())
         return on_error(partition, ErrorCode::UnknownTopicOrPartition);
-    const auto leader = client_.brokers().find(found->leader_id);
+    const mirroring::SourcePartition& found = topic.partitions[index];
+    const auto leader = client_.brokers().find(found.leader);
     if (leader == client_.brokers().end())
         return on_error(partition, ErrorCode::LeaderNotAvailable);
     if (partition.lane != nullptr && partition.lane->address() == leader->second) return;
     stop(partition);
-    partition.source_epoch = found->leader_epoch;
+    partition.route = {found.leader, found.epoch};
+    partition.source_epoch =
+        client_.serves(wire::ApiKey::Metadata, kReliableEpochsFrom) ? found.epoch : -1;
     resume(partition, {leader->second, shard_.env().clock.now()});
+}
+
+/// A leader that is cut off from its controller goes on answering, without an error and without new
+/// records. Only another broker can tell.
+void MirrorFetcher::look_for_new_leaders() {
+    std::set<std::string> names;
+    host_.for_each_fetched(link_.name,
+                           [&](const MirroredPartition& one) { names.insert(one.name.topic); });
+    if (names.empty()) return;
+    survey_timer_.arm(shard_.env().timers, shard_.env().clock.now() + survey_interval_,
+                      [this] { look_for_new_leaders(); });
+    if (std::exchange(is_surveying_, true)) return;
+    const auto move = [this](const Result<mirroring::SourceView>& view) {
+        is_surveying_ = false;
+        if (!view.ok()) return;
+        host_.for_each_fetched(link_.name, [&](MirroredPartition& one) {
+            const auto topic = view->topics.find(one.name.topic);
+            const auto index = static_cast<size_t>(one.name.partition.value);
+            if (topic == view->topics.end() || index >= topic->second.partitions.size()) return;
+            const mirroring::SourcePartition& found = topic->second.partitions[index];
+            if (one.route.leader < 0 || found.leader == one.route.leader ||
+                found.epoch < one.route.epoch)
+                return;
+            place(one, topic->second);
+        });
+    };
+    client_.survey(std::vector(names.begin(), names.end()), kMirrorSurveyWitnesses, move);
 }
 
 void MirrorFetcher::join(MirroredPartition& partition, const SourceClient::Address& address) {
@@ -261,13 +318,22 @@ void MirrorFetcher::on_fetched(MirroredPartition& mirrored,
     if (const std::string blocked = why_blocked(*partition); !blocked.empty()) {
         return retry_later(mirrored, blocked);
     }
+    if (const auto replica = client_.brokers().find(data.preferred_read_replica);
+        replica != client_.brokers().end() && replica->second != mirrored.lane->address()) {
+        // The source's replica selector sends no records from its leader.
+        stop(mirrored);
+        return resume(mirrored, {replica->second, shard_.env().clock.now()});
+    }
     mirroring::SourceAnswer answer{Offset(data.high_watermark), Offset(data.last_stable_offset),
                                    Offset(data.log_start_offset)};
     if (data.records) answer.records = *data.records->flatten();
     const mirroring::TargetLog log = target_log_of(*partition);
     if (const auto from = mirrored.copy.overlap_start(log, answer.records.view())) {
-        answer.local_records = read_overlap(*partition, *from);
-        if (partition->offline()) return;
+        const std::optional<Buffer> own = *from < partition->log().local_start_offset()
+                                              ? read_uploaded(mirrored, *from)
+                                              : read_overlap(*partition, *from);
+        if (!own || partition->offline()) return;
+        answer.local_records = *own;
     }
     if (mirrored.copy.skips()) answer.open_transactions = open_transactions_of(*partition);
     env::Clock& clock = shard_.env().clock;
@@ -276,6 +342,45 @@ void MirrorFetcher::on_fetched(MirroredPartition& mirrored,
     if (!answer.records.empty() || !out.append.empty()) mirrored.lane->renew(mirrored);
     if (mirrored.copy.is_checked() && out.pause == Duration()) mirrored.problem.clear();
     carry_out(mirrored, *partition, out);
+}
+
+std::optional<Buffer> MirrorFetcher::read_uploaded(MirroredPartition& mirrored, Offset from) {
+    const auto read = std::exchange(mirrored.uploaded, std::nullopt);
+    if (read && read->first == from) return read->second;
+    retry_later(mirrored, "the last copied records are being read from the object store");
+    read_copy(shard_, mirrored.key.first, mirrored.epoch,
+              {mirrored.name, from, kMirrorOverlapBytes}, alive_.watch(),
+              [this, key = mirrored.key, from](const CopyRead& found) {
+                  MirroredPartition* still = host_.find(key);
+                  if (still != nullptr && !found.piece.batches.empty())
+                      still->uploaded.emplace(from, found.piece.batches);
+              });
+    return std::nullopt;
+}
+
+void MirrorFetcher::fill(MirroredPartition& partition, storage::OffsetRange missing) {
+    // Only a source that has passed the overlap check has the same history.
+    const Partition* here = partition.find(shard_);
+    const auto leader = client_.brokers().find(partition.route.leader);
+    if (here == nullptr || !partition.copy.is_checked() || leader == client_.brokers().end() ||
+        std::exchange(partition.is_filling, true))
+        return;
+    const auto done = [this, key = partition.key, epoch = partition.epoch,
+                       missing](const Result<SourceRead>& read) {
+        MirroredPartition* mirrored = host_.find(key);
+        if (mirrored == nullptr) return;
+        mirrored->is_filling = false;
+        Partition* damaged = mirrored->find(shard_);
+        if (!read.ok() || read->error != ErrorCode::None || damaged == nullptr ||
+            mirrored->epoch != epoch || !mirrored->copy.is_checked())
+            return;
+        storage::Log& log = damaged->log();
+        storage::Patch patch = patch_of(read->piece.batches, missing, producer_ids_, log);
+        if (!patch.range.empty())
+            shard_.log_repair().offer(key, log.generation(), std::move(patch));
+    };
+    read_source(client_, leader->second, {partition.name, missing.begin, kMirrorFillBytes},
+                kMirrorBlockedPause, done);
 }
 
 void MirrorFetcher::on_error(MirroredPartition& partition, ErrorCode error) {

@@ -9,6 +9,7 @@
 #include <string>
 
 #include "broker/mirror/source_lane.h"
+#include "millrace/storage/offset_ranges.h"
 #include "millrace/wire/gen/list_offsets_response.h"
 
 namespace millrace::broker {
@@ -29,6 +30,9 @@ class MirrorFetcher {
     void stop(MirroredPartition& partition);
     /// Bytes that any shard has fetched for this mirror.
     void pay(size_t bytes);
+
+    /// Fetches offsets that no replica has, and offers them to the log's repair.
+    void fill(MirroredPartition& partition, storage::OffsetRange missing);
 
     // For the lanes.
     Shard& shard() { return shard_; }
@@ -52,9 +56,11 @@ class MirrorFetcher {
     void join(MirroredPartition& partition, const SourceClient::Address& address);
     void route_soon(Instant when);
     void route();
-    void on_metadata(const Result<wire::MetadataResponse>& response);
-    void place(MirroredPartition& partition,
-               const wire::MetadataResponse::MetadataResponseTopic& topic);
+    void on_metadata(const mirroring::SourceTopics& topics);
+    void place(MirroredPartition& partition, const mirroring::SourceTopic& topic);
+    void look_for_new_leaders();
+    /// Nothing until the store has given them. The partition then waits, and is checked again.
+    std::optional<Buffer> read_uploaded(MirroredPartition& mirrored, Offset from);
     void look_at_lanes();
     void hold(MirroredPartition& partition, Duration pause);
     void resume(MirroredPartition& partition, const Held& held);
@@ -89,6 +95,10 @@ class MirrorFetcher {
     env::Timer route_timer_;
     env::Timer starts_timer_;
     env::Timer look_timer_;
+    Duration survey_interval_ = seconds(10);
+    env::Timer survey_timer_;
+    bool is_surveying_ = false;
+    Lifetime alive_;
 };
 
 }  // namespace millrace::broker

@@ -26,14 +26,27 @@ constexpr size_t kMirrorFailuresPerChange = 500;
 /// The largest response that links accept is twice this.
 constexpr size_t kMirrorLaneBytesMax = size_t{128} << 20;
 
-/// Records carry the source's times, which may be of any age.
-WallMs last_written(Shard& shard, Partition& partition) {
-    const storage::Log& log = partition.log();
-    if (!log.config().cleanup_compact) return shard.env().clock.wall();
+/// For a topic of release 1.0.0, until it has notes. Records carry the source's times, which may be
+/// of any age.
+WallMs last_written(Shard& shard, const storage::Log& log) {
     const auto info = shard.env().files.stat(
         fmt::format("{}/{:020}.log", log.directory(), log.active_segment_base().value));
     const std::optional<env::FileInfo> file = info.ok() ? *info : std::nullopt;
     return file ? file->modified : shard.env().clock.wall();
+}
+
+mirroring::PartitionCopy copy_from_notes(Shard& shard, Partition& partition,
+                                         const metadata::MirrorNotes& notes) {
+    const WallMs wall = shard.env().clock.wall();
+    const WallMs noted{std::min(notes.current_ms, wall.value)};
+    WallMs current = notes.is_behind ? noted : wall;
+    if (partition.log().config().cleanup_compact)
+        current = noted.value >= 0 ? noted : last_written(shard, partition.log());
+    const int32_t index = partition.name().partition.value;
+    return {shard.env().clock.now() + milliseconds(notes.is_behind ? noted.value - wall.value : 0),
+            current,
+            {Offset(metadata::noted_at(notes.last_ends, index)),
+             WallMs{metadata::noted_at(notes.last_times, index, -1)}}};
 }
 
 }  // namespace
@@ -56,9 +69,13 @@ bool MirroredPartition::is_to_fetch() const {
 
 mirroring::TargetLog target_log_of(Partition& partition) {
     const storage::Log& log = partition.log();
-    return {log.local_start_offset(),        log.log_end_offset(),
-            partition.high_watermark(),      partition.leader_epoch(),
-            log.first_unstable_offset(),     log.config().cleanup_compact,
+    const bool is_in_store = log.local_start_offset() >= log.log_end_offset();
+    return {is_in_store ? log.log_start_offset() : log.local_start_offset(),
+            log.log_end_offset(),
+            partition.high_watermark(),
+            partition.leader_epoch(),
+            log.first_unstable_offset(),
+            log.config().cleanup_compact,
             log.config().delete_retention_ms};
 }
 
@@ -96,8 +113,15 @@ void MirrorHost::on_links() {
 void MirrorHost::update_soon() {
     update_timer_.arm_if_earlier(shard_.env().timers, shard_.env().clock.now(), [this] {
         if (std::exchange(links_changed_, false)) update_links();
-        for (const MirroredKey& key : std::exchange(noted_, {}))
-            update(key);
+        // Keys are in the order of their topics, whose notes may be long.
+        Uuid topic_id;
+        metadata::MirrorNotes notes;
+        for (const MirroredKey& key : std::exchange(noted_, {})) {
+            const metadata::TopicImage* topic = shard_.image().topics.find(key.first);
+            if (std::exchange(topic_id, key.first) != key.first && topic != nullptr)
+                notes = metadata::mirror_notes_of(shard_.image().configs.topic(topic->name));
+            update(key, notes);
+        }
     });
 }
 
@@ -124,7 +148,7 @@ void MirrorHost::stop_fetching(MirroredPartition& partition) {
     partition.upkeep.cancel();
 }
 
-void MirrorHost::update(const MirroredKey& key) {
+void MirrorHost::update(const MirroredKey& key, const metadata::MirrorNotes& notes) {
     Partition* partition = shard_.partition(key.first, key.second);
     const auto mirror =
         partition != nullptr && partition->is_leader() ? partition->settings().mirror : nullptr;
@@ -145,15 +169,16 @@ void MirrorHost::update(const MirroredKey& key) {
     if (!mirror || mirror->state == MirrorState::Truncating) return;
     if (known == partitions_.end()) {
         if (mirror->is_writable()) return;
-        known = partitions_
-                    .try_emplace(key, *partition, shard_.env().clock.now(),
-                                 last_written(shard_, *partition))
+        known = partitions_.try_emplace(key, *partition, copy_from_notes(shard_, *partition, notes))
                     .first;
+        known->second.skipped_before = metadata::noted_at(notes.skipped, key.second.value);
     }
     MirroredPartition& mirrored = known->second;
     mirrored.mirror = mirror;
     mirrored.epoch = partition->leader_epoch();
     mirrored.failure.reset();
+    mirrored.keeps_start = notes.keeps_start;
+    mirrored.is_filling = false;
     mirrored.problem.clear();
     mirrored.failures = 0;
     if (mirror->state == MirrorState::Stopping) return end_log(mirrored);
@@ -197,7 +222,9 @@ void MirrorHost::end_log(MirroredPartition& mirrored) {
 void MirrorHost::follow_start(MirroredPartition& mirrored) {
     Partition* partition = mirrored.find(shard_);
     const Offset start = mirrored.copy.source_start();
-    if (partition == nullptr || start <= partition->log().log_start_offset()) return;
+    if (partition == nullptr || mirrored.keeps_start ||
+        start <= partition->log().log_start_offset())
+        return;
     if (partition->follow_source_start(start)) return;
     const bool is_near =
         partition->high_watermark() < start && partition->log().log_end_offset() >= start &&
@@ -206,6 +233,18 @@ void MirrorHost::follow_start(MirroredPartition& mirrored) {
         shard_.env().timers,
         shard_.env().clock.now() + (is_near ? kMirrorUpkeepPause : kMirrorSlowUpkeepPause),
         [this, &mirrored] { follow_start(mirrored); });
+}
+
+MirroredPartition* MirrorHost::find(const MirroredKey& key) {
+    const auto found = partitions_.find(key);
+    return found == partitions_.end() ? nullptr : &found->second;
+}
+
+void MirrorHost::on_missing(const MirroredKey& key, storage::OffsetRange missing) {
+    MirroredPartition* partition = find(key);
+    if (partition == nullptr || partition->mirror->state != MirrorState::Mirroring) return;
+    const auto fetcher = fetchers_.find(partition->mirror->link);
+    if (fetcher != fetchers_.end()) fetcher->second->fill(*partition, missing);
 }
 
 size_t MirrorHost::bytes_per_lane() const {
@@ -281,8 +320,19 @@ void MirrorHost::add_to_report(const Partition& partition,
     if (contact && mirrored.copy.is_caught_up()) caught_up = report.is_fetching ? now : contact->at;
     report.lag_ms = (now - caught_up).millis();
     report.source_end = mirrored.copy.source_end().value;
-    report.skipped = mirrored.copy.skipped();
+    report.skipped = mirrored.skipped_before + mirrored.copy.skipped();
     report.problem = mirrored.problem;
+    if (const std::string still = lane != nullptr ? lane->why_still(mirrored, now) : "";
+        !still.empty()) {
+        report.problem = still;
+        report.lag_ms = std::max(report.lag_ms, contact ? (now - contact->at).millis() : 0);
+    }
+    report.current_ms =
+        (contact && mirrored.copy.is_caught_up() ? contact->wall : mirrored.copy.current_at())
+            .value;
+    report.last_end = mirrored.copy.last_batch().end.value;
+    report.last_time = mirrored.copy.last_batch().max_timestamp.value;
+    report.is_transactional = mirrored.copy.is_transactional();
     if (report.transactions.empty()) report.transactions = mirrored.aborted;
 }
 

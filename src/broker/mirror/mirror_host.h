@@ -26,8 +26,17 @@ class MirrorHost {
     /// The cluster-wide configs have changed. Only takes a note.
     void on_links();
     void add_to_report(const Partition& partition, mirroring::PartitionReport& report) const;
+    /// No replica gives these offsets. The source may still have them.
+    void on_missing(const MirroredKey& key, storage::OffsetRange missing);
 
     // For the fetchers.
+    MirroredPartition* find(const MirroredKey& key);
+    template <class Visit>
+    void for_each_fetched(const std::string& link, const Visit& visit) {
+        for (auto& [key, one] : partitions_) {
+            if (one.mirror->link == link && one.is_to_fetch() && !one.failure) visit(one);
+        }
+    }
     size_t bytes_per_lane() const;
     /// Counts the bytes against the mirror's throttle on every shard.
     void charge(const std::string& link, size_t bytes);
@@ -37,7 +46,7 @@ class MirrorHost {
   private:
     void update_soon();
     void update_links();
-    void update(const MirroredKey& key);
+    void update(const MirroredKey& key, const metadata::MirrorNotes& notes);
     void stop_fetching(MirroredPartition& partition);
     void end_log(MirroredPartition& mirrored);
     void report_failures();

@@ -9,6 +9,8 @@
 #include "broker/mirror/mirror_host.h"
 #include "millrace/broker/shard.h"
 #include "millrace/broker/shards.h"
+#include "millrace/storage/log_damage.h"
+#include "millrace/storage/unconfirmed_offsets.h"
 
 namespace millrace::broker {
 namespace {
@@ -27,6 +29,13 @@ mirroring::PartitionReport mirror_report_of(Shard& shard, Partition& partition) 
     report.is_settled =
         report.high_watermark == report.log_end && !partition.leader()->awaits_first_fetch();
     report.kept_end = partition.kept_end().value;
+    report.last_stable = std::min(log.last_stable_offset().value, report.high_watermark);
+    const storage::LogDamage& damage = storage::damage_of(log);
+    if (damage.impairs()) {
+        const auto missing = damage.missing.next(log.log_start_offset());
+        report.damaged_from = missing ? missing->begin.value : report.log_start;
+    }
+    report.is_doubted = damage.needs_repair() || storage::unconfirmed_of(log).is_reported();
     const auto& mirror = partition.settings().mirror;
     if (!mirror) return report;
     report.state = mirror->state;

@@ -10,6 +10,7 @@
 #include "millrace/broker/partition.h"
 #include "millrace/env/timer.h"
 #include "millrace/mirroring/partition_copy.h"
+#include "millrace/mirroring/source_view.h"
 
 namespace millrace::broker {
 
@@ -20,10 +21,10 @@ using MirroredKey = std::pair<Uuid, PartitionIndex>;
 
 /// It keeps no pointer to its Partition, and finds it again for each event.
 struct MirroredPartition {
-    MirroredPartition(const Partition& partition, Instant now, WallMs written)
+    MirroredPartition(const Partition& partition, const mirroring::PartitionCopy& known)
         : key(partition.topic_id(), partition.name().partition),
           name(partition.name()),
-          copy(now, written) {}
+          copy(known) {}
 
     /// Null unless the shard still leads it in `epoch`, and its topic still has `mirror`.
     Partition* find(Shard& shard) const;
@@ -37,7 +38,13 @@ struct MirroredPartition {
     mirroring::PartitionCopy copy;
 
     SourceLane* lane = nullptr;  // null while it waits for a route or for `retry`
-    int32_t source_epoch = -1;
+    int32_t source_epoch = -1;   // for Fetch; -1 if the source's epochs are not reliable
+    mirroring::SourcePartition route{};
+    int64_t skipped_before = 0;  // under earlier leaders
+    /// The last batches, while only the object store has them.
+    std::optional<std::pair<Offset, Buffer>> uploaded;
+    bool keeps_start = false;  // see MirrorNotes
+    bool is_filling = false;   // missing offsets are being fetched
     env::Timer retry;
     env::Timer upkeep;  // of the log start, and of the markers of a stop
     int failures = 0;   // in a row

@@ -10,6 +10,7 @@
 #include "millrace/base/text.h"
 #include "millrace/broker/shard.h"
 #include "millrace/env/clock.h"
+#include "millrace/env/timer.h"
 #include "millrace/security/source_login.h"
 #include "millrace/wire/gen/api_versions_request.h"
 #include "millrace/wire/gen/metadata_request.h"
@@ -18,6 +19,7 @@ namespace millrace::broker {
 namespace {
 
 constexpr Duration kGreetingTime = seconds(10);
+constexpr Duration kWitnessTime = seconds(2);
 constexpr control::VersionSpan kSourceMetadataVersions{1, 12};
 /// An older request that names a topic may create it.
 constexpr int16_t kNoCreationFrom = 4;
@@ -63,7 +65,19 @@ bool is_unreachable(const Status& status) {
            status.errc() == Errc::TimedOut;
 }
 
+/// A broker that has just started knows neither brokers nor topics.
+bool lists_brokers(const wire::MetadataResponse& response) {
+    return !response.brokers.empty() && response.brokers.size() <= SourceClient::kBrokersMax;
+}
+
 }  // namespace
+
+struct SourceClient::Survey {
+    MoveFunction<void(Result<mirroring::SourceView>)> done;  // empty once it is called
+    std::vector<mirroring::MetadataAnswer> answers{};
+    size_t awaited = 0;
+    env::Timer deadline{};
+};
 
 struct SourceClient::Search {
     std::optional<std::vector<std::string>> topics;
@@ -121,6 +135,13 @@ Status SourceClient::check_host(const std::string& host) const {
 Duration SourceClient::round_trip(const Address& to) const {
     const auto found = connections_.find(peer(to, true));
     return found == connections_.end() ? Duration() : found->second.round_trip;
+}
+
+bool SourceClient::serves(wire::ApiKey api, int16_t version) const {
+    const auto found = connections_.find(peer(any_broker(), false));
+    if (found == connections_.end()) return false;
+    const std::optional<control::ServedVersions>& versions = found->second.versions;
+    return versions && versions->choose(api, {version, INT16_MAX}).ok();
 }
 
 void SourceClient::cancel_fetch(const Address& to) { env_.peers.disconnect(peer(to, true)); }
@@ -267,9 +288,7 @@ void SourceClient::search_on(const std::shared_ptr<Search>& search) {
         return source_metadata_request(search->topics, version);
     };
     auto done = [this, search, to](Result<wire::MetadataResponse> response) {
-        // A broker that has just started knows neither brokers nor topics.
-        if (response.ok() &&
-            (response->brokers.empty() || response->brokers.size() > kBrokersMax)) {
+        if (response.ok() && !lists_brokers(*response)) {
             response = Status(Errc::Disconnected, to.to_string() + " has no metadata yet");
         }
         if (response.ok()) {
@@ -287,6 +306,59 @@ void SourceClient::search_on(const std::shared_ptr<Search>& search) {
         search_on(search);
     };
     call<wire::MetadataResponse>(to, {kSourceMetadataVersions}, make, std::move(done));
+}
+
+/// One bootstrap address is among them, because a broker that is cut off may list no current one.
+std::vector<SourceClient::Address> SourceClient::next_witnesses(size_t count) {
+    std::vector<Address> listed;
+    for (const auto& [id, address] : brokers_) {
+        if (address != any_broker()) listed.push_back(address);
+    }
+    std::vector<Address> unlisted = bootstrap_;
+    std::erase_if(unlisted, [&](const Address& one) {
+        return one == any_broker() || std::ranges::count(listed, one) > 0;
+    });
+    std::vector<Address> chosen;
+    for (size_t i = 0; i < std::min(count, listed.size()); ++i)
+        chosen.push_back(listed[(surveys_ * count + i) % listed.size()]);
+    if (!unlisted.empty()) chosen.push_back(unlisted[surveys_ % unlisted.size()]);
+    ++surveys_;
+    return chosen;
+}
+
+void SourceClient::survey(const std::optional<std::vector<std::string>>& topics, size_t others,
+                          MoveFunction<void(Result<mirroring::SourceView>)> done) {
+    const auto all = std::make_shared<Survey>(Survey{std::move(done)});
+    metadata(topics, [this, all, topics, others](Result<wire::MetadataResponse> first) {
+        if (!first.ok()) return all->done(first.status());
+        all->answers.push_back({any_broker(), *std::move(first)});
+        const std::vector<Address> witnesses = next_witnesses(others);
+        all->awaited = witnesses.size();
+        if (witnesses.empty()) return end_survey(*all);
+        all->deadline.arm(env_.timers, env_.clock.now() + kWitnessTime,
+                          [this, alive = alive_.watch(), &late = *all] {
+                              if (alive) end_survey(late);
+                          });
+        for (const Address& to : witnesses) {
+            call<wire::MetadataResponse>(
+                to, {kSourceMetadataVersions},
+                [topics](int16_t version) { return source_metadata_request(topics, version); },
+                [this, all, to](Result<wire::MetadataResponse> response) {
+                    if (!all->done) return;
+                    if (response.ok() && lists_brokers(*response))
+                        all->answers.push_back({to, *std::move(response)});
+                    if (--all->awaited == 0) end_survey(*all);
+                });
+        }
+    });
+}
+
+void SourceClient::end_survey(Survey& survey) {
+    survey.deadline.cancel();
+    mirroring::SourceView view = mirroring::merge_answers(std::exchange(survey.answers, {}));
+    preferred_ = view.witnesses.front();
+    brokers_ = view.brokers;
+    std::exchange(survey.done, nullptr)(std::move(view));
 }
 
 }  // namespace millrace::broker

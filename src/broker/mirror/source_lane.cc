@@ -1,6 +1,8 @@
 // src/broker/mirror/source_lane.cc: fetch sessions with a source, and the size of their requests.
 #include "broker/mirror/source_lane.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <vector>
 
@@ -14,11 +16,17 @@ namespace {
 constexpr int16_t kSourceFetchOldest = 4;
 constexpr int16_t kSourceSessionsFrom = 7;
 constexpr int16_t kSourceEpochsFrom = 9;
+/// From version 11 on, followers serve consumers, and Kafka 2.4 checks no epoch in a session.
+constexpr int16_t kSourceLeaderOnlyNewest = 10;
 constexpr int16_t kSourceTopicIdsFrom = 13;
 constexpr int16_t kSourceFetchNewest = 16;
 constexpr Duration kSourceWait = milliseconds(500);
 /// While a partition is about to join the session.
 constexpr Duration kSourceShortWait = milliseconds(20);
+/// Up to 3.7, Kafka cancels a read from tiered storage when the request's wait ends.
+constexpr Duration kSourceLongWait = seconds(20);
+constexpr Duration kSourceStillAfter = seconds(3);
+constexpr Duration kSourceQuotaMemory = seconds(600);
 constexpr Duration kSourceFetchTime = seconds(30);
 constexpr Duration kSourceOverdueAfter = seconds(3);
 constexpr Duration kSourceQuickResponse = seconds(1);
@@ -37,7 +45,18 @@ const Uuid& source_topic_id(const MirroredPartition& partition) {
 }  // namespace
 
 bool SourceLane::is_overdue(Instant now) const {
-    return is_in_flight_ && now - sent_at_ > kSourceOverdueAfter;
+    return is_in_flight_ && now - sent_at_ > wait_ + kSourceOverdueAfter - kSourceWait;
+}
+
+std::string SourceLane::why_still(const MirroredPartition& partition, Instant now) const {
+    if (still_since_ + kSourceStillAfter > now) return {};
+    if (is_throttled_) {
+        return fmt::format("the source's quota holds the records back; the requests have {} bytes",
+                           bytes_max_);
+    }
+    if (!behind_.contains(partition.name)) return {};
+    return "the source sends no records below its end offset. Its tiered storage may be slow, or "
+           "its cleaner may have removed the last batches";
 }
 
 std::optional<mirroring::Moment> SourceLane::last_contact(
@@ -50,6 +69,7 @@ void SourceLane::add(MirroredPartition& partition) {
     partition.lane = this;
     members_[partition.name] = {&partition, 0};
     changed_.insert(partition.name);
+    if (!partition.copy.is_caught_up()) behind_.insert(partition.name);
     without_id_ += source_topic_id(partition).is_zero() ? 1 : 0;
     schedule({});
 }
@@ -60,6 +80,7 @@ void SourceLane::remove(MirroredPartition& partition) {
         forgotten_[partition.name] = source_topic_id(partition);
     }
     changed_.erase(partition.name);
+    behind_.erase(partition.name);
     without_id_ -= source_topic_id(partition).is_zero() ? 1 : 0;
 }
 
@@ -80,8 +101,9 @@ void SourceLane::send() {
     const Instant now = fetcher_.shard().env().clock.now();
     if (const Instant free = fetcher_.free_at(); free > now) return schedule(free);
     is_in_flight_ = true;
+    wait_ = kSourceWait;
     sent_at_ = now;
-    const int16_t newest = without_id_ == 0 ? kSourceFetchNewest : int16_t{kSourceTopicIdsFrom - 1};
+    const int16_t newest = without_id_ == 0 ? kSourceFetchNewest : kSourceLeaderOnlyNewest;
     fetcher_.client().call<wire::FetchResponse>(
         address_, {{kSourceFetchOldest, newest}, kSourceFetchTime, true},
         [this, alive = alive_.watch()](int16_t version) {
@@ -98,14 +120,24 @@ wire::FetchRequest SourceLane::make_request(int16_t version) {
     const size_t for_distance =
         static_cast<size_t>(fetcher_.client().round_trip(address_).millis()) *
         kSourceBytesPerMsOfRoundTrip;
-    bytes_max_ =
-        std::min({bytes_max_, std::max(kSourceNearBytesMax, for_distance), fetcher_.bytes_max()});
+    const Instant now = fetcher_.shard().env().clock.now();
+    if (now >= quota_until_) quota_bytes_ = SIZE_MAX;
+    bytes_max_ = std::min({bytes_max_, std::max(kSourceNearBytesMax, for_distance),
+                           fetcher_.bytes_max(), quota_bytes_});
     ++requests_;
     wire::FetchRequest request;
-    request.max_wait_ms = static_cast<int32_t>(
-        (fetcher_.expects_partitions() ? kSourceShortWait : kSourceWait).millis());
+    wait_ = fetcher_.expects_partitions() ? kSourceShortWait : kSourceWait;
+    if (still_since_ + kSourceStillAfter <= now && !is_throttled_)
+        wait_ = std::min(now - still_since_, kSourceLongWait);
+    request.max_wait_ms = static_cast<int32_t>(wait_.millis());
     request.min_bytes = 1;
     request.max_bytes = static_cast<int32_t>(bytes_max_);
+    // A session repeats no answer, and a partition that has joined again needs one for its check.
+    for (const auto& [name, id] : forgotten_) {
+        const auto member = members_.find(name);
+        if (member != members_.end() && !member->second.partition->copy.is_checked())
+            session_epoch_ = 0;
+    }
     if (version >= kSourceSessionsFrom) {
         request.session_id = session_id_;
         request.session_epoch = session_epoch_;
@@ -177,13 +209,30 @@ void SourceLane::on_response(Result<wire::FetchResponse> response) {
     }
     if (session_epoch_ == 0) session_id_ = response->session_id;
     session_epoch_ = session_id_ == 0 ? 0 : session_epoch_ == INT32_MAX ? 1 : session_epoch_ + 1;
-    answered_ = requests_;
-    answered_at_ = {now, clock.wall()};
+    if (response->throttle_time_ms <= 0 || !response->responses.empty()) {
+        answered_ = requests_;
+        answered_at_ = {now, clock.wall()};
+    }
     const size_t bytes = deliver(*response);
     fetcher_.on_bytes(bytes);
-    if (bytes >= bytes_max_ / 2 && now - sent_at_ < kSourceQuickResponse) bytes_max_ *= 4;
+    adapt(bytes, response->throttle_time_ms > 0, now);
     // A source that responds at once and without records must not be asked in a busy loop.
     bytes == 0 && changed_.empty() ? schedule(sent_at_ + kSourceShortWait) : schedule(now);
+}
+
+/// Before 2.5, Kafka never serves a response that is larger than ten seconds of the client's quota.
+/// It sends an empty one with a throttle time.
+void SourceLane::adapt(size_t bytes, bool is_throttled, Instant now) {
+    constexpr size_t kQuotaBytesMin = size_t{16} << 10;
+    // A throttled response hides whether the source has new records.
+    const bool is_still = bytes == 0 && (is_throttled || !behind_.empty());
+    if (is_still && is_throttled && is_throttled_) {
+        quota_bytes_ = std::max(bytes_max_ / 4, kQuotaBytesMin);
+        quota_until_ = now + kSourceQuotaMemory;
+    }
+    is_throttled_ = is_still && is_throttled;
+    still_since_ = is_still ? std::min(still_since_, now) : Instant::never();
+    if (bytes >= bytes_max_ / 2 && now - sent_at_ < kSourceQuickResponse) bytes_max_ *= 4;
 }
 
 size_t SourceLane::deliver(wire::FetchResponse& response) {
@@ -197,7 +246,13 @@ size_t SourceLane::deliver(wire::FetchResponse& response) {
             name.partition = PartitionIndex(data.partition_index);
             const auto member = members_.find(name);
             if (member == members_.end() || changed_.contains(name)) continue;
-            fetcher_.on_fetched(*member->second.partition, data);
+            MirroredPartition& partition = *member->second.partition;
+            fetcher_.on_fetched(partition, data);
+            if (partition.lane != this || partition.copy.is_caught_up()) {
+                behind_.erase(name);
+            } else {
+                behind_.insert(name);
+            }
         }
     }
     return bytes;
@@ -205,6 +260,7 @@ size_t SourceLane::deliver(wire::FetchResponse& response) {
 
 void SourceLane::fail_all(const std::string& problem) {
     end_session();
+    still_since_ = Instant::never();
     while (!members_.empty())
         fetcher_.retry_later(*members_.begin()->second.partition, problem);
 }

@@ -31,6 +31,8 @@ class SourceLane {
     bool is_overdue(Instant now) const;
     /// The last response, if it covered this partition.
     std::optional<mirroring::Moment> last_contact(const MirroredPartition& partition) const;
+    /// Why the source sends nothing, although the partition is behind. Empty if that is not so.
+    std::string why_still(const MirroredPartition& partition, Instant now) const;
     template <class Visit>
     void for_each(const Visit& visit) const {
         for (const auto& [name, member] : members_)
@@ -56,6 +58,7 @@ class SourceLane {
     void name_partitions(wire::FetchRequest& request, int16_t version);
     void on_response(Result<wire::FetchResponse> response);
     size_t deliver(wire::FetchResponse& response);
+    void adapt(size_t bytes, bool is_throttled, Instant now);
     void end_session() { session_id_ = session_epoch_ = 0; }
     void fail_all(const std::string& problem);
 
@@ -63,6 +66,7 @@ class SourceLane {
     SourceClient::Address address_;
     std::map<TopicPartition, Member> members_;
     std::set<TopicPartition> changed_;
+    std::set<TopicPartition> behind_;           // the source has records for them, or may have
     std::map<TopicPartition, Uuid> forgotten_;  // with the source's topic ids
     std::map<Uuid, std::string> names_;         // of the source's topic ids in this session
     size_t without_id_ = 0;                     // members whose source topic has no id
@@ -74,6 +78,11 @@ class SourceLane {
     uint64_t requests_ = 0;
     uint64_t answered_ = 0;
     size_t bytes_max_ = size_t{1} << 20;  // grows while responses are full and quick
+    size_t quota_bytes_ = SIZE_MAX;       // the source has refused a larger response
+    Instant quota_until_{};
+    Instant still_since_ = Instant::never();  // responses are empty, although members are behind
+    bool is_throttled_ = false;
+    Duration wait_{};  // of the last request
     Instant sent_at_{};
     Instant not_before_{};
     mirroring::Moment answered_at_{};

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "broker/directory_reports.h"
+#include "broker/mirror/mirror_host.h"
 #include "broker/repair/aside_reads.h"
 #include "broker/repair/kept_checks.h"
 #include "broker/repair/log_scrubber.h"
@@ -254,6 +255,13 @@ bool LogRepair::give_up(const Key& key, storage::OffsetRange range) {
     return true;
 }
 
+void LogRepair::offer(const Key& key, uint32_t generation, storage::Patch patch) {
+    const auto work = work_.find(key);
+    if (work == work_.end()) return;
+    work->second.offered.emplace(generation, std::move(patch));
+    on_damage(key);
+}
+
 void LogRepair::schedule() {
     timer_.cancel();
     if (busy_ || work_.empty()) return;
@@ -302,6 +310,15 @@ void LogRepair::step(const Key& key) {
         return drop_unreadable(key, *partition);
     if (!damage.suspects.empty())
         return rewrite(key, *partition, {{*damage.suspects.begin(), *damage.suspects.begin()}});
+    if (auto offered = std::exchange(work_[key].offered, std::nullopt);
+        offered && offered->first == log.generation() &&
+        damage.missing.contains(offered->second.range) &&
+        offered->second.range.end <= storage::patch_limit(log, offered->second.range.begin)) {
+        const storage::OffsetRange range = offered->second.range;
+        log_info(kRepairLog, "{}: restoring offsets {}-{} from the mirror's source",
+                 partition->name().to_string(), range.begin.value, range.end.value - 1);
+        return rewrite(key, *partition, std::move(offered->second));
+    }
     if (damage.missing.empty() && !damage.unreplayed.empty()) {
         return end_step(key, storage::replay_repaired(log, shard_.env().clock.wall()));
     }
@@ -534,6 +551,7 @@ void LogRepair::on_searched(Search& search) {
         return on_gap_absent(key, *partition, search.machine);
     } else {
         work.round.unavailable.add(absent);
+        if (MirrorHost* mirrors = shard_.mirrors()) mirrors->on_missing(key, absent);
         work.round.holders.insert(search.machine.holders().begin(), search.machine.holders().end());
         if (search.machine.voids_order()) work.given_up.remove(absent);
     }

@@ -59,6 +59,9 @@ class LogRepair {
     ErrorCode reject(const Key& key, int64_t leader);
     /// False unless they are all missing, or all wait for a copy.
     bool give_up(const Key& key, storage::OffsetRange range);
+    /// Batches from a mirror's source, for offsets that no replica gives. They are used if those
+    /// are still missing in this generation of the log.
+    void offer(const Key& key, uint32_t generation, storage::Patch patch);
 
     UnconfirmedReports& unconfirmed() { return unconfirmed_; }
     /// Null unless this broker has that replica, and it is online.
@@ -104,6 +107,7 @@ class LogRepair {
         Instant unreadable_until{};
         size_t checks = 0;
         size_t refusals = 0;
+        std::optional<std::pair<uint32_t, storage::Patch>> offered;
     };
     struct Search {
         Key key;

@@ -34,6 +34,7 @@ void commit_action(broker::Shard& shard, const std::string& link, std::vector<Mi
 struct ResyncPlan {
     std::vector<MirrorStep> steps;
     std::vector<MirrorStep> creations;
+    MirrorJson discarded = MirrorJson::array();
 };
 
 /// The copy may be the last one, so the source must have the topic.
@@ -56,12 +57,6 @@ std::optional<ServiceResponse> plan_resync(const MirrorRunner& runner,
                         runner.link().name, topic.name));
     }
     const metadata::MirrorFailure& failure = target.mirror.failure;
-    if (failure.reason == "recreated" || failure.reason == "deleted") {
-        plan.steps.push_back(MirrorStep::of(MirrorStep::Kind::RemoveTopic, topic));
-        creation->names = {topic.name};
-        plan.creations.push_back(*std::move(creation));
-        return std::nullopt;
-    }
     std::vector<int64_t> cuts;
     for (const auto& [index, state] : topic.partitions)
         cuts.push_back(failure.partitions.empty() ||
@@ -73,20 +68,34 @@ std::optional<ServiceResponse> plan_resync(const MirrorRunner& runner,
             ErrorCode::PolicyViolation, why,
             "If it has a leader, delete the topic here. The mirror then copies it whole.");
     }
-    plan.steps.push_back(MirrorStep::of(MirrorStep::Kind::Resync, topic));
+    for (const auto& [index, state] : topic.partitions) {
+        const mirroring::PartitionReport& report = *mirroring::report_of(reports, topic, index);
+        if (cuts[static_cast<size_t>(index.value)] < 0 || report.log_start == report.log_end)
+            continue;
+        plan.discarded.push_back(
+            offsets_json(topic.name, index.value, report.log_start, report.log_end));
+    }
+    if (failure.reason != "recreated" && failure.reason != "deleted") {
+        plan.steps.push_back(MirrorStep::of(MirrorStep::Kind::Resync, topic));
+        return std::nullopt;
+    }
+    // Its brokers keep the directories with the suffix -stray.
+    plan.steps.push_back(MirrorStep::of(MirrorStep::Kind::RemoveTopic, topic));
+    creation->names = {topic.name};
+    plan.creations.push_back(*std::move(creation));
     return std::nullopt;
 }
 
 void resync_topics(const MirrorContext& context, const std::weak_ptr<MirrorRunner>& owner,
                    const std::vector<Uuid>& ids, const std::set<std::string>& names,
-                   bool is_dry_run, Respond respond) {
-    auto with_reports = [context, owner, names, is_dry_run,
+                   const MirrorJson& body, Respond respond) {
+    auto with_reports = [context, owner, names, body,
                          then = std::move(respond)](mirroring::Reports reports) mutable {
         const std::shared_ptr<MirrorRunner> alive = owner.lock();
         if (!alive) return;
         auto with_source =
-            [context, &runner = *alive, names, is_dry_run, known = std::move(reports),
-             last = std::move(then)](const Result<mirroring::SourceTopics>& source) mutable {
+            [context, &runner = *alive, names, body, known = std::move(reports),
+             last = std::move(then)](const Result<mirroring::SourceView>& source) mutable {
                 if (!source.ok()) return last(source_refusal(source.status()));
                 ResyncPlan plan;
                 for (const auto& target :
@@ -94,19 +103,22 @@ void resync_topics(const MirrorContext& context, const std::weak_ptr<MirrorRunne
                     if (!names.contains(target.topic->name) ||
                         target.mirror.state != MirrorState::Failed)
                         continue;
-                    if (auto refusal = plan_resync(runner, target, *source, known, plan))
+                    if (auto refusal = plan_resync(runner, target, source->topics, known, plan))
                         return last(*std::move(refusal));
                 }
-                if (is_dry_run) plan = {};
+                if (field_in(body, "dryRun") == true)
+                    return last({ErrorCode::None, mirror_body({{"removed", plan.discarded}})});
+                if (auto refusal = refuse_unlisted(plan.discarded, field_in(body, "removed")))
+                    return last(*std::move(refusal));
                 commit_action(context.shard, runner.link().name, std::move(plan.steps),
                               std::move(plan.creations), std::move(last));
             };
-        read_source_topics(
-            alive->client(), {},
-            [names](const std::string& name, const mirroring::SourceTopic&) {
-                return names.contains(name);
-            },
-            std::move(with_source));
+        read_source_topics(alive->client(),
+                           {{},
+                            [names](const std::string& name, const mirroring::SourceTopic&) {
+                                return names.contains(name);
+                            }},
+                           std::move(with_source));
     };
     survey_mirror_topics(context, ids, std::move(with_reports));
 }
@@ -152,8 +164,7 @@ void serve_mirror_change(const MirrorContext& context, const std::shared_ptr<Mir
                            "Repeat the command."));
     }
     if (action == "resync") {
-        return resync_topics(context, runner, ids, names, field_in(body, "dryRun") == true,
-                             std::move(respond));
+        return resync_topics(context, runner, ids, names, body, std::move(respond));
     }
     commit_action(context.shard, link, std::move(steps), {}, std::move(respond));
 }

@@ -13,14 +13,14 @@ using MirrorResponse = wire::IncrementalAlterConfigsResponse;
 /// An upper estimate.
 size_t records_of(const metadata::Image& image, const metadata::MirrorStep& step) {
     using Kind = metadata::MirrorStep::Kind;
-    constexpr size_t kStateRecords = 6;
+    constexpr size_t kStateRecords = 8;
     size_t records = kStateRecords + step.values.size() + step.names.size() + step.acls.size();
     if (step.kind == Kind::AddTopic || step.kind == Kind::Grow) {
         records += static_cast<size_t>(step.number);
     }
     const metadata::TopicImage* topic = image.topics.find(step.topic_id);
-    if (topic != nullptr && (step.kind == Kind::FailBack || step.kind == Kind::Resync ||
-                             step.kind == Kind::FinishCut)) {
+    if (topic != nullptr && (step.kind == Kind::FailBack || step.kind == Kind::KeepingFailBack ||
+                             step.kind == Kind::Resync || step.kind == Kind::FinishCut)) {
         records += topic->partitions.size();
     }
     return records;
@@ -107,6 +107,10 @@ int64_t number_in(const MirrorJson& value, int64_t otherwise) {
 ServiceResponse mirror_refusal(ErrorCode error, const std::string& message,
                                const std::string& fix) {
     return {error, message + "\n" + fix};
+}
+
+bool enforces_acls(const broker::Shard& shard) {
+    return !shard.config().text("authorizer.class.name").empty();
 }
 
 void submit_mirror_steps(broker::Shard& shard, const std::string& link,

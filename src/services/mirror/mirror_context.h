@@ -59,6 +59,10 @@ const MirrorJson& array_in(const MirrorJson& object, const char* key);
 /// The body of an error has its message, a line feed and the fix.
 ServiceResponse mirror_refusal(ErrorCode error, const std::string& message, const std::string& fix);
 
+inline constexpr const char* kAclsNotEnforced =
+    "this cluster has no authorizer.class.name, so the copied ACLs are not enforced";
+bool enforces_acls(const broker::Shard& shard);
+
 struct StepOutcome {
     ErrorCode error = ErrorCode::None;
     std::string message;  // without an error: a warning

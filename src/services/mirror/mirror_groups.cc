@@ -11,6 +11,7 @@
 #include "millrace/base/internal_topics.h"
 #include "millrace/broker/coordinator_host.h"
 #include "millrace/broker/group_offsets.h"
+#include "millrace/wire/copied_offset.h"
 
 namespace millrace::services {
 namespace {
@@ -63,6 +64,7 @@ wire::OffsetCommitRequest commit_request(const std::string& group,
         partition.partition_index = offset.partition;
         partition.committed_offset = offset.offset;
         partition.committed_metadata = offset.metadata;
+        wire::mark_as_copied(partition.unknown_tags);
     }
     return request;
 }
@@ -102,8 +104,9 @@ void commit_chosen(broker::Shard& shard, const wire::OffsetFetchResponse& fetche
         PresentOffsets present;
         for (const auto& topic : group.topics) {
             for (const auto& one : topic.partitions)
-                present[{topic.name, one.partition_index}] = {one.committed_offset,
-                                                              one.metadata.value_or("")};
+                present[{topic.name, one.partition_index}] = {
+                    one.committed_offset, one.metadata.value_or(""),
+                    wire::is_marked_as_copied(one.unknown_tags)};
         }
         const std::vector<GroupOffset> chosen =
             choice.choose(group.group_id, present, all->state.differing);

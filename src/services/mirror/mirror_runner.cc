@@ -1,4 +1,4 @@
-// src/services/mirror/mirror_runner.cc: the rounds of a mirror: topics and ACLs, and group offsets.
+// src/services/mirror/mirror_runner.cc: the rounds of a mirror, and its topics, configs and ACLs.
 #include "services/mirror/mirror_runner.h"
 
 #include <fmt/core.h>
@@ -10,6 +10,7 @@
 #include "millrace/base/log.h"
 #include "millrace/env/clock.h"
 #include "services/mirror/mirror_survey.h"
+#include "services/mirror/mirror_verification.h"
 
 namespace millrace::services {
 namespace {
@@ -29,6 +30,8 @@ MirrorRunner::MirrorRunner(MirrorContext context, metadata::MirrorLink link)
         settings_ = *std::move(parsed);
     }
 }
+
+MirrorRunner::~MirrorRunner() = default;
 
 void MirrorRunner::on_image(metadata::MirrorLink link, bool leads) {
     const bool is_altered =
@@ -82,7 +85,8 @@ void MirrorRunner::begin(Rounds& rounds, RoundDone done) {
 
 void MirrorRunner::end(Rounds& rounds, RoundResult result) {
     result.warnings.resize(std::min(result.warnings.size(), kMirrorWarningsMax));
-    if (!result.obstacle.empty() && rounds.obstacles > 0)
+    if (!result.obstacle.empty() && rounds.obstacles > 0 &&
+        std::ranges::count(result.warnings, result.obstacle) == 0)
         result.warnings.push_back(result.obstacle);
     for (const std::string& warning : result.warnings) {
         if (std::ranges::count(rounds.last.warnings, warning) > 0) continue;
@@ -111,55 +115,59 @@ void MirrorRunner::run_refresh() {
          metadata::topics_of_mirror(context_.shard.image(), link_.name)) {
         if (!mirror.is_writable()) expected.push_back(topic->name);
     }
-    read_source_topics(
-        client_, std::move(expected),
-        [this](const std::string& name, const mirroring::SourceTopic& topic) {
-            return mirroring::concerns(context_.shard.image(), link_, settings_, name, topic);
-        },
-        [this](Result<mirroring::SourceTopics> topics) {
-            if (!topics.ok()) return end(refreshes_, {topics.status()});
-            settings_.acls ? refresh_acls(*std::move(topics))
-                           : refresh_topics(*std::move(topics), {});
-        });
+    const auto concerns = [this](const std::string& name, const mirroring::SourceTopic& topic) {
+        return mirroring::concerns(context_.shard.image(), link_, settings_, name, topic);
+    };
+    read_source_topics(client_, {std::move(expected), concerns},
+                       [this](Result<mirroring::SourceView> view) {
+                           if (!view.ok()) return end(refreshes_, {view.status()});
+                           settings_.acls ? refresh_acls(*std::move(view))
+                                          : refresh_topics(std::move(view->topics), {}, true);
+                       });
 }
 
 /// Before the topics, so that none can be read without its denials.
-void MirrorRunner::refresh_acls(mirroring::SourceTopics topics) {
-    read_source_acls(client_, [this, source = std::move(topics)](
-                                  const Result<std::vector<metadata::AclImage>>& acls) mutable {
-        RoundResult result;
-        if (!acls.ok()) {
-            const std::string text = "cannot copy ACLs: " + acls.status().message();
-            result.warnings.push_back(text);
-            if (acls.status().errc() != Errc::Unsupported) result.obstacle = text;
-            return refresh_topics(std::move(source), std::move(result));
-        }
-        const metadata::Image& image = context_.shard.image();
-        std::set<std::string> names;
-        for (const auto& [name, topic] : source) {
-            const auto mirror = metadata::mirror_of(image.configs.topic(name));
-            const bool is_taken = image.topics.find(std::string_view(name)) != nullptr &&
-                                  (!mirror || mirror->link != link_.name);
-            if (!is_taken && mirroring::concerns(image, link_, settings_, name, topic))
-                names.insert(name);
-        }
-        auto step = mirroring::acl_step(image, link_, settings_, *acls, names, source_groups_);
-        if (!step) return refresh_topics(std::move(source), {});
-        if (std::max(step->acls.size(), step->names.size()) >=
-            metadata::kMirrorChangeRecordsMax / 2) {
-            result.obstacle = "more ACLs are still to be copied";
-        }
-        submit_mirror_steps(
-            context_.shard, link_.name, {*std::move(step)},
-            [this, alive = alive_.watch(), read = std::move(source),
-             so_far = std::move(result)](const std::vector<StepOutcome>& outcomes) mutable {
-                if (!alive) return;
-                if (outcomes.front().error != ErrorCode::None) {
-                    so_far.obstacle = "cannot copy ACLs: " + outcomes.front().message;
-                }
-                refresh_topics(std::move(read), std::move(so_far));
-            });
-    });
+void MirrorRunner::refresh_acls(mirroring::SourceView view) {
+    read_source_acls(
+        client_, view.witnesses,
+        [this, source = std::move(view.topics)](
+            const Result<std::vector<metadata::AclImage>>& acls) mutable {
+            RoundResult result;
+            if (!acls.ok()) {
+                const std::string text = "cannot copy ACLs: " + acls.status().message();
+                const bool has_none = acls.status().errc() == Errc::Unsupported;
+                if (acls.status().errc() != Errc::Busy) result.warnings.push_back(text);
+                if (!has_none) result.obstacle = text;
+                return refresh_topics(std::move(source), std::move(result), has_none);
+            }
+            if (!enforces_acls(context_.shard)) result.warnings.emplace_back(kAclsNotEnforced);
+            const metadata::Image& image = context_.shard.image();
+            std::set<std::string> names;
+            for (const auto& [name, topic] : source) {
+                const auto mirror = metadata::mirror_of(image.configs.topic(name));
+                const bool is_taken = image.topics.find(std::string_view(name)) != nullptr &&
+                                      (!mirror || mirror->link != link_.name);
+                if (!is_taken && mirroring::concerns(image, link_, settings_, name, topic))
+                    names.insert(name);
+            }
+            auto step = mirroring::acl_step(image, link_, settings_, *acls, names, source_groups_);
+            if (!step) return refresh_topics(std::move(source), std::move(result), true);
+            if (std::max(step->acls.size(), step->names.size()) >=
+                metadata::kMirrorChangeRecordsMax / 2) {
+                result.obstacle = "more ACLs are still to be copied";
+            }
+            submit_mirror_steps(
+                context_.shard, link_.name, {*std::move(step)},
+                [this, alive = alive_.watch(), read = std::move(source),
+                 so_far = std::move(result)](const std::vector<StepOutcome>& outcomes) mutable {
+                    if (!alive) return;
+                    if (outcomes.front().error != ErrorCode::None) {
+                        so_far.obstacle = "cannot copy ACLs: " + outcomes.front().message;
+                    }
+                    const bool are_in_force = so_far.obstacle.empty();
+                    refresh_topics(std::move(read), std::move(so_far), are_in_force);
+                });
+        });
 }
 
 void MirrorRunner::note_existing(const mirroring::SourceTopics& topics) {
@@ -167,30 +175,38 @@ void MirrorRunner::note_existing(const mirroring::SourceTopics& topics) {
     existing_.clear();
     for (const auto& [name, topic] : topics) {
         if (mirroring::concerns(image, link_, settings_, name, topic) &&
-            mirroring::topic_in_the_way(image, name) != nullptr) {
+            !own_copies_.contains(name) && mirroring::topic_in_the_way(image, name) != nullptr) {
             existing_.insert(name);
         }
     }
 }
 
-void MirrorRunner::refresh_topics(mirroring::SourceTopics topics, RoundResult result) {
+void MirrorRunner::refresh_topics(mirroring::SourceTopics topics, RoundResult result,
+                                  bool adds_topics) {
+    own_copies_.clear();
+    for (const auto& [name, topic] : topics) {
+        if (mirroring::is_copy_of(context_.shard.cluster_id(), topic)) own_copies_.insert(name);
+    }
     note_existing(topics);
+    probe_failures(topics);
     std::vector<Uuid> schemas;
     const auto* topic =
         context_.shard.image().topics.find(std::string_view(internal_topics::kSchemas));
     if (topic != nullptr && settings_.schemas && topic->partitions.size() == 1)
         schemas.push_back(topic->id);
-    survey_mirror_topics(context_, schemas,
-                         [this, alive = alive_.watch(), source = std::move(topics),
-                          so_far = std::move(result)](const mirroring::Reports& reports) mutable {
-                             if (!alive) return;
-                             const bool is_empty =
-                                 !reports.empty() && reports.begin()->second.log_end == 0;
-                             mirroring::RefreshOutput out;
-                             topic_refresh_.on_source(context_.shard.image(), link_, settings_,
-                                                      source, is_empty, out);
-                             confirm_refresh(std::move(out), std::move(so_far));
-                         });
+    survey_mirror_topics(
+        context_, schemas,
+        [this, alive = alive_.watch(), adds_topics, source = std::move(topics),
+         so_far = std::move(result)](const mirroring::Reports& reports) mutable {
+            if (!alive) return;
+            const bool is_empty = !reports.empty() && reports.begin()->second.log_end == 0;
+            mirroring::RefreshOutput out;
+            topic_refresh_.on_source(context_.shard.image(), link_, settings_, source,
+                                     {context_.shard.env().clock.now(), context_.shard.cluster_id(),
+                                      is_empty, adds_topics},
+                                     out);
+            confirm_refresh(std::move(out), std::move(so_far));
+        });
 }
 
 void MirrorRunner::confirm_refresh(mirroring::RefreshOutput out, RoundResult result) {
@@ -207,7 +223,8 @@ void MirrorRunner::confirm_refresh(mirroring::RefreshOutput out, RoundResult res
 
 void MirrorRunner::submit_refresh(mirroring::RefreshOutput out, RoundResult result) {
     result.warnings.insert(result.warnings.end(), out.warnings.begin(), out.warnings.end());
-    if (!out.is_complete) result.obstacle = "the source has not described all its topics";
+    if (!out.is_complete && result.obstacle.empty())
+        result.obstacle = "the source has not described all its topics";
     std::vector<std::pair<MirrorStep::Kind, std::string>> asked;
     for (const MirrorStep& step : out.steps) {
         asked.emplace_back(step.kind, step.topic);
@@ -236,79 +253,6 @@ void MirrorRunner::submit_refresh(mirroring::RefreshOutput out, RoundResult resu
         end(refreshes_, std::move(all));
     };
     submit_mirror_steps(context_.shard, link_.name, std::move(out.steps), std::move(done));
-}
-
-// --- group offsets
-
-void MirrorRunner::run_group_copy() {
-    client_.metadata(
-        std::vector<std::string>(), [this](const Result<wire::MetadataResponse>& response) {
-            if (!response.ok()) return end(group_copies_, {response.status()});
-            read_source_groups(client_, settings_,
-                               [this](SourceGroups groups) { deliver_groups(std::move(groups)); });
-        });
-}
-
-void MirrorRunner::deliver_groups(SourceGroups groups) {
-    std::map<std::string, Uuid> running;
-    for (const auto& [topic, mirror] :
-         metadata::topics_of_mirror(context_.shard.image(), link_.name)) {
-        if (mirror.state == MirrorState::Mirroring ||
-            (mirror.state == MirrorState::Paused && !group_copies_.served.empty())) {
-            running[topic->name] = topic->id;
-        }
-    }
-    std::set<Uuid> used;
-    if (groups.problem.empty()) source_groups_.clear();
-    for (auto& [group, offsets] : groups.offsets) {
-        source_groups_.insert(group);
-        std::erase_if(offsets, [&](const auto& one) { return !running.contains(one.topic); });
-        for (mirroring::GroupOffset& one : offsets)
-            used.insert(one.topic_id = running.at(one.topic));
-    }
-    const bool has_all_topics = running.size() == topic_ids().size();
-    auto with_ends = [this, alive = alive_.watch(), has_all_topics,
-                      read = std::move(groups)](const mirroring::Reports& reports) mutable {
-        if (!alive) return;
-        CopiedOffsets copied;
-        for (auto& [group, offsets] : read.offsets) {
-            for (mirroring::GroupOffset& one : offsets) {
-                const auto report = reports.find({one.topic_id, one.partition});
-                if (report == reports.end()) {
-                    if (context_.shard.image().topics.partition(one.topic_id,
-                                                                PartitionIndex(one.partition))) {
-                        read.problem = fmt::format("no leader of {}-{} has reported", one.topic,
-                                                   one.partition);
-                    }
-                    continue;
-                }
-                source_offsets_.on_offset(group, report->second.high_watermark, one);
-                copied[group].push_back(std::move(one));
-            }
-        }
-        if (read.problem.empty()) source_offsets_.on_listing_complete(has_all_topics);
-        const Instant now = context_.shard.env().clock.now();
-        const bool renews = now >= renews_offsets_at_;
-        deliver_group_offsets(
-            context_, copied, renews,
-            [this, alive, now, renews, problem = read.problem](const OffsetsDelivery& delivery) {
-                constexpr int64_t kSecondsOfAQuarterMinute = 15;
-                if (!alive) return;
-                for (const std::string& group : delivery.delivered)
-                    source_offsets_.on_delivered(group);
-                if (renews && delivery.problem.empty()) {
-                    const int64_t minutes =
-                        context_.shard.config().number("offsets.retention.minutes");
-                    renews_offsets_at_ = now + seconds(minutes * kSecondsOfAQuarterMinute);
-                }
-                end(group_copies_, {{},
-                                    false,
-                                    problem.empty() ? delivery.problem : problem,
-                                    {},
-                                    delivery.differing});
-            });
-    };
-    survey_mirror_topics(context_, {used.begin(), used.end()}, std::move(with_ends));
 }
 
 }  // namespace millrace::services

@@ -14,6 +14,8 @@
 #include "millrace/env/timer.h"
 #include "services/mirror/mirror_groups.h"
 #include "services/mirror/mirror_status.h"
+#include "services/mirror/polled_jobs.h"
+#include "services/mirror/source_groups.h"
 
 namespace millrace::services {
 
@@ -23,17 +25,25 @@ struct RoundResult {
     std::string obstacle{};  // something was not copied
     std::vector<std::string> warnings{};
     DifferingOffsets differing{};
+    int64_t offsets = 0;  // of groups, that were compared
+    SourceGroups gaps{};  // what is unknown about the source's groups; without the offsets
 };
+
+class Verification;
 
 class MirrorRunner {
   public:
     using RoundDone = MoveFunction<void(const RoundResult&)>;
 
     MirrorRunner(MirrorContext context, metadata::MirrorLink link);
+    ~MirrorRunner();
+    MirrorRunner(const MirrorRunner&) = delete;
+    MirrorRunner& operator=(const MirrorRunner&) = delete;
 
     const metadata::MirrorLink& link() const { return link_; }
     const mirroring::Settings& settings() const { return settings_; }
     broker::SourceClient& client() { return client_; }
+    const std::set<std::string>& source_groups() const { return source_groups_; }
     /// Null unless this broker does the periodic work.
     const MirrorView* last_view() const { return leads_ && view_ ? &*view_ : nullptr; }
 
@@ -46,6 +56,12 @@ class MirrorRunner {
 
     enum class Source : uint8_t { NotAsked, ForIdleFetchers, ForAll };
     void look(Source source, MoveFunction<void(const MirrorView&)> done);
+
+    /// The calls mirror.verify and mirror.compare.
+    void serve_verify(const MirrorJson& body, Respond respond);
+    void serve_compare(const MirrorJson& body, Respond respond);
+    /// For the status.
+    void on_verified(MirrorJson summary) { last_verification_ = std::move(summary); }
 
   private:
     /// Work that runs periodically and on request, one round at a time.
@@ -60,6 +76,13 @@ class MirrorRunner {
         env::Timer timer{};
     };
     struct Look;
+    /// Offsets that wait until the copy has the transactions that committed them.
+    struct HeldOffsets {
+        SourceGroups groups;
+        mirroring::SourceView view{};
+        SourceEnds ends{};  // read after the offsets
+        Instant since{};
+    };
 
     void begin(Rounds& rounds, RoundDone done);
     void end(Rounds& rounds, RoundResult result);
@@ -67,14 +90,31 @@ class MirrorRunner {
     std::vector<Uuid> topic_ids() const;
 
     void run_refresh();
-    void refresh_acls(mirroring::SourceTopics topics);
-    void refresh_topics(mirroring::SourceTopics topics, RoundResult result);
+    void refresh_acls(mirroring::SourceView view);
+    void refresh_topics(mirroring::SourceTopics topics, RoundResult result, bool adds_topics);
     void confirm_refresh(mirroring::RefreshOutput out, RoundResult result);
     void submit_refresh(mirroring::RefreshOutput out, RoundResult result);
+
+    // mirror_group_rounds.cc
+    std::map<std::string, const metadata::TopicImage*> topics_with_groups() const;
     void run_group_copy();
-    void deliver_groups(SourceGroups groups);
+    void hold_groups(SourceGroups groups, const mirroring::Reports& reports);
+    void await_transactions(Instant limit);
+    /// Empty if the held offsets can be delivered.
+    std::string awaited_partition(const mirroring::Reports& reports) const;
+    /// Partitions that are behind, and may end with their topic's first transaction.
+    std::vector<TopicPartition> unread_tails(const mirroring::Reports& reports) const;
+    void read_tails(const std::vector<TopicPartition>& names, Instant limit);
+    void deliver_groups(SourceGroups groups, const mirroring::Reports& reports);
+
+    // mirror_proofs.cc
+    void probe_failures(const mirroring::SourceTopics& source);
+    void store_notes(const mirroring::Reports& reports);
+
+    // mirror_watch.cc
     void note_existing(const mirroring::SourceTopics& topics);
     void ask_source(const std::shared_ptr<Look>& look);
+    void ask_ends(const std::shared_ptr<Look>& look, mirroring::SourceTopics topics);
     void end_look(Look& look, const SourceEnds& ends);
     void look_periodically();
     void advance_transitions();
@@ -91,7 +131,12 @@ class MirrorRunner {
     mirroring::SourceOffsets source_offsets_;
     std::set<std::string> source_groups_;
     std::set<std::string> existing_;
+    std::set<std::string> own_copies_;  // the source's topics that it copies from this cluster
     Instant renews_offsets_at_{};
+    std::set<Uuid> transactional_;  // topics
+    SourceEnds plain_ends_;         // the source's batch before this offset is in no transaction
+    std::optional<HeldOffsets> held_;
+    env::Timer held_timer_;
 
     Status connection_;
     SourceEnds known_ends_;
@@ -103,6 +148,14 @@ class MirrorRunner {
     int64_t idle_advances_ = 0;
     env::Timer look_timer_;
     env::Timer transition_timer_;
+
+    bool is_noting_ = false;
+    MirrorJson last_verification_;
+    Instant probes_at_{};
+    int64_t probes_ = 0;                   // since a topic has last failed
+    std::unique_ptr<Verification> probe_;  // of failed topics
+    PolledJobs verifications_{context_.shard};
+    PolledJobs comparisons_{context_.shard};
     Lifetime alive_;
 };
 

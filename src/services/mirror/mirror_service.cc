@@ -49,8 +49,12 @@ MirrorJson mirror_list_json(const metadata::Image& image) {
 
 ServiceResponse round_response(const RoundResult& result) {
     if (!result.connection.ok()) return source_refusal(result.connection);
+    // The command of release 1.0.0 promotes on this response alone.
+    std::string obstacle = result.obstacle.empty() ? result.gaps.doubt : result.obstacle;
+    if (obstacle.empty() && !result.gaps.unsettled.empty())
+        obstacle = result.gaps.unsettled.begin()->second;
     return {ErrorCode::None, mirror_body({{"changed", result.has_new_partitions},
-                                          {"obstacle", result.obstacle},
+                                          {"obstacle", obstacle},
                                           {"differing", result.differing}})};
 }
 
@@ -75,7 +79,7 @@ class MirrorService final : public Service {
     void on_call(ServiceCall call, Respond respond) override {
         using security::Operation;
         const bool is_of_broker = call.name == "mirror.report" || call.name == "mirror.offsets" ||
-                                  call.name == "mirror.lower";
+                                  call.name == "mirror.lower" || call.name == "mirror.compare";
         const bool only_reads = call.name == "mirror.list" || call.name == "mirror.status";
         if (!call.may_on_cluster(is_of_broker ? Operation::ClusterAction
                                  : only_reads ? Operation::Describe
@@ -106,6 +110,10 @@ class MirrorService final : public Service {
         if (call.name == "mirror.change")
             return serve_mirror_change(context_, runner->second, body, std::move(respond));
         if (call.name == "mirror.status") return show(*runner->second, body, std::move(respond));
+        if (call.name == "mirror.verify")
+            return runner->second->serve_verify(body, std::move(respond));
+        if (call.name == "mirror.compare")
+            return runner->second->serve_compare(body, std::move(respond));
         if (call.name == "mirror.sync")
             return synchronize(*runner->second, body, std::move(respond));
         respond({ErrorCode::UnsupportedVersion, "the broker does not know the call"});

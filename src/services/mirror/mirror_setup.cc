@@ -5,47 +5,19 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <map>
 #include <set>
 
 #include "millrace/base/internal_topics.h"
 #include "millrace/base/text.h"
-#include "services/mirror/mirror_survey.h"
 
 namespace millrace::services {
-namespace {
 
 using metadata::MirrorStep;
 
 ServiceResponse mirror_conflict(const std::string& message, const std::string& fix) {
     return mirror_refusal(ErrorCode::PolicyViolation, message, fix);
 }
-
-std::optional<metadata::MirrorTopic> mirror_at_source(const mirroring::SourceTopic& topic) {
-    metadata::ConfigMap configs;
-    for (const auto& [key, config] : topic.configs)
-        configs[key] = config.value;
-    return metadata::mirror_of(configs);
-}
-
-/// The cleaner may have removed a key's last surviving record in favour of one that is cut. A
-/// compacted partition that loses records is therefore copied whole.
-MirrorJson describe_cut(MirrorStep& step, const mirroring::Reports& reports, bool is_compacted) {
-    MirrorJson cut = {
-        {"topic", step.topic}, {"stopOffsets", step.offsets}, {"copiedWhole", MirrorJson::array()}};
-    int64_t lost = 0;
-    for (size_t i = 0; i < step.offsets.size(); ++i) {
-        const auto report = reports.find({step.topic_id, static_cast<int32_t>(i)});
-        if (report == reports.end() || report->second.log_end <= step.offsets[i]) continue;
-        lost += report->second.log_end - step.offsets[i];
-        if (!is_compacted) continue;
-        step.offsets[i] = 0;
-        cut["copiedWhole"].push_back(i);
-    }
-    cut["lostOffsets"] = lost;
-    return cut;
-}
-
-}  // namespace
 
 ServiceResponse source_refusal(const Status& status) {
     switch (status.errc()) {
@@ -101,10 +73,45 @@ std::string why_not_cut(const metadata::TopicImage& topic, const std::vector<int
     return {};
 }
 
+MirrorJson offsets_json(const std::string& topic, int32_t partition, int64_t begin, int64_t end) {
+    return {{"topic", topic},
+            {"partition", partition},
+            {"firstOffset", begin},
+            {"lastOffset", end - 1}};
+}
+
+std::optional<ServiceResponse> refuse_unlisted(const MirrorJson& removed,
+                                               const MirrorJson& listed) {
+    if (!listed.is_array()) return std::nullopt;
+    const auto number = [](const MirrorJson& one, const char* key) {
+        return number_in(field_in(one, key));
+    };
+    std::multimap<std::pair<std::string, int64_t>, std::pair<int64_t, int64_t>> ranges;
+    for (const MirrorJson& one : listed) {
+        ranges.insert({{text_in(one, "topic"), number(one, "partition")},
+                       {number(one, "firstOffset"), number(one, "lastOffset")}});
+    }
+    for (const MirrorJson& one : removed) {
+        const auto [begin, end] =
+            ranges.equal_range({text_in(one, "topic"), number(one, "partition")});
+        const auto covers = [&](const auto& range) {
+            return range.second.first <= number(one, "firstOffset") &&
+                   range.second.second >= number(one, "lastOffset");
+        };
+        if (std::any_of(begin, end, covers)) continue;
+        return mirror_conflict(
+            fmt::format("{}-{} would lose more than was listed; nothing was changed",
+                        text_in(one, "topic"), number(one, "partition")),
+            "Stop the producers of this cluster, and repeat the command.");
+    }
+    return std::nullopt;
+}
+
 std::optional<ServiceResponse> MirrorSetup::read_request(const MirrorJson& body) {
     const auto invalid = [](const std::string& message, const std::string& fix) {
         return mirror_refusal(ErrorCode::InvalidRequest, message, fix);
     };
+    request_ = body;
     mode_ = text_in(body, "mode");
     is_dry_run_ = field_in(body, "dryRun") == true;
     const std::string name = text_in(body, "name");
@@ -146,22 +153,27 @@ void MirrorSetup::start(const MirrorJson& body) {
     if (mode_ == "alter" && stored_ && stored_->connects_like(link_) && !is_dry_run_)
         return store();
     client_ = std::make_unique<broker::SourceClient>(context_.shard, link_);
-    read_source_topics(
-        *client_, {},
-        [this](const std::string& name, const mirroring::SourceTopic& topic) {
-            return settings_.why_not_copied(name, topic.is_internal).empty();
-        },
-        [this](Result<mirroring::SourceTopics> topics) { on_topics(std::move(topics)); });
+    // A failback learns its settings from the source, and so does not know its topics yet.
+    const auto wants_configs = [this](const std::string& name,
+                                      const mirroring::SourceTopic& topic) {
+        return mode_ == "failback" || settings_.why_not_copied(name, topic.is_internal).empty();
+    };
+    read_source_topics(*client_, {{}, wants_configs},
+                       [this](Result<mirroring::SourceView> view) { on_topics(std::move(view)); });
 }
 
-void MirrorSetup::on_topics(Result<mirroring::SourceTopics> topics) {
-    if (!topics.ok()) return respond_(source_refusal(topics.status()));
-    topics_ = *std::move(topics);
+void MirrorSetup::on_topics(Result<mirroring::SourceView> view) {
+    if (!view.ok()) return respond_(source_refusal(view.status()));
+    topics_ = std::move(view->topics);
+    witnesses_ = std::move(view->witnesses);
     const std::string id = client_->cluster_id();
     if (id == context_.shard.cluster_id()) {
-        return respond_(mirror_conflict(
-            "the source is this cluster, or has the same cluster id",
-            "Give the other cluster's address with --source, and this one's with -b."));
+        return respond_(mirror_conflict("the source is this cluster, or has the same cluster id",
+                                        "Give the other cluster's address with --source, and this "
+                                        "one's with -b. If two clusters "
+                                        "have one id, as two Helm releases with the same name and "
+                                        "namespace do, install the new "
+                                        "one again with another clusterId."));
     }
     link_.has_cluster_id = !id.empty();
     link_.source_cluster_id = id;
@@ -180,52 +192,9 @@ void MirrorSetup::on_topics(Result<mirroring::SourceTopics> topics) {
                             "Change it with `millrace mirror alter`, or choose another name."));
     }
     result_["sourceClusterId"] = link_.source_cluster_id;
-    for (const auto& [name, topic] : topics_) {
-        if (mode_ != "failback" || !settings_.why_not_copied(name, topic.is_internal).empty())
-            continue;
-        if (auto refusal = plan_cut(name, topic)) return respond_(*std::move(refusal));
-    }
-    if (mode_ == "failback" && cuts_.empty() && !stored_) {
-        return respond_(
-            mirror_conflict("the source has no stopped mirror topic that came from this cluster",
-                            "Run failback on the former source, with --source set to the cluster "
-                            "that took over. Its stopped mirror must still exist."));
-    }
+    if (mode_ == "failback") return read_reversed();
     list_topics();
-    check_cuts();
-}
-
-std::optional<ServiceResponse> MirrorSetup::plan_cut(const std::string& name,
-                                                     const mirroring::SourceTopic& source) {
-    const metadata::Image& image = context_.shard.image();
-    const metadata::TopicImage* topic = image.topics.find(std::string_view(name));
-    if (topic == nullptr) return std::nullopt;
-    if (source.configs_state != mirroring::SourceTopic::Configs::Read) {
-        return mirror_conflict(fmt::format("the source does not show the configs of {}", name),
-                               "Allow the mirror's principal DescribeConfigs on the topic.");
-    }
-    const auto there = mirror_at_source(source);
-    const auto here = metadata::mirror_of(image.configs.topic(name));
-    if (!there || there->origin != metadata::MirrorOrigin{context_.shard.cluster_id(), topic->id} ||
-        (here && here->generation > there->generation)) {
-        return std::nullopt;
-    }
-    if (!there->is_writable()) {
-        return mirror_conflict(
-            fmt::format("the source's topic {} is not stopped", name),
-            fmt::format("Run `millrace mirror failover {}` on the source first.", there->link));
-    }
-    if (source.leaders.size() < topic->partitions.size()) {
-        return mirror_conflict(
-            fmt::format("the source's topic {} has fewer partitions than this one", name),
-            fmt::format("Give it {} partitions first.", topic->partitions.size()));
-    }
-    MirrorStep& step = cuts_.emplace_back(MirrorStep::of(MirrorStep::Kind::FailBack, *topic));
-    step.origin = {link_.source_cluster_id, source.id};
-    step.number = std::min<int64_t>(there->generation, INT32_MAX) + 1;
-    for (const auto& [index, state] : topic->partitions)
-        step.offsets.push_back(there->stop_offset(index).value_or(Offset(0)).value);
-    return std::nullopt;
+    settings_.acls ? list_principals() : store();
 }
 
 void MirrorSetup::list_topics() {
@@ -238,6 +207,8 @@ void MirrorSetup::list_topics() {
         const auto mirror = metadata::mirror_of(image.configs.topic(name));
         if (mirror && mirror->link == link_.name && !cut.contains(name)) {
             note = mirror->is_writable() ? "is stopped" : "";
+        } else if (note.empty() && mirroring::is_copy_of(context_.shard.cluster_id(), topic)) {
+            note = "is a copy of this cluster's topic";
         } else if (note.empty() && !cut.contains(name) && name != internal_topics::kSchemas &&
                    mirroring::topic_in_the_way(image, name) != nullptr) {
             note = "exists in this cluster";
@@ -247,59 +218,37 @@ void MirrorSetup::list_topics() {
             mirroring::copied_configs(name, topic, settings_).skipped;
         if (is_copied && !skipped.empty()) note = "without the configs " + joined(skipped, ", ");
         if (is_copied && topic.configs_state == mirroring::SourceTopic::Configs::Denied) {
-            note = "its configs cannot be read, so its retention is unlimited";
+            note =
+                "its configs cannot be read, so its retention is unlimited and it is not compacted";
         }
         result_["topics"].push_back({{"topic", name},
-                                     {"partitions", topic.leaders.size()},
+                                     {"partitions", topic.partitions.size()},
                                      {"copied", is_copied},
                                      {"note", note.empty() ? MirrorJson() : MirrorJson(note)}});
     }
 }
 
-void MirrorSetup::check_cuts() {
-    std::vector<Uuid> ids;
-    ids.reserve(cuts_.size());
-    for (const MirrorStep& step : cuts_)
-        ids.push_back(step.topic_id);
-    survey_mirror_topics(
-        context_, ids, [this, alive = alive_.watch()](const mirroring::Reports& reports) {
-            if (!alive) return;
-            if (mode_ == "failback") result_["cuts"] = MirrorJson::array();
-            for (MirrorStep& step : cuts_) {
-                const metadata::TopicImage* topic =
-                    context_.shard.image().topics.find(step.topic_id);
-                std::string why = topic == nullptr ? step.topic + " was deleted"
-                                                   : why_not_cut(*topic, step.offsets, reports);
-                if (why.empty()) {
-                    result_["cuts"].push_back(describe_cut(
-                        step, reports,
-                        context_.shard.settings_for(step.topic)->topic.cleanup_compact));
-                    why = why_not_cut(*topic, step.offsets, reports);
-                }
-                if (why.empty()) continue;
-                return respond_(
-                    mirror_conflict(why,
-                                    "If it has a leader, delete the topic here, so that it is "
-                                    "copied whole, or leave it out with --set topics.exclude."));
-            }
-            settings_.acls ? list_principals() : store();
-        });
-}
-
 /// Their passwords cannot be read from the source.
 void MirrorSetup::list_principals() {
-    read_source_acls(*client_, [this](const Result<std::vector<metadata::AclImage>>& acls) {
-        if (!acls.ok()) {
-            result_["warnings"].push_back("cannot copy ACLs: " + acls.status().message());
-            return store();
-        }
-        std::set<std::string> principals;
-        for (const metadata::AclImage& acl : *acls)
-            principals.insert(acl.principal);
-        principals.erase("User:*");
-        result_["principals"] = principals;
-        store();
-    });
+    if (!enforces_acls(context_.shard)) result_["warnings"].push_back(kAclsNotEnforced);
+    if (const auto* service = mirroring::hosted_service(client_->any_broker().host)) {
+        result_["warnings"].push_back(fmt::format("the {} of {} are no ACLs, and are not copied",
+                                                  service->other_permissions, service->name));
+    }
+    read_source_acls(
+        *client_, witnesses_, [this](const Result<std::vector<metadata::AclImage>>& acls) {
+            if (auto refusal = adopt_acls(acls)) return respond_(*std::move(refusal));
+            if (!acls.ok()) {
+                result_["warnings"].push_back("cannot copy ACLs: " + acls.status().message());
+                return store();
+            }
+            std::set<std::string> principals;
+            for (const metadata::AclImage& acl : *acls)
+                principals.insert(acl.principal);
+            principals.erase("User:*");
+            result_["principals"] = principals;
+            store();
+        });
 }
 
 void MirrorSetup::store() {
@@ -307,8 +256,16 @@ void MirrorSetup::store() {
     MirrorStep step{stored_ && mode_ != "create" ? MirrorStep::Kind::AlterLink
                                                  : MirrorStep::Kind::CreateLink};
     link_.acls.clear();
+    link_.ended.clear();
     step.values = link_.to_configs();
     step.number = cuts_.empty() ? 0 : 1;
+    const auto names_topics = [](const MirrorJson& one) { return text_in(one, "key") == "topics"; };
+    if (mode_ == "failback" || std::ranges::any_of(array_in(request_, "settings"), names_topics))
+        step.names = {"ended"};
+    if (!adopted_acls_.empty()) {
+        cuts_.push_back({MirrorStep::Kind::AdoptAcls});
+        cuts_.back().names = std::move(adopted_acls_);
+    }
     cuts_.insert(cuts_.begin(), std::move(step));
     submit_mirror_steps(context_.shard, link_.name, std::move(cuts_),
                         [this, alive = alive_.watch()](const std::vector<StepOutcome>& outcomes) {

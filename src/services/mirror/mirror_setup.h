@@ -22,6 +22,12 @@ ServiceResponse unknown_mirror(const std::string& name);
 std::string why_not_cut(const metadata::TopicImage& topic, const std::vector<int64_t>& offsets,
                         const mirroring::Reports& reports);
 
+/// Offsets that a failback or a resync removes, as its dry run lists them.
+MirrorJson offsets_json(const std::string& topic, int32_t partition, int64_t begin, int64_t end);
+/// A refusal if `removed` has offsets that `listed` lacks. Release 1.0.0 sends no list.
+std::optional<ServiceResponse> refuse_unlisted(const MirrorJson& removed, const MirrorJson& listed);
+ServiceResponse mirror_conflict(const std::string& message, const std::string& fix);
+
 class MirrorSetup {
   public:
     /// `respond` is called once. It must not destroy the setup before it returns.
@@ -31,13 +37,20 @@ class MirrorSetup {
 
   private:
     std::optional<ServiceResponse> read_request(const MirrorJson& body);
-    void on_topics(Result<mirroring::SourceTopics> topics);
+    void on_topics(Result<mirroring::SourceView> view);
     void list_topics();
     void list_principals();
+    void store();
+
+    // mirror_failback.cc
+    void read_reversed();
+    void plan_cuts(const MirrorJson& reversed);
     std::optional<ServiceResponse> plan_cut(const std::string& name,
                                             const mirroring::SourceTopic& source);
-    void check_cuts();
-    void store();
+    void check_cuts(const SourceEnds& starts, const mirroring::Reports& reports);
+    void describe_cut(metadata::MirrorStep& step, const SourceEnds& starts,
+                      const mirroring::Reports& reports);
+    std::optional<ServiceResponse> adopt_acls(const Result<std::vector<metadata::AclImage>>& acls);
 
     MirrorContext context_;
     Respond respond_;
@@ -48,6 +61,10 @@ class MirrorSetup {
     mirroring::Settings settings_;
     std::unique_ptr<broker::SourceClient> client_;
     mirroring::SourceTopics topics_;
+    std::vector<mirroring::HostPort> witnesses_;
+    MirrorJson request_;
+    std::optional<mirroring::Settings> reversed_;  // of the source's mirror, in a failback
+    std::vector<std::string> adopted_acls_;
     std::vector<metadata::MirrorStep> cuts_;
     MirrorJson result_;
     Lifetime alive_;

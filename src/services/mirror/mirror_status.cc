@@ -20,8 +20,9 @@ std::string mirror_fix(const std::string& link, const MirrorView::Topic& topic) 
     const std::string& reason = topic.mirror.failure.reason;
     if (reason == "exists") {
         return fmt::format(
-            "Delete the topic here, or exclude it: millrace mirror alter {} --set "
-            "topics.exclude=PATTERN",
+            "If the source has taken this topic over, run `millrace mirror failback {0}`. If its "
+            "records here are not needed, delete it. Otherwise exclude it: millrace mirror alter "
+            "{0} --set topics.exclude=PATTERN",
             link);
     }
     if (!reason.empty()) {
@@ -29,6 +30,10 @@ std::string mirror_fix(const std::string& link, const MirrorView::Topic& topic) 
             "The records are kept. To use them here: millrace mirror failover {0} {1}. "
             "To discard them and copy again: millrace mirror resync {0} {1}",
             link, topic.name);
+    }
+    if (topic.late > 0) {
+        return "Stop the source's producers. Read those records there, and produce them here if "
+               "they are needed.";
     }
     if (topic.problem.empty()) return {};
     if (topic.problem.find("denies") != std::string::npos) {
@@ -109,6 +114,9 @@ MirrorView make_mirror_view(const metadata::Image& image, const metadata::Mirror
             known.insert(before.extract(name));
             const mirroring::PartitionReport* report = mirroring::report_of(reports, *topic, index);
             shown.partitions.push_back(partition_view(shown, name, report, fresh, known));
+            const MirrorView::Partition& added = shown.partitions.back();
+            if (shown.mirror.is_writable() && added.is_source_end_fresh)
+                shown.late += std::clamp<int64_t>(added.lag, 0, INT32_MAX);
             shown.epochs += state->leader_epoch.value;
             shown.is_in_effect =
                 shown.is_in_effect && report != nullptr && report->state == shown.mirror.state;
@@ -117,6 +125,10 @@ MirrorView make_mirror_view(const metadata::Image& image, const metadata::Mirror
             if (shown.problem.empty() && !problem.empty() && !shown.mirror.is_writable()) {
                 shown.problem = fmt::format("partition {}: {}", index.value, problem);
             }
+        }
+        if (shown.late > 0) {
+            shown.problem =
+                fmt::format("the source has {} offsets after the end of the copy", shown.late);
         }
     }
     for (const std::string& name : existing) {
@@ -139,6 +151,7 @@ MirrorView make_mirror_view(const metadata::Image& image, const metadata::Mirror
 MirrorJson mirror_json(const MirrorView& view) {
     MirrorJson topics = MirrorJson::array();
     MirrorJson details = MirrorJson::array();
+    int64_t late = 0;
     for (const MirrorView::Topic& topic : view.topics) {
         MirrorJson partitions = MirrorJson::array();
         MirrorJson detail = {
@@ -168,6 +181,7 @@ MirrorJson mirror_json(const MirrorView& view) {
              {"fix", text_or_null(mirror_fix(view.name, topic))},
              {"partitions", std::move(partitions)}});
         details.push_back(std::move(detail));
+        late += topic.late;
     }
     return {{"name", view.name},
             {"sourceClusterId", view.source_cluster_id},
@@ -176,9 +190,11 @@ MirrorJson mirror_json(const MirrorView& view) {
             {"problem", text_or_null(view.connection.message())},
             {"lag", view.lag()},
             {"lagMs", view.lag_ms()},
+            {"lateOffsets", late},
             {"progress", view.progress()},
             {"remainingMs", view.remaining ? MirrorJson(view.remaining->millis()) : MirrorJson()},
             {"warnings", view.warnings},
+            {"verification", view.verification},
             {"topics", std::move(topics)},
             {"detail", std::move(details)}};
 }
@@ -192,6 +208,9 @@ void add_mirror_metrics(const MirrorView& view, std::vector<ServiceMetric>& out)
         view.connection.ok() ? 1 : 0);
     add("millrace_mirror_progress_ratio", "The part of the source's offsets that is copied.",
         view.progress());
+    add("millrace_mirror_warnings",
+        "Warnings that `mirror status` shows, such as ACLs that are not copied.",
+        static_cast<double>(view.warnings.size()));
     if (view.remaining) {
         add("millrace_mirror_remaining_seconds", "Estimated time until the mirror has caught up.",
             static_cast<double>(view.remaining->millis()) / kMsPerSecond);
@@ -220,9 +239,7 @@ void add_mirror_metrics(const MirrorView& view, std::vector<ServiceMetric>& out)
             static_cast<double>(lag_ms) / kMsPerSecond)
             .labels.emplace_back("topic", topic.name);
         add("millrace_mirror_skipped_records",
-            "Offsets that the source deleted before they were copied, as the present leaders count "
-            "them.",
-            skipped)
+            "Offsets that the source deleted before they were copied.", skipped)
             .labels.emplace_back("topic", topic.name);
     }
 }

@@ -33,6 +33,7 @@ struct MirrorView {
         metadata::MirrorTopic mirror{};
         bool is_in_effect = true;  // every leader has this state
         int64_t epochs = 0;        // the sum of its leader epochs
+        int64_t late = 0;          // offsets that the source has after the stop
         std::string problem{};
         std::vector<Partition> partitions{};
     };
@@ -44,6 +45,7 @@ struct MirrorView {
     std::vector<Topic> topics{};
     std::vector<std::string> warnings{};
     std::optional<Duration> remaining{};
+    MirrorJson verification{};  // the last one that this broker has run; null without one
 
     /// Of the topics that are not stopped.
     int64_t lag() const;

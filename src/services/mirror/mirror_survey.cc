@@ -1,6 +1,7 @@
 // src/services/mirror/mirror_survey.cc: the call mirror.report, on both sides.
 //
-// The response is binary: int8 version, then the fields of each report in their order.
+// The response is binary: int8 version, then the fields of each report in their order. Version 2
+// has the fields that release 1.0.0 lacks. A request asks for it with "format": 2.
 #include "services/mirror/mirror_survey.h"
 
 #include <map>
@@ -17,12 +18,13 @@ using mirroring::PartitionReport;
 
 constexpr Duration kMirrorSurveyTime = seconds(3);
 constexpr size_t kSurveyTopicsPerCall = 20'000;  // the limit of a request's bytes
-constexpr int8_t kReportsVersion = 1;
+constexpr int8_t kFirstReportsVersion = 1;
+constexpr int8_t kReportsVersion = 2;
 constexpr size_t kReportedProblemBytesMax = 300;
 
-std::string encode_reports(const std::vector<PartitionReport>& reports) {
+std::string encode_reports(const std::vector<PartitionReport>& reports, int8_t version) {
     wire::Writer out;
-    out.i8(kReportsVersion);
+    out.i8(version);
     for (const PartitionReport& one : reports) {
         out.uuid(one.topic_id);
         out.i32(one.partition);
@@ -38,13 +40,20 @@ std::string encode_reports(const std::vector<PartitionReport>& reports) {
         for (const int64_t offset : one.transactions)
             out.varlong(offset);
         out.string(std::string_view(one.problem).substr(0, kReportedProblemBytesMax), true);
+        if (version == kFirstReportsVersion) continue;
+        for (const int64_t number :
+             {one.last_stable, one.current_ms, one.last_end, one.last_time, one.damaged_from})
+            out.varlong(number);
+        out.boolean(one.is_doubted);
+        out.boolean(one.is_transactional);
     }
     return std::string(out.finish_flat().text());
 }
 
 void decode_reports(const std::string& body, mirroring::Reports& reports) {
     wire::Reader in{ByteView(body)};
-    if (in.i8() != kReportsVersion) return;
+    const int8_t version = in.i8();
+    if (version != kFirstReportsVersion && version != kReportsVersion) return;
     while (in.ok() && in.remaining() > 0) {
         PartitionReport one;
         one.topic_id = in.uuid();
@@ -62,6 +71,13 @@ void decode_reports(const std::string& body, mirroring::Reports& reports) {
         for (int32_t left = in.array_count(true, 1, 0); left > 0 && in.ok(); --left)
             one.transactions.push_back(in.varlong());
         one.problem = in.string(true);
+        if (version == kReportsVersion) {
+            for (int64_t* number : {&one.last_stable, &one.current_ms, &one.last_end,
+                                    &one.last_time, &one.damaged_from})
+                *number = in.varlong();
+            one.is_doubted = in.boolean();
+            one.is_transactional = in.boolean();
+        }
         if (in.ok()) mirroring::add_report(reports, std::move(one));
     }
 }
@@ -98,7 +114,9 @@ void survey_mirror_topics(const MirrorContext& context, const std::vector<Uuid>&
                 part.push_back(ids.back());
             all->add_part();
             context.cluster.call_service(
-                node, {"mirror.report", mirror_body({{"topics", std::move(part)}})},
+                node,
+                {"mirror.report",
+                 mirror_body({{"topics", std::move(part)}, {"format", kReportsVersion}})},
                 kMirrorSurveyTime, [all](const Result<ServiceResponse>& response) {
                     if (response.ok() && response->error == ErrorCode::None) {
                         decode_reports(response->body, all->state);
@@ -117,8 +135,9 @@ void serve_mirror_report(const MirrorContext& context, const MirrorJson& body, R
     }
     broker::collect_mirror_reports(
         context.shard, {topics.begin(), topics.end()},
-        [then = std::move(respond)](const std::vector<PartitionReport>& reports) mutable {
-            then({ErrorCode::None, encode_reports(reports)});
+        [version = field_in(body, "format").is_null() ? kFirstReportsVersion : kReportsVersion,
+         then = std::move(respond)](const std::vector<PartitionReport>& reports) mutable {
+            then({ErrorCode::None, encode_reports(reports, version)});
         });
 }
 

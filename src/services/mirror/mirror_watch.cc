@@ -31,6 +31,7 @@ void MirrorRunner::look(Source source, MoveFunction<void(const MirrorView&)> don
     survey_mirror_topics(
         context_, topic_ids(), [this, alive = alive_.watch(), look](mirroring::Reports reports) {
             if (!alive) return;
+            store_notes(reports);
             look->reports = std::move(reports);
             look->source == Source::NotAsked ? end_look(*look, {}) : ask_source(look);
         });
@@ -59,21 +60,40 @@ void MirrorRunner::ask_source(const std::shared_ptr<Look>& look) {
         if (!late.has_metadata) connection_ = {Errc::TimedOut, "the source does not respond"};
         end_look(late, {});
     });
-    client_.metadata(
-        std::move(names), [this, look, wanted](const Result<wire::MetadataResponse>& response) {
-            connection_ = response.status();
-            look->has_metadata = true;
-            if (!response.ok()) return end_look(*look, {});
-            mirroring::SourceTopics topics = source_topics_of(*response);
-            if (look->source == Source::ForAll) note_existing(topics);
-            std::erase_if(topics, [&](const auto& entry) {
-                const auto origin = wanted.find(entry.first);
-                return origin == wanted.end() ||
-                       (!origin->second.is_zero() && origin->second != entry.second.id);
-            });
-            read_source_ends(client_, topics,
-                             [this, look](const SourceEnds& ends) { end_look(*look, ends); });
-        });
+    client_.survey(names, kSourceWitnesses,
+                   [this, look, wanted](Result<mirroring::SourceView> view) {
+                       connection_ = view.status();
+                       look->has_metadata = true;
+                       if (!view.ok()) return end_look(*look, {});
+                       mirroring::SourceTopics& topics = view->topics;
+                       if (look->source == Source::ForAll) note_existing(topics);
+                       std::erase_if(topics, [&](const auto& entry) {
+                           const auto origin = wanted.find(entry.first);
+                           return origin == wanted.end() ||
+                                  (!origin->second.is_zero() && origin->second != entry.second.id);
+                       });
+                       ask_ends(look, std::move(topics));
+                   });
+}
+
+/// A stopped topic that the source has failed back has no lag.
+void MirrorRunner::ask_ends(const std::shared_ptr<Look>& look, mirroring::SourceTopics topics) {
+    std::vector<std::string> stopped;
+    for (const auto& [topic, mirror] :
+         metadata::topics_of_mirror(context_.shard.image(), link_.name)) {
+        if (mirror.is_writable() && topics.contains(topic->name)) stopped.push_back(topic->name);
+    }
+    auto ask = [this, look](mirroring::SourceTopics read) {
+        for (const auto& target : metadata::topics_of_mirror(context_.shard.image(), link_.name)) {
+            const auto there = read.find(target.topic->name);
+            if (there != read.end() &&
+                mirroring::has_reversed(there->second, target, context_.shard.cluster_id()))
+                read.erase(there);
+        }
+        read_source_offsets(client_, read, OffsetQuestion::of_all(OffsetQuestion::kEnd),
+                            [this, look](const SourceEnds& ends) { end_look(*look, ends); });
+    };
+    read_source_configs(client_, std::move(topics), std::move(stopped), std::move(ask));
 }
 
 void MirrorRunner::end_look(Look& look, const SourceEnds& ends) {
@@ -82,6 +102,7 @@ void MirrorRunner::end_look(Look& look, const SourceEnds& ends) {
     MirrorView view =
         make_mirror_view(context_.shard.image(), link_, look.reports, ends, known_ends_, existing_);
     view.connection = connection_;
+    view.verification = last_verification_;
     for (MirrorView::Topic& topic : view.topics) {
         if (topic.mirror.state == metadata::MirrorState::Truncating && topic.problem.empty())
             topic.problem = cut_obstacle_;

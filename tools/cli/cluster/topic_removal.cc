@@ -5,6 +5,7 @@
 #include <map>
 
 #include "cli/client/client.h"
+#include "cli/client/config_request.h"
 #include "cli/client/offsets.h"
 #include "cli/client/topic_deletion.h"
 #include "cli/failures.h"
@@ -14,6 +15,7 @@
 #include "millrace/base/internal_topics.h"
 #include "millrace/wire/gen/delete_records_request.h"
 #include "millrace/wire/gen/delete_records_response.h"
+#include "millrace/wire/gen/describe_configs_response.h"
 
 namespace millrace::cli {
 namespace {
@@ -97,7 +99,7 @@ class TrimReport {
                     if (p.error_code == 0)
                         trimmed(p.partition_index, p.low_watermark);
                     else
-                        refused(p.partition_index, reason(p.error_code));
+                        refused(p.partition_index, reason(client, p.error_code));
                 }
             }
         } catch (const Failure& failure) {
@@ -122,8 +124,25 @@ class TrimReport {
     }
 
   private:
-    Failure reason(int16_t error) const {
+    /// Empty unless a mirror copies the topic. DeleteRecords has no field for a message.
+    std::string mirror_of_topic(Client& client) const {
+        const auto request = configs_request(kTopicResource, {topic_}, {"mirror.link", "mirror.state"});
+        std::map<std::string, std::string> values;
+        const auto response = client.ask<wire::DescribeConfigsResponse>(request);
+        for (const auto& result : response.results) {
+            for (const auto& config : result.configs) values[config.name] = config.value.value_or("");
+        }
+        return values["mirror.state"] == "stopped" ? "" : values["mirror.link"];
+    }
+
+    Failure reason(Client& client, int16_t error) {
         if (error != wire_error(ErrorCode::PolicyViolation)) return failure_of(error, {});
+        if (!mirror_) mirror_ = mirror_of_topic(client);
+        if (!mirror_->empty()) {
+            return {kFailed, fmt::format("the topic is read-only: the mirror {} copies it", *mirror_),
+                    "Delete the records in the mirror's source, or promote it first: millrace mirror promote " + *mirror_,
+                    error};
+        }
         return {kFailed, "records cannot be deleted from a compacted topic unless its cleanup.policy includes delete",
                 "Enable deletion, which also applies the topic's retention limits: "
                 "millrace config set topic " + topic_ + " cleanup.policy=compact,delete", error};
@@ -140,6 +159,7 @@ class TrimReport {
 
     const Context& context_;
     std::string topic_;
+    std::optional<std::string> mirror_;
     std::map<int32_t, Json> items_;  // by partition, whoever answered first
     Failures failures_;
 };

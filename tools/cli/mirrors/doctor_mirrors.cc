@@ -13,6 +13,35 @@ namespace {
 constexpr int64_t kMirrorBehindMs = 60'000;
 constexpr size_t kMirrorFindingsMax = 10;
 
+void check_losses(const Json& status, Findings& findings) {
+    const std::string name = status["name"];
+    const std::string look = "millrace mirror status " + name;
+    int64_t skipped = 0;
+    for (const Json& topic : status["topics"]) {
+        for (const Json& partition : topic["partitions"])
+            skipped += topic["state"] == "stopped" ? 0 : partition["skipped"].get<int64_t>();
+    }
+    if (skipped > 0) {
+        findings.push_back({Grade::Warning,
+                            fmt::format("the source of {} deleted {} before they were copied", name,
+                                        counted(skipped, "offset")),
+                            "Raise the source's retention, or the mirror's speed. See: " + look});
+    }
+    if (const Json& warnings = status["warnings"]; !warnings.empty()) {
+        findings.push_back(
+            {Grade::Warning,
+             fmt::format("{} has {}: {}", name, counted(std::ssize(warnings), "warning"),
+                         warnings[0].get<std::string>()),
+             look});
+    }
+    if (const Json last = status.value("verification", Json());
+        last.is_object() && last["result"] == "different") {
+        findings.push_back({Grade::Problem,
+                            fmt::format("the last verification of {} found a difference", name),
+                            "millrace mirror verify " + name});
+    }
+}
+
 void check_one_mirror(const Json& status, Findings& findings) {
     const std::string name = status["name"];
     const std::string look = "millrace mirror status " + name;
@@ -20,8 +49,15 @@ void check_one_mirror(const Json& status, Findings& findings) {
     const auto is_in = [](const char* state) {
         return [state](const Json& topic) { return topic["state"] == state; };
     };
+    if (const int64_t late = status.value("lateOffsets", int64_t{0}); late > 0) {
+        findings.push_back({Grade::Problem,
+                            fmt::format("the source of {} has {} that its stopped topics lack",
+                                        name, counted(late, "offset")),
+                            look});
+    }
     if (!status["topics"].empty() && std::ranges::all_of(status["topics"], is_in("stopped"))) {
-        findings.push_back({Grade::Fine, fmt::format("all topics of {} are stopped", name)});
+        if (findings.size() == before)
+            findings.push_back({Grade::Fine, fmt::format("all topics of {} are stopped", name)});
         return;
     }
     const bool is_connected = status["connected"] == true;
@@ -34,8 +70,8 @@ void check_one_mirror(const Json& status, Findings& findings) {
     }
     for (const Json& topic : status["topics"]) {
         const bool has_failed = topic["state"] == "failed";
-        if (topic["cause"].is_null() || (!has_failed && !is_connected) ||
-            findings.size() - before >= kMirrorFindingsMax)
+        if (topic["cause"].is_null() || topic["state"] == "stopped" ||
+            (!has_failed && !is_connected) || findings.size() - before >= kMirrorFindingsMax)
             continue;
         findings.push_back({has_failed ? Grade::Problem : Grade::Warning,
                             fmt::format("{} of {} {}: {}", topic["topic"].get<std::string>(), name,
@@ -43,6 +79,7 @@ void check_one_mirror(const Json& status, Findings& findings) {
                                         topic["cause"].get<std::string>()),
                             topic["fix"]});
     }
+    check_losses(status, findings);
     if (const auto paused = std::ranges::count_if(status["topics"], is_in("paused")); paused > 0) {
         findings.push_back({Grade::Warning,
                             fmt::format("{} has {}", name, counted(paused, "paused topic")),

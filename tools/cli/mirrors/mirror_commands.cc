@@ -10,6 +10,7 @@
 #include <memory>
 #include <thread>
 
+#include "cli/mirrors/mirror_verify.h"
 #include "cli/text/shown_text.h"
 #include "millrace/base/text.h"
 
@@ -19,6 +20,7 @@ namespace {
 struct MirrorOperands {
     std::string name;
     std::vector<std::string> topics;
+    bool dry_run = false;
 };
 
 void list_mirrors(const Context& context) {
@@ -46,7 +48,8 @@ void show_mirror(Context& context, const std::string& name) {
     print_mirror(context, status, mirror_status_text(status));
     const bool has_failed = std::ranges::any_of(
         status["topics"], [](const Json& topic) { return topic["state"] == "failed"; });
-    if (has_failed || status["connected"] != true) context.exit_code = kUnhealthy;
+    if (has_failed || status["connected"] != true || status.value("lateOffsets", int64_t{0}) > 0)
+        context.exit_code = kUnhealthy;
 }
 
 Failure in_wrong_state(const std::string& mirror, const Json& topic) {
@@ -114,8 +117,20 @@ void resync_mirror(const Context& context, const MirrorOperands& operands) {
                        {"action", "resync"},
                        {"topics", operands.topics},
                        {"dryRun", true}};
+        const Json removed =
+            before.empty() ? Json::array()
+                           : client.call("mirror.change", change).value("removed", Json::array());
+        if (!context.json() && context.output != "name")
+            std::cout << removed_text(removed) << std::flush;
+        if (operands.dry_run) {
+            Json status = client.status(operands.name, false);
+            status["removed"] = removed;
+            return print_mirror(
+                context, status,
+                fmt::format("would copy {} again\n", counted(std::ssize(before), "topic")));
+        }
         if (!before.empty()) {
-            client.call("mirror.change", change);
+            change["removed"] = removed;
             confirm(context, fmt::format("Discard the copied records of the failed partitions of "
                                          "{}, and copy them again?",
                                          printable(joined(operands.topics, ", "))));
@@ -139,7 +154,7 @@ void resync_mirror(const Context& context, const MirrorOperands& operands) {
 
 void delete_mirror(const Context& context, const std::string& name) {
     with_mirror_client(context, [&](MirrorClient& client) {
-        const Json status = client.status(name, false);
+        const Json status = client.status(name, true);
         for (const Json& topic : status["topics"]) {
             if (topic["state"] == "stopped" || topic["reason"] == "exists") continue;
             throw Failure{
@@ -148,6 +163,12 @@ void delete_mirror(const Context& context, const std::string& name) {
                 fmt::format(
                     "Stop it first: millrace mirror promote {0}, or millrace mirror failover {0}",
                     name)};
+        }
+        for (const Json& topic : status["topics"]) {
+            if (topic["state"] != "stopped" || topic["cause"].is_null()) continue;
+            std::cerr << printable(fmt::format("warning: {}: {}", topic["topic"].get<std::string>(),
+                                               topic["cause"].get<std::string>()))
+                      << "\n";
         }
         confirm(context,
                 fmt::format(
@@ -187,6 +208,16 @@ std::vector<std::string> mirror_topic_names(const std::vector<Json>& topics) {
     for (const Json& topic : topics)
         names.push_back(topic["topic"]);
     return names;
+}
+
+std::string removed_text(const Json& removed) {
+    std::string text;
+    for (const Json& one : removed) {
+        text += fmt::format("  offsets {}-{} of {}-{} are removed, and set aside\n",
+                            one["firstOffset"].dump(), one["lastOffset"].dump(),
+                            printable(one["topic"].get<std::string>()), one["partition"].dump());
+    }
+    return text;
 }
 
 Json await_mirror_topics(MirrorClient& client, const std::string& mirror,
@@ -239,10 +270,13 @@ void add_mirror_commands(Command root, Context& context) {
     add("resume", "Copy paused topics again", [&context, operands] {
         pause_or_resume(context, *operands, false);
     })->add_option("topics", operands->topics, "Topics (default: all)");
+    add_mirror_verify(mirror, context);
     add_mirror_stop_commands(mirror, context);
     Command resync = add("resync", "Discard the failed partitions of topics, and copy them again",
                          [&context, operands] { resync_mirror(context, *operands); });
     resync->add_option("topics", operands->topics, "Failed topics")->required();
+    resync->add_flag("--dry-run", operands->dry_run,
+                     "List the offsets that would be removed, and change nothing");
     resync->add_flag("-y,--yes", context.yes, "Do not ask for confirmation");
     add("delete", "Delete a mirror whose topics are stopped, and keep their records",
         [&context, operands] { delete_mirror(context, operands->name); })

@@ -21,6 +21,9 @@ std::string read_source_login(const std::string& path);
 std::vector<Json> chosen_topics(const Json& status, const std::vector<std::string>& names);
 std::vector<std::string> mirror_topic_names(const std::vector<Json>& topics);
 
+/// One line for each range of offsets that a failback or a resync removes.
+std::string removed_text(const Json& removed);
+
 /// Waits until each of these topics is `done`, and its leaders know its state. Returns that status.
 Json await_mirror_topics(MirrorClient& client, const std::string& mirror,
                          const std::vector<std::string>& names,

@@ -2,143 +2,25 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <chrono>
 #include <iostream>
 #include <memory>
 
 #include "cli/mirrors/mirror_commands.h"
+#include "cli/mirrors/mirror_verify.h"
+#include "cli/mirrors/promotion.h"
 #include "cli/text/shown_text.h"
 
 namespace millrace::cli {
 namespace {
 
-constexpr std::chrono::seconds kStillTime(1);
-constexpr int kLastLookMs = 10'000;
+constexpr int kDryRunMs = 15'000;
 
 struct StopOptions {
     std::string name;
     std::vector<std::string> topics;
+    std::vector<std::string> accepted;
     int64_t offset_gap = 0;
     bool dry_run = false;
-};
-
-bool is_ending(const Json& topic) {
-    return topic["state"] == "stopping" || topic["state"] == "stopped";
-}
-
-std::string partition_name(const Json& topic, const Json& index) {
-    return fmt::format("{}-{}", topic["topic"].get<std::string>(), index.get<int64_t>());
-}
-
-/// Why stopping this topic now would lose something.
-std::optional<Failure> topic_obstacle(const std::string& mirror, const Json& topic) {
-    const Json& detail = topic["detail"];
-    const std::string cause =
-        topic["cause"].is_null() ? "" : " (" + topic["cause"].get<std::string>() + ")";
-    if (!detail["unread"].empty()) {
-        return Failure{kNoConnection,
-                       "the source does not report the end of " +
-                           partition_name(topic, detail["unread"][0]) + cause,
-                       "Check the source's leader of that partition. Without it, use: millrace "
-                       "mirror failover " +
-                           mirror};
-    }
-    for (const Json& partition : topic["partitions"]) {
-        if (partition["endOffset"] == partition["sourceEndOffset"] &&
-            topic["state"] != "truncating")
-            continue;
-        return Failure{
-            kConflict,
-            fmt::format("{} ends at offset {} here, and at {} in the source{}",
-                        partition_name(topic, partition["partition"]),
-                        partition["endOffset"].get<int64_t>(),
-                        partition["sourceEndOffset"].get<int64_t>(), cause),
-            topic["state"] == "paused"
-                ? "Resume the topic first: millrace mirror resume " + mirror
-                : "Stop the source's producers, and repeat the command when the lag is 0."};
-    }
-    if (!detail["unchecked"].empty()) {
-        return Failure{kConflict,
-                       partition_name(topic, detail["unchecked"][0]) +
-                           " is not compared with the source yet" + cause,
-                       topic["state"] == "paused"
-                           ? "Resume the topic first: millrace mirror resume " + mirror
-                           : "See: millrace mirror status " + mirror};
-    }
-    if (detail["transactions"].empty()) return std::nullopt;
-    const Json& open = detail["transactions"][0];
-    return Failure{
-        kConflict,
-        fmt::format("a transaction is open in {} since offset {}",
-                    partition_name(topic, open["partition"]), open["firstOffset"].get<int64_t>()),
-        "Let the source's producer commit or abort it, and repeat the command."};
-}
-
-/// Watches the source's ends until they have been copied and stay still.
-class Promotion {
-  public:
-    Promotion(MirrorClient& client, const StopOptions& options)
-        : client_(client), options_(options) {}
-
-    const Json& status() const { return status_; }
-    /// Pairs of a group and a topic, whose offsets here are not the source's.
-    const Json& differing() const { return differing_; }
-
-    std::optional<Failure> look() {
-        status_ = client_.status(options_.name, true);
-        std::vector<Json> topics = chosen_topics(status_, options_.topics);
-        std::erase_if(topics, is_ending);
-        if (topics.empty()) return std::nullopt;
-        std::optional<Failure> obstacle;
-        if (status_["connected"] != true) {
-            obstacle = {kNoConnection,
-                        "cannot reach the source: " + status_["problem"].get<std::string>(),
-                        "Without the source, use: millrace mirror failover " + options_.name};
-        }
-        Json ends = Json::array();
-        for (const Json& topic : topics) {
-            if (topic["state"] == "failed") {
-                throw Failure{
-                    kConflict,
-                    fmt::format("the topic {} has failed: {}", topic["topic"].get<std::string>(),
-                                topic["cause"].get<std::string>()),
-                    topic["fix"].get<std::string>() + ". Or name the other topics."};
-            }
-            if (!obstacle) obstacle = topic_obstacle(options_.name, topic);
-            for (const Json& partition : topic["partitions"])
-                ends.push_back(partition["sourceEndOffset"]);
-        }
-        const auto now = std::chrono::steady_clock::now();
-        if (obstacle || std::exchange(ends_, ends) != ends) still_since_ = now;
-        if (obstacle || now - still_since_ >= kStillTime) return obstacle;
-        return Failure{kConflict, "the source's producers are still writing",
-                       "Stop them, and repeat the command."};
-    }
-
-    /// Copies partitions, configs, ACLs and group offsets once more.
-    std::optional<Failure> synchronize() {
-        try {
-            const Json round =
-                client_.call("mirror.sync", {{"name", options_.name}, {"groups", true}});
-            differing_ = round["differing"];
-            const std::string obstacle = round["changed"] == true
-                                             ? "the source has new partitions"
-                                             : round["obstacle"].get<std::string>();
-            if (obstacle.empty()) return std::nullopt;
-            return Failure{kConflict, obstacle, "See: millrace mirror status " + options_.name};
-        } catch (const Failure& failure) {
-            if (failure.kafka_error != wire_error(ErrorCode::NetworkException)) throw;
-            return failure;
-        }
-    }
-
-  private:
-    MirrorClient& client_;
-    const StopOptions& options_;
-    Json status_;
-    Json ends_;
-    Json differing_;
-    TimePoint still_since_;
 };
 
 std::vector<std::string> stoppable_names(const Json& status, const StopOptions& options) {
@@ -175,72 +57,67 @@ Json stop_topics(MirrorClient& client, const StopOptions& options,
     }
 }
 
-/// Empty unless the source has records beyond a stop offset.
-std::string late_records(const Json& status, const std::vector<std::string>& names) {
-    for (const Json& topic : names.empty() ? std::vector<Json>() : chosen_topics(status, names)) {
-        for (const Json& partition : topic["partitions"]) {
-            if (partition["lag"] <= 0) continue;
-            return fmt::format(
-                "a producer has written {} to the source's {} that this cluster does not have",
-                counted(partition["lag"], "record"), partition_name(topic, partition["partition"]));
-        }
+void print_promotion(const Context& context, const Promotion& promotion, Json status,
+                     const std::string& outcome) {
+    status["verification"] = promotion.report();
+    status["givenUp"] = promotion.given_up();
+    std::string text = promotion.report().is_null() ? "" : compared_text(promotion.report());
+    for (const Json& one : promotion.given_up()) {
+        text += fmt::format("given up ({}): {}\n", one["obstacle"].get<std::string>(),
+                            printable(one["text"].get<std::string>()));
     }
-    return {};
+    print_mirror(context, status, text + outcome);
+    for (const Json& one : promotion.differing()) {
+        std::cerr << printable(
+                         fmt::format("warning: the group {} keeps other offsets for {} than it "
+                                     "has in the source, because it has members or higher "
+                                     "offsets here",
+                                     one[0].get<std::string>(), one[1].get<std::string>()))
+                  << "\n";
+    }
 }
 
-void promote_mirror(Context& context, const StopOptions& options) {
+void promote_mirror(Context& context, StopOptions options) {
     with_mirror_client(context, [&](MirrorClient& client) {
-        Promotion promotion(client, options);
-        const std::vector<Json> at_first =
-            chosen_topics(client.status(options.name, false), options.topics);
+        Promotion promotion(client, options.name, options.topics, options.accepted);
+        const auto running = [&](const Json& status) {
+            return std::ranges::count_if(
+                chosen_topics(status, options.topics),
+                [](const Json& topic) { return !is_ending(topic) && topic["reason"] != "exists"; });
+        };
+        const Json at_first = client.status(options.name, false);
         if (options.dry_run) {
-            // Long enough to see whether the ends stay still.
-            if (!context.has_timeout) client.renew(kLastLookMs / 2);
-            client.wait([&] { return promotion.look(); });
-            const auto count = std::ranges::count_if(
-                chosen_topics(promotion.status(), options.topics), std::not_fn(is_ending));
-            return print_mirror(
-                context, promotion.status(),
-                fmt::format("would promote {} without loss\n", counted(count, "topic")));
-        }
-        const bool is_repeated = !at_first.empty() && std::ranges::all_of(at_first, is_ending);
-        if (!is_repeated) {
+            if (!context.has_timeout) client.renew(kDryRunMs);
+        } else if (running(at_first) > 0 || at_first["topics"].empty()) {
             confirm(context,
                     fmt::format(
                         "End the mirroring of {} of {}? The source's producers must be stopped.",
-                        counted(std::ranges::count_if(at_first, std::not_fn(is_ending)), "topic"),
-                        options.name));
+                        counted(running(at_first), "topic"), options.name));
             client.renew(mirror_timeout_ms(context));
         }
-        client.wait([&]() -> std::optional<Failure> {
-            if (auto obstacle = promotion.look(); obstacle || is_repeated) return obstacle;
-            if (auto obstacle = promotion.synchronize()) return obstacle;
-            return promotion.look();
-        });
+        client.wait([&] { return promotion.attempt(); });
+        if (options.dry_run) {
+            return print_promotion(
+                context, promotion, promotion.status(),
+                fmt::format("would promote {}{}\n", counted(running(promotion.status()), "topic"),
+                            promotion.given_up().empty() ? " without loss" : ""));
+        }
         client.renew(mirror_timeout_ms(context));
+        // Checkpoints of the source's consumers may be at the offsets that are given up.
+        options.offset_gap = promotion.largest_lag();
         std::vector<std::string> names = stoppable_names(promotion.status(), options);
-        stop_topics(client, options, names);
-        client.renew(kLastLookMs);
-        const Json status = client.status(options.name, true);
-        print_mirror(context, status,
-                     fmt::format("promoted {}; clients can write here now\n",
-                                 counted(std::ssize(names), "topic")));
-        for (const Json& one : promotion.differing()) {
-            if (std::ranges::count(names, one[1].get<std::string>()) == 0) continue;
-            std::cerr << printable(fmt::format("warning: the group {} keeps other offsets for {} "
-                                               "than it has in the source, "
-                                               "because it has members or higher offsets here",
-                                               one[0].get<std::string>(),
-                                               one[1].get<std::string>()))
-                      << "\n";
-        }
-        if (const std::string late = late_records(status, names); !late.empty()) {
-            std::cerr << "warning: " << printable(late) << "\n";
-            context.exit_code = kUnhealthy;
-        } else if (status["connected"] != true && !is_repeated) {
-            std::cerr << "warning: the source could not be asked whether a producer wrote after "
-                         "the stop\n";
-        }
+        const std::vector<std::string> proven = names;
+        const Json status = stop_topics(client, options, names);
+        client.renew(std::max(mirror_timeout_ms(context), kDryRunMs));
+        std::string late = promotion.late_records(names);
+        if (late.empty() && names != proven)
+            late = "a new topic of the source was stopped without a comparison";
+        print_promotion(context, promotion, status,
+                        fmt::format("promoted {}; clients can write here now\n",
+                                    counted(std::ssize(names), "topic")));
+        if (late.empty()) return;
+        std::cerr << "warning: " << printable(late) << "\n";
+        context.exit_code = kUnhealthy;
     });
 }
 
@@ -322,7 +199,7 @@ void fail_over(const Context& context, const StopOptions& options) {
 void add_mirror_stop_commands(Command mirror, Context& context) {
     const auto options = std::make_shared<StopOptions>();
     Command promote = mirror->add_subcommand(
-        "promote", "Wait until all is copied, then make the topics writable");
+        "promote", "Wait until all is copied, verify it, then make the topics writable");
     Command failover =
         mirror->add_subcommand("failover", "Make the topics writable at once, without the source");
     for (Command command : {promote, failover}) {
@@ -330,7 +207,7 @@ void add_mirror_stop_commands(Command mirror, Context& context) {
         command->add_option("topics", options->topics,
                             "Topics (default: all, and no new ones are copied afterwards)");
         command->add_flag("--dry-run", options->dry_run,
-                          "Show what would happen, and change nothing");
+                          "Show what would happen, and stop no topic");
         command->add_flag("-y,--yes", context.yes, "Do not ask for confirmation");
         add_connection_options(*command, context);
     }
@@ -338,6 +215,13 @@ void add_mirror_stop_commands(Command mirror, Context& context) {
         ->add_option("--offset-gap", options->offset_gap,
                      "Leave this many offsets unused, for checkpoints that are ahead of the copy")
         ->between(0, int64_t{1} << 50);
+    promote
+        ->add_option("--accept", options->accepted,
+                     "Go on in spite of this obstacle, and list what is given up")
+        ->one_of({mirroring::kObstacleNames.begin(), mirroring::kObstacleNames.end()})
+        ->type_name("OBSTACLE")
+        ->delimiter(',')
+        ->allow_extra_args(false);
     promote->callback([&context, options] { promote_mirror(context, *options); });
     failover->callback([&context, options] { fail_over(context, *options); });
 }

@@ -53,7 +53,7 @@ void print_record(const record::BatchView& batch, const record::RecordView& reco
         json["value"] = parsed(decoded.payload);
     } else if (options.data) {
         put_bytes(json, "key", record.key);
-        put_bytes(json, "value", record.value);
+        put_bytes(json, "value", without_mirror_login(record.value));
     }
     out.close(json);
 }

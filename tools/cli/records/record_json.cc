@@ -330,6 +330,16 @@ DecodedRecord decode_metadata(int64_t offset, const std::optional<ByteView>& val
 
 }  // namespace
 
+std::optional<ByteView> without_mirror_login(const std::optional<ByteView>& value) {
+    // Frame version 1, ConfigRecord, version 0, a broker resource with the empty name.
+    constexpr std::string_view kClusterConfig("\1\4\0\4\1", 5);
+    constexpr size_t kNameBytesMax = 128;
+    if (!value || !value->text().starts_with(kClusterConfig)) return value;
+    const std::string_view name = value->text().substr(0, kNameBytesMax);
+    const bool is_login = name.find("mirror.link.") != name.npos && name.find(".login.") != name.npos;
+    return is_login ? ByteView(std::string_view("[hidden]")) : *value;
+}
+
 DecodedRecord decode_record(RecordDecoder decoder, int64_t offset,
                             const std::optional<ByteView>& key,
                             const std::optional<ByteView>& value) {
@@ -338,7 +348,7 @@ DecodedRecord decode_record(RecordDecoder decoder, int64_t offset,
             const auto text = [](const std::optional<ByteView>& bytes) {
                 return bytes ? std::optional(std::string(bytes->text())) : std::nullopt;
             };
-            return {text(key), text(value)};
+            return {text(key), text(without_mirror_login(value))};
         }
         case RecordDecoder::Metadata: return decode_metadata(offset, value);
         case RecordDecoder::Offsets:

@@ -24,4 +24,7 @@ DecodedRecord decode_record(RecordDecoder decoder, int64_t offset,
                             const std::optional<ByteView>& key,
                             const std::optional<ByteView>& value);
 
+/// The value, unless it is a metadata record with the credentials for a mirror's source.
+std::optional<ByteView> without_mirror_login(const std::optional<ByteView>& value);
+
 }  // namespace millrace::cli

@@ -1,0 +1,166 @@
+#!/usr/bin/env python3
+# tests/interop/0227_mirror_protection.py: a copy is as protected as its original, and a failback destroys nothing.
+"""The mirror logs in as alice where the source is to refuse it something."""
+
+import json
+import re
+
+from cluster import EARLIEST, LATEST, SECONDS, wait_for_value
+from harness import check, check_equal, check_in, command, main, wait_for
+from mirrors import (
+    DAY_MS,
+    FAST_RETENTION,
+    Mirror,
+    ago,
+    commit,
+    committed,
+    doctor_says,
+    own_configs,
+    pair,
+    records,
+    set_aside,
+    source_cluster,
+    target_cluster,
+)
+
+
+def allow(cluster, *rules):
+    for rule in rules:
+        cluster.run("acl", "add", *rule.split())
+
+
+def revoke(cluster, *rules):
+    for rule in rules:
+        cluster.run("acl", "remove", *rule.split(), "--yes")
+
+
+def has_acl(cluster, user, name):
+    return any({f"User:{user}", name} <= set(map(str, item.values())) for item in cluster.items("acl", "list"))
+
+
+def create_as_alice(mirror, **settings):
+    _, servers, _, config = mirror.source.alice()
+    return mirror.create("--source-config", config, servers=servers, **settings)
+
+
+def test_what_the_source_does_not_show(world):
+    world.only_millrace()
+    source, target = source_cluster(world, acls=True), target_cluster(world)
+    mirror = Mirror(source, target)
+    source.create("keys", cleanup_policy="compact")
+    source.append("keys", records(1, 2))
+    commit(source, "g", "keys", 1)
+    allow(source, "alice describe cluster", "alice read topic:*")
+    source.wait_for_acls(2)
+    check_in("the copied ACLs are not enforced", create_as_alice(mirror, acls="true"))
+    mirror.wait_for_warning("the copied ACLs are not enforced")
+    mirror.check_same("keys")
+
+    mirror.verify(result="different", obstacles=["configs", "acls", "groups"])
+    mirror.is_held_by("configs", "does not show the configs of keys, such as cleanup.policy")
+    mirror.is_held_by("acls", "not enforced", "--accept", "configs")
+    mirror.is_held_by("groups", "the group g", "--accept", "configs,acls")
+    check_in("the group g", mirror.give_up("configs,acls,groups", "--dry-run"))
+    allow(source, "alice describe group:*", "alice describe-configs topic:*")
+    mirror.give_up("acls")
+    check_equal(own_configs(target, "keys")["cleanup.policy"], "compact", "the policy")
+    check_equal(committed(target, "g", "keys")[0], 1, "the group's offset")
+
+    mirror.run("delete", "--yes")
+    (path,) = target.nodes[1].data.glob("__cluster_metadata-0/*.log")
+    login = re.search(rb"\.login\.0.{1,3}?([\w+/-]{40})", path.read_bytes(), re.S)[1][4:].decode()
+    for words in (["--print-data-log"], ["--print-data-log", "-o", "json"], ["--cluster-metadata-decoder"]):
+        dumped = command([world.millrace, "log", "dump", *words, path])
+        check(login not in dumped, f"log dump {words} shows the login")
+        check_in("hidden", dumped, f"log dump {words}")
+
+
+def test_topics_wait_for_their_acls(world):
+    source, target, mirror = pair(world, acls=True)
+    for name in ("orders", "stays"):
+        source.create(name)
+    allow(source, "alice describe cluster", "alice read,describe-configs topic:*", "alice describe group:*")
+    moving = ("carol read topic:orders", "carol read group:billing", "carol write transactional-id:biller")
+    allow(source, "bob read topic:*", "dave read group:other", *moving)
+    source.wait_for_acls(9)
+    create_as_alice(mirror, acls="true")
+    wait_for(lambda: has_acl(target, "bob", "*"), "the first ACLs", SECONDS)
+
+    revoke(source, "alice describe cluster")
+    mirror.wait_for_warning("cannot copy ACLs")
+    allow(source, "bob read topic:salaries --deny")
+    source.create("salaries")
+    source.append("salaries", records("secret"))
+    mirror.wait_for_warning("salaries is not copied until its ACLs are in force here")
+    check("salaries" not in target.topics(), "the topic has arrived without its denial")
+    check_in("cannot copy ACLs", doctor_says(target))
+    mirror.is_held_by("acls", "cannot list the source's ACLs", "orders")
+    allow(source, "alice describe cluster")
+    wait_for(lambda: "salaries" in target.topics(), "the topic", SECONDS)
+    check(has_acl(target, "bob", "salaries"), "the topic has arrived without its denial")
+    mirror.check_same("salaries")
+    check_equal(mirror.verify()["acls"], 10, "the compared ACLs")
+
+    mirror.run("promote", "orders", "--yes")
+    revoke(source, *moving, "dave read group:other")
+    wait_for(lambda: not has_acl(target, "dave", "other"), "the ACL of a user that has not moved to go", SECONDS)
+    for name in ("orders", "billing", "biller"):
+        check(has_acl(target, "carol", name), f"the application that has moved has lost its ACL on {name}")
+
+
+def test_failback(world):
+    first, second, mirror = pair(world, acls=True, **FAST_RETENTION)
+    back = Mirror(second, first, "back")
+    first.create("ledger", retention_ms=-1, segment_ms=DAY_MS)
+    allow(first, "alice read topic:ledger", "bob read topic:ledger")
+    mirror.create(configs_exclude=r"retention\.ms", topics="ledger", acls="true")
+    for days in (400, 200, 0):
+        first.append("ledger", records(*range(10)), timestamp=ago(days * DAY_MS))
+        mirror.wait_until_copied("ledger")
+    wait_for_value(lambda: second.offset("ledger", EARLIEST), 20, "the second cluster's retention")
+    second.wait_for_acls(2)
+    back.refuses("failback", "--source", second.servers, "--yes", code=6, text=f"failover m -b {second.servers}")
+    mirror.run("failover", "--yes")
+    first.append("ledger", records("lost", "too"))
+    second.append("ledger", records("a", "b", "c"))
+    second.run("topic", "alter", "ledger", "-c", "retention.bytes=1000000")
+    second.create("local")
+    revoke(second, "bob read topic:ledger")
+
+    mistaken = Mirror(second, first, "mistaken")
+    mistaken.create(topics="ledger")
+    mistaken.wait_for_state("ledger", "failed", "exists")
+    check_in("mirror failback", mistaken.topic("ledger")["fix"].split(". ")[0], "the first advice")
+    mistaken.run("delete", "--yes")
+
+    said = back.create("--dry-run", action="failback")
+    for text in ("offsets 30-31 of ledger-0 are removed", "keeps its older records", "keeps its own retention.bytes"):
+        check_in(text, said)
+    check_equal(re.findall(r"This ACL is removed.*(User:\w+)", said), ["User:bob"], "the revoked ACLs")
+    (listed,) = json.loads(back.create("--dry-run", "-o", "json", action="failback"))["items"]
+    (done,) = json.loads(back.create("--yes", "-o", "json", action="failback"))["items"]
+    check_equal(done, listed | {"dryRun": False}, "the failback and its dry run")
+    inherited = {"configs.exclude": r"retention\.ms", "topics": "ledger", "acls": "true"}
+    check_equal({key: done["settings"].get(key) for key in inherited}, inherited, "the settings")
+    back.wait_until_copied("ledger")
+    wait_for_value(lambda: set_aside(first), ["lost", "too"], "the records that were set aside")
+    check_equal(mirror.status()["lateOffsets"], 0, "the offsets that the first mirror lacks")
+
+    back.verify("--full")
+    back.run("promote", "--yes")
+    check_equal((has_acl(first, "alice", "ledger"), has_acl(first, "bob", "ledger")), (True, False), "the ACLs")
+    check("local" not in first.topics(), "a topic that the first mirror excluded was copied")
+    values = first.read("ledger")
+    check_equal((list(values), values[30]), (list(range(33)), b"a"), "the offsets, and the first new record")
+    first.append("ledger", records("newer"))
+    back.run("delete", "--yes")
+    configs = own_configs(first, "ledger")
+    check_equal((configs["retention.ms"], configs.get("retention.bytes", "-1")), ("-1", "-1"), "the retention")
+    left = {key for key in configs if key.startswith("mirror.")}
+    check(left and all(key.startswith("mirror.note.v1.reversed.") for key in left), f"the configs {left} are left")
+    back.refuses("failback", "--source", second.servers, "--yes", code=6, text="has been failed back before")
+    check_equal(first.offset("ledger", LATEST), 34, "the end after a repeated failback")
+
+
+if __name__ == "__main__":
+    main()
