@@ -190,9 +190,9 @@ void RecordComparison::advance(Offset reached, bool is_final) {
         samples_.clear();
         return end_pass(is_final);
     }
-    while (!samples_.empty() && samples_.back() <= position_)
+    while (!samples_.empty() && samples_.back() < position_)
         samples_.pop_back();
-    if (samples_.empty()) return;
+    if (samples_.empty() || samples_.back() == position_) return;
     is_contiguous_ = false;
     position_ = samples_.back();
 }

@@ -78,8 +78,12 @@ class RecordCursor {
         if (is_in_batch_) return true;
         if (has_ended_ || !walk_.next()) return false;
         const record::BatchView header = walk_.header();
-        has_ended_ = header.base_offset() < Offset(0) || header.base_offset() >= end_;
+        // A compressed message of format 0 or 1 shows only the offset of its last record.
+        const bool is_wrapper = walk_.is_legacy() && header.is_compressed();
+        has_ended_ = header.base_offset() < Offset(0) || header.base_offset() > kSourceOffsetMax ||
+                     (is_wrapper ? walked_to_ : header.base_offset()) >= end_;
         if (has_ended_) return false;
+        walked_to_ = header.next_offset();
         batch_.reset();
         is_aborted_ = filter_.is_aborted(header);
         return is_in_batch_ = true;
@@ -100,6 +104,7 @@ class RecordCursor {
 
     record::BatchIterator walk_;
     Offset end_;
+    Offset walked_to_{0};
     record::AbortFilter filter_;
     Buffer converted_;
     ByteView bytes_;                          // of the open batch, in format 2
