@@ -128,6 +128,8 @@ class MirrorTransition {
         mirror_.state =
             std::exchange(notes_.was_paused, false) ? MirrorState::Paused : MirrorState::Mirroring;
         mirror_.failure = {};
+        // Only the last records were compared with those of the new topic.
+        if (mirror_.origin != step_.origin) notes_.verified.clear();
         mirror_.origin = step_.origin;
         return {};
     }
@@ -230,8 +232,14 @@ class MirrorTransition {
                 offsets[static_cast<size_t>(partition)] = 0;
             }
         }
-        notes_.verified = notes_.suspects = notes_.skipped = notes_.last_ends =
-            notes_.last_times = {};
+        // The other partitions keep their records, and so what is known about them.
+        for (std::vector<int64_t>* list : {&notes_.verified, &notes_.suspects, &notes_.skipped,
+                                           &notes_.last_ends, &notes_.last_times}) {
+            for (size_t i = 0; i < std::min(list->size(), offsets.size()); ++i) {
+                if (offsets[i] == 0) (*list)[i] = 0;
+            }
+            if (failed.empty()) list->clear();
+        }
         if (failed.empty()) notes_.current_ms = context_.tick.wall.value;
         cut_at(std::move(offsets));
         return {};
