@@ -22,6 +22,8 @@ constexpr int8_t kFirstReportsVersion = 1;
 constexpr int8_t kReportsVersion = 2;
 constexpr size_t kReportedProblemBytesMax = 300;
 
+}  // namespace
+
 std::string encode_reports(const std::vector<PartitionReport>& reports, int8_t version) {
     wire::Writer out;
     out.i8(version);
@@ -81,8 +83,6 @@ void decode_reports(const std::string& body, mirroring::Reports& reports) {
         if (in.ok()) mirroring::add_report(reports, std::move(one));
     }
 }
-
-}  // namespace
 
 void survey_mirror_topics(const MirrorContext& context, const std::vector<Uuid>& topics,
                           MoveFunction<void(mirroring::Reports)> done) {
