@@ -17,6 +17,10 @@ namespace {
 using Grade = Finding::Grade;
 using metadata::MirrorState;
 
+constexpr const char* kCopyAgain =
+    "If the topic is not stopped, and the source has all that you need, delete the topic here. "
+    "The mirror then copies it again.";
+
 class EndsJudge {
   public:
     EndsJudge(const PartitionFacts& facts, Findings& findings)
@@ -27,12 +31,15 @@ class EndsJudge {
 
     std::optional<ComparisonGoal> run() {
         const PartitionReport* report = facts_.report;
-        if (report == nullptr || report->last_stable < 0) {
+        if (report == nullptr) {
             add(Obstacle::Unread, Grade::Unknown,
-                report == nullptr ? "no leader of " + name_ + " has reported in this cluster"
-                                  : "the leader of " + name_ + " cannot compare records",
-                report == nullptr ? "Check this cluster: millrace health" : "Upgrade its broker.");
+                "no leader of " + name_ + " has reported in this cluster",
+                "Check this cluster: millrace health");
             return std::nullopt;
+        }
+        if (report->last_stable < 0) {
+            add(Obstacle::Unread, Grade::Unknown,
+                "the leader of " + name_ + " cannot compare records", "Upgrade its broker.");
         }
         const Offset copied = mirror_.state == MirrorState::Stopped
                                   ? mirror_.stop_offset(facts_.index).value_or(Offset(0))
@@ -42,7 +49,7 @@ class EndsJudge {
         const SourceOffsetsSeen& source = facts_.offsets;
         if (source.start < 0 || source.high_watermark < 0) return std::nullopt;
         judge_start(*report, copied);
-        if (report->damaged_from >= 0) return std::nullopt;
+        if (report->damaged_from >= 0 || report->last_stable < 0) return std::nullopt;
         ComparisonGoal goal;
         goal.start = Offset(std::max(source.start, report->log_start));
         goal.end = Offset(std::min({copied.value, report->last_stable, source.high_watermark}));
@@ -125,8 +132,9 @@ class EndsJudge {
             bytes >= 0 && facts_.retention_bytes >= bytes && keeps_as_long && !report.is_doubted;
         if (source.first_retained >= start || has_size)
             return findings_.note(offsets + " have expired");
+        if (mirror_.is_writable()) return findings_.note(offsets + ", which were deleted here");
         add(Obstacle::Start, Grade::Differs, offsets + " were deleted here, but not in the source",
-            "Check the topic's retention here. To copy them again, delete the topic here.");
+            std::string("Check the topic's retention here. ") + kCopyAgain);
     }
 
     const PartitionFacts& facts_;
@@ -158,14 +166,22 @@ void judge_records(const TopicPartition& partition, const ComparisonResult& resu
                    Findings& findings) {
     const std::string name = partition.to_string() + ": ";
     if (!result.difference.empty()) {
-        findings.add(
-            {Obstacle::Records, Grade::Differs, partition.topic, name + result.difference,
-             "Read that offset in both clusters. To copy the topic again, delete it here."});
+        findings.add({Obstacle::Records, Grade::Differs, partition.topic, name + result.difference,
+                      std::string("Read that offset in both clusters. ") + kCopyAgain});
     } else if (!result.problem.empty() || !result.is_done) {
         findings.add({Obstacle::Unread, Grade::Unknown, partition.topic,
                       name + (result.is_done ? result.problem : "the comparison has not ended"),
                       "Repeat the command. If this lasts, check both clusters."});
     }
+}
+
+void judge_undecided(const TopicPartition& partition, const ComparisonResult& result,
+                     Findings& findings) {
+    if (result.undecided == 0) return;
+    findings.add({Obstacle::Unread, Grade::Behind, partition.topic,
+                  fmt::format("{}: {} keys have other last records so far, and the log still grows",
+                              partition.to_string(), result.undecided),
+                  "Stop the source's producers, and repeat the command."});
 }
 
 bool judge_topic(const metadata::MirroredTopic& target, const SourceTopics& source,
@@ -230,18 +246,54 @@ void judge_configs(const metadata::Image& image, const metadata::TopicImage& top
 void judge_missing_topics(const metadata::Image& image, const metadata::MirrorLink& link,
                           const Settings& settings, const SourceTopics& source,
                           const std::string& cluster_id, Findings& findings) {
+    int64_t excluded = 0;
     for (const auto& [name, topic] : source) {
         if (name == internal_topics::kSchemas && !settings.schemas)
             findings.note("schemas, because the mirror has schemas=false");
         const auto mirror = metadata::mirror_of(image.configs.topic(name));
-        if ((mirror && mirror->link == link.name) || is_copy_of(cluster_id, topic) ||
-            !concerns(image, link, settings, name, topic))
+        if ((mirror && mirror->link == link.name) || is_copy_of(cluster_id, topic)) continue;
+        if (topic.is_denied && concerns(image, link, settings, name, SourceTopic())) {
+            findings.add({Obstacle::Topics, Grade::Unknown, name,
+                          fmt::format("the source's ACLs hide the topic {} from the mirror", name),
+                          "Allow the mirror's principal Read on it, or remove it from topics."});
+        }
+        if (!concerns(image, link, settings, name, topic)) {
+            excluded += topic.is_denied || topic.is_internal || name.starts_with('_') ? 0 : 1;
             continue;
+        }
         const bool is_taken = topic_in_the_way(image, name) != nullptr;
         findings.add({Obstacle::Topics, is_taken ? Grade::Differs : Grade::Behind, name,
                       fmt::format("the topic {} is not copied{}", name,
                                   is_taken ? ", because this cluster has its own" : " yet"),
                       "See: millrace mirror status " + link.name});
+    }
+    if (excluded > 0)
+        findings.note(fmt::format("{} of the source's topics, which are not mirrored", excluded));
+}
+
+std::set<std::string> named_topics(const metadata::MirrorLink& link) {
+    std::set<std::string> names;
+    const auto setting = link.settings.find("topics");
+    if (setting == link.settings.end() || setting->second.find_first_of("([{") != std::string::npos)
+        return names;
+    const std::string_view text = setting->second;
+    for (size_t begin = 0, end = 0; begin < text.size(); begin = end + 1) {
+        end = std::min(text.find(',', begin), text.size());
+        std::string name(trimmed(text.substr(begin, end - begin)));
+        std::erase(name, '\\');
+        if (!metadata::topic_name_fault(name)) names.insert(std::move(name));
+    }
+    return names;
+}
+
+void note_exclusions(const metadata::MirrorLink& link, Findings& findings) {
+    for (const auto& [key, what] : {std::pair{"groups", "groups that do not match"},
+                                    {"groups.exclude", "groups that match"},
+                                    {"configs.exclude", "configs that match"}}) {
+        const auto setting = link.settings.find(key);
+        if (setting == link.settings.end() || setting->second.empty()) continue;
+        if (setting->first != "groups" || setting->second != ".*")
+            findings.note(fmt::format("{} {}", what, setting->second));
     }
 }
 

@@ -68,7 +68,7 @@ RecordComparison::RecordComparison(const ComparisonGoal& goal, size_t keys_max)
 }
 
 size_t RecordComparison::bytes_wanted(size_t most) const {
-    if (goal_.is_whole) return most;
+    if (goal_.is_whole || (!is_contiguous_ && !is_sampling_)) return most;
     return std::min(most, is_contiguous_ ? kComparedHeadBytes : kComparedSampleBytes);
 }
 
@@ -144,7 +144,8 @@ bool RecordComparison::take_common(const RecordCursor& source, const RecordCurso
 bool RecordComparison::take_single(const RecordCursor& one, bool is_of_source) {
     const Offset offset = one.offset();
     const record::RecordView& record = one.record();
-    const bool may_be_cleaned = !is_of_source || goal_.is_copy_compacted;
+    const bool may_be_cleaned =
+        is_of_source ? goal_.is_copy_compacted : goal_.may_source_be_compacted;
     if (may_be_cleaned && !one.is_visible()) return true;
     if (!may_be_cleaned || !record.key) {
         suspect(offset, offset,
@@ -184,30 +185,48 @@ void RecordComparison::advance(Offset reached, bool is_final) {
     if (is_contiguous_ && !looks_back_) {
         result_.verified = keys_.empty() ? reached : first_single_;
         if (next_pass_ != kNoOffset) result_.verified = std::min(result_.verified, next_pass_);
+        result_.verified = std::min(result_.verified, undecided_from_);
     }
     if (goal_.is_whole) result_.left = goal_.end - counted_to_;
     if (position_ >= goal_.end) {
         samples_.clear();
-        return end_pass(is_final);
+        return is_sampling_ ? end_samples() : end_pass(is_final);
     }
     while (!samples_.empty() && samples_.back() < position_)
         samples_.pop_back();
     if (samples_.empty() || samples_.back() == position_) return;
     is_contiguous_ = false;
+    is_sampling_ = true;
     position_ = samples_.back();
 }
 
-void RecordComparison::end_pass(bool is_final) {
-    if (!is_contiguous_ || !is_final) {
-        // A later record of these keys may not have been read.
-        result_.undecided = std::ssize(keys_) + (next_pass_ != kNoOffset ? 1 : 0);
-        result_.is_done = true;
+void RecordComparison::end_samples() {
+    if (goal_.follows_keys && !keys_.empty()) {
+        is_sampling_ = false;
+        begin_pass(std::max(first_single_, goal_.verified));
+        result_.is_done = position_ >= goal_.end;
         return;
     }
+    // A later record of these keys may not have been read.
+    result_.undecided = std::ssize(keys_) + (next_pass_ != kNoOffset ? 1 : 0);
+    result_.is_done = true;
+}
+
+void RecordComparison::end_pass(bool is_final) {
     Offset differing = kSourceOffsetMax;
-    for (const auto& [hash, key] : keys_) {
+    const size_t unequal = std::erase_if(keys_, [&](const auto& entry) {
+        const Key& key = entry.second;
         const int64_t last = std::max(key.source, key.copy);
-        if (last >= 0 && key.source != key.copy) differing = std::min(differing, Offset(last));
+        if (last < 0 || key.source == key.copy) return false;
+        differing = std::min(differing, Offset(last));
+        return true;
+    });
+    if (!is_final) {
+        // A cleaner may have acted on a record after the goal's end.
+        result_.undecided += static_cast<int64_t>(unequal);
+        undecided_from_ = std::min(undecided_from_, std::exchange(differing, kSourceOffsetMax));
+        result_.verified = std::min(result_.verified, undecided_from_);
+        if (unequal > 0) result_.differs_from = undecided_from_;
     }
     if (differing != kSourceOffsetMax) {
         const Offset again = first_single_;
@@ -228,7 +247,7 @@ void RecordComparison::end_pass(bool is_final) {
     }
     const Offset next = next_pass_ == kNoOffset ? goal_.end : next_pass_;
     begin_pass(next);
-    result_.verified = next;
+    if (is_contiguous_) result_.verified = std::min(next, undecided_from_);
     result_.is_done = position_ >= goal_.end;
 }
 
@@ -243,7 +262,7 @@ void RecordComparison::on_start(Offset start) {
     goal_.start = std::max(goal_.start, start);
     // Retention has taken the records of these keys from one side, and no cleaner.
     begin_pass(keys_.empty() && next_pass_ == kNoOffset ? position_ : goal_.start);
-    if (is_contiguous_) result_.verified = std::min(position_, goal_.end);
+    if (is_contiguous_) result_.verified = std::min({position_, goal_.end, undecided_from_});
     result_.is_done = position_ >= goal_.end;
     if (result_.is_done) result_.left = 0;
     check_invariants();

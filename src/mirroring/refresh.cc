@@ -68,7 +68,7 @@ void note_configs(const std::string& name, const SourceTopic& source, const Sett
     if (source.configs_state == SourceTopic::Configs::Denied) {
         out.warnings.push_back(name +
                                ": the source does not show its configs, so its retention is "
-                               "unlimited and it is not compacted");
+                               "unlimited and its cleanup.policy may differ");
     }
     const std::vector<std::string> skipped = copied_configs(name, source, settings).skipped;
     if (skipped.empty()) return;

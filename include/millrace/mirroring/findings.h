@@ -76,6 +76,10 @@ std::optional<ComparisonGoal> judge_ends(const PartitionFacts& facts, Findings& 
 void judge_records(const TopicPartition& partition, const ComparisonResult& result,
                    Findings& findings);
 
+/// For a comparison that was to follow all keys.
+void judge_undecided(const TopicPartition& partition, const ComparisonResult& result,
+                     Findings& findings);
+
 /// False if the source's topic is not the copy's origin, or cannot be described.
 bool judge_topic(const metadata::MirroredTopic& target, const SourceTopics& source,
                  Findings& findings);
@@ -85,6 +89,11 @@ void judge_configs(const metadata::Image& image, const metadata::TopicImage& top
 void judge_missing_topics(const metadata::Image& image, const metadata::MirrorLink& link,
                           const Settings& settings, const SourceTopics& source,
                           const std::string& cluster_id, Findings& findings);
+
+/// The entries of the setting `topics` that are plain names.
+std::set<std::string> named_topics(const metadata::MirrorLink& link);
+/// The groups and configs that the mirror's settings leave out.
+void note_exclusions(const metadata::MirrorLink& link, Findings& findings);
 
 /// The source's effective value; -1 if it has no such limit or does not show it.
 int64_t source_limit(const SourceTopic& source, const char* key);

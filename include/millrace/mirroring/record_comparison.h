@@ -14,6 +14,7 @@
 
 #include "millrace/base/bytes.h"
 #include "millrace/base/ids.h"
+#include "millrace/mirroring/batches.h"
 #include "millrace/record/abort_filter.h"
 
 namespace millrace::mirroring {
@@ -38,6 +39,9 @@ struct ComparisonGoal {
     bool is_copy_compacted = false;
     uint64_t seed = 0;
     Offset suspect = kNoOffset;  // it is read in any case
+    bool may_source_be_compacted = true;
+    /// If samples find records that only one side has, all that is not verified is read after them.
+    bool follows_keys = false;
 };
 
 struct ComparisonResult {
@@ -49,7 +53,8 @@ struct ComparisonResult {
     std::string difference{};
     std::string problem{};  // why it ended early
     bool is_done = false;
-    Offset differs_from = kNoOffset;  // a comparison from here on shows the difference
+    /// A comparison from here on shows the difference, or the keys that are undecided.
+    Offset differs_from = kNoOffset;
 };
 
 class RecordComparison {
@@ -84,6 +89,7 @@ class RecordComparison {
     bool take_common(const RecordCursor& source, const RecordCursor& copy);
     bool take_single(const RecordCursor& record, bool is_of_source);
     void advance(Offset reached, bool is_final);
+    void end_samples();
     void end_pass(bool is_final);
     void begin_pass(Offset from);
     /// Reads again from `again`, unless this offset has differed before.
@@ -98,9 +104,11 @@ class RecordComparison {
     Offset first_single_ = kNoOffset;  // no key of `keys_` has an earlier record on one side only
     Offset next_pass_ = kNoOffset;     // `keys_` was full here
     Offset counted_to_{0};             // equal records below it are in the result
+    Offset undecided_from_ = kSourceOffsetMax;  // the keys of a log that still grows
     Offset suspect_ = kNoOffset;
     int rereads_ = 0;
     bool is_contiguous_ = true;
+    bool is_sampling_ = false;  // it has left out offsets since the last record of a key
     /// This pass looks for earlier values of keys whose tombstone only one side has.
     bool looks_back_ = false;
     ComparisonResult result_;

@@ -347,7 +347,9 @@ void MirrorFetcher::on_fetched(MirroredPartition& mirrored,
 std::optional<Buffer> MirrorFetcher::read_uploaded(MirroredPartition& mirrored, Offset from) {
     const auto read = std::exchange(mirrored.uploaded, std::nullopt);
     if (read && read->first == from) return read->second;
-    retry_later(mirrored, "the last copied records are being read from the object store");
+    // An interruption would begin the check again, which may need two reads.
+    mirrored.problem = "the last copied records are being read from the object store";
+    hold(mirrored, kMirrorBlockedPause);
     read_copy(shard_, mirrored.key.first, mirrored.epoch,
               {mirrored.name, from, kMirrorOverlapBytes}, alive_.watch(),
               [this, key = mirrored.key, from](const CopyRead& found) {

@@ -123,6 +123,22 @@ void resync_topics(const MirrorContext& context, const std::weak_ptr<MirrorRunne
     survey_mirror_topics(context, ids, std::move(with_reports));
 }
 
+/// A resync may create a topic, which nobody must read before its denials are in force.
+void resync_after_acls(const MirrorContext& context, const std::shared_ptr<MirrorRunner>& runner,
+                       std::vector<Uuid> ids, std::set<std::string> names, const MirrorJson& body,
+                       Respond respond) {
+    runner->refresh([context, owner = std::weak_ptr(runner), topic_ids = std::move(ids),
+                     topics = std::move(names), body,
+                     then = std::move(respond)](const RoundResult& round) mutable {
+        if (!round.connection.ok()) return then(source_refusal(round.connection));
+        if (round.are_acls_in_force)
+            return resync_topics(context, owner, topic_ids, topics, body, std::move(then));
+        then(mirror_conflict("the source's ACLs are not in force here: " + round.obstacle,
+                             "Allow the mirror's principal Describe on the source's cluster, "
+                             "and repeat the command."));
+    });
+}
+
 }  // namespace
 
 void serve_mirror_change(const MirrorContext& context, const std::shared_ptr<MirrorRunner>& runner,
@@ -162,6 +178,10 @@ void serve_mirror_change(const MirrorContext& context, const std::shared_ptr<Mir
             mirror_refusal(ErrorCode::RequestTimedOut,
                            "this broker does not know all of these topics as part of the mirror",
                            "Repeat the command."));
+    }
+    if (action == "resync" && runner->settings().acls) {
+        return resync_after_acls(context, runner, std::move(ids), std::move(names), body,
+                                 std::move(respond));
     }
     if (action == "resync") {
         return resync_topics(context, runner, ids, names, body, std::move(respond));

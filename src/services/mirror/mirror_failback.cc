@@ -171,17 +171,15 @@ void MirrorSetup::describe_cut(MirrorStep& step, const SourceEnds& starts,
     bool starts_later = false;
     for (int32_t i = 0; i < std::ssize(step.offsets); ++i) {
         const mirroring::PartitionReport& report = reports.at({step.topic_id, i});
-        const auto lose = [&](int64_t begin, int64_t end) {
-            if (begin >= end) return;
-            lost += end - begin;
-            result_["removed"].push_back(offsets_json(step.topic, i, begin, end));
-        };
         int64_t& stop = step.offsets[static_cast<size_t>(i)];
         const int64_t start = std::min(starts.at({step.topic, PartitionIndex(i)}), stop);
         starts_later = starts_later || start > report.log_start;
-        lose(stop, report.log_end);
-        if (!is_compacted || report.log_end <= stop) continue;
-        lose(report.log_start, start);
+        if (report.log_end <= stop) continue;
+        lost += report.log_end - stop;
+        const int64_t first = is_compacted ? std::min(report.log_start, stop) : stop;
+        result_["removed"].push_back(offsets_json(step.topic, i, first, report.log_end));
+        if (!is_compacted) continue;
+        lost += std::max<int64_t>(0, start - report.log_start);
         stop = 0;
         cut["copiedWhole"].push_back(i);
     }
@@ -204,8 +202,8 @@ void MirrorSetup::describe_cut(MirrorStep& step, const SourceEnds& starts,
 
 std::optional<ServiceResponse> MirrorSetup::adopt_acls(
     const Result<std::vector<metadata::AclImage>>& acls) {
-    if (cuts_.empty() || !reversed_ || !reversed_->acls ||
-        acls.status().errc() == Errc::Unsupported)
+    const mirroring::Settings& reversed = reversed_ ? *reversed_ : settings_;
+    if (cuts_.empty() || !reversed.acls || acls.status().errc() == Errc::Unsupported)
         return std::nullopt;
     if (!acls.ok()) {
         return mirror_conflict(
@@ -218,7 +216,7 @@ std::optional<ServiceResponse> MirrorSetup::adopt_acls(
     const metadata::Image& image = context_.shard.image();
     const MirrorJson& listed = field_in(request_, "revokedAcls");
     MirrorJson revoked = MirrorJson::array();
-    for (const Uuid& id : mirroring::acls_to_adopt(image, *reversed_, *acls, topics)) {
+    for (const Uuid& id : mirroring::acls_to_adopt(image, reversed, *acls, topics)) {
         adopted_acls_.push_back(id.to_string());
         const metadata::AclImage& acl = **image.acls.find(id);
         if (std::ranges::binary_search(*acls, acl)) continue;

@@ -60,6 +60,7 @@ std::map<std::string, const metadata::TopicImage*> MirrorRunner::topics_with_gro
 
 void MirrorRunner::run_group_copy() {
     const bool is_requested = !group_copies_.served.empty();
+    released_ = is_requested ? std::exchange(to_release_, {}) : std::set<std::string>();
     if (held_ && !is_requested)
         return await_transactions(context_.shard.env().clock.now() + kHeldRoundTime);
     held_.reset();
@@ -98,16 +99,16 @@ void MirrorRunner::hold_groups(SourceGroups groups, const mirroring::Reports& re
             return end(group_copies_, {view.status()});
         }
         held_->view = *std::move(view);
-        read_source_offsets(
-            client_, held_->view.topics, OffsetQuestion::of_all(OffsetQuestion::kEnd),
-            [this](SourceEnds ends) {
-                if (!held_) return;
-                std::erase_if(plain_ends_,
-                              [&](const auto& one) { return !ends.contains(one.first); });
-                held_->ends = std::move(ends);
-                held_->since = context_.shard.env().clock.now();
-                await_transactions(held_->since + kHeldRoundTime);
-            });
+        read_source_offsets(client_, held_->view.topics,
+                            OffsetQuestion::of_all(OffsetQuestion::kEnd), [this](SourceEnds ends) {
+                                if (!held_) return;
+                                std::erase_if(plain_ends_, [&](const auto& one) {
+                                    return !ends.contains(one.first);
+                                });
+                                held_->ends = std::move(ends);
+                                held_->since = context_.shard.env().clock.now();
+                                await_transactions(held_->since + kHeldRoundTime);
+                            });
     });
 }
 
@@ -157,7 +158,8 @@ void MirrorRunner::read_tails(const std::vector<TopicPartition>& names, Instant 
     }
 }
 
-std::string MirrorRunner::awaited_partition(const mirroring::Reports& reports) const {
+std::optional<TopicPartition> MirrorRunner::awaited_partition(
+    const mirroring::Reports& reports) const {
     if (!held_) return {};
     const bool are_markers_due = context_.shard.env().clock.now() - held_->since >= kMarkerTime;
     for (const auto& [topic, mirror] :
@@ -168,14 +170,14 @@ std::string MirrorRunner::awaited_partition(const mirroring::Reports& reports) c
         for (const auto& [index, state] : topic->partitions) {
             const TopicPartition name{topic->name, index};
             const mirroring::PartitionReport* report = mirroring::report_of(reports, *topic, index);
-            if (report == nullptr) return name.to_string();
+            if (report == nullptr) return name;
             const auto end = held_->ends.find(name);
             const int64_t needed = end == held_->ends.end() ? -1 : end->second;
             if (needed >= 0 && report->last_stable >= needed) continue;
             if (are_markers_due && report->is_fetching &&
                 report->high_watermark >= std::max(needed, report->source_end))
                 continue;
-            return name.to_string();
+            return name;
         }
     }
     return {};
@@ -185,27 +187,37 @@ void MirrorRunner::await_transactions(Instant limit) {
     const auto check = [this, alive = alive_.watch(), limit](const mirroring::Reports& reports) {
         if (!alive || !held_) return;
         const env::Env& env = context_.shard.env();
-        std::string awaited = awaited_partition(reports);
-        if (const auto tails = unread_tails(reports); awaited.empty() && !tails.empty()) {
+        std::optional<TopicPartition> awaited = awaited_partition(reports);
+        if (const auto tails = unread_tails(reports); !awaited && !tails.empty()) {
             const Instant now = env.clock.now();
             if (now < limit && now - held_->since >= kTailDelay) return read_tails(tails, limit);
-            awaited = tails.front().to_string();
+            awaited = tails.front();
         }
-        if (awaited.empty()) {
-            SourceGroups groups = std::move(held_->groups);
-            held_.reset();
-            return deliver_groups(std::move(groups), reports);
-        }
-        if (env.clock.now() >= limit) {
-            return end(group_copies_,
-                       {{},
-                        false,
-                        "group offsets wait until the transactions of " + awaited + " are copied"});
-        }
+        if (!awaited) return deliver_held("", reports);
+        const std::string delay = fmt::format(
+            "group offsets wait until the transactions of {} are copied", awaited->to_string());
+        if (!released_.empty() && !released_.contains(awaited->topic))
+            return deliver_held(delay, reports);
+        if (env.clock.now() >= limit) return end(group_copies_, {{}, false, delay});
         held_timer_.arm(env.timers, env.clock.now() + kHeldOffsetsPause,
                         [this, limit] { await_transactions(limit); });
     };
     survey_mirror_topics(context_, topic_ids(), check);
+}
+
+/// With a `delay`, only the offsets of the released topics.
+void MirrorRunner::deliver_held(const std::string& delay, const mirroring::Reports& reports) {
+    if (!held_) return;
+    SourceGroups groups = std::move(held_->groups);
+    held_.reset();
+    for (auto& [group, offsets] : groups.offsets) {
+        std::erase_if(offsets, [&](const mirroring::GroupOffset& one) {
+            if (delay.empty() || released_.contains(one.topic)) return false;
+            groups.unsettled[one.topic] = delay;
+            return true;
+        });
+    }
+    deliver_groups(std::move(groups), reports);
 }
 
 void MirrorRunner::deliver_groups(SourceGroups groups, const mirroring::Reports& reports) {

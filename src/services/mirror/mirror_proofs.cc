@@ -26,7 +26,7 @@ void MirrorRunner::serve_verify(const MirrorJson& body, Respond respond) {
     for (const MirrorJson& name : array_in(body, "topics")) {
         if (name.is_string()) options.topics.insert(name.get<std::string>());
     }
-    options.skips_stopped = field_in(body, "skipsStopped") == true;
+    options.is_for_promotion = field_in(body, "promotes") == true;
     options.restarts = field_in(body, "restarts") == true;
     const auto drawn = static_cast<int64_t>(context_.shard.rng().below(INT32_MAX));
     options.seed = static_cast<uint64_t>(number_in(field_in(body, "seed"), drawn));

@@ -183,6 +183,7 @@ void MirrorRunner::note_existing(const mirroring::SourceTopics& topics) {
 
 void MirrorRunner::refresh_topics(mirroring::SourceTopics topics, RoundResult result,
                                   bool adds_topics) {
+    result.are_acls_in_force = adds_topics;
     own_copies_.clear();
     for (const auto& [name, topic] : topics) {
         if (mirroring::is_copy_of(context_.shard.cluster_id(), topic)) own_copies_.insert(name);

@@ -27,6 +27,7 @@ struct RoundResult {
     DifferingOffsets differing{};
     int64_t offsets = 0;  // of groups, that were compared
     SourceGroups gaps{};  // what is unknown about the source's groups; without the offsets
+    bool are_acls_in_force = false;  // after a refresh; also if none are to be copied
 };
 
 class Verification;
@@ -53,6 +54,10 @@ class MirrorRunner {
     /// Each runs once more, from the start. `copy_groups` then includes paused topics.
     void refresh(RoundDone done) { begin(refreshes_, std::move(done)); }
     void copy_groups(RoundDone done) { begin(group_copies_, std::move(done)); }
+    /// For a promotion: in the next requested copy, their offsets wait for no other topic.
+    void release_offsets(const std::set<std::string>& topics) {
+        to_release_.insert(topics.begin(), topics.end());
+    }
 
     enum class Source : uint8_t { NotAsked, ForIdleFetchers, ForAll };
     void look(Source source, MoveFunction<void(const MirrorView&)> done);
@@ -100,8 +105,9 @@ class MirrorRunner {
     void run_group_copy();
     void hold_groups(SourceGroups groups, const mirroring::Reports& reports);
     void await_transactions(Instant limit);
-    /// Empty if the held offsets can be delivered.
-    std::string awaited_partition(const mirroring::Reports& reports) const;
+    void deliver_held(const std::string& delay, const mirroring::Reports& reports);
+    /// Nothing if the held offsets can be delivered.
+    std::optional<TopicPartition> awaited_partition(const mirroring::Reports& reports) const;
     /// Partitions that are behind, and may end with their topic's first transaction.
     std::vector<TopicPartition> unread_tails(const mirroring::Reports& reports) const;
     void read_tails(const std::vector<TopicPartition>& names, Instant limit);
@@ -137,6 +143,8 @@ class MirrorRunner {
     SourceEnds plain_ends_;         // the source's batch before this offset is in no transaction
     std::optional<HeldOffsets> held_;
     env::Timer held_timer_;
+    std::set<std::string> to_release_;  // topics
+    std::set<std::string> released_;    // in the running round
 
     Status connection_;
     SourceEnds known_ends_;

@@ -82,23 +82,22 @@ MirrorJson offsets_json(const std::string& topic, int32_t partition, int64_t beg
 
 std::optional<ServiceResponse> refuse_unlisted(const MirrorJson& removed,
                                                const MirrorJson& listed) {
-    if (!listed.is_array()) return std::nullopt;
+    if (!listed.is_object()) return std::nullopt;
     const auto number = [](const MirrorJson& one, const char* key) {
         return number_in(field_in(one, key));
     };
-    std::multimap<std::pair<std::string, int64_t>, std::pair<int64_t, int64_t>> ranges;
-    for (const MirrorJson& one : listed) {
-        ranges.insert({{text_in(one, "topic"), number(one, "partition")},
-                       {number(one, "firstOffset"), number(one, "lastOffset")}});
+    std::map<std::pair<std::string, int64_t>, std::pair<int64_t, int64_t>> ranges;
+    for (const auto& [topic, partitions] : listed.items()) {
+        for (const MirrorJson& one : partitions) {
+            if (!one.is_array() || one.size() != 3) continue;
+            ranges[{topic, number_in(one[0])}] = {number_in(one[1]), number_in(one[2])};
+        }
     }
     for (const MirrorJson& one : removed) {
-        const auto [begin, end] =
-            ranges.equal_range({text_in(one, "topic"), number(one, "partition")});
-        const auto covers = [&](const auto& range) {
-            return range.second.first <= number(one, "firstOffset") &&
-                   range.second.second >= number(one, "lastOffset");
-        };
-        if (std::any_of(begin, end, covers)) continue;
+        const auto range = ranges.find({text_in(one, "topic"), number(one, "partition")});
+        if (range != ranges.end() && range->second.first <= number(one, "firstOffset") &&
+            range->second.second >= number(one, "lastOffset"))
+            continue;
         return mirror_conflict(
             fmt::format("{}-{} would lose more than was listed; nothing was changed",
                         text_in(one, "topic"), number(one, "partition")),

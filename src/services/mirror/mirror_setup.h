@@ -24,7 +24,8 @@ std::string why_not_cut(const metadata::TopicImage& topic, const std::vector<int
 
 /// Offsets that a failback or a resync removes, as its dry run lists them.
 MirrorJson offsets_json(const std::string& topic, int32_t partition, int64_t begin, int64_t end);
-/// A refusal if `removed` has offsets that `listed` lacks. Release 1.0.0 sends no list.
+/// A refusal if `removed` has offsets that `listed` lacks. That maps each topic to arrays of a
+/// partition, its first and its last offset. Release 1.0.0 sends no list.
 std::optional<ServiceResponse> refuse_unlisted(const MirrorJson& removed, const MirrorJson& listed);
 ServiceResponse mirror_conflict(const std::string& message, const std::string& fix);
 

@@ -21,6 +21,8 @@ using Scope = VerifyOptions::Scope;
 
 constexpr Duration kCompareCallTime = seconds(10);
 constexpr Duration kProgressInterval = seconds(2);
+constexpr Duration kStorePause = milliseconds(500);
+constexpr int kStoreAttempts = 6;
 /// They include what the overlap check compares.
 constexpr int64_t kProbedOffsets = 1'000;
 
@@ -42,7 +44,7 @@ void Verification::start(MoveFunction<void()> on_done) {
     std::set<std::string> unknown = options_.topics;
     std::erase_if(targets_, [&](const metadata::MirroredTopic& target) {
         const bool is_chosen = unknown.erase(target.topic->name) > 0 || options_.topics.empty();
-        return !is_chosen || (options_.skips_stopped && target.mirror.is_writable());
+        return !is_chosen || (options_.is_for_promotion && target.mirror.is_writable());
     });
     for (const std::string& name : unknown) {
         add(Obstacle::Topics, Grade::Unknown, "the mirror has no copy of the topic " + name,
@@ -67,6 +69,8 @@ void Verification::read_source(mirroring::Reports reports) {
         return names.contains(name) ||
                (all && mirroring::concerns(*image, runner.link(), runner.settings(), name, topic));
     };
+    // A list of all topics omits those that the source's ACLs hide.
+    if (options_.topics.empty()) names.merge(mirroring::named_topics(runner_.link()));
     read_source_topics(runner_.client(),
                        {{names.begin(), names.end()}, wants_configs, kVerifyingWitnesses},
                        then(&Verification::read_starts));
@@ -178,7 +182,10 @@ void Verification::plan_check(const metadata::MirroredTopic& target, PartitionIn
     task.goal.is_copy_compacted = own.cleanup_compact;
     task.goal.seed = options_.seed + checks_.size() * 2;
     task.is_source_compacted = mirroring::source_has_policy(source, "compact");
-    if (options_.scope == Scope::Full && !options_.restarts && !goal->is_whole)
+    task.goal.may_source_be_compacted =
+        task.is_source_compacted || source.configs_state != mirroring::SourceTopic::Configs::Read;
+    task.goal.follows_keys = options_.is_for_promotion;
+    if (!options_.restarts && !goal->is_whole)
         task.goal.verified = Offset(metadata::noted_at(notes.verified, index.value));
     if (options_.scope == Scope::Failures) {
         task.goal.verified = std::max(goal->end - kProbedOffsets, Offset(0));
@@ -186,10 +193,12 @@ void Verification::plan_check(const metadata::MirroredTopic& target, PartitionIn
     }
     task.goal.is_whole = goal->is_whole || options_.scope != Scope::Samples;
     task.goal.suspect = Offset(metadata::noted_at(notes.suspects, index.value) - 1);
+    bool is_from_suspect = false;
     if (task.goal.suspect != kNoOffset && !task.goal.is_whole &&
-        (task.goal.is_copy_compacted || task.is_source_compacted)) {
+        (task.goal.is_copy_compacted || task.goal.may_source_be_compacted)) {
         // Only all later records show how its key ends.
         task.goal.is_whole = true;
+        is_from_suspect = task.goal.suspect > std::max(task.goal.verified, task.goal.start);
         task.goal.verified = task.goal.suspect;
     }
     const NodeId leader = target.topic->partition(index)->leader;
@@ -199,7 +208,7 @@ void Verification::plan_check(const metadata::MirroredTopic& target, PartitionIn
     parts.back().checks.push_back(checks_.size());
     mirroring::ComparisonResult at_first = mirroring::RecordComparison(task.goal).result();
     at_first.is_done = false;
-    checks_.push_back({&target, std::move(task), std::move(at_first)});
+    checks_.push_back({&target, std::move(task), std::move(at_first), is_from_suspect});
 }
 
 // --- records
@@ -241,56 +250,95 @@ void Verification::on_part(const Part& part, const Result<ServiceResponse>& resp
     if (!parts_.at(leader).empty()) return run_next_part(leader);
     parts_.erase(leader);
     if (!parts_.empty()) return;
-    for (const Check& check : checks_) {
-        mirroring::judge_records({check.target->topic->name, PartitionIndex(check.task.partition)},
-                                 check.result, findings_);
-    }
+    judge_checks();
     store_timer_.cancel();
-    if (options_.scope == Scope::Failures) return finish();
-    store_progress([this] { read_acls(); });
+    options_.scope == Scope::Failures ? finish() : store_results(kStoreAttempts);
+}
+
+void Verification::judge_checks() {
+    for (const Check& check : checks_) {
+        const TopicPartition name{check.target->topic->name, PartitionIndex(check.task.partition)};
+        mirroring::judge_records(name, check.result, findings_);
+        const mirroring::ComparisonGoal& goal = check.task.goal;
+        if ((goal.is_whole || goal.follows_keys) && running_.contains(name.topic))
+            mirroring::judge_undecided(name, check.result, findings_);
+    }
 }
 
 void Verification::store_periodically() {
     const env::Env& env = context_.shard.env();
     store_timer_.arm(env.timers, env.clock.now() + kProgressInterval, [this] {
-        store_progress([this] {
+        store_progress([this](bool) {
             if (!parts_.empty()) store_periodically();
         });
     });
 }
 
-/// A difference is stored too, or the samples of the next verification would miss it.
-void Verification::store_progress(MoveFunction<void()> done) {
-    std::vector<metadata::MirrorStep> steps;
-    for (size_t i = 0; i < checks_.size();) {
-        const metadata::TopicImage& topic = *checks_[i].target->topic;
-        const metadata::MirrorNotes before =
-            metadata::mirror_notes_of(context_.shard.image().configs.topic(topic.name));
-        metadata::MirrorNotes after = before;
-        for (; i < checks_.size() && checks_[i].target->topic == &topic; ++i) {
-            const int32_t index = checks_[i].task.partition;
-            const mirroring::ComparisonResult& result = checks_[i].result;
-            const int64_t stored = metadata::noted_at(before.verified, index);
-            const mirroring::ComparisonGoal& goal = checks_[i].task.goal;
-            if (options_.scope == Scope::Full &&
-                (options_.restarts || result.verified.value > stored))
-                metadata::note_at(after.verified, index, result.verified.value);
-            if (!result.difference.empty()) {
-                metadata::note_at(after.suspects, index, result.differs_from.value + 1);
-            } else if (result.is_done && result.problem.empty() && result.undecided == 0 &&
-                       goal.suspect < goal.end &&
-                       metadata::noted_at(before.suspects, index) == goal.suspect.value + 1) {
-                metadata::note_at(after.suspects, index, 0);
-            }
+/// The samples of the next verification would miss a difference that is not stored.
+void Verification::store_results(int attempts) {
+    store_progress([this, attempts](bool is_stored) {
+        const auto has_suspect = [](const Check& one) {
+            return one.result.differs_from != kNoOffset;
+        };
+        if (is_stored || std::ranges::none_of(checks_, has_suspect)) return read_acls();
+        if (attempts == 1) {
+            add(Obstacle::Unread, Grade::Unknown,
+                "the controller has not stored the result, so a promotion may miss it",
+                "Check this cluster's controllers and their release, and repeat the command.");
+            return read_acls();
         }
-        if (auto step = metadata::note_step(topic, before, after))
+        const env::Env& env = context_.shard.env();
+        store_timer_.arm(env.timers, env.clock.now() + kStorePause,
+                         [this, attempts] { store_results(attempts - 1); });
+    });
+}
+
+void Verification::note_result(const Check& check, const metadata::TopicImage& topic,
+                               metadata::MirrorNotes& notes) const {
+    const int32_t index = check.task.partition;
+    const mirroring::ComparisonResult& result = check.result;
+    const mirroring::ComparisonGoal& goal = check.task.goal;
+    // A cut raises the leader epoch. A suspect is only read again, so it is harmless after one.
+    const bool is_current =
+        topic.partition(PartitionIndex(index))->leader_epoch.value == check.task.epoch;
+    if (is_current && options_.scope == Scope::Full &&
+        (options_.restarts || result.verified.value > metadata::noted_at(notes.verified, index)))
+        metadata::note_at(notes.verified, index, result.verified.value);
+    const int64_t stored = metadata::noted_at(notes.suspects, index);
+    const bool has_cleared = is_current && result.is_done && result.problem.empty() &&
+                             goal.suspect < goal.end && stored == goal.suspect.value + 1;
+    if (result.differs_from != kNoOffset &&
+        (has_cleared || stored == 0 || !result.difference.empty())) {
+        metadata::note_at(notes.suspects, index, result.differs_from.value + 1);
+    } else if (has_cleared && result.undecided == 0) {
+        metadata::note_at(notes.suspects, index, 0);
+    }
+}
+
+void Verification::store_progress(MoveFunction<void(bool)> done) {
+    const metadata::Image& image = context_.shard.image();
+    std::vector<metadata::MirrorStep> steps;
+    for (size_t i = 0, end = 0; i < checks_.size(); i = end) {
+        while (end < checks_.size() && checks_[end].target == checks_[i].target)
+            ++end;
+        const metadata::TopicImage* topic = image.topics.find(checks_[i].task.topic_id);
+        if (topic == nullptr) continue;
+        const metadata::MirrorNotes before =
+            metadata::mirror_notes_of(image.configs.topic(topic->name));
+        metadata::MirrorNotes after = before;
+        for (; i < end; ++i)
+            note_result(checks_[i], *topic, after);
+        if (auto step = metadata::note_step(*topic, before, after))
             steps.push_back(*std::move(step));
     }
-    submit_mirror_steps(
-        context_.shard, runner_.link().name, std::move(steps),
-        [alive = alive_.watch(), next = std::move(done)](const std::vector<StepOutcome>&) mutable {
-            if (alive) next();
-        });
+    submit_mirror_steps(context_.shard, runner_.link().name, std::move(steps),
+                        [alive = alive_.watch(),
+                         next = std::move(done)](const std::vector<StepOutcome>& outcomes) mutable {
+                            if (!alive) return;
+                            next(std::ranges::all_of(outcomes, [](const StepOutcome& one) {
+                                return one.error == ErrorCode::None;
+                            }));
+                        });
 }
 
 // --- ACLs and groups
@@ -301,6 +349,7 @@ void Verification::read_acls() {
         findings_.note("group offsets, configs and ACLs, because no topic is being copied");
         return finish();
     }
+    mirroring::note_exclusions(runner_.link(), findings_);
     if (runner_.settings().acls)
         return read_source_acls(runner_.client(), view_.witnesses, then(&Verification::judge_acls));
     findings_.note("ACLs, because the mirror has acls=false");
@@ -340,7 +389,10 @@ void Verification::judge_acls(Result<std::vector<metadata::AclImage>> acls) {
 }
 
 /// Their coordinators compare each offset, and commit those that are behind.
-void Verification::copy_groups() { runner_.copy_groups(then(&Verification::judge_groups)); }
+void Verification::copy_groups() {
+    if (options_.is_for_promotion) runner_.release_offsets(running_);
+    runner_.copy_groups(then(&Verification::judge_groups));
+}
 
 void Verification::judge_groups(const RoundResult& round) {
     const std::string look = "See: millrace mirror status " + runner_.link().name;
@@ -387,7 +439,8 @@ MirrorJson Verification::summary() const {
         records += check.result.records;
         bytes += check.result.bytes;
         undecided += check.result.undecided;
-        whole += check.result.is_done && check.result.verified >= check.task.goal.end ? 1 : 0;
+        if (check.result.is_done && check.result.verified >= check.task.goal.end)
+            whole += check.is_from_suspect ? 0 : 1;
         if (check.target->topic->name == internal_topics::kSchemas) schemas = check.result.records;
     }
     size_t partitions = 0;

@@ -22,8 +22,8 @@ struct VerifyOptions {
     };
     Scope scope = Scope::Samples;
     std::set<std::string> topics{};  // empty: all, and those that the mirror has not created
-    bool skips_stopped = false;
-    bool restarts = false;  // a full one ignores what earlier ones have read
+    bool is_for_promotion = false;   // it leaves out the stopped topics
+    bool restarts = false;           // a full one ignores what earlier ones have read
     uint64_t seed = 0;
     int64_t throttle = -1;  // bytes per second for each broker
 };
@@ -43,6 +43,7 @@ class Verification final : public PolledJob {
         const metadata::MirroredTopic* target;
         CheckTask task;
         mirroring::ComparisonResult result{};
+        bool is_from_suspect = false;  // nothing has compared the records before it
     };
     /// The checks of one call of mirror.compare.
     struct Part {
@@ -69,7 +70,12 @@ class Verification final : public PolledJob {
     void run_next_part(NodeId leader);
     void call_leader(const Part& part, MirrorJson body);
     void on_part(const Part& part, const Result<ServiceResponse>& response);
-    void store_progress(MoveFunction<void()> done);
+    void judge_checks();
+    void note_result(const Check& check, const metadata::TopicImage& topic,
+                     metadata::MirrorNotes& notes) const;
+    /// `done` gets whether all is stored.
+    void store_progress(MoveFunction<void(bool)> done);
+    void store_results(int attempts);
     void store_periodically();
     void read_acls();
     void judge_acls(Result<std::vector<metadata::AclImage>> acls);

@@ -37,7 +37,8 @@ CheckTask check_task_in(const MirrorJson& entry) {
             {text_in(entry, "host"), static_cast<uint16_t>(number("port"))},
             {offset("start"), offset("end"), offset("verified"), field_in(entry, "whole") == true,
              field_in(entry, "compacted") == true, static_cast<uint64_t>(number("seed")),
-             offset("suspectEnd") - 1},
+             offset("suspectEnd") - 1, field_in(entry, "mayBeCompacted") == true,
+             field_in(entry, "followsKeys") == true},
             field_in(entry, "sourceCompacted") == true,
             field_in(entry, "readsOn") == true};
 }
@@ -264,6 +265,8 @@ MirrorJson check_task_json(const CheckTask& task) {
             {"compacted", goal.is_copy_compacted},
             {"seed", static_cast<int64_t>(goal.seed >> 1)},
             {"suspectEnd", goal.suspect.value + 1},
+            {"mayBeCompacted", goal.may_source_be_compacted},
+            {"followsKeys", goal.follows_keys},
             {"sourceCompacted", task.is_source_compacted},
             {"readsOn", task.reads_on}};
 }

@@ -28,6 +28,8 @@ class MirrorClient {
 
     /// Calls `obstacle` until it returns nothing. At the time limit, throws what it returned last.
     void wait(const std::function<std::optional<Failure>()>& obstacle);
+    /// The simulator has a client with virtual time.
+    static TimePoint now() { return std::chrono::steady_clock::now(); }
     /// Starts the time limit again, as after a question to the user.
     void renew(int timeout_ms) { client_.renew(timeout_ms); }
 

@@ -130,7 +130,7 @@ void resync_mirror(const Context& context, const MirrorOperands& operands) {
                 fmt::format("would copy {} again\n", counted(std::ssize(before), "topic")));
         }
         if (!before.empty()) {
-            change["removed"] = removed;
+            change["removed"] = confirmed_offsets(removed);
             confirm(context, fmt::format("Discard the copied records of the failed partitions of "
                                          "{}, and copy them again?",
                                          printable(joined(operands.topics, ", "))));
@@ -217,7 +217,19 @@ std::string removed_text(const Json& removed) {
                             one["firstOffset"].dump(), one["lastOffset"].dump(),
                             printable(one["topic"].get<std::string>()), one["partition"].dump());
     }
-    return text;
+    if (text.empty()) return text;
+    return text +
+           "  The brokers keep them only within their free space, log.set.aside.max.percent and "
+           "log.set.aside.retention.ms.\n";
+}
+
+Json confirmed_offsets(const Json& removed) {
+    Json topics = Json::object();
+    for (const Json& one : removed) {
+        topics[one["topic"].get<std::string>()].push_back(
+            Json::array({one["partition"], one["firstOffset"], one["lastOffset"]}));
+    }
+    return topics;
 }
 
 Json await_mirror_topics(MirrorClient& client, const std::string& mirror,

@@ -23,6 +23,8 @@ std::vector<std::string> mirror_topic_names(const std::vector<Json>& topics);
 
 /// One line for each range of offsets that a failback or a resync removes.
 std::string removed_text(const Json& removed);
+/// The same list as the broker takes it back, short enough for all partitions of a cluster.
+Json confirmed_offsets(const Json& removed);
 
 /// Waits until each of these topics is `done`, and its leaders know its state. Returns that status.
 Json await_mirror_topics(MirrorClient& client, const std::string& mirror,

@@ -47,15 +47,17 @@ std::string setup_text(const Json& plan) {
         text += fmt::format("{} loses {} that the other cluster does not have\n",
                             printable(cut["topic"].get<std::string>()),
                             counted(cut["lostOffsets"], "offset"));
-        if (cut.value("keepsStart", false))
+        if (cut.value("keepsStart", false) && cut["copiedWhole"].empty())
             text +=
                 "  It keeps its older records. Its log start does not follow the other "
                 "cluster's.\n";
         if (const auto kept = cut.value("keptConfigs", std::vector<std::string>()); !kept.empty())
             text += "  It keeps its own " + printable(joined(kept, ", ")) + ".\n";
         if (cut["copiedWhole"].empty()) continue;
-        text += fmt::format("  It is compacted, so it is copied whole in {}.\n",
-                            counted(std::ssize(cut["copiedWhole"]), "partition"));
+        text += fmt::format(
+            "  It is compacted, so it is copied whole in {}. Only the records that the other "
+            "cluster still has come back.\n",
+            counted(std::ssize(cut["copiedWhole"]), "partition"));
     }
     text += removed_text(plan.value("removed", Json::array()));
     for (const std::string& acl : plan.value("revokedAcls", std::vector<std::string>()))
@@ -118,8 +120,8 @@ void set_up_mirror(const Context& context, const std::string& mode, const SetupO
             }
             client.renew(mirror_timeout_ms(context));
             request["dryRun"] = false;
-            for (const char* key : {"removed", "revokedAcls"})
-                request[key] = plan.value(key, Json::array());
+            request["removed"] = confirmed_offsets(plan.value("removed", Json::array()));
+            request["revokedAcls"] = plan.value("revokedAcls", Json::array());
             plan = client.call("mirror.setup", request);
         }
         if (!options.dry_run) {

@@ -77,6 +77,29 @@ void print_promotion(const Context& context, const Promotion& promotion, Json st
     }
 }
 
+/// The first verification may have to read whole partitions, so its progress renews the time limit.
+void await_proof(const Context& context, MirrorClient& client, Promotion& promotion) {
+    ProgressLine line;
+    std::optional<int64_t> bytes;
+    promotion.show_progress([&](const Json& state) {
+        const int64_t now = state["bytes"];
+        if (std::exchange(bytes, now) != now && promotion.report().is_null() &&
+            !context.has_timeout)
+            client.renew(kMirrorTimeoutMs);
+        show_verification(line, state);
+    });
+    try {
+        client.wait([&] { return promotion.attempt(); });
+    } catch (const Failure& failure) {
+        line.clear();
+        if (failure.exit_code != kNoConnection || !bytes || !promotion.report().is_null()) throw;
+        throw Failure{kNoConnection, "the verification has not ended: " + failure.error,
+                      "Raise --timeout, or run `millrace mirror verify --full` first."};
+    }
+    line.clear();
+    promotion.show_progress(nullptr);
+}
+
 void promote_mirror(Context& context, StopOptions options) {
     with_mirror_client(context, [&](MirrorClient& client) {
         Promotion promotion(client, options.name, options.topics, options.accepted);
@@ -95,7 +118,7 @@ void promote_mirror(Context& context, StopOptions options) {
                         counted(running(at_first), "topic"), options.name));
             client.renew(mirror_timeout_ms(context));
         }
-        client.wait([&] { return promotion.attempt(); });
+        await_proof(context, client, promotion);
         if (options.dry_run) {
             return print_promotion(
                 context, promotion, promotion.status(),

@@ -8,7 +8,6 @@
 #include <memory>
 
 #include "cli/mirrors/mirror_commands.h"
-#include "cli/text/progress.h"
 #include "cli/text/shown_text.h"
 #include "millrace/plans/plan_state.h"
 
@@ -48,9 +47,10 @@ std::string verdict_text(const Json& report) {
     if (result == "different") return "The copy differs from the source.\n";
     if (result == "unknown") return "It is unknown whether the copy equals the source.\n";
     if (result == "behind") return "The copy is behind the source. What was compared is equal.\n";
-    return report["wholePartitions"] == report["partitions"]
-               ? "The copy equals the source.\n"
-               : "What was compared is equal. Add --full to read all records.\n";
+    if (report["partitions"] == 0) return "The mirror has no topics, so nothing was compared.\n";
+    if (report["wholePartitions"] == report["partitions"]) return "The copy equals the source.\n";
+    return std::string("What was compared is equal.") +
+           (report["full"] == true ? "\n" : " Add --full to read all records.\n");
 }
 
 Json verify_request(const VerifyWords& words) {
@@ -73,7 +73,6 @@ Json verify_request(const VerifyWords& words) {
 
 void verify_mirror(Context& context, const VerifyWords& words) {
     constexpr int kRoundsMax = 5;
-    constexpr int64_t kWhole = 1'000'000;
     Json request = verify_request(words);
     with_mirror_client(context, [&](MirrorClient& client) {
         chosen_topics(client.status(words.name, false), words.topics);
@@ -81,8 +80,7 @@ void verify_mirror(Context& context, const VerifyWords& words) {
         const auto show = [&](const Json& state) {
             // A full comparison may take days, so only a broker's silence ends it.
             if (words.full && !context.has_timeout) client.renew(kMirrorTimeoutMs);
-            line.show_part(static_cast<int64_t>(state["progress"].get<double>() * kWhole), kWhole,
-                           bytes_text(state["bytes"]) + " compared");
+            show_verification(line, state);
         };
         Json report;
         // A new leader on either side ends a partition's comparison. The next one continues it.
@@ -135,6 +133,12 @@ std::optional<Json> run_verification(MirrorClient& client, const Json& request,
         if (on_progress) on_progress(state);
         next = {{"name", request["name"]}, {"job", state["job"]}};
     }
+}
+
+void show_verification(ProgressLine& line, const Json& state) {
+    constexpr int64_t kWhole = 1'000'000;
+    line.show_part(static_cast<int64_t>(state["progress"].get<double>() * kWhole), kWhole,
+                   bytes_text(state["bytes"]) + " compared");
 }
 
 std::string compared_text(const Json& report) {

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "cli/mirrors/mirror_client.h"
+#include "cli/text/progress.h"
 
 namespace millrace::cli {
 
@@ -13,6 +14,7 @@ namespace millrace::cli {
 /// gets the earlier states. Throws Failure.
 std::optional<Json> run_verification(MirrorClient& client, const Json& request,
                                      const std::function<void(const Json&)>& on_progress = {});
+void show_verification(ProgressLine& line, const Json& state);
 
 /// What was compared, in a few lines.
 std::string compared_text(const Json& report);

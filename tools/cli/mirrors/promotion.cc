@@ -127,13 +127,17 @@ std::optional<Failure> Promotion::look() {
         for (const Json& partition : topic["partitions"])
             ends.push_back(partition["sourceEndOffset"]);
     }
-    const auto now = std::chrono::steady_clock::now();
-    if (obstacle || std::exchange(ends_, ends) != ends) still_since_ = now;
+    // NOLINTNEXTLINE(readability-static-accessed-through-instance): not so in the simulator
+    const auto now = client_.now();
+    const bool is_first = ends_.is_null();
+    const bool has_moved = obstacle || std::exchange(ends_, ends) != ends;
+    if (has_moved) still_since_ = now;
     if (obstacle || now - still_since_ >= kStillTime) return obstacle;
-    if (accepts(mirroring::obstacle_name(Obstacle::Lag))) return std::nullopt;
-    return with_name(mirroring::obstacle_name(Obstacle::Lag),
-                     {kConflict, "the source's producers are still writing",
-                      "Stop them, and repeat the command."});
+    // What they have written is listed after the stop.
+    if (accepts(mirroring::obstacle_name(Obstacle::Lag)) && (is_first || !has_moved))
+        return std::nullopt;
+    return named(Obstacle::Lag, {kConflict, "the source's producers are still writing",
+                                 "Stop them, and repeat the command."});
 }
 
 /// Copies partitions, configs and ACLs once more. The verification finds what that leaves out.
@@ -153,8 +157,8 @@ std::optional<Failure> Promotion::synchronize(bool with_groups) {
 }
 
 std::optional<Failure> Promotion::verify() {
-    const std::optional<Json> state =
-        run_verification(client_, {{"name", mirror_}, {"topics", topics_}, {"skipsStopped", true}});
+    const std::optional<Json> state = run_verification(
+        client_, {{"name", mirror_}, {"topics", topics_}, {"promotes", true}}, show_);
     if (!state) {
         const auto unread = named(Obstacle::Unread, {kConflict, "the broker cannot compare records",
                                                      "Upgrade all brokers of this cluster."});
@@ -194,6 +198,23 @@ std::optional<Failure> Promotion::attempt() {
     return look();
 }
 
+/// The source's ends after the stop replace those before it.
+void Promotion::give_up_late(const Json& report) {
+    for (const char* obstacle : {"lag", "uncommitted"}) {
+        int64_t left = report["obstacles"].value(obstacle, int64_t{0});
+        if (left == 0 || !accepts(obstacle)) continue;
+        std::erase_if(given_up_.get_ref<Json::array_t&>(),
+                      [&](const Json& one) { return one["obstacle"] == obstacle; });
+        for (const Json& finding : report["findings"]) {
+            if (finding["obstacle"] != obstacle) continue;
+            given_up_.push_back({{"obstacle", obstacle}, {"text", finding["text"]}});
+            --left;
+        }
+        if (left > 0)
+            given_up_.push_back({{"obstacle", obstacle}, {"text", fmt::format("{} more", left)}});
+    }
+}
+
 std::string Promotion::late_records(const std::vector<std::string>& names) {
     constexpr int kAttempts = 3;
     std::string late;
@@ -202,6 +223,7 @@ std::string Promotion::late_records(const std::vector<std::string>& names) {
             run_verification(client_, {{"name", mirror_}, {"topics", names}, {"scope", "ends"}});
         if (!state) break;
         late.clear();
+        give_up_late(state->at("report"));
         for (const Json& finding : state->at("report").at("findings")) {
             const std::string obstacle = finding["obstacle"];
             const std::string text = finding["text"];

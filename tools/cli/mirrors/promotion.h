@@ -1,6 +1,7 @@
 // tools/cli/mirrors/promotion.h: the proof that `mirror promote` waits for.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -24,9 +25,12 @@ class Promotion {
           topics_(std::move(topics)),
           accepted_(std::move(accepted)) {}
 
+    /// It gets the state of a verification that is running.
+    void show_progress(std::function<void(const Json&)> show) { show_ = std::move(show); }
     /// One attempt. It returns the first obstacle that is not accepted.
     std::optional<Failure> attempt();
     /// After the stop: empty if the source is known to have no further records of these topics.
+    /// Accepted ones are added to given_up().
     std::string late_records(const std::vector<std::string>& names);
 
     const Json& status() const { return status_; }
@@ -47,11 +51,13 @@ class Promotion {
     std::optional<Failure> look();
     std::optional<Failure> synchronize(bool with_groups);
     std::optional<Failure> verify();
+    void give_up_late(const Json& report);
 
     MirrorClient& client_;
     std::string mirror_;
     std::vector<std::string> topics_;
     std::vector<std::string> accepted_;
+    std::function<void(const Json&)> show_;
     Json status_;
     Json ends_;
     Json report_;
