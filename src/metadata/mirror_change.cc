@@ -2,6 +2,7 @@
 // order.
 #include "millrace/metadata/mirror_change.h"
 
+#include "millrace/wire/limits.h"
 #include "millrace/wire/reader.h"
 #include "millrace/wire/writer.h"
 
@@ -40,8 +41,11 @@ struct MirrorWriter {
     void one(const MirrorStep& step) { archive_step(*this, step); }
     void one(const ConfigMap& map) {
         out.array_count(map.size(), true);
-        for (const auto& [key, value] : map)
-            all(key, value);
+        for (const auto& [key, value] : map) {
+            one(key);
+            // Encoded like a string, but a note with many partitions exceeds the limit of one.
+            out.bytes(Buffer::copy_of(value), true);
+        }
     }
     template <class Item>
     void one(const std::vector<Item>& items) {
@@ -67,11 +71,17 @@ struct MirrorReader {
     void one(Uuid& id) { id = in.uuid(); }
     void one(std::string& text) { text = in.string(true); }
     void one(AclImage& acl) { archive_acl(*this, acl); }
-    void one(MirrorStep& step) { archive_step(*this, step); }
+    void one(MirrorStep& step) {
+        archive_step(*this, step);
+        if (step.kind == MirrorStep::Kind::Note) return;  // it is stored in pieces
+        for (const auto& [key, value] : step.values) {
+            if (value.size() > size_t{wire::kStringBytesMax}) in.fail("value too long");
+        }
+    }
     void one(ConfigMap& map) {
         for (int32_t left = in.array_count(true, 2, 0); left > 0 && in.ok(); --left) {
             const std::string key = in.string(true);
-            one(map[key]);
+            map[key] = in.bytes(true).text();
         }
     }
     template <class Item>
