@@ -4,6 +4,7 @@
 
 #include "millrace/coordinator/group_coordinator.h"
 #include "millrace/coordinator/group_request.h"
+#include "millrace/wire/copied_offset.h"
 #include "unit/coordinator/group_machine.h"
 
 namespace millrace::coordinator {
@@ -52,6 +53,37 @@ TEST(CopiedOffsets, ACommitThatIsStillBeingReplicatedIsNotOverwritten) {
     for (const auto& partition : response.groups.at(0).topics.at(0).partitions)
         offsets.push_back(partition.committed_offset);
     EXPECT_EQ(offsets, (std::vector<int64_t>{9, 8, 8}));
+}
+
+TEST(CopiedOffsets, TheMarkOutlivesTheCoordinatorAndEndsWithAClientsCommit) {
+    GroupMachine machine({}, image_with_topics({{"t", 2}}));
+    const auto marks = [&](bool asks) {
+        wire::OffsetFetchRequest fetch;
+        fetch.groups.emplace_back().group_id = "g";
+        fetch.groups[0].topics.reset();
+        if (asks) wire::mark_as_copied(fetch.groups[0].unknown_tags);
+        const auto response = std::get<wire::OffsetFetchResponse>(machine.ask(fetch));
+        std::string text;
+        for (const auto& partition : response.groups.at(0).topics.at(0).partitions)
+            text += wire::is_marked_as_copied(partition.unknown_tags) ? 'c' : '-';
+        return text;
+    };
+    wire::OffsetCommitRequest copied = commit_of_all(2, 7);
+    for (auto& partition : copied.topics[0].partitions)
+        wire::mark_as_copied(partition.unknown_tags);
+    machine.ask(copied);
+    EXPECT_EQ(marks(true), "cc");
+    EXPECT_EQ(marks(false), "--") << "a client gets no unknown field";
+    machine.ask(commit_of_all(1, 7));
+    EXPECT_EQ(marks(true), "-c");
+    machine.load();
+    EXPECT_EQ(marks(true), "-c");
+}
+
+TEST(CopiedOffsets, AMarkOfAnotherVersionCountsAsAClientsCommit) {
+    wire::UnknownTags tags;
+    tags.add({wire::kCopiedOffsetTag, Buffer::copy_of("\2")});
+    EXPECT_FALSE(wire::is_marked_as_copied(tags));
 }
 
 TEST(LostTopics, OffsetsWithAnIdOutlastANewTopicOfTheSameName) {

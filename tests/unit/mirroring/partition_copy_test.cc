@@ -209,6 +209,62 @@ TEST_F(CopyTest, ACompactedCopyIsStaleIfItLagsLongWithoutAnInterruption) {
     EXPECT_TRUE(slowly(6, 10, 500'001 + kStaleLagMsMin));
 }
 
+TEST_F(CopyTest, ANewLeaderOfACompactedCopyStartsFromTheNotedTime) {
+    log.is_compacted = true;
+    fetch({{0, "a"}});
+    now.wall = WallMs{9000};
+    copy = PartitionCopy({}, WallMs{7000});
+    EXPECT_EQ(reason_after(3, [&] { return fetch({{0, "a"}, {5, "b"}}); }), "stale");
+    copy = PartitionCopy({}, WallMs{8500});
+    EXPECT_EQ(reason_after(3, [&] { return fetch({{0, "a"}, {5, "b"}}); }), "");
+    EXPECT_EQ(log.end, Offset(6));
+}
+
+TEST_F(CopyTest, AnEmptiedCopyComparesTheTimestampOfItsLastBatch) {
+    const Values source{{8, "a"}, {9, "b"}, {10, "c"}};  // their timestamps are their offsets
+    log.local_start = log.end = log.high_watermark = Offset(10);
+    copy = PartitionCopy({}, WallMs{0}, {Offset(10), WallMs{8}});
+    EXPECT_EQ(reason_after(1, [&] { return fetch(source); }), "diverged");
+    EXPECT_TRUE(copied.empty());
+
+    copy = PartitionCopy({}, WallMs{0}, {Offset(7), WallMs{0}});
+    EXPECT_EQ(copy.on_fetch(log), Offset(10)) << "the note is of an earlier batch";
+
+    copy = PartitionCopy({}, WallMs{0}, {Offset(10), WallMs{9}});
+    EXPECT_EQ(copy.on_fetch(log), Offset(9));
+    answer("", 11);
+    EXPECT_FALSE(copy.is_checked());
+    EXPECT_FALSE(fetch(source).failure);
+    EXPECT_EQ(copied, (Values{{10, "c"}}));
+}
+
+TEST_F(CopyTest, ANewLeaderLearnsTheLastBatchFromItsLog) {
+    record::BatchOptions options;
+    options.producer_id = ProducerId(1);
+    options.is_transactional = true;
+    record::BatchBuilder builder;
+    builder.start(options);
+    builder.append({WallMs{77}});
+    const std::string batch(builder.finish().text());
+    for (int leader = 0; leader < 2; ++leader) {
+        copy = PartitionCopy({}, WallMs{0});
+        copy.on_fetch(log);
+        answer(batch, 1);
+        EXPECT_EQ(copy.last_batch().end, Offset(1)) << leader;
+        EXPECT_EQ(copy.last_batch().max_timestamp.value, 77) << leader;
+        EXPECT_TRUE(copy.is_transactional()) << leader;
+    }
+}
+
+TEST(SourceOffsets, AnOffsetThatTheMirrorHasCommittedFallsWithoutAChange) {
+    GroupOffset wanted{"t", Uuid(), 0, 20};
+    EXPECT_TRUE(is_to_commit(wanted, CommittedOffset{30, "", true}, false));
+    EXPECT_FALSE(is_to_commit(wanted, CommittedOffset{30, "", false}, true));
+    EXPECT_FALSE(is_to_commit(wanted, CommittedOffset{20, "", true}, false));
+    wanted.may_lower = true;
+    EXPECT_TRUE(is_to_commit(wanted, CommittedOffset{30, "", false}, false));
+}
+
 TEST(SourceOffsets, MayLowerOnlyWhatHasChangedInTheSource) {
     SourceOffsets seen;
     const auto may_lower = [&](int64_t offset) {
