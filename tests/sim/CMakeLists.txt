@@ -40,8 +40,12 @@ target_link_libraries(millrace_damage_sim PUBLIC millrace_tiered_sim millrace_ap
 
 # And those of --mirror.
 find_package(nlohmann_json REQUIRED)
-add_library(millrace_mirror_sim STATIC mirror/run.cc mirror/side_client.cc mirror/side_faults.cc mirror/zoo.cc)
+add_library(millrace_mirror_sim STATIC mirror/client_view.cc mirror/command_client.cc mirror/history.cc mirror/operator.cc
+            mirror/run.cc mirror/side_admin.cc mirror/side_client.cc mirror/side_disks.cc mirror/side_faults.cc
+            mirror/workload.cc mirror/zoo.cc "${CMAKE_SOURCE_DIR}/tools/cli/mirrors/promotion.cc")
 millrace_unity(millrace_mirror_sim)
+# The decisions of `mirror promote` run unchanged, on the client of mirror/stand_in/.
+target_include_directories(millrace_mirror_sim PRIVATE mirror/stand_in "${CMAKE_SOURCE_DIR}/tools")
 target_compile_options(millrace_mirror_sim PRIVATE -Og)
 target_link_libraries(millrace_mirror_sim PUBLIC millrace_damage_sim nlohmann_json::nlohmann_json)
 
@@ -124,6 +128,8 @@ add_test(NAME sim_zoo COMMAND millrace_sim --zoo acks-one votes-for-all isr-earl
                               deleted-early empty-leader-deletes swept-late put-lost local-for-all aborts-unlisted snapshot-unread
                               remove-forgotten listing-short second-quorum
                               mirror-alters mirror-skips gap-forgotten offsets-unlimited failback-uncut
+                              open-offsets-unseen absence-forgotten defaults-uncopied denials-dropped start-followed
+                              revoked-acl-returns
                               release-archives renewal-unlocks accept-unstored revocation-assumed)
 set_tests_properties(sim_seeds sim_cluster sim_secure sim_cluster_of_five sim_zoo sim_share sim_share_determinism
                      sim_dedup sim_tables sim_tiered sim_tiered_determinism sim_plans sim_balancer sim_balancer_determinism

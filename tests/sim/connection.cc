@@ -3,6 +3,7 @@
 #include <cstring>
 #include <utility>
 
+#include "sim/peer_links.h"
 #include "sim/process.h"
 
 namespace millrace::sim {
@@ -36,6 +37,7 @@ api::ConnectionFacts Connection::facts() const {
     facts.local_port = controller ? 9093 : 9092;
     facts.peer_host = "10.0.0." + std::to_string(7 + caller_.site);
     facts.peer_port = static_cast<uint16_t>(20'000 + id_ % 40'000);
+    if (caller_.user == kMirrorUser) facts.principal = "User:" + caller_.user;
     return facts;
 }
 

@@ -99,10 +99,11 @@ class PeerLink final : public Peer, public std::enable_shared_from_this<PeerLink
             return;
         }
         const bool controller = address_.port == kControllerPort;
-        connection_ = target->connect(
-            {this, site_, owner_,
-             controller ? api::ListenerKind::Controller : api::ListenerKind::Broker,
-             world_.running_shard()});
+        Caller caller{this, site_, owner_,
+                      controller ? api::ListenerKind::Controller : api::ListenerKind::Broker,
+                      world_.running_shard()};
+        if (address_.purpose == env::PeerPurpose::MirrorSource) caller.user = kMirrorUser;
+        connection_ = target->connect(caller);
         if (!connection_) return lose(Errc::Disconnected, env::kConnectionRefused);
         target_ = target;
         state_ = State::Open;

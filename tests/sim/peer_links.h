@@ -14,6 +14,9 @@
 
 namespace millrace::sim {
 
+/// A mirror's connections to its source have this user, without a login.
+inline constexpr const char* kMirrorUser = "mirror";
+
 class PeerLink;
 
 class PeerLinks final : public env::Peers {

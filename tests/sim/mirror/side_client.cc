@@ -1,15 +1,12 @@
-// tests/sim/mirror/side_client.cc: the requests of producers, consumers and the operator.
+// tests/sim/mirror/side_client.cc: the requests of producers and consumers.
 #include <fmt/core.h>
 
 #include <algorithm>
 
 #include "millrace/record/batch_builder.h"
+#include "millrace/wire/gen/add_offsets_to_txn_response.h"
 #include "millrace/wire/gen/add_partitions_to_txn_response.h"
-#include "millrace/wire/gen/create_topics_request.h"
-#include "millrace/wire/gen/create_topics_response.h"
 #include "millrace/wire/gen/delete_records_response.h"
-#include "millrace/wire/gen/describe_cluster_request.h"
-#include "millrace/wire/gen/describe_cluster_response.h"
 #include "millrace/wire/gen/end_txn_response.h"
 #include "millrace/wire/gen/fetch_response.h"
 #include "millrace/wire/gen/find_coordinator_request.h"
@@ -19,17 +16,11 @@
 #include "millrace/wire/gen/offset_commit_response.h"
 #include "millrace/wire/gen/offset_fetch_response.h"
 #include "millrace/wire/gen/produce_response.h"
-#include "millrace/wire/service_call.h"
+#include "millrace/wire/gen/txn_offset_commit_response.h"
 #include "sim/mirror/side.h"
 
 namespace millrace::sim::mirror {
 namespace {
-
-constexpr int16_t kNoAnswer = -2;
-
-std::string unless_done(int16_t error, const std::string& what) {
-    return error == 0 ? "" : fmt::format("{}: error {}", what, error);
-}
 
 /// The coordinator has aborted it.
 bool is_transaction_over(int16_t error) {
@@ -45,39 +36,57 @@ void create_coordinator(Client& client, int8_t kind) {
     client.call_now<wire::FindCoordinatorResponse>(request, 3);
 }
 
+/// Skips the aborted transactions that the response names, as a consumer does.
+void add_fetched(const wire::FetchResponse::PartitionData& data, ByteView batches, LogView& log) {
+    std::multimap<int64_t, int64_t> listed;  // producer ids by first offset
+    for (size_t i = 0; data.aborted_transactions && i < data.aborted_transactions->size(); ++i) {
+        const auto& one = (*data.aborted_transactions)[i];
+        listed.emplace(one.first_offset, one.producer_id);
+    }
+    std::set<int64_t> aborting;
+    for (record::BatchIterator walk(batches); walk.next() && walk.valid_crc();) {
+        const record::BatchView batch = walk.batch();
+        while (!listed.empty() && listed.begin()->first < batch.next_offset().value)
+            aborting.insert(listed.extract(listed.begin()).mapped());
+        if (batch.is_control()) aborting.erase(batch.producer_id().value);
+        if (!batch.is_transactional() || !aborting.contains(batch.producer_id().value))
+            add_records(batch.bytes(), log);
+    }
+}
+
+/// -1 without an answer.
+int64_t offset_at(Client& client, const TopicPartition& partition, Isolation isolation,
+                  int64_t time) {
+    wire::ListOffsetsRequest request;
+    request.replica_id = -1;
+    request.isolation_level = static_cast<int8_t>(isolation);
+    request.topics.emplace_back().name = partition.topic;
+    request.topics[0].partitions.emplace_back().partition_index = partition.partition.value;
+    request.topics[0].partitions[0].timestamp = time;
+    const auto answer = client.call_now<wire::ListOffsetsResponse>(request, 7);
+    return answer && answer->topics.at(0).partitions.at(0).error_code == 0
+               ? answer->topics[0].partitions[0].offset
+               : -1;
+}
+
 }  // namespace
 
-void add_records(ByteView batches, Records& records) {
+std::string unless_done(int16_t error, const std::string& what) {
+    return error == 0 ? "" : fmt::format("{}: error {}", what, error);
+}
+
+void add_records(ByteView batches, LogView& log) {
     for (record::BatchIterator walk(batches); walk.next();) {
         const record::BatchView batch = walk.batch();
         if (batch.is_control() || !walk.valid_crc()) continue;
         Result<record::BatchRecords> all = record::BatchRecords::open(batch, uint64_t{1} << 20);
         for (record::RecordView one; all->next(one);) {
-            records[record::record_offset(batch, one).value] = {
-                std::string(one.key.value_or(ByteView()).text()),
-                std::string(one.value.value_or(ByteView()).text())};
+            const int64_t offset = record::record_offset(batch, one).value;
+            log.records[offset] = {std::string(one.key.value_or(ByteView()).text()),
+                                   std::string(one.value.value_or(ByteView()).text())};
+            log.timestamps[offset] = record::record_timestamp(batch, one).value;
         }
     }
-}
-
-void Side::create(const std::string& topic, int32_t partitions,
-                  const metadata::ConfigMap& configs) {
-    wire::CreateTopicsRequest request;
-    auto& wanted = request.topics.emplace_back();
-    wanted.name = topic;
-    wanted.num_partitions = partitions;
-    wanted.replication_factor = -1;
-    for (const auto& [key, value] : configs) {
-        wanted.configs.emplace_back().name = key;
-        wanted.configs.back().value = value;
-    }
-    wait([&] {
-        const auto answer = client_.call_now<wire::CreateTopicsResponse>(request, 7);
-        const int16_t error = answer ? answer->topics.at(0).error_code : kNoAnswer;
-        return error == wire_error(ErrorCode::TopicAlreadyExists)
-                   ? ""
-                   : unless_done(error, "create " + topic);
-    });
 }
 
 std::optional<int64_t> Side::write(Writer& writer, const TopicPartition& partition,
@@ -92,8 +101,10 @@ std::optional<int64_t> Side::write(Writer& writer, const TopicPartition& partiti
     writer.sequences[partition] += static_cast<int32_t>(records.size());
     record::BatchBuilder builder;
     builder.start(options);
-    for (const Stored& one : records)
-        builder.append({world_.wall(), ByteView(one.key), ByteView(one.value)});
+    for (const Stored& one : records) {
+        builder.append({world_.wall(), ByteView(one.key),
+                        one.value.empty() ? std::nullopt : std::optional(ByteView(one.value))});
+    }
     wire::ProduceRequest request;
     request.transactional_id = writer.transaction;
     request.acks = -1;
@@ -164,12 +175,16 @@ void Side::delete_records(const TopicPartition& partition, int64_t offset) {
     request.topics.emplace_back().name = partition.topic;
     request.topics[0].partitions.emplace_back().partition_index = partition.partition.value;
     request.topics[0].partitions[0].offset = offset;
-    client_.call_now<wire::DeleteRecordsResponse>(request, 2);
+    wait([&] {
+        const auto answer = client_.call_now<wire::DeleteRecordsResponse>(request, 2);
+        return unless_done(answer ? answer->topics.at(0).partitions.at(0).error_code : kNoAnswer,
+                           "DeleteRecords");
+    });
 }
 
-void Side::commit(const TopicPartition& partition, int64_t offset) {
+void Side::commit(const std::string& group, const TopicPartition& partition, int64_t offset) {
     wire::OffsetCommitRequest request;
-    request.group_id = kGroup;
+    request.group_id = group;
     request.topics.emplace_back().name = partition.topic;
     request.topics[0].partitions.emplace_back().partition_index = partition.partition.value;
     request.topics[0].partitions[0].committed_offset = offset;
@@ -181,37 +196,65 @@ void Side::commit(const TopicPartition& partition, int64_t offset) {
     });
 }
 
-std::optional<int64_t> Side::committed(const TopicPartition& partition) {
+void Side::commit_in_transaction(const Writer& writer, const std::string& group,
+                                 const TopicPartition& partition, int64_t offset) {
+    wire::AddOffsetsToTxnRequest addition;
+    wire::TxnOffsetCommitRequest request;
+    addition.transactional_id = request.transactional_id = writer.transaction.value_or("");
+    addition.producer_id = request.producer_id = writer.id;
+    addition.producer_epoch = request.producer_epoch = writer.epoch;
+    addition.group_id = request.group_id = group;
+    request.topics.emplace_back().name = partition.topic;
+    request.topics[0].partitions.emplace_back().partition_index = partition.partition.value;
+    request.topics[0].partitions[0].committed_offset = offset;
+    wait([&] {
+        create_coordinator(client_, 0);
+        const auto added = client_.call_now<wire::AddOffsetsToTxnResponse>(addition, 3);
+        int16_t error = added ? added->error_code : kNoAnswer;
+        if (error == 0) {
+            const auto answer = client_.call_now<wire::TxnOffsetCommitResponse>(request, 3);
+            error = answer ? answer->topics.at(0).partitions.at(0).error_code : kNoAnswer;
+        }
+        return is_transaction_over(error) ? "" : unless_done(error, "TxnOffsetCommit");
+    });
+}
+
+std::optional<int64_t> Side::committed(const std::string& group, const TopicPartition& partition,
+                                       bool requires_stable) {
     wire::OffsetFetchRequest request;
-    request.group_id = kGroup;
+    request.require_stable = requires_stable;
+    request.group_id = group;
     auto& topic = request.topics.emplace().emplace_back();
     topic.name = partition.topic;
     topic.partition_indexes = {partition.partition.value};
     const auto answer = client_.call_now<wire::OffsetFetchResponse>(request, 7);
-    if (!answer || answer->error_code != 0) return std::nullopt;
+    if (!answer || answer->error_code != 0 || answer->topics.at(0).partitions.at(0).error_code != 0)
+        return std::nullopt;
     return answer->topics.at(0).partitions.at(0).committed_offset;
 }
 
-LogView Side::read(const TopicPartition& partition) {
-    wire::ListOffsetsRequest offsets;
-    offsets.replica_id = -1;
-    offsets.topics.emplace_back().name = partition.topic;
-    offsets.topics[0].partitions.emplace_back().partition_index = partition.partition.value;
-    const auto offset_at = [&](int64_t time) {
-        offsets.topics[0].partitions[0].timestamp = time;
-        const auto answer = client_.call_now<wire::ListOffsetsResponse>(offsets, 7);
-        return answer && answer->topics.at(0).partitions.at(0).error_code == 0
-                   ? answer->topics[0].partitions[0].offset
-                   : -1;
-    };
+int64_t Side::await_committed(const std::string& group, const TopicPartition& partition,
+                              bool requires_stable) {
+    std::optional<int64_t> offset;
+    wait([&]() -> std::string {
+        if ((offset = committed(group, partition, requires_stable))) return "";
+        create_coordinator(client_, 0);
+        return "no offset of the group " + group;
+    });
+    return offset.value_or(-1);
+}
+
+LogView Side::read(const TopicPartition& partition, Isolation isolation) {
     wire::FetchRequest request;
+    request.isolation_level = static_cast<int8_t>(isolation);
     request.topics.emplace_back().topic = partition.topic;
     auto& asked = request.topics[0].partitions.emplace_back();
     asked.partition = partition.partition.value;
     asked.partition_max_bytes = 1 << 20;
     LogView log;
     wait([&]() -> std::string {
-        log = {offset_at(-2), 0, offset_at(-1)};
+        log = {offset_at(client_, partition, isolation, -2), 0,
+               offset_at(client_, partition, isolation, -1)};
         if (log.start < 0 || log.end < 0) return "no offsets of " + partition.to_string();
         for (asked.fetch_offset = log.start;;) {
             const auto answer = client_.call_now<wire::FetchResponse>(request, 12);
@@ -221,7 +264,7 @@ LogView Side::read(const TopicPartition& partition) {
             if (data.error_code != 0)
                 return unless_done(data.error_code, "fetch of " + partition.to_string());
             const Buffer bytes = *data.records.value_or(BufferChain()).flatten();
-            add_records(bytes.view(), log.records);
+            add_fetched(data, bytes.view(), log);
             const int64_t before = asked.fetch_offset;
             for (record::BatchIterator walk(bytes.view()); walk.next() && walk.valid_crc();)
                 asked.fetch_offset = walk.header().next_offset().value;
@@ -232,22 +275,6 @@ LogView Side::read(const TopicPartition& partition) {
         }
     });
     return log;
-}
-
-nlohmann::json Side::call(const std::string& name, nlohmann::json body) {
-    body["version"] = 1;
-    wire::DescribeClusterRequest request;
-    request.unknown_tags.add(wire::encode_service_request({name, body.dump()}));
-    const Duration usual = std::exchange(client_.timeout, seconds(8));
-    const auto answer = client_.call_now<wire::DescribeClusterResponse>(request, 1);
-    client_.timeout = usual;
-    if (!answer) return nullptr;
-    const Result<wire::ServiceResponse> response =
-        wire::find_service_response(answer->unknown_tags);
-    if (!response.ok()) return nullptr;
-    if (response->error == ErrorCode::None) return nlohmann::json::parse(response->body);
-    world_.say(name + ": " + response->body);
-    return nullptr;
 }
 
 }  // namespace millrace::sim::mirror

@@ -6,7 +6,6 @@
 
 #include "millrace/broker/log_health.h"
 #include "millrace/format/storage_format.h"
-#include "sim/damage/faults.h"
 #include "sim/mirror/side.h"
 
 namespace millrace::sim::mirror {
@@ -15,7 +14,8 @@ Side::Side(World& world, const ClusterOptions& options, uint64_t seed, const cha
     : world_(world),
       rng_(world.rng().fork()),
       cluster_(world, options, seed),
-      client_(world, cluster_, cluster_id) {
+      client_(world, cluster_, cluster_id),
+      are_offsets_replicated_(options.config.at("offsets.topic.replication.factor") != "1") {
     client_.timeout = seconds(3);
     for (Process* node : cluster_.all_servers()) {
         node->formatter = [this, node, cluster_id](format::StorageFormatOptions wanted, Rng& rng) {
@@ -27,6 +27,11 @@ Side::Side(World& world, const ClusterOptions& options, uint64_t seed, const cha
     }
     world_.after(milliseconds(1), [this] { supervise(); });
     cluster_.begin_discovery();
+}
+
+void Side::pair_with(Side& other) {
+    other_ = &other;
+    cluster_.neighbour = &other.cluster_;
 }
 
 std::string Side::address() {
@@ -41,7 +46,18 @@ void Side::wait(const std::function<std::string()>& obstacle) {
     for (std::string text = obstacle(); !text.empty(); text = obstacle()) {
         if (world_.now() >= end) world_.fail(kExitLiveness, "M7", text);
         world_.run_for(milliseconds(100));
+        run_deferred();
+        other_->run_deferred();
     }
+}
+
+void Side::defer(Duration time, std::function<void()> task) {
+    deferred_.emplace(world_.now() + time, std::move(task));
+}
+
+void Side::run_deferred(bool all) {
+    while (!is_down_ && !deferred_.empty() && (all || deferred_.begin()->first <= world_.now()))
+        deferred_.extract(deferred_.begin()).mapped()();
 }
 
 void Side::supervise() {
@@ -70,17 +86,18 @@ void Side::go_down() {
         crash(*node);
 }
 
-void Side::disturb(Side& other) {
+void Side::fault_ends_after(Duration time, const std::function<void()>& mend) {
+    ++faults_;
+    world_.after(time, [this, mend] {
+        mend();
+        --faults_;
+    });
+}
+
+void Side::disturb() {
     Process& node = any_node();
     const int site = node.site().number;
     const Duration time = milliseconds(rng_.between(100, 4000));
-    const auto ends = [&](auto mend) {
-        ++faults_;
-        world_.after(time, [this, mend] {
-            mend();
-            --faults_;
-        });
-    };
     const uint64_t kind = rng_.below(9);
     if (!node.up()) return;
     world_.say(fmt::format("site {} gets fault {} for {} ms", site, kind, time.millis()));
@@ -90,7 +107,7 @@ void Side::disturb(Side& other) {
     if (kind == 4) return node.break_a_connection(rng_);
     if (kind == 5) {
         node.disk().fail_at(node.disk().steps() + 1 + rng_.below(40), Errc::IoError);
-        return ends([this, &node] {
+        return fault_ends_after(time, [this, &node] {
             crash(node);
             node.disk().clear_faults();
         });
@@ -98,28 +115,42 @@ void Side::disturb(Side& other) {
     if (kind == 6) {
         constexpr uint64_t kCapacity = uint64_t{1} << 20;
         node.volumes().resize("/d1", {{kCapacity, kCapacity}});
-        return ends([&node] { node.volumes().resize("/d1", std::nullopt); });
+        return fault_ends_after(time, [&node] { node.volumes().resize("/d1", std::nullopt); });
     }
-    const int peer = (kind == 7 ? *this : other).any_node().site().number;
+    const int peer = (kind == 7 ? *this : *other_).any_node().site().number;
     if (peer == site) return;
     cluster_.links.cut(site, peer);
-    other.cluster_.links.cut(site, peer);
-    ends([this, &other, site, peer] {
+    other_->cluster_.links.cut(site, peer);
+    fault_ends_after(time, [this, site, peer] {
         cluster_.links.mend(site, peer);
-        other.cluster_.links.mend(site, peer);
+        other_->cluster_.links.mend(site, peer);
     });
 }
 
-void Side::flip_a_bit(const TopicPartition& partition) {
-    heal();
-    const LogView log = read(partition);
-    Process& node = any_node();
-    const std::string folder = damage::folder_of(node, partition.to_string());
-    if (folder.empty() || log.end - log.start < 2) return;
-    node.kill(Crash::Process);
-    damage::Faults(world_).flip_in_batch(node, folder, rng_.between(log.start, log.end - 1));
-    world_.run_for(seconds(5));
-    heal();
+void Side::depose(const Target& led, Duration time) {
+    if (deposed_ != nullptr) return;
+    deposed_ = cluster_.server_for(led);
+    const int site = deposed_->site().number;
+    world_.say(fmt::format("site {} is cut off from its cluster for {} ms", site, time.millis()));
+    const auto change_links = [this, site](void (Network::*change)(int, int)) {
+        for (Process* peer : cluster_.all_servers()) {
+            if (peer->site().number == site) continue;
+            (cluster_.links.*change)(site, peer->site().number);
+            (cluster_.links.*change)(peer->site().number, site);
+        }
+    };
+    change_links(&Network::cut);
+    fault_ends_after(time, [this, change_links] {
+        change_links(&Network::mend);
+        deposed_ = nullptr;
+    });
+}
+
+void Side::hold_down(const Target& led, Duration time) {
+    Process& node = *cluster_.server_for(led);
+    crash(node);
+    world_.say(fmt::format("site {} stays down for {} ms", node.site().number, time.millis()));
+    starts_at_[node.site().number] = world_.now() + time;
 }
 
 std::string Side::unrest() {
@@ -142,7 +173,15 @@ std::string Side::unrest() {
 }
 
 void Side::heal() {
-    wait([this] { return unrest(); });
+    int64_t newest = -1;
+    wait([&]() -> std::string {
+        if (std::string text = unrest(); !text.empty()) return text;
+        std::set<int64_t> offsets;
+        for (Process* node : cluster_.all_servers())
+            offsets.insert(node->image().provenance.offset.value);
+        if (newest < 0) newest = *offsets.rbegin();
+        return *offsets.begin() < newest ? "a node's metadata stays behind" : "";
+    });
 }
 
 }  // namespace millrace::sim::mirror

@@ -1,18 +1,23 @@
 // tests/sim/mirror/zoo.cc: planted faults of mirrors.
-#include <nlohmann/json.hpp>
+#include <algorithm>
 
+#include "cli/mirrors/mirror_client.h"
 #include "millrace/base/endian.h"
 #include "millrace/metadata/mirror_change.h"
 #include "millrace/record/batch_iterator.h"
 #include "millrace/wire/gen/describe_cluster_request.h"
+#include "millrace/wire/gen/describe_configs_response.h"
 #include "millrace/wire/service_call.h"
 #include "sim/liar.h"
+#include "sim/mirror/acls.h"
 #include "sim/mirror/side.h"
 #include "sim/zoo.h"
 
 namespace millrace::sim {
 namespace mirror {
 namespace {
+
+constexpr int8_t kSetOnTopic = 1;
 
 /// Alters the records that one cluster fetches from the other.
 class SourceLiar final : public Meddler {
@@ -58,8 +63,8 @@ std::unique_ptr<Meddler> offsets_unlimited() {
     return lie_in<wire::DescribeClusterRequest>(Who::Nodes, [](int, auto& request) {
         Result<wire::ServiceRequest> call = wire::find_service_request(request.unknown_tags);
         if (!call.ok() || call->name != "mirror.offsets") return;
-        nlohmann::json body = nlohmann::json::parse(call->body);
-        for (nlohmann::json& entry : body["offsets"])
+        cli::Json body = cli::Json::parse(call->body);
+        for (cli::Json& entry : body["offsets"])
             entry[3] = entry[3].get<int64_t>() + 20;
         request.unknown_tags = {};
         request.unknown_tags.add(wire::encode_service_request({call->name, body.dump()}));
@@ -79,8 +84,42 @@ void forget_gap(metadata::MirrorStep& step) {
     if (step.kind == metadata::MirrorStep::Kind::Stop) step.number = 0;
 }
 
+bool is_failback(const metadata::MirrorStep& step) {
+    return step.kind == metadata::MirrorStep::Kind::FailBack ||
+           step.kind == metadata::MirrorStep::Kind::KeepingFailBack;
+}
+
 void cut_nothing(metadata::MirrorStep& step) {
-    if (step.kind == metadata::MirrorStep::Kind::FailBack) std::ranges::fill(step.offsets, -1);
+    if (is_failback(step)) std::ranges::fill(step.offsets, -1);
+}
+
+std::unique_ptr<Meddler> open_offsets_unseen() {
+    return lie_in<wire::OffsetFetchRequest>(
+        Who::Nodes, [](int, auto& request) { request.require_stable = false; });
+}
+
+/// A new leader takes a time in the future for the present.
+void forget_absence(metadata::MirrorStep& step) {
+    if (step.kind == metadata::MirrorStep::Kind::Note && step.values.contains("current.ms"))
+        step.values["current.ms"] = "9000000000000";
+}
+
+void drop_denials(metadata::MirrorStep& step) { std::erase_if(step.acls, is_denial); }
+
+std::unique_ptr<Meddler> defaults_uncopied() {
+    return lie_back<wire::DescribeConfigsResponse>(Who::Nodes, [](int, auto& response) {
+        for (auto& result : response.results)
+            std::erase_if(result.configs,
+                          [](const auto& one) { return one.config_source != kSetOnTopic; });
+    });
+}
+
+void follow_start(metadata::MirrorStep& step) {
+    if (is_failback(step)) step.values["kept.start"] = "";
+}
+
+void adopt_nothing(metadata::MirrorStep& step) {
+    if (step.kind == metadata::MirrorStep::Kind::AdoptAcls) step.names.clear();
 }
 
 }  // namespace
@@ -105,7 +144,19 @@ std::vector<PlantedFault> mirror_faults() {
         found_by("M5", {"offsets-unlimited", "a copied group offset may pass the end",
                         offsets_unlimited}),
         found_by("", {"failback-uncut", "a failback keeps the records that were lost",
-                      [] { return altered_steps(cut_nothing); }})};
+                      [] { return altered_steps(cut_nothing); }}),
+        found_by("M8", {"open-offsets-unseen", "a promotion ignores offsets in open transactions",
+                        open_offsets_unseen}),
+        found_by("M9", {"absence-forgotten", "a new leader takes a compacted copy for current",
+                        [] { return altered_steps(forget_absence); }}),
+        found_by("M8", {"defaults-uncopied", "a mirror copies only the configs set on a topic",
+                        defaults_uncopied}),
+        found_by("M10", {"denials-dropped", "a topic is created without its denials",
+                         [] { return altered_steps(drop_denials); }}),
+        found_by("M11", {"start-followed", "a failback deletes what the other cluster has deleted",
+                         [] { return altered_steps(follow_start); }}),
+        found_by("M8", {"revoked-acl-returns", "a failback keeps the ACLs that were revoked",
+                        [] { return altered_steps(adopt_nothing); }})};
 }
 
 }  // namespace millrace::sim
