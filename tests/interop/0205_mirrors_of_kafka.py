@@ -90,12 +90,16 @@ def move(world, source, servers, old_formats, has_topic_ids):
     source.create("again", retention_ms=3_600_000)
     source.append("again", [Record(b"k", b"second")])
     mirror.run("alter", "--set", "refresh.interval.ms=3600001")
-    mirror.refuses("promote", "again", "--yes", "--timeout", "2s", code=3 if has_topic_ids else 6, text="again-0")
+    text = "another id" if has_topic_ids else "again-0"
+    if has_topic_ids:
+        mirror.wait_for_state("again", "failed", "recreated")
+    mirror.refuses("promote", "again", "--yes", "--timeout", "2s", code=6, text=text)
     check(own_configs(target, "again")["retention.ms"] != "3600000", "the copy has the new topic's retention")
     mirror.run("resume", code=None)
     mirror.wait_for_state("again", "failed", "recreated" if has_topic_ids else "diverged")
     mirror.run("resync", "again", "--yes")
     mirror.check_same("again")
+    wait_for_value(lambda: own_configs(target, "again")["retention.ms"], "3600000", "the retention after the resync")
 
     commit(source, "billing", "orders", 22)
     report = mirror.verify("--full")

@@ -128,7 +128,9 @@ def test_obstacles_of_single_topics(world):
     check_equal(target.append("behind", records("ours")), 5, "the first offset that the source has not used")
 
     mirror.is_held_by("topics", "the topic taken has failed")
-    check_in("taken", mirror.give_up("topics"))
+    said = mirror.give_up("topics,lag")  # it also looks at the topics that were stopped before
+    check_in("taken", said)
+    check_in("offsets 2-4 of behind-0", said)
     check_equal(target.append("empty", records("ours")), 0, "the next offset")
 
 

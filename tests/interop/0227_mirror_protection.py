@@ -2,10 +2,11 @@
 # tests/interop/0227_mirror_protection.py: a copy is as protected as its original, and a failback destroys nothing.
 """The mirror logs in as alice where the source is to refuse it something."""
 
+import base64
 import json
 import re
 
-from cluster import EARLIEST, LATEST, SECONDS, wait_for_value
+from cluster import EARLIEST, LATEST, PASSWORD, SECONDS, wait_for_value
 from harness import check, check_equal, check_in, command, main, wait_for
 from mirrors import (
     DAY_MS,
@@ -68,7 +69,8 @@ def test_what_the_source_does_not_show(world):
 
     mirror.run("delete", "--yes")
     (path,) = target.nodes[1].data.glob("__cluster_metadata-0/*.log")
-    login = re.search(rb"\.login\.0.{1,3}?([\w+/-]{40})", path.read_bytes(), re.S)[1][4:].decode()
+    login = base64.b64encode(PASSWORD.encode()).decode()
+    check(login.encode() in path.read_bytes(), "the metadata log does not have the login")
     for words in (["--print-data-log"], ["--print-data-log", "-o", "json"], ["--cluster-metadata-decoder"]):
         dumped = command([world.millrace, "log", "dump", *words, path])
         check(login not in dumped, f"log dump {words} shows the login")

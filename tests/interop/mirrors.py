@@ -1,5 +1,6 @@
 # tests/interop/mirrors.py: a mirror between two test clusters, and checks of its copies.
 import contextlib
+import itertools
 import json
 import re
 import shutil
@@ -216,16 +217,17 @@ class Mirror:
 
     def is_held_by(self, obstacle, text, *words, code=6):
         """No promotion succeeds. On a busy machine, its time may end before it has come to this obstacle."""
-        words = ["mirror", "promote", self.name, *words, "--yes", "--timeout", "2s", "-b", self.target.servers]
-        seen = []
+        words = ["mirror", "promote", self.name, *words, "--yes", "-b", self.target.servers]
+        seen, seconds = [], itertools.count(2, 3)
 
         def names_it():
-            seen[:] = command([self.target.world.millrace, *words], code=None, timeout=SECONDS)
+            timeout = ["--timeout", f"{next(seconds)}s"]
+            seen[:] = command([self.target.world.millrace, *words, *timeout], code=None, timeout=SECONDS)
             check(seen[0] not in (0, 10), f"{words} has promoted")
             return seen[0] == code and all(part in seen[2] for part in (text, f"--accept {obstacle}."))
 
         try:
-            wait_for(names_it, f"promote to name the obstacle {obstacle}")
+            wait_for(names_it, f"promote to name the obstacle {obstacle}", SECONDS)
         except Failure as failure:
             raise Failure(f"{failure}; the last result: {seen}") from None
 

@@ -154,6 +154,7 @@ class MirrorRunner {
     bool is_advancing_ = false;
     std::string cut_obstacle_;  // why the offsets of groups are not lowered yet
     int64_t idle_advances_ = 0;
+    size_t truncating_ = 0;  // topics
     env::Timer look_timer_;
     env::Timer transition_timer_;
 

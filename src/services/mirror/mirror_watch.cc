@@ -136,10 +136,15 @@ void MirrorRunner::look_periodically() {
 
 void MirrorRunner::advance_transitions() {
     std::vector<Uuid> ids;
+    size_t truncating = 0;
     for (const auto& [topic, mirror] :
          metadata::topics_of_mirror(context_.shard.image(), link_.name)) {
         if (mirroring::is_in_transition(mirror.state)) ids.push_back(topic->id);
+        truncating += mirror.state == metadata::MirrorState::Truncating ? 1 : 0;
     }
+    // The records that arrive after a cut need the source's present retention.
+    if (std::exchange(truncating_, truncating) > truncating && leads_)
+        refresh([](const RoundResult&) {});
     if (!leads_ || ids.empty() || std::exchange(is_advancing_, true)) return;
     const auto again = [this, alive = alive_.watch()](const std::vector<StepOutcome>&) {
         if (!alive) return;

@@ -278,7 +278,7 @@ class GroupsRead : public std::enable_shared_from_this<GroupsRead> {
         const std::string text = fmt::format("cannot read the offsets of the group {}: {}", group,
                                              error != 0 ? source_error_name(error) : otherwise);
         if (error != wire_error(ErrorCode::GroupAuthorizationFailed)) {
-            groups_.problem = text;
+            if (groups_.problem.empty()) groups_.problem = text;
             return;
         }
         doubt(text, "Allow the mirror's principal Describe on it, or add it to groups.exclude.");

@@ -92,8 +92,10 @@ void await_proof(const Context& context, MirrorClient& client, Promotion& promot
         client.wait([&] { return promotion.attempt(); });
     } catch (const Failure& failure) {
         line.clear();
-        if (failure.exit_code != kNoConnection || !bytes || !promotion.report().is_null()) throw;
-        throw Failure{kNoConnection, "the verification has not ended: " + failure.error,
+        if (!bytes || !promotion.report().is_null()) throw;
+        throw Failure{kNoConnection,
+                      "the verification has not ended" +
+                          (failure.exit_code == kNoConnection ? ": " + failure.error : " in time"),
                       "Raise --timeout, or run `millrace mirror verify --full` first."};
     }
     line.clear();
