@@ -4,6 +4,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <map>
 #include <memory>
 #include <utility>
 
@@ -25,6 +26,9 @@ using broker::SourceClient;
 
 constexpr size_t kSourceGroupsInFlight = 32;
 constexpr int16_t kStableOffsetsFrom = 7;
+/// Earlier versions of Metadata may have a stale leader epoch (KAFKA-9212).
+constexpr int16_t kCoordinatorEpochsFrom = 9;
+constexpr int16_t kListOffsetsEpochsFrom = 4;
 /// Whoever may describe this group has a wildcard.
 constexpr const char* kUnusedGroup = "millrace-mirror-probe-3f9c1e";
 
@@ -115,7 +119,8 @@ class GroupsRead : public std::enable_shared_from_this<GroupsRead> {
                                 OffsetQuestion::of_all(OffsetQuestion::kEnd, true),
                                 [self, ends](const SourceEnds& stable) {
                                     self->note_open_transactions(ends, stable);
-                                    self->list_groups();
+                                    self->confirm_coordinators();
+                                    self->then(&GroupsRead::list_groups);
                                 });
         };
         read_source_offsets(client_, view_.topics, OffsetQuestion::of_all(OffsetQuestion::kEnd),
@@ -136,6 +141,38 @@ class GroupsRead : public std::enable_shared_from_this<GroupsRead> {
                               : "the source does not report the end of ") +
                     name.to_string();
             }
+        }
+    }
+
+    /// A broker omits the groups of a partition that it does not lead at that moment, without an
+    /// error. So each coordinator must lead in the same epoch before and after the listing.
+    void confirm_coordinators() {
+        if (!wanted_.is_for_proof || view_.topics.empty()) return;
+        const bool has_epochs = client_.serves(wire::ApiKey::Metadata, kCoordinatorEpochsFrom) &&
+                                client_.serves(wire::ApiKey::ListOffsets, kListOffsetsEpochsFrom);
+        const auto& partitions = view_.topics.begin()->second.partitions;
+        std::map<int32_t, wire::ListOffsetsRequest> requests;
+        for (size_t i = 0; i < partitions.size(); ++i) {
+            if (!view_.brokers.contains(partitions[i].leader)) continue;
+            auto& topics = requests[partitions[i].leader].topics;
+            if (topics.empty()) topics.emplace_back().name = internal_topics::kOffsets;
+            auto& asked = topics[0].partitions.emplace_back();
+            asked.partition_index = static_cast<int32_t>(i);
+            asked.timestamp = OffsetQuestion::kStart;
+            if (has_epochs) asked.current_leader_epoch = partitions[i].epoch;
+        }
+        for (auto& [broker, request] : requests) {
+            request.replica_id = -1;
+            ask<wire::ListOffsetsResponse>(
+                view_.brokers.at(broker), {1, 7}, std::move(request),
+                [this](const Result<wire::ListOffsetsResponse>& response) {
+                    const auto leads = [](const auto& one) { return one.error_code == 0; };
+                    const bool leads_all =
+                        response.ok() && response->topics.size() == 1 &&
+                        std::ranges::all_of(response->topics[0].partitions, leads);
+                    if (!leads_all && groups_.problem.empty())
+                        groups_.problem = "a group coordinator of the source is away";
+                });
         }
     }
 
@@ -163,7 +200,7 @@ class GroupsRead : public std::enable_shared_from_this<GroupsRead> {
                         response->error_code == wire_error(ErrorCode::GroupAuthorizationFailed);
                 });
         }
-        then(&GroupsRead::check_listing);
+        then(&GroupsRead::confirm_listing);
     }
 
     void take_listing(int32_t broker, const Result<wire::ListGroupsResponse>& response) {
@@ -189,6 +226,11 @@ class GroupsRead : public std::enable_shared_from_this<GroupsRead> {
             wanted_.known.erase(group.group_id);
             left_.push_back({group.group_id, broker});
         }
+    }
+
+    void confirm_listing() {
+        confirm_coordinators();
+        then(&GroupsRead::check_listing);
     }
 
     void check_listing() {
