@@ -15,6 +15,7 @@
 #include "millrace/broker/shard.h"
 #include "millrace/env/clock.h"
 #include "millrace/record/batch_iterator.h"
+#include "millrace/storage/log_damage.h"
 #include "millrace/wire/gen/list_offsets_request.h"
 
 namespace millrace::broker {
@@ -44,6 +45,11 @@ constexpr int64_t kEarliestTimestamp = -2;
 std::string why_blocked(const Partition& partition) {
     if (partition.leader()->check_acks_all() == ErrorCode::None) return {};
     return "the target has fewer in-sync replicas than min.insync.replicas";
+}
+
+/// A hole may keep the followers out of the ISR, and is filled only after the overlap check.
+bool needs_check_for_fill(const MirroredPartition& mirrored, Partition& partition) {
+    return !mirrored.copy.is_checked() && storage::damage_of(partition.log()).impairs();
 }
 
 Buffer read_overlap(Partition& partition, Offset from) {
@@ -288,10 +294,10 @@ void MirrorFetcher::hold(MirroredPartition& partition, Duration pause) {
 }
 
 void MirrorFetcher::resume(MirroredPartition& partition, const Held& held) {
-    const Partition* here = partition.find(shard_);
+    Partition* here = partition.find(shard_);
     if (here == nullptr) return;  // the host is about to hear of it
     const Instant now = shard_.env().clock.now();
-    const std::string blocked = why_blocked(*here);
+    const std::string blocked = needs_check_for_fill(partition, *here) ? "" : why_blocked(*here);
     const bool waits =
         here->is_writing() || (partition.uncommitted_bytes > kMirrorUncommittedBytesMax &&
                                here->high_watermark() < partition.uncommitted_from);
@@ -315,9 +321,9 @@ void MirrorFetcher::on_fetched(MirroredPartition& mirrored,
     Partition* partition = mirrored.find(shard_);
     if (partition == nullptr) return;
     if (data.error_code != 0) return on_error(mirrored, static_cast<ErrorCode>(data.error_code));
-    if (const std::string blocked = why_blocked(*partition); !blocked.empty()) {
+    const std::string blocked = why_blocked(*partition);
+    if (!blocked.empty() && !needs_check_for_fill(mirrored, *partition))
         return retry_later(mirrored, blocked);
-    }
     if (const auto replica = client_.brokers().find(data.preferred_read_replica);
         replica != client_.brokers().end() && replica->second != mirrored.lane->address()) {
         // The source's replica selector sends no records from its leader.
@@ -339,6 +345,10 @@ void MirrorFetcher::on_fetched(MirroredPartition& mirrored,
     env::Clock& clock = shard_.env().clock;
     mirroring::CopyOutput out;
     mirrored.copy.on_answer({clock.now(), clock.wall()}, log, answer, producer_ids_, out);
+    if (!blocked.empty() && !out.failure && mirrored.copy.is_checked()) {
+        mirrored.problem = blocked;
+        return hold(mirrored, kMirrorBlockedPause);
+    }
     if (!answer.records.empty() || !out.append.empty()) mirrored.lane->renew(mirrored);
     if (mirrored.copy.is_checked() && out.pause == Duration()) mirrored.problem.clear();
     carry_out(mirrored, *partition, out);
