@@ -45,19 +45,27 @@ void add_entry(std::string& out, const std::string& names, const std::string& ab
     }
 }
 
+/// Such choices do not fit beside the option's name, so its description lists them.
+bool has_many_choices(const CLI::Option& option) {
+    constexpr size_t kChoicesColumnsMax = 64;
+    return value_name(option).size() > kChoicesColumnsMax;
+}
+
 std::string names_of(const CLI::Option& option) {
     std::string names;
     for (const std::string& name : option.get_snames())
         names += (names.empty() ? "-" : ", -") + name;
     for (const std::string& name : option.get_lnames())
         names += (names.empty() ? "    --" : ", --") + name;
-    const std::string value = value_name(option);
+    const std::string type = option.get_type_name();
+    const std::string value = has_many_choices(option) ? type.substr(0, type.find(':')) : value_name(option);
     return names + (value.empty() ? "" : " " + value);
 }
 
 std::string about(const CLI::Option& option) {
     const std::string standard = option.get_default_str();
-    return option.get_description() + (standard.empty() ? "" : " (default: " + standard + ")") +
+    const std::string choices = has_many_choices(option) ? ": " + joined(split(value_name(option), '|'), ", ") : "";
+    return option.get_description() + choices + (standard.empty() ? "" : " (default: " + standard + ")") +
            (option.get_required() && !option.get_positional() ? " (required)" : "");
 }
 

@@ -81,6 +81,12 @@ TEST_F(CliHelpText, NamesWhatAnOptionTakes) {
         EXPECT_NE(text.find(part), std::string::npos) << part << text;
 }
 
+TEST_F(CliHelpText, ListsManyChoicesInTheDescription) {
+    const std::string text = help_text(*find_command(*find_command(root_, "mirror"), "promote"), 80);
+    for (const char* part : {" --accept OBSTACLE ", " uncommitted,"})
+        EXPECT_NE(text.find(part), std::string::npos) << part << text;
+}
+
 TEST(CliUsageErrors, AreInPlainWords) {
     const std::pair<std::vector<std::string>, const char*> cases[] = {
         {{"leader"}, "error: a command is missing\n  fix: Add one of the subcommands of millrace leader: elect\n"},
