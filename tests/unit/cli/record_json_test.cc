@@ -93,5 +93,19 @@ TEST(RecordJson, SaysWhatKafkasDumperSays) {
     }
 }
 
+TEST(RecordJson, HidesTheLoginOfAMirrorAlsoWithoutADecoder) {
+    const auto shown = [](RecordDecoder decoder, const std::string& key) {
+        // A ConfigRecord of the cluster, with the value "secret".
+        const std::string value = bytes_of("0104000401") + static_cast<char>(key.size() + 1) + key +
+                                  bytes_of("0773656372657400");
+        return decode_record(decoder, 9, std::nullopt, ByteView(value)).payload.value_or("");
+    };
+    const std::string prefix = "mirror.link." + std::string(64, 'm');
+    for (const RecordDecoder decoder : {RecordDecoder::Bytes, RecordDecoder::Metadata}) {
+        EXPECT_EQ(shown(decoder, prefix + ".login.0").find("secret"), std::string::npos);
+        EXPECT_NE(shown(decoder, prefix + ".source").find("secret"), std::string::npos);
+    }
+}
+
 }  // namespace
 }  // namespace millrace::cli
