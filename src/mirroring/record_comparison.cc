@@ -203,7 +203,7 @@ void RecordComparison::advance(Offset reached, bool is_final) {
 void RecordComparison::end_samples() {
     if (goal_.follows_keys && (!keys_.empty() || next_pass_ != kNoOffset)) {
         is_sampling_ = false;
-        begin_pass(std::max(first_single_, goal_.verified));
+        begin_pass(std::max(keys_.empty() ? next_pass_ : first_single_, goal_.verified));
         result_.is_done = position_ >= goal_.end;
         return;
     }

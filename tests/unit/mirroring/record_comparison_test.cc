@@ -330,6 +330,24 @@ TEST(RecordComparisons, SamplesDecideAKeyOnlyIfTheyFollowIt) {
     EXPECT_EQ(sampled(true), "");
 }
 
+TEST(RecordComparisons, SamplesAlsoFollowAKeyThatDidNotFit) {
+    constexpr int64_t kEnd = 1000;
+    ModelLog log = plain_log(kEnd);
+    log[0].key = log[60].key = "fits";
+    log[1].key = "does not fit";
+    const ServedLog source(log, kEnd, 0);
+    log.erase(0);
+    log.erase(1);
+    const ServedLog copy(log, kEnd, 0);
+    ComparisonGoal goal{Offset(0), Offset(kEnd), Offset(0), false, true};
+    goal.follows_keys = true;
+    RecordComparison comparison(goal, 1);
+    comparison.on_pieces(source.read(Offset(0), 70), copy.read(Offset(0), 70));
+    Rng rng(1);
+    EXPECT_EQ(compared(comparison, source, copy, rng).difference,
+              "the key of offset 1 ends with another value in the source");
+}
+
 class TwoLogs : public testing::Test {
   protected:
     static LogPiece all_of(const ModelLog& log, int64_t end = 10) {
