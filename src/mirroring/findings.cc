@@ -317,9 +317,16 @@ int64_t source_retention(const SourceTopic& source, const char* key) {
 
 bool has_reversed(const SourceTopic& source, const metadata::MirroredTopic& target,
                   const std::string& cluster_id) {
-    const auto there = mirror_at_source(source);
-    return there && there->origin == metadata::MirrorOrigin{cluster_id, target.topic->id} &&
-           there->generation > target.mirror.generation;
+    const metadata::MirrorOrigin here{cluster_id, target.topic->id};
+    if (const auto there = mirror_at_source(source))
+        return there->origin == here && there->generation > target.mirror.generation;
+    // Its notes outlive its mirror.
+    metadata::ConfigMap configs;
+    for (const auto& [key, config] : source.configs)
+        configs[key] = config.value;
+    const metadata::MirrorNotes notes = metadata::mirror_notes_of(configs);
+    return notes.reversed_origin == here.to_text() &&
+           notes.reversed_generation > target.mirror.generation;
 }
 
 bool may_be_false(const metadata::MirrorFailure& failure) {

@@ -339,6 +339,8 @@ def test_console(world):
         console.shows(r"(?s)orders\s+paused")
         source.append("orders", records(2, 3))
         console.shows(r"2 records")
+        press(console, "Verify")
+        console.shows(r"(?s)The copy is behind the source.*offsets 1-2 of orders-0 are not copied")
         console.end()
 
 

@@ -119,7 +119,7 @@ def test_full_continues_and_restarts(world):
 
     change_value(source, "t", b"record 02345", b"RECORD 02345")
     wait_for(lambda: mirror.report()["result"] != "unknown", "the source", SECONDS)
-    for words in (("--full", "--restart"), ("--full",)):
+    for words in (("--full", "--restart"), ("--full",), ()):
         (finding,) = mirror.verify(*words, result="different", obstacles=["records"])["findings"]
         check_in("another record at offset 2345", finding["text"])
 

@@ -4,6 +4,7 @@
 
 import contextlib
 import os
+import pathlib
 import socket
 import threading
 
@@ -31,19 +32,35 @@ from mirrors import (
 from record_fixtures import batch_of
 
 
+def is_from(pid, connection):
+    """Whether that process has the other end of a loopback connection."""
+    with contextlib.suppress(OSError):
+        ports = [f"{address[1]:04X}" for address in (connection.getpeername(), connection.getsockname())]
+        rows = (line.split() for line in pathlib.Path("/proc/net/tcp").read_text().splitlines()[1:])
+        names = {f"socket:[{row[9]}]" for row in rows if [row[1][-4:], row[2][-4:]] == ports}
+        for link in pathlib.Path(f"/proc/{pid}/fd").iterdir():
+            with contextlib.suppress(OSError):
+                if os.readlink(link) in names:
+                    return True
+    return False
+
+
 class Relay:
-    """A loopback port that forwards to another, until it is cut."""
+    """A loopback port that forwards to another. One process can be cut off."""
 
     def __init__(self, world, port):
         (self.port,) = free_ports(1)
-        self.sockets = [socket.create_server(("127.0.0.1", self.port))]
+        self.sockets, self.cut_pid = [socket.create_server(("127.0.0.1", self.port))], None
         threading.Thread(target=self.accept, args=(port,), daemon=True).start()
-        world.at_end(self.cut)
+        world.at_end(lambda: self.shut(self.sockets))
 
     def accept(self, port):
         with contextlib.suppress(OSError):
             while True:
                 near, _ = self.sockets[0].accept()
+                if self.cut_pid and is_from(self.cut_pid, near):
+                    near.close()
+                    continue
                 try:
                     far = socket.create_connection(("127.0.0.1", port))
                 except OSError:
@@ -65,8 +82,9 @@ class Relay:
             with contextlib.suppress(OSError):
                 one.shutdown(socket.SHUT_RDWR)
 
-    def cut(self):
-        self.shut(self.sockets)
+    def cut(self, pid):
+        self.cut_pid = pid
+        self.shut([one for one in self.sockets[1:] if is_from(pid, one)])
 
 
 def add_offset(cluster, name, producer, group, topic, offset):
@@ -210,7 +228,7 @@ def test_offsets_in_transactions(world):
 
 def test_offsets_wait_for_the_first_transaction(world):
     source, target, mirror = pair(world)
-    for name in ("in", "out", "plain"):
+    for name in ("in", "out", "plain", "alone"):
         source.create(name)
         source.append(name, records(*range(10)))
     mirror.create()
@@ -225,6 +243,10 @@ def test_offsets_wait_for_the_first_transaction(world):
     wait_for_value(lambda: committed(source, "job", "in")[0], 10, "the source's offset")
     mirror.wait_for_warning("group offsets wait until the transactions of out-0 are copied")
     check_equal(committed(target, "job", "in")[0], 2, "the offset of input whose output is not copied")
+    commit(source, "other", "alone", 5)
+    mirror.run("promote", "alone", "--yes")
+    offsets = committed(target, "other", "alone")[0], committed(target, "job", "in")[0]
+    check_equal(offsets, (5, 2), "the offsets for a promoted topic, and for another")
     mirror.run("resume")
     wait_for_value(lambda: committed(target, "job", "in")[0], 10, "the offset after its output")
 
@@ -248,6 +270,7 @@ def test_a_hole_is_filled_from_the_source(world):
     target.run("log", "status")
 
 
+@long_only
 def test_a_broker_of_the_source_is_away(world):
     world.only_millrace()
     source = source_cluster(world, 2, controllers=DEDICATED, **{"offsets.topic.replication.factor": 1})
@@ -286,15 +309,17 @@ def test_a_broker_of_the_source_is_away(world):
     check_equal(len(target.read("waits")), 5, "the number of acknowledged records")
 
 
-@long_only
 def test_a_deposed_leader(world):
     """It has lost its way to the controller, and answers clients with its old metadata and its old log end."""
     world.only_millrace()
     settings = {"controllers": DEDICATED, "static_quorum": True, "broker.session.timeout.ms": 3000}
     source = source_cluster(world, 2, started=False, **settings)
     relay = Relay(world, source.voters[DEDICATED[0]].controller_port)
-    source.by_node[2] = {"controller.quorum.voters": f"{DEDICATED[0]}@127.0.0.1:{relay.port}"}
-    source.write_config(2)
+    voters = {"controller.quorum.voters": f"{DEDICATED[0]}@127.0.0.1:{relay.port}"}
+    advertised = {"advertised.listeners": f"CONTROLLER://127.0.0.1:{relay.port}"}
+    for number, own in {1: voters, 2: voters, DEDICATED[0]: voters | advertised}.items():
+        source.by_node[number] = own
+        source.write_config(number)
     source.format_and_start()
     source.create("t", 1, [[2, 1]])
     source.append("t", records(*range(10)))
@@ -303,7 +328,7 @@ def test_a_deposed_leader(world):
     mirror.create(servers=source.nodes[2].server)
     mirror.check_same("t")
 
-    relay.cut()
+    relay.cut(source.nodes[2].process.pid)
     wait_for_value(lambda: source.partitions("t", 1)[0][0], 1, "the new leader")
     source.append("t", records(*range(50)))
     check_equal(source.partitions("t", 2)[0][0], 2, "the leader that the deposed one names")

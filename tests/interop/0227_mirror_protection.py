@@ -77,6 +77,18 @@ def test_what_the_source_does_not_show(world):
         check_in("hidden", dumped, f"log dump {words}")
 
 
+def test_a_named_topic_that_is_hidden(world):
+    source, _, mirror = pair(world, acls=True)
+    for name in ("orders", "payments"):
+        source.create(name)
+    allow(source, "alice read,describe-configs topic:orders", "alice describe topic:__consumer_offsets")
+    allow(source, "alice describe group:*")
+    source.wait_for_acls(4)
+    create_as_alice(mirror, topics="orders,payments")
+    mirror.is_held_by("topics", "the source's ACLs hide the topic payments")
+    mirror.run("promote", "orders", "--yes")
+
+
 def test_topics_wait_for_their_acls(world):
     source, target, mirror = pair(world, acls=True)
     for name in ("orders", "stays"):
@@ -97,10 +109,15 @@ def test_topics_wait_for_their_acls(world):
     check("salaries" not in target.topics(), "the topic has arrived without its denial")
     check_in("cannot copy ACLs", doctor_says(target))
     mirror.is_held_by("acls", "cannot list the source's ACLs", "orders")
+    source.run("topic", "delete", "stays", "--yes")
+    source.create("stays")
+    mirror.wait_for_state("stays", "failed", "recreated")
+    mirror.refuses("resync", "stays", "--yes", code=6, text="ACLs are not in force")
     allow(source, "alice describe cluster")
     wait_for(lambda: "salaries" in target.topics(), "the topic", SECONDS)
     check(has_acl(target, "bob", "salaries"), "the topic has arrived without its denial")
-    mirror.check_same("salaries")
+    mirror.run("resync", "stays", "--yes")
+    mirror.check_same("salaries", "stays")
     check_equal(mirror.verify()["acls"], 10, "the compared ACLs")
 
     mirror.run("promote", "orders", "--yes")
@@ -135,6 +152,13 @@ def test_failback(world):
     check_in("mirror failback", mistaken.topic("ledger")["fix"].split(". ")[0], "the first advice")
     mistaken.run("delete", "--yes")
 
+    allow(second, "alice describe,describe-configs topic:*")
+    second.wait_for_acls(3)
+    _, servers, _, config = second.alice()
+    words = ("--source", servers, "--source-config", config, "--yes")
+    back.refuses("failback", *words, code=6, text="unknown whether ACLs must come back")
+    revoke(second, "alice describe,describe-configs topic:*")
+
     said = back.create("--dry-run", action="failback")
     for text in ("offsets 30-31 of ledger-0 are removed", "keeps its older records", "keeps its own retention.bytes"):
         check_in(text, said)
@@ -162,6 +186,22 @@ def test_failback(world):
     check(left and all(key.startswith("mirror.note.v1.reversed.") for key in left), f"the configs {left} are left")
     back.refuses("failback", "--source", second.servers, "--yes", code=6, text="has been failed back before")
     check_equal(first.offset("ledger", LATEST), 34, "the end after a repeated failback")
+    mirror.refuses("failback", "--source", first.servers, "--yes", code=6, text="no stopped mirror topic")
+    check_equal(mirror.status()["lateOffsets"], 0, "the offsets that came from the second cluster")
+
+
+def test_failback_lists_a_compacted_partition_whole(world):
+    first, second, mirror = pair(world)
+    first.create("keys", cleanup_policy="compact")
+    first.append("keys", records(1, 2, 3))
+    mirror.create()
+    mirror.check_same("keys")
+    mirror.run("failover", "--yes")
+    first.append("keys", records("lost"))
+    back = Mirror(second, first, "back")
+    check_in("offsets 0-3 of keys-0 are removed", back.create("--yes", action="failback"))
+    back.check_same("keys")
+    wait_for_value(lambda: set_aside(first), ["1", "2", "3", "lost"], "the records that were set aside")
 
 
 if __name__ == "__main__":

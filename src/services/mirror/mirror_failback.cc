@@ -37,14 +37,32 @@ void MirrorSetup::read_reversed() {
             if (names.size() == 1 && names.contains(text_in(mirror, "name")))
                 return plan_cuts(field_in(mirror, "settings"));
         }
-        result_["warnings"].push_back(
-            names.size() > 1 ? "the topics come from several mirrors, so only --set applies"
-                             : "the source does not show its mirror's settings, so only --set "
-                               "applies; that needs Describe on its cluster");
+        const std::string why = names.size() > 1 ? "the topics come from several mirrors"
+                                                 : "the source does not show its mirror's settings";
+        if (enforces_acls(context_.shard) && !link_.settings.contains("acls")) {
+            return respond_(mirror_conflict(
+                why + ", so it is unknown whether ACLs must come back",
+                names.size() > 1 ? "Add --set acls=true or --set acls=false."
+                                 : "Allow the mirror's principal Describe on the source's cluster, "
+                                   "or add --set acls=false."));
+        }
+        result_["warnings"].push_back(why + ", so only --set applies");
         plan_cuts(nullptr);
     };
     client_->call<wire::DescribeClusterResponse>(client_->any_broker(), {{0, 1}},
                                                  as_it_is(std::move(request)), take);
+}
+
+/// An earlier failback has made this mirror, and nothing is left to cut.
+bool MirrorSetup::is_repeated() const {
+    const auto comes_from_here = [this](const auto& topic) {
+        const auto there = mirroring::mirror_at_source(topic.second);
+        return there && there->origin.cluster_id == context_.shard.cluster_id();
+    };
+    const auto runs = [](const auto& topic) { return !topic.mirror.is_writable(); };
+    return stored_ && (std::ranges::any_of(topics_, comes_from_here) ||
+                       std::ranges::any_of(
+                           metadata::topics_of_mirror(context_.shard.image(), link_.name), runs));
 }
 
 void MirrorSetup::plan_cuts(const MirrorJson& reversed) {
@@ -73,7 +91,7 @@ void MirrorSetup::plan_cuts(const MirrorJson& reversed) {
         ids.push_back(cuts_.back().topic_id);
         cut.emplace(name, topic);
     }
-    if (cuts_.empty() && !stored_) {
+    if (cuts_.empty() && !is_repeated()) {
         return respond_(
             mirror_conflict("the source has no stopped mirror topic that came from this cluster",
                             "Run failback on the former source, with --source set to the cluster "

@@ -45,6 +45,7 @@ class MirrorSetup {
 
     // mirror_failback.cc
     void read_reversed();
+    bool is_repeated() const;
     void plan_cuts(const MirrorJson& reversed);
     std::optional<ServiceResponse> plan_cut(const std::string& name,
                                             const mirroring::SourceTopic& source);

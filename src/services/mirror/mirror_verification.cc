@@ -395,6 +395,13 @@ void Verification::copy_groups() {
 }
 
 void Verification::judge_groups(const RoundResult& round) {
+    // This cluster may still be creating or loading __consumer_offsets.
+    if (!round.obstacle.empty() && round.gaps.problem.empty() && round.offsets > 0 &&
+        ++group_rounds_ < kStoreAttempts) {
+        const env::Env& env = context_.shard.env();
+        return store_timer_.arm(env.timers, env.clock.now() + kStorePause,
+                                [this] { copy_groups(); });
+    }
     const std::string look = "See: millrace mirror status " + runner_.link().name;
     if (!round.connection.ok())
         add(Obstacle::Groups, Grade::Unknown,

@@ -106,7 +106,8 @@ class Verification final : public PolledJob {
     DifferingOffsets differing_;
     int64_t group_offsets_ = -1;  // -1: not compared
     int64_t acls_ = -1;
-    int64_t configs_ = 0;  // topics
+    int64_t configs_ = 0;   // topics
+    int group_rounds_ = 0;  // that this cluster has refused
     bool is_connected_ = true;
     env::Timer store_timer_;
     Lifetime alive_;

@@ -170,7 +170,7 @@ std::string mirror_status_text(const Json& status) {
     text +=
         line("lag", fmt::format("{}, {}", counted(lag, "record"), lag_time_text(status["lagMs"])));
     if (const int64_t late = status.value("lateOffsets", int64_t{0}); late > 0)
-        text += line("not copied", counted(late, "offset") + " of stopped topics");
+        text += line("missing", counted(late, "offset") + " of stopped topics");
     if (const Json last = status.value("verification", Json()); last.is_object()) {
         text += line("verified", fmt::format("{} UTC: {}", time_text(last["timeMs"]),
                                              last["result"].get<std::string>()));

@@ -28,16 +28,18 @@ std::string findings_text(const Json& report) {
     std::string text;
     for (const auto& [obstacle, count] : report["obstacles"].items()) {
         int64_t shown = 0;
-        std::string fix;
+        std::string fixes;
         for (const Json& one : report["findings"]) {
             if (one["obstacle"] != obstacle || shown == kShownMax) continue;
-            if (shown++ == 0) fix = one["fix"];
+            ++shown;
+            const std::string fix = "fix: " + printable(one["fix"].get<std::string>()) + "\n";
+            if (fixes.find(fix) == std::string::npos) fixes += fix;
             text += fmt::format("{} ({}): {}\n", one["result"].get<std::string>(), obstacle,
                                 printable(one["text"].get<std::string>()));
         }
         if (count > shown)
             text += fmt::format("  and {} more\n", grouped(count.get<int64_t>() - shown));
-        text += "fix: " + printable(fix) + "\n";
+        text += fixes;
     }
     return text;
 }

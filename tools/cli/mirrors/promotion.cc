@@ -129,13 +129,14 @@ std::optional<Failure> Promotion::look() {
     }
     // NOLINTNEXTLINE(readability-static-accessed-through-instance): not so in the simulator
     const auto now = client_.now();
-    const bool is_first = ends_.is_null();
-    const bool has_moved = obstacle || std::exchange(ends_, ends) != ends;
-    if (has_moved) still_since_ = now;
+    const Json before = obstacle ? Json() : std::exchange(ends_, ends);
+    has_seen_writes_ = has_seen_writes_ || (!before.is_null() && before != ends);
+    if (before != ends) still_since_ = now;
     if (obstacle || now - still_since_ >= kStillTime) return obstacle;
-    // What they have written is listed after the stop.
-    if (accepts(mirroring::obstacle_name(Obstacle::Lag)) && (is_first || !has_moved))
-        return std::nullopt;
+    if (!has_seen_writes_) {
+        return Failure{kConflict, "the source's ends have not stayed still for a second yet",
+                       "Repeat the command with a longer --timeout."};
+    }
     return named(Obstacle::Lag, {kConflict, "the source's producers are still writing",
                                  "Stop them, and repeat the command."});
 }

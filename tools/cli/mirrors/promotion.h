@@ -65,6 +65,7 @@ class Promotion {
     Json differing_ = Json::array();
     int64_t largest_lag_ = 0;
     bool has_topics_ = true;  // that are not stopping yet
+    bool has_seen_writes_ = false;
     TimePoint still_since_;
 };
 
