@@ -31,6 +31,12 @@ void add_kept(const Json& cuts, Kept& kept) {
     }
 }
 
+void write_after_dry_run(Side& former_source) {
+    constexpr int64_t kLateProducerId = 99;
+    Writer late{kLateProducerId};
+    former_source.write(late, {kPlain, PartitionIndex(0)}, {{"late", "late"}});
+}
+
 }  // namespace
 
 Operator::Operator(World& world, Side& source, Side& target)
@@ -118,6 +124,7 @@ void Operator::create(bool copies_acls) {
 /// The setting `acls` comes from the mirror that it reverses.
 std::vector<Removal> Operator::fail_back(Kept& kept) {
     const Json request = setup_request("failback");
+    bool writes_late = rng_.chance(1, 4);
     std::vector<Removal> removals;
     repeat([&]() -> std::string {
         Json call = request;
@@ -130,7 +137,11 @@ std::vector<Removal> Operator::fail_back(Kept& kept) {
         call["dryRun"] = false;
         call["removed"] = cli::confirmed_offsets(plan["removed"]);
         call["revokedAcls"] = plan.value("revokedAcls", Json::array());
+        const bool is_outdated = std::exchange(writes_late, false) && plan["cuts"].size() == 2;
+        if (is_outdated) write_after_dry_run(target_);
         client_.call("mirror.setup", call);
+        world_.check(!is_outdated, "M11",
+                     "a failback removes a record that is newer than its dry run");
         if (rng_.chance(1, 2)) target_.disturb();
         // A broker of the source that lags behind may not show the stop yet.
         const Json topics = client_.status(kMirrorName, false)["topics"];

@@ -165,9 +165,12 @@ void MirrorRun::hinder_promotion() {
     if (kind < 2) depose_a_leader();
     if (kind == 2) restrict_the_mirror();
     if (kind == 3) disturb();
-    if (kind < 4) world.run_for(draw_time(0, 3000));
-    for (int64_t left = rng_.between(0, 5); left > 0; --left)
+    if (kind < 4 && rng_.chance(1, 2)) world.run_for(draw_time(0, 3000));
+    for (int64_t left = rng_.between(0, 3); left > 0; --left)
         clients_.act();
+    if (rng_.chance(1, 2)) clients_.change_config();
+    if (rng_.chance(1, 3)) clients_.change_acl();
+    if (rng_.chance(1, 4)) clients_.delete_records();
     clients_.end_transaction(true);
     if (kind < 5) clients_.commit(kLateGroup);
     if (kind == 4) source_->hold_down(of_group(kLateGroup), draw_time(4000, 10'000));
@@ -296,8 +299,12 @@ void MirrorRun::promote() {
 }
 
 void MirrorRun::fail_over() {
-    const int64_t gap = rng_.chance(1, 2) ? rng_.between(1, 50) : 0;
+    const int64_t gap = rng_.chance(2, 3) ? rng_.between(1, 50) : 0;
     if (rng_.chance(1, 3)) damage_the_copy(false);
+    // A copy that keeps up would leave a failback nothing to cut.
+    if (rng_.chance(1, 2)) operator_->change("pause");
+    for (int64_t left = rng_.between(0, 8); left > 0; --left)
+        clients_.act();
     if (rng_.chance(2, 3)) source_->go_down();
     target_->disturb();
     operator_->change("stop", gap);
@@ -413,10 +420,10 @@ RunReport MirrorRun::run() {
     const int rounds = rng_.chance(1, 2) ? 2 : 1;
     for (int round = 0; round < rounds; ++round) {
         operator_.emplace(world, *source_, *target_);
-        for (int64_t left = rng_.between(0, 40); left > 0; --left)
+        for (int64_t left = rng_.between(0, 30); left > 0; --left)
             act(false);
         round == 0 ? create() : fail_back();
-        for (int64_t left = rng_.between(5, 50); left > 0; --left)
+        for (int64_t left = rng_.between(5, 35); left > 0; --left)
             act(true);
         if (round == 0 && rng_.chance(1, 5)) miss_a_tombstone();
         rng_.chance(2, 3) ? promote() : fail_over();

@@ -52,8 +52,14 @@ Records Side::set_aside(const TopicPartition& partition) {
     const std::string suffix = "." + partition.to_string() + ".aside.log";
     LogView all;
     for (Process* node : cluster_.all_servers()) {
-        for (const auto& [path, bytes] : damage::copy_of(*node)) {
-            if (path.ends_with(suffix)) add_records(ByteView(bytes), all);
+        for (const std::string& directory : node->log_dirs()) {
+            const auto entries = node->disk().list(directory);
+            for (size_t i = 0; entries.ok() && i < entries->size(); ++i) {
+                const std::string path = directory + "/" + (*entries)[i].name;
+                if (!path.ends_with(suffix)) continue;
+                const std::string bytes = node->disk().contents(path);
+                add_records(ByteView(bytes), all);
+            }
         }
     }
     return all.records;
