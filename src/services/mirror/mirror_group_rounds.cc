@@ -168,7 +168,7 @@ std::optional<TopicPartition> MirrorRunner::awaited_partition(
             mirror.state == metadata::MirrorState::Failed)
             continue;
         for (const auto& [index, state] : topic->partitions) {
-            const TopicPartition name{topic->name, index};
+            TopicPartition name{topic->name, index};
             const mirroring::PartitionReport* report = mirroring::report_of(reports, *topic, index);
             if (report == nullptr) return name;
             const auto end = held_->ends.find(name);

@@ -155,6 +155,7 @@ void Verification::plan_checks(SourceEnds retained) {
     if (parts_.empty()) return read_acls();
     if (options_.scope == Scope::Full) store_periodically();
     std::vector<NodeId> leaders;
+    leaders.reserve(parts_.size());
     for (const auto& [leader, parts] : parts_)
         leaders.push_back(leader);
     for (const NodeId leader : leaders)

@@ -54,8 +54,8 @@ class Verification final : public PolledJob {
     /// Calls the method unless this object is gone.
     template <class Value>
     auto then(void (Verification::*method)(Value)) {
-        return [this, alive = alive_.watch(), method](std::decay_t<Value> value) {
-            if (alive) (this->*method)(std::move(value));
+        return [this, alive = alive_.watch(), method](Value value) {
+            if (alive) (this->*method)(std::forward<Value>(value));
         };
     }
 
