@@ -88,6 +88,18 @@ storage::Patch patch_of(const Buffer& records, storage::OffsetRange missing,
     return patch;
 }
 
+/// A failback can leave a transaction open whose records were deleted before the other cluster
+/// copied them. That cluster has no marker for it, and no offset is free for one.
+std::optional<Offset> orphaned_transaction(Partition& partition,
+                                           const mirroring::SourceAnswer& answer) {
+    const storage::Log& log = partition.log();
+    if (log.log_end_offset() != answer.high_watermark || answer.last_stable <= answer.log_start)
+        return std::nullopt;
+    const std::vector<mirroring::OpenTransaction> open = open_transactions_of(partition);
+    if (open.empty() || open.front().first_offset >= answer.last_stable) return std::nullopt;
+    return open.front().first_offset;
+}
+
 }  // namespace
 
 MirrorFetcher::MirrorFetcher(MirrorHost& host, Shard& shard, const metadata::MirrorLink& link)
@@ -352,6 +364,17 @@ void MirrorFetcher::on_fetched(MirroredPartition& mirrored,
     if (!answer.records.empty() || !out.append.empty()) mirrored.lane->renew(mirrored);
     if (mirrored.copy.is_checked() && out.pause == Duration()) mirrored.problem.clear();
     carry_out(mirrored, *partition, out);
+    if (mirrored.mirror->generation == 0 || mirrored.lane == nullptr ||
+        !mirrored.copy.is_checked() || partition->offline())
+        return;
+    if (const std::optional<Offset> first = orphaned_transaction(*partition, answer)) {
+        mirroring::CopyOutput failed;
+        failed.failure = {
+            "unreadable",
+            fmt::format("the source has no marker for the transaction at offset {}", first->value),
+            {}};
+        carry_out(mirrored, *partition, failed);
+    }
 }
 
 std::optional<Buffer> MirrorFetcher::read_uploaded(MirroredPartition& mirrored, Offset from) {
@@ -372,11 +395,16 @@ std::optional<Buffer> MirrorFetcher::read_uploaded(MirroredPartition& mirrored, 
 
 void MirrorFetcher::fill(MirroredPartition& partition, storage::OffsetRange missing) {
     // Only a source that has passed the overlap check has the same history.
-    const Partition* here = partition.find(shard_);
+    Partition* here = partition.find(shard_);
     const auto leader = client_.brokers().find(partition.route.leader);
-    if (here == nullptr || !partition.copy.is_checked() || leader == client_.brokers().end() ||
+    if (here == nullptr || !partition.copy.is_checked() || leader == client_.brokers().end())
+        return;
+    // The repair may divide a hole inside one of the source's batches, which must stay whole.
+    const auto hole = storage::damage_of(here->log()).missing.next(missing.begin);
+    if (!hole || missing.begin > std::max(hole->begin, here->log().local_start_offset()) ||
         std::exchange(partition.is_filling, true))
         return;
+    missing.end = std::min(hole->end, storage::patch_limit(here->log(), missing.begin));
     const auto done = [this, key = partition.key, epoch = partition.epoch,
                        missing](const Result<SourceRead>& read) {
         MirroredPartition* mirrored = host_.find(key);
