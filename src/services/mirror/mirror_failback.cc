@@ -16,6 +16,26 @@ namespace millrace::services {
 
 using metadata::MirrorStep;
 
+namespace {
+
+/// A broker that has missed an earlier attempt's cuts would list the records that were copied
+/// since. A cut raises the generation and the leader epochs.
+bool may_be_cut_already(const metadata::Image& image, const std::vector<MirrorStep>& cuts,
+                        const mirroring::Reports& reports) {
+    const auto is_stored = [&](const MirrorStep& cut) {
+        const auto mirror = metadata::mirror_of(image.configs.topic(cut.topic));
+        return mirror && mirror->generation >= cut.number;
+    };
+    const auto is_ahead = [&](const auto& entry) {
+        const auto& [key, report] = entry;
+        const auto* known = image.topics.partition(key.first, PartitionIndex(key.second));
+        return known != nullptr && report.leader_epoch > known->leader_epoch.value;
+    };
+    return std::ranges::any_of(cuts, is_stored) || std::ranges::any_of(reports, is_ahead);
+}
+
+}  // namespace
+
 void MirrorSetup::read_reversed() {
     std::set<std::string> names;  // of the source's mirrors of this cluster
     for (const auto& [name, topic] : topics_) {
@@ -152,6 +172,11 @@ std::optional<ServiceResponse> MirrorSetup::plan_cut(const std::string& name,
 }
 
 void MirrorSetup::check_cuts(const SourceEnds& starts, const mirroring::Reports& reports) {
+    if (may_be_cut_already(context_.shard.image(), cuts_, reports)) {
+        return respond_(mirror_refusal(ErrorCode::BrokerNotAvailable,
+                                       "this broker's metadata was behind that of the leaders",
+                                       "Repeat the command."));
+    }
     result_["cuts"] = result_["removed"] = MirrorJson::array();
     for (MirrorStep& step : cuts_) {
         const metadata::TopicImage* topic = context_.shard.image().topics.find(step.topic_id);
