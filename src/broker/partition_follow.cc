@@ -8,6 +8,7 @@
 #include "millrace/broker/coordinator_host.h"
 #include "millrace/broker/partition.h"
 #include "millrace/env/clock.h"
+#include "millrace/metadata/mirror_state.h"
 #include "millrace/storage/log_damage.h"
 #include "millrace/storage/presumed_gaps.h"
 #include "millrace/storage/record_removal.h"
@@ -125,7 +126,10 @@ FollowResult Partition::cut_to(Offset offset, const char* why) {
     const bool has_epochs = log_->latest_epoch() != kNoLeaderEpoch;
     const Offset valued_end = has_epochs ? log_->high_watermark() : end;
     const bool is_valued = std::max(offset, log_->local_start_offset()) < valued_end;
-    const bool keeps = is_valued || (offset < end && !is_cut_witnessed(follows_in_sync_, leader_epoch_, log_->latest_epoch()));
+    // A mirror's cut also removes committed records that this replica's high watermark has not reached.
+    const bool is_mirror_cut = settings_->mirror && settings_->mirror->state == metadata::MirrorState::Truncating;
+    const bool keeps =
+        is_valued || (offset < end && (is_mirror_cut || !is_cut_witnessed(follows_in_sync_, leader_epoch_, log_->latest_epoch())));
     storage::Removal how = removal(keeps ? RemovalReason::OneWitness : RemovalReason::Uncommitted);
     // Without epochs it cannot wait, because its next fetch would not be told of the difference.
     how.may_wait = has_epochs && followed_leader();
