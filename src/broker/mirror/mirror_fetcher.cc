@@ -364,7 +364,7 @@ void MirrorFetcher::on_fetched(MirroredPartition& mirrored,
     if (!answer.records.empty() || !out.append.empty()) mirrored.lane->renew(mirrored);
     if (mirrored.copy.is_checked() && out.pause == Duration()) mirrored.problem.clear();
     carry_out(mirrored, *partition, out);
-    if (mirrored.mirror->generation == 0 || mirrored.lane == nullptr ||
+    if (mirrored.mirror->generation <= 1 || mirrored.lane == nullptr ||
         !mirrored.copy.is_checked() || partition->offline())
         return;
     if (const std::optional<Offset> first = orphaned_transaction(*partition, answer)) {
