@@ -56,16 +56,36 @@ void Operator::repeat(const std::function<std::string()>& command) {
     });
 }
 
+/// The other cluster can lack a marker only if this one had deleted the transaction's beginning.
+std::optional<TopicPartition> Operator::lacks_marker(const Json& topic) const {
+    const std::string cause = topic["cause"];
+    for (const auto& [partition, start] : own_starts_) {
+        const std::string text =
+            fmt::format("partition {}: the source has no marker for the transaction at offset ",
+                        partition.partition.value);
+        if (topic["topic"] == partition.topic && cause.starts_with(text) &&
+            std::stoll(cause.substr(text.size())) < start)
+            return partition;
+    }
+    return std::nullopt;
+}
+
 void Operator::check_states(const Json& status) {
     for (const Json& topic : status["topics"]) {
-        if (topic["state"] == "failed") world_.fail(kExitSafety, "M6", topic.dump());
+        if (topic["state"] != "failed") continue;
+        const std::optional<TopicPartition> partition = lacks_marker(topic);
+        if (!partition) world_.fail(kExitSafety, "M6", topic.dump());
+        if (is_stopping_) continue;
+        own_starts_.erase(*partition);
+        return resync(partition->topic);
     }
 }
 
 void Operator::await_state(const char* state) {
     repeat([&]() -> std::string {
-        status_ = client_.status(kMirrorName, false);
-        check_states(status_);
+        const Json status = client_.status(kMirrorName, false);
+        check_states(status);
+        status_ = status;
         for (const Json& topic : status_["topics"]) {
             if (topic["state"] != state || topic["detail"]["inEffect"] != true) return topic.dump();
         }
@@ -88,7 +108,9 @@ Json Operator::topic_status(const std::string& topic) {
     Json item;
     repeat([&] {
         item = cli::chosen_topics(client_.status(kMirrorName, true), {topic}).at(0);
-        return "";
+        if (item["reason"] != "unreadable") return "";
+        check_states(client_.status(kMirrorName, false));
+        return "a topic has failed";
     });
     return item;
 }
@@ -122,17 +144,18 @@ void Operator::create(bool copies_acls) {
 }
 
 /// The setting `acls` comes from the mirror that it reverses.
-std::vector<Removal> Operator::fail_back(Kept& kept) {
+void Operator::fail_back(Kept& kept) {
     const Json request = setup_request("failback");
     bool writes_late = rng_.chance(1, 4);
-    std::vector<Removal> removals;
+    for (const auto& [partition, log] : kept.before.uncommitted)
+        own_starts_[partition] = log.start;
     repeat([&]() -> std::string {
         Json call = request;
         call["dryRun"] = true;
         const Json plan = client_.call("mirror.setup", call);
         world_.say("the dry run says " + plan.dump());
         if (!plan["warnings"].empty()) return plan["warnings"].dump();
-        add_removals(plan["removed"], removals);
+        add_removals(plan["removed"], removals_);
         add_kept(plan["cuts"], kept);
         call["dryRun"] = false;
         call["removed"] = cli::confirmed_offsets(plan["removed"]);
@@ -149,19 +172,17 @@ std::vector<Removal> Operator::fail_back(Kept& kept) {
         return std::ranges::count_if(topics, is_cut) == 2 ? "" : "not cut: " + topics.dump();
     });
     await_state("mirroring");
-    return removals;
 }
 
-std::vector<Removal> Operator::resync(const std::string& topic) {
+void Operator::resync(const std::string& topic) {
     world_.say("the operator orders resync");
-    std::vector<Removal> removals;
     repeat([&] {
         Json call = {{"name", kMirrorName},
                      {"action", "resync"},
                      {"topics", Json::array({topic})},
                      {"dryRun", true}};
         const Json removed = client_.call("mirror.change", call).at("removed");
-        add_removals(removed, removals);
+        add_removals(removed, removals_);
         call["removed"] = cli::confirmed_offsets(removed);
         call["dryRun"] = false;
         client_.call("mirror.change", call);
@@ -169,17 +190,20 @@ std::vector<Removal> Operator::resync(const std::string& topic) {
     });
     target_.heal();
     await_state("mirroring");
-    return removals;
 }
 
 void Operator::change(const char* action, int64_t gap) {
     world_.say(fmt::format("the operator orders {}", action));
+    is_stopping_ = std::string_view(action) == "stop";
+    int attempts = 0;
     repeat([&] {
+        // A failed topic cannot be paused or resumed.
+        if (++attempts > 1) check_states(client_.status(kMirrorName, false));
         client_.call("mirror.change", {{"name", kMirrorName},
                                        {"action", action},
                                        {"topics", Json::array({kPlain, kCompacted})},
                                        {"offsetGap", gap},
-                                       {"closes", std::string_view(action) == "stop"}});
+                                       {"closes", is_stopping_}});
         return "";
     });
 }
@@ -189,8 +213,13 @@ int64_t Operator::prove(const std::vector<std::string>& accepted, Kept& kept) {
     cli::Promotion promotion(client_, kMirrorName, {}, accepted);
     std::string last;
     repeat([&] {
-        if (!promotion.status().is_null()) check_states(promotion.status());
-        const std::optional<cli::Failure> obstacle = promotion.attempt();
+        std::optional<cli::Failure> obstacle;
+        try {
+            obstacle = promotion.attempt();
+        } catch (const cli::Failure& failure) {
+            check_states(client_.status(kMirrorName, false));
+            obstacle = failure;
+        }
         std::string text = obstacle ? obstacle->error : "";
         if (std::exchange(last, text) != text) world_.say("promote: " + text);
         // A pause whose response was lost may have taken effect after the last resume.

@@ -4,6 +4,8 @@
 #pragma once
 
 #include <functional>
+#include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -27,8 +29,10 @@ class Operator {
 
     void create(bool copies_acls);
     /// Adds what its dry run says to `kept`.
-    std::vector<Removal> fail_back(Kept& kept);
-    std::vector<Removal> resync(const std::string& topic);
+    void fail_back(Kept& kept);
+    void resync(const std::string& topic);
+    /// What the dry runs of both commands have listed.
+    const std::vector<Removal>& removals() const { return removals_; }
     void change(const char* action, int64_t gap = 0);
     /// Until the promotion has no obstacle. Returns the offset gap, and adds its warnings to
     /// `kept`.
@@ -43,14 +47,18 @@ class Operator {
     /// As Side::wait(). A failure of the command is an obstacle.
     void repeat(const std::function<std::string()>& command);
     Json setup_request(const char* mode);
-    /// M6.
+    /// M6. It orders a resync for a transaction that has no marker, unless the topics are stopping.
     void check_states(const Json& status);
+    std::optional<TopicPartition> lacks_marker(const Json& topic) const;
 
     World& world_;
     Rng rng_;
     Side& source_;
     Side& target_;
     cli::MirrorClient client_;
+    std::vector<Removal> removals_;
+    std::map<TopicPartition, int64_t> own_starts_;  // before the failback, and until a resync
+    bool is_stopping_ = false;
     Json status_;  // the last one of await_state()
 };
 

@@ -109,7 +109,7 @@ class MirrorRun {
     bool await_copy(const TopicPartition& partition);
     void await_config(const char* topic, const char* key);
     void check_running(const TopicPartition& partition);
-    void check_removals(const ClientView& before, const std::vector<Removal>& listed);
+    void check_removals(const ClientView& before);
     void check_replicas(Side& side);
 
     Rng rng_;
@@ -246,9 +246,9 @@ void MirrorRun::fail_back() {
         if (log.start > source_->read(partition).start) accepted_ = {"start"};
     }
     disturb();
-    const std::vector<Removal> listed = operator_->fail_back(kept_);
+    operator_->fail_back(kept_);
     world.run_for(seconds(1));
-    check_removals(kept_.before, listed);
+    check_removals(kept_.before);
 }
 
 /// The source's cleaner removes a tombstone while the mirror is paused. The topic must fail, unless
@@ -281,7 +281,10 @@ void MirrorRun::miss_a_tombstone() {
     operator_->change("resume");
     const bool has_failed = !await_copy(partition);
     source_->configure(kCompacted, "delete.retention.ms", "");
-    if (has_failed) check_removals(before, operator_->resync(kCompacted));
+    if (has_failed) {
+        operator_->resync(kCompacted);
+        check_removals(before);
+    }
     await_config(kCompacted, "delete.retention.ms");
     await_copy(partition);
     world.check(!has_key(last_values(target_->read(partition).records)), "M9",
@@ -376,7 +379,7 @@ void MirrorRun::check_running(const TopicPartition& partition) {
 }
 
 /// M11. The cleaner goes on meanwhile, so of a compacted topic only listed last values count.
-void MirrorRun::check_removals(const ClientView& before, const std::vector<Removal>& listed) {
+void MirrorRun::check_removals(const ClientView& before) {
     target_->heal();
     for (const auto& [partition, log] : before.uncommitted) {
         const bool is_compacted = partition.topic == kCompacted;
@@ -385,10 +388,11 @@ void MirrorRun::check_removals(const ClientView& before, const std::vector<Remov
         const Records wanted =
             is_compacted ? last_values(before.committed.at(partition).records) : log.records;
         for (const auto& record : wanted) {
-            const bool is_listed = std::ranges::any_of(listed, [&](const Removal& one) {
-                return one.partition == partition && one.first <= record.first &&
-                       record.first <= one.last;
-            });
+            const bool is_listed =
+                std::ranges::any_of(operator_->removals(), [&](const Removal& one) {
+                    return one.partition == partition && one.first <= record.first &&
+                           record.first <= one.last;
+                });
             const Records& place = is_listed ? aside : present;
             if (record.first < log.start || (is_compacted && !is_listed) ||
                 std::ranges::count(place, record) > 0)
