@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <map>
 #include <memory>
+#include <set>
 #include <utility>
 
 #include "millrace/base/internal_topics.h"
@@ -259,9 +260,21 @@ class GroupsRead : public std::enable_shared_from_this<GroupsRead> {
         });
     }
 
+    /// A former coordinator that lags behind still lists the group, and has old offsets.
+    void drop_disputed_groups() {
+        std::set<std::string> disputed;
+        for (size_t i = 1; i < left_.size(); ++i) {
+            if (left_[i].id == left_[i - 1].id) disputed.insert(left_[i].id);
+        }
+        if (disputed.empty()) return;
+        groups_.problem = "two brokers of the source coordinate the group " + *disputed.begin();
+        std::erase_if(left_, [&](const Group& one) { return disputed.contains(one.id); });
+    }
+
     void read_offsets() {
         // Neighbours are on one broker, which serves one request after the other.
         std::ranges::sort(left_, {}, &Group::id);
+        drop_disputed_groups();
         const size_t lanes = kSourceGroupsInFlight * std::max<size_t>(view_.brokers.size(), 1);
         for (size_t i = 0; i < lanes && !left_.empty(); ++i)
             read_next_group();
