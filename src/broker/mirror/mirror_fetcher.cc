@@ -68,6 +68,11 @@ Buffer read_overlap(Partition& partition, Offset from) {
 /// The source's batches from the first missing offset on, with the epochs that the log has there.
 storage::Patch patch_of(const Buffer& records, storage::OffsetRange missing,
                         const mirroring::ProducerIdMap& producer_ids, const storage::Log& log) {
+    // The batch that contains the log start stays whole, as it is on the other replicas.
+    const Offset asked = missing.begin;
+    const auto hole = storage::damage_of(log).missing.next(asked);
+    if (record::BatchIterator first(records.view()); hole && first.next() && !first.is_legacy())
+        missing.begin = std::min(asked, std::max(hole->begin, first.header().base_offset()));
     storage::Patch patch{{missing.begin, missing.begin}};
     patch.is_compacted = log.config().cleanup_compact;
     const storage::LeaderEpochs& epochs = log.leader_epochs();
@@ -77,7 +82,8 @@ storage::Patch patch_of(const Buffer& records, storage::OffsetRange missing,
     if (!bytes.ok()) return patch;
     for (record::BatchIterator walk(bytes->view()); walk.next();) {
         const record::BatchView batch = walk.header();
-        const std::optional<LeaderEpoch> epoch = epochs.epoch_at(batch.base_offset());
+        const std::optional<LeaderEpoch> epoch =
+            epochs.epoch_at(std::max(batch.base_offset(), asked));
         if (batch.base_offset() > patch.range.end)
             patch.pad_to(std::min(batch.base_offset(), missing.end), epochs);
         if (!epoch || batch.next_offset() > missing.end) break;
