@@ -31,6 +31,17 @@ int64_t offset_in(const SourceEnds& offsets, const TopicPartition& name) {
     return found == offsets.end() ? -1 : found->second;
 }
 
+/// After the stop, nothing would delete these records. A table or an upload may hold the start.
+void judge_late_start(const TopicPartition& name, const mirroring::PartitionReport& report,
+                      int64_t source_start, mirroring::Findings& findings) {
+    const int64_t start = std::min(source_start, report.high_watermark);
+    if (report.log_start >= start || report.kept_end > report.log_start) return;
+    findings.add({Obstacle::Start, Grade::Behind, name.topic,
+                  fmt::format("offsets {}-{} of {} were deleted in the source, but not yet here",
+                              report.log_start, start - 1, name.to_string()),
+                  "Resume the topic if it is paused, and repeat the command."});
+}
+
 }  // namespace
 
 void Verification::add(Obstacle obstacle, Grade grade, std::string text, std::string fix) {
@@ -173,6 +184,8 @@ void Verification::plan_check(const metadata::MirroredTopic& target, PartitionIn
                                             offset_in(log_ends_, name), offset_in(retained, name)};
     const std::optional<mirroring::ComparisonGoal> goal = mirroring::judge_ends(
         {target, index, report, source, seen, own.retention_bytes, own.retention_ms}, findings_);
+    if (options_.is_for_promotion && report != nullptr && !notes.keeps_start)
+        judge_late_start(name, *report, seen.start, findings_);
     const auto place = static_cast<size_t>(index.value);
     if (!goal || report == nullptr || options_.scope == Scope::Ends ||
         place >= source.partitions.size())
