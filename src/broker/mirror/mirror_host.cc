@@ -23,6 +23,7 @@ constexpr LogChannel kMirrorHostLog{"mirror"};
 constexpr Duration kMirrorUpkeepPause = milliseconds(20);
 constexpr Duration kMirrorSlowUpkeepPause = seconds(1);
 constexpr size_t kMirrorFailuresPerChange = 500;
+constexpr int64_t kFirstMappedId = int64_t{1} << 62;
 /// The largest response that links accept is twice this.
 constexpr size_t kMirrorLaneBytesMax = size_t{128} << 20;
 
@@ -47,6 +48,20 @@ mirroring::PartitionCopy copy_from_notes(Shard& shard, Partition& partition,
             current,
             {Offset(metadata::noted_at(notes.last_ends, index)),
              WallMs{metadata::noted_at(notes.last_times, index, -1)}}};
+}
+
+/// The leader at the stop cannot abort a transaction whose batches were deleted before it became a
+/// replica. A later leader may still have it open, and no coordinator knows its mapped producer id.
+void abort_left_transactions(Shard& shard, Partition& partition) {
+    std::vector<mirroring::OpenTransaction> open = open_transactions_of(partition);
+    std::erase_if(open, [](const auto& one) { return one.producer.value < kFirstMappedId; });
+    if (open.empty() || partition.offline() || partition.is_writing()) return;
+    const BufferChain markers = mirroring::abort_markers(
+        open, partition.log().log_end_offset(), partition.leader_epoch(), shard.env().clock.wall());
+    const Status status = partition.append_mirrored(*markers.flatten());
+    log_warn(kMirrorHostLog, "{}: aborting {} copied transactions that stayed open at the stop{}",
+             partition.name().to_string(), open.size(),
+             status.ok() ? "" : " has failed: " + status.message());
 }
 
 }  // namespace
@@ -167,6 +182,7 @@ void MirrorHost::update(const MirroredKey& key, const metadata::MirrorNotes& not
         }
     }
     if (!mirror || mirror->state == MirrorState::Truncating) return;
+    if (mirror->state == MirrorState::Stopped) abort_left_transactions(shard_, *partition);
     if (known == partitions_.end()) {
         if (mirror->is_writable()) return;
         known = partitions_.try_emplace(key, *partition, copy_from_notes(shard_, *partition, notes))
