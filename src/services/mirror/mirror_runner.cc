@@ -76,6 +76,8 @@ std::vector<Uuid> MirrorRunner::topic_ids() const {
 void MirrorRunner::begin(Rounds& rounds, RoundDone done) {
     constexpr size_t kWaitingMax = 256;
     if (done && rounds.waiting.size() < kWaitingMax) rounds.waiting.push_back(std::move(done));
+    // Another broker copies newer offsets meanwhile, which the held ones must not replace.
+    if (&rounds == &group_copies_ && !rounds.is_running && !leads_) held_.reset();
     if (rounds.is_running || (rounds.waiting.empty() && !(leads_ && has_work()))) return;
     rounds.is_running = true;
     rounds.timer.cancel();
