@@ -147,8 +147,9 @@ def clang_tidy(files: list[pathlib.Path], jobs: int = 0, analyzer: bool = True) 
         omitted = [TESTS_ALLOW] if path.name.startswith("tests_") else []
         omitted += [] if analyzer else [NO_ANALYZER]
         checks = [f"--checks={','.join(omitted)}"] if omitted else []
-        # The simulator's event loop takes the place of net's (tests/sim/CMakeLists.txt).
-        first = [f"-I{ROOT}/tests/sim/stand_in"] if path.name.startswith("tests_sim_") else []
+        # The simulator replaces net's event loop and the client of `mirror promote` (tests/sim/CMakeLists.txt).
+        stand_ins = [f"-I{ROOT}/tests/sim/stand_in", f"-I{ROOT}/tests/sim/mirror/stand_in"]
+        first = stand_ins if path.name.startswith("tests_sim_") else []
         first += arrow_flags() if path.name.startswith(("src_worker_", "tests_")) else []
         done = subprocess.run([tool, "--quiet", "--warnings-as-errors=*", *checks,
                                f"--config-file={ROOT / '.clang-tidy'}", f"--header-filter=({headers or 'none'})$",

@@ -1,4 +1,4 @@
-// tests/sim/mirror/command_client.cc: what a promotion and the operator need of the command-line tool.
+// tests/sim/mirror/command_client.cc: the parts of the command-line tool that a promotion needs.
 #include <algorithm>
 
 #include "cli/mirrors/mirror_client.h"
