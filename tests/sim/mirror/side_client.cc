@@ -237,7 +237,8 @@ int64_t Side::await_committed(const std::string& group, const TopicPartition& pa
                               bool requires_stable) {
     std::optional<int64_t> offset;
     wait([&]() -> std::string {
-        if ((offset = committed(group, partition, requires_stable))) return "";
+        offset = committed(group, partition, requires_stable);
+        if (offset) return "";
         create_coordinator(client_, 0);
         return "no offset of the group " + group;
     });
