@@ -365,7 +365,8 @@ void MirrorFetcher::on_fetched(MirroredPartition& mirrored,
     mirrored.copy.on_answer({clock.now(), clock.wall()}, log, answer, producer_ids_, out);
     if (!blocked.empty() && !out.failure && mirrored.copy.is_checked()) {
         mirrored.problem = blocked;
-        return hold(mirrored, kMirrorBlockedPause);
+        hold(mirrored, kMirrorBlockedPause);
+        return host_.follow_start(mirrored);
     }
     if (!answer.records.empty() || !out.append.empty()) mirrored.lane->renew(mirrored);
     if (mirrored.copy.is_checked() && out.pause == Duration()) mirrored.problem.clear();
@@ -417,6 +418,10 @@ void MirrorFetcher::fill(MirroredPartition& partition, storage::OffsetRange miss
         if (mirrored == nullptr) return;
         mirrored->is_filling = false;
         Partition* damaged = mirrored->find(shard_);
+        // The hole ends with the source's log start, which a blocked copy sees only in a new check.
+        if (damaged != nullptr && mirrored->copy.is_checked() && read.ok() &&
+            read->error == ErrorCode::OffsetOutOfRange && !why_blocked(*damaged).empty())
+            return retry_later(*mirrored, why_blocked(*damaged));
         if (!read.ok() || read->error != ErrorCode::None || damaged == nullptr ||
             mirrored->epoch != epoch || !mirrored->copy.is_checked())
             return;
