@@ -109,6 +109,8 @@ def test_topics_wait_for_their_acls(world):
     check("salaries" not in target.topics(), "the topic has arrived without its denial")
     check_in("cannot copy ACLs", doctor_says(target))
     mirror.is_held_by("acls", "cannot list the source's ACLs", "orders")
+    source.append("stays", records("old"))  # an empty copy would continue with the new topic
+    mirror.check_same("stays")
     source.run("topic", "delete", "stays", "--yes")
     source.create("stays")
     mirror.wait_for_state("stays", "failed", "recreated")
