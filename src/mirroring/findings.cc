@@ -44,7 +44,7 @@ class EndsJudge {
         const Offset copied = mirror_.state == MirrorState::Stopped
                                   ? mirror_.stop_offset(facts_.index).value_or(Offset(0))
                                   : Offset(report->high_watermark);
-        judge_copy(*report);
+        judge_copy(*report, copied);
         judge_source_end(copied);
         const SourceOffsetsSeen& source = facts_.offsets;
         if (source.start < 0 || source.high_watermark < 0) return std::nullopt;
@@ -64,16 +64,25 @@ class EndsJudge {
             {obstacle, grade, facts_.target.topic->name, std::move(text), std::move(fix)});
     }
 
-    void judge_copy(const PartitionReport& report) {
+    void judge_copy(const PartitionReport& report, Offset copied) {
         if (report.damaged_from >= 0) {
             add(Obstacle::Records, Grade::Differs,
                 fmt::format("{} is damaged here from offset {} on", name_, report.damaged_from),
                 "Wait until it is repaired from the replicas or the source: millrace log status");
         }
-        if (report.transactions.empty() || mirror_.is_writable()) return;
+        // Both logs are read with read_committed.
+        const int64_t first = std::max(report.last_stable, report.log_start);
+        const bool has_unstable = report.last_stable >= 0 && first < copied.value;
+        const std::string unstable = fmt::format("offsets {}-{}", first, copied.value - 1);
+        if (report.transactions.empty() || mirror_.is_writable()) {
+            if (has_unstable)
+                findings_.note(fmt::format("{} of {}, which are not stable yet", unstable, name_));
+            return;
+        }
         add(Obstacle::Transactions, Grade::Behind,
-            fmt::format("a transaction is open in {} since offset {}", name_,
-                        report.transactions.front()),
+            fmt::format("a transaction is open in {} since offset {}{}", name_,
+                        report.transactions.front(),
+                        has_unstable ? ", so " + unstable + " are not compared" : ""),
             "Let the source's producer commit or abort it.");
     }
 

@@ -118,7 +118,7 @@ def test_obstacles_of_single_topics(world):
     check_in("would promote 1 topic without loss", mirror.run("promote", "empty", "--dry-run"))
 
     mirror.is_held_by("transactions", "a transaction is open in open-0", "open")
-    check_in("since offset 0", mirror.give_up("transactions", "open"))
+    check_in("since offset 0, so offsets 0-0 are not compared", mirror.give_up("transactions", "open"))
     target.append("open", records("ours"))
     check_equal([line.split()[-1] for line in shown(target, "open", "read_committed")], ["ours"], "the records")
 

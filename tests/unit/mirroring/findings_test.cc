@@ -88,10 +88,13 @@ TEST_F(MirrorFindings, OpenTransactionsAndDamageLimitTheComparison) {
     report.last_stable = 70;
     EXPECT_EQ(ends({20, 100, 100}), "transactions behind");
     EXPECT_TRUE(goal->start == Offset(20) && goal->end == Offset(70) && !goal->is_whole);
+    EXPECT_EQ(last.listed().at(0).text,
+              "a transaction is open in t-1 since offset 70, so offsets 70-99 are not compared");
     report.transactions.clear();
     report.is_doubted = true;
     EXPECT_EQ(ends({0, 100, 100}), "");
     EXPECT_TRUE(goal->is_whole);
+    EXPECT_EQ(last.notes().at(0), "offsets 70-99 of t-1, which are not stable yet");
     report.damaged_from = 0;
     EXPECT_EQ(ends({0, 100, 100}), "records different");
     EXPECT_FALSE(goal);
