@@ -138,12 +138,21 @@ Status Partition::apply(const metadata::PartitionImage& image) {
 Status Partition::become_leader(const metadata::PartitionImage& image) {
     std::unique_ptr<PartitionDedup> window = std::move(dedup_);  // a new epoch leaves the log as it is
     if (leader_) stop(ErrorCode::NotLeaderOrFollower);
-    dedup_ = std::move(window);
-    leader_epoch_ = image.leader_epoch;
+    const LeaderEpoch last_epoch = std::exchange(leader_epoch_, image.leader_epoch);
     partition_epoch_ = image.partition_epoch;
-    leader_id_ = image.leader;
+    const NodeId last_leader = std::exchange(leader_id_, image.leader);
     hold_uncaptured();
-    if (const std::optional<Offset> cut = pending_cut()) MILLRACE_TRY(cut_mirrored(*cut));
+    if (const std::optional<Offset> cut = pending_cut()) {
+        MILLRACE_TRY(cut_mirrored(*cut));
+        if (awaits_space_) {
+            // The epoch must not begin before the cut. MirrorHost tries again.
+            leader_epoch_ = last_epoch;
+            leader_id_ = last_leader;
+            dedup_.reset();
+            return become_follower(image);
+        }
+    }
+    dedup_ = std::move(window);
     if (Status status = log_->assign_leader_epoch(leader_epoch_, log_->log_end_offset());
         !status.ok()) {
         fail(status);

@@ -118,7 +118,10 @@ FollowResult Partition::cut_to(Offset offset, const char* why) {
         const Result<storage::ReadOutcome> read = log_->read(input);
         if (!read.ok()) fail(read.status());
         if (!read.ok()) return FollowResult::Failed;
-        if (read->error == ErrorCode::CorruptMessage) return FollowResult::Pause;
+        if (read->error == ErrorCode::CorruptMessage) {
+            awaits_space_ = false;
+            return FollowResult::Pause;
+        }
     }
     // Also where nothing is to be cut: an epoch without records at the end would name an epoch in
     // the next fetch that the leader never had, and be told of divergence again, for ever.
@@ -132,7 +135,7 @@ FollowResult Partition::cut_to(Offset offset, const char* why) {
         is_valued || (offset < end && (is_mirror_cut || !is_cut_witnessed(follows_in_sync_, leader_epoch_, log_->latest_epoch())));
     storage::Removal how = removal(keeps ? RemovalReason::OneWitness : RemovalReason::Uncommitted);
     // Without epochs it cannot wait, because its next fetch would not be told of the difference.
-    how.may_wait = has_epochs && followed_leader();
+    how.may_wait = followed_leader() ? has_epochs : is_mirror_cut;
     const bool is_ordered = follows_unclean_election_ || settings_->topic.unclean_leader_election_enable || is_mirrored_;
     if (is_valued && how.may_wait && !is_ordered) {
         storage::UnconfirmedOffsets report = storage::unconfirmed_of(*log_);

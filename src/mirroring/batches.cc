@@ -16,7 +16,6 @@
 namespace millrace::mirroring {
 namespace {
 
-constexpr int64_t kMappedIds = int64_t{1} << 62;
 constexpr int64_t kOwnIds = int64_t{1} << 40;
 constexpr int64_t kEmptyBatchOffsetsMax = int64_t{1} << 30;
 /// After this much work on one response, the rest is fetched again.

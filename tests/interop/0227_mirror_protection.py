@@ -4,10 +4,11 @@
 
 import base64
 import json
+import os
 import re
 
 from cluster import EARLIEST, LATEST, PASSWORD, SECONDS, wait_for_value
-from harness import check, check_equal, check_in, command, main, wait_for
+from harness import check, check_equal, check_in, command, long_only, main, skip, wait_for
 from mirrors import (
     DAY_MS,
     FAST_RETENTION,
@@ -204,6 +205,41 @@ def test_failback_lists_a_compacted_partition_whole(world):
     check_in("offsets 0-3 of keys-0 are removed", back.create("--yes", action="failback"))
     back.check_same("keys")
     wait_for_value(lambda: set_aside(first), ["1", "2", "3", "lost"], "the records that were set aside")
+
+
+@long_only
+def test_failback_waits_for_space_to_set_records_aside(world):
+    world.only_millrace()
+    settings = {"log.dir.min.free.bytes": 4 << 20, "metadata.log.dir": world.folder / "metadata"}
+    first, second = source_cluster(world, started=False, **settings), target_cluster(world)
+    disk = first.nodes[1].data
+    disk.mkdir(parents=True, exist_ok=True)
+    code, _, error = command(["mount", "-t", "tmpfs", "-o", "size=30m", "none", disk], code=None)
+    if code != 0:
+        skip(f"a file system cannot be mounted here: {error.strip()}")
+    world.at_end(lambda: command(["umount", "--lazy", disk]))
+    first.format_and_start()
+    first.create("t")
+    first.append("t", records(1, 2, 3))
+    mirror = Mirror(first, second)
+    mirror.create()
+    mirror.check_same("t")
+    mirror.run("failover", "--yes")
+    first.append("t", records("lost"))
+    space = os.statvfs(disk)
+    (disk / "ballast").write_bytes(b"x" * (space.f_bavail * space.f_frsize - (1 << 16)))
+    wait_for(lambda: "rejecting produce requests" in first.nodes[1].tail(), "the full disk", SECONDS)
+
+    back = Mirror(second, first, "back")
+    words = ["mirror", "failback", "back", "--source", second.servers, "-b", first.servers, "--yes"]
+    _, _, error = command([world.millrace, *words, "--timeout", "5s"], code=None)
+    check_in("waiting for disk space", error)
+    check_equal(back.topic("t")["state"], "truncating", "the state without space")
+    check(b"lost" in next(disk.glob("t-0/*.log")).read_bytes(), "the log keeps the record meanwhile")
+    (disk / "ballast").unlink()
+    back.wait_for_state("t", "mirroring")
+    back.check_same("t")
+    check_equal(set_aside(first), ["lost"], "the records that were set aside")
 
 
 if __name__ == "__main__":

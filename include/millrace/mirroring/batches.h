@@ -21,6 +21,9 @@ inline constexpr Offset kSourceOffsetMax{int64_t{1} << 62};
 /// What one message of format 0 or 1 may decompress to.
 inline constexpr uint64_t kLegacyInflatedBytesMax = uint64_t{64} << 20;
 
+/// The first of the producer ids that ProducerIdMap gives to the source's producers.
+inline constexpr int64_t kMappedIds = int64_t{1} << 62;
+
 /// Keeps the source's producer ids apart from the target's, without state. The target's own ids
 /// come back unchanged from a mirror in the other direction.
 class ProducerIdMap {

@@ -23,7 +23,6 @@ constexpr LogChannel kMirrorHostLog{"mirror"};
 constexpr Duration kMirrorUpkeepPause = milliseconds(20);
 constexpr Duration kMirrorSlowUpkeepPause = seconds(1);
 constexpr size_t kMirrorFailuresPerChange = 500;
-constexpr int64_t kFirstMappedId = int64_t{1} << 62;
 /// The largest response that links accept is twice this.
 constexpr size_t kMirrorLaneBytesMax = size_t{128} << 20;
 
@@ -54,7 +53,7 @@ mirroring::PartitionCopy copy_from_notes(Shard& shard, Partition& partition,
 /// replica. A later leader may still have it open, and no coordinator knows its mapped producer id.
 void abort_left_transactions(Shard& shard, Partition& partition) {
     std::vector<mirroring::OpenTransaction> open = open_transactions_of(partition);
-    std::erase_if(open, [](const auto& one) { return one.producer.value < kFirstMappedId; });
+    std::erase_if(open, [](const auto& one) { return one.producer.value < mirroring::kMappedIds; });
     if (open.empty() || partition.offline() || partition.is_writing()) return;
     const BufferChain markers = mirroring::abort_markers(
         open, partition.log().log_end_offset(), partition.leader_epoch(), shard.env().clock.wall());
@@ -62,6 +61,17 @@ void abort_left_transactions(Shard& shard, Partition& partition) {
     log_warn(kMirrorHostLog, "{}: aborting {} copied transactions that stayed open at the stop{}",
              partition.name().to_string(), open.size(),
              status.ok() ? "" : " has failed: " + status.message());
+}
+
+/// This broker is to lead the partition, but has not been able to set its records aside.
+bool awaits_cut(Shard& shard, const Partition& partition) {
+    const auto& mirror = partition.settings().mirror;
+    if (!mirror || mirror->state != MirrorState::Truncating || partition.is_leader() ||
+        partition.offline())
+        return false;
+    const metadata::PartitionImage* state =
+        shard.image().topics.partition(partition.topic_id(), partition.name().partition);
+    return state != nullptr && state->leader == shard.config().node_id;
 }
 
 }  // namespace
@@ -167,6 +177,7 @@ void MirrorHost::update(const MirroredKey& key, const metadata::MirrorNotes& not
     Partition* partition = shard_.partition(key.first, key.second);
     const auto mirror =
         partition != nullptr && partition->is_leader() ? partition->settings().mirror : nullptr;
+    if (partition != nullptr && awaits_cut(shard_, *partition)) cut_later(key);
     auto known = partitions_.find(key);
     if (known != partitions_.end()) {
         MirroredPartition& old = known->second;
@@ -205,6 +216,18 @@ void MirrorHost::update(const MirroredKey& key, const metadata::MirrorNotes& not
         fetchers_[mirror->link] = std::make_unique<MirrorFetcher>(*this, shard_, *link);
     }
     fetchers_.at(mirror->link)->start(mirrored);
+}
+
+void MirrorHost::cut_later(const MirroredKey& key) {
+    uncut_.insert(key);
+    const Instant when = shard_.env().clock.now() + kMirrorSlowUpkeepPause;
+    cut_timer_.arm_if_earlier(shard_.env().timers, when, [this] {
+        for (const auto& [topic_id, index] : std::exchange(uncut_, {})) {
+            Partition* partition = shard_.partition(topic_id, index);
+            if (partition == nullptr || !awaits_cut(shard_, *partition)) continue;
+            shard_.take_role(*partition, *shard_.image().topics.partition(topic_id, index));
+        }
+    });
 }
 
 /// Aborts the open transactions and adds the gap. It can be repeated, also by the next leader.

@@ -43,6 +43,13 @@ std::string mirror_fix(const std::string& link, const MirrorView::Topic& topic) 
     return "The mirror retries. If this lasts, check both clusters with `millrace doctor`.";
 }
 
+const char* why_unreported(MirrorState state) {
+    return state == MirrorState::Truncating
+               ? "no leader of the target has reported; one may be waiting for disk space to set "
+                 "the records aside"
+               : "no leader of the target has reported";
+}
+
 MirrorView::Partition partition_view(const MirrorView::Topic& topic, const TopicPartition& name,
                                      const mirroring::PartitionReport* report,
                                      const SourceEnds& fresh, SourceEnds& known) {
@@ -121,7 +128,7 @@ MirrorView make_mirror_view(const metadata::Image& image, const metadata::Mirror
             shown.is_in_effect =
                 shown.is_in_effect && report != nullptr && report->state == shown.mirror.state;
             const std::string problem =
-                report == nullptr ? "no leader of the target has reported" : report->problem;
+                report == nullptr ? why_unreported(shown.mirror.state) : report->problem;
             if (shown.problem.empty() && !problem.empty() && !shown.mirror.is_writable()) {
                 shown.problem = fmt::format("partition {}: {}", index.value, problem);
             }

@@ -219,7 +219,7 @@ std::string removed_text(const Json& removed) {
     }
     if (text.empty()) return text;
     return text +
-           "  The brokers keep them only within their free space, log.set.aside.max.percent and "
+           "  The brokers keep them only within log.set.aside.max.percent and "
            "log.set.aside.retention.ms.\n";
 }
 
