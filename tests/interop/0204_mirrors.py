@@ -382,7 +382,9 @@ def test_groups_with_members_and_colliding_names(world):
 def test_a_node_of_the_last_release(world):
     world.only_millrace()
     released = os.environ.get("MILLRACE_RELEASED") or skip("MILLRACE_RELEASED names no earlier release")
-    source, target = source_cluster(world), target_cluster(world, 3, program={3: Program(path=released)})
+    source = source_cluster(world)
+    # As the active controller, the earlier release would refuse with other words.
+    target = target_cluster(world, 3, controllers=[1], program={3: Program(path=released)})
     mirror = Mirror(source, target)
     source.create("t")
     source.append("t", records(1))

@@ -54,10 +54,14 @@ def succeeds(*command: str) -> bool:
     return subprocess.run(command, cwd=ROOT, check=False).returncode == 0
 
 
+def files_that_match(pattern: str) -> list[str]:
+    scripts = sorted((ROOT / "tests/interop").glob("[0-9]*.py"))
+    return [path.stem for path in scripts if re.search(pattern, path.read_text(), re.M)]
+
+
 def files_with_variants() -> list[str]:
     """The interop files that run more with MILLRACE_LONG=1."""
-    scripts = sorted((ROOT / "tests/interop").glob("[0-9]*.py"))
-    return [path.stem for path in scripts if re.search(r"\bif LONG\b|^@long_only$", path.read_text(), re.M)]
+    return files_that_match(r"\bif LONG\b|^@long_only$")
 
 
 def variants_pass() -> bool:
@@ -77,7 +81,8 @@ def mixed_clusters_pass() -> bool:
     """With earlier releases. Those that their variables do not name are built."""
     programs = {name: os.environ.get(name) or releases.program(commit) for name, commit in releases.COMMITS.items()}
     variables = [f"{name}={path}" for name, path in programs.items()]
-    tests = (DEV, "test", "--strict-skips", "--only", "^interop_(0127|0160|0171|0181|0210|0213)_")
+    numbers = "|".join(name[:4] for name in files_that_match(f'"({"|".join(programs)}) names '))
+    tests = (DEV, "test", "--strict-skips", "--only", f"^interop_({numbers})_")
     return all(programs.values()) and succeeds("env", "MILLRACE_LONG=1", *variables, *tests)
 
 
