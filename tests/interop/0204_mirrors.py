@@ -320,7 +320,12 @@ def test_schemas_tables_and_tiers(world):
     source.append("t", records("more"))
     mirror.check_same("t")
     check_equal(target.offset("t", EARLIEST), 0, "the log start")
+    mirror.run("pause", "t")
+    delete_records(source, "t", 2)
+    mirror.is_held_by("start", "offsets 0-1 of t-0 were deleted in the source", "--accept", "unread")
+    mirror.run("resume", "t")
     mirror.run("promote", "--yes")
+    check_equal(target.offset("t", EARLIEST), 2, "the log start after the promotion")
     check_equal(ours.register("new", '"int"'), max(ids) + 1, "the next id")
 
 

@@ -31,15 +31,16 @@ int64_t offset_in(const SourceEnds& offsets, const TopicPartition& name) {
     return found == offsets.end() ? -1 : found->second;
 }
 
-/// After the stop, nothing would delete these records. A table or an upload may hold the start.
+/// After the stop, nothing would delete these records.
 void judge_late_start(const TopicPartition& name, const mirroring::PartitionReport& report,
                       int64_t source_start, mirroring::Findings& findings) {
     const int64_t start = std::min(source_start, report.high_watermark);
-    if (report.log_start >= start || report.kept_end > report.log_start) return;
+    if (report.log_start >= start) return;
     findings.add({Obstacle::Start, Grade::Behind, name.topic,
                   fmt::format("offsets {}-{} of {} were deleted in the source, but not yet here",
                               report.log_start, start - 1, name.to_string()),
-                  "Resume the topic if it is paused, and repeat the command."});
+                  "Resume the topic if it is paused. If it has a table, wait until that has these "
+                  "records. Then repeat the command."});
 }
 
 }  // namespace
