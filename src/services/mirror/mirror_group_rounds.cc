@@ -61,7 +61,7 @@ std::map<std::string, const metadata::TopicImage*> MirrorRunner::topics_with_gro
 void MirrorRunner::run_group_copy() {
     const bool is_requested = !group_copies_.served.empty();
     released_ = is_requested ? std::exchange(to_release_, {}) : std::set<std::string>();
-    if (held_ && !is_requested)
+    if (held_ && !held_->is_outdated && !is_requested)
         return await_transactions(context_.shard.env().clock.now() + kHeldRoundTime);
     held_.reset();
     GroupsWanted wanted{settings_, {}, source_groups_, is_requested};
@@ -208,6 +208,10 @@ void MirrorRunner::await_transactions(Instant limit) {
 /// With a `delay`, only the offsets of the released topics.
 void MirrorRunner::deliver_held(const std::string& delay, const mirroring::Reports& reports) {
     if (!held_) return;
+    if (held_->is_outdated) {
+        held_.reset();
+        return end(group_copies_, {{}, false, "group offsets wait for a read of the source"});
+    }
     SourceGroups groups = std::move(held_->groups);
     held_.reset();
     for (auto& [group, offsets] : groups.offsets) {

@@ -43,6 +43,8 @@ void MirrorRunner::on_image(metadata::MirrorLink link, bool leads) {
             settings_ = *std::move(parsed);
         }
     }
+    // Another broker copies newer offsets meanwhile, which the held ones must not replace.
+    if (held_ && leads != leads_) held_->is_outdated = true;
     leads_ = leads;
     if (!leads_) return;
     const env::Env& env = context_.shard.env();
@@ -76,7 +78,6 @@ std::vector<Uuid> MirrorRunner::topic_ids() const {
 void MirrorRunner::begin(Rounds& rounds, RoundDone done) {
     constexpr size_t kWaitingMax = 256;
     if (done && rounds.waiting.size() < kWaitingMax) rounds.waiting.push_back(std::move(done));
-    // Another broker copies newer offsets meanwhile, which the held ones must not replace.
     if (&rounds == &group_copies_ && !rounds.is_running && !leads_) held_.reset();
     if (rounds.is_running || (rounds.waiting.empty() && !(leads_ && has_work()))) return;
     rounds.is_running = true;

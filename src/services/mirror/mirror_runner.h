@@ -87,6 +87,7 @@ class MirrorRunner {
         mirroring::SourceView view{};
         SourceEnds ends{};  // read after the offsets
         Instant since{};
+        bool is_outdated = false;
     };
 
     void begin(Rounds& rounds, RoundDone done);
