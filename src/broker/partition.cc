@@ -143,14 +143,15 @@ Status Partition::become_leader(const metadata::PartitionImage& image) {
     const NodeId last_leader = std::exchange(leader_id_, image.leader);
     hold_uncaptured();
     if (const std::optional<Offset> cut = pending_cut()) {
-        MILLRACE_TRY(cut_mirrored(*cut));
-        if (awaits_space_) {
+        const Status status = cut_mirrored(*cut);
+        if (status.errc() == Errc::Busy) {
             // The epoch must not begin before the cut. MirrorHost tries again.
             leader_epoch_ = last_epoch;
             leader_id_ = last_leader;
             dedup_.reset();
             return become_follower(image);
         }
+        MILLRACE_TRY(status);
     }
     dedup_ = std::move(window);
     if (Status status = log_->assign_leader_epoch(leader_epoch_, log_->log_end_offset());

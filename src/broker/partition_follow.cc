@@ -118,10 +118,7 @@ FollowResult Partition::cut_to(Offset offset, const char* why) {
         const Result<storage::ReadOutcome> read = log_->read(input);
         if (!read.ok()) fail(read.status());
         if (!read.ok()) return FollowResult::Failed;
-        if (read->error == ErrorCode::CorruptMessage) {
-            awaits_space_ = false;
-            return FollowResult::Pause;
-        }
+        if (read->error == ErrorCode::CorruptMessage) return FollowResult::Pause;
     }
     // Also where nothing is to be cut: an epoch without records at the end would name an epoch in
     // the next fetch that the leader never had, and be told of divergence again, for ever.

@@ -207,6 +207,26 @@ def test_failback_lists_a_compacted_partition_whole(world):
     wait_for_value(lambda: set_aside(first), ["1", "2", "3", "lost"], "the records that were set aside")
 
 
+def test_failback_cuts_at_a_damaged_batch(world):
+    first, second, mirror = pair(world)
+    first.create("t")
+    first.append("t", records(1, 2, 3))
+    mirror.create()
+    mirror.check_same("t")
+    mirror.run("failover", "--yes")
+    second.append("t", records("new"))
+    for value in ("damaged", "lost"):
+        first.append("t", records(value))
+    segment = first.nodes[1].data / f"t-0/{0:020}.log"
+    with segment.open("r+b") as file:
+        file.seek(segment.read_bytes().index(b"damaged"))
+        file.write(b"D")
+    back = Mirror(second, first, "back")
+    back.create("--yes", action="failback")
+    back.check_same("t")
+    first.run("log", "status")
+
+
 @long_only
 def test_failback_waits_for_space_to_set_records_aside(world):
     world.only_millrace()

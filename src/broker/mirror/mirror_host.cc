@@ -51,19 +51,21 @@ mirroring::PartitionCopy copy_from_notes(Shard& shard, Partition& partition,
 
 /// The leader at the stop cannot abort a transaction whose batches were deleted before it became a
 /// replica. A later leader may still have it open, and no coordinator knows its mapped producer id.
-void abort_left_transactions(Shard& shard, Partition& partition) {
+/// False if it must be tried again.
+bool abort_left_transactions(Shard& shard, Partition& partition) {
     std::vector<mirroring::OpenTransaction> open = open_transactions_of(partition);
     std::erase_if(open, [](const auto& one) { return one.producer.value < mirroring::kMappedIds; });
-    if (open.empty() || partition.offline() || partition.is_writing()) return;
+    if (open.empty() || partition.offline()) return true;
+    if (partition.is_writing()) return false;
     const BufferChain markers = mirroring::abort_markers(
         open, partition.log().log_end_offset(), partition.leader_epoch(), shard.env().clock.wall());
-    const Status status = partition.append_mirrored(*markers.flatten());
-    log_warn(kMirrorHostLog, "{}: aborting {} copied transactions that stayed open at the stop{}",
-             partition.name().to_string(), open.size(),
-             status.ok() ? "" : " has failed: " + status.message());
+    if (!partition.append_mirrored(*markers.flatten()).ok()) return false;
+    log_warn(kMirrorHostLog, "{}: aborting {} copied transactions that stayed open at the stop",
+             partition.name().to_string(), open.size());
+    return true;
 }
 
-/// This broker is to lead the partition, but has not been able to set its records aside.
+/// This broker is to lead the partition, but its cut waits for disk space or for a repair.
 bool awaits_cut(Shard& shard, const Partition& partition) {
     const auto& mirror = partition.settings().mirror;
     if (!mirror || mirror->state != MirrorState::Truncating || partition.is_leader() ||
@@ -177,7 +179,7 @@ void MirrorHost::update(const MirroredKey& key, const metadata::MirrorNotes& not
     Partition* partition = shard_.partition(key.first, key.second);
     const auto mirror =
         partition != nullptr && partition->is_leader() ? partition->settings().mirror : nullptr;
-    if (partition != nullptr && awaits_cut(shard_, *partition)) cut_later(key);
+    if (partition != nullptr && awaits_cut(shard_, *partition)) update_later(key);
     auto known = partitions_.find(key);
     if (known != partitions_.end()) {
         MirroredPartition& old = known->second;
@@ -193,7 +195,8 @@ void MirrorHost::update(const MirroredKey& key, const metadata::MirrorNotes& not
         }
     }
     if (!mirror || mirror->state == MirrorState::Truncating) return;
-    if (mirror->state == MirrorState::Stopped) abort_left_transactions(shard_, *partition);
+    if (mirror->state == MirrorState::Stopped && !abort_left_transactions(shard_, *partition))
+        update_later(key);
     if (known == partitions_.end()) {
         if (mirror->is_writable()) return;
         known = partitions_.try_emplace(key, *partition, copy_from_notes(shard_, *partition, notes))
@@ -218,13 +221,15 @@ void MirrorHost::update(const MirroredKey& key, const metadata::MirrorNotes& not
     fetchers_.at(mirror->link)->start(mirrored);
 }
 
-void MirrorHost::cut_later(const MirroredKey& key) {
-    uncut_.insert(key);
+void MirrorHost::update_later(const MirroredKey& key) {
+    unfinished_.insert(key);
     const Instant when = shard_.env().clock.now() + kMirrorSlowUpkeepPause;
-    cut_timer_.arm_if_earlier(shard_.env().timers, when, [this] {
-        for (const auto& [topic_id, index] : std::exchange(uncut_, {})) {
+    retry_timer_.arm_if_earlier(shard_.env().timers, when, [this] {
+        for (const auto& [topic_id, index] : std::exchange(unfinished_, {})) {
             Partition* partition = shard_.partition(topic_id, index);
-            if (partition == nullptr || !awaits_cut(shard_, *partition)) continue;
+            if (partition == nullptr) continue;
+            on_partition(*partition);
+            if (!awaits_cut(shard_, *partition)) continue;
             shard_.take_role(*partition, *shard_.image().topics.partition(topic_id, index));
         }
     });

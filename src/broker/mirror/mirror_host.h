@@ -48,7 +48,7 @@ class MirrorHost {
     void update_links();
     void update(const MirroredKey& key, const metadata::MirrorNotes& notes);
     void stop_fetching(MirroredPartition& partition);
-    void cut_later(const MirroredKey& key);
+    void update_later(const MirroredKey& key);
     void end_log(MirroredPartition& mirrored);
     void report_failures();
 
@@ -58,12 +58,12 @@ class MirrorHost {
     std::map<std::string, std::unique_ptr<MirrorFetcher>> fetchers_;
     std::set<MirroredKey> noted_;
     std::set<MirroredKey> failed_;
-    std::set<MirroredKey> uncut_;  // their leadership waits for disk space
+    std::set<MirroredKey> unfinished_;  // a cut or an abort is to be tried again
     bool links_changed_ = false;
     bool is_reporting_ = false;
     env::Timer update_timer_;
     env::Timer report_timer_;
-    env::Timer cut_timer_;
+    env::Timer retry_timer_;
     Lifetime alive_;
 };
 

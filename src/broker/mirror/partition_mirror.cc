@@ -89,6 +89,7 @@ Status Partition::cut_mirrored(Offset offset) {
     if (result == FollowResult::Done && offset < log_->log_end_offset()) {
         result = start_anew_at(offset, storage::RemovalReason::Order, why);
     }
+    if (result == FollowResult::Pause) return {Errc::Busy, "the cut waits for space or a repair"};
     if (result != FollowResult::Failed) return {};
     return {Errc::IoError, name_.to_string() + " cannot be truncated"};
 }

@@ -46,7 +46,7 @@ std::string mirror_fix(const std::string& link, const MirrorView::Topic& topic) 
 const char* why_unreported(MirrorState state) {
     return state == MirrorState::Truncating
                ? "no leader of the target has reported; one may be waiting for disk space to set "
-                 "the records aside"
+                 "the records aside, or for a repair"
                : "no leader of the target has reported";
 }
 
