@@ -10,6 +10,7 @@
 
 #include "millrace/base/internal_topics.h"
 #include "millrace/base/text.h"
+#include "millrace/metadata/topic_name.h"
 
 namespace millrace::mirroring {
 namespace {
