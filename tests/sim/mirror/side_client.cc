@@ -120,8 +120,10 @@ std::optional<int64_t> Side::write(Writer& writer, const TopicPartition& partiti
         const auto& result = answer->responses.at(0).partition_responses.at(0);
         if (result.error_code == 0) offset = result.base_offset;
         if (writer.transaction && is_transaction_over(result.error_code)) return std::string();
-        world_.check(result.error_code != wire_error(ErrorCode::OutOfOrderSequenceNumber), "M4",
-                     partition.to_string() + " takes a new producer for a copied one");
+        // A deposed leader lacks the producer's earlier batches, so a later batch is sent again.
+        world_.check(options.base_sequence > 0 ||
+                         result.error_code != wire_error(ErrorCode::OutOfOrderSequenceNumber),
+                     "M4", partition.to_string() + " takes a new producer for a copied one");
         return unless_done(result.error_code, "produce to " + partition.to_string());
     });
     return offset;
