@@ -131,10 +131,11 @@ FollowResult Partition::cut_to(Offset offset, const char* why) {
     const bool keeps =
         is_valued || (offset < end && (is_mirror_cut || !is_cut_witnessed(follows_in_sync_, leader_epoch_, log_->latest_epoch())));
     storage::Removal how = removal(keeps ? RemovalReason::OneWitness : RemovalReason::Uncommitted);
-    // Without epochs it cannot wait, because its next fetch would not be told of the difference.
-    how.may_wait = followed_leader() ? has_epochs : is_mirror_cut;
+    const bool follows = followed_leader().has_value();
+    how.may_wait = follows || is_mirror_cut;
+    const bool can_ask_again = follows ? has_epochs : is_mirror_cut;
     const bool is_ordered = follows_unclean_election_ || settings_->topic.unclean_leader_election_enable || is_mirrored_;
-    if (is_valued && how.may_wait && !is_ordered) {
+    if (is_valued && can_ask_again && !is_ordered) {
         storage::UnconfirmedOffsets report = storage::unconfirmed_of(*log_);
         report.uncompared.add({offset, valued_end});
         if (const Status stored = storage::store_unconfirmed(*log_, report); !stored.ok()) {
@@ -144,6 +145,13 @@ FollowResult Partition::cut_to(Offset offset, const char* why) {
     }
     const Result<bool> cut = storage::remove_from(*log_, offset, how);
     const bool has_warned = std::exchange(awaits_space_, cut.status().errc() == Errc::Busy);
+    if (awaits_space_ && !can_ask_again) {
+        // Without epochs, the next fetch would not be told of the difference.
+        log_error(kLog, "{}: cannot truncate to offset {}: {}; the replica is offline: free disk space, and restart the broker",
+                  name_.to_string(), offset.value, cut.status().message());
+        go_offline();
+        return FollowResult::Failed;
+    }
     if (awaits_space_) {
         if (!has_warned) log_warn(kLog, "{}: cannot truncate to offset {} yet: {}", name_.to_string(), offset.value, cut.status().message());
         return FollowResult::Pause;

@@ -102,6 +102,23 @@ def test_a_follower_that_has_cut_its_log_is_not_elected(world):
     check_whole(cluster)
 
 
+def test_a_follower_without_disk_space_does_not_cut_its_log(world):
+    cluster = with_old_log(world, [1, 2])
+    follower = cluster.nodes[2]
+    follower.stop()
+    (follower.data / CHECKPOINT).write_text(f"0\n1\nt 0 {TRIMMED}\n")
+    follower.settings["log.dir.min.free.bytes"] = str(1 << 60)
+    follower.write_config()
+    cluster.start(2)
+    wait_for(lambda: "the replica is offline" in follower.log.read_text(), "the replica to go offline", SECONDS)
+    follower.stop()
+    check_equal(joined(follower.data.glob("t-0/*.log")), old_messages(), "the log of broker 2")
+    del follower.settings["log.dir.min.free.bytes"]
+    follower.write_config()
+    cluster.start(2)
+    check_whole(cluster)
+
+
 def test_the_last_leader_gets_its_first_segment_back(world):
     cluster = with_old_log(world, [1, 2])
     stop_all(cluster)
