@@ -148,7 +148,6 @@ Status Partition::become_leader(const metadata::PartitionImage& image) {
             // The epoch must not begin before the cut. MirrorHost tries again.
             leader_epoch_ = last_epoch;
             leader_id_ = last_leader;
-            dedup_.reset();
             return become_follower(image);
         }
         MILLRACE_TRY(status);

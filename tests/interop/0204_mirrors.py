@@ -403,5 +403,14 @@ def test_a_node_of_the_last_release(world):
     check_equal(target.append("t", records(2)), 1, "the next offset")
 
 
+@long_only
+def test_a_controller_of_the_last_release(world):
+    world.only_millrace()
+    released = os.environ.get("MILLRACE_RELEASED") or skip("MILLRACE_RELEASED names no earlier release")
+    source = source_cluster(world)
+    target = target_cluster(world, 2, controllers=[2], program={2: Program(path=released)})
+    Mirror(source, target).refuses("create", "--source", source.servers, code=6, text="upgrade")
+
+
 if __name__ == "__main__":
     main()

@@ -46,7 +46,7 @@ struct MirrorSubmission {
             if (is_of_steps || outcome.error != ErrorCode::None) continue;
             outcome = {ErrorCode::PolicyViolation,
                        "the active controller does not support mirrors, or denies ClusterAction to "
-                       "this broker"};
+                       "this broker; upgrade every controller, or grant ClusterAction"};
         }
     }
 };
