@@ -108,6 +108,7 @@ void Partition::reject() {
 
 FollowResult Partition::cut_to(Offset offset, const char* why) {
     const Offset end = log_->log_end_offset();
+    const Offset leader_lacks = offset;
     if (offset < end) {
         // A log must not end in missing offsets, nor be cut at a batch whose offset is damaged.
         if (const auto hole = storage::damage_of(*log_).missing.next(offset - 1)) offset = std::min(offset, hole->begin);
@@ -135,9 +136,10 @@ FollowResult Partition::cut_to(Offset offset, const char* why) {
     how.may_wait = follows || is_mirror_cut;
     const bool can_ask_again = follows ? has_epochs : is_mirror_cut;
     const bool is_ordered = follows_unclean_election_ || settings_->topic.unclean_leader_election_enable || is_mirrored_;
-    if (is_valued && can_ask_again && !is_ordered) {
+    // The missing offsets before the cut are this replica's own damage, and it fetches them again.
+    if (is_valued && leader_lacks < valued_end && can_ask_again && !is_ordered) {
         storage::UnconfirmedOffsets report = storage::unconfirmed_of(*log_);
-        report.uncompared.add({offset, valued_end});
+        report.uncompared.add({leader_lacks, valued_end});
         if (const Status stored = storage::store_unconfirmed(*log_, report); !stored.ok()) {
             fail(stored);
             return FollowResult::Failed;
