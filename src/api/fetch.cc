@@ -30,6 +30,7 @@
 #include "millrace/quorum/quorum_driver.h"
 #include "millrace/wire/gen/fetch_request.h"
 #include "millrace/wire/gen/fetch_response.h"
+#include "millrace/wire/latest_epoch_end.h"
 #include "millrace/wire/witnessed_start.h"
 
 namespace millrace::api {
@@ -212,6 +213,7 @@ template <class Data>
     if (extras.captured.offset >= 0) data.unknown_tags.add(wire::encode_captured_offset(extras.captured));
     if (extras.witnessed_start != kNoOffset) data.unknown_tags.add(wire::encode_witnessed_start(extras.witnessed_start.value));
     if (!extras.diverging) return;
+    if (extras.latest_epoch_end != kNoOffset) data.unknown_tags.add(wire::encode_latest_epoch_end(extras.latest_epoch_end.value));
     data.diverging_epoch.epoch = extras.diverging->epoch.value;
     data.diverging_epoch.end_offset = extras.diverging->end_offset.value;
 }

@@ -21,6 +21,7 @@
 #include "millrace/storage/earlier_producers.h"
 #include "millrace/wire/gen/list_offsets_request.h"
 #include "millrace/wire/gen/list_offsets_response.h"
+#include "millrace/wire/latest_epoch_end.h"
 #include "millrace/wire/witnessed_start.h"
 
 namespace millrace::broker {
@@ -426,6 +427,7 @@ void FetchDriver::take(Link& link, const FetchKey& key, const replication::Fetch
             if (answer.diverging_epoch.end_offset >= 0) {
                 fetched.diverging = {LeaderEpoch(answer.diverging_epoch.epoch),
                                      Offset(answer.diverging_epoch.end_offset)};
+                fetched.latest_epoch_end = Offset(wire::find_latest_epoch_end(answer.unknown_tags).value_or(-1));
             }
             if (!answer.unknown_tags.empty()) {
                 if (const auto captured = wire::find_captured_offset(answer.unknown_tags)) here->set_captured(*captured);

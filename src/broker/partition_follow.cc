@@ -106,9 +106,9 @@ void Partition::reject() {
     go_offline();
 }
 
-FollowResult Partition::cut_to(Offset offset, const char* why) {
+FollowResult Partition::cut_to(Offset offset, const char* why, Offset compacted_to) {
     const Offset end = log_->log_end_offset();
-    const Offset leader_lacks = offset;
+    const Offset leader_lacks = std::max(offset, compacted_to);
     if (offset < end) {
         // A log must not end in missing offsets, nor be cut at a batch whose offset is damaged.
         if (const auto hole = storage::damage_of(*log_).missing.next(offset - 1)) offset = std::min(offset, hole->begin);
@@ -200,7 +200,9 @@ FollowResult Partition::on_fetched(const replication::FetchPosition& asked,
         if (!confirms_epoch_end(local.end_offset)) return offline_ ? FollowResult::Failed : FollowResult::Pause;
         const Offset cut = replication::divergence_cut(
             *fetched.diverging, {local.epoch, local.end_offset}, log_->log_end_offset());
-        return cut_to(std::max(cut, log_->log_start_offset()), "the log diverges from the leader's at that offset");
+        // Before the offset that the leader names, it has batches that contradict this log.
+        const Offset compacted_to = cut >= fetched.diverging->end_offset ? fetched.latest_epoch_end : kNoOffset;
+        return cut_to(std::max(cut, log_->log_start_offset()), "the log diverges from the leader's at that offset", compacted_to);
     }
     start_witness_.on_leader_start(fetched.log_start);
     // After this leader's first answer the logs are known to agree.

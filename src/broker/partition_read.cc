@@ -46,7 +46,8 @@ Offset Partition::upper_bound(const PartitionFetch& fetch) const {
 }
 
 std::optional<storage::EpochEnd> Partition::divergence(const PartitionFetch& fetch,
-                                                       ErrorCode& error) {
+                                                       PartitionRead& result) {
+    ErrorCode& error = result.error;
     const LeaderEpoch epoch(fetch.last_fetched_epoch);
     storage::EpochEnd end =
         fetch.replica.value >= 0 ? log_->end_offset_for_copy(epoch) : log_->end_offset_for(epoch);
@@ -70,6 +71,7 @@ std::optional<storage::EpochEnd> Partition::divergence(const PartitionFetch& fet
             return std::nullopt;
         }
         const Result<Offset> certain = storage::certain_epoch_end(*log_, end.end_offset);
+        if (certain.ok() && *certain < end.end_offset) result.add_extras().latest_epoch_end = end.end_offset;
         if (certain.ok()) end.end_offset = *certain;
     }
     if (end.epoch.value < fetch.last_fetched_epoch || end.end_offset.value < fetch.fetch_offset) {
@@ -134,7 +136,7 @@ PartitionRead Partition::read_records(const PartitionFetch& fetch) {
         result.add_extras().witnessed_start = inherited_start();
     }
     if (fetch.last_fetched_epoch >= 0) {
-        const std::optional<storage::EpochEnd> diverging = divergence(fetch, result.error);
+        const std::optional<storage::EpochEnd> diverging = divergence(fetch, result);
         if (result.error != ErrorCode::None) return result;
         if (diverging) result.add_extras().diverging = diverging;
     }

@@ -31,7 +31,7 @@ add_custom_target(millrace_wire_messages DEPENDS ${codecs})  # without libraries
 
 millrace_floor(wire
     SOURCES api_key.cc gen_support.cc headers.cc reader.cc captured_offset.cc service_call.cc writer.cc ${codecs}
-            witnessed_start.cc
+            witnessed_start.cc latest_epoch_end.cc
     SELDOM ${rare_codecs} expected_assignment.cc
     DEPS base)
 target_include_directories(millrace_wire PUBLIC "${MILLRACE_GEN_DIR}")

@@ -129,6 +129,7 @@ struct FetchedRecords {
     Offset high_watermark;
     Offset log_start;
     std::optional<replication::EpochEndPoint> diverging;
+    Offset latest_epoch_end = kNoOffset;  // wire/latest_epoch_end.h
 };
 enum class FollowResult {
     Done,    // fetch on from follow_position()
@@ -368,7 +369,8 @@ class Partition {
     void begin_epoch();
     void call_absent_followers();
     Status become_follower(const metadata::PartitionImage& image);
-    FollowResult cut_to(Offset offset, const char* why);
+    /// The leader may have compacted the offsets below `compacted_to`.
+    FollowResult cut_to(Offset offset, const char* why, Offset compacted_to = kNoOffset);
     FollowResult start_anew_at(Offset offset, storage::RemovalReason reason, const char* why, bool continues_log = false);
     storage::Removal removal(storage::RemovalReason reason, bool truncates = false);
     /// Why the records below the leader's log start go. The partition may be offline afterwards.
@@ -436,7 +438,7 @@ class Partition {
     void fail(const Status& status);
     void apply_retention(size_t loads);
     void hold_uncaptured();
-    std::optional<storage::EpochEnd> divergence(const PartitionFetch& fetch, ErrorCode& error);
+    std::optional<storage::EpochEnd> divergence(const PartitionFetch& fetch, PartitionRead& result);
 
     PartitionHost& host_;
     TopicPartition name_;

@@ -112,6 +112,7 @@ struct ReadExtras {
     storage::MissingBytes missing;  // set: nothing was read, nor noted of the reader
     wire::CapturedOffset captured;  // for followers of a table topic
     Offset witnessed_start = kNoOffset;  // wire/witnessed_start.h
+    Offset latest_epoch_end = kNoOffset;  // wire/latest_epoch_end.h
     /// Set: the records are in the store, and whoever asked calls read_remote() (tier_reads.h).
     std::shared_ptr<RemoteRead> remote;
 };
