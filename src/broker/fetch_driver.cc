@@ -17,6 +17,7 @@
 #include "millrace/broker/shard.h"
 #include "millrace/broker/shards.h"
 #include "millrace/env/clock.h"
+#include "millrace/metadata/kept_replicas.h"
 #include "millrace/quorum/peer_call.h"
 #include "millrace/storage/earlier_producers.h"
 #include "millrace/wire/gen/list_offsets_request.h"
@@ -56,6 +57,13 @@ constexpr Duration kLagPauseLogged = milliseconds(100);
 bool may_be_lag(ErrorCode error) {
     return error == ErrorCode::UnknownLeaderEpoch || error == ErrorCode::NotLeaderOrFollower ||
            error == ErrorCode::UnknownTopicId || error == ErrorCode::UnknownTopicOrPartition;
+}
+
+/// FetchedRecords::gap_bound. Apache Kafka names the end of a gap as the diverging offset, and Millrace 1.0.0
+/// names its start. The releases with kept replicas name both.
+Offset gap_bound(const metadata::BrokerImage* leader, Offset told) {
+    if (leader == nullptr || leader->features.contains(metadata::kKeptReplicasFeature)) return kNoOffset;
+    return leader->features.contains(metadata::kLogEndsFeature) ? Offset(INT64_MAX) : told;
 }
 
 /// A closed port is no silence: the controller detects that itself (control/session_watch).
@@ -428,6 +436,7 @@ void FetchDriver::take(Link& link, const FetchKey& key, const replication::Fetch
                 fetched.diverging = {LeaderEpoch(answer.diverging_epoch.epoch),
                                      Offset(answer.diverging_epoch.end_offset)};
                 fetched.latest_epoch_end = Offset(wire::find_latest_epoch_end(answer.unknown_tags).value_or(-1));
+                fetched.gap_bound = gap_bound(shard_.image().cluster.broker(link.leader), fetched.diverging->end_offset);
             }
             if (!answer.unknown_tags.empty()) {
                 if (const auto captured = wire::find_captured_offset(answer.unknown_tags)) here->set_captured(*captured);

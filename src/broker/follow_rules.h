@@ -83,6 +83,12 @@ inline std::optional<Offset> begins_within(ByteView batches, Offset log_start, O
     return first.base_offset();
 }
 
+/// Where the first batch begins. kNoOffset if its header does not say that.
+inline Offset first_base(ByteView batches) {
+    record::BatchIterator walk(batches);
+    return walk.next() && !walk.is_legacy() ? walk.header().base_offset() : kNoOffset;
+}
+
 /// Whether a cleaner must keep tombstones and markers: a replica outside the ISR is copying the log.
 /// Replicas that are fenced or offline do not count, or a dead broker would make logs grow for ever.
 inline bool keeps_tombstones(const metadata::ClusterImage& cluster, const metadata::PartitionImage& partition) {

@@ -39,6 +39,7 @@ Status Partition::become_follower(const metadata::PartitionImage& image) {
     hold_uncaptured();
     if (!new_epoch) return {};
     leader_mark_ = leader_start_ = kNoOffset;
+    gap_query_ = {};
     // Without epochs the leader cannot tell where the logs part: only what is committed is sure.
     if (followed_leader() && log_->latest_epoch() == kNoLeaderEpoch &&
         log_->log_end_offset() > log_->high_watermark()) {
@@ -68,8 +69,9 @@ std::optional<NodeId> Partition::followed_leader() const {
 }
 
 replication::FetchPosition Partition::follow_position() const {
-    const Offset end = order_.fetch_offset(log_->written_end_offset());
-    return {leader_epoch_, end, log_->latest_epoch(), std::min(stored_start_.or_else(log_->log_start_offset()), log_->log_start_offset())};
+    const Offset start = std::min(stored_start_.or_else(log_->log_start_offset()), log_->log_start_offset());
+    if (gap_query_.is_asking()) [[unlikely]] return {leader_epoch_, gap_query_.offset(), gap_query_.epoch(), start};
+    return {leader_epoch_, order_.fetch_offset(log_->written_end_offset()), log_->latest_epoch(), start};
 }
 
 storage::Removal Partition::removal(RemovalReason reason, bool truncates) {
@@ -190,19 +192,37 @@ FollowResult Partition::start_anew_at(Offset offset, RemovalReason reason, const
     return FollowResult::Done;
 }
 
+FollowResult Partition::on_divergence(const FetchedRecords& fetched, replication::EpochEndPoint told) {
+    const storage::EpochEnd local = log_->end_offset_for(told.epoch);
+    if (!confirms_epoch_end(local.end_offset)) return offline_ ? FollowResult::Failed : FollowResult::Pause;
+    const Offset cut = replication::divergence_cut(told, {local.epoch, local.end_offset}, log_->log_end_offset());
+    const Offset offset = std::max(cut, log_->log_start_offset());
+    // The leader has a later batch, so it answers the query, and does not take this replica into the ISR for it.
+    const bool can_ask = offset >= fetched.log_start && offset < std::max(fetched.high_watermark, told.end_offset);
+    if (settings_->log->cleanup_compact && can_ask && offset < log_->high_watermark() &&
+        gap_query_.ask(offset, local.epoch, fetched.gap_bound)) {
+        return FollowResult::Done;
+    }
+    if (gap_query_.is_asking()) {
+        gap_query_.on_answer(kNoOffset);
+        return FollowResult::Done;
+    }
+    // Before the offset that the leader names, it has batches that contradict this log.
+    const Offset named = cut >= told.end_offset ? fetched.latest_epoch_end : kNoOffset;
+    return cut_to(offset, "the log diverges from the leader's at that offset", std::max(named, gap_query_.take_end()));
+}
+
 FollowResult Partition::on_fetched(const replication::FetchPosition& asked,
                                    FetchedRecords fetched) {
     if (!followed_leader().has_value() || is_writing() || !continues(asked, follow_position())) {
         return FollowResult::Done;
     }
-    if (fetched.diverging.has_value()) {
-        const storage::EpochEnd local = log_->end_offset_for(fetched.diverging->epoch);
-        if (!confirms_epoch_end(local.end_offset)) return offline_ ? FollowResult::Failed : FollowResult::Pause;
-        const Offset cut = replication::divergence_cut(
-            *fetched.diverging, {local.epoch, local.end_offset}, log_->log_end_offset());
-        // Before the offset that the leader names, it has batches that contradict this log.
-        const Offset compacted_to = cut >= fetched.diverging->end_offset ? fetched.latest_epoch_end : kNoOffset;
-        return cut_to(std::max(cut, log_->log_start_offset()), "the log diverges from the leader's at that offset", compacted_to);
+    if (fetched.diverging.has_value()) return on_divergence(fetched, *fetched.diverging);
+    if (gap_query_.is_asking()) [[unlikely]] {
+        if (fetched.records.empty()) return FollowResult::Done;
+        const Result<Buffer> bytes = fetched.records.flatten();
+        gap_query_.on_answer(bytes.ok() ? first_base(bytes->view()) : kNoOffset);
+        return FollowResult::Done;
     }
     start_witness_.on_leader_start(fetched.log_start);
     // After this leader's first answer the logs are known to agree.
@@ -366,6 +386,10 @@ int64_t Partition::follower_lag() const {
 FollowResult Partition::reposition(Offset leader_start, Offset leader_end) {
     using Kind = replication::Reposition::Kind;
     if (!followed_leader().has_value()) return FollowResult::Done;
+    if (gap_query_.is_asking()) {
+        gap_query_.on_answer(kNoOffset);
+        return FollowResult::Done;
+    }
     const auto where =
         replication::reposition(leader_start, leader_end, log_->log_end_offset());
     switch (where.kind) {

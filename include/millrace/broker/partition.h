@@ -32,6 +32,7 @@
 #include "millrace/replication/compacted_copy.h"
 #include "millrace/replication/fetcher.h"
 #include "millrace/replication/follower.h"
+#include "millrace/replication/gap_query.h"
 #include "millrace/replication/leader.h"
 #include "millrace/replication/write_order.h"
 #include "millrace/storage/free_space.h"
@@ -130,6 +131,8 @@ struct FetchedRecords {
     Offset log_start;
     std::optional<replication::EpochEndPoint> diverging;
     Offset latest_epoch_end = kNoOffset;  // wire/latest_epoch_end.h
+    /// Of a leader that does not send that field: a gap that caused the divergence ends no later.
+    Offset gap_bound = kNoOffset;
 };
 enum class FollowResult {
     Done,    // fetch on from follow_position()
@@ -369,6 +372,7 @@ class Partition {
     void begin_epoch();
     void call_absent_followers();
     Status become_follower(const metadata::PartitionImage& image);
+    FollowResult on_divergence(const FetchedRecords& fetched, replication::EpochEndPoint told);
     /// The leader may have compacted the offsets below `compacted_to`.
     FollowResult cut_to(Offset offset, const char* why, Offset compacted_to = kNoOffset);
     FollowResult start_anew_at(Offset offset, storage::RemovalReason reason, const char* why, bool continues_log = false);
@@ -485,6 +489,7 @@ class Partition {
     StartWitness start_witness_;
     wire::CapturedOffset captured_;
     replication::CompactedCopy compacted_copy_;
+    replication::GapQuery gap_query_;
     Lifetime alive_;                   // with this log
 };
 
