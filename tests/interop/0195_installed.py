@@ -29,6 +29,7 @@ log.initial.task.delay.ms: 100
 TOPIC = "-c remote.storage.enable=true -c segment.bytes=1MiB -c local.retention.bytes=1"
 TABLE = "-c table.enable=true -c table.format=json -c table.commit.interval.ms=300"
 RECORDS = 3000
+SOURCE = ("-b", "localhost:19092")
 
 
 def install_debs(machine, packages):
@@ -133,6 +134,36 @@ def test_the_package_recovers_its_quorum(world):
     machine.start_node()
     machine("millrace", "produce", "orders", stdin='{"id": 1}\n')
     check_records(machine, 2)
+
+
+def start_source(machine):
+    """A second cluster, at port 19092."""
+    config = (machine.root / CONFIG).read_text().replace(":909", ":1909").replace("/var/lib/millrace", "/tmp/source")
+    (machine.root / "tmp/source.yaml").write_text(config + "admin.listeners: none\n")
+    machine.start_process("source", machine.as_root("millrace", "start", "/tmp/source.yaml"))
+    wait_for(lambda: machine("millrace", "health", "-q", *SOURCE, code=None)[0] == 0, "the source")
+
+
+def test_the_package_mirrors_a_cluster(world):
+    machine = Machine(world, "trixie")
+    install_debs(machine, [make_package(world)])
+    node = machine.start_node()
+    start_source(machine)
+    machine("millrace", "topic", "create", "orders", *SOURCE)
+    machine("millrace", "produce", "orders", *SOURCE, stdin='{"id": 0}\n{"id": 1}\n')
+    machine("millrace", "consume", "orders", "-g", "readers", "--from", "earliest", "-n", 1, *SOURCE)
+    machine("millrace", "mirror", "create", "dr", "--source", SOURCE[1], "--set", "topics=orders")
+    node.terminate()
+    node.wait(60)
+    machine("millrace", "produce", "orders", *SOURCE, stdin='{"id": 2}\n')
+    machine.start_node()
+    verify = ["runuser", "-u", "nobody", "--", "env", "HOME=/tmp", "millrace", "mirror", "verify", "dr", "--full"]
+    wait_for(lambda: machine(*verify, code=None)[0] == 0, "an equal copy", 120)
+    machine("millrace", "mirror", "promote", "dr", "--yes")
+    machine("millrace", "produce", "orders", stdin='{"id": 3}\n')
+    check_records(machine, 4)
+    check_in('"id": 1}', machine("millrace", "consume", "orders", "-g", "readers", "-n", 1))
+    check("[error]" not in (world.folder / "node.log").read_text(), "the log has an error")
 
 
 def test_the_tarball(world):

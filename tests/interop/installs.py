@@ -55,6 +55,10 @@ class Machine:
         inside = ["ip", "netns", "exec", self.namespace, "chroot", self.root, "env", PATH]
         return command([*inside, *words], stdin=stdin, code=code)
 
+    def as_root(self, *words: str) -> list[str]:
+        """The command for a server that is not the service."""
+        return ["ip", "netns", "exec", self.namespace, "chroot", str(self.root), *ENDS_WITH_TEST, "env", PATH, *words]
+
     def shell(self, script: str) -> str:
         """With the network of this machine, for apt. The working directory is /tmp."""
         words = ["chroot", self.root, "env", PATH, "sh", "-ec", f"exec 2>&1; cd /tmp; {script}"]
@@ -97,14 +101,17 @@ class Machine:
         environment = variables.read_text().split() if variables.exists() else []
         return [*outside, *ENDS_WITH_TEST, "--no-new-privs", "env", "-i", PATH, *environment, *line.split()]
 
+    def start_process(self, name: str, words: list[str]) -> "subprocess.Popen[bytes]":
+        with (self.world.folder / f"{name}.log").open("wb") as stream:
+            process = subprocess.Popen(words, stdin=subprocess.DEVNULL, stderr=stream)
+        self.world.at_end(process.wait)
+        self.world.at_end(process.kill)
+        return process
+
     def start_node(self) -> "subprocess.Popen[bytes]":
         command(self.as_service(self.unit()["ExecStartPre"]))
-        words = self.as_service(self.unit()["ExecStart"])
+        node = self.start_process("node", self.as_service(self.unit()["ExecStart"]))
         log = self.world.folder / "node.log"
-        with log.open("wb") as stream:
-            node = subprocess.Popen(words, stdin=subprocess.DEVNULL, stderr=stream)
-        self.world.at_end(node.wait)
-        self.world.at_end(node.kill)
 
         def healthy() -> bool:
             check(node.poll() is None, f"the node ended:\n{log.read_text()}")
