@@ -95,11 +95,26 @@ Decision describe_schema(const State& state, const Route& route, const Answers& 
     return {{200, is_bare ? text_member(head, "schema") : to_text(head)}};
 }
 
+/// Confluent's clients write :*: for all contexts, and :.: for the default one.
+bool has_subject_prefix(std::string_view subject, std::string_view prefix) {
+    constexpr std::string_view kAllContexts = ":*:";
+    constexpr std::string_view kDefaultContext = ":.:";
+    if (!prefix.starts_with(kAllContexts) && !prefix.starts_with(kDefaultContext))
+        return subject.starts_with(prefix);
+    if (const size_t end = subject.find(':', 1);
+        subject.starts_with(":.") && end != std::string_view::npos) {
+        if (prefix.starts_with(kDefaultContext) && !subject.starts_with(kDefaultContext))
+            return false;
+        subject.remove_prefix(end + 1);
+    }
+    return subject.starts_with(prefix.substr(kAllContexts.size()));
+}
+
 Decision list_subjects(const State& state, const Command& command) {
     const Route& route = command.route;
     Page page(route);
     for (const auto& [subject, versions] : state.subjects()) {
-        if (!subject.starts_with(route.parameter("subjectPrefix"))) continue;
+        if (!has_subject_prefix(subject, route.parameter("subjectPrefix"))) continue;
         const auto listed = [&](const auto& entry) { return lists(route, entry.second); };
         if (route.resource == Resource::Subjects) {
             const bool counts = route.flag("deletedOnly") ? std::ranges::all_of(versions, listed)

@@ -91,6 +91,8 @@ TEST_F(DecisionTest, WritesConfluentsRecordsAndGivesEqualSchemasOneId) {
     EXPECT_EQ(enter("s", "ab", R"("ruleSet":{"domainRules":[{"type":"ENCRYPT"}]})"), "42201");
     EXPECT_EQ(ask("GET", "/subjects"), R"(["j","s","t/u"])");
     EXPECT_EQ(ask("GET", "/subjects?offset=1&limit=1"), R"(["s"])");
+    EXPECT_EQ(ask("GET", "/subjects?subjectPrefix=%3A*%3A"), R"(["j","s","t/u"])");
+    EXPECT_EQ(ask("GET", "/subjects?subjectPrefix=:.:t"), R"(["t/u"])");
     EXPECT_EQ(ask("GET", "/schemas/ids/1/subjects"), R"(["s","t/u"])");
     EXPECT_EQ(ask("GET", "/schemas/ids/2"), R"({"schemaType":"JSON","schema":"a"})");
     EXPECT_EQ(ask("POST", "/subjects/s", schema_body("a ")),
