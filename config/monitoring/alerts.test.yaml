@@ -243,6 +243,20 @@ tests:
               fix: "Read its warnings: millrace mirror status m"
       - {eval_time: 75m, alertname: MirrorHasWarnings}
 
+  - name: a table that differs for long fires, and a short rewrite does not
+    interval: 5m
+    input_series:
+      - {series: 'millrace_table_differences{job="millrace", instance="a", topic="t"}', values: "1x3 0x2 2x12"}
+    alert_rule_test:
+      - {eval_time: 25m, alertname: TableDiffers}
+      - eval_time: 75m
+        alertname: TableDiffers
+        exp_alerts:
+          - exp_labels: {severity: warning, topic: t}
+            exp_annotations:
+              summary: "The table of t may differ from its source"
+              fix: "See the cause: millrace table status t"
+
   - name: a paused table and a table that is behind are one alert each
     interval: 5m
     input_series:

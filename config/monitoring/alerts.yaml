@@ -78,6 +78,14 @@ groups:
           summary: "The table of {{ $labels.topic }} is paused, so retention deletes nothing new"
           fix: "See the cause: millrace table status {{ $labels.topic }}"
 
+      - alert: TableDiffers
+        expr: max by (topic) (millrace_table_differences{job="millrace"}) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "The table of {{ $labels.topic }} may differ from its source"
+          fix: "See the cause: millrace table status {{ $labels.topic }}"
+
       - alert: TableBehind
         expr: >-
           max by (topic) (millrace_table_lag_seconds{job="millrace"})

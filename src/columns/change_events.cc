@@ -17,14 +17,6 @@ constexpr std::pair<std::string_view, Kind> kConnectKinds[] = {
     {"int32", Kind::Integer},   {"int64", Kind::Long},    {"float", Kind::Float},
     {"double", Kind::Double},   {"string", Kind::String}, {"bytes", Kind::Binary}};
 
-/// Without the name of a union's branch, and before a logical type is applied.
-const Node& as_produced(const Node& value) {
-    const Node* at = &value;
-    while (at->tag == Tag::Branch || at->tag == Tag::Converted || at->tag == Tag::JsonText)
-        at = at->tag == Tag::Branch ? at + 2 : &at->original();
-    return *at;
-}
-
 const Node* event_member(const Node* object, std::string_view name) {
     const Node* found =
         object != nullptr && object->tag == Tag::Object ? object->member(name) : nullptr;
@@ -45,7 +37,10 @@ std::optional<Type> connect_type(const Node* schema, size_t level) {
     if (const Logical logical = Logical::of_connect(event_text(schema, "name"),
                                                     event_text(parameters, kConnectPrecision),
                                                     event_text(parameters, "scale"))) {
-        return logical.column_type();
+        Type type = logical.column_type();
+        if (type.kind == Kind::Long && event_text(schema, "type") == "int32")
+            type.kind = Kind::Integer;
+        return type;
     }
     const std::string_view name = event_text(schema, "type");
     for (const auto& [known, kind] : kConnectKinds)
@@ -75,7 +70,17 @@ std::vector<Field> connect_members(const Node& schema, size_t level) {
 
 }  // namespace
 
+const Node& as_produced(const Node& value) {
+    const Node* at = &value;
+    while (at->tag == Tag::Branch || at->tag == Tag::Converted || at->tag == Tag::JsonText)
+        at = at->tag == Tag::Branch ? at + 2 : &at->original();
+    return *at;
+}
+
 const Node& connect_payload(const Node& value) {
+    if (value.tag != Tag::Object || value.size == 0) return value;
+    if (const std::string_view first = (&value)[1].text(); first != "schema" && first != "payload")
+        return value;
     const Node* const payload = event_member(&value, "payload");
     const Node* const schema = payload == nullptr ? nullptr : event_member(&value, "schema");
     const bool is_wrapped = schema != nullptr && last_keys(value).size() == 2 &&
@@ -95,6 +100,36 @@ Result<ChangeEvent> read_change_event(const Node& event) {
     if (after == nullptr || after->tag != Tag::Object)
         return {Errc::Corrupt, "the change event has no object in its field after"};
     return ChangeEvent{kUpsertOp, after};
+}
+
+std::string_view snapshot_part(const Node& event) {
+    if (event_text(&event, "op") != "r") return {};
+    return event_text(event_member(&event, "source"), "snapshot");
+}
+
+std::string_view extracted_snapshot_part(const Node& row) {
+    return event_text(&row, "__op") == "r" ? event_text(&row, "__source_snapshot") : "";
+}
+
+ChangeEvent read_upsert(const Node& value, bool is_decoding) {
+    const Node& payload = connect_payload(value);
+    if (payload.tag == Tag::Null) return {kDeleteOp};
+    if (!is_decoding || payload.tag != Tag::Object) return {kUpsertOp, &value};
+    // One pass, because nearly every record of an application has none of these.
+    bool is_extracted = false;
+    for (const Node* name = &payload + 1; name != payload.next(); name = name[1].next()) {
+        is_extracted |= name->text() == "__deleted" || name->text() == "__op";
+        if (name->text() != "__deleted" && name->text() != "op") continue;
+        const Node& member = as_produced(name[1]);
+        const std::string_view text = member.tag == Tag::Text ? member.text() : std::string_view();
+        const bool deletes =
+            name->text() == "op"
+                ? text == "d" && payload.member("before") != nullptr &&
+                      payload.member("source") != nullptr
+                : text == "true" || (member.tag == Tag::Boolean && member.integer != 0);
+        if (deletes) return {kDeleteOp};
+    }
+    return {kUpsertOp, &payload, is_extracted};
 }
 
 void append_change_key(std::string& out, const Node& key) {

@@ -76,6 +76,10 @@ std::string plain_name(std::string_view source) {
 
 std::string type_suffix(const Type& type) {
     if (type.form == Form::Digits) return "decimal";
+    if (unit_digits(type.form) > 0)
+        return type.form == Form::Millis   ? "millis"
+               : type.form == Form::Micros ? "micros"
+                                           : "nanos";
     if (type.form == Form::Wrapped && type.kind != Kind::Boolean)
         return type.kind == Kind::String ? "json" : "union";
     const std::string name = type_name(type);

@@ -128,6 +128,12 @@ class DeclaredParser {
             at_ = close + 1;
         }
         if (std::optional<Type> known = primitive_named(spelled)) return std::move(*known);
+        for (int digits = 0; digits <= 9; ++digits) {
+            if (spelled != "timestamp(" + std::to_string(digits) + ",0)") continue;
+            Type counted = Type::of(Kind::Timestamp);
+            counted.form = unit_form(digits);
+            return counted;
+        }
         const std::string_view written = text_.substr(start, at_ - start);
         at_ = start;
         return refuse("unknown type '" + std::string(trimmed_end(written)) + "'");

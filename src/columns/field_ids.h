@@ -17,6 +17,10 @@ inline bool is_op(const Field& field) {
 inline bool is_fixed(const Field& field) {
     return (field.id > 0 && field.id <= kValueOrExtraId) || is_op(field);
 }
+/// The same for a table of current rows too.
+inline bool holds_values(const Field& field) {
+    return !is_fixed(field) && (field.id != kOpId || field.name != kKeyTimestampColumn);
+}
 
 /// Gives the field this id, and the following ones to its elements, keys and values. Delta's schema
 /// has no place for those. Members of structs are left alone. Returns the last id used.

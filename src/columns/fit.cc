@@ -97,6 +97,10 @@ bool push_decimal(Column& column, const Type& type, const Node& value) {
 
 std::optional<int64_t> as_micros(const Node& value) {
     if (value.tag == Tag::Timestamp) return value.integer;
+    if (value.tag == Tag::Date) {
+        const bool is_in_range = value.integer >= kFirstDay && value.integer <= kLastDay;
+        return is_in_range ? std::optional(value.integer * kMicrosPerDay) : std::nullopt;
+    }
     if (value.tag == Tag::Text) return parse_written_time(value.text());
     if (value.tag != Tag::Number) return {};
     // As seconds these are the years 2001 to 2096, and as milliseconds five weeks of 1970.
@@ -136,12 +140,30 @@ bool push_binary(Column& column, const Node& value, Format format) {
     return bytes.has_value();
 }
 
+bool push_digits(Column& column, const Node& value) {
+    if (value.tag == Tag::Integer) push_bytes(column, std::to_string(value.integer));
+    if (value.tag == Tag::Number || value.tag == Tag::Decimal) push_bytes(column, value.text());
+    return value.tag == Tag::Integer || value.tag == Tag::Number || value.tag == Tag::Decimal;
+}
+
+/// `time` has its unit. Only a column with a unit takes it converted.
+bool push_time_of_day(Column& column, const Type& type, Node time) {
+    constexpr int64_t kStep = 1000;
+    const int wanted = unit_digits(type.form);
+    if (wanted == 0) return false;
+    for (int digits = time.scale; digits < wanted; digits += 3)
+        if (__builtin_mul_overflow(time.integer, kStep, &time.integer)) return false;
+    for (int digits = time.scale; digits > wanted; digits -= 3, time.integer /= kStep)
+        if (time.integer % kStep != 0) return false;
+    return push_if_fits(column, type, time, Format::Registry);
+}
+
 }  // namespace
 
 bool push_if_fits(Column& column, const Type& type, const Node& value, Format format) {
     switch (type.kind) {
         case Kind::String:
-            if (type.form == Form::Digits) return false;
+            if (type.form == Form::Digits) return push_digits(column, value);
             if (value.tag != Tag::Text && (value.tag != Tag::Bytes || !is_utf8(value.text())))
                 return false;
             push_bytes(column, value.text());
@@ -175,21 +197,25 @@ bool push_if_fits(Column& column, const Type& type, const Node& value, Format fo
             if (value.tag != Tag::Date && !may_parse(type, value, format)) return false;
             return push_within<int32_t>(column, as_days(value), kFirstDay, kLastDay);
         case Kind::Timestamp:
-            if (value.tag != Tag::Timestamp && !may_parse(type, value, format)) return false;
+            if (value.tag != Tag::Timestamp && value.tag != Tag::Date &&
+                !may_parse(type, value, format))
+                return false;
             return push_within<int64_t>(column, as_micros(value), kFirstMicros, kLastMicros);
         default: return false;
     }
 }
 
 bool push_meaning(Column& column, const Type& type, const Node& converted) {
+    if (converted.tag == Tag::Integer && converted.scale > 0)
+        return push_time_of_day(column, type, converted);
     if (converted.tag != Tag::Text) return push_if_fits(column, type, converted, Format::Registry);
     if (type.form == Form::Digits) push_bytes(column, converted.text());
     return type.form == Form::Digits;
 }
 
 bool push_original(Column& column, const Type& type, const Node& original, Format format) {
-    const bool is_logical =
-        type.kind == Kind::Date || type.kind == Kind::Timestamp || type.kind == Kind::Decimal;
+    const bool is_logical = type.kind == Kind::Date || type.kind == Kind::Timestamp ||
+                            type.kind == Kind::Decimal || type.form >= Form::Digits;
     return !is_logical && push_if_fits(column, type, original, format);
 }
 

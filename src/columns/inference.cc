@@ -16,6 +16,7 @@
 #include "columns/scalars.h"
 #include "millrace/base/text.h"
 #include "millrace/columns/logical.h"
+#include "millrace/columns/unchanged.h"
 
 namespace millrace::columns {
 namespace {
@@ -32,21 +33,6 @@ constexpr size_t kCrowdedLeaves = 500;
 /// What values vote for. The type with the most votes gets the field's name, and the earlier one
 /// wins a tie.
 enum Vote : uint8_t { ForObject, ForArray, ForText, ForNumber, ForBoolean, ForLogical, VoteCount };
-
-Content value_content(const Node& value, size_t level) {
-    if (value.tag == Tag::Null) return Content::Empty;
-    if (value.tag < Tag::Object || value.tag == Tag::Converted)
-        return level <= kLevelsMax ? Content::Typed : Content::BeyondLimits;
-    Content most = Content::Empty;
-    if (value.tag == Tag::Object) {
-        for (const Node* key : last_keys(value))
-            if (most != Content::Typed) most = std::max(most, member_content(*key, level + 1));
-        return most;
-    }
-    for (const Node* at = &value + 1; at != value.next() && most != Content::Typed; at = at->next())
-        most = std::max(most, value_content(*at, level + 1));
-    return most;
-}
 
 /// Numbers, dates and UUIDs name no fields.
 bool has_data_as_names(const Node& object) {
@@ -127,7 +113,8 @@ class Inference {
         note_declared(top_, declared);
     }
 
-    void observe_record(const Node& object) {
+    void observe_record(const Node& object, bool finds_marks) {
+        finds_marks_ = finds_marks;
         ++record_;
         observe_members(top_, object, 1);
     }
@@ -163,6 +150,7 @@ class Inference {
 
     void observe_members(Candidate& parent, const Node& object, size_t level) {
         for (const Node* key : last_keys(object)) {
+            if (level == 1 && finds_marks_ && is_disguised_mark(key[1])) continue;
             auto found = parent.members.find(key->text());
             if (found == parent.members.end()) {
                 // One struct must leave candidates to the others.
@@ -214,10 +202,9 @@ class Inference {
         };
         if (converted.tag == Tag::Null || std::ranges::any_of(candidate.leaves, takes_it)) return;
         Type type =
-            converted.tag == Tag::Text ? digits_type()
-            : converted.tag == Tag::Decimal
-                ? strict(Type::decimal(converted.precision, converted.scale))
-                : strict(Type::of(converted.tag == Tag::Date ? Kind::Date : Kind::Timestamp));
+            Logical{static_cast<Meaning>(value.precision), converted.precision, converted.scale}
+                .column_type();
+        if (type.form == Form::Unknown) type = strict(std::move(type));
         if (takes_it(&type) && vote(candidate, ForLogical, value, level) &&
             std::ranges::count(candidate.logical, type) == 0 &&
             candidate.logical.size() < kLogicalTypesMax) {
@@ -314,6 +301,7 @@ class Inference {
     Candidate top_;
     size_t leaves_left_;
     size_t record_ = 0;
+    bool finds_marks_ = false;
     size_t candidates_ = 0;
     size_t records_min_ = 0;
     std::vector<size_t> leaf_records_;  // for each new leaf, the records that have it
@@ -343,6 +331,21 @@ std::vector<const Node*> last_keys(const Node& object) {
     return keys;
 }
 
+Content value_content(const Node& value, size_t level) {
+    if (value.tag == Tag::Null) return Content::Empty;
+    if (value.tag < Tag::Object || value.tag == Tag::Converted)
+        return level <= kLevelsMax ? Content::Typed : Content::BeyondLimits;
+    Content most = Content::Empty;
+    if (value.tag == Tag::Object) {
+        for (const Node* key : last_keys(value))
+            if (most != Content::Typed) most = std::max(most, member_content(*key, level + 1));
+        return most;
+    }
+    for (const Node* at = &value + 1; at != value.next() && most != Content::Typed; at = at->next())
+        most = std::max(most, value_content(*at, level + 1));
+    return most;
+}
+
 Content member_content(const Node& key, size_t level) {
     const Content content = value_content(*(&key + 1), level);
     return key.size > kSourceNameBytesMax ? std::min(content, Content::BeyondLimits) : content;
@@ -358,8 +361,11 @@ std::vector<Field> infer_columns(const Schema& schema, const std::vector<Field>&
         if (mode == Mode::Debezium) {
             const Result<ChangeEvent> event = read_change_event(connect_payload(*object));
             object = event.ok() ? event->after : nullptr;
+        } else if (mode == Mode::Upsert) {
+            object = read_upsert(*object, schema.is_decoding).after;
         }
-        if (object != nullptr && object->tag == Tag::Object) inference.observe_record(*object);
+        if (object != nullptr && object->tag == Tag::Object)
+            inference.observe_record(*object, mode != Mode::Append);
     }
     return inference.decide();
 }

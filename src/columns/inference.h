@@ -23,6 +23,7 @@ enum class Content : uint8_t {
     Typed,         // it could have a column
 };
 /// `level` is that of the column which the member would have.
+Content value_content(const Node& value, size_t level);
 Content member_content(const Node& key, size_t level);
 
 /// The fields to add to the schema for these records. Values that are not JSON objects are skipped.

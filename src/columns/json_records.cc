@@ -1,7 +1,12 @@
 // src/columns/json_records.cc: walks Kafka Connect's schema and its payload together.
 #include "columns/json_records.h"
 
+#include <algorithm>
+#include <limits>
+#include <optional>
+
 #include "millrace/columns/logical.h"
+#include "millrace/columns/unchanged.h"
 
 namespace millrace::columns {
 namespace {
@@ -27,6 +32,16 @@ const Node* connect_field(const Node* fields, const Node*& next, std::string_vie
         if (connect_text(field, "field") == name) return field;
     }
     return nullptr;
+}
+
+/// JsonConverter writes the numbers that JSON lacks as strings.
+std::optional<double> real_in_text(std::string_view text, const Node* schema) {
+    if (schema == nullptr || (text != "NaN" && text != "Infinity" && text != "-Infinity"))
+        return {};
+    const std::string_view type = connect_text(schema, "type");
+    if (type != "double" && type != "float") return {};
+    if (text == "NaN") return std::numeric_limits<double>::quiet_NaN();
+    return std::numeric_limits<double>::infinity() * (text.starts_with('-') ? -1 : 1);
 }
 
 /// Connect's schemas of one field have few members. Others are not searched.
@@ -62,6 +77,47 @@ Status JsonRecord::parse(std::string_view json) {
     return {};
 }
 
+const Node& JsonRecord::with_encodings(const Node& row, DeclaredEncodings& encodings) {
+    if (is_typed_ || encodings.is_empty()) return row;
+    typed_.clear();
+    copy_declared(row, encodings.row_type(), {}, encodings);
+    return typed_.complete() ? typed_.root() : row;
+}
+
+void JsonRecord::copy_declared(const Node& node, const Type& type, std::string_view field,
+                               DeclaredEncodings& encodings) {
+    if (!type.nested()) {
+        const Logical logical = encodings.meaning_of(node, type, field);
+        if (logical) typed_.begin_converted();
+        copy(node, nullptr);
+        if (logical) typed_.end_converted(logical);
+    } else if (node.tag != (type.kind == Kind::Array ? Tag::Array : Tag::Object) ||
+               (!field.empty() && is_disguised_mark(node))) {
+        copy(node, nullptr);
+    } else if (type.kind == Kind::Array) {
+        typed_.begin_array();
+        for (const Node* at = &node + 1; at != node.next(); at = at->next())
+            copy_declared(*at, type.children[0].type, field, encodings);
+        typed_.end_array();
+    } else {
+        typed_.begin_object();
+        for (const Node* key = &node + 1; key != node.next(); key = key[1].next()) {
+            typed_.key(key->text());
+            const auto member =
+                type.kind == Kind::Map
+                    ? type.children.end() - 1
+                    : std::ranges::lower_bound(type.children, key->text(), {}, &Field::source);
+            if (type.kind == Kind::Map ||
+                (member != type.children.end() && member->source == key->text())) {
+                copy_declared(key[1], member->type, field.empty() ? key->text() : field, encodings);
+            } else {
+                copy(key[1], nullptr);
+            }
+        }
+        typed_.end_object();
+    }
+}
+
 void JsonRecord::copy(const Node& node, const Node* schema) {
     if (schema != nullptr && !is_small_object(*schema)) schema = nullptr;
     const Node* parameters = connect_part(schema, "parameters");
@@ -80,7 +136,10 @@ void JsonRecord::copy(const Node& node, const Node* schema) {
         case Tag::Boolean: return typed_.boolean(node.integer != 0);
         case Tag::Real: return typed_.real(node.real);
         case Tag::Number: return typed_.number(node.text());
-        case Tag::Text: return typed_.text(node.text());
+        case Tag::Text:
+            if (const std::optional<double> real = real_in_text(node.text(), schema))
+                return typed_.real(*real);
+            return typed_.text(node.text());
         case Tag::Array:
             typed_.begin_array();
             for (const Node* at = &node + 1; at != node.next(); at = at->next())

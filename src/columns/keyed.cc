@@ -31,6 +31,7 @@ Status add_by_name(std::vector<Field>& fields, const std::vector<Field>& wanted)
             return {Errc::Unsupported, "column " + want.name + " has type " + type_name(type) +
                                            " instead of " + type_name(want.type)};
         }
+        if (type.form == Form::Unknown) type.form = want.type.form;
         MILLRACE_TRY(add_by_name(type.children, want.type.children));
     }
     return {};

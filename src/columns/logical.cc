@@ -19,12 +19,23 @@ namespace {
 /// A larger decimal stays as it was written.
 constexpr size_t kDecimalBytesMax = 256;
 constexpr int64_t kDecimalScaleMax = 1000;
+/// PostgreSQL's infinity and -infinity, as Debezium sends them. They become the last and the first
+/// time that readers can show, so that comparisons give the source's result.
+/// Its releases differ in the numbers.
+constexpr int64_t kInfiniteDays[] = {-2'147'472'692, 2'146'033'979};
+constexpr int64_t kNegativeInfiniteDay = -2'147'472'691;
+constexpr int64_t kInfiniteCounts[] = {9'223'372'036'825'200'000, INT64_MAX};
+constexpr int64_t kNegativeInfiniteCounts[] = {-9'223'372'036'832'400'000, INT64_MIN};
 
 constexpr std::pair<std::string_view, Meaning> kConnectNames[] = {
     {"io.debezium.time.Date", Meaning::Days},
     {"io.debezium.time.Timestamp", Meaning::Millis},
     {"io.debezium.time.MicroTimestamp", Meaning::Micros},
     {"io.debezium.time.NanoTimestamp", Meaning::Nanos},
+    {"io.debezium.time.Time", Meaning::DayMillis},
+    {"io.debezium.time.MicroTime", Meaning::DayMicros},
+    {"io.debezium.time.NanoTime", Meaning::DayNanos},
+    {"org.apache.kafka.connect.data.Time", Meaning::DayMillis},
     {"io.debezium.time.ZonedTimestamp", Meaning::TimeText},
     {"io.debezium.data.VariableScaleDecimal", Meaning::DecimalText},
     {"org.apache.kafka.connect.data.Date", Meaning::Days},
@@ -93,9 +104,13 @@ std::optional<std::string> decimal_in(const Node& original, int64_t scale) {
 }
 
 std::optional<int64_t> micros_in(const Node& original, Meaning meaning) {
-    if (meaning == Meaning::TimeText)
-        return original.tag == Tag::Text ? parse_written_time(original.text()) : std::nullopt;
     const std::optional<int64_t> count = integer_in(&original);
+    const std::string_view text = original.tag == Tag::Text ? original.text() : std::string_view();
+    if (std::ranges::count(kInfiniteCounts, count.value_or(0)) > 0 || text == "infinity")
+        return kLastMicros;
+    if (std::ranges::count(kNegativeInfiniteCounts, count.value_or(0)) > 0 || text == "-infinity")
+        return kFirstMicros;
+    if (meaning == Meaning::TimeText) return parse_written_time(text);
     if (!count || meaning == Meaning::Micros) return count;
     if (meaning == Meaning::Nanos) return *count / 1000 - (*count % 1000 < 0 ? 1 : 0);
     if (*count < kFirstMicros / 1000 || *count > kLastMicros / 1000) return {};
@@ -103,11 +118,19 @@ std::optional<int64_t> micros_in(const Node& original, Meaning meaning) {
 }
 
 std::optional<int64_t> days_in(const Node& original, Meaning meaning) {
-    if (meaning == Meaning::Days) return integer_in(&original);
+    if (meaning == Meaning::Days) {
+        const std::optional<int64_t> days = integer_in(&original);
+        if (std::ranges::count(kInfiniteDays, days.value_or(0)) > 0) return kLastDay;
+        return days == kNegativeInfiniteDay ? kFirstDay : days;
+    }
     const auto part = [&](const char* name) {
         return integer_in(original.member(name)).value_or(0);
     };
     return parse_date(fmt::format("{:04}-{:02}-{:02}", part("year"), part("month"), part("day")));
+}
+
+int day_digits(Meaning meaning) {
+    return meaning == Meaning::DayMillis ? 3 : meaning == Meaning::DayMicros ? 6 : 9;
 }
 
 }  // namespace
@@ -138,7 +161,15 @@ Type Logical::column_type() const {
         case Meaning::Days:
         case Meaning::CivilDate: return Type::of(Kind::Date);
         case Meaning::Decimal: return Type::decimal(precision, scale);
-        case Meaning::DecimalText: return digits_type();
+        case Meaning::DecimalText:
+        case Meaning::NumberText: return digits_type();
+        case Meaning::DayMillis:
+        case Meaning::DayMicros:
+        case Meaning::DayNanos: {
+            Type type = Type::of(Kind::Long);
+            type.form = unit_form(day_digits(meaning));
+            return type;
+        }
         default: return Type::of(Kind::Timestamp);
     }
 }
@@ -159,6 +190,19 @@ void Value::push_meaning(const Logical& logical, const Node& original) {
             nodes_.back().scale = static_cast<uint8_t>(logical.scale);
             return;
         }
+        case Meaning::DayMillis:
+        case Meaning::DayMicros:
+        case Meaning::DayNanos: {
+            const std::optional<int64_t> count = integer_in(&original);
+            if (!count) return null();
+            integer(*count);
+            nodes_.back().scale = static_cast<uint8_t>(day_digits(logical.meaning));
+            return;
+        }
+        case Meaning::NumberText:
+            return original.tag == Tag::Number || original.tag == Tag::Text
+                       ? push_text(Tag::Text, original.text())
+                       : null();
         default: {
             const int64_t micros = micros_in(original, logical.meaning).value_or(INT64_MAX);
             return micros < kFirstMicros || micros > kLastMicros ? null() : timestamp(micros);

@@ -10,6 +10,7 @@
 #include "columns/field_ids.h"
 #include "columns/inference.h"
 #include "columns/json_records.h"
+#include "columns/row_keys.h"
 #include "columns/scalars.h"
 #include "columns/value_columns.h"
 #include "millrace/base/utf8.h"
@@ -23,6 +24,7 @@ constexpr int32_t kHeaderValueId = 9;
 constexpr size_t kFixedBytesPerRow = 36;
 constexpr size_t kCheckedSchemasMax = 1024;
 constexpr size_t kErrorBytesMax = 1024;
+constexpr std::string_view kNoObject = "the value is JSON, but not an object";
 
 using FieldList = std::shared_ptr<const std::vector<Field>>;
 using Bytes = std::optional<std::string_view>;
@@ -111,7 +113,14 @@ bool is_full(const Batch& batch) {
 
 class RowBuilder::Impl {
   public:
-    explicit Impl(RowOptions options) : options_(std::move(options)) {
+    explicit Impl(RowOptions options)
+        : options_(std::move(options)),
+          encodings_(options_.declared,
+                     options_.mode == Mode::Append ? RowWriter::Application : RowWriter::Unknown,
+                     options_.evidence, evidence),
+          connect_encodings_(options_.declared, RowWriter::Connect, options_.evidence, evidence),
+          has_source_(!options_.evidence.all_of(Sign::Fields).empty()) {
+        options_.declared = declared_columns(std::move(options_.declared));
         MILLRACE_ASSERT(options_.format != Format::Registry || options_.decoder != nullptr,
                         "format registry needs a decoder");
         reset_batch(dead_letters, dead_letter_schema_);
@@ -121,7 +130,7 @@ class RowBuilder::Impl {
         MILLRACE_ASSERT(rows.rows == 0, "rows of the old schema must be written first");
         schema = next;
         reset_batch(rows, schema);
-        value_columns_.emplace(schema, rows, options_.format);
+        value_columns_.emplace(schema, rows, Layout{options_.format, options_.mode});
         declared_checked_ = false;
         has_leaves_left_ = leaves_left(schema) > 0;
         checked_.clear();
@@ -157,6 +166,7 @@ class RowBuilder::Impl {
     Batch rows;
     Batch dead_letters;
     RowCounts counts;
+    Evidence evidence;
     std::vector<Field> wanted;
     Status failure;
 
@@ -178,6 +188,7 @@ class RowBuilder::Impl {
         }
         if (options_.mode == Mode::Debezium) return add_event(records);
         if (options_.mode == Mode::Upsert) {
+            if (options_.format != Format::Raw) return add_upsert(records);
             if (const char* fault = key_fault(record)) return reject(record, fault);
             op_ = record.value ? kUpsertOp : kDeleteOp;
         }
@@ -220,10 +231,60 @@ class RowBuilder::Impl {
     Stop add_json(std::span<const Record> records) {
         const Record& record = records.front();
         if (const auto stop = parse_value(record)) return *stop;
-        if (json_.root().tag != Tag::Object)
-            return reject(record, "the value is JSON, but not an object");
-        value_columns_->put(&json_.root(), nullptr);
+        if (json_.root().tag != Tag::Object) return reject(record, kNoObject);
+        value_columns_->put(&with_encodings(json_.root(), record, encodings_), nullptr);
         return infers_columns(records) ? Stop::NeedsColumns : keep_row(record);
+    }
+
+    const Node& with_encodings(const Node& row, const Record& record,
+                               DeclaredEncodings& encodings) {
+        if (encodings.is_empty()) return row;
+        encodings.set_time(record.timestamp.value);
+        return json_.with_encodings(row, encodings);
+    }
+
+    std::optional<Stop> read_value(const Record& record) {
+        return options_.format == Format::Json ? parse_value(record) : decode_value(record);
+    }
+    const Node& value_root() const {
+        return options_.format == Format::Json ? json_.root() : value_.root();
+    }
+
+    void note_snapshot(std::string_view part, const Record& record) {
+        forms_.note_snapshot(part, options_.has_one_partition ? &options_.evidence : nullptr,
+                             record.timestamp.value);
+    }
+
+    Stop add_upsert(std::span<const Record> records) {
+        const Record& record = records.front();
+        const bool is_json = options_.format == Format::Json;
+        if (!record.key) return reject(record, key_fault(record));
+        ChangeEvent event{kDeleteOp};
+        bool is_of_connect = false;
+        if (record.value) {
+            if (const auto stop = read_value(record)) return *stop;
+            const Node& root = value_root();
+            // Avro writes every field of a record, so an empty object is the null of a union.
+            if (is_json || !is_decoded_of_connect_ || root.size > 0)
+                event = read_upsert(root, schema.is_decoding);
+            if (event.after != nullptr && event.after->tag != Tag::Object)
+                return reject(record, kNoObject);
+            is_of_connect =
+                event.after != nullptr &&
+                (event.is_extracted || (is_json ? event.after != &root : is_decoded_of_connect_));
+            has_source_ |= is_of_connect;
+            if (event.is_extracted) note_snapshot(extracted_snapshot_part(*event.after), record);
+        }
+        const Node* key = nullptr;
+        if (const auto stop = is_json ? std::nullopt : decode_key(record, key)) return *stop;
+        Record row = record;
+        if (schema.is_decoding) {
+            row.key = keys_.of_upsert(record, key, event.after, has_source_);
+        } else {
+            keys_.note_undecoded(record, key);
+        }
+        if (const char* fault = key_fault(row)) return reject(record, fault);
+        return add_change(records, row, event, key, is_of_connect);
     }
 
     Stop add_event(std::span<const Record> records) {
@@ -231,41 +292,55 @@ class RowBuilder::Impl {
         const bool is_json = options_.format == Format::Json;
         ChangeEvent event{kDeleteOp};
         if (record.value) {
-            if (const auto stop = is_json ? parse_value(record) : decode_value(record))
-                return *stop;
-            const auto read =
-                read_change_event(is_json ? connect_payload(json_.root()) : value_.root());
+            if (const auto stop = read_value(record)) return *stop;
+            const Node& envelope = is_json ? connect_payload(json_.root()) : value_.root();
+            const auto read = read_change_event(envelope);
             if (!read.ok()) return reject(record, read.status().message());
             event = *read;
+            note_snapshot(snapshot_part(envelope), record);
         }
-        op_ = event.op;
         Record row = record;
         row.key.reset();
         const Node* key = nullptr;
         if (event.op != kClearOp) {
             if (const auto stop = is_json ? std::nullopt : decode_key(record, key)) return *stop;
-            if (!write_event_key(record, key))
-                return reject(record, "the record has no key that can be decoded");
-            row.key = ByteView(key_text_);
+            row.key = keys_.of_event(record, key);
+            if (!row.key) {
+                return reject(record,
+                              "the record has no key that can be decoded; the source table needs a "
+                              "primary key, and key.converter must write JSON or name a schema");
+            }
             if (const char* fault = key_fault(row)) return reject(record, fault);
         } else if (!options_.has_one_partition) {
             return reject(record, "a truncation can be applied only in a topic with one partition");
+        } else {
+            evidence.note(Sign::Truncated, {}, record.timestamp.value);
         }
-        if (is_json && event.after != nullptr && lacks_connect_columns(record.value->text()))
-            return Stop::NeedsColumns;
-        value_columns_->put(event.after, key);
+        return add_change(records, row, event, key, true);
+    }
+
+    /// `is_of_source`: the row has every column of a table in a database.
+    Stop add_change(std::span<const Record> records, const Record& row, const ChangeEvent& event,
+                    const Node* key, bool is_of_source) {
+        const Record& record = records.front();
+        const bool is_json = options_.format == Format::Json;
+        const Node* after = event.after;
+        if (after != nullptr && is_of_source) {
+            if (is_json && lacks_connect_columns(record.value->text())) return Stop::NeedsColumns;
+            if (!is_json && std::exchange(form_fields_, decoded_fields_) != decoded_fields_)
+                forms_.use_fields(decoded_fields_ ? row_fields(*decoded_fields_)
+                                                  : std::vector<Field>());
+            forms_.note_row(*after, !is_json || json_.schema() != nullptr, record.timestamp.value);
+        }
+        if (after != nullptr && is_json)
+            after = &with_encodings(*after, record, is_of_source ? connect_encodings_ : encodings_);
+        op_ = event.op;
+        value_columns_->put(after, key);
         return is_json && infers_columns(records) ? Stop::NeedsColumns : keep_row(record, row);
     }
 
-    /// A key without a schema id must be JSON.
-    bool write_event_key(const Record& record, const Node* decoded) {
-        if (decoded == nullptr && record.key &&
-            key_.parse_json(record.key->text(), JsonDialect::Produced).ok())
-            decoded = &connect_payload(key_.root());
-        if (decoded == nullptr || decoded->tag == Tag::Null) return false;
-        key_text_.clear();
-        append_change_key(key_text_, *decoded);
-        return true;
+    std::vector<Field> row_fields(const std::vector<Field>& of_value) const {
+        return options_.mode == Mode::Debezium ? fields_of_after(of_value) : of_value;
     }
 
     /// Events mostly repeat the schema of the one before, which is the text before the payload.
@@ -273,7 +348,15 @@ class RowBuilder::Impl {
         const Node* const described = json_.schema();
         if (described == nullptr || (!checked_text_.empty() && json.starts_with(checked_text_)))
             return false;
-        if (lacks(fields_of_after(connect_fields(*described)))) return true;
+        const std::vector<Field> fields = row_fields(connect_fields(*described));
+        std::vector<Field> undeclared = fields;
+        // A declared number takes a time of day as it is.
+        std::erase_if(undeclared, [&](const Field& field) {
+            return unit_digits(field.type.innermost().form) > 0 &&
+                   std::ranges::count(options_.declared, field.source, &Field::source) > 0;
+        });
+        if (lacks(undeclared)) return true;
+        forms_.use_fields(fields);
         const char* const payload = described->next()->data;  // a name with escapes is a copy
         const bool is_inside = std::less<>()(json.data(), payload) &&
                                std::less<>()(payload, json.data() + json.size());
@@ -285,8 +368,7 @@ class RowBuilder::Impl {
     bool lacks_columns_of(const FieldList& fields, std::set<FieldList>& checked, bool of_key) {
         if (!fields || checked.contains(fields)) return false;
         if (of_key ? lacks({Field::wanted(std::string(kKeySource), Type::struct_of(*fields))})
-            : options_.mode == Mode::Debezium ? lacks(fields_of_after(*fields))
-                                              : lacks(*fields)) {
+                   : lacks(row_fields(*fields))) {
             return true;
         }
         if (checked.size() == kCheckedSchemasMax) checked.clear();
@@ -302,7 +384,7 @@ class RowBuilder::Impl {
 
     std::optional<Stop> decode_value(const Record& record) {
         value_.clear();
-        const RecordDecoder::Decoded decoded = options_.decoder->decode(record, value_);
+        RecordDecoder::Decoded decoded = options_.decoder->decode(record, value_);
         if (value_.overflowed())
             return reject(record, "the decoded value is too large or too deep");
         if (is_unavailable(decoded.status)) return Stop::Unavailable;
@@ -310,6 +392,8 @@ class RowBuilder::Impl {
         if (!value_.complete() || value_.root().tag != Tag::Object)
             return reject(record, "the decoded value is not an object");
         if (lacks_columns_of(decoded.fields, checked_, false)) return Stop::NeedsColumns;
+        decoded_fields_ = std::move(decoded.fields);
+        is_decoded_of_connect_ = decoded.is_of_connect;
         return std::nullopt;
     }
 
@@ -345,6 +429,9 @@ class RowBuilder::Impl {
         rows.bytes += value_columns_->bytes();
         end_row(rows, schema, row, extra.empty() ? Bytes() : Bytes(extra), op_);
         ++counts.rows;
+        if (const Widening* split = value_columns_->split();
+            split != nullptr && options_.mode == Mode::Append)
+            evidence.note(Sign::Split, split->prefix + split->narrow->name, record.timestamp.value);
         if (!value_columns_->misfit_paths().empty()) ++counts.misfit_rows;
         for (const std::string& path : value_columns_->misfit_paths())
             if (counts.misfits.size() < kMisfitPathsMax || counts.misfits.contains(path))
@@ -364,12 +451,19 @@ class RowBuilder::Impl {
     }
 
     RowOptions options_;
+    DeclaredEncodings encodings_;
+    DeclaredEncodings connect_encodings_;
+    bool has_source_;  // the topic has rows of Kafka Connect
+    SourceForms forms_{evidence, options_.declared};
+    RowKeys keys_{forms_};
     Schema dead_letter_schema_ = dead_letter_schema();
     std::optional<ValueColumns> value_columns_;
     JsonRecord json_;
     Value value_;
     Value key_;
-    std::string key_text_;
+    FieldList decoded_fields_;  // this and the next: of value_
+    bool is_decoded_of_connect_ = false;
+    FieldList form_fields_;     // those that forms_ has
     Bytes op_;                  // of the current record, in a keyed mode
     std::string checked_text_;  // the beginning of JSON values whose columns the schema has
     bool declared_checked_ = false;
@@ -398,5 +492,6 @@ const Batch& RowBuilder::rows() const { return impl_->rows; }
 const Batch& RowBuilder::dead_letters() const { return impl_->dead_letters; }
 void RowBuilder::clear() { impl_->clear(); }
 const RowCounts& RowBuilder::counts() const { return impl_->counts; }
+const Evidence& RowBuilder::evidence() const { return impl_->evidence; }
 
 }  // namespace millrace::columns

@@ -30,10 +30,14 @@ class ColumnAdder {
   public:
     explicit ColumnAdder(size_t leaves) : leaves_(leaves) {}
 
+    bool has_set_unit = false;
+
     void merge(std::vector<Field>& fields, const std::vector<Field>& wanted, size_t level) {
         for (const Field& want : wanted) {
             if (leaves_ == 0) return;
             const auto takes_it = [&](Field& field) {
+                siblings_ = &fields;
+                source_ = want.source;
                 return field.source == want.source && (level > 1 || !is_fixed(field)) &&
                        extend(field.type, want.type, level);
             };
@@ -43,6 +47,12 @@ class ColumnAdder {
             if (!type) continue;
             Field field = Field::wanted(want.source, std::move(*type));
             field.name = column_name(field, fields, level);
+            // find_widenings() tells it from a column of release 1.0.0, which may have any unit.
+            if (Type& leaf = field.type.innermost();
+                leaf.kind == Kind::Long && leaf.form == Form::Unknown &&
+                std::ranges::count(fields, want.source, &Field::source) > 0) {
+                leaf.form = Form::Plain;
+            }
             fields.push_back(std::move(field));
         }
     }
@@ -56,6 +66,16 @@ class ColumnAdder {
         if ((type.form == Form::Digits) != (wanted.form == Form::Digits)) return false;
         if (type.form != wanted.form && type.form != Form::Unknown && wanted.form != Form::Unknown)
             return false;
+        if (unit_digits(wanted.form) > 0 && type.form == Form::Unknown && covers(type, wanted)) {
+            // Release 1.0.0 put times of any unit into a long, and only milliseconds into an
+            // integer.
+            if (type.kind == Kind::Long ||
+                std::ranges::count(*siblings_, source_, &Field::source) > 1) {
+                return false;
+            }
+            type.form = wanted.form;
+            has_set_unit = true;
+        }
         if (!type.nested() || !wanted.nested()) return covers(type, wanted);
         if (type.kind != wanted.kind) return takes_objects(type) && takes_objects(wanted);
         if (type.kind != Kind::Struct)
@@ -88,6 +108,8 @@ class ColumnAdder {
     }
 
     size_t leaves_;
+    const std::vector<Field>* siblings_ = nullptr;  // of the column that is being extended
+    std::string_view source_;
 };
 
 Status check_fields(const std::vector<Field>& expected, const std::vector<Field>& found,
@@ -168,10 +190,11 @@ Schema dead_letter_schema() {
 
 bool add_columns(Schema& schema, const std::vector<Field>& wanted) {
     const int32_t before = schema.last_id;
-    ColumnAdder(leaves_left(schema)).merge(schema.fields, wanted, 1);
+    ColumnAdder adder(leaves_left(schema));
+    adder.merge(schema.fields, wanted, 1);
     for (Field& field : schema.fields)
         number_new_fields(field, schema.last_id);
-    return schema.last_id != before;
+    return schema.last_id != before || adder.has_set_unit;
 }
 
 Status check_columns(const Schema& expected, const Schema& found) {

@@ -15,7 +15,8 @@ namespace {
 constexpr std::string_view kIdKey = "millrace.id";
 constexpr std::string_view kSourceKey = "millrace.source";
 constexpr std::string_view kFormKey = "millrace.form";
-constexpr std::string_view kFormNames[] = {"", "plain", "wrapped", "digits"};
+constexpr std::string_view kFormNames[] = {"",       "plain",  "wrapped", "digits",
+                                           "millis", "micros", "nanos"};
 /// Leaves room below Iceberg's reserved ids for every field that a text can hold.
 constexpr int32_t kStoredIdMax = 1 << 30;
 /// Other writers may nest deeper than kLevelsMax.

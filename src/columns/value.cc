@@ -9,6 +9,7 @@
 #include "millrace/base/dates.h"
 #include "millrace/base/encoding.h"
 #include "millrace/base/utf8.h"
+#include "millrace/columns/logical.h"
 
 namespace millrace::columns {
 namespace {
@@ -96,10 +97,12 @@ void append_json(std::string& out, const Node& node, JsonTexts texts) {
         case Tag::Object:
         case Tag::Branch:
         case Tag::Array: append_nested(out, node, texts); break;
-        case Tag::Converted:
-            append_json(out,
-                        node.converted().tag == Tag::Null ? node.original() : node.converted());
+        case Tag::Converted: {
+            const bool is_as_written = node.converted().tag == Tag::Null ||
+                                       node.precision == static_cast<uint8_t>(Meaning::NumberText);
+            append_json(out, is_as_written ? node.original() : node.converted());
             break;
+        }
         case Tag::JsonText:
             append_json(out, texts == JsonTexts::AsValues ? node.original() : node.converted());
             break;
@@ -226,6 +229,8 @@ void Value::begin_converted() { begin_nested(Tag::Converted); }
 void Value::end_converted(const Logical& logical) {
     if (overflowed_) return;
     MILLRACE_ASSERT(open_.back() + 1 < nodes_.size(), "a logical type needs a value");
+    nodes_[open_.back()].precision = static_cast<uint8_t>(logical.meaning);
+    nodes_[open_.back()].scale = static_cast<uint8_t>(logical.scale);
     push_meaning(logical, nodes_[open_.back() + 1]);
     end_nested();
 }

@@ -15,6 +15,7 @@
 #include "columns/inference.h"
 #include "millrace/base/utf8.h"
 #include "millrace/columns/rows.h"
+#include "millrace/columns/unchanged.h"
 
 namespace millrace::columns {
 namespace {
@@ -60,7 +61,10 @@ const Node& as_written(const Node& value) {
 
 }  // namespace
 
-ValueColumns::ValueColumns(const Schema& schema, Batch& batch, Format format) : format_(format) {
+ValueColumns::ValueColumns(const Schema& schema, Batch& batch, Layout layout)
+    : format_(layout.format),
+      finds_marks_(layout.mode != Mode::Append),
+      widenings_(find_widenings(schema)) {
     for (size_t i = 0; i < schema.fields.size(); ++i) {
         if (is_fixed(schema.fields[i])) continue;
         add_member(top_, schema.fields[i], batch.columns[i]);
@@ -69,7 +73,7 @@ ValueColumns::ValueColumns(const Schema& schema, Batch& batch, Format format) : 
     for (const Place& member : top_.members)
         top_cells_ += member.cells;
     if (const auto key = top_.by_source.find(kKeySource);
-        key != top_.by_source.end() && format == Format::Registry) {
+        key != top_.by_source.end() && format_ == Format::Registry) {
         key_place_ = &top_.members[key->second];
     }
 }
@@ -89,6 +93,7 @@ void ValueColumns::add_column(Place& place, const Type& type, Column& column) {
     place.is_simple = place.cells++ == 0 && !type.nested() && !is_json_column(type);
     std::unique_ptr<Struct>& record = type.form == Form::Wrapped ? place.branches : place.record;
     if (!type.nested()) {
+        note_widenings(place, slot);
         place.leaves.push_back(slot);
     } else if (type.kind == Kind::Array) {
         place.arrays.push_back(slot);
@@ -108,6 +113,19 @@ void ValueColumns::add_column(Place& place, const Type& type, Column& column) {
     }
 }
 
+/// Pairs the new column with those that the place has.
+void ValueColumns::note_widenings(Place& place, const Slot& leaf) const {
+    for (const Slot& other : place.leaves) {
+        for (const Widening& pair : widenings_.pairs) {
+            const std::pair types(&pair.narrow->type.innermost(), &pair.wide->type.innermost());
+            if (types == std::pair(other.type, leaf.type))
+                place.widened.emplace_back(other.column, leaf.column, &pair);
+            if (types == std::pair(leaf.type, other.type))
+                place.widened.emplace_back(leaf.column, other.column, &pair);
+        }
+    }
+}
+
 void ValueColumns::put_null(const Slot& slot) { push_null(*slot.column, *slot.type); }
 
 void ValueColumns::put(const Node* object, const Node* key) {
@@ -116,6 +134,7 @@ void ValueColumns::put(const Node* object, const Node* key) {
     extra_.clear();
     misfit_paths_.clear();
     lacks_logical_column_ = false;
+    split_ = nullptr;
     put_members(top_, object != nullptr ? *object : kNoMembers, {}, key);
     if (object == nullptr || !extra_.empty()) return;
     for (const Node* name = object + 1; name != object->next(); name = name[1].next())
@@ -153,6 +172,11 @@ void ValueColumns::put_members(Struct& record, const Node& object, Step step, co
     frames_.push_back({step, Kind::Struct});
     for (Place& member : record.members) {
         const Node* const value = std::exchange(member.value, nullptr);
+        if (finds_marks_ && value != nullptr && value->tag >= Tag::Object &&
+            puts_mark(member.source, *value)) {
+            put_value(member, nullptr, {member.source});
+            continue;
+        }
         if (&member != key_place_) [[likely]] {
             put_value(member, value, {member.source});
             continue;
@@ -163,11 +187,22 @@ void ValueColumns::put_members(Struct& record, const Node& object, Step step, co
         --held_;
     }
     for (const Node* name : unknown) {
-        if (name[1].tag == Tag::Null) continue;
+        if (name[1].tag == Tag::Null || (finds_marks_ && puts_mark(name->text(), name[1])))
+            continue;
         add_extra({name->text()}, name[1], member_content(*name, frames_.size()) != Content::Empty);
     }
     leave();
     if (record.slot.column != nullptr) end_value(*record.slot.column);
+}
+
+bool ValueColumns::puts_mark(std::string_view field, const Node& value) {
+    if (frames_.size() > 1 || !is_disguised_mark(value)) return false;
+    Node mark;
+    mark.tag = Tag::Text;
+    mark.data = kUnchangedMark.data();
+    mark.size = static_cast<uint32_t>(kUnchangedMark.size());
+    add_extra({field}, mark, false);
+    return true;
 }
 
 inline void ValueColumns::put_value(Place& place, const Node* value, Step step) {
@@ -224,6 +259,8 @@ void ValueColumns::put_any(Place& place, const Node& value, Step step) {
     meanings_placed_ = 0;
     for (const Slot& leaf : place.leaves)
         is_held |= put_leaf(leaf, inner);
+    for (const auto& [narrow, wide, pair] : place.widened)
+        if (narrow->valid(narrow->length - 1) && !wide->valid(wide->length - 1)) split_ = pair;
     lacks_logical_column_ |=
         inner.tag == Tag::Converted && meanings_placed_ == 0 && inner.converted().tag != Tag::Null;
 

@@ -5,19 +5,22 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <tuple>
 #include <unordered_map>
 #include <vector>
 
 #include "millrace/columns/batch.h"
+#include "millrace/columns/keyed.h"
 #include "millrace/columns/schema.h"
 #include "millrace/columns/value.h"
+#include "millrace/columns/widening.h"
 
 namespace millrace::columns {
 
 /// Writes the columns that are not fixed. The schema and the batch must outlive it.
 class ValueColumns {
   public:
-    ValueColumns(const Schema& schema, Batch& batch, Format format);
+    ValueColumns(const Schema& schema, Batch& batch, Layout layout);
 
     /// Appends one value to each column. `object` is null for a tombstone, and `key` for a key
     /// without a schema. The functions below tell about this row.
@@ -31,6 +34,8 @@ class ValueColumns {
     const std::vector<std::string>& misfit_paths() const { return misfit_paths_; }
     /// Whether a new column could take a value better.
     bool wants_columns() const { return lacks_logical_column_ || !misfit_paths_.empty(); }
+    /// A column that has got a value which its field's widest column cannot hold, or null.
+    const Widening* split() const { return split_; }
     /// An estimate of what the buffers grew by.
     size_t bytes() const { return cells_ * sizeof(int64_t) + text_bytes_; }
 
@@ -51,6 +56,8 @@ class ValueColumns {
         size_t cells = 0;        // of a null, with the members of structs
         bool is_simple = false;  // one column, for single values as they are
         std::vector<Slot> leaves;
+        std::vector<std::tuple<const Column*, const Column*, const Widening*>>
+            widened;  // narrow, wide
         std::vector<Slot> arrays;
         std::vector<Slot> maps;
         std::vector<Slot> unused;  // of other writers
@@ -72,12 +79,15 @@ class ValueColumns {
         size_t written = 0;  // its members or elements in extra_
     };
 
-    static void add_member(Struct& parent, const Field& field, Column& column);
-    static void add_column(Place& place, const Type& type, Column& column);
+    void add_member(Struct& parent, const Field& field, Column& column);
+    void add_column(Place& place, const Type& type, Column& column);
+    void note_widenings(Place& place, const Slot& leaf) const;
     static void put_null(const Slot& slot);
     static void match_members(Struct& record, const Node& object,
                               std::vector<const Node*>& unknown);
     void put_value(Place& place, const Node* value, Step step);
+    /// True: it is Debezium's mark for a top-level field, and has gone into kafka_extra.
+    bool puts_mark(std::string_view field, const Node& value);
     void put_any(Place& place, const Node& value, Step step);
     bool put_leaf(const Slot& leaf, const Node& value);
     void put_members(Struct& record, const Node& object, Step step, const Node* key = nullptr);
@@ -94,6 +104,9 @@ class ValueColumns {
     size_t top_cells_ = 0;
     Place* key_place_ = nullptr;
     Format format_;
+    bool finds_marks_;
+    Widenings widenings_;
+    const Widening* split_ = nullptr;
 
     size_t cells_ = 0;
     size_t text_bytes_ = 0;

@@ -125,6 +125,11 @@ constexpr ConfigKey kPipelineTopicKeys[] = {
      "cluster. `millrace tier mount` sets it, and needs Alter on the cluster. It cannot be "
      "altered.",
      "", true},
+    {"table.accepted", kString, kNull, any(), kLow, kClusterWide, kWorks,
+     "Millrace only. The ids of the table's differences that an operator has accepted, separated "
+     "by "
+     "commas. `millrace table accept` sets it.",
+     "", true},
     {"table.commit.interval.ms", kLong, "60000", at_least(100), kMedium, kClusterWide, kWorks,
      "Millrace only. How often a broker commits new records to the topic's table.", "", true},
     {"table.enable", kBoolean, "false", any(), kHigh, kClusterWide, kWorks,

@@ -10,6 +10,7 @@
 #include "millrace/columns/keyed.h"
 #include "millrace/columns/schema.h"
 #include "millrace/metadata/pipeline_features.h"
+#include "millrace/metadata/table_features.h"
 #include "millrace/metadata/topic_name.h"
 
 namespace millrace::metadata {
@@ -201,9 +202,12 @@ ApiError check_keyed_table(const CommandContext& context, const std::string& top
     };
     const std::string folder = table_folder(topic, wanted);
     const bool is_new = !folder.empty() && folder != table_folder(topic, stored);
-    for (const char* key : {"table.mode", "table.partition.by", "table.rewrite.bytes.per.second"}) {
+    for (const char* key :
+         {"table.mode", "table.partition.by", "table.rewrite.bytes.per.second", "table.accepted"}) {
         if (!wanted.contains(key) || (!changes(key) && stored.contains(key) && !is_new)) continue;
-        if (const auto node = broker_or_voter_without(context, kKeyedTablesFeature)) {
+        const bool is_newer = key == std::string_view("table.accepted");
+        if (const auto node = broker_or_voter_without(
+                context, is_newer ? kTableDifferencesFeature : kKeyedTablesFeature)) {
             return {ErrorCode::InvalidConfig,
                     fmt::format("{} needs a Millrace release that supports it on every node. "
                                 "Upgrade or unregister node {}.",

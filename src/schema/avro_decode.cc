@@ -1,6 +1,7 @@
 // src/schema/avro_decode.cc: the columns of an Avro schema, and its binary encoding.
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <bit>
 
 #include "millrace/base/encoding.h"
@@ -20,7 +21,15 @@ class AvroDecoder final : public PayloadDecoder {
     AvroDecoder(const AvroType& root, size_t types) : root_(root), open_(types) {
         size_t fields = 0;
         set_type(column_type(root, 0, fields));
+        const auto has_name = [](const AvroType* type) {
+            return member_of(type->json, "connect.name") != nullptr;
+        };
+        is_of_connect_ =
+            has_name(&root) || (root.kind == AvroKind::Union &&
+                                std::ranges::any_of(root.fields, has_name, &AvroField::type));
     }
+
+    bool is_of_connect() const override { return is_of_connect_; }
 
   private:
     using Type = columns::Type;
@@ -262,6 +271,7 @@ class AvroDecoder final : public PayloadDecoder {
     const AvroType& root_;
     std::vector<uint32_t> open_;  // by type: how often the current value lies inside of it
     std::string_view rest_;
+    bool is_of_connect_ = false;
 };
 
 }  // namespace

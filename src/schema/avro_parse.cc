@@ -98,6 +98,9 @@ columns::Logical avro_meaning_of(const AvroType& type) {
     if (type.logical == AvroLogical::Decimal)
         return columns::Logical::decimal(type.precision, type.scale);
     if (type.logical == AvroLogical::Date) return {Meaning::Days};
+    const std::string_view name = text_of(member_of(type.json, "logicalType"));
+    if (name == "time-millis" && type.kind == AvroKind::Int) return {Meaning::DayMillis};
+    if (name == "time-micros" && type.kind == AvroKind::Long) return {Meaning::DayMicros};
     if (type.logical != AvroLogical::Timestamp) return {};
     if (type.ticks == 1'000) return {Meaning::Millis};
     return {type.ticks == 1'000'000 ? Meaning::Micros : Meaning::Nanos};

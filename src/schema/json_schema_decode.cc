@@ -36,6 +36,11 @@ class JsonColumns {
         for (const Node* part : parts) {
             if (level > 0 && !plan.meaning) plan.meaning = connect_meaning(part, "title");
         }
+        // Pydantic describes a decimal so, and writes it as a string.
+        constexpr unsigned kNumberOrText =
+            kind_bit(JsonKind::Integer) | kind_bit(JsonKind::Fraction) | kind_bit(JsonKind::String);
+        if (level > 0 && !plan.meaning && kinds == kNumberOrText)
+            plan.meaning = {columns::Meaning::NumberText};
         if (plan.meaning) return plan.meaning.column_type();
         if (kinds == kind_bit(JsonKind::Boolean)) return Type::of(Kind::Boolean);
         if (kinds == kind_bit(JsonKind::Integer)) return Type::of(Kind::Long);

@@ -13,6 +13,8 @@ namespace google::protobuf {
 class Descriptor;
 class FieldDescriptor;
 class FileDescriptor;
+class FileDescriptorProto;
+class Message;
 }  // namespace google::protobuf
 
 namespace millrace::schema {
@@ -21,6 +23,14 @@ namespace pb = google::protobuf;
 
 /// Only the library's own files get such a path, so their messages have the known fields.
 inline constexpr std::string_view kProtoLibraryPath = "google/protobuf/";
+
+inline constexpr std::string_view kProtoOptionsPath = "google/protobuf/descriptor.proto";
+
+/// Adds options of later releases of Protobuf to the library's descriptor.proto.
+void add_newer_proto_options(pb::FileDescriptorProto& file);
+/// Removes the options without parentheses that even those lack, anywhere in `part`. No option
+/// changes the wire format of proto2 or proto3 except `packed`. True: a newer one is left.
+bool drop_unknown_proto_options(pb::Message& part);
 
 /// Null if the library has no such file.
 const pb::FileDescriptor* library_proto(std::string_view path);

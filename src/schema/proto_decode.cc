@@ -82,6 +82,44 @@ class ProtoDecoder final : public PayloadDecoder {
         bool empty() const { return begin == end; }
     };
 
+    /// By their numbers. They follow the message's own fields, also in their indexes.
+    const std::vector<const WireField*>& extensions_of(const pb::Descriptor& message) {
+        static const std::vector<const WireField*> none;
+        if (message.extension_range_count() == 0) return none;
+        const auto [found, is_new] = extensions_.try_emplace(&message);
+        if (is_new) {
+            message.file()->pool()->FindAllExtensions(&message, &found->second);
+            std::ranges::sort(found->second, {}, &WireField::number);
+        }
+        return found->second;
+    }
+
+    int fields_in(const pb::Descriptor& message) {
+        return message.field_count() + static_cast<int>(extensions_of(message).size());
+    }
+
+    const WireField& field_at(const pb::Descriptor& message, int index) {
+        const int own = message.field_count();
+        return *(index < own ? message.field(index)
+                             : extensions_of(message)[static_cast<size_t>(index - own)]);
+    }
+
+    /// -1 for an unknown number.
+    int index_of(const pb::Descriptor& message, int number) {
+        if (const WireField* field = message.FindFieldByNumber(number)) return field->index();
+        const std::vector<const WireField*>& all = extensions_of(message);
+        const auto found = std::ranges::lower_bound(all, number, {}, &WireField::number);
+        if (found == all.end() || (*found)->number() != number) return -1;
+        return message.field_count() + static_cast<int>(found - all.begin());
+    }
+
+    /// Protobuf's JSON has the brackets. A column needs them only beside a field of that name.
+    static std::string extension_name(const WireField& field, bool plain) {
+        const std::string& name = field.full_name();
+        const bool is_taken = field.containing_type()->FindFieldByName(name) != nullptr;
+        return plain || is_taken ? "[" + name + "]" : name;
+    }
+
     bool is_json_text(const pb::Descriptor& message, ProtoShape shape) const {
         return shape >= ProtoShape::Json || std::ranges::find(open_, &message) != open_.end();
     }
@@ -89,19 +127,21 @@ class ProtoDecoder final : public PayloadDecoder {
     std::optional<Type> message_type(const pb::Descriptor& message, size_t level, size_t& fields) {
         const ProtoShape shape = shape_of(message);
         if (is_json_text(message, shape)) return json_text_type();
-        if (message.field_count() == 0 && level > 0) return presence_type();
+        if (fields_in(message) == 0 && level > 0) return presence_type();
         if (shape == ProtoShape::Timestamp) return Type::of(Kind::Timestamp);
         if (shape == ProtoShape::Wrapper) return single_type(*message.field(0), level, fields);
         std::vector<columns::Field> members;
         open_.push_back(&message);
-        for (int i = 0; i < message.field_count(); ++i) {
-            const WireField& field = *message.field(i);
+        for (int i = 0; i < fields_in(message); ++i) {
+            const WireField& field = field_at(message, i);
             auto type = single_type(field.is_map() ? *field.message_type()->map_value() : field,
                                     level + (field.is_repeated() ? 2 : 1), fields);
             if (!type) continue;
             if (field.is_repeated())
                 type = (field.is_map() ? Type::map_of : Type::array_of)(std::move(*type));
-            members.push_back(columns::Field::wanted(field.name(), std::move(*type)));
+            members.push_back(columns::Field::wanted(
+                field.is_extension() ? extension_name(field, false) : field.name(),
+                std::move(*type)));
         }
         open_.pop_back();
         return Type::struct_of(std::move(members));
@@ -183,8 +223,9 @@ class ProtoDecoder final : public PayloadDecoder {
                 Item item;
                 if (!take_item(rest, item, depth)) return false;
                 if (item.wire == Wire::GroupEnd) return cut_off();
-                const WireField* field = type.FindFieldByNumber(item.field);
-                if (field == nullptr) continue;
+                item.field = index_of(type, item.field);
+                if (item.field < 0) continue;
+                const WireField* field = &field_at(type, item.field);
                 if (item.wire != wire_of(*field) &&
                     !(item.wire == Wire::Bytes && field->is_packable())) {
                     fail("the wire type is not that of the field");
@@ -192,7 +233,6 @@ class ProtoDecoder final : public PayloadDecoder {
                 }
                 if (items_.size() > columns::kValueNodesMax)
                     return fail("the payload has too many fields");
-                item.field = field->index();
                 items_.push_back(item);
             }
         }
@@ -210,7 +250,7 @@ class ProtoDecoder final : public PayloadDecoder {
         constexpr int kUnset = -2;
         last_members_.assign(static_cast<size_t>(type.real_oneof_decl_count()), kUnset);
         for (auto item = found.rbegin(); item != found.rend(); ++item) {
-            const pb::OneofDescriptor* oneof = type.field(item->field)->real_containing_oneof();
+            const pb::OneofDescriptor* oneof = field_at(type, item->field).real_containing_oneof();
             if (oneof == nullptr) continue;
             int& last = last_members_[static_cast<size_t>(oneof->index())];
             last = last == kUnset || last == item->field ? item->field : -1;
@@ -267,10 +307,11 @@ class ProtoDecoder final : public PayloadDecoder {
     bool members(const pb::Descriptor& type, Items fields, bool plain, size_t depth) {
         open_.push_back(&type);
         sink().begin_object();
-        for (int i = 0; i < type.field_count(); ++i) {
+        for (int i = 0, count = fields_in(type); i < count; ++i) {
             if (!may_read(depth)) return false;
-            const WireField& field = *type.field(i);
+            const WireField& field = field_at(type, i);
             const Items items = take_field(fields, i);
+            if (items.empty() && field.is_extension()) continue;
             if (items.empty() && field.is_required()) {
                 fail("a required field is missing");
                 return failed_in(field.name());
@@ -279,7 +320,8 @@ class ProtoDecoder final : public PayloadDecoder {
             const bool has_default =
                 field.has_default_value() && field.real_containing_oneof() == nullptr;
             if (items.empty() && field.has_presence() && !has_default) continue;
-            sink().key(field.name());
+            field.is_extension() ? sink().key(extension_name(field, plain))
+                                 : sink().key(field.name());
             if (!whole_field(field, items, plain, depth)) return failed_in(field.name());
         }
         sink().end_object();
@@ -391,6 +433,7 @@ class ProtoDecoder final : public PayloadDecoder {
 
     const pb::Descriptor& root_;
     std::map<const WireField*, columns::Logical> meanings_;
+    std::map<const pb::Descriptor*, std::vector<const WireField*>> extensions_;
     std::vector<Item> items_;
     std::vector<const pb::Descriptor*> open_;  // the messages around the current value
     std::vector<int> last_members_;

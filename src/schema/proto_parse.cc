@@ -266,6 +266,7 @@ class ProtoSchema final : public Schema {
             const pb::FileDescriptor* known = library_proto(path);
             if (known == nullptr) return {Errc::InvalidInput, "Protobuf has no such file"};
             known->CopyTo(&file);
+            if (path == kProtoOptionsPath) add_newer_proto_options(file);
             return {};
         }
         const auto found =
@@ -286,7 +287,10 @@ class ProtoSchema final : public Schema {
             uses_confluent_option(file)) {
             file.add_dependency(kConfluentOptionsPath);
         }
-        for (const std::string& import : file.dependency()) {
+        std::vector<std::string> imports(file.dependency().begin(), file.dependency().end());
+        // The library looks for the options' messages in the pool first, also without an import.
+        if (drop_unknown_proto_options(file)) imports.emplace_back(kProtoOptionsPath);
+        for (const std::string& import : imports) {
             if (pool_.FindFileByName(import) != nullptr) continue;
             pb::FileDescriptorProto imported;
             Status status = begun.insert(import).second

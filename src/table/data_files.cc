@@ -9,6 +9,8 @@
 #include "millrace/base/dates.h"
 #include "millrace/base/encoding.h"
 #include "millrace/columns/statistics.h"
+#include "millrace/columns/widening.h"
+#include "table/features.h"
 #include "table/json_members.h"
 
 namespace millrace::table {
@@ -43,10 +45,6 @@ std::optional<std::string> iceberg_bound(const boost::json::value& values,
         case Kind::Long: return little_endian(number_member(values, name), sizeof(int64_t));
         default: return little_endian(number_member(values, name), sizeof(int32_t));
     }
-}
-
-bool has_large_rows(const AddFile& file) {
-    return file.stats.ends_with(std::string("\"") + columns::kLargeRowsStatistic + "\":true}");
 }
 
 /// The group of table.partition.by that all rows of the file have. Empty: there is no such group.
@@ -132,6 +130,17 @@ WallMs newest_record(const AddFile& file) {
     return micros ? WallMs{*micros / 1000} : file.modified;
 }
 
+WallMs oldest_record(const AddFile& file) {
+    const boost::json::value parsed = parse_or_null(file.stats);
+    const auto micros =
+        parse_timestamp(text_member(json_member(parsed, "minValues"), "kafka_timestamp"));
+    return WallMs{micros.value_or(0) / 1000};
+}
+
+bool has_large_rows(const AddFile& file) {
+    return file.stats.ends_with(std::string("\"") + columns::kLargeRowsStatistic + "\":true}");
+}
+
 bool is_inside(std::string_view path) {
     if (path.substr(0, path.find('/')).find(':') != std::string_view::npos) return false;
     const std::string parts = "/" + percent_decoded(path) + "/";
@@ -145,23 +154,41 @@ bool is_own_file_name(std::string_view path) {
 }
 
 std::vector<AddFile> choose_merge(const DeltaLog& log, const KeeperSettings& settings,
-                                  const std::set<std::string>& left_out, WallMs now) {
+                                  const std::set<std::string>& left_out, WallMs now,
+                                  bool widens_first) {
     const columns::Field* const grouped = settings.grouping.field_in(log.schema());
     const KeeperLimits& limits = settings.limits;
     const int64_t part_ms = std::max<int64_t>(settings.retention_ms / kRetentionParts, 1);
+    const columns::WidenedIds widened = columns::find_widenings(log.schema()).ids;
+    // Every merge fills the widest columns, which changes rows.
+    const bool may_widen = property_against_updates(log.snapshot().metadata).empty();
     MergeGroups groups;
+    MergeGroups narrow;
+    const AddFile* large = nullptr;
     for (const auto& [path, file] : log.snapshot().files) {
-        if (left_out.contains(path) || !is_inside(path) || has_large_rows(file)) continue;
+        if (left_out.contains(path) || !is_inside(path)) continue;
+        const bool is_narrow = needs_widening(file, widened);
+        if (is_narrow && !may_widen) continue;
+        if (has_large_rows(file)) {
+            if (is_narrow) large = &file;
+            continue;
+        }
         if (file.stats.find("numRecords") == std::string::npos) return {file};
         const auto size_class = static_cast<size_t>(
             std::upper_bound(limits.class_bytes.begin(), limits.class_bytes.end(), file.size) -
             limits.class_bytes.begin());
-        if (size_class == limits.class_bytes.size()) continue;
+        const bool is_small = size_class < limits.class_bytes.size();
+        if (!is_small && !is_narrow) continue;
         const int64_t part = settings.retention_ms < 0 ? 0 : newest_record(file).value / part_ms;
-        groups[{size_class, part, group_of_file(file, settings.grouping, grouped)}].push_back(
-            &file);
+        const std::string group = group_of_file(file, settings.grouping, grouped);
+        if (is_small) groups[{size_class, part, group}].push_back(&file);
+        if (is_narrow) narrow[{0, part, group}].push_back(&file);
     }
     std::vector<const AddFile*> fullest = due_group(groups, limits, now);
+    if (widens_first && (large != nullptr || !narrow.empty())) fullest.clear();
+    const size_t fewest = fullest.empty() ? 1 : 2;
+    if (fullest.empty() && large != nullptr) return {*large};
+    if (fullest.empty() && !narrow.empty()) fullest = std::move(narrow.begin()->second);
     std::sort(fullest.begin(), fullest.end(), [](const AddFile* a, const AddFile* b) {
         return std::tie(a->modified, a->path) < std::tie(b->modified, b->path);
     });
@@ -169,7 +196,7 @@ std::vector<AddFile> choose_merge(const DeltaLog& log, const KeeperSettings& set
     int64_t bytes = 0;
     for (const AddFile* file : fullest) {
         bytes += std::max<int64_t>(file->size, 0);
-        if (sources.size() >= 2 &&
+        if (sources.size() >= fewest &&
             (bytes > limits.merged_bytes || sources.size() >= limits.merged_files)) {
             break;
         }

@@ -31,6 +31,9 @@ std::vector<ColumnFacts> column_facts(std::string_view stats, const columns::Sch
 std::vector<bool> has_statistics_of(std::string_view stats, const std::vector<std::string>& names);
 /// The time of its newest record. Without that statistic, when the file was written.
 WallMs newest_record(const AddFile& file);
+/// Of its oldest record. Without that statistic, 0.
+WallMs oldest_record(const AddFile& file);
+bool has_large_rows(const AddFile& file);
 
 /// Whether a path in the log lies below the table's folder, and is a valid key there.
 bool is_inside(std::string_view path);
@@ -39,8 +42,10 @@ bool is_inside(std::string_view path);
 bool is_own_file_name(std::string_view path);
 
 /// The sources of the next merge, oldest first, or none. A file without a row count is rewritten
-/// alone, because Iceberg needs that count.
+/// alone, because Iceberg needs that count. Files that need widening are chosen while no merge is
+/// due, and with `widens_first`.
 std::vector<AddFile> choose_merge(const DeltaLog& log, const KeeperSettings& settings,
-                                  const std::set<std::string>& left_out, WallMs now);
+                                  const std::set<std::string>& left_out, WallMs now,
+                                  bool widens_first);
 
 }  // namespace millrace::table

@@ -10,6 +10,7 @@
 #include "millrace/base/assert.h"
 #include "millrace/base/backoff.h"
 #include "millrace/base/crc32c.h"
+#include "millrace/columns/keyed.h"
 #include "table/features.h"
 #include "table/skipping.h"
 
@@ -18,6 +19,8 @@ namespace {
 
 constexpr std::string_view kCureSeparator = "\nfix: ";
 constexpr const char* kLastColumnIdKey = "millrace.lastColumnId";
+/// The same as a `txn`, which RESTORE does not take back. Iceberg must never see an id twice.
+constexpr const char* kLastColumnIdTxn = "millrace.lastColumnId";
 constexpr const char* kColumnTypesKey = "millrace.columnTypes";
 constexpr const char* kAnotherNameCure = "set table.name to a folder that is not in use";
 constexpr const char* kUndoCure = "undo that change, or set table.name to build a new table";
@@ -58,6 +61,26 @@ std::map<std::string, std::string> owner_properties(const Owner& owner) {
             {"millrace.format", owner.format}};
 }
 
+bool is_decoding(const Metadata& metadata, const Owner& owner) {
+    const auto found = metadata.configuration.find("millrace.format");
+    return found != metadata.configuration.end() &&
+           found->second == owner.format + std::string(columns::kDecodingSuffix);
+}
+
+int32_t last_column_id(const Metadata& metadata) {
+    int32_t last_id = 0;
+    if (const auto found = metadata.configuration.find(kLastColumnIdKey);
+        found != metadata.configuration.end())
+        std::from_chars(found->second.data(), found->second.data() + found->second.size(), last_id);
+    return last_id;
+}
+
+int32_t highest_column_id(const Snapshot& snapshot) {
+    const int64_t noted =
+        std::clamp<int64_t>(snapshot.txn(kLastColumnIdTxn).value_or(0), 0, INT32_MAX);
+    return std::max(last_column_id(snapshot.metadata), static_cast<int32_t>(noted));
+}
+
 Status check_table_owner(const std::string& folder, const Metadata& metadata, const Owner& owner) {
     for (const auto& [name, value] : owner_properties(owner)) {
         const auto found = metadata.configuration.find(name);
@@ -68,7 +91,8 @@ Status check_table_owner(const std::string& folder, const Metadata& metadata, co
                                        folder, name),
                            kAnotherNameCure);
         }
-        if (found->second == value) continue;
+        if (found->second == value || (name == "millrace.format" && is_decoding(metadata, owner)))
+            continue;
         return failure(
             Errc::AlreadyExists,
             fmt::format("the table {} has {}={}, not {}", folder, name, found->second, value),
@@ -194,26 +218,23 @@ Status DeltaLog::check_table() {
     if (const std::string why = unsupported_feature(snapshot_); !why.empty()) {
         return refuse(why);
     }
-    if (metadata == schema_source_) return {};
+    const int32_t highest_id = highest_column_id(snapshot_);
+    if (metadata == schema_source_ && highest_id <= schema_.last_id) return {};
 
-    const auto property = [&](const char* name) {
-        const auto found = metadata.configuration.find(name);
-        return found == metadata.configuration.end() ? std::string() : found->second;
-    };
-    const std::string last_text = property(kLastColumnIdKey);
-    int32_t last_id = 0;
-    std::from_chars(last_text.data(), last_text.data() + last_text.size(), last_id);
+    const int32_t last_id = last_column_id(metadata);
     if (last_id <= 0) return refuse(fmt::format("has no valid property {}", kLastColumnIdKey));
-    auto schema = columns::parse_schema_string(metadata.schema_string, last_id);
+    auto schema = columns::parse_schema_string(metadata.schema_string, highest_id);
     if (!schema) return refuse("has a schema that cannot be written: " + schema.status().message());
-    const std::string checksum = property(kColumnTypesKey);
-    if (!checksum.empty() && checksum != column_types_checksum(*schema, last_id)) {
+    const auto checksum = metadata.configuration.find(kColumnTypesKey);
+    if (checksum != metadata.configuration.end() && !checksum->second.empty() &&
+        checksum->second != column_types_checksum(*schema, last_id)) {
         const Status named = columns::check_columns(schema_, *schema);
         return refuse("has a column that another writer removed or gave another type" +
                       (named.ok() ? "" : ": " + named.message()));
     }
-    ids_committed_ = schema->last_id == last_id;
+    ids_committed_ = schema->last_id == highest_id;
     schema_ = std::move(*schema);
+    schema_.is_decoding = is_decoding(metadata, owner_);
     schema_source_ = metadata;
     return {};
 }
@@ -225,7 +246,8 @@ Status DeltaLog::check_folder(Io& io) const {
         if (!response.ok()) return failure(response);
         for (const env::ObjectEntry& entry : response.entries) {
             const std::string_view name = std::string_view(entry.key).substr(request.key.size());
-            const bool hidden = name.starts_with('_') || name.starts_with('.');
+            const bool hidden = name.starts_with('_') || name.starts_with('.') ||
+                                name.starts_with("metadata/v");  // Iceberg's
             if (hidden || entry.size == 0 || is_own_file_name(name)) continue;
             return failure(Errc::AlreadyExists,
                            fmt::format("the folder {} holds files of another program, such as {}",
@@ -279,6 +301,11 @@ Result<Outcome> DeltaLog::propose(Io& io, const Proposal& proposal, WallMs writt
                 return failure(Errc::TimedOut, "files were not committed within an hour",
                                "check the speed of the store; the records are written again");
             }
+        }
+        if (const int32_t last_id =
+                last_column_id(actions->metadata ? *actions->metadata : snapshot_.metadata);
+            last_id > snapshot_.txn(kLastColumnIdTxn).value_or(columns::kOpId)) {
+            actions->txns.push_back({kLastColumnIdTxn, last_id, now});
         }
         if (!actions->info) actions->info.emplace();
         actions->info->timestamp = now;
@@ -339,6 +366,7 @@ Status DeltaLog::create(Io& io, const columns::Schema& schema) {
     metadata.id = random_uuid(io.rng());
     metadata.created = io.wall();
     metadata.configuration = owner_properties(owner_);
+    if (schema.is_decoding) metadata.configuration["millrace.format"] += columns::kDecodingSuffix;
     put_columns(metadata, schema, false);
     const auto unless_there = [&](const Snapshot& snapshot) -> std::optional<Actions> {
         if (snapshot.version >= 0) return std::nullopt;

@@ -92,6 +92,13 @@ std::string unsupported_feature(const Snapshot& snapshot) {
     return {};
 }
 
+std::string property_against_updates(const Metadata& metadata) {
+    for (const char* name : {"delta.appendOnly", "delta.enableChangeDataFeed"}) {
+        if (property_of(metadata, name) == "true") return name;
+    }
+    return {};
+}
+
 int64_t file_history_ms(const Metadata& metadata, int64_t history_ms) {
     return std::max(history_ms,
                     interval_ms(property_of(metadata, "delta.deletedFileRetentionDuration")));

@@ -11,6 +11,8 @@ namespace millrace::table {
 /// The feature that is in use and that Millrace cannot honor, as the end of a sentence. Or "".
 /// Those that belong to a column are found when the schema is read.
 std::string unsupported_feature(const Snapshot& snapshot);
+/// The property that forbids changing rows, or changing them without change files. Or empty.
+std::string property_against_updates(const Metadata& metadata);
 
 /// How long files that left the table, and old versions, are kept: `history_ms`, or what the
 /// table's properties say if that is longer.

@@ -10,6 +10,7 @@
 #include "millrace/base/assert.h"
 #include "millrace/base/encoding.h"
 #include "millrace/columns/keyed.h"
+#include "millrace/columns/widening.h"
 #include "table/data_files.h"
 #include "table/expiry.h"
 #include "table/features.h"
@@ -64,6 +65,29 @@ void sort_live_files(const Snapshot& snapshot, FoldPlan& plan) {
     }
 }
 
+/// Sets the size of new files, and which files are rewritten although no change may concern them.
+void choose_due_files(FoldPlan& plan, int64_t changes_bytes) {
+    FoldLimits& limits = plan.limits;
+    int64_t bytes = changes_bytes;
+    for (const KeyedFile& one : plan.files)
+        bytes += std::min(one.file.size, kTurnBytesMax);
+    while (bytes / limits.file_bytes > limits.files / 2 && limits.file_bytes * 2 <= kFileBytesMax)
+        limits.file_bytes *= 2;
+    plan.joins = std::ssize(plan.files) + changes_bytes / limits.file_bytes > limits.files;
+    const columns::WidenedIds widened = columns::find_widenings(plan.schema).ids;
+    int64_t overdue = 0;
+    for (KeyedFile& one : plan.files) {
+        const bool is_overdue = overdue < limits.overdue_bytes && needs_folding(one.file, widened);
+        if (is_overdue) overdue += std::min(one.file.size, kTurnBytesMax);
+        one.is_due = is_overdue || (plan.joins && one.file.size <= limits.file_bytes / 2);
+    }
+}
+
+void note_earlier_release(const AddFile& file, columns::Evidence& evidence) {
+    if (!is_tagged_as_widened(file))
+        evidence.note(columns::Sign::EarlierRelease, {}, newest_record(file).value);
+}
+
 Actions actions_of_fold(const FoldPlan& plan, const Folded& folded) {
     Actions actions;
     actions.info.emplace().operation = "MERGE";
@@ -79,9 +103,10 @@ Actions actions_of_fold(const FoldPlan& plan, const Folded& folded) {
                             (previous == nullptr || previous->last_key < one.first_key),
                         "the ranges of new files ascend");
         previous = &one;
-        actions.adds.emplace_back(one.file).tags = {
-            {kFirstKeyTag, encode_base64(ByteView(one.first_key))},
-            {kLastKeyTag, encode_base64(ByteView(one.last_key))}};
+        AddFile& file = actions.adds.emplace_back(one.file);
+        file.tags[kFirstKeyTag] = encode_base64(ByteView(one.first_key));
+        file.tags[kLastKeyTag] = encode_base64(ByteView(one.last_key));
+        tag_as_widened(file, plan.schema.last_id);
     }
     return actions;
 }
@@ -91,6 +116,8 @@ Actions actions_of_fold(const FoldPlan& plan, const Folded& folded) {
 struct Fold::Unfolded {
     std::vector<ChangeFile> files;
     int64_t last_version = -1;
+    int64_t bytes = 0;
+    columns::Evidence evidence{};
 };
 
 Fold::Fold(TableSettings settings)
@@ -98,11 +125,12 @@ Fold::Fold(TableSettings settings)
       changes_(captured_log(settings_)),
       current_(current_rows_log(settings_)) {}
 
-/// Iceberg needs the row count of every file, and only a fold rewrites one.
+/// Iceberg needs the row count of every file, and only a fold rewrites one. So do the differences.
 bool Fold::has_work() const {
     return progress_.waiting_since ||
-           std::ranges::any_of(current_.snapshot().files, [](const auto& file) {
-               return file.second.stats.find("numRecords") == std::string::npos;
+           std::ranges::any_of(current_.snapshot().files, [this](const auto& file) {
+               return file.second.stats.find("numRecords") == std::string::npos ||
+                      needs_folding(file.second, widened_);
            });
 }
 
@@ -115,6 +143,10 @@ Instant Fold::fold_due(const FoldSettings& settings) const {
 Instant Fold::next_round(const FoldSettings& settings, int64_t changes_version) const {
     if (!looked_) return {};
     const Duration interval = settings.keeper.interval;
+    if (progress_.differences && settings.keeper.accepted != std::get<2>(named_) &&
+        !progress_.paused && !progress_.keeper_problem) {
+        return *looked_;
+    }
     if (progress_.paused) return *looked_ + std::min(interval, kPausedLookMax);
     const Duration idle{(*looked_ - worked_).nanos / 4};
     const Instant look = *looked_ + std::max(interval, std::min(idle, kIdleLookMax));
@@ -141,7 +173,9 @@ Status Fold::round(Io& io, FoldFiles& rows, KeeperFiles& files, const FoldSettin
     if (!status.ok() && !progress_.waiting_since) progress_.waiting_since = io.wall();
     progress_.paused = status.ok() ? std::nullopt : std::optional(explain(status));
     if (!current_.glance().empty()) {
-        const Status kept = keep(io, files, settings);
+        const Status named = name_differences(io, settings);
+        Status kept = keep(io, files, settings);
+        if (kept.ok()) kept = named;
         progress_.keeper_problem = kept.ok() ? std::nullopt : std::optional(explain(kept));
     }
     looked_ = io.now();
@@ -151,6 +185,27 @@ Status Fold::round(Io& io, FoldFiles& rows, KeeperFiles& files, const FoldSettin
     progress_.rows = current_.snapshot().rows;
     progress_.files = std::ssize(current_.snapshot().files);
     return status;
+}
+
+Differences Fold::differences_in(const Snapshot& rows, const columns::Schema& schema,
+                                 const FoldSettings& settings) const {
+    return find_differences({current_.folder(), rows, schema, changes_.snapshot(),
+                             settings.keeper.accepted, true, settings.has_rejected});
+}
+
+Status Fold::name_differences(Io& io, const FoldSettings& settings) {
+    const auto inputs = [&] {
+        return std::tuple(current_.snapshot().version, changes_.snapshot().version,
+                          settings.keeper.accepted, settings.has_rejected);
+    };
+    // Without the evidence, nothing is known.
+    if (changes_.glance().empty() || (progress_.differences && named_ == inputs())) return {};
+    MILLRACE_TRY(commit_differences(io, current_, [&] {
+        return progress_.differences.emplace(
+            differences_in(current_.snapshot(), current_.schema(), settings));
+    }));
+    named_ = inputs();
+    return {};
 }
 
 Result<int64_t> Fold::folded_version() const {
@@ -194,6 +249,7 @@ Status Fold::look(Io& io) {
     // In this order, so that the changes are at least as new as what was folded.
     MILLRACE_TRY(create_current_rows(io, current_, settings_));
     MILLRACE_TRY(changes_.catch_up(io));
+    widened_ = columns::find_widenings(current_.schema()).ids;
     MILLRACE_TRY_ASSIGN(const int64_t folded, folded_version());
     if (folded == changes_.snapshot().version) {
         progress_.waiting_since.reset();
@@ -213,7 +269,7 @@ Result<Fold::Unfolded> Fold::read_unfolded(Io& io, const FoldLimits& limits) {
     const std::string id = changes_.snapshot().metadata.id;
     const int64_t end = std::min(changes_.snapshot().version, folded + limits.versions);
     Unfolded unfolded{{}, folded};
-    for (int64_t bytes = 0; unfolded.last_version < end && bytes < limits.changes_bytes;) {
+    while (unfolded.last_version < end && unfolded.bytes < limits.changes_bytes) {
         MILLRACE_TRY_ASSIGN(const Actions actions, read_version(io, ++unfolded.last_version));
         if (!actions.info || actions.info->by_other_engine ||
             actions.info->operation != kAppendOperation)
@@ -221,7 +277,8 @@ Result<Fold::Unfolded> Fold::read_unfolded(Io& io, const FoldLimits& limits) {
         for (const AddFile& file : actions.adds) {
             unfolded.files.push_back({changes_.key(percent_decoded(file.path)), record_count(file),
                                       unfolded.last_version});
-            bytes += std::min(file.size, limits.changes_bytes);
+            note_earlier_release(file, unfolded.evidence);
+            unfolded.bytes += std::min(file.size, limits.changes_bytes);
         }
     }
     MILLRACE_TRY(changes_.catch_up(io));
@@ -229,7 +286,15 @@ Result<Fold::Unfolded> Fold::read_unfolded(Io& io, const FoldLimits& limits) {
     return {Errc::Busy, fmt::format("{} was deleted during a fold", changes_.folder())};
 }
 
-Result<FoldPlan> Fold::plan(Io& io, const FoldLimits& limits) const {
+Result<FoldPlan> Fold::plan(Io& io, const FoldLimits& limits, int64_t changes_bytes) const {
+    if (const std::string name = property_against_updates(current_.snapshot().metadata);
+        !name.empty()) {
+        return failure(
+            Errc::Unsupported,
+            fmt::format("the table {} has {}=true, which a rewrite of its rows would violate",
+                        current_.folder(), name),
+            fmt::format("remove that property; {} has every change", changes_.folder()));
+    }
     FoldPlan plan;
     plan.folder = current_.folder();
     plan.schema = current_.schema();
@@ -241,6 +306,7 @@ Result<FoldPlan> Fold::plan(Io& io, const FoldLimits& limits) const {
                        "undo that change, or set table.name to build a new table");
     }
     sort_live_files(current_.snapshot(), plan);
+    choose_due_files(plan, changes_bytes);
     plan.deleted = table_property(current_.snapshot(), kDeletedKeysProperty);
     if (!plan.deleted.starts_with(kDeletedKeysFolder) || !is_inside(plan.deleted))
         plan.deleted.clear();
@@ -256,17 +322,21 @@ Result<FoldPlan> Fold::plan(Io& io, const FoldLimits& limits) const {
 Status Fold::fold(Io& io, FoldFiles& rows, const FoldSettings& settings) {
     const Instant began = io.now();
     MILLRACE_TRY_ASSIGN(Unfolded unfolded, read_unfolded(io, settings.limits));
-    MILLRACE_TRY_ASSIGN(FoldPlan planned, plan(io, settings.limits));
+    MILLRACE_TRY_ASSIGN(FoldPlan planned, plan(io, settings.limits, unfolded.bytes));
     planned.changes = std::move(unfolded.files);
     const Snapshot before = current_.snapshot();
     Folded folded;
     folded.deleted = planned.deleted;
-    if (!planned.changes.empty() || !planned.loose.empty()) {
+    if (!planned.changes.empty() || !planned.loose.empty() ||
+        std::ranges::any_of(planned.files, &KeyedFile::is_due)) {
         MILLRACE_TRY_ASSIGN(folded, rows.fold(planned));
         fold_began_ = began;
         removed_bytes_ = 0;
     }
     Actions actions = actions_of_fold(planned, folded);
+    for (const KeyedFile& one : planned.files)
+        note_earlier_release(one.file, unfolded.evidence);
+    store_evidence(unfolded.evidence, before, planned.now, actions);
     // deltalake gives its OPTIMIZE up after a metaData action, so every fold has one.
     Metadata& metadata = actions.metadata.emplace(before.metadata);
     put_columns(metadata, planned.schema, !before.files.empty());
@@ -274,6 +344,10 @@ Status Fold::fold(Io& io, FoldFiles& rows, const FoldSettings& settings) {
     metadata.configuration[kFoldedProperty] = std::to_string(unfolded.last_version);
     metadata.configuration[kDeletedKeysProperty] = folded.deleted;
     if (folded.deleted.empty()) metadata.configuration.erase(kDeletedKeysProperty);
+    // Readers never see rows without the differences that they have.
+    Snapshot after = before;
+    after.apply(actions);
+    put_differences(metadata, differences_in(after, planned.schema, settings));
     const std::string txn = std::string(kFoldTxnPrefix) + changes_.snapshot().metadata.id;
     actions.txns.push_back({txn, unfolded.last_version, planned.now});
     const Proposal proposal = [&](const Snapshot& snapshot) -> std::optional<Actions> {

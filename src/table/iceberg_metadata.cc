@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "millrace/base/dates.h"
+#include "millrace/table/differences.h"
 #include "table/json_members.h"
 
 namespace millrace::table {
@@ -16,6 +17,9 @@ namespace {
 constexpr const char* kOldestManifestKey = "millrace.oldest-manifest";
 /// No id or time that is read is higher, so that adding to one cannot overflow.
 constexpr int64_t kIcebergNumberMax = int64_t{1} << 60;
+
+constexpr const char* kShownProperties[] = {"millrace.cluster", "millrace.topic",
+                                            kDifferencesProperty};
 
 constexpr size_t kHourlySnapshotsMax = 1000;
 
@@ -49,6 +53,9 @@ std::string iceberg_type(const columns::Type& type) {
                                R"("value-required":false}})",
                                children[0].id, iceberg_type(children[0].type), children[1].id,
                                iceberg_type(children[1].type));
+        // The specification allows it without the space too, but Tableau's Hyper does not.
+        case Kind::Decimal:
+            return fmt::format(R"-("decimal({}, {})")-", type.precision, type.scale);
         default: return json_quoted(columns::type_name(type));
     }
 }
@@ -60,6 +67,17 @@ std::string iceberg_fields(const std::vector<columns::Field>& fields) {
                                    json_quoted(field.name), iceberg_type(field.type)));
     }
     return "[" + list + "]";
+}
+
+/// Older releases wrote decimals without the space.
+std::string with_spaced_decimals(std::string fields) {
+    constexpr std::string_view kType = R"(":"decimal()";
+    for (size_t at = fields.find(kType); at != std::string::npos; at = fields.find(kType, at + 1)) {
+        const size_t comma = fields.find_first_not_of("0123456789", at + kType.size());
+        if (comma != std::string::npos && fields[comma] == ',' && fields[comma + 1] != ' ')
+            fields.insert(comma + 1, " ");
+    }
+    return fields;
 }
 
 /// For the files of other writers, which have no field ids.
@@ -182,6 +200,15 @@ void IcebergMetadata::add(IcebergSnapshot snapshot, size_t kept, WallMs oldest) 
     });
 }
 
+std::map<std::string, std::string> shown_properties(
+    const std::map<std::string, std::string>& of_delta) {
+    std::map<std::string, std::string> shown;
+    for (const char* name : kShownProperties) {
+        if (const auto found = of_delta.find(name); found != of_delta.end()) shown.insert(*found);
+    }
+    return shown;
+}
+
 std::string iceberg_metadata_text(const IcebergMetadata& metadata, const columns::Schema& schema) {
     std::string schemas;
     for (const auto& [id, fields] : metadata.schemas)
@@ -208,6 +235,9 @@ std::string iceberg_metadata_text(const IcebergMetadata& metadata, const columns
     std::string tags;
     for (const auto& [hour, id] : hours)
         tags += fmt::format(R"(,"{}":{{"snapshot-id":{},"type":"tag"}})", hour, id);
+    std::string properties = json_quoted(name_mapping(schema.fields));
+    for (const auto& [name, value] : metadata.properties)
+        properties += fmt::format(",{}:{}", json_quoted(name), json_quoted(value));
     const IcebergSnapshot& current = metadata.snapshots.back();
     return fmt::format(
         R"({{"format-version":2,"table-uuid":{0},"location":{1},"last-sequence-number":{2},)"
@@ -218,8 +248,7 @@ std::string iceberg_metadata_text(const IcebergMetadata& metadata, const columns
         R"("current-snapshot-id":{2},"refs":{{"main":{{"snapshot-id":{2},"type":"branch"}}{10}}},)"
         R"("snapshots":[{8}],"snapshot-log":[{9}],"metadata-log":[]}})",
         json_quoted(metadata.uuid), json_quoted(metadata.location), current.id, current.time.value,
-        metadata.last_column_id, schemas, current.schema_id,
-        json_quoted(name_mapping(schema.fields)), snapshots, log, tags);
+        metadata.last_column_id, schemas, current.schema_id, properties, snapshots, log, tags);
 }
 
 std::optional<IcebergMetadata> parse_iceberg_metadata(std::string_view text) {
@@ -231,11 +260,15 @@ std::optional<IcebergMetadata> parse_iceberg_metadata(std::string_view text) {
     metadata.uuid = text_member(json, "table-uuid");
     metadata.location = text_member(json, "location");
     metadata.last_column_id = std::max<int64_t>(bounded_member(json, "last-column-id"), 0);
+    for (const char* name : kShownProperties) {
+        const std::string_view value = text_member(json_member(json, "properties"), name);
+        if (!value.empty()) metadata.properties[name] = value;
+    }
     for (const boost::json::value& schema : *schemas) {
         const int64_t id = bounded_member(schema, "schema-id");
         const boost::json::value& fields = json_member(schema, "fields");
         if (id < 0 || id >= INT32_MAX || !fields.is_array()) return std::nullopt;
-        metadata.schemas[id] = boost::json::serialize(fields);
+        metadata.schemas[id] = with_spaced_decimals(boost::json::serialize(fields));
     }
     IcebergSnapshot before;
     for (const boost::json::value& item : *snapshots) {

@@ -32,9 +32,10 @@ struct IcebergSnapshot {
 struct IcebergMetadata {
     std::string uuid;
     std::string location;
-    std::map<int64_t, std::string> schemas;  // by id: the JSON array of the fields
-    std::vector<IcebergSnapshot> snapshots;  // oldest first; the last is the current one
-    int64_t last_column_id = 0;              // it never falls
+    std::map<int64_t, std::string> schemas;           // by id: the JSON array of the fields
+    std::vector<IcebergSnapshot> snapshots;           // oldest first; the last is the current one
+    int64_t last_column_id = 0;                       // it never falls
+    std::map<std::string, std::string> properties{};  // those of shown_properties()
     bool operator==(const IcebergMetadata&) const = default;
 
     /// The id of the current schema if it has these columns, else that of a new one.
@@ -45,6 +46,9 @@ struct IcebergMetadata {
     void add(IcebergSnapshot snapshot, size_t kept, WallMs oldest);
 };
 
+/// The properties of a Delta table that Iceberg's readers see too: its owner and its differences.
+std::map<std::string, std::string> shown_properties(
+    const std::map<std::string, std::string>& of_delta);
 /// REQUIRES: a snapshot, whose columns are `schema`.
 std::string iceberg_metadata_text(const IcebergMetadata& metadata, const columns::Schema& schema);
 /// Nothing, unless the text is of that kind.

@@ -21,6 +21,10 @@ std::string metadata_file_key(const DeltaLog& log, int64_t number) {
     return iceberg_key(log, fmt::format("v{}.metadata.json", number));
 }
 
+std::string copied_file_key(const DeltaLog& log, int64_t number) {
+    return log.key(fmt::format("metadata/v{}.metadata.json", number));
+}
+
 std::string new_avro_key(const DeltaLog& log, std::string_view kind, int64_t snapshot, Rng& rng) {
     return iceberg_key(log, fmt::format("{}{:020}-{}.avro", kind, snapshot, random_uuid(rng)));
 }
@@ -47,11 +51,6 @@ Result<IcebergMetadata> read_metadata_file(Io& io, const DeltaLog& log, int64_t 
         return failure(response);
     }
     return parse_iceberg_metadata(response.bytes).value_or(IcebergMetadata{});
-}
-
-Status put_iceberg_object(Io& io, const std::string& key, std::string bytes) {
-    const auto response = io.store(env::ObjectRequest::put(key, std::move(bytes)));
-    return response.ok() ? Status() : failure(response);
 }
 
 std::string hint_key(const DeltaLog& log) { return iceberg_key(log, "version-hint.text"); }
@@ -82,14 +81,37 @@ Status IcebergView::publish(Io& io, const DeltaLog& log, KeeperFiles& files,
             metadata_ = {log.snapshot().metadata.id, location, {}, {}};
             manifests_.reset();
         }
-        if (version() < log.snapshot().version) {
+        // An older release has written a file without the properties.
+        const bool lacks_properties =
+            version() == log.snapshot().version &&
+            metadata_.properties != shown_properties(log.snapshot().metadata.configuration);
+        if (version() < log.snapshot().version || lacks_properties) {
             MILLRACE_TRY(copies_.update(io, log, files));
             MILLRACE_TRY_ASSIGN(const bool put, put_next(io, log, settings, hint));
             if (!put) continue;
         }
-        if (hint == std::to_string(number_)) break;
-        return put_iceberg_object(io, hint_key(log), std::to_string(number_));
+        return put_hints(io, log, settings, hint == std::to_string(number_));
     }
+    return {};
+}
+
+Status IcebergView::put_hints(Io& io, const DeltaLog& log, const KeeperSettings& settings,
+                              bool has_hint) {
+    const std::string number = std::to_string(number_);
+    std::vector<env::ObjectRequest> hints;
+    if (!has_hint) hints.push_back(env::ObjectRequest::put(hint_key(log), number));
+    if (copied_ != number_ && version() == log.snapshot().version) {
+        IcebergMetadata copy = metadata_;
+        copy.location = absolute_location(settings, log.folder());
+        const auto put = io.store(env::ObjectRequest::put(
+            copied_file_key(log, number_), iceberg_metadata_text(copy, log.schema())));
+        if (!put.ok()) return failure(put);
+        hints.push_back(env::ObjectRequest::put(log.key("metadata/version-hint.text"), number));
+    }
+    for (const env::ObjectResponse& response : io.store_all(hints)) {
+        if (!response.ok()) return failure(response);
+    }
+    if (version() == log.snapshot().version) copied_ = number_;
     return {};
 }
 
@@ -105,6 +127,7 @@ Status IcebergView::find_newest(Io& io, const DeltaLog& log) {
     if (found != metadata_) manifests_.reset();
     metadata_ = std::move(found);
     number_ = highest;
+    copied_ = 0;  // VACUUM of another program deletes copies that are old
     listed_ = began;
     return {};
 }
@@ -245,8 +268,10 @@ class IcebergView::Draft {
 
 Result<bool> IcebergView::put_next(Io& io, const DeltaLog& log, const KeeperSettings& settings,
                                    std::optional<std::string>& hint) {
-    IcebergSteps steps = iceberg_steps(log, version());
+    IcebergSteps steps =
+        version() < log.snapshot().version ? iceberg_steps(log, version()) : IcebergSteps();
     Draft draft(io, log, settings, *this, std::move(steps.before));
+    draft.metadata.properties = shown_properties(log.snapshot().metadata.configuration);
     for (const IcebergStep& step : steps.steps) {
         MILLRACE_TRY_ASSIGN(std::vector<env::ObjectRequest> requests, draft.add(step));
         const size_t puts = requests.size();
@@ -272,7 +297,7 @@ Result<bool> IcebergView::put_next(Io& io, const DeltaLog& log, const KeeperSett
     }
     ++number_;
     metadata_ = std::move(draft.metadata);
-    manifests_ = std::move(draft.manifests);
+    if (!steps.steps.empty()) manifests_ = std::move(draft.manifests);
     return true;
 }
 
@@ -290,9 +315,11 @@ Result<Deleted> IcebergView::expire(Io& io, const DeltaLog& log, const KeeperLim
     if (oldest_kept == 0) return Deleted{};
     std::vector<std::string> keys;
     for (const int64_t number : lowest) {
-        if (number < oldest_kept) keys.push_back(metadata_file_key(log, number));
+        if (number >= oldest_kept) break;
+        keys.push_back(copied_file_key(log, number));
+        keys.push_back(metadata_file_key(log, number));
     }
-    bool more = keys.size() >= limits.deletions;
+    bool more = keys.size() >= 2 * limits.deletions;
 
     MILLRACE_TRY_ASSIGN(const IcebergMetadata kept, read_metadata_file(io, log, oldest_kept));
     if (!more && !kept.snapshots.empty() && kept.uuid == metadata_.uuid) {

@@ -4,6 +4,9 @@
 //     version-hint.text      the highest N
 //     snap-ID-UUID.avro      the manifest list of snapshot ID, which has twenty digits
 //     m-ID-UUID.avro         the manifest that snapshot ID added
+//
+// FOLDER/metadata has a copy of the first two with FOLDER as the location. Tableau's Hyper reads
+// only tables whose data files lie below their location.
 #pragma once
 
 #include <cstdint>
@@ -41,11 +44,13 @@ class IcebergView {
     class Draft;
 
     Status find_newest(Io& io, const DeltaLog& log);
+    Status put_hints(Io& io, const DeltaLog& log, const KeeperSettings& settings, bool has_hint);
     /// False: another keeper came first. It reads `hint` unless that is known.
     Result<bool> put_next(Io& io, const DeltaLog& log, const KeeperSettings& settings,
                           std::optional<std::string>& hint);
 
     int64_t number_ = 0;  // of the newest metadata file
+    int64_t copied_ = 0;  // the number that FOLDER/metadata is known to have
     IcebergMetadata metadata_;
     IcebergCopies copies_;
     /// Those of metadata_'s current snapshot, if this object wrote it.

@@ -12,6 +12,7 @@
 #include "millrace/base/backoff.h"
 #include "millrace/base/encoding.h"
 #include "millrace/base/text.h"
+#include "millrace/columns/statistics.h"
 #include "table/data_files.h"
 #include "table/expiry.h"
 #include "table/features.h"
@@ -83,6 +84,8 @@ class Keeper::Folder {
         KeeperProgress& progress;
         int64_t settled;  // no entry up to this version has pending dead letters
         bool merges = true;
+        bool names_differences = false;
+        bool has_dead_letters = false;  // the log is theirs
     };
 
     /// REQUIRES: the log has just caught up. False: the round should end.
@@ -90,8 +93,9 @@ class Keeper::Folder {
         // Iceberg comes first because readers wait for it, and again for the keeper's own commits.
         for (const auto step :
              {&Folder::commit_ids, &Folder::repair, &Folder::name_skipping_columns,
-              &Folder::publish, &Folder::apply_retention, &Folder::merge, &Folder::publish_again,
-              &Folder::checkpoint, &Folder::delete_old_metadata, &Folder::delete_old_files}) {
+              &Folder::name_differences, &Folder::publish, &Folder::apply_retention, &Folder::merge,
+              &Folder::name_differences, &Folder::publish_again, &Folder::checkpoint,
+              &Folder::delete_old_metadata, &Folder::delete_old_files}) {
             if (round.log.snapshot().version < 0) return true;
             const Status status = (this->*step)(round);
             check_invariants();
@@ -143,6 +147,7 @@ class Keeper::Folder {
 
     Status repair(const Round& round);
     Status name_skipping_columns(const Round& round);
+    Status name_differences(const Round& round);
     Status apply_retention(const Round& round);
     Status merge(const Round& round);
     Status merge_files(const Round& round, const std::vector<AddFile>& sources);
@@ -163,6 +168,7 @@ class Keeper::Folder {
     std::map<std::string, Status> bad_sources_;
     Status merge_failure_;
     Instant merge_after_;
+    bool widens_first_ = false;  // in every other round, because some merge may always be due
     Backoff merge_pause_ = kMergePause;
 };
 
@@ -190,7 +196,12 @@ Status Keeper::Folder::repair(const Round& round) {
         actions.info.emplace().operation = planned.data_change ? "DELETE" : "OPTIMIZE";
         actions.txns.push_back({kRepairedTxn, planned.version, now});
         fence_against_optimize(round.log, now, actions);
-        if (!is_possible) return actions;
+        if (!is_possible) {
+            columns::Evidence evidence;
+            evidence.note(columns::Sign::Doubled, std::to_string(planned.version), now.value);
+            store_evidence(evidence, snapshot, now, actions);
+            return actions;
+        }
         for (const std::string& path : planned.removed)
             actions.removes.push_back(
                 {path, now, planned.data_change, snapshot.files.at(path).size});
@@ -230,6 +241,15 @@ Status Keeper::Folder::name_skipping_columns(const Round& round) {
     return round.log.commit(round.io, proposal, round.io.wall()).status();
 }
 
+Status Keeper::Folder::name_differences(const Round& round) {
+    if (!round.names_differences) return {};
+    return commit_differences(round.io, round.log, [&] {
+        const Snapshot& snapshot = round.log.snapshot();
+        return round.progress.differences.emplace(find_differences(
+            {round.log.folder(), snapshot, round.log.schema(), snapshot, round.settings.accepted}));
+    });
+}
+
 Status Keeper::Folder::apply_retention(const Round& round) {
     const int64_t retention_ms = round.settings.retention_ms;
     const Instant began = round.io.now();
@@ -253,6 +273,9 @@ Status Keeper::Folder::apply_retention(const Round& round) {
                     says_true(append_only->second);
         if (removed == 0 || forbidden) return std::nullopt;
         actions.info.emplace().operation = "DELETE";
+        columns::Evidence evidence;
+        if (round.has_dead_letters) evidence.note(columns::Sign::Expired, {}, now.value);
+        store_evidence(evidence, snapshot, now, actions);
         return actions;
     };
     if (proposal(round.log.snapshot())) {
@@ -281,7 +304,9 @@ Status Keeper::Folder::merge(const Round& round) {
     for (const auto& [path, status] : bad_sources_)
         left_out.insert(path);
     // One merge a round: the next turn waits for it.
-    const auto sources = choose_merge(round.log, round.settings, left_out, round.io.wall());
+    widens_first_ = !widens_first_;
+    const auto sources =
+        choose_merge(round.log, round.settings, left_out, round.io.wall(), widens_first_);
     merge_failure_ = sources.empty() ? Status() : merge_files(round, sources);
     if (!merge_failure_.ok()) {
         merge_after_ = round.io.now() + merge_pause_.take();
@@ -302,8 +327,9 @@ Status Keeper::Folder::merge_files(const Round& round, const std::vector<AddFile
         inputs.push_back({round.log.key(percent_decoded(source.path)), record_count(source)});
     const WallMs began = round.io.wall();
     const std::string name = new_file_name(round.io.rng());
-    const Merged merged = round.files.merge(
-        inputs, round.settings.grouping.bounded(round.log.schema()), round.log.key(name));
+    const int32_t last_id = round.log.schema().last_id;
+    Merged merged = round.files.merge(inputs, round.settings.grouping.bounded(round.log.schema()),
+                                      round.log.key(name));
     if (!merged.status.ok()) {
         if (!merged.bad_source || bad_sources_.size() >= kBadSourcesMax) return merged.status;
         // It is forgotten at once if another writer has replaced it.
@@ -318,6 +344,9 @@ Status Keeper::Folder::merge_files(const Round& round, const std::vector<AddFile
         }
         return {};
     }
+    if (has_large_rows(sources.front()) && merged.stats.ends_with('}'))
+        merged.stats.insert(merged.stats.size() - 1,
+                            fmt::format(R"(,"{}":true)", columns::kLargeRowsStatistic));
     const Proposal proposal = [&](const Snapshot& snapshot) -> std::optional<Actions> {
         if (!all_live(snapshot, sources) || stale_commit(round.log) != nullptr) return std::nullopt;
         Actions actions;
@@ -326,6 +355,8 @@ Status Keeper::Folder::merge_files(const Round& round, const std::vector<AddFile
         for (const AddFile& source : sources)
             actions.removes.push_back({source.path, round.io.wall(), false, source.size});
         actions.adds.push_back({name, merged.size, began, false, merged.stats});
+        tag_as_widened(actions.adds.back(), last_id);
+        tag_splits(actions.adds.back(), merged.evidence);
         return actions;
     };
     MILLRACE_TRY(round.log.commit(round.io, proposal, began).status());
@@ -416,6 +447,7 @@ Keeper::~Keeper() = default;
 Instant Keeper::next_round(Table& table, const KeeperSettings& settings) const {
     if (!last_began_) return Instant{};
     Duration pause = settings.interval;
+    if (settings.accepted != accepted_) return *last_began_;
     if (table.log().snapshot().version == version_seen_ && changed_at_ < last_began_) {
         const Duration quarter{(*last_began_ - *changed_at_).nanos / 4};
         pause = std::max(pause, std::clamp(quarter, kIdleRoundMin, kIdleRoundMax));
@@ -428,7 +460,7 @@ bool Keeper::only_looks(Table& table, const KeeperSettings& settings) const {
     if (settings.retention_ms >= 0)
         whole_every_ms = std::min(whole_every_ms, settings.retention_ms / kRetentionParts);
     return changed_at_ && *last_began_ - *changed_at_ >= kQuietAfter &&
-           table.log().snapshot().version == version_seen_ &&
+           table.log().snapshot().version == version_seen_ && settings.accepted == accepted_ &&
            !has_passed(last_whole_, whole_every_ms, *last_began_);
 }
 
@@ -440,6 +472,7 @@ Status Keeper::round(Io& io, Table& table, KeeperFiles& files, const KeeperSetti
         return {};
     }
     last_whole_ = last_began_;
+    accepted_ = settings.accepted;
     const int64_t deleted_before = progress_.objects_deleted;
     Status status = keep_both(io, table, files, settings);
     table.log().check_invariants();
@@ -471,7 +504,8 @@ Status Keeper::keep_both(Io& io, Table& table, KeeperFiles& files, const KeeperS
     if (!settling.ok()) MILLRACE_TRY(log.refresh(io));
     const int64_t settled = settling.ok() ? log.snapshot().version : -1;
     const bool has_dead_letters = log.snapshot().txn("millrace:errors").has_value();
-    if (!rows_->keep({io, log, files, settings, progress_, settled}, failures) ||
+    if (!rows_->keep({io, log, files, settings, progress_, settled, true, !settings.unfolded_since},
+                     failures) ||
         !has_dead_letters || !settling.ok()) {
         return failures.status();
     }
@@ -481,8 +515,9 @@ Status Keeper::keep_both(Io& io, Table& table, KeeperFiles& files, const KeeperS
         KeeperSettings plain = settings;
         plain.grouping = {};
         plain.unfolded_since.reset();
-        dead_letters_->keep({io, errors, files, plain, progress_, errors.snapshot().version},
-                            failures);
+        dead_letters_->keep(
+            {io, errors, files, plain, progress_, errors.snapshot().version, true, false, true},
+            failures);
     }
     return failures.status();
 }

@@ -8,6 +8,7 @@
 
 #include "millrace/base/assert.h"
 #include "millrace/columns/keyed.h"
+#include "millrace/table/differences.h"
 
 namespace millrace::table {
 namespace {
@@ -70,12 +71,21 @@ struct Table::Turn {
     std::optional<AddFile> dead_letters;
     std::map<int32_t, Position> reached;  // only of partitions that moved
     std::map<int32_t, int64_t> first_gaps;
+    columns::Evidence evidence;
     bool more = false;
     std::optional<Instant> caught_up_at;
     bool table_replaced = false;
     std::vector<std::string> notes;
     int64_t skipped = 0;
     int64_t repeated = 0;
+};
+
+/// Capture of the partition cannot go on at its stored position.
+struct Table::Missed {
+    int32_t partition = 0;
+    columns::Sign sign = columns::Sign::Skipped;
+    std::optional<Position> stored;
+    int64_t resumed = 0;
 };
 
 Table::Table(TableSettings settings)
@@ -116,6 +126,7 @@ Instant Table::next_turn(const std::vector<LedPartition>& led, Duration interval
         if (!known->from) {
             due = std::min(due, soon);
         } else if (known->clears ||
+                   partition.log_start > std::max(*known->from, known->log_start) ||
                    partition.stable > std::max(*known->from, partition.log_start)) {
             bytes += partition.waiting_bytes;
             const bool at_once = pace_ == Pace::AtOnce || bytes >= kWaitingBytesMax;
@@ -231,6 +242,9 @@ Status Table::check_topic_id() {
 
 Status Table::plan_keyed(const LedPartition& partition, Checked& next) {
     if (!next.from) return {};
+    // Also if all of its records have expired, a commit must say that the partition lacks them.
+    if (!next.stored && partition.log_start > 0 && partition.log_start >= partition.stable)
+        next.clears = true;
     const bool has_skipped = next.stored && *next.from < partition.log_start;
     if (has_skipped && !next.clears && !partition.is_compacted) {
         return failure(Errc::Unsupported,
@@ -275,10 +289,53 @@ bool Table::lacks_marker(const Snapshot& snapshot) const {
 /// Marks the table of an older release while its topic exists. A new one is marked with its rows.
 Status Table::adopt(Io& io) {
     const auto proposal = [&](const Snapshot& snapshot) -> std::optional<Actions> {
-        if (snapshot.txns.empty() || !lacks_marker(snapshot)) return std::nullopt;
+        const auto own = snapshot.txns.lower_bound("millrace:");
+        if (own == snapshot.txns.end() || !lacks_marker(snapshot)) return std::nullopt;
         Actions actions;
         actions.info.emplace().operation = kAppendOperation;
         actions.txns.push_back({settings_.owner.marker_txn, 0, io.wall()});
+        return actions;
+    };
+    return proposal(log_.snapshot()) ? log_.commit(io, proposal, io.wall()).status() : Status();
+}
+
+std::optional<Table::Missed> Table::find_missed(const LedPartition& partition,
+                                                const Checked& next) const {
+    if (!next.from || next.clears) return std::nullopt;
+    Missed missed{partition.partition, columns::Sign::Skipped, next.stored,
+                  std::max(*next.from, partition.log_start)};
+    if (missed.resumed == (next.stored ? next.stored->offset : 0)) return std::nullopt;
+    if (next.stored && *next.from < next.stored->offset) {
+        missed.sign = columns::Sign::Lost;
+    } else if (!next.stored) {
+        missed.sign = columns::Sign::BeganLate;
+    }
+    // Such a partition is read from its start, which write_files() notes.
+    const bool begins =
+        !next.stored || (partition.is_compacted && *next.from < partition.log_start);
+    return settings_.is_keyed && begins ? std::nullopt : std::optional(missed);
+}
+
+/// No further record may ever come, so this does not wait for one. The two offsets keep a later
+/// turn from reporting the same records as a new difference.
+Status Table::commit_missed(Io& io, const std::vector<Missed>& all) {
+    const auto proposal = [&](const Snapshot& snapshot) -> std::optional<Actions> {
+        const WallMs now = io.wall();
+        Actions actions;
+        columns::Evidence evidence;
+        for (const Missed& one : all) {
+            const std::string id = fmt::format("millrace.missed.v1/{}/", one.partition);
+            const int64_t captured = one.stored ? one.stored->offset : 0;
+            const bool is_noted = snapshot.txn(id + "captured") == captured &&
+                                  snapshot.txn(id + "resumed") == one.resumed;
+            if (is_noted || stored(snapshot, one.partition) != one.stored) continue;
+            actions.txns.push_back({id + "captured", captured, now});
+            actions.txns.push_back({id + "resumed", one.resumed, now});
+            evidence.note(one.sign, {}, now.value);
+        }
+        if (actions.txns.empty()) return std::nullopt;
+        actions.info.emplace().operation = kAppendOperation;
+        store_evidence(evidence, snapshot, now, actions);
         return actions;
     };
     return proposal(log_.snapshot()) ? log_.commit(io, proposal, io.wall()).status() : Status();
@@ -288,6 +345,8 @@ Status Table::plan(Io& io, const std::vector<LedPartition>& led, Source& source,
     turn.table_id = log_.snapshot().metadata.id;
     turn.began = io.wall();
     std::map<int32_t, Checked> all;
+    std::vector<Missed> missed;
+    Status pause;
     for (const LedPartition& partition : led) {
         Checked next{partition.leader_epoch, stored(log_.snapshot(), partition.partition),
                      std::nullopt, io.now()};
@@ -304,7 +363,9 @@ Status Table::plan(Io& io, const std::vector<LedPartition>& led, Source& source,
             }
             if (end >= 0) next.from = std::min(end, next.stored->offset);
         }
-        if (settings_.is_keyed) MILLRACE_TRY(plan_keyed(partition, next));
+        next.log_start = partition.log_start;
+        if (const std::optional<Missed> one = find_missed(partition, next)) missed.push_back(*one);
+        if (settings_.is_keyed && pause.ok()) pause = plan_keyed(partition, next);
         all[partition.partition] = next;
         if (!next.from) continue;
         const int64_t from = std::max(*next.from, partition.log_start);
@@ -312,6 +373,8 @@ Status Table::plan(Io& io, const std::vector<LedPartition>& led, Source& source,
         turn.ranges.push_back(
             {partition.partition, partition.leader_epoch, from, partition.stable, next.clears});
     }
+    MILLRACE_TRY(commit_missed(io, missed));
+    MILLRACE_TRY(pause);
     checked_ = std::move(all);
     return {};
 }
@@ -356,6 +419,7 @@ Result<AddFile> Table::upload(Io& io, const DeltaLog& to, SpooledFile file, Turn
 }
 
 Status Table::write_files(Io& io, Source& source, Turn& turn) {
+    source.recall(stored_evidence(log_.snapshot()));
     MILLRACE_TRY(source.begin(turn.ranges));
     Piece piece;
     for (int pieces = 0; !piece.last; ++pieces) {
@@ -368,12 +432,13 @@ Status Table::write_files(Io& io, Source& source, Turn& turn) {
         for (SpooledFile& grouped : piece.grouped_rows) {
             MILLRACE_TRY_ASSIGN(turn.files.emplace_back(),
                                 upload(io, log_, std::move(grouped), nullptr));
+            tag_as_widened(turn.files.back(), turn.schema.last_id);
         }
         piece.grouped_rows.clear();
         if (!piece.rows) continue;
         MILLRACE_TRY_ASSIGN(AddFile file,
                             upload(io, log_, std::move(*piece.rows), piece.last ? &turn : nullptr));
-        turn.files.push_back(std::move(file));
+        tag_as_widened(turn.files.emplace_back(std::move(file)), turn.schema.last_id);
     }
     if (piece.dead_letters) {
         MILLRACE_TRY_ASSIGN(turn.dead_letters,
@@ -381,8 +446,14 @@ Status Table::write_files(Io& io, Source& source, Turn& turn) {
     }
     turn.more = piece.more;
     turn.first_gaps = std::move(piece.first_gaps);
+    turn.evidence = std::move(piece.evidence);
+    for (AddFile& file : turn.files)
+        tag_splits(file, turn.evidence);
     for (const Range& range : turn.ranges) {
         const auto found = piece.reached.find(range.partition);
+        const bool begins = range.clears || !checked_[range.partition].stored;
+        if (settings_.is_keyed && begins && range.from > 0)
+            turn.evidence.note(columns::Sign::BeganLate, {}, turn.began.value);
         if (range.clears) {
             // The `clear` row counts only together with the position that it resets.
             turn.reached[range.partition] =
@@ -438,6 +509,7 @@ Status Table::commit_turn(Io& io, Turn& turn) {
         }
         if (lacks_marker(snapshot)) actions.txns.push_back({settings_.owner.marker_txn, 0, now});
         if (turn.dead_letters) actions.txns.push_back({kDeadLettersTxn, snapshot.version + 1, now});
+        store_evidence(turn.evidence, snapshot, now, actions);
         return actions;
     };
     Outcome outcome = Outcome::GivenUp;

@@ -1,6 +1,7 @@
 millrace_floor(worker
     SOURCES committed_records.cc parquet_deleted_keys.cc parquet_files.cc parquet_fold.cc parquet_fold_store.cc
-            parquet_groups.cc parquet_output.cc parquet_rows.cc parquet_sort.cc parquet_writer.cc registry_decoder.cc
+            parquet_groups.cc parquet_marks.cc parquet_output.cc parquet_rows.cc parquet_sort.cc parquet_widening.cc
+            parquet_writer.cc registry_decoder.cc
     SELDOM job_slots.cc node_client.cc node_link.cc partition_watch.cc schema_server.cc table_server.cc table_work.cc
            spool.cc topic_source.cc turn_reader.cc
     DEPS base env record wire worker_link objects columns registry schema table transport

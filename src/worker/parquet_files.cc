@@ -23,6 +23,7 @@
 #include "worker/job_slots.h"
 #include "worker/parquet_arrow.h"
 #include "worker/parquet_rows.h"
+#include "worker/parquet_widening.h"
 #include "worker/parquet_writer.h"
 
 namespace millrace::worker {
@@ -317,6 +318,7 @@ class SpooledMerges final : public table::KeeperFiles {
         MILLRACE_TRY_ASSIGN(const auto out, transport::make_spool_file(directory_));
         std::unique_ptr<ParquetWriter> writer;
         columns::Statistics statistics(schema);
+        const ColumnWidener widener(schema);
         SeenRecords seen;
         uint64_t value_bytes = 0;
         for (size_t i = 0; i < sources.size(); ++i) {
@@ -340,9 +342,11 @@ class SpooledMerges final : public table::KeeperFiles {
             const auto opened = without_exceptions([&] { return rows.open(in, sources[i].rows); });
             if (!opened.ok()) return damaged(opened.message());
             while (true) {
-                const auto batch = without_exceptions([&] { return rows.next(); });
+                auto batch = without_exceptions([&] { return rows.next(); });
+                if (batch.ok()) batch = widener.fill(*batch);
                 if (!batch.ok()) return damaged(batch.status().message());
                 if (*batch == nullptr) break;
+                widener.find_split(**batch, merged.evidence);
                 auto bytes = static_cast<uint64_t>(arrow::util::TotalBufferSize(**batch));
                 value_bytes += bytes;
                 const auto runs = sources[i].may_repeat ? seen.unseen_in(**batch)

@@ -20,24 +20,9 @@ namespace {
 /// The version of rows that are in the table already.
 constexpr int64_t kStoredVersion = -1;
 
-/// Debezium's mark for a large value that an update has not changed. JSON has its bytes in Base64.
-bool is_unavailable_value(std::string_view value) {
-    return value == "__debezium_unavailable_value" ||
-           value == "X19kZWJleml1bV91bmF2YWlsYWJsZV92YWx1ZQ==";
-}
-
-/// An array has the mark as its only element.
-bool is_unavailable_cell(const RowChunk& chunk, int column, int64_t row) {
-    const arrow::ArraySpan& cells = chunk.column(column);
-    if (cells.child_data.empty()) return is_unavailable_value(chunk.text(column, row));
-    const auto* const offsets = cells.GetValues<int32_t>(1) + row;
-    return cells.IsValid(row) && offsets[1] - offsets[0] == 1 &&
-           is_unavailable_value(text_in(cells.child_data[0], offsets[0]));
-}
-
 /// The columns of the current rows come first in the sorted rows, then `op` and `version`.
 struct FoldColumns {
-    FoldColumns(const columns::Schema& schema, columns::Mode mode)
+    explicit FoldColumns(const columns::Schema& schema)
         : current(arrow_schema(schema)),
           op(current->num_fields()),
           version(op + 1),
@@ -48,16 +33,7 @@ struct FoldColumns {
           timestamp(named("kafka_timestamp")),
           key_timestamp(named(std::string(columns::kKeyTimestampColumn))),
           by_key{named("kafka_key"), named("kafka_key_bytes")},
-          by_change{by_key.key, by_key.other_key, version, named("kafka_offset")} {
-        for (int i = 0; mode == columns::Mode::Debezium && i < op; ++i) {
-            const columns::Field& field = schema.fields[static_cast<size_t>(i)];
-            const columns::Kind kind = field.type.kind == columns::Kind::Array
-                                           ? field.type.children[0].type.kind
-                                           : field.type.kind;
-            const bool has_bytes = kind == columns::Kind::String || kind == columns::Kind::Binary;
-            if (has_bytes && field.id > columns::kOpId) may_be_unavailable.push_back(i);
-        }
-    }
+          by_change{by_key.key, by_key.other_key, version, named("kafka_offset")} {}
     int named(const std::string& name) const { return field_named(current->fields(), name); }
 
     std::shared_ptr<arrow::Schema> current;
@@ -70,26 +46,26 @@ struct FoldColumns {
     int key_timestamp;
     RowOrder by_key;
     RowOrder by_change;
-    std::vector<int> may_be_unavailable;
 };
 
 /// What is known of one key.
 struct KeyState {
     std::optional<table::KeyOwner> owner;
-    RowRef row;                                // none: the key has no row
-    std::vector<std::pair<int, RowRef>> kept;  // cells of earlier rows, by column
+    MixedRow mixed;  // without a row: the key has none
 };
 
 class OneFold {
   public:
-    OneFold(FoldStore& store, const table::FoldPlan& plan, columns::Mode mode)
+    OneFold(FoldStore& store, const table::FoldPlan& plan)
         : store_(store),
           plan_(plan),
-          at_(plan.schema, mode),
+          at_(plan.schema),
+          marks_(plan.schema),
+          widener_(plan.schema),
           changes_({}, {}),
           stored_({}, {}),
           deleted_(store, plan, clears_),
-          out_(store, plan, at_.key_timestamp) {}
+          out_(store, plan, at_.key_timestamp, marks_) {}
 
     arrow::Status run(table::Folded& folded) {
         ARROW_RETURN_NOT_OK(sort_changes());
@@ -99,7 +75,9 @@ class OneFold {
             // Keys between two files go to the first of them.
             const std::string* const bound =
                 i + 1 < plan_.files.size() ? &plan_.files[i + 1].first_key : nullptr;
-            if (clears_.empty() && !has_change_below(bound) && !out_.wants_neighbour()) continue;
+            if (clears_.empty() && !plan_.files[i].is_due && !has_change_below(bound) &&
+                !out_.wants_neighbour())
+                continue;
             folded.replaced.push_back(i);
             ARROW_RETURN_NOT_OK(merge(&plan_.files[i], bound));
             if (!out_.wants_neighbour()) ARROW_RETURN_NOT_OK(out_.end_file());
@@ -112,6 +90,15 @@ class OneFold {
     }
 
   private:
+    arrow::Result<BatchSource> read_widened(const std::string& key, std::optional<int64_t> rows,
+                                            const std::shared_ptr<arrow::Schema>& schema) {
+        ARROW_ASSIGN_OR_RAISE(BatchSource read, store_.read(key, rows, schema));
+        return BatchSource([this, source = std::move(read)]() -> arrow::Result<BatchPointer> {
+            ARROW_ASSIGN_OR_RAISE(BatchPointer batch, source());
+            return widener_.fill(std::move(batch));
+        });
+    }
+
     arrow::Status sort_changes() {
         RowSorter sorter(at_.sorted, at_.by_change, store_.spool(), plan_.limits.run_bytes);
         for (const table::AddFile& file : plan_.loose)
@@ -126,7 +113,7 @@ class OneFold {
 
     arrow::Status add_file(RowSorter& sorter, const table::ChangeFile& file) {
         ARROW_ASSIGN_OR_RAISE(const BatchSource source,
-                              store_.read(file.key, file.rows, at_.with_op));
+                              read_widened(file.key, file.rows, at_.with_op));
         while (true) {
             ARROW_ASSIGN_OR_RAISE(const BatchPointer batch, source());
             if (batch == nullptr) return {};
@@ -163,8 +150,8 @@ class OneFold {
         out_.begin(file == nullptr ? nullptr : &file->file);
         if (file != nullptr) {
             ARROW_ASSIGN_OR_RAISE(BatchSource rows,
-                                  store_.read(store_.key_of(file->file.path),
-                                              table::record_count(file->file), at_.current));
+                                  read_widened(store_.key_of(file->file.path),
+                                               table::record_count(file->file), at_.current));
             stored_ = RowCursor(checked(std::move(rows), *file), at_.by_key);
             ARROW_RETURN_NOT_OK(stored_.advance(0));
         }
@@ -242,7 +229,7 @@ class OneFold {
             take_change(state, changes_.at());
             ARROW_RETURN_NOT_OK(changes_.advance());
         }
-        if (state.row) return write(state);
+        if (state.mixed.row) return write(state);
         return state.owner ? deleted_.put(key, *state.owner) : arrow::Status::OK();
     }
 
@@ -253,9 +240,9 @@ class OneFold {
             partition_of(*row.chunk, row.row),
             row.chunk->number<int64_t>(at_.key_timestamp, row.row, table::kNoKeyTimestamp)};
         if (clears_.contains(owner.partition)) return {};
-        if (!row.chunk->has_key(row.row)) return write({owner, row, {}});
-        if (!state.row) state.owner.reset();
-        if (table::applies(state.owner, owner)) state.row = row;
+        if (!row.chunk->has_key(row.row)) return write({owner, {row}});
+        if (!state.mixed.row) state.owner.reset();
+        if (table::applies(state.owner, owner)) state.mixed = {row};
         return {};
     }
 
@@ -270,34 +257,24 @@ class OneFold {
             return;
         if (!table::applies(state.owner, owner)) return;
         const bool deletes = chunk.text(at_.op, row.row) == columns::kDeleteOp;
-        std::vector<std::pair<int, RowRef>> kept;
-        for (const int column : at_.may_be_unavailable) {
-            if (deletes || !is_unavailable_cell(chunk, column, row.row)) continue;
-            if (!state.row) {
-                ++unavailable_values_;
-                continue;
-            }
-            const auto earlier =
-                std::ranges::find(state.kept, column, &std::pair<int, RowRef>::first);
-            kept.emplace_back(column, earlier == state.kept.end() ? state.row : earlier->second);
-        }
-        state.kept = std::move(kept);
-        state.row = deletes ? RowRef() : row;
+        state.mixed = deletes ? MixedRow() : marks_.merged(state.mixed, row, unavailable_values_);
     }
 
     arrow::Status write(const KeyState& state) {
-        ARROW_RETURN_NOT_OK(out_.before(state.row.key()));
-        ARROW_RETURN_NOT_OK(out_.gatherer().append_mixed(state.row, state.kept));
+        ARROW_RETURN_NOT_OK(out_.before(state.mixed.row.key()));
+        ARROW_RETURN_NOT_OK(out_.gatherer().append_mixed(state.mixed));
         auto& timestamps = static_cast<arrow::TimestampBuilder&>(out_.gatherer().own_builder());
         const int64_t highest = state.owner.value_or(table::KeyOwner()).timestamp;
         ARROW_RETURN_NOT_OK(highest == table::kNoKeyTimestamp ? timestamps.AppendNull()
                                                               : timestamps.Append(highest));
-        return out_.after(state.row.key());
+        return out_.after(state.mixed.row.key());
     }
 
     FoldStore& store_;
     const table::FoldPlan& plan_;
     FoldColumns at_;
+    MarkedFields marks_;
+    ColumnWidener widener_;
     Clears clears_;
     RowCursor changes_;
     RowCursor stored_;  // of the file that is being replaced
@@ -308,14 +285,13 @@ class OneFold {
 
 class SpooledFolds final : public table::FoldFiles {
   public:
-    SpooledFolds(table::Io& io, Spool spool, columns::Mode mode)
-        : io_(io), spool_(std::move(spool)), mode_(mode) {}
+    SpooledFolds(table::Io& io, Spool spool) : io_(io), spool_(std::move(spool)) {}
 
     Result<table::Folded> fold(const table::FoldPlan& plan) override {
         FoldStore store(io_, spool_, plan.folder);
         table::Folded folded;
         const arrow::Status status =
-            without_exceptions([&] { return OneFold(store, plan, mode_).run(folded); });
+            without_exceptions([&] { return OneFold(store, plan).run(folded); });
         if (!status.ok()) return store.give_up(status);
         return folded;
     }
@@ -323,13 +299,12 @@ class SpooledFolds final : public table::FoldFiles {
   private:
     table::Io& io_;
     Spool spool_;
-    columns::Mode mode_;
 };
 
 }  // namespace
 
-std::unique_ptr<table::FoldFiles> make_fold_files(table::Io& io, Spool spool, columns::Mode mode) {
-    return std::make_unique<SpooledFolds>(io, std::move(spool), mode);
+std::unique_ptr<table::FoldFiles> make_fold_files(table::Io& io, Spool spool) {
+    return std::make_unique<SpooledFolds>(io, std::move(spool));
 }
 
 }  // namespace millrace::worker

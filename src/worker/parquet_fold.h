@@ -10,6 +10,6 @@
 namespace millrace::worker {
 
 /// It holds nothing between calls. `io` must outlive it.
-std::unique_ptr<table::FoldFiles> make_fold_files(table::Io& io, Spool spool, columns::Mode mode);
+std::unique_ptr<table::FoldFiles> make_fold_files(table::Io& io, Spool spool);
 
 }  // namespace millrace::worker

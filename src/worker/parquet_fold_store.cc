@@ -80,12 +80,18 @@ Status FoldStore::give_up(const arrow::Status& status) {
     return status.IsIOError() ? spool_.explained(cause) : cause;
 }
 
-KeyedOutput::KeyedOutput(FoldStore& store, const table::FoldPlan& plan, int own_column)
+KeyedOutput::KeyedOutput(FoldStore& store, const table::FoldPlan& plan, int own_column,
+                         const MarkedFields& fields)
     : store_(store),
       file_bytes_(plan.limits.file_bytes),
+      joins_(plan.joins),
       output_(plan.schema, store.spool(), own_column),
       row_bytes_(kAssumedRowBytes),
-      split_bytes_(file_bytes_) {}
+      split_bytes_(file_bytes_) {
+    output_.on_batch = [this, &fields](const arrow::RecordBatch& batch) {
+        fields.find_flaws(batch, flaws_);
+    };
+}
 
 void KeyedOutput::learn(int64_t bytes, int64_t count) {
     if (bytes >= kTellingFileBytes && count > 0) row_bytes_ = bytes / count + 1;
@@ -105,7 +111,7 @@ int64_t KeyedOutput::room() const {
 }
 
 bool KeyedOutput::wants_neighbour() const {
-    return output_.rows() > 0 && output_.rows() < file_bytes_ / 4 / row_bytes_ &&
+    return output_.rows() > 0 && output_.rows() < file_bytes_ * (joins_ ? 3 : 1) / 4 / row_bytes_ &&
            !output_.is_at_size_limit();
 }
 
@@ -131,6 +137,7 @@ arrow::Status KeyedOutput::end_file() {
     ARROW_ASSIGN_OR_RAISE(table::AddFile file, store_.put({}, std::move(spooled)));
     learn(file.size, count);
     rows += count;
+    table::tag_flaws(file, std::exchange(flaws_, {}));
     files.push_back({std::move(file), first_key_, last_key_});
     return {};
 }

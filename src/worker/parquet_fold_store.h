@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "millrace/table/fold.h"
+#include "worker/parquet_marks.h"
 #include "worker/parquet_output.h"
 
 namespace millrace::worker {
@@ -44,7 +45,8 @@ class FoldStore {
 /// The files that replace some of the table's. Sizes are estimated from the number of rows.
 class KeyedOutput {
   public:
-    KeyedOutput(FoldStore& store, const table::FoldPlan& plan, int own_column);
+    KeyedOutput(FoldStore& store, const table::FoldPlan& plan, int own_column,
+                const MarkedFields& fields);
 
     /// The next rows replace this file, or none.
     void begin(const table::AddFile* file);
@@ -66,6 +68,8 @@ class KeyedOutput {
 
     FoldStore& store_;
     int64_t file_bytes_;
+    bool joins_;
+    columns::Evidence flaws_;  // of the open file
     RowOutput output_;
     int64_t row_bytes_;
     int64_t split_bytes_;

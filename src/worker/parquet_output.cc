@@ -30,6 +30,7 @@ arrow::Status RowOutput::write() {
         writer_ = *std::move(writer);
     }
     observe_batch(*batch, statistics_);
+    if (on_batch) on_batch(*batch);
     const Status written =
         writer_->write_arrow(*batch, static_cast<uint64_t>(arrow::util::TotalBufferSize(*batch)));
     bytes_ = writer_->bytes();

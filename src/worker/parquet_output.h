@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -27,6 +28,9 @@ class RowOutput {
     bool is_at_size_limit() const { return bytes_ >= uint64_t{table::kFileBytesMax}; }
     /// REQUIRES: it has rows. The next ones go to a new file.
     arrow::Result<table::SpooledFile> finish();
+
+    /// Called with each batch before it is written. May be empty.
+    std::function<void(const arrow::RecordBatch&)> on_batch;
 
   private:
     arrow::Status write();

@@ -119,13 +119,19 @@ arrow::Status RowGatherer::append(const ChunkPointer& chunk, int64_t row, int64_
     return {};
 }
 
-arrow::Status RowGatherer::append_mixed(const RowRef& row,
-                                        const std::vector<std::pair<int, RowRef>>& cells) {
-    if (cells.empty()) return append(row.chunk, row.row);
+arrow::Status RowGatherer::append_mixed(const MixedRow& mixed) {
+    const auto& [row, cells, text, text_column] = mixed;
+    if (cells.empty() && !text) return append(row.chunk, row.row);
     ARROW_RETURN_NOT_OK(append(row.chunk, row.row, 0));
     ARROW_RETURN_NOT_OK(copy_pending());
     for (int i = 0; i < schema_->num_fields(); ++i) {
         if (i == own_column_) continue;
+        if (text && i == text_column) {
+            auto& strings = static_cast<arrow::StringBuilder&>(*builders_[static_cast<size_t>(i)]);
+            ARROW_RETURN_NOT_OK(text->empty() ? strings.AppendNull() : strings.Append(*text));
+            bytes_ += std::ssize(*text);
+            continue;
+        }
         const auto other = std::ranges::find(cells, i, &std::pair<int, RowRef>::first);
         const RowRef& from = other == cells.end() ? row : other->second;
         if (other != cells.end()) bytes_ += from.chunk->row_bytes();

@@ -10,6 +10,8 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
+#include <string>
 #include <string_view>
 #include <tuple>
 #include <utility>
@@ -78,6 +80,15 @@ struct RowRef {
     std::string_view key() const { return chunk->key(row); }
 };
 
+/// A row with some cells of other rows.
+struct MixedRow {
+    RowRef row;
+    std::vector<std::pair<int, RowRef>> cells{};  // by column
+    /// Replaces the cell of that column of strings. The empty text is a null.
+    std::optional<std::string> text{};
+    int text_column = -1;
+};
+
 /// Null at the end.
 using BatchSource = std::function<arrow::Result<BatchPointer>()>;
 
@@ -110,8 +121,7 @@ class RowGatherer {
         : schema_(std::move(schema)), own_column_(own_column) {}
 
     arrow::Status append(const ChunkPointer& chunk, int64_t row, int64_t count = 1);
-    /// One row, with the cells of some columns from other rows.
-    arrow::Status append_mixed(const RowRef& row, const std::vector<std::pair<int, RowRef>>& cells);
+    arrow::Status append_mixed(const MixedRow& mixed);
     /// REQUIRES: a row was appended.
     arrow::ArrayBuilder& own_builder() { return *builders_[static_cast<size_t>(own_column_)]; }
     int64_t rows() const { return rows_; }

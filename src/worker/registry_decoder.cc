@@ -93,7 +93,7 @@ class RegistryValueDecoder final : public columns::RecordDecoder {
         auto& fields = held.fields[&decoder];
         if (!fields)
             fields = std::make_shared<const std::vector<columns::Field>>(decoder.type().children);
-        return {decoder.decode(payload, sink), fields};
+        return {decoder.decode(payload, sink), fields, decoder.is_of_connect()};
     }
 
     Decoded decode_by_id(std::string_view value, std::optional<std::string_view> header,

@@ -65,6 +65,15 @@ Result<std::shared_ptr<transport::SpoolFile>> Spool::make_file() const {
         std::make_shared<MeasuredSpoolFile>(*std::move(file), min_free_bytes));
 }
 
+Spool Spool::among(const std::vector<std::string>& directories, int64_t min_free_bytes) {
+    for (size_t i = 0; i < directories.size() && directories.size() > 1; ++i) {
+        Spool spool{directories[i], min_free_bytes};
+        const auto file = spool.make_file();
+        if (file.ok() && (*file)->write_at(0, ByteView(std::string_view("x"))).ok()) return spool;
+    }
+    return {directories.front(), min_free_bytes};
+}
+
 Status Spool::explained(const Status& cause) const {
     return table::failure(cause.errc(), cause.message(),
                           "Check the free space and the permissions of " + directory +

@@ -4,12 +4,16 @@
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "millrace/transport/object_client.h"
 
 namespace millrace::worker {
 
 struct Spool {
+    /// The first directory that takes a file, or else the first one. REQUIRES: there is one.
+    static Spool among(const std::vector<std::string>& directories, int64_t min_free_bytes);
+
     std::string directory;
     int64_t min_free_bytes = 0;  // log.dir.min.free.bytes
 

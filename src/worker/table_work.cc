@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "millrace/base/utf8.h"
+#include "millrace/columns/widening.h"
 #include "worker/node_link.h"
 #include "worker/parquet_files.h"
 #include "worker/parquet_fold.h"
@@ -92,10 +93,13 @@ table::TableSettings table_settings(const Lake& lake,
                                     const worker_link::TableAssignment& assignment) {
     // With an unknown format no turn begins.
     const auto layout = columns::parse_layout(assignment.format).value_or(columns::Layout());
+    columns::Schema first_columns = columns::initial_schema(layout);
+    first_columns.is_decoding = assignment.may_decode && layout.mode == columns::Mode::Upsert &&
+                                layout.format != columns::Format::Raw;
     return {assignment.name,
             {lake.setup.cluster_id, assignment.topic, assignment.format},
             assignment.topic_id,
-            columns::initial_schema(layout),
+            std::move(first_columns),
             columns::dead_letter_schema(),
             assignment.cluster_marker,
             layout.mode != columns::Mode::Append};
@@ -128,6 +132,7 @@ TableWork::TableWork(const Lake& lake, const worker_link::TableAssignment& assig
 bool TableWork::continues(const worker_link::TableAssignment& assignment) const {
     return assignment.topic_id == assignment_.topic_id && assignment.name == assignment_.name &&
            assignment.format == assignment_.format &&
+           assignment.may_decode == assignment_.may_decode &&
            assignment.cluster_marker == assignment_.cluster_marker;
 }
 
@@ -145,6 +150,7 @@ void TableWork::assign(const worker_link::TableAssignment& assignment) {
     if (!partitions_.contains(0)) {
         status_.keeper_problem.clear();
         status_.current = {};
+        status_.differences.reset();
         folded_ = {};
     }
     const Result<columns::RowOptions> options = row_options(assignment);
@@ -176,24 +182,34 @@ table::KeeperSettings TableWork::keeper_settings() const {
     settings.retention_ms = assignment_.retention_ms;
     settings.history_ms = assignment_.history_ms;
     settings.grouping = columns::stored_grouping(assignment_.partition_by);
+    settings.accepted = assignment_.accepted;
     if (fold_) settings.unfolded_since = folded_.unfolded_since;
     return settings;
 }
 
-table::FoldSettings TableWork::fold_settings(const worker_link::TableAssignment& assignment) const {
+table::FoldSettings TableWork::fold_settings() const {
     table::FoldSettings settings;
     settings.keeper.store_location = lake_.url.location();
-    settings.keeper.interval = milliseconds(assignment.commit_interval_ms);
-    settings.keeper.history_ms = assignment.current_history_ms;
-    settings.bytes_per_second = assignment.rewrite_bytes_per_second;
+    settings.keeper.interval = milliseconds(assignment_.commit_interval_ms);
+    settings.keeper.history_ms = assignment_.current_history_ms;
+    settings.keeper.accepted = assignment_.accepted;
+    settings.bytes_per_second = assignment_.rewrite_bytes_per_second;
+    // Retention also deletes rejected records that no operator has seen.
+    settings.has_rejected = status_.dead_letters > 0 || has_expired_rejected_;
     return settings;
+}
+
+Spool TableWork::spool(const Job& job) const {
+    const std::vector<std::string>& online = job.assignment.spool_directories;
+    return Spool::among(online.empty() ? std::vector{lake_.setup.spool_directory} : online,
+                        lake_.setup.min_free_bytes);
 }
 
 Instant TableWork::due(JobKind kind) {
     if (kind == JobKind::Fold) {
         if (!fold_ || folding_ || !partitions_.contains(0) || status_.version < 0)
             return Instant::never();
-        return std::max(fold_->next_round(fold_settings(assignment_), status_.version),
+        return std::max(fold_->next_round(fold_settings(), status_.version),
                         ended_.at(static_cast<size_t>(kind)));
     }
     if (running_ || config_problem_) return Instant::never();
@@ -219,6 +235,7 @@ Job TableWork::begin(JobKind kind) {
     job.assignment = assignment_;
     job.led = led();
     job.keeper_settings = keeper_settings();
+    job.fold_settings = fold_settings();
     return job;
 }
 
@@ -228,11 +245,10 @@ void TableWork::run_fold(const Job& job, Rng& rng) {
     JobSlots own({kNoConnection});
     JobSlot slot(own);
     WorkerIo io(lake_.store, slot, rng, cancelled_);
-    const columns::Mode mode =
-        columns::parse_layout(job.assignment.format).value_or(columns::Layout()).mode;
-    const auto rows = make_fold_files(io, spool(), mode);
-    const auto files = make_keeper_files(lake_.store, lake_.setup.spool_directory, slot);
-    if (fold_) (void)fold_->round(io, *rows, *files, fold_settings(job.assignment));
+    const Spool place = spool(job);
+    const auto rows = make_fold_files(io, place);
+    const auto files = make_keeper_files(lake_.store, place.directory, slot);
+    if (fold_) (void)fold_->round(io, *rows, *files, job.fold_settings);
 }
 
 void TableWork::run(Job& job, JobSlots& slots, Rng& rng) {
@@ -241,7 +257,7 @@ void TableWork::run(Job& job, JobSlots& slots, Rng& rng) {
     WorkerIo io(lake_.store, slot, rng, cancelled_);
     // Failures of both jobs are in the progress of the table and the keeper.
     if (job.kind == JobKind::Keep) {
-        const auto files = make_keeper_files(lake_.store, lake_.setup.spool_directory, slot);
+        const auto files = make_keeper_files(lake_.store, spool(job).directory, slot);
         (void)keeper_.round(io, table_, *files, job.keeper_settings);
         return;
     }
@@ -254,7 +270,7 @@ void TableWork::run(Job& job, JobSlots& slots, Rng& rng) {
     }
     for (table::LedPartition& one : job.led)
         one.is_compacted = job.assignment.is_compacted;
-    TopicSource source(slot, job.assignment, *row_options(job.assignment), spool(), cancelled_);
+    TopicSource source(slot, job.assignment, *row_options(job.assignment), spool(job), cancelled_);
     (void)table_.turn(io, job.led, source);
     TopicSource::Totals totals = source.end();
     job.counts = std::move(totals.counts);
@@ -277,6 +293,9 @@ void TableWork::end(const Job& job) {
     status_.rows = progress.rows;
     status_.files = progress.files;
     status_.dead_letters = progress.dead_letters;
+    has_expired_rejected_ = table::stored_evidence(table_.dead_letter_log().snapshot())
+                                .time_of(columns::Sign::Expired)
+                                .has_value();
     show_columns();
     if (job.kind == JobKind::Turn) return;
 
@@ -284,6 +303,7 @@ void TableWork::end(const Job& job) {
     status_.iceberg_version = kept.iceberg_version;
     status_.merges = kept.merges;
     keeper_problem_ = kept.problem;
+    if (!fold_) show_differences(kept.differences);
     show_keeper_problem();
 }
 
@@ -294,8 +314,24 @@ void TableWork::end_fold() {
     status_.current = {folded_.version,        folded_.rows,
                        folded_.files,          folded_.waiting_since.value_or(kNoTimestamp).value,
                        folded_.rows_rewritten, folded_.unavailable_values};
+    show_differences(folded_.differences);
     show_pause();
     show_keeper_problem();
+}
+
+void TableWork::show_differences(const std::optional<table::Differences>& found) {
+    if (!found || !partitions_.contains(0)) return;
+    std::vector<worker_link::TableDifference> shown;
+    for (const table::Difference& one : *found) {
+        shown.push_back({one.id, one.kind, one.cause, one.fix, one.is_accepted});
+        const bool is_new =
+            !status_.differences || std::ranges::count(*status_.differences, one.id,
+                                                       &worker_link::TableDifference::id) == 0;
+        if (is_new && !one.is_accepted)
+            log_warn(kWorkerLog, "table {} may differ from its source: {}; fix: {}",
+                     assignment_.name, one.cause, one.fix);
+    }
+    status_.differences = std::move(shown);
 }
 
 void TableWork::show_keeper_problem() {
@@ -363,6 +399,11 @@ void TableWork::show_columns() {
         if (type.size() > kShownTypeBytesMax)
             type = utf8_repaired(type.substr(0, kShownTypeBytesMax)) + "...";
         status_.columns.push_back({field.name, std::move(type)});
+    }
+    status_.widened.clear();
+    for (const columns::Widening& pair : columns::find_widenings(schema).pairs) {
+        if (status_.widened.size() < kShownColumnsMax)
+            status_.widened[pair.prefix + pair.narrow->name] = pair.prefix + pair.wide->name;
     }
 }
 

@@ -42,6 +42,7 @@ struct Job {
     worker_link::TableAssignment assignment;
     std::vector<table::LedPartition> led;
     table::KeeperSettings keeper_settings;
+    table::FoldSettings fold_settings;
 
     // Of a turn that has run:
     columns::RowCounts counts;
@@ -74,13 +75,14 @@ class TableWork {
   private:
     std::vector<table::LedPartition> led() const;
     table::KeeperSettings keeper_settings() const;
-    table::FoldSettings fold_settings(const worker_link::TableAssignment& assignment) const;
-    Spool spool() const { return {lake_.setup.spool_directory, lake_.setup.min_free_bytes}; }
+    table::FoldSettings fold_settings() const;
+    Spool spool(const Job& job) const;
     void run_fold(const Job& job, Rng& rng);
     void end_fold();
     void show_keeper_problem();
     void end_turn(const Job& job, const table::Progress& progress);
     void show_columns();
+    void show_differences(const std::optional<table::Differences>& found);
     void show_pause();
 
     const Lake& lake_;
@@ -93,6 +95,7 @@ class TableWork {
     std::map<int32_t, PartitionWatch> partitions_;
     bool running_ = false;
     bool folding_ = false;
+    bool has_expired_rejected_ = false;
     table::FoldProgress folded_;                   // after the last fold
     std::optional<table::Paused> keeper_problem_;  // after the last round
     std::array<Instant, 3> ended_{};               // by JobKind

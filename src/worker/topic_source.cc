@@ -175,6 +175,7 @@ Result<table::Piece> TopicSource::end_turn(bool more) {
     piece.last = true;
     piece.reached = reader_->reached();
     piece.first_gaps = reader_->first_gaps();
+    if (rows_) piece.evidence = rows_->evidence();
     piece.more = more;
     end();
     return piece;

@@ -28,6 +28,7 @@ class TopicSource final : public table::Source {
                 columns::RowOptions options, Spool spool, const std::atomic<bool>& cancelled);
 
     Result<int64_t> end_of_epoch(const table::LedPartition& partition, int32_t epoch) override;
+    void recall(const columns::Evidence& evidence) override { options_.evidence = evidence; }
     Status begin(const std::vector<table::Range>& ranges) override;
     Result<table::Piece> read(const columns::Schema& schema) override;
 

@@ -33,7 +33,11 @@ std::string encode_assignment(const TableAssignment& table) {
         out.number(led.index).number(led.leader_epoch);
     out.text(table.cluster_marker).text(table.partition_by).number(table.rewrite_bytes_per_second);
     out.number(table.current_history_ms).number(table.topic_partitions);
-    return out.number(table.is_compacted ? 1 : 0).take();
+    out.number(table.is_compacted ? 1 : 0).text(table.accepted).number(table.may_decode ? 1 : 0);
+    out.number(std::ssize(table.spool_directories));
+    for (const std::string& directory : table.spool_directories)
+        out.text(directory);
+    return out.take();
 }
 
 Status decode_assignment(std::string_view message, TableAssignment& table) {
@@ -58,6 +62,12 @@ Status decode_assignment(std::string_view message, TableAssignment& table) {
     table.current_history_ms = in.number();
     table.topic_partitions = in.int32();
     table.is_compacted = in.flag();
+    if (in.at_end()) return in.status();
+    table.accepted = in.text();
+    table.may_decode = in.flag();
+    table.spool_directories.resize(in.count());
+    for (std::string& directory : table.spool_directories)
+        directory = in.text();
     return in.status();
 }
 
@@ -80,8 +90,19 @@ int64_t lag_ms(const TableStatus& table, int64_t now_ms) {
     return now_ms - oldest;
 }
 
+int64_t open_differences(const TableStatus& table) {
+    return table.differences
+               ? std::ranges::count(*table.differences, false, &TableDifference::is_accepted)
+               : 0;
+}
+
 void merge_status(TableStatus& into, const TableStatus& other) {
     if (into.location.empty()) into.location = other.location;
+    // Two nodes know them only while one has yet to learn that it no longer leads.
+    if (other.differences &&
+        (!into.differences || open_differences(other) > open_differences(into)))
+        into.differences = other.differences;
+    if (other.version > into.version || into.widened.empty()) into.widened = other.widened;
     if (other.version > into.version) {
         into.version = other.version;
         into.rows = other.rows;
@@ -181,7 +202,16 @@ std::string encode(const TableStatus& table) {
         out.number(record.partition).number(record.offset).text(record.cause);
     out.number(table.current.version).number(table.current.rows).number(table.current.files);
     out.number(table.current.waiting_since_ms).number(table.current.rows_rewritten);
-    out.number(table.current.unavailable_values);
+    out.number(table.current.unavailable_values).number(table.differences ? 1 : 0);
+    if (table.differences) {
+        out.number(std::ssize(*table.differences));
+        for (const TableDifference& one : *table.differences)
+            out.text(one.id).text(one.kind).text(one.cause).text(one.fix).number(
+                one.is_accepted ? 1 : 0);
+    }
+    out.number(std::ssize(table.widened));
+    for (const auto& [narrow, wide] : table.widened)
+        out.text(narrow).text(wide);
     return out.take();
 }
 
@@ -229,6 +259,14 @@ Result<TableStatus> decode_table_status(std::string_view message) {
          {&current.version, &current.rows, &current.files, &current.waiting_since_ms,
           &current.rows_rewritten, &current.unavailable_values}) {
         if (!in.at_end()) *figure = std::clamp<int64_t>(in.number(), -1, kTableFigureMax);
+    }
+    if (!in.at_end() && in.flag()) {
+        for (TableDifference& one : table.differences.emplace(in.count()))
+            one = {in.text(), in.text(), in.text(), in.text(), in.flag()};
+    }
+    for (size_t left = in.at_end() ? 0 : in.count(); left > 0; --left) {
+        const std::string narrow = in.text();
+        table.widened[narrow] = in.text();
     }
     MILLRACE_TRY(in.status());
     return table;

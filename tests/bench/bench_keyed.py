@@ -65,7 +65,8 @@ class Keyed:
             covered[version] = total = total + sum(json.loads(add["stats"])["numRecords"] for add in adds)
         for _, when, actions in self.entries(self.name):
             written = sum(json.loads(one["add"]["stats"])["numRecords"] for one in actions if "add" in one)
-            yield from ((when, covered.get(one["txn"]["version"], 0), written) for one in actions if "txn" in one)
+            txns = (one["txn"] for one in actions if "txn" in one and ":fold:" in one["txn"]["appId"])
+            yield from ((when, covered.get(txn["version"], 0), written) for txn in txns)
 
     def wait_until_folded(self, records):
         def has_them():

@@ -63,7 +63,7 @@ class Captured:
     def count(self):
         while (entry := self.log / f"{self.version:020}.json").exists():
             for action in map(json.loads, entry.read_text().splitlines()):
-                if "txn" in action and action["txn"]["appId"].rsplit(":", 1)[1].isdigit():
+                if "txn" in action and action["txn"]["appId"].rpartition(":")[2].isdigit():
                     self.offsets[action["txn"]["appId"]] = action["txn"]["version"]
             self.version += 1
         return sum(self.offsets.values())

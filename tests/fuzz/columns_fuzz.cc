@@ -71,6 +71,7 @@ void capture(std::string_view text, Mode mode) {
     options.has_one_partition = true;
     if (auto declared = parse_declared(records[0].value->text())) options.declared = *declared;
     Schema schema = initial_schema({Format::Json, mode});
+    schema.is_decoding = records.size() % 3 != 0;
     RowBuilder builder(options, schema);
     for (std::span<const Record> left = records; !left.empty();) {
         const Added added = builder.add(left.first(std::min<size_t>(left.size(), 3)));
@@ -82,7 +83,11 @@ void capture(std::string_view text, Mode mode) {
         MILLRACE_ASSERT(add_columns(schema, builder.wanted()), "wanted columns can be added");
         builder.use_schema(schema);
     }
+    schema.is_decoding = false;  // it is no part of the schema's text
     check_stored(schema);
+    for (const Evidence::Seen& form : builder.evidence().all_of(Sign::Fields))
+        MILLRACE_ASSERT(changed_fields(form.detail, form.detail).empty(),
+                        "a form keeps its own values");
     MILLRACE_ASSERT(builder.counts().rows + builder.counts().dead_letters == records.size(),
                     "each record gives a row or a dead letter");
 }

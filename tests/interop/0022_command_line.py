@@ -178,7 +178,7 @@ def test_every_command_speaks_json(world):
             parsed = json.loads(out)
             check(parsed.get("apiVersion") == "v1" and parsed.get("kind") or path[-1] == "snapshot",
                   f"{path}: {out[:200]}")
-    elsewhere = {("log", "give-up"), ("log", "choose"),
+    elsewhere = {("log", "give-up"), ("log", "choose"), ("table", "accept"),
                  ("txn", "describe"), ("txn", "abort"), ("start",), ("storage", "format"), ("dev",),
                  *(("dev", verb) for verb in ("kill", "kill-rack", "pause", "resume", "start")),
                  *(("broker", verb) for verb in ("drain", "undrain", "decommission")),

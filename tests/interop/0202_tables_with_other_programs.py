@@ -73,6 +73,24 @@ def test_rows_that_a_stale_optimize_has_doubled_go_also_after_a_delete(world):
     produce_again(shared)
 
 
+def test_doubled_rows_that_cannot_be_repaired_stay_named(world):
+    shared, version = after_a_merge(world)
+    cluster = shared.cluster
+    cluster.run("topic", "alter", "t", "-c", "table.enable=false")
+    shared.table.ask("optimize", version=version)
+    shared.table.ask("change", operation="delete", predicate="n = 0")
+    cluster.restart(1)  # which forgets the merge
+    cluster.run("topic", "alter", "t", "-c", "table.enable=true")
+
+    def is_named():
+        tables = cluster.items("table", "status")
+        return [one["kind"] for table in tables for one in table["differences"] or []] == ["doubled"]
+
+    wait_for(is_named, "the difference", SECONDS)
+    cluster.restart(1)
+    wait_for(is_named, "the difference after a restart", SECONDS)
+
+
 def test_a_stale_delete_of_all_rows_takes_effect(world):
     shared, version = after_a_merge(world)
     shared.table.ask("change", operation="delete", version=version)

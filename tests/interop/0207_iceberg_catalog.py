@@ -77,7 +77,7 @@ def test_one_node_without_logins(world):
 
     loaded = catalog.ask("GET", f"{TABLES}/orders?snapshots=refs")[1]
     key = loaded["metadata-location"].removeprefix(store.location() + "/")
-    check_equal(loaded["metadata"], json.loads(store.get(key)), "the metadata")
+    check_equal(loaded["metadata"], json.loads(store.get(key.replace("/_iceberg", ""))), "the metadata")
     cluster.append("orders", [Record(None, b'{"n": 3}')])
     catalog.wait_for_rows("orders", 4)
     print(f"a load from a directory: {load_times(catalog, 'orders', 1)}")

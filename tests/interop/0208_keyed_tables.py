@@ -9,7 +9,7 @@ import struct
 
 import object_stores
 from cluster import THIS_BUILD, Cluster, Program, wait_for_value
-from harness import check, check_equal, check_in, long_only, main, skip, wait_for
+from harness import check, check_equal, long_only, main, skip, wait_for
 from record_fixtures import Record
 from table_catalog import Catalog
 from table_readers import SECONDS, Table
@@ -81,7 +81,7 @@ def test_upsert(world):
         {"version": 0, "rows": 3, "files": 1, "lagMs": 0, "unavailableValues": 0},
         "the status",
     )
-    check_in("may have an old row", cluster.run("doctor", code=None)[1])
+    wait_for(lambda: "may have an old row" in str(cluster.run("doctor", "-o", "json", code=None)), "the warning")
     check(
         any(name.startswith("millrace_table_fold_lag_seconds") for name in cluster.metrics(1)), "the metric is missing"
     )
@@ -195,7 +195,7 @@ def test_debezium_in_json_and_avro(world):
     cluster.append("t", [change("u", 1, UNAVAILABLE), change("d", 2), record({"id": 2, "z": 0}, None)])
     lake.judge({'{"id":1,"z":0}': ["large", ["large"]]}, "body", "tags")
     cluster.append("t", [change("c", 3, UNAVAILABLE)])
-    wait_for(lambda: "2 unavailable values" in cluster.run("doctor", code=None)[1], "the warning", SECONDS)
+    wait_for(lambda: "value in body, tags" in str(cluster.items("table", "status", "t")), "the warning", SECONDS)
     cluster.append("t", [change("c", 4, "before"), change("t", 0), change("c", 5, "after")])
     lake.judge({'{"id":5,"z":0}': ["after"]}, "body")
     check_equal(lake.status()["deadLetters"], 1, "rejected records")

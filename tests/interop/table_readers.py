@@ -6,13 +6,14 @@ import atexit
 import functools
 import json
 import os
+import platform
 import shutil
 import subprocess
 import sys
 import tempfile
 
 import object_stores
-from harness import HERE, check, command, die_with_parent, shorten, wait_for
+from harness import HERE, check, command, die_with_parent, shorten, skip, wait_for
 
 PACKAGES = (
     "deltalake==1.6.6",
@@ -23,6 +24,7 @@ PACKAGES = (
     "duckdb==1.5.5",
     *(f"duckdb-extension-{name}==1.5.5" for name in ("delta", "avro", "iceberg", "httpfs")),
 )
+HYPER = "tableauhyperapi==0.0.26963"
 READERS = ("deltalake", "pyiceberg", "duckdb_delta", "duckdb_iceberg")
 SPARK_JARS = (
     "io.delta:delta-spark_2.12:3.3.2",
@@ -42,6 +44,19 @@ def python():
         command([folder / "venv/bin/pip", "install", "-q", "--no-compile", *PACKAGES], timeout=900)
 
     return object_stores.installed("table-readers-1", install) / "venv/bin/python3"
+
+
+def ask_hyper(query):
+    """One value as text, from Tableau's engine. Its telemetry is off."""
+
+    def install(folder):
+        command([sys.executable, "-m", "venv", "--clear", folder / "venv"], timeout=400)
+        command([folder / "venv/bin/pip", "install", "-q", "--no-compile", HYPER], timeout=900)
+
+    if platform.machine() != "x86_64":
+        skip("Hyper needs x86-64")
+    program = object_stores.installed("hyper-1", install) / "venv/bin/python3"
+    return command([program, HERE / "clients/with_hyper.py", query], timeout=SECONDS).strip()
 
 
 def spark_jars():

@@ -273,6 +273,9 @@ constexpr Row kRows[] = {
     {"table status",
      "millrace table status\n"
      "millrace table status orders -o json"},
+    {"table accept",
+     "millrace table accept orders 5f3a09c1\n"
+     "millrace table accept orders 5f3a09c1 c27e41b0"},
     {"mirror create",
      "millrace mirror create old --source kafka1:9092 --dry-run\n"
      "millrace mirror create old --source k1:9093 --source-config old.properties"},

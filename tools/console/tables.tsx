@@ -8,13 +8,14 @@ import { Name, Table } from "./parts";
 
 interface TableColumn { name: string; type: string }
 interface Rejected { partition: number; offset: Long; cause: string }
+interface Difference { id: string; kind: string; cause: string; fix: string; accepted: boolean }
 interface TableStatus {
     topic: string;
     format: string;
     mode: string;
     current: { version: number | null; rows: Long; files: number; lagMs: number } | null;
     location: string;
-    state: "ok" | "behind" | "paused" | "unknown";
+    state: "ok" | "behind" | "differs" | "paused" | "unknown";
     version: number | null;
     rows: Long;
     files: number;
@@ -25,11 +26,16 @@ interface TableStatus {
     columns: TableColumn[];
     latestRejected: Rejected[];
     pause: { cause: string; fix: string } | null;
+    differences: Difference[] | null;
     upkeepProblem: string | null;
     unknownPartitions: number[];
 }
 
-const TONES = { ok: "good", behind: "warn", paused: "bad", unknown: "warn" };
+const TONES = { ok: "good", behind: "warn", differs: "bad", paused: "bad", unknown: "warn" };
+
+function openDifferences(table: TableStatus): Difference[] {
+    return (table.differences ?? []).filter((one) => !one.accepted);
+}
 
 export function Tables(): JSX.Element {
     return (
@@ -112,11 +118,15 @@ function Listing(props: { tables: TableStatus[] }): JSX.Element {
                 { name: "format", wide: true, show: (table) => table.current ? `${table.format}, ${table.mode}` : table.format },
                 { name: "location", wide: true, show: (table) => <Name of={table.location} /> },
             ]} />
-            {tables.filter((table) => table.pause || table.upkeepProblem || table.misfits.length > 0).map((table) => (
+            {tables.filter((table) => table.pause || openDifferences(table).length > 0 || table.upkeepProblem || table.misfits.length > 0).map((table) => (
                 <section class="card" key={table.topic} data-testid="table-trouble">
                     <h2><Name of={table.topic} /></h2>
                     <dl>
                         {table.pause && [<dt>paused</dt>, <dd>{table.pause.cause}</dd>, <dt>fix</dt>, <dd>{table.pause.fix}</dd>]}
+                        {openDifferences(table).map((one) => [
+                            <dt>may differ from its source</dt>, <dd>{one.cause}</dd>,
+                            <dt>fix</dt>, <dd>{one.fix} To accept the difference: <code>millrace table accept {table.topic} {one.id}</code></dd>,
+                        ])}
                         {table.upkeepProblem && [<dt>maintenance fails</dt>, <dd>{table.upkeepProblem}</dd>]}
                         {table.misfits.length > 0 && [
                             <dt>values of another type, in kafka_extra</dt>,

@@ -29,6 +29,8 @@ inline constexpr std::string_view kChangesSuffix = "__changes";
 /// The table property millrace.format: "json", or "json+upsert". Releases without modes do not
 /// know the second form, so they leave such a table alone.
 std::string format_with_mode(std::string_view format, std::string_view mode);
+/// Follows that text in a table with Schema::is_decoding. Release 1.0.0 pauses on it.
+inline constexpr std::string_view kDecodingSuffix = "+decoded";
 struct Layout {
     Format format = Format::Raw;
     Mode mode = Mode::Append;

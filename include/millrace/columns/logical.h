@@ -19,6 +19,10 @@ enum class Meaning : uint8_t {
     Decimal,
     DecimalText,  // the same, for a string column
     CivilDate,    // an object with `year`, `month` and `day`
+    DayMillis,    // this and the next two: a whole number, since midnight
+    DayMicros,
+    DayNanos,
+    NumberText,  // a number, or a string that mostly holds one
 };
 
 struct Logical {

@@ -23,6 +23,7 @@
 #include "millrace/base/result.h"
 #include "millrace/base/time.h"
 #include "millrace/columns/batch.h"
+#include "millrace/columns/evidence.h"
 #include "millrace/columns/keyed.h"
 #include "millrace/columns/schema.h"
 #include "millrace/columns/value_sink.h"
@@ -62,6 +63,7 @@ class RecordDecoder {
         Status status;
         /// The columns of the value's schema. Values of one schema share one list.
         std::shared_ptr<const std::vector<Field>> fields;
+        bool is_of_connect = false;  // Kafka Connect's converter has made the schema
     };
     virtual ~RecordDecoder() = default;
     /// Hands one object to the sink. REQUIRES: the record has a value.
@@ -78,6 +80,7 @@ struct RowOptions {
     RecordDecoder* decoder = nullptr;  // Registry; outlives the builder
     Mode mode = Mode::Append;
     bool has_one_partition = false;  // only then a truncation can be applied
+    Evidence evidence{};             // what the table has so far
 };
 
 enum class Stop : uint8_t { Done, Full, NeedsColumns, Unavailable };
@@ -125,6 +128,8 @@ class RowBuilder {
     const Batch& dead_letters() const;  // in dead_letter_schema()
     void clear();
     const RowCounts& counts() const;
+    /// Of the records since the builder was made.
+    const Evidence& evidence() const;
 
   private:
     class Impl;

@@ -63,7 +63,19 @@ enum class Form : uint8_t {
     /// for a record or message, which had no fields when the column was added.
     Wrapped,
     Digits,  // a string has a decimal that no decimal column can hold
+    /// An integer is a time of day in this unit. In table.schema, the records count a timestamp so.
+    Millis,
+    Micros,
+    Nanos,
 };
+/// 3, 6 or 9 for a unit, and otherwise 0.
+constexpr int unit_digits(Form form) {
+    return form < Form::Millis ? 0 : 3 * (static_cast<int>(form) - static_cast<int>(Form::Digits));
+}
+/// The coarsest unit that has so many decimals of a second.
+constexpr Form unit_form(int digits) {
+    return digits <= 3 ? Form::Millis : digits <= 6 ? Form::Micros : Form::Nanos;
+}
 
 struct Field;
 
@@ -107,6 +119,9 @@ struct Schema {
     int32_t last_id = 0;  // millrace.lastColumnId
     /// A column that has statistics even if it is not among the first. It is not stored.
     int32_t bounded_id = 0;
+    /// table.mode=upsert decodes keys and unwraps Kafka Connect's records. Tables of release 1.0.0
+    /// do not. The property millrace.format stores it.
+    bool is_decoding = false;
     bool operator==(const Schema& other) const = default;
 };
 
@@ -116,9 +131,9 @@ Schema dead_letter_schema();
 
 /// Adds those of `wanted` that the schema lacks, also inside structs, and gives them names and ids.
 /// Fields are matched by source. A column keeps its type, so a field whose columns cannot hold the
-/// wanted type gets another one. Fields beyond the limits, and
-/// structs without members, are left out. Returns whether the schema changed. After a lost race,
-/// call it again on the winner's schema.
+/// wanted type gets another one. An integer of an older release takes the unit of a time of day.
+/// Fields beyond the limits, and structs without members, are left out. Returns whether the schema
+/// changed. After a lost race, call it again on the winner's schema.
 bool add_columns(Schema& schema, const std::vector<Field>& wanted);
 
 /// Unsupported, naming the column, unless `found` has each column of `expected` with its id and

@@ -46,7 +46,9 @@ enum class JsonDialect : uint8_t {
 
 struct Node {
     Tag tag = Tag::Null;
-    uint8_t precision = 0;  // both of a converted() Decimal
+    /// Both of a converted() Decimal. A converted() Integer has unit_digits() as its scale. A
+    /// Converted has its Meaning as its precision, and the scale of its logical type.
+    uint8_t precision = 0;
     uint8_t scale = 0;
     uint32_t size = 0;  // from Object on: the nodes inside. Otherwise the bytes of text().
     union {

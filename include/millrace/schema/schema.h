@@ -28,6 +28,8 @@ class Decoder {
     /// Always a struct; a schema that gives none has the one field "value". Fields are made by
     /// Field::wanted.
     virtual const columns::Type& type() const = 0;
+    /// Whether Kafka Connect's Avro converter has made the schema.
+    virtual bool is_of_connect() const { return false; }
     /// Hands over one struct of that type. After a failure the sink has got a part of it.
     virtual Status decode(std::string_view payload, columns::ValueSink& sink) = 0;
     /// On one line, for people and scripts.

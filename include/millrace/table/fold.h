@@ -10,6 +10,7 @@
 
 #include <optional>
 #include <string>
+#include <tuple>
 #include <vector>
 
 #include "millrace/table/keeper.h"
@@ -21,8 +22,12 @@ struct FoldLimits {
     int64_t changes_bytes = int64_t{4} << 30;  // a fold ends with the version that reaches this
     int64_t versions = 10'000;
     int64_t file_bytes = int64_t{8} << 20;  // at twice this a file is split, below a quarter joined
-    int64_t run_bytes = int64_t{64} << 20;  // rows that are sorted in memory
-    int64_t deleted_ms = 7 * kDayMs;        // how long a deleted key is remembered
+    /// Files grow so that there are at most half as many, and above this number small ones are
+    /// joined. Power BI's Direct Lake takes 1,000 at its smaller sizes.
+    int64_t files = 800;
+    int64_t overdue_bytes = int64_t{1} << 30;  // of files that one fold rewrites without a change
+    int64_t run_bytes = int64_t{64} << 20;     // rows that are sorted in memory
+    int64_t deleted_ms = 7 * kDayMs;           // how long a deleted key is remembered
 };
 
 /// May change between rounds.
@@ -30,6 +35,7 @@ struct FoldSettings {
     KeeperSettings keeper;  // of the table of current rows
     int64_t bytes_per_second = 1;
     FoldLimits limits;
+    bool has_rejected = false;  // TableFacts
 };
 
 /// A live file, whose rows are sorted by key.
@@ -37,6 +43,7 @@ struct KeyedFile {
     AddFile file;
     std::string first_key;
     std::string last_key;
+    bool is_due = false;  // it is rewritten even if no change concerns it
 };
 
 struct ChangeFile {
@@ -53,14 +60,15 @@ struct FoldPlan {
     std::vector<AddFile> loose;    // of other writers, in any order; all are rewritten
     std::string deleted;           // the path of the deleted keys, or empty
     WallMs now;
-    FoldLimits limits;
+    FoldLimits limits;   // with the file size for this table
+    bool joins = false;  // there are too many files, so each new one is filled up
 };
 
 struct Folded {
     std::vector<size_t> replaced;  // indexes into FoldPlan::files
-    std::vector<KeyedFile> added;
-    std::string deleted;        // as in the plan, unless the keys have changed
-    int64_t deleted_bytes = 0;  // that were written
+    std::vector<KeyedFile> added;  // each with tag_flaws()
+    std::string deleted;           // as in the plan, unless the keys have changed
+    int64_t deleted_bytes = 0;     // that were written
     int64_t rows_written = 0;
     int64_t unavailable_values = 0;  // of Debezium, for which the key had no previous row
 };
@@ -82,6 +90,7 @@ struct FoldProgress {
     WallMs unfolded_since = kNoTimestamp;  // for KeeperSettings
     std::optional<Paused> paused;
     std::optional<Paused> keeper_problem;
+    std::optional<Differences> differences;
     int64_t rows_rewritten = 0;  // both since this Fold was made
     int64_t unavailable_values = 0;
 };
@@ -106,7 +115,10 @@ class Fold {
     Result<int64_t> folded_version() const;
     Result<Actions> read_version(Io& io, int64_t version) const;
     Result<Unfolded> read_unfolded(Io& io, const FoldLimits& limits);
-    Result<FoldPlan> plan(Io& io, const FoldLimits& limits) const;
+    Result<FoldPlan> plan(Io& io, const FoldLimits& limits, int64_t changes_bytes) const;
+    Differences differences_in(const Snapshot& rows, const columns::Schema& schema,
+                               const FoldSettings& settings) const;
+    Status name_differences(Io& io, const FoldSettings& settings);
     Status fold(Io& io, FoldFiles& rows, const FoldSettings& settings);
     Status keep(Io& io, KeeperFiles& files, const FoldSettings& settings);
     Status expire_deleted_keys(Io& io, const KeeperSettings& settings);
@@ -126,6 +138,9 @@ class Fold {
     std::optional<Instant> kept_;
     int64_t kept_version_ = -1;
     std::optional<Instant> expired_;
+    columns::WidenedIds widened_;  // of the columns of the current rows
+    /// The versions of both tables and the settings from which the differences were last derived.
+    std::tuple<int64_t, int64_t, std::string, bool> named_;
     FoldProgress progress_;
 };
 

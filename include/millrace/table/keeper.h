@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "millrace/columns/grouping.h"
+#include "millrace/table/differences.h"
 #include "millrace/table/table.h"
 
 namespace millrace::table {
@@ -48,6 +49,7 @@ struct KeeperSettings {
     /// For a table of changes: no change that is not folded yet was committed earlier. Its history
     /// is longer by that lag. kNoTimestamp: unknown, so nothing is deleted.
     std::optional<WallMs> unfolded_since{};
+    std::string accepted{};  // table.accepted
 };
 
 struct MergeSource {
@@ -63,6 +65,7 @@ struct Merged {
     std::optional<size_t> bad_source;
     int64_t size = 0;
     std::string stats;  // for the `add`, with numRecords
+    columns::Evidence evidence{};
 };
 
 /// The keeper's Parquet work. Every call is an effect and may block.
@@ -71,7 +74,8 @@ class KeeperFiles {
     virtual ~KeeperFiles() = default;
     /// The inverse of Io::read_checkpoint.
     virtual Result<std::string> write_checkpoint(std::string_view lines) = 0;
-    /// Stores all rows of the sources, in their order, as the object `target`.
+    /// Stores all rows of the sources, in their order, as the object `target`. The widest column of
+    /// each field gets the values of its others.
     virtual Merged merge(const std::vector<MergeSource>& sources, const columns::Schema& schema,
                          const std::string& target) = 0;
     /// Whether the file's footer asks Arrow for view types. False for a missing or damaged file.
@@ -79,8 +83,9 @@ class KeeperFiles {
 };
 
 struct KeeperProgress {
-    int64_t iceberg_version = -1;   // the Delta version that Iceberg readers see
-    std::optional<Paused> problem;  // of the last round; capture goes on
+    int64_t iceberg_version = -1;            // the Delta version that Iceberg readers see
+    std::optional<Paused> problem;           // of the last round; capture goes on
+    std::optional<Differences> differences;  // unknown for a keyed table, whose Fold has them
 
     // Since this Keeper was made, for both tables:
     int64_t merges = 0;
@@ -117,6 +122,7 @@ class Keeper {
     std::optional<Instant> last_began_;
     int64_t version_seen_ = -1;
     std::optional<Instant> changed_at_;  // when a round last saw a new version
+    std::string accepted_;               // in the last round that took all steps
     std::optional<Instant> last_whole_;  // the last round that took all steps
     KeeperProgress progress_;
 };

@@ -16,6 +16,7 @@
 
 #include "millrace/base/bytes.h"
 #include "millrace/base/uuid.h"
+#include "millrace/columns/evidence.h"
 #include "millrace/table/delta_log.h"
 
 namespace millrace::table {
@@ -96,7 +97,8 @@ struct Piece {
     std::map<int32_t, Position> reached;
     /// By partition: the first offset at which compaction may have removed a tombstone.
     std::map<int32_t, int64_t> first_gaps;
-    bool more = false;  // ended at a limit: the next turn begins at once
+    columns::Evidence evidence;  // of the turn's records
+    bool more = false;           // ended at a limit: the next turn begins at once
 };
 
 /// The topic's records as Parquet files. Every call is an effect and may block. A failure pauses
@@ -107,6 +109,8 @@ class Source {
     /// OffsetForLeaderEpoch: where `epoch` ends in the log, or -1 if the node does not know the
     /// epoch or no longer leads the partition.
     virtual Result<int64_t> end_of_epoch(const LedPartition& partition, int32_t epoch) = 0;
+    /// Before begin(): the evidence that the table has.
+    virtual void recall(const columns::Evidence& /*evidence*/) {}
     /// Begins a turn. Drops whatever is left of the one before.
     virtual Status begin(const std::vector<Range>& ranges) = 0;
     /// Reads on, with read_committed, until a file is full, columns are missing or the turn ends.
@@ -163,14 +167,18 @@ class Table {
         /// them the partition is captured again, after a `clear` row.
         int64_t unheld_below = 0;
         bool clears = false;
+        int64_t log_start = 0;  // when the table last learned what it has missed
     };
     /// When records that wait after a turn get the next one.
     enum class Pace : uint8_t { Interval, Soon, AtOnce };
     struct Turn;
+    struct Missed;
 
     Status capture(Io& io, const std::vector<LedPartition>& led, Source& source);
     Status plan(Io& io, const std::vector<LedPartition>& led, Source& source, Turn& turn);
     Status check_topic_id();
+    std::optional<Missed> find_missed(const LedPartition& partition, const Checked& next) const;
+    Status commit_missed(Io& io, const std::vector<Missed>& all);
     Status plan_keyed(const LedPartition& partition, Checked& next);
     /// True: the turn is given up.
     bool restarts_at_gaps(const std::vector<LedPartition>& led, const Turn& turn);

@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -50,6 +51,9 @@ struct TableAssignment {
     int64_t current_history_ms = 0;  // of the current rows
     int32_t topic_partitions = 0;
     bool is_compacted = false;
+    std::string accepted{};   // table.accepted
+    bool may_decode = false;  // every broker can write a table with columns::Schema::is_decoding
+    std::vector<std::string> spool_directories{};  // the log directories that are online
     friend bool operator==(const TableAssignment&, const TableAssignment&) = default;
 };
 
@@ -95,6 +99,16 @@ struct CurrentRows {
     friend bool operator==(const CurrentRows&, const CurrentRows&) = default;
 };
 
+/// As table::Difference.
+struct TableDifference {
+    std::string id;
+    std::string kind;
+    std::string cause;
+    std::string fix;
+    bool is_accepted = false;
+    friend bool operator==(const TableDifference&, const TableDifference&) = default;
+};
+
 /// What one node knows of one table. For a keyed one, that is the table of changes.
 struct TableStatus {
     std::string topic;
@@ -132,6 +146,10 @@ struct TableStatus {
     std::vector<RejectedRecord> rejections;  // the latest, of this node's work
 
     CurrentRows current{};
+    /// Only the leader of partition 0 knows them, and release 1.0.0 does not.
+    std::optional<std::vector<TableDifference>> differences{};
+    /// From a column to the one that has all values of its field. Like `columns`.
+    std::map<std::string, std::string> widened{};
     friend bool operator==(const TableStatus&, const TableStatus&) = default;
 };
 
@@ -139,6 +157,8 @@ struct TableStatus {
 int64_t lag_records(const TableStatus& table);
 /// How long the oldest record that the table lacks has waited at `now_ms`; 0 if none waits.
 int64_t lag_ms(const TableStatus& table, int64_t now_ms);
+/// Those that no operator has accepted.
+int64_t open_differences(const TableStatus& table);
 /// Adds another node's status of the same table. A partition's highest leader epoch counts.
 void merge_status(TableStatus& into, const TableStatus& other);
 

@@ -53,9 +53,10 @@ void CatalogReads::check(const std::string& table, Reply<HttpResponse> reply) {
     admit(job);
 }
 
-void CatalogReads::load(const std::string& table, Reply<HttpResponse> reply) {
-    if (auto known = cached_load(table)) return reply.send(*std::move(known));
+void CatalogReads::load(const std::string& table, MayLoad may_load, Reply<HttpResponse> reply) {
+    if (auto known = cached_load(table, may_load)) return reply.send(*std::move(known));
     const auto job = std::make_shared<Job>(std::move(reply));
+    job->may_load = std::move(may_load);
     job->table = table;
     admit(job);
 }
@@ -141,7 +142,7 @@ void CatalogReads::check_tables(const JobPtr& job) {
 }
 
 void CatalogReads::read_hint(const JobPtr& job) {
-    if (auto known = cached_load(job->table)) return finish(job, *std::move(known));
+    if (auto known = cached_load(job->table, job->may_load)) return finish(job, *std::move(known));
     auto done = [this, job, began = clock_.now()](const env::ObjectResponse& response,
                                                   const Buffer& data) {
         if (response.outcome == env::ObjectOutcome::NotFound) {
@@ -167,19 +168,22 @@ void CatalogReads::read_metadata(const JobPtr& job, const std::string& key, Inst
             const std::string fault = fmt::format("has more than {} MiB", kMetadataBytesMax >> 20);
             return finish(job, unusable_file(key, fault));
         }
-        const auto body = std::make_shared<std::string>();
-        auto work = [body, file = std::move(data), location = store_->location(key)] {
-            if (is_json_object(file.text())) *body = loaded_table_json(location, file.text());
+        const auto read = std::make_shared<Cached>(Cached{began + kCacheTime, true});
+        auto work = [read, file = std::move(data), location = store_->location(key)] {
+            if (!is_json_object(file.text())) return;
+            read->writer = table_writer_in(file.text());
+            read->loaded = read->writer.topic.empty()
+                               ? loaded_table_json(location, file.text())
+                               : loaded_table_json(location, with_table_location(file.text()));
         };
-        objects_.compute(false, std::move(work),
-                         [this, alive = alive_.watch(), job, key, began, body] {
-                             if (!alive) return;
-                             if (body->empty()) {
-                                 return finish(job, unusable_file(key, "is not a JSON object"));
-                             }
-                             remember(job->table, {began + kCacheTime, true, *body});
-                             finish(job, {200, "application/json", std::move(*body)});
-                         });
+        objects_.compute(false, std::move(work), [this, alive = alive_.watch(), job, key, read] {
+            if (!alive) return;
+            if (read->loaded.empty())
+                return finish(job, unusable_file(key, "is not a JSON object"));
+            remember(job->table, *read);
+            if (!job->may_load(read->writer)) return finish(job, no_such_table(job->table));
+            finish(job, {200, "application/json", std::move(read->loaded)});
+        });
     };
     store_->submit(get_at_most(key, kMetadataBytesMax), std::move(done));
 }
@@ -199,11 +203,13 @@ const CatalogReads::Cached* CatalogReads::cached(const std::string& table) const
     return found != cache_.end() && clock_.now() < found->second.until ? &found->second : nullptr;
 }
 
-std::optional<HttpResponse> CatalogReads::cached_load(const std::string& table) const {
+std::optional<HttpResponse> CatalogReads::cached_load(const std::string& table,
+                                                      const MayLoad& may_load) const {
     const Cached* known = cached(table);
     if (known == nullptr) return std::nullopt;
     if (!known->exists) return no_such_table(table);
     if (known->loaded.empty()) return std::nullopt;
+    if (!may_load(known->writer)) return no_such_table(table);
     return HttpResponse{200, "application/json", known->loaded};
 }
 

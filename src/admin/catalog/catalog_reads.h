@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "admin/asker.h"
+#include "admin/catalog/catalog_routes.h"
 #include "millrace/base/lifetime.h"
 #include "millrace/base/log.h"
 #include "millrace/env/async_objects.h"
@@ -41,6 +42,9 @@ class CatalogReads {
     /// Called when a listing starts, so that a waiting one holds no names.
     using Names = MoveFunction<std::vector<std::string>()>;
 
+    /// Whether the client may load a table of that writer. Otherwise the table does not exist.
+    using MayLoad = std::function<bool(const TableWriter&)>;
+
     /// The own store of `objects` is that of table.url. All arguments outlive this object.
     CatalogReads(env::AsyncObjects& objects, env::Clock& clock, env::Timers& timers)
         : objects_(objects), store_(objects.open_own()), clock_(clock), timers_(timers) {}
@@ -50,7 +54,7 @@ class CatalogReads {
     /// These may respond before they return. A table counts once it has a version hint.
     void list(Names names, Reply<HttpResponse> reply);
     void check(const std::string& table, Reply<HttpResponse> reply);
-    void load(const std::string& table, Reply<HttpResponse> reply);
+    void load(const std::string& table, MayLoad may_load, Reply<HttpResponse> reply);
     /// Gives 503 to every request. Only the destructor may follow.
     void stop();
 
@@ -62,6 +66,7 @@ class CatalogReads {
         env::Timer deadline;
         std::string table;                // empty for a listing
         Names names;                      // empty for a load
+        MayLoad may_load;                 // only for a load
         std::vector<std::string> tables;  // a name is cleared when the store lacks the table
         size_t next = 0;                  // of `tables`
         size_t reads = 0;                 // in flight
@@ -72,6 +77,7 @@ class CatalogReads {
         Instant until;
         bool exists = false;
         std::string loaded{};  // the body of a load, or empty
+        TableWriter writer{};
     };
 
     void admit(const JobPtr& job);
@@ -86,7 +92,8 @@ class CatalogReads {
     HttpResponse store_failure(const env::ObjectResponse& response);
 
     const Cached* cached(const std::string& table) const;
-    std::optional<HttpResponse> cached_load(const std::string& table) const;
+    std::optional<HttpResponse> cached_load(const std::string& table,
+                                            const MayLoad& may_load) const;
     void remember(const std::string& table, Cached entry);
 
     env::AsyncObjects& objects_;

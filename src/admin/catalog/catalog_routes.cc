@@ -50,8 +50,13 @@ CatalogTarget catalog_target(std::string_view target) {
         const auto is_parent = [](std::string_view field) {
             return take_until(field, '=') == "parent" && !field.empty();
         };
-        const bool has_parent = std::ranges::any_of(split_nonempty(target, '&'), is_parent);
-        return {CatalogPath::Namespaces, {}, {}, has_parent};
+        const auto fields = split_nonempty(target, '&');
+        const auto parent = std::ranges::find_if(fields, is_parent);
+        if (parent == fields.end()) return {CatalogPath::Namespaces};
+        return {CatalogPath::Namespaces,
+                percent_decoded(parent->substr(parent->find('=') + 1)),
+                {},
+                true};
     }
     const std::string space = percent_decoded(parts[2]);
     if (count == 3) return {CatalogPath::Namespace, space};
@@ -158,6 +163,7 @@ CatalogStep catalog_step(std::string_view method, std::string_view target,
     switch (asked.path) {
         case CatalogPath::Config: return respond_with_json(kCatalogConfig);
         case CatalogPath::Namespaces:
+            if (asked.has_parent && asked.space != kCatalogNamespace) break;
             return respond_with_json(asked.has_parent ? R"({"namespaces":[]})"
                                                       : R"({"namespaces":[["kafka"]]})");
         case CatalogPath::Namespace:
@@ -202,6 +208,25 @@ std::string table_list_json(const std::vector<std::string>& tables) {
         return fmt::format(R"({{"namespace":["kafka"],"name":{}}})", quoted_json(table));
     };
     return fmt::format(R"({{"identifiers":[{}]}})", joined(tables, ",", identifier));
+}
+
+TableWriter table_writer_in(std::string_view metadata) {
+    const auto property = [&](std::string_view name) {
+        // Inside a JSON string the quotes would be escaped, so only a member's name matches.
+        const std::string member = fmt::format(R"(,"millrace.{}":")", name);
+        const size_t at = metadata.find(member);
+        std::string_view rest =
+            at == std::string_view::npos ? "" : metadata.substr(at + member.size());
+        return std::string(take_until(rest, '"'));
+    };
+    return {property("cluster"), property("topic")};
+}
+
+std::string with_table_location(std::string_view metadata) {
+    constexpr std::string_view kEnd = R"(/_iceberg","last-sequence-number":)";
+    std::string text(metadata);
+    if (const size_t at = text.find(kEnd); at != std::string::npos) text.erase(at, kEnd.find('"'));
+    return text;
 }
 
 std::string loaded_table_json(std::string_view location, std::string_view metadata) {

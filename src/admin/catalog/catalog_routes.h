@@ -55,6 +55,15 @@ HttpResponse as_catalog_error(const HttpResponse& response);
 HttpResponse no_such_table(std::string_view name);
 
 std::string table_list_json(const std::vector<std::string>& tables);
+/// Whose records a table holds. Both are empty in the metadata of release 1.0.0 and before.
+struct TableWriter {
+    std::string cluster;
+    std::string topic;
+};
+/// Both for a metadata file as the brokers write it. The second names the table's folder as the
+/// location, which also has the metadata wherever that names its writer.
+TableWriter table_writer_in(std::string_view metadata);
+std::string with_table_location(std::string_view metadata);
 /// REQUIRES: `metadata` is a JSON object.
 std::string loaded_table_json(std::string_view location, std::string_view metadata);
 

@@ -111,6 +111,12 @@ void TableBook::add_metrics(int64_t now_ms, std::vector<broker::ServiceMetric>& 
         gauge("millrace_table_keeper_failing",
               "1 while merging, checkpoints, expiry or Iceberg metadata fail.",
               !table.keeper_problem.empty());
+        if (table.differences) {
+            gauge(
+                "millrace_table_differences",
+                "Reasons why the table may differ from its source, which no operator has accepted.",
+                open_differences(table));
+        }
         if (table.version >= 0) {
             gauge("millrace_table_version", "The newest Delta version that this broker has read.",
                   table.version);

@@ -9,6 +9,7 @@
 #include "millrace/base/backoff.h"
 #include "millrace/base/log.h"
 #include "millrace/broker/captured_offsets.h"
+#include "millrace/broker/log_dirs.h"
 #include "millrace/broker/shard.h"
 #include "millrace/columns/keyed.h"
 #include "millrace/env/clock.h"
@@ -16,6 +17,7 @@
 #include "millrace/env/workers.h"
 #include "millrace/metadata/cluster_marker.h"
 #include "millrace/metadata/delta.h"
+#include "millrace/metadata/table_features.h"
 #include "millrace/worker_link/frames.h"
 #include "services/lake/table_book.h"
 
@@ -55,7 +57,7 @@ class TableService final : public Service {
             note_config({metadata::ConfigResource::Topic, name});
         }
         if (topics_.empty() && book_.tables().empty()) return;
-        if (!changes.configs.empty() || !changes.partitions.empty() ||
+        if (!changes.configs.empty() || !changes.partitions.empty() || !changes.brokers.empty() ||
             !changes.topics_deleted.empty()) {
             assign();
         }
@@ -77,6 +79,7 @@ class TableService final : public Service {
                 if (!call.body.empty()) continue;
                 shown.columns.clear();
                 shown.rejections.clear();
+                shown.widened.clear();
             }
         }
         respond({ErrorCode::None, worker_link::encode(report)});
@@ -104,6 +107,10 @@ class TableService final : public Service {
 
     worker_link::Assignments wanted_assignments() {
         worker_link::Assignments wanted;
+        const bool may_decode = metadata::all_brokers_know_differences(shard_.image().cluster);
+        std::vector<std::string> directories;
+        for (const auto& directory : shard_.log_dirs().dirs())
+            if (directory->online) directories.push_back(directory->path);
         for (const std::string& name : topics_) {
             const metadata::TopicImage* topic = shard_.image().topics.find(name);
             if (topic == nullptr) continue;
@@ -133,6 +140,11 @@ class TableService final : public Service {
             table.topic_partitions = static_cast<int32_t>(topic->partitions.size());
             table.is_compacted = config.cleanup_compact;
             table.cluster_marker = metadata::cluster_marker(shard_.image());
+            const metadata::ConfigMap& configs = shard_.image().configs.topic(name);
+            if (const auto accepted = configs.find("table.accepted"); accepted != configs.end())
+                table.accepted = accepted->second;
+            table.may_decode = may_decode;
+            table.spool_directories = directories;
             wanted.tables.push_back(std::move(table));
         }
         return wanted;

@@ -40,7 +40,7 @@ class CatalogReadsTest : public testing::Test {
         return responses_.back();
     }
     const HttpResponse& load(const std::string& table) {
-        reads_->load(table, reply());
+        reads_->load(table, may_load_, reply());
         return last();
     }
     const HttpResponse& list(const std::vector<std::string>& tables) {
@@ -51,6 +51,9 @@ class CatalogReadsTest : public testing::Test {
         return static_cast<size_t>(std::ranges::count(responses_, status, &HttpResponse::status));
     }
 
+    CatalogReads::MayLoad may_load_ = [](const TableWriter& writer) {
+        return writer.topic != "secret";
+    };
     support::StubClock clock_;
     quorum::WorldTimers timers_;
     support::FakeObjectStore bucket_;
@@ -72,6 +75,17 @@ TEST_F(CatalogReadsTest, ALoadTakesTwoReadsAndIsKeptForASecond) {
     EXPECT_EQ(load("t").body, first);
     EXPECT_EQ(bucket_.requests, 2U);
     EXPECT_NE(load("t").body.find(R"({"n":2})"), std::string::npos);
+}
+
+TEST_F(CatalogReadsTest, TheWriterOfATableDecidesAlsoInTheCache) {
+    publish("t", "1",
+            R"({"location":"s3://t/_iceberg","last-sequence-number":1,)"
+            R"("properties":{"a":"","millrace.cluster":"c","millrace.topic":"secret"}})");
+    EXPECT_EQ(load("t").status, 404);
+    EXPECT_EQ(load("t").status, 404);
+    may_load_ = [](const TableWriter& writer) { return writer.cluster == "c"; };
+    EXPECT_NE(load("t").body.find(R"("location":"s3://t",)"), std::string::npos);
+    EXPECT_EQ(bucket_.requests, 2U);
 }
 
 TEST_F(CatalogReadsTest, OnlyTablesWithAHintExist) {
@@ -129,11 +143,11 @@ TEST_F(CatalogReadsTest, AStoreThatHangsGetsALimitedNumberOfReads) {
     link_.hung = true;
     constexpr size_t kAdmitted = CatalogReads::kOpenRequestsMax + CatalogReads::kWaitingRequestsMax;
     for (size_t n = 0; n <= kAdmitted; ++n)
-        reads_->load("t", reply());
+        reads_->load("t", may_load_, reply());
     EXPECT_EQ(count_of(503), 1U);
     pass(CatalogReads::kWaitMax);
     EXPECT_EQ(count_of(503), kAdmitted + 1);
-    reads_->load("t", reply());
+    reads_->load("t", may_load_, reply());
     EXPECT_EQ(objects_.in_flight(), CatalogReads::kOpenRequestsMax);
     link_.hung = false;
     pass(seconds(1));

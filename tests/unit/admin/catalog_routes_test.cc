@@ -76,6 +76,7 @@ TEST(CatalogRoutes, ThereIsOneNamespace) {
     for (const char* path : {"/namespaces", "/namespaces?pageToken=", "/namespaces?parent="})
         EXPECT_EQ(outcome_of("GET", path), R"(200 {"namespaces":[["kafka"]]})");
     EXPECT_EQ(outcome_of("GET", "/namespaces?a=1&parent=kafka"), R"(200 {"namespaces":[]})");
+    EXPECT_TRUE(outcome_of("GET", "/namespaces?parent=other").starts_with("404"));
     EXPECT_EQ(outcome_of("GET", "/namespaces/kafka"),
               R"(200 {"namespace":["kafka"],"properties":{}})");
     EXPECT_EQ(outcome_of("HEAD", "/namespaces/kafka"), "204 ");

@@ -238,14 +238,18 @@ TEST(Rows, AValueOfOneLogicalTypeIsNeverReadAsAnother) {
         return table.rows.back().value("payload", Json::object()).dump();
     };
     const std::string decimal = "org.apache.kafka.connect.data.Decimal";
-    EXPECT_EQ(put("io.debezium.time.MicroTimestamp", "9223372036825200000"), "{}");
+    EXPECT_EQ(put("io.debezium.time.MicroTimestamp", "9223372036825200001"), "{}");
+    EXPECT_EQ(put("io.debezium.time.MicroTimestamp", "9223372036825200000"),  // infinity
+              R"({"f":253402300799999999})");
+    EXPECT_EQ(put("io.debezium.time.MicroTimestamp", "-9223372036854775808"),
+              R"({"f":-62135596800000000})");
     EXPECT_EQ(put("io.debezium.time.MicroTimestamp", "5"), R"({"f":5})");
     EXPECT_EQ(type_name(table.schema.fields.back().type), "struct<f:timestamp>");
-    EXPECT_EQ(put("io.debezium.time.Date", "7"), R"({"f_date":7})");
-    EXPECT_EQ(put("io.debezium.time.MicroTime", "9"), R"({"f_long":9})");
+    EXPECT_EQ(put("io.debezium.time.Date", "7"), R"({"f":604800000000})");
+    EXPECT_EQ(put("io.debezium.time.MicroTime", "9"), R"({"f_micros":9})");
     EXPECT_EQ(put("", R"("12.34")"), R"({"f_string":"12.34"})");
     EXPECT_EQ(put(decimal, R"("BNI=")", "50"), R"({"f_decimal":"12.34","f_string":"BNI="})");
-    EXPECT_EQ(put(decimal, R"("1234")"), R"({"f_decimal_2":"-26588.24","f_string":"1234"})");
+    EXPECT_EQ(put(decimal, R"("1234")"), R"({"f_decimal":"-26588.24","f_string":"1234"})");
     EXPECT_EQ(*parse_schema_string(to_schema_string(table.schema), 0), table.schema);
 }
 

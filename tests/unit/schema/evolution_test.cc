@@ -252,6 +252,87 @@ TEST_P(Evolution, AValueThatDoesNotFitAffectsOnlyItself) {
     }
 }
 
+/// Returns the row's value columns, after the table has got the first records.
+Json row_after(const std::vector<std::pair<SchemaSource, Json>>& records) {
+    Versions versions;
+    columns::Capture table({columns::Format::Registry, {}, &versions});
+    for (const auto& [source, value] : records) {
+        versions.add(parsed(source));
+        table.add({versions.record(versions.schemas.size() - 1, value)});
+    }
+    EXPECT_TRUE(table.dead_letters.empty());
+    return table.fields(table.rows.size() - 1);
+}
+
+TEST(EvolutionOfUnits, EachColumnOfATimeOfDayHasOneUnit) {
+    const auto with_unit = [](bool micros) {
+        const Json type = {{"type", micros ? "long" : "int"},
+                           {"logicalType", micros ? "time-micros" : "time-millis"}};
+        const Json fields = Json::array({{{"name", "t"}, {"type", type}}});
+        return SchemaSource{SchemaType::Avro,
+                            Json{{"type", "record"}, {"name", "R"}, {"fields", fields}}.dump(),
+                            {}};
+    };
+    for (uint64_t seed = 1; seed <= 100; ++seed) {
+        Rng rng(seed);
+        const bool is_finer = rng.chance(1, 2);
+        const int64_t millis = rng.between(0, 86'399'999);
+        const Json row =
+            row_after({{with_unit(!is_finer), {{"t", 1}}},
+                       {with_unit(is_finer), {{"t", is_finer ? millis * 1000 : millis}}}});
+        const Json wanted = is_finer ? Json{{"t", millis}, {"t_micros", millis * 1000}}
+                                     : Json{{"t", millis * 1000}, {"t_millis", millis}};
+        ASSERT_EQ(row, wanted);
+    }
+}
+
+TEST(EvolutionOfDecimals, ANumberOrStringHasItsDigitsWithoutQuotationMarks) {
+    const SchemaSource pydantic{
+        SchemaType::Json,
+        R"({"type":"object","properties":{"p":{"anyOf":[{"type":"number"},{"type":"string"}]}}})",
+        {}};
+    for (const Json& value : {Json("19.90"), Json(19.5), Json(-7), Json("1E+3")})
+        EXPECT_EQ(row_after({{pydantic, {{"p", value}}}})["p"],
+                  value.is_string() ? value : Json(value.dump()));
+}
+
+/// Neither changes the wire format, so the same bytes must give the same values.
+TEST(EvolutionOfProtobuf, AFieldKeepsItsValueAsAnExtensionAndWithNewerOptions) {
+    for (uint64_t seed = 1; seed <= 100 && !HasFailure(); ++seed) {
+        Rng rng(seed);
+        std::string plain;
+        std::string own;
+        std::string extensions;
+        Json value = Json::object();
+        for (int number = 1; number <= 5; ++number) {
+            const bool is_text = rng.chance(1, 2);
+            const bool is_list = rng.chance(1, 3);
+            const std::string field =
+                fmt::format("{} {} f{} = {}", is_list ? "repeated" : "optional",
+                            is_text ? "string" : "sint64", number, number);
+            constexpr const char* kOptions[] = {"", " [debug_redact = true]",
+                                                " [retention = RETENTION_SOURCE]"};
+            plain += field + ";";
+            const bool extends = rng.chance(1, 2);
+            (extends ? extensions : own) += field + kOptions[rng.below(3)] + ";";
+            if (extends) own += fmt::format("extensions {};", number);
+            const Json one = is_text ? Json("x") : Json(rng.between(-9, 9));
+            value[fmt::format("f{}", number)] = is_list ? Json::array({one, one}) : one;
+        }
+        const auto source = [](const std::string& text) {
+            return SchemaSource{
+                SchemaType::Protobuf, R"(syntax = "proto2"; message M {)" + text, {}};
+        };
+        const SchemaSource extended =
+            source(own + "}" + (extensions.empty() ? "" : "extend M {" + extensions + "}"));
+        const std::string payload =
+            parsed(source(plain + "}"))->encode(value.dump(), "")->substr(1);
+        EXPECT_EQ(Json::parse(row_of(extended, payload)), value) << extended.text;
+        EXPECT_EQ(parsed(extended)->canonical().find("debug_redact") == std::string::npos,
+                  extended.text.find("debug_redact") == std::string::npos);
+    }
+}
+
 INSTANTIATE_TEST_SUITE_P(Languages, Evolution,
                          testing::Values(SchemaType::Avro, SchemaType::Protobuf, SchemaType::Json));
 

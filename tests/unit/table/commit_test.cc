@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "millrace/table/differences.h"
 #include "millrace/table/table.h"
 #include "sim/tables/model.h"
 #include "support/fake_object_store.h"
@@ -251,6 +252,7 @@ TEST_F(Commits, LostAndDeletedRecordsAreCountedAndNoted) {
     logs[0]->epoch = 1;
     ASSERT_TRUE(turn(table).ok());
     EXPECT_EQ(progress(table).captured.at(0), 6);
+    EXPECT_TRUE(stored_evidence(loaded()).time_of(columns::Sign::Lost));
     produce(2);
     ASSERT_TRUE(turn(table).ok());
     EXPECT_EQ(progress(table).offsets_repeated, 4);
@@ -261,7 +263,7 @@ TEST_F(Commits, LostAndDeletedRecordsAreCountedAndNoted) {
     EXPECT_EQ(loaded().rows, 14);
     const std::vector<std::string> notes = table.take_notes();
     ASSERT_EQ(notes.size(), 2U);
-    EXPECT_NE(fake.objects[entry(3)].bytes.find(notes[1]), std::string::npos);
+    EXPECT_NE(fake.objects[entry(5)].bytes.find(notes[1]), std::string::npos);
 }
 
 TEST_F(Commits, ALeaderOfAnEarlierEpochWritesNothingAndSaysWhy) {

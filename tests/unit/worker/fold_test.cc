@@ -160,6 +160,8 @@ class FoldRun final : public table::Io, public table::FoldFiles {
         fold_settings_.limits.file_bytes = rng_.between(100, 800);
         fold_settings_.limits.run_bytes = rng_.chance(1, 2) ? 1 : 1 << 20;
         fold_settings_.limits.versions = rng_.chance(1, 3) ? 3 : 1000;
+        fold_settings_.limits.files = seed % 2 == 0 ? 4 : 800;
+        fold_settings_.limits.overdue_bytes = seed % 3 == 0 ? 1 : 1 << 20;
         for (Node& node : nodes_)
             restart(node);
     }
@@ -199,7 +201,7 @@ class FoldRun final : public table::Io, public table::FoldFiles {
         for (table::ChangeFile& file : changed.changes)
             file.version =
                 planted_ == Planted::ForgetsVersions ? INT32_MAX - file.version : file.version;
-        return make_fold_files(*this, test_spool(), mode_)->fold(changed);
+        return make_fold_files(*this, test_spool())->fold(changed);
     }
 
   private:
@@ -333,21 +335,29 @@ class FoldRun final : public table::Io, public table::FoldFiles {
         }
     }
 
+    static bool rewrites(const Node& node) {
+        return std::ranges::count(node.fold->progress().differences.value_or(table::Differences()),
+                                  "rewriting", &table::Difference::kind) > 0;
+    }
+
     std::string settle() {
         Node& node = nodes_[0];
         Status status;
         for (int turns = 0; turns < 100 && (turns < 2 || !status.ok()); ++turns)
             status = capture_on(node, true);
         if (!status.ok()) return status.message();
-        for (int rounds = 0; rounds < 100 && (rounds < 2 || node.fold->progress().waiting_since);
+        for (int rounds = 0;
+             rounds < 100 && (rounds < 2 || node.fold->progress().waiting_since || rewrites(node));
              ++rounds) {
             pause(seconds(2));
             fold_on(node);
         }
         const table::FoldProgress& progress = node.fold->progress();
         if (progress.paused) return progress.paused->cause;
-        if (progress.waiting_since || progress.iceberg_version != progress.version)
+        if (progress.waiting_since || progress.iceberg_version != progress.version ||
+            rewrites(node))
             return "the fold does not end";
+        if (progress.files > fold_settings_.limits.files) return "there are too many files";
         CurrentRows found;
         if (const arrow::Status read = read_rows(found); !read.ok()) return read.message();
         return found == expected_rows(topic_) ? "" : "the rows differ from the topic's";
@@ -372,6 +382,11 @@ class FoldRun final : public table::Io, public table::FoldFiles {
                              rows.at().chunk->text(schema->GetFieldIndex("text"), rows.at().row))
                          .second)
                     return arrow::Status::Invalid("a key has two rows");
+                for (const columns::Widening& pair : columns::find_widenings(log.schema()).pairs) {
+                    if (rows.at().chunk->has(static_cast<int>(pair.narrow_index), rows.at().row) &&
+                        !rows.at().chunk->has(static_cast<int>(pair.wide_index), rows.at().row))
+                        return arrow::Status::Invalid("the widest column lacks a value");
+                }
                 ARROW_RETURN_NOT_OK(rows.advance());
             }
         }

@@ -88,7 +88,7 @@ TEST(TableMessages, MayGrowButNotShrinkOrChangeTheirVersion) {
     older.columns.clear();
     older.rejections.clear();
     const std::string with_counts = encode(older);
-    const size_t older_size = with_counts.size() - 2 * sizeof(int64_t) - sizeof(CurrentRows);
+    const size_t older_size = with_counts.size() - 4 * sizeof(int64_t) - sizeof(CurrentRows);
     EXPECT_EQ(*decode_table_status(with_counts.substr(0, older_size)), older);
     for (size_t size = 0; size < older_size; ++size) {
         ASSERT_EQ(decode_table_status(message.substr(0, size)).status().errc(), Errc::Corrupt);
@@ -96,6 +96,17 @@ TEST(TableMessages, MayGrowButNotShrinkOrChangeTheirVersion) {
     EXPECT_EQ(decode_assignments(message).status().errc(), Errc::Corrupt);
     message[0] = kLinkVersion + 1;
     EXPECT_EQ(decode_table_status(message).status().errc(), Errc::Unsupported);
+}
+
+TEST(TableMessages, UnknownDifferencesAreNotNone) {
+    TableStatus status = sample_status();
+    EXPECT_EQ(decode_table_status(encode(status))->differences, std::nullopt);
+    status.differences.emplace();
+    EXPECT_EQ(*decode_table_status(encode(status)), status);
+    status.differences = {{"5f3a09c1", "late", "cause", "fix", false}, {"1", "k", "c", "f", true}};
+    status.widened["price"] = "price_double";
+    EXPECT_EQ(*decode_table_status(encode(status)), status);
+    EXPECT_EQ(open_differences(status), 1);
 }
 
 TEST(TableMessages, MergeTakesTheNewestVersionAndLeader) {

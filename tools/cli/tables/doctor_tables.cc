@@ -63,8 +63,23 @@ void check_one_table(const SurveyedTable& table, Findings& findings) {
              fmt::format("no leader has reported {} of {}",
                          counted(static_cast<int64_t>(table.unknown.size()), "partition"), topic),
              look});
+    } else if (table.awaits_differences()) {
+        findings.push_back({Grade::Warning,
+                            fmt::format("no leader has reported the current rows of {}", topic),
+                            look});
     }
-    if (table.is_keyed() && status.dead_letters > 0) {
+    for (const auto& one :
+         status.differences.value_or(std::vector<worker_link::TableDifference>())) {
+        if (one.is_accepted) continue;
+        findings.push_back(
+            {Grade::Warning,
+             fmt::format("the table of {} may differ from its source: {}", topic, one.cause),
+             fmt::format("{} To accept the difference: millrace table accept {} {}", one.fix, topic,
+                         one.id)});
+    }
+    // The differences of a keyed table include the next three, except on release 1.0.0.
+    const bool is_covered = table.is_keyed() && status.differences;
+    if (!is_covered && table.is_keyed() && status.dead_letters > 0) {
         findings.push_back(
             {Grade::Warning,
              fmt::format("{} has {}, so some keys may have an old row", topic,
@@ -73,7 +88,7 @@ void check_one_table(const SurveyedTable& table, Findings& findings) {
                  "Produce them again correctly, and delete their rows from the table {}__errors.",
                  status.name)});
     }
-    if (status.current.unavailable_values > 0) {
+    if (!is_covered && status.current.unavailable_values > 0) {
         findings.push_back(
             {Grade::Warning,
              fmt::format("{} got {} without a previous row", topic,
@@ -81,7 +96,7 @@ void check_one_table(const SurveyedTable& table, Findings& findings) {
              "Give the source table REPLICA IDENTITY FULL, and update the rows that have "
              "__debezium_unavailable_value."});
     }
-    if (!status.misfits.empty()) {
+    if (!is_covered && !status.misfits.empty()) {
         std::vector<std::string> columns;
         columns.reserve(status.misfits.size());
         for (const auto& [column, count] : status.misfits)

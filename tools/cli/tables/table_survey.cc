@@ -121,8 +121,9 @@ bool SurveyedTable::is_fold_behind() const {
 
 const char* SurveyedTable::state() const {
     if (!status.pause_cause.empty()) return "paused";
+    if (worker_link::open_differences(status) > 0) return "differs";
     if (is_behind() || is_fold_behind()) return "behind";
-    return unknown.empty() ? "ok" : "unknown";
+    return unknown.empty() && !awaits_differences() ? "ok" : "unknown";
 }
 
 TableSurvey survey_tables(Client& client, const std::optional<std::string>& topic) {

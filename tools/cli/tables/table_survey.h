@@ -26,7 +26,9 @@ struct SurveyedTable {
     std::string mode() const;
     bool is_keyed() const { return mode() != "append"; }
     bool is_fold_behind() const;
-    /// "paused", "behind", "unknown" or "ok".
+    /// The leader of partition 0 has not looked at the current rows yet.
+    bool awaits_differences() const { return is_keyed() && status.current.version < 0; }
+    /// "paused", "differs", "behind", "unknown" or "ok".
     const char* state() const;
 };
 
