@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 # tests/interop/0209_debezium.py: table.mode=debezium copies tables of a real PostgreSQL, while brokers are killed.
-"""Debezium runs on Kafka Connect with the JSON converter. Confluent's Avro converter is not on Maven Central, so Avro
-is left to 0208."""
+"""Debezium runs on Kafka Connect with the JSON converter. 0230 has the other forms, and migrations."""
 
 import datetime
 import decimal
@@ -72,7 +71,8 @@ class Shop:
         # The rows with large values have negative ids, which the random statements spare.
         self.database.run(f"insert into items (id, body, scan) select id, {LARGE}, {LARGE}::bytea {self.ids(-9, -1)}")
         self.database.run(f"insert into lines select 'first', id, id {self.ids(1, 20)}")
-        self.connect = Connect(world, self.cluster, self.database)
+        self.connect = Connect(world, self.cluster)
+        self.connect.start(CONNECTOR, self.database.connector(CONNECTOR, 0, self.cluster))
 
     @staticmethod
     def topic(name):

@@ -19,13 +19,15 @@ log4j.appender.out.layout.ConversionPattern=[%d] %p %m (%c)%n
 """
 
 
-def fetch_jars(folder, artifacts):
-    """Puts the artifacts and their dependencies into the folder's `libs`."""
-    entry = "<dependency><groupId>{}</groupId><artifactId>{}</artifactId><version>{}</version></dependency>"
+def fetch_jars(folder, artifacts, alone=()):
+    """Puts the artifacts and their dependencies into the folder's `libs`, and those of `alone` without any."""
+    entry = "<dependency><groupId>{}</groupId><artifactId>{}</artifactId><version>{}</version>{}</dependency>"
+    nothing = "<exclusions><exclusion><groupId>*</groupId><artifactId>*</artifactId></exclusion></exclusions>"
     (folder / "pom.xml").write_text(
         '<project xmlns="http://maven.apache.org/POM/4.0.0"><modelVersion>4.0.0</modelVersion>'
         "<groupId>millrace</groupId><artifactId>source</artifactId><version>1</version><dependencies>"
-        + "".join(entry.format(*artifact.split(":")) for artifact in artifacts)
+        + "".join(entry.format(*artifact.split(":"), "") for artifact in artifacts)
+        + "".join(entry.format(*artifact.split(":"), nothing) for artifact in alone)
         + "</dependencies></project>"
     )
     options = ["-DoutputDirectory=libs", "-DexcludeArtifactIds=slf4j-log4j12,log4j"]
