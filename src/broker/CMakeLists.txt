@@ -20,7 +20,7 @@ millrace_floor(broker
            directory_reports.cc directory_requests.cc election_note.cc full_disks.cc isr_changes.cc
            load_sample.cc log_dir_lines.cc log_dir_moves.cc log_dir_space.cc log_dirs.cc producer_ids.cc quota_news.cc
            quota_parts.cc
-           shards.cc topic_settings.cc unserved_features.cc
+           online_directories.cc shards.cc topic_settings.cc unserved_features.cc
            repair/eligibility.cc repair/log_repair.cc repair/log_scrubber.cc repair/patch_search.cc
            repair/comparison_duty.cc repair/replica_comparer.cc
            repair/replica_reads.cc repair/unconfirmed_reports.cc

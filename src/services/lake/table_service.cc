@@ -9,7 +9,7 @@
 #include "millrace/base/backoff.h"
 #include "millrace/base/log.h"
 #include "millrace/broker/captured_offsets.h"
-#include "millrace/broker/log_dirs.h"
+#include "millrace/broker/online_directories.h"
 #include "millrace/broker/shard.h"
 #include "millrace/columns/keyed.h"
 #include "millrace/env/clock.h"
@@ -108,9 +108,7 @@ class TableService final : public Service {
     worker_link::Assignments wanted_assignments() {
         worker_link::Assignments wanted;
         const bool may_decode = metadata::all_brokers_know_differences(shard_.image().cluster);
-        std::vector<std::string> directories;
-        for (const auto& directory : shard_.log_dirs().dirs())
-            if (directory->online) directories.push_back(directory->path);
+        const std::vector<std::string> directories = broker::online_directories(shard_);
         for (const std::string& name : topics_) {
             const metadata::TopicImage* topic = shard_.image().topics.find(name);
             if (topic == nullptr) continue;
