@@ -78,10 +78,10 @@ const Node& as_produced(const Node& value) {
 }
 
 const Node& connect_payload(const Node& value) {
-    if (value.tag != Tag::Object || value.size == 0) return value;
-    if (const std::string_view first = (&value)[1].text(); first != "schema" && first != "payload")
-        return value;
-    const Node* const payload = event_member(&value, "payload");
+    const std::string_view first =
+        value.tag == Tag::Object && value.size > 0 ? (&value)[1].text() : std::string_view();
+    const Node* const payload =
+        first == "schema" || first == "payload" ? event_member(&value, "payload") : nullptr;
     const Node* const schema = payload == nullptr ? nullptr : event_member(&value, "schema");
     const bool is_wrapped = schema != nullptr && last_keys(value).size() == 2 &&
                             (schema->tag == Tag::Null || !event_text(schema, "type").empty());

@@ -29,6 +29,7 @@ class DeclaredEncodings {
 
     /// A struct of the fields that have an encoding, sorted by their sources.
     const Type& row_type() const { return row_type_; }
+    bool is_of_connect() const { return writer_ == RowWriter::Connect; }
     bool is_empty() const { return row_type_.children.empty(); }
     /// Of the record whose values follow.
     void set_time(int64_t time) { time_ = time; }

@@ -77,17 +77,18 @@ Status JsonRecord::parse(std::string_view json) {
     return {};
 }
 
-const Node& JsonRecord::with_encodings(const Node& row, DeclaredEncodings& encodings) {
+const Node* JsonRecord::with_encodings(const Node* row, DeclaredEncodings& encodings) {
     if (is_typed_ || encodings.is_empty()) return row;
     typed_.clear();
-    copy_declared(row, encodings.row_type(), {}, encodings);
-    return typed_.complete() ? typed_.root() : row;
+    copy_declared(*row, encodings.row_type(), {}, encodings);
+    return typed_.complete() ? &typed_.root() : row;
 }
 
 void JsonRecord::copy_declared(const Node& node, const Type& type, std::string_view field,
                                DeclaredEncodings& encodings) {
     if (!type.nested()) {
-        const Logical logical = encodings.meaning_of(node, type, field);
+        Logical logical = encodings.meaning_of(node, type, field);
+        logical.is_of_connect = encodings.is_of_connect();
         if (logical) typed_.begin_converted();
         copy(node, nullptr);
         if (logical) typed_.end_converted(logical);

@@ -20,7 +20,7 @@ class JsonRecord {
     const Node* schema() const { return is_typed_ ? &parsed_.root() + 2 : nullptr; }
     /// `row`, which is part of root(), with the logical types of its declared fields. A record with
     /// a schema has them already. The result is valid until the next parse().
-    const Node& with_encodings(const Node& row, DeclaredEncodings& encodings);
+    const Node* with_encodings(const Node* row, DeclaredEncodings& encodings);
 
   private:
     void copy_declared(const Node& node, const Type& type, std::string_view field,

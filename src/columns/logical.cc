@@ -103,12 +103,13 @@ std::optional<std::string> decimal_in(const Node& original, int64_t scale) {
     return twos_complement_text(*bytes, scale);
 }
 
-std::optional<int64_t> micros_in(const Node& original, Meaning meaning) {
+std::optional<int64_t> micros_in(const Node& original, const Logical& logical) {
+    const Meaning meaning = logical.meaning;
     const std::optional<int64_t> count = integer_in(&original);
     const std::string_view text = original.tag == Tag::Text ? original.text() : std::string_view();
-    if (std::ranges::count(kInfiniteCounts, count.value_or(0)) > 0 || text == "infinity")
-        return kLastMicros;
-    if (std::ranges::count(kNegativeInfiniteCounts, count.value_or(0)) > 0 || text == "-infinity")
+    const int64_t special = logical.is_of_connect ? count.value_or(0) : 0;
+    if (std::ranges::count(kInfiniteCounts, special) > 0 || text == "infinity") return kLastMicros;
+    if (std::ranges::count(kNegativeInfiniteCounts, special) > 0 || text == "-infinity")
         return kFirstMicros;
     if (meaning == Meaning::TimeText) return parse_written_time(text);
     if (!count || meaning == Meaning::Micros) return count;
@@ -117,9 +118,10 @@ std::optional<int64_t> micros_in(const Node& original, Meaning meaning) {
     return *count * 1000;
 }
 
-std::optional<int64_t> days_in(const Node& original, Meaning meaning) {
-    if (meaning == Meaning::Days) {
+std::optional<int64_t> days_in(const Node& original, const Logical& logical) {
+    if (logical.meaning == Meaning::Days) {
         const std::optional<int64_t> days = integer_in(&original);
+        if (!logical.is_of_connect) return days;
         if (std::ranges::count(kInfiniteDays, days.value_or(0)) > 0) return kLastDay;
         return days == kNegativeInfiniteDay ? kFirstDay : days;
     }
@@ -146,7 +148,7 @@ Logical Logical::of_connect(std::string_view name, std::string_view precision,
     if (name == "org.apache.kafka.connect.data.Decimal")
         return decimal(parameter_or(precision, kDecimalDigitsMax), parameter_or(scale, 0));
     for (const auto& [known, meaning] : kConnectNames)
-        if (name == known) return {meaning};
+        if (name == known) return {meaning, 0, 0, true};
     return {};
 }
 
@@ -178,7 +180,7 @@ void Value::push_meaning(const Logical& logical, const Node& original) {
     switch (logical.meaning) {
         case Meaning::Days:
         case Meaning::CivilDate: {
-            const int64_t days = days_in(original, logical.meaning).value_or(INT64_MAX);
+            const int64_t days = days_in(original, logical).value_or(INT64_MAX);
             return days < kFirstDay || days > kLastDay ? null() : push_integer(Tag::Date, days);
         }
         case Meaning::Decimal:
@@ -204,7 +206,7 @@ void Value::push_meaning(const Logical& logical, const Node& original) {
                        ? push_text(Tag::Text, original.text())
                        : null();
         default: {
-            const int64_t micros = micros_in(original, logical.meaning).value_or(INT64_MAX);
+            const int64_t micros = micros_in(original, logical).value_or(INT64_MAX);
             return micros < kFirstMicros || micros > kLastMicros ? null() : timestamp(micros);
         }
     }

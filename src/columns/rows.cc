@@ -232,11 +232,11 @@ class RowBuilder::Impl {
         const Record& record = records.front();
         if (const auto stop = parse_value(record)) return *stop;
         if (json_.root().tag != Tag::Object) return reject(record, kNoObject);
-        value_columns_->put(&with_encodings(json_.root(), record, encodings_), nullptr);
+        value_columns_->put(with_encodings(&json_.root(), record, encodings_), nullptr);
         return infers_columns(records) ? Stop::NeedsColumns : keep_row(record);
     }
 
-    const Node& with_encodings(const Node& row, const Record& record,
+    const Node* with_encodings(const Node* row, const Record& record,
                                DeclaredEncodings& encodings) {
         if (encodings.is_empty()) return row;
         encodings.set_time(record.timestamp.value);
@@ -333,7 +333,7 @@ class RowBuilder::Impl {
             forms_.note_row(*after, !is_json || json_.schema() != nullptr, record.timestamp.value);
         }
         if (after != nullptr && is_json)
-            after = &with_encodings(*after, record, is_of_source ? connect_encodings_ : encodings_);
+            after = with_encodings(after, record, is_of_source ? connect_encodings_ : encodings_);
         op_ = event.op;
         value_columns_->put(after, key);
         return is_json && infers_columns(records) ? Stop::NeedsColumns : keep_row(record, row);

@@ -29,6 +29,7 @@ struct Logical {
     Meaning meaning = Meaning::None;
     int precision = 0;  // both of decimals
     int scale = 0;
+    bool is_of_connect = false;  // some numbers stand for PostgreSQL's infinity
 
     /// One that no column can hold becomes exact text.
     static Logical decimal(int precision, int scale);
