@@ -11,6 +11,7 @@ import json
 import os
 import pathlib
 import random
+import re
 import shutil
 import signal
 import subprocess
@@ -251,6 +252,15 @@ def finish(cluster, client, producer, acked):
     return json.loads(done.stdout), done.returncode
 
 
+def explain(cluster):
+    """librdkafka resends unconfirmed batches after it has raised its epoch, and no broker can
+    recognize them (0176_refused_batches.py). A duplicate within one epoch is the broker's."""
+    for folder in sorted(cluster.folder.glob(f"data1/{TOPIC}-*")):
+        dump = run(cluster.millrace, "log", "dump", *sorted(folder.glob("*.log")), check=False).stdout
+        producers = re.findall(r"producerId: (\d+) producerEpoch: (\d+)", dump)
+        say(f"{folder.name} has the producer ids and epochs {sorted(set(producers))}")
+
+
 def main():
     parser = argparse.ArgumentParser(prog="dev chaos", description=__doc__)
     parser.add_argument("kills", nargs="?", type=int, default=200)
@@ -291,6 +301,9 @@ def main():
         result, code = finish(cluster, client, producer, acked)
         result = {**chaos.counts, **result, "seconds": round(time.monotonic() - started)}
         print(json.dumps(result))
+        if result["duplicated"]:
+            options.keep = True
+            explain(cluster)
         if result["kills"] < options.kills:
             sys.exit(f"chaos: only {result['kills']} kills in {options.seconds} s")
         sys.exit(code)
