@@ -386,12 +386,16 @@ def add_number(lake, name, count):
     lake.table(name).wait_for_rows(count)
 
 
-def check_continued(lake, modes):
+def check_continued(world, lake, modes):
+    spark = importlib.import_module("0137_spark_tables").start_spark(world, lake.store)
     for mode in modes:
         add_number(lake, mode, 3)
         lake.judge({"1": [21, 21], "2": [None, 21.5], "3": [22, 22]}, "n", "n_double", name=mode)
         lake.wait_for_kinds(name=mode)
         check_hyper(lake, mode, "price", "3.75")
+        for kind in ("delta", "iceberg"):
+            rows = spark("read", location=lake.table(mode).place()["location"], kind=kind)
+            check_equal(sorted(row["n_double"] for row in rows), [21, 21.5, 22], f"{mode} in Spark's {kind}")
 
 
 @long_only
@@ -402,7 +406,7 @@ def test_a_table_of_release_0_1_0_is_continued(world):
     add_number(lake, "append", 1)
     lake.cluster.restart(1, THIS_BUILD)
     add_number(lake, "append", 2)
-    check_continued(lake, ["append"])
+    check_continued(world, lake, ["append"])
 
 
 @long_only
@@ -425,7 +429,7 @@ def test_tables_of_release_1_0_0_are_continued(world):
     lake.table("wrapped").wait_for_rows(2)
 
     cluster.restart(1, THIS_BUILD)
-    check_continued(lake, ["append", "upsert"])
+    check_continued(world, lake, ["append", "upsert"])
     cluster.append("wrapped", [record(b"a", wrapped([ID], None))])
     lake.judge({"b": [{"id": 2}]}, "payload", name="wrapped")
     lake.wait_for_kinds("wrapped", name="wrapped")
