@@ -8,7 +8,7 @@ dev bench --save           also rewrites the tables in docs/performance.md and R
 dev bench --earlier FILE   with a third broker: the binary of another build
 dev bench guard FILE       this build against that binary, without Kafka; exit 1 on a loss
 dev bench mirror [PART]    mirrors; the parts are copy, lag, verify, full, failover and idle; takes --earlier
-dev bench keyed [PART]     tables with current rows; the parts are stream, size, huge and days
+dev bench keyed [PART]     tables with current rows; the parts are stream, size, huge, beside and days
 dev bench sync [PART]      topics with flush.messages=1; takes --earlier
 dev bench damage FILE      the cost of the checks for damage, beside a binary without them
 dev bench witness FILE     the same for the checks of indexes and checkpoints

@@ -13,7 +13,8 @@ import table_readers
 from bench_tables import cpu_seconds, memory_kib
 from harness import check_equal, wait_for
 
-PARTS = ("stream", "size", "huge", "days")
+PARTS = ("stream", "size", "huge", "beside", "days")
+ROUNDS = 3
 SECONDS = 3600
 INTERVAL = 10
 CHANGES_PER_SECOND = 10_000
@@ -30,9 +31,9 @@ class Keyed:
         self.bench, self.rows = bench, bench_tables.Rows(bench)
         self.broker, self.seed, self.name = None, 0, ""
 
-    def begin(self, name, keys, **configs):
+    def begin(self, name, keys, kind="millrace", **configs):
         """A new broker with a record for each key. The table is enabled afterwards."""
-        self.broker, self.name = self.rows.broker(), name
+        self.broker, self.name = self.rows.broker(kind=kind), name
         self.rows.ask(self.broker, "topic", "create", "rows", "-p", 4)
         self.produce(keys, keys, step=1)
         usual = {"enable": "true", "format": "json", "mode": "upsert", "name": name, "schema": "at timestamp"}
@@ -171,6 +172,19 @@ class Keyed:
         if keys == 10_000_000:
             self.show_opened("one key", "kafka_key", "vehicle-005000000", "vehicle-005000000")
 
+    def beside(self):
+        """The worker's CPU time for a million records, in turns with the build of --earlier."""
+        keys, kinds = 1_000_000, ["millrace", *["earlier"] * bool(self.bench.options.earlier)]
+        for mode in ("append", "upsert"):
+            seconds = {kind: [] for kind in kinds}
+            for number, kind in enumerate(kinds * ROUNDS):
+                self.begin(f"{mode}-{number}", keys, kind, mode=mode)
+                wait_for(lambda: time.sleep(0.5) or self.status()["rows"] == keys, "the capture", SECONDS)
+                if mode == "upsert":
+                    self.wait_until_folded(keys)
+                seconds[kind].append(round(cpu_seconds(self.rows.worker(self.broker)), 2))
+            print(f"{mode}, CPU-seconds of the worker: {seconds}", flush=True)
+
     def days(self):
         self.begin("days", 3_000_000, mode="append", partition_by="day(at)")
         wait_for(lambda: self.status()["rows"] == 3_000_000, "the capture", SECONDS)
@@ -185,6 +199,7 @@ def run(bench, parts):
         "stream": keyed.stream,
         "size": lambda: [keyed.size(keys) for keys in (1_000_000, 10_000_000)],
         "huge": lambda: keyed.size(100_000_000),
+        "beside": keyed.beside,
         "days": keyed.days,
     }
     for part in parts or PARTS:

@@ -102,11 +102,11 @@ class Rows:
     def ask(self, broker, *words):
         return harness.command([broker.world.millrace, *words, "-b", broker.server], timeout=300)
 
-    def broker(self, topics=()):
+    def broker(self, topics=(), kind="millrace"):
         """A new broker, with the events in each of these topics."""
         self.bench.drop_all()
         self.lake.mkdir(exist_ok=True)
-        broker = self.bench.new("millrace", **{"table.url": self.lake.as_uri()}).format().start()
+        broker = self.bench.new(kind, **{"table.url": self.lake.as_uri()}).format().start()
         source = self.bench.folder / "events"
         if topics and not source.exists():
             text = fleet.lines(fleet.events(0, self.events))
