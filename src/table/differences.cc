@@ -408,7 +408,7 @@ class DifferenceSearch {
         // An application's [] without a column is no loss. A database tells it from null.
         if (!seen_.all_of(Sign::Fields).empty()) misfits.merge(details_of(flaws_, Sign::Empty));
         if (misfits.empty()) return;
-        add("misfit", names_text(misfits),
+        add("wrong-type", names_text(misfits),
             fmt::format("some rows have their value of {} only in kafka_extra",
                         names_text(misfits)),
             "Correct the producer, or declare a type that holds the values in table.schema. Then "
