@@ -1,15 +1,18 @@
 // src/storage/aborted_ranges.h: which batches of one segment a read_committed consumer would skip.
 //
-// It takes that from the transaction indexes, as a fetch does, and not from the markers.
+// As for a consumer that fetches the whole segment, an aborted range begins at an entry of a
+// transaction index, and ends at the producer's next abort marker. So an entry that has lost its
+// marker also hides committed batches.
 #pragma once
 
-#include <map>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "millrace/env/disk.h"
 #include "millrace/record/batch.h"
 #include "millrace/storage/log.h"
+#include "millrace/storage/offset_ranges.h"
 
 namespace millrace::storage {
 
@@ -21,6 +24,8 @@ class AbortedRanges {
     AbortedRanges(Log::State& log, size_t index, Offset end);
     /// Nothing if an index is unchecked, too large or has changed. Blocking, on any thread.
     std::optional<bool> has(const record::BatchView& header);
+    /// REQUIRES: each abort marker of the segment is given before `has` gets a later batch.
+    void on_abort_marker(const record::BatchView& header);
 
   private:
     struct Index {
@@ -32,12 +37,12 @@ class AbortedRanges {
 
     env::FileSystem& files_;
     std::string directory_;
-    Offset segment_end_;
+    OffsetRange segment_;
     Offset end_;
     std::vector<Index> indexes_;
     bool has_unchecked_ = false;  // after those
     std::optional<bool> is_loaded_;
-    std::map<std::pair<ProducerId, Offset>, Offset> first_by_marker_;
+    std::set<std::pair<ProducerId, Offset>> firsts_;  // of the ranges that have not ended
 };
 
 }  // namespace millrace::storage

@@ -164,14 +164,16 @@ Status Scrub::check_next() {
         return {Errc::Corrupt, fmt::format("at position {}: {}", position, problem)};
     at_end_ = !more;
     if (more && digester_ && digester_->wants(header)) MILLRACE_TRY(digest(walk_->batch()));
-    if (!more || !aborts_ || !header.is_transactional()) return {};
+    if (!more || !(aborts_ || aborted_) || !header.is_transactional()) return {};
     if (header.is_control()) {
         MILLRACE_TRY_ASSIGN(const auto marker, end_marker_of(walk_->batch()));
-        aborts_->on_marker(header.producer_id(), header.base_offset(), !marker || marker->commit);
-    } else {
+        const bool commits = !marker || marker->commit;
+        if (aborted_ && !commits) aborted_->on_abort_marker(header);
+        if (aborts_) aborts_->on_marker(header.producer_id(), header.base_offset(), commits);
+    } else if (aborts_) {
         aborts_->on_data(header.producer_id(), header.base_offset());
     }
-    if (aborts_->is_too_large()) aborts_.reset();
+    if (aborts_ && aborts_->is_too_large()) aborts_.reset();
     return {};
 }
 

@@ -146,6 +146,29 @@ TEST(LogDigest, AnIndexThatLacksAnAbortedTransactionIsADifference) {
     }
 }
 
+TEST(LogDigest, AnIndexEntryWithoutItsMarkerHidesTheNextCommittedBatch) {
+    for (const bool compacted : {false, true}) {
+        TwoReplicas both(1, compacted);
+        for (WitnessWorld& w : both.logs) {
+            w.put("one");
+            w.put("two");
+            w.put("hidden", 7);
+            w.end(7, true);
+            w.end(7, false);
+            w.put("visible", 7);
+            w.end(7, true);
+        }
+        Log::State& wrong = both.logs[1].log->state();
+        wrong.heals = false;
+        ASSERT_TRUE(
+            wrong.active().txns().append({ProducerId(7), Offset(0), Offset(1), Offset(2)}).ok());
+        const DigestGoal goal{{Offset(2), both.end()}, compacted, both.end(), 8};
+        const DigestMatch match = match_digests(*scrubbed_digest(both.logs[0], goal),
+                                                *scrubbed_digest(both.logs[1], goal));
+        EXPECT_EQ(match.differing.all(), (std::vector<OffsetRange>{{Offset(2), Offset(3)}}));
+    }
+}
+
 TEST(LogDigest, AnEarlierCompactionOfOneReplicaIsNoDifference) {
     TwoReplicas both(1, true);
     both.write(100);
