@@ -61,7 +61,8 @@ def test_the_marker_outlives_all_topics_but_not_the_disks(world):
     cluster.restart(1)
     wait_until_stored(cluster, 2 * fill(cluster))
     check_a_successor_changes_nothing(cluster)
-    shutil.rmtree(cluster.store.path / tiered.PREFIX / "_millrace")
+    # In one step: the broker writes its next backup as soon as the old ones are gone.
+    (cluster.store.path / tiered.PREFIX / "_millrace").rename(cluster.store.path.with_name("old-backups"))
     wait_for(lambda: tiered.segments(cluster, "t"), "uploads after the old backups are gone", SECONDS)
 
 

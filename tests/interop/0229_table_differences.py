@@ -351,7 +351,7 @@ def test_the_catalog_applies_the_acls_of_the_writer(world):
 
 
 def test_tables_go_on_without_the_first_log_directory(world):
-    lake = Lake(world, log_dirs=2, controllers=[100])
+    lake = Lake(world, log_dirs=2, by_node={1: {"metadata.log.dir": world.folder / "metadata"}})
     for name in ("one", "two"):
         lake.create(name)
     lost = lake.cluster.log_dirs(1)[0]
