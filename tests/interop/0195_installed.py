@@ -98,6 +98,23 @@ def check_table(machine, count):
     check_equal([row["id"] for row in rows], list(range(count)), "the rows that alice reads")
 
 
+def check_keyed_table(machine):
+    """It begins after a record was deleted. Its rewrite sorts in the log directory, as the service's user."""
+
+    def status():
+        return items(machine, "table", "status", "stock")[0]
+
+    machine("millrace", "topic", "create", "stock")
+    machine("millrace", "produce", "stock", "-k", ":", stdin='lost:{"n": 1}\na:{"n": 21}\na:{"n": 21.5}\n')
+    machine("millrace", "topic", "trim", "stock", "--before", 1, "--yes")
+    machine("millrace", "topic", "alter", "stock", *TABLE.split(), "-c", "table.mode=upsert")
+    wait_for(lambda: (status().get("current") or {}).get("rows") == 1, "the current row", 120)
+    (difference,) = wait_for(lambda: status()["differences"], "a difference", 120)
+    check_equal(difference["kind"], "begun-late", "the difference")
+    machine("millrace", "table", "accept", "stock", difference["id"])
+    wait_for(lambda: status()["state"] == "ok", "the difference to be accepted", 120)
+
+
 def use(world, generator):
     machine = Machine(world, "trixie")
     install(machine, generator)
@@ -107,6 +124,7 @@ def use(world, generator):
     produce_and_tier(machine, 0)
     check_records(machine, RECORDS)
     check_table(machine, RECORDS)
+    check_keyed_table(machine)
     check_equal(register(machine, "a"), 1, "the first schema id")
     machine("millrace", "tier", "verify")
     check("[error]" not in (world.folder / "node.log").read_text(), "the log has an error")

@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 # tests/interop/0230_source_databases.py: a keyed table equals its PostgreSQL or MariaDB table, or names the difference.
-"""Debezium copies seeded random histories in four forms. No table may differ in silence. Then the test does what
-`table status` says, and nine in ten must be equal. MILLRACE_HISTORIES is their number for each form and database."""
+"""Debezium copies seeded random histories in four forms. No table may differ in silence, and a table whose
+records show every change must be equal. Then the test does what `table status` says, and nine in ten of all must be
+equal. MILLRACE_HISTORIES is their number for each form and database."""
 
 import collections
 import os
@@ -129,7 +130,7 @@ class Pipeline:
     def judge(self, stage):
         """Returns the status of each history, and a line for each that differs."""
         self.catch_up()
-        statuses, silent, unequal, kinds = {}, [], [], collections.Counter()
+        statuses, silent, unequal, needless, kinds = {}, [], [], [], collections.Counter()
         for history in self.histories:
             status = statuses[history] = self.status(history)
             widest = {one["column"]: one["widest"] for one in status["widened"]}
@@ -137,10 +138,15 @@ class Pipeline:
             named = [one["kind"] for one in status["differences"]]
             kinds.update(named)
             if difference:
-                (unequal if named else silent).append(f"{history.name} {history.migrations} {named}: {difference}")
+                line = f"{history.name} {history.migrations} {named}: {difference}"
+                (unequal if named else silent).append(line)
+                needless += [line] if history.is_shown_by_records() else []
         equal = len(self.histories) - len(silent) - len(unequal)
         print(f"{stage}: {equal} of {len(self.histories)} are equal; named: {dict(kinds)}", flush=True)
         check(not silent, f"{stage}, these differ in silence:\n" + "\n".join(silent))
+        shown = sum(history.is_shown_by_records() for history in self.histories)
+        print(f"{stage}: {shown - len(needless)} of the {shown} whose records show every change are equal", flush=True)
+        check(not needless, f"{stage}, these differ although their records show all:\n" + "\n".join(needless))
         return statuses, unequal
 
     def apply_fixes(self, statuses):

@@ -64,6 +64,7 @@ class PostgreSql:
     So each test installs it, from micromamba's cache."""
 
     schema, types = "public", source_columns.POSTGRESQL
+    sends_every_value = False  # unless a table has REPLICA IDENTITY FULL
 
     def __init__(self, world):
         if not shutil.which("micromamba"):
@@ -155,6 +156,7 @@ def unpacked_mariadb():
 
 class MariaDb:
     schema, types = "shop", source_columns.MARIADB
+    sends_every_value = True
 
     def __init__(self, world):
         self.home, data, log = unpacked_mariadb(), world.folder / "mariadb", world.folder / "mariadb.log"

@@ -7,6 +7,8 @@ import random
 from source_columns import comparable
 
 COLUMNS, FIRST_ROWS, STATEMENTS, MIGRATIONS = 9, 12, 30, 2
+# After the other kinds, the source has changed older rows or their keys without an event.
+SHOWN_KINDS = ("add", "drop", "widen")
 MIGRATION_KINDS = ("add", "add_with_default", "drop", "rename", "widen", "widen", "widen_key", "rename_key")
 
 
@@ -21,6 +23,11 @@ class History:
         self.has_full_identity = self.draw.random() < 0.5
         self.columns = dict(map(self.new_column, self.draw.sample(sorted(self.types), COLUMNS)))
         self.rows, self.migrations = [], []
+
+    def is_shown_by_records(self):
+        """Whether a table can be equal without a snapshot. Events without a schema do not show a changed type."""
+        has_all_values = self.has_full_identity or self.database.sends_every_value
+        return self.form != "bare" and has_all_values and set(self.migrations) <= set(SHOWN_KINDS)
 
     def new_column(self, kind):
         return f"c{next(self.names)}_{kind}", self.types[kind]
