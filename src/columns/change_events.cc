@@ -30,9 +30,17 @@ std::string_view event_text(const Node* object, std::string_view name) {
 
 std::vector<Field> connect_members(const Node& schema, size_t level);
 
+std::optional<Type> unnamed_connect_type(const Node* schema, size_t level);
+
 /// Nothing: the values decide.
 std::optional<Type> connect_type(const Node* schema, size_t level) {
     if (schema == nullptr || level > kLevelsMax + 1) return std::nullopt;
+    std::optional<Type> type = unnamed_connect_type(schema, level);
+    if (type) type->source_name = event_text(schema, "name");
+    return type;
+}
+
+std::optional<Type> unnamed_connect_type(const Node* schema, size_t level) {
     const Node* const parameters = event_member(schema, "parameters");
     if (const Logical logical = Logical::of_connect(event_text(schema, "name"),
                                                     event_text(parameters, kConnectPrecision),

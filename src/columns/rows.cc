@@ -252,7 +252,7 @@ class RowBuilder::Impl {
 
     void note_snapshot(std::string_view part, const Record& record) {
         forms_.note_snapshot(part, options_.has_one_partition ? &options_.evidence : nullptr,
-                             record.timestamp.value);
+                             record.partition, record.timestamp.value);
     }
 
     Stop add_upsert(std::span<const Record> records) {

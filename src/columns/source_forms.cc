@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <optional>
 #include <set>
+#include <unordered_map>
 #include <utility>
 
 #include "columns/change_events.h"
@@ -19,14 +20,32 @@ namespace {
 constexpr std::string_view kDigitsForm = "digits";
 constexpr std::string_view kTextKey = "text";
 
-/// The members of a struct are left out: an event has all of its value, or none.
-std::string form_of_type(const Type& type) {
+constexpr char kSourceNameMark = '@';
+constexpr std::string_view kZonedTimestamp = "ZonedTimestamp";
+constexpr std::string_view kFinerTimestamps[] = {"Timestamp", "MicroTimestamp", "NanoTimestamp"};
+
+/// The members of a struct are left out: an event has all of its value, or none. A declared column
+/// takes a time of day in any unit, so no unit is wider there.
+std::string form_of_type(const Type& type, bool is_declared) {
     if (type.kind == Kind::Struct) return "struct";
-    if (type.nested())
-        return (type.kind == Kind::Map ? "{" : "[") + form_of_type(type.children.back().type);
-    if (type.form == Form::Digits) return std::string(kDigitsForm);
+    if (type.nested()) {
+        return (type.kind == Kind::Map ? "{" : "[") +
+               form_of_type(type.children.back().type, is_declared);
+    }
     const int unit = unit_digits(type.form);
-    return unit == 0 ? type_name(type) : type_name(type) + "/" + std::to_string(unit);
+    std::string form = type.form == Form::Digits ? std::string(kDigitsForm)
+                       : unit > 0 && is_declared ? "time"
+                                                 : type_name(type);
+    if (unit > 0) return form + "/" + std::to_string(unit);
+    if (type.source_name.empty() || type.kind == Kind::Decimal) return form;
+    return form + kSourceNameMark + type.source_name.substr(type.source_name.rfind('.') + 1);
+}
+
+/// Cuts the source's name off the form.
+std::string_view take_source_name(std::string_view& form) {
+    const size_t mark = form.find(kSourceNameMark);
+    if (mark == std::string_view::npos) return {};
+    return std::exchange(form, form.substr(0, mark)).substr(mark + 1);
 }
 
 std::optional<Type> type_of_form(std::string_view form) {
@@ -42,6 +61,17 @@ bool keeps_values(std::string_view older, std::string_view newer) {
     if (older.empty() || newer.empty() || older == newer) return true;
     if (older.starts_with(kTextKey) && newer.starts_with(kTextKey))
         return older == kTextKey || newer == kTextKey;
+    const std::string_view old_name = take_source_name(older);
+    const std::string_view name = take_source_name(newer);
+    if (older == newer) {
+        const auto rank = [](std::string_view one) {
+            return std::ranges::find(kFinerTimestamps, one);
+        };
+        return name.empty() ||
+               (rank(old_name) < rank(name) && rank(name) != std::end(kFinerTimestamps));
+    }
+    // The source converts with the time zone of a session.
+    if (name == kZonedTimestamp) return false;
     while (!older.empty() && newer.starts_with(older.front()) &&
            (older.front() == '[' || older.front() == '{')) {
         older.remove_prefix(1);
@@ -67,6 +97,10 @@ std::string encoding_of(const Node& value) {
     }
     const Tag tag = as_produced(*node).tag;
     if (tag == Tag::Null) return {};
+    // Java writes a whole double as 1.0.
+    if (tag == Tag::Real || (tag == Tag::Number && as_produced(*node).text().find_first_of(".eE") !=
+                                                       std::string_view::npos))
+        return "real";
     return tag == Tag::Text || tag == Tag::Bytes ? std::string(kTextKey)
            : tag >= Tag::Object                  ? "nested"
                                                  : "number";
@@ -85,10 +119,35 @@ std::string encoding_of_member(const Node& value) {
     return encoding + " with " + std::to_string(places) + " places";
 }
 
-bool parse_forms(std::string_view older, std::string_view newer, Value& before, Value& after) {
-    return before.parse_json(older).ok() && after.parse_json(newer).ok() &&
-           before.root().tag == Tag::Object && after.root().tag == Tag::Object;
-}
+/// The fields of a form, in their order. Something that is no form has none, and is not valid.
+class FormFields {
+  public:
+    struct Member {
+        std::string_view name;
+        std::string_view type;
+    };
+
+    explicit FormFields(std::string_view form)
+        : is_valid_(parsed_.parse_json(form).ok() && parsed_.root().tag == Tag::Object) {
+        if (!is_valid_) return;
+        for (const Node* name : last_keys(parsed_.root())) {
+            places_.emplace(name->text(), all_.size());
+            all_.push_back({name->text(), name[1].tag == Tag::Text ? name[1].text() : ""});
+        }
+    }
+    bool is_valid() const { return is_valid_; }
+    const std::vector<Member>& all() const { return all_; }
+    std::optional<size_t> place_of(std::string_view name) const {
+        const auto found = places_.find(name);
+        return found == places_.end() ? std::nullopt : std::optional(found->second);
+    }
+
+  private:
+    Value parsed_;
+    bool is_valid_;
+    std::vector<Member> all_;
+    std::unordered_map<std::string_view, size_t> places_;
+};
 
 }  // namespace
 
@@ -100,8 +159,10 @@ void SourceForms::note(Sign sign, Last& last, std::string_view form, int64_t tim
 
 void SourceForms::use_fields(const std::vector<Field>& fields) {
     typed_.clear();
-    for (const Field& field : fields)
-        append_form_member(typed_, field.source, form_of_type(field.type));
+    for (const Field& field : fields) {
+        const bool is_declared = std::ranges::count(declared_, field.source, &Field::source) > 0;
+        append_form_member(typed_, field.source, form_of_type(field.type, is_declared));
+    }
     if (!typed_.empty()) typed_ += '}';
 }
 
@@ -135,16 +196,30 @@ void SourceForms::note_key(const Node& key, int64_t time) {
 
 void SourceForms::note_key(std::string_view form, int64_t time) {
     note(Sign::KeyForm, key_, form, time);
+    if (std::exchange(is_in_snapshot_, false))
+        note(Sign::SnapshotKeyForm, snapshot_key_, form, time);
 }
 
-void SourceForms::note_snapshot(std::string_view part, const Evidence* known, int64_t time) {
-    if (part.empty() || part == "false" || part == "incremental") return;
-    if (part.starts_with("first")) evidence_.note(Sign::SnapshotBegan, {}, time);
-    if (!part.starts_with("last")) {
-        if (snapshot_row_ == nullptr) snapshot_row_ = &evidence_.note(Sign::SnapshotRow, {}, time);
-        *snapshot_row_ = std::max(*snapshot_row_, time);
-        return;
+void SourceForms::note_snapshot(std::string_view part, const Evidence* known, int32_t partition,
+                                int64_t time) {
+    is_in_snapshot_ = !part.empty() && part != "false" && part != "incremental";
+    const bool is_last = part.starts_with("last");
+    // Compaction may have removed the row that is marked as the first.
+    if (is_in_snapshot_) {
+        const std::optional<int64_t> before = previous_ && previous_->first == partition
+                                                  ? previous_->second
+                                              : known != nullptr ? known->time_of(Sign::Streamed)
+                                                                 : std::nullopt;
+        if (before && *before < time) evidence_.note(Sign::BeforeSnapshot, {}, *before);
+        previous_.reset();
     }
+    if (!is_in_snapshot_ || is_last) {
+        previous_ = {partition, time};
+        note(Sign::Streamed, streamed_, {}, time);
+    }
+    if (!is_in_snapshot_) return;
+    if (part.starts_with("first")) evidence_.note(Sign::SnapshotBegan, {}, time);
+    if (!is_last) return note(Sign::SnapshotRow, snapshot_row_, {}, time);
     const auto latest = [&](Sign sign) {
         return std::max(known->time_of(sign), evidence_.time_of(sign));
     };
@@ -155,44 +230,43 @@ void SourceForms::note_snapshot(std::string_view part, const Evidence* known, in
 }
 
 std::vector<std::string> changed_fields(std::string_view older, std::string_view newer) {
-    Value before;
-    Value after;
+    const FormFields before(older);
+    const FormFields after(newer);
     std::vector<std::string> names;
-    if (!parse_forms(older, newer, before, after)) return names;
-    for (const Node* name : last_keys(after.root())) {
-        const Node* const type = before.root().member(name->text());
-        if (type == nullptr || type->tag != Tag::Text || name[1].tag != Tag::Text ||
-            !keeps_values(type->text(), name[1].text())) {
-            names.emplace_back(name->text());
-        }
+    if (!before.is_valid()) return names;
+    for (const FormFields::Member& field : after.all()) {
+        const std::optional<size_t> place = before.place_of(field.name);
+        if (!place || !keeps_values(before.all()[*place].type, field.type))
+            names.emplace_back(field.name);
+    }
+    return names;
+}
+
+std::vector<std::string> retyped_fields(std::string_view older, std::string_view newer) {
+    const FormFields before(older);
+    const FormFields after(newer);
+    std::vector<std::string> names;
+    for (const FormFields::Member& field : after.all()) {
+        const std::optional<size_t> place = before.place_of(field.name);
+        if (place && before.all()[*place].type != field.type) names.emplace_back(field.name);
     }
     return names;
 }
 
 std::vector<std::string> replaced_fields(std::string_view older, std::string_view newer) {
-    Value before;
-    Value after;
-    if (!parse_forms(older, newer, before, after)) return {};
-    const std::vector<const Node*> old_names = last_keys(before.root());
-    const std::vector<const Node*> names = last_keys(after.root());
-    const auto place_of = [&](const Node* name) {
-        return std::ranges::find(names, name->text(), &Node::text) - names.begin();
-    };
-    const auto type_of = [](const Node* name) {
-        return name[1].tag == Tag::Text ? name[1].text() : std::string_view();
-    };
-    std::set<std::string> found;
-    ptrdiff_t previous = -1;  // the place of the last field that is still there
-    for (const Node* name : old_names) {
-        if (const ptrdiff_t place = place_of(name); place < std::ssize(names)) {
-            previous = place;
+    const FormFields before(older);
+    const FormFields after(newer);
+    const std::vector<FormFields::Member>& fields = after.all();
+    std::set<std::string_view> found;
+    size_t next = 0;  // the place after the last field that is still there
+    for (const FormFields::Member& old : before.all()) {
+        if (const std::optional<size_t> place = after.place_of(old.name)) {
+            if (*place < next) found.insert({old.name, fields[next - 1].name});
+            next = *place + 1;
             continue;
         }
-        for (const ptrdiff_t place : {previous, previous + 1}) {
-            if (place < 0 || place == std::ssize(names)) continue;
-            const Node* const other = names[static_cast<size_t>(place)];
-            if (type_of(other) == type_of(name)) found.emplace(other->text());
-        }
+        for (size_t at = next == 0 ? 0 : next - 1; at <= next && at < fields.size(); ++at)
+            if (fields[at].type == old.type) found.insert(fields[at].name);
     }
     return {found.begin(), found.end()};
 }

@@ -4,8 +4,10 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "millrace/columns/evidence.h"
@@ -28,9 +30,10 @@ class SourceForms {
     void note_key(const Node& key, int64_t time);
     /// For a key that is not decoded.
     void note_key(std::string_view form, int64_t time);
-    /// `part` is a snapshot_part(). `known` is the table's evidence if that has all earlier
-    /// records, and otherwise null.
-    void note_snapshot(std::string_view part, const Evidence* known, int64_t time);
+    /// Before the event's key. `part` is a snapshot_part(). `known` is the table's evidence if that
+    /// has all earlier records, and otherwise null.
+    void note_snapshot(std::string_view part, const Evidence* known, int32_t partition,
+                       int64_t time);
 
   private:
     struct Last {
@@ -46,7 +49,12 @@ class SourceForms {
     Last row_;
     Last undeclared_;  // of row_
     Last key_;
-    int64_t* snapshot_row_ = nullptr;  // in evidence_
+    Last snapshot_key_;
+    Last snapshot_row_;
+    Last streamed_;
+    /// The partition and the time of the last event, if Sign::Streamed has it.
+    std::optional<std::pair<int32_t, int64_t>> previous_;
+    bool is_in_snapshot_ = false;
 };
 
 }  // namespace millrace::columns

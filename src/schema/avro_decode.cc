@@ -37,6 +37,16 @@ class AvroDecoder final : public PayloadDecoder {
 
     /// Nothing for what can only be null, and beyond the limits.
     std::optional<Type> column_type(const AvroType& type, size_t level, size_t& fields) {
+        std::optional<Type> found = unnamed_column_type(type, level, fields);
+        if (found && type.kind != AvroKind::Union) {
+            found->source_name = type.kind == AvroKind::Float
+                                     ? "float"
+                                     : text_of(member_of(type.json, "connect.name"));
+        }
+        return found;
+    }
+
+    std::optional<Type> unnamed_column_type(const AvroType& type, size_t level, size_t& fields) {
         if (level > columns::kLevelsMax || ++fields > kTypeFieldsMax) return std::nullopt;
         if (type.meaning) return type.meaning.column_type();
         if (type.logical == AvroLogical::Uuid) return Type::of(Kind::String);

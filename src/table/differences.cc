@@ -27,6 +27,9 @@ using Names = std::set<std::string>;
 
 constexpr size_t kNamesInACauseMax = 8;
 constexpr size_t kNameInACauseBytesMax = 200;
+constexpr int64_t kEndOfYear9999Ms = 253'402'300'799'999;
+/// So many forms of one millisecond are compared with all others.
+constexpr size_t kLatestFormsMax = 4;
 constexpr std::string_view kNewSnapshot = "Take a new snapshot with the connector";
 constexpr std::string_view kNewTable = "Set a new table.name, to build the table again";
 
@@ -93,7 +96,7 @@ class DifferenceSearch {
         undeclared_fields();
         assumed_encodings();
         values_of_rows();
-        if (seen_.time_of(Sign::TooMany) || flaws_.time_of(Sign::TooMany)) {
+        if (has_unchecked_forms_ || seen_.time_of(Sign::TooMany) || flaws_.time_of(Sign::TooMany)) {
             add("unchecked", {}, "the records have too many different forms to check them all",
                 "Compare the table with its source.");
         }
@@ -143,7 +146,14 @@ class DifferenceSearch {
     std::string deletion_until(int64_t time) const {
         return fmt::format(
             "run DELETE FROM {} WHERE kafka_timestamp <= '{}' with Spark or deltalake", facts_.name,
-            moment(time));
+            timestamp_text(std::min(time, kEndOfYear9999Ms) * 1000));
+    }
+
+    /// The last snapshot has no row of this time or before.
+    std::optional<int64_t> before_the_snapshot() const {
+        const std::optional<int64_t> began = seen_.time_of(Sign::SnapshotBegan);
+        const std::optional<int64_t> before = seen_.time_of(Sign::BeforeSnapshot);
+        return !began || before > began ? before : *began - 1;
     }
 
     /// After a truncation or a whole snapshot, earlier records add no row.
@@ -170,7 +180,8 @@ class DifferenceSearch {
                 Sign::BeganLate, "begun-late",
                 "capture began after the log's first records were deleted, so keys that have "
                 "not changed since are missing",
-                send_again + " Set cleanup.policy=compact to keep them in the topic.");
+                send_again +
+                    " Set cleanup.policy=compact or retention.ms=-1 to keep them in the topic.");
         } else {
             add_unless_mended(
                 Sign::BeganLate, "begun-late",
@@ -200,18 +211,31 @@ class DifferenceSearch {
         });
     }
 
-    /// A source's typed rows show a conversion as `migrated`. JSON without a schema may mix types.
-    bool has_one_type_for_each_field() const {
-        if (!seen_.all_of(Sign::Fields).empty()) return has_untyped_rows();
-        return format().starts_with("registry") || has_connect_structs();
+    /// The fields that should have one type. JSON without a schema may mix types, and `migrated`
+    /// names the conversions that a source's typed rows show.
+    std::vector<columns::Field> fields_of_one_type() const {
+        const std::vector<Evidence::Seen> forms = seen_.all_of(Sign::Fields);
+        if (forms.empty() && !format().starts_with("registry") && !has_connect_structs()) return {};
+        std::vector<columns::Field> fields = facts_.schema.fields;
+        if (forms.empty() || has_untyped_rows()) return fields;
+        Names converted;
+        const std::string_view latest = std::ranges::max(forms, {}, &Evidence::Seen::time).detail;
+        for (const Evidence::Seen& form : forms)
+            for (std::string& name : columns::retyped_fields(form.detail, latest))
+                converted.insert(std::move(name));
+        const std::vector<std::string> all = columns::changed_fields("{}", latest);
+        const Names present(all.begin(), all.end());
+        std::erase_if(fields, [&](const columns::Field& field) {
+            return converted.contains(field.source) || !present.contains(field.source);
+        });
+        return fields;
     }
 
     void columns_of_a_field() {
         const columns::Widenings widenings = columns::find_widenings(facts_.schema);
         Names split = details_of(flaws_, Sign::Split);
         split.insert(widenings.split.begin(), widenings.split.end());
-        if (has_one_type_for_each_field())
-            add_fields_with_several_types(facts_.schema.fields, {}, widenings.ids, split);
+        add_fields_with_several_types(fields_of_one_type(), {}, widenings.ids, split);
         if (!split.empty()) {
             add("split", names_text(split),
                 fmt::format("no single column has every value of {}", names_text(split)),
@@ -282,19 +306,27 @@ class DifferenceSearch {
         const std::vector<Evidence::Seen> forms = seen_.all_of(sign);
         if (forms.size() < 2) return;
         const int64_t latest = std::ranges::max(forms, {}, &Evidence::Seen::time).time;
+        size_t count = 0;
         for (const Evidence::Seen& newer : forms) {
-            for (const Evidence::Seen& older : forms) {
-                if (newer.time == latest && older.detail != newer.detail &&
-                    has_rows_until(older.time))
-                    visit(older, newer);
+            if (newer.time != latest) continue;
+            if (++count > kLatestFormsMax) {
+                has_unchecked_forms_ |= has_rows_until(latest);
+                return;
             }
+            for (const Evidence::Seen& older : forms)
+                if (older.detail != newer.detail && has_rows_until(older.time)) visit(older, newer);
         }
     }
 
     void key_forms() {
         int64_t until = -1;
+        const auto is_in_snapshot = [&, before = before_the_snapshot()](std::string_view form) {
+            return seen_.time_of(Sign::SnapshotKeyForm, form) > before;
+        };
         each_older_form(Sign::KeyForm, [&](const Evidence::Seen& older,
                                            const Evidence::Seen& newer) {
+            // The source has both at once, such as the texts "1.5" and "3.14".
+            if (is_in_snapshot(older.detail) && is_in_snapshot(newer.detail)) return;
             // Only a null in a key can make two forms of the same names and types differ.
             const bool is_same = older.detail.starts_with('{') && newer.detail.starts_with('{') &&
                                  columns::changed_fields(older.detail, newer.detail).empty() &&
@@ -307,18 +339,22 @@ class DifferenceSearch {
             fmt::format("the form of the keys changed after {}, so older rows may be doubled or "
                         "deleted in the source; the forms are {}",
                         moment(until), names_text(forms)),
-            fmt::format("{}. Then {}.", kNewSnapshot, deletion_until(until)));
+            fmt::format(
+                "{}, or produce every key again. Then delete the rows whose kafka_timestamp "
+                "is before that began. If the keys have several forms on purpose, accept "
+                "this.",
+                kNewSnapshot));
     }
 
     void rows_before_a_snapshot() {
-        const std::optional<int64_t> began = seen_.time_of(Sign::SnapshotBegan);
-        if (!began || !has_rows_until(*began - 1)) return;
-        add("stale-rows", std::to_string(*began),
-            fmt::format(
-                "some rows are older than the snapshot of {}, so the source may have deleted them",
-                moment(*began)),
+        const std::optional<int64_t> before = before_the_snapshot();
+        if (!before || !has_rows_until(*before)) return;
+        add("stale-rows", std::to_string(*before),
+            fmt::format("some rows of {} or earlier were not in the snapshot that followed, so the "
+                        "source may have deleted them",
+                        moment(*before)),
             fmt::format("Wait for the end of the snapshot. If it covered the whole table, {}.",
-                        deletion_until(*began - 1)));
+                        deletion_until(*before)));
     }
 
     void migrated_fields() {
@@ -419,6 +455,7 @@ class DifferenceSearch {
     Evidence seen_;
     Evidence flaws_;
     std::optional<int64_t> oldest_row_;
+    bool has_unchecked_forms_ = false;
     Differences found_;
 };
 

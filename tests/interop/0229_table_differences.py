@@ -175,14 +175,14 @@ def test_declared_columns_read_the_encodings_of_connect(world):
 def test_migrations_are_named_until_their_fix(world):
     lake = Lake(world)
     lake.create(table_mode="debezium")
-    lake.cluster.append("t", [event("r", [ID, QUANTITY], {"id": n, "qty": n}) for n in (1, 2, 3)], timestamp=1000)
+    lake.cluster.append("t", [event("r", [ID, QUANTITY], {"id": n, "qty": n}) for n in (1, 2, 3)], timestamp=1100)
     lake.wait_for_column("qty", [1, 2, 3])
     lake.wait_for_kinds()
     columns = [column("order_id", "int32"), column("amount", "int32")]
-    lake.cluster.append("t", [event("u", columns, {"order_id": 1, "amount": 5})], timestamp=2000)
+    lake.cluster.append("t", [event("u", columns, {"order_id": 1, "amount": 5})], timestamp=1200)
     check_in("amount, order_id", lake.wait_for_kinds("key-changed", "migrated")["migrated"]["cause"])
     snapshot = [event("r", columns, {"order_id": n, "amount": 5}, part) for n, part in ((1, "first"), (3, "last"))]
-    lake.cluster.append("t", snapshot, timestamp=3000)
+    lake.cluster.append("t", snapshot, timestamp=1300)
     lake.wait_for_kinds("key-changed", "migrated", "stale-rows")
     lake.delete_as_advised("stale-rows")
     lake.wait_for_kinds()
@@ -241,6 +241,11 @@ def test_missed_records_are_named_without_a_further_one(world):
     check_equal(lake.wait_for_kinds("skipped", name="rows")["skipped"]["id"], ids["rows"], "the id")
 
 
+def times(*kinds):
+    columns = (column("at", "int32" if kind == "Time" else "int64", f"io.debezium.time.{kind}") for kind in kinds)
+    return [event("c", [ID, at], {"id": number, "at": 1}) for number, at in enumerate(columns)]
+
+
 def test_changes_that_only_the_form_of_events_shows(world):
     lake = Lake(world)
     price, new_price, text = column("price", "int32"), column("price_new", "int32"), column("doc", "string")
@@ -258,6 +263,17 @@ def test_changes_that_only_the_form_of_events_shows(world):
             event("u", [ID, text], {"id": 1, "doc": MARK}),
         ],
         "one-row stale-rows": [event("c", [ID], {"id": 1}), event("r", [ID], {"id": 2}, "last")],
+        "again migrated": [
+            event("c", [ID, QUANTITY, text], one | {"doc": ""}),
+            event("c", [ID, text, QUANTITY], {"id": 2, "doc": "", "qty": None}),
+        ],
+        "rounded migrated": times("MicroTimestamp", "Timestamp"),
+        "unit migrated": times("Time", "MicroTime"),
+        "text split": [event("c", [ID, money("price", 6, 2)], {"id": 1, "price": unscaled(1999)})],
+        "real key-changed": [event("c", [ID], {"id": 1}), event("u", [column("id", "double")], {"id": 1.0})],
+        "codes": [event("r", [code], {"code": key}, part) for key, part in (("1.5", "first"), ("3.14", "last"))],
+        # Compaction has removed the snapshot's first row.
+        "compacted stale-rows": [event("c", [ID], {"id": 9}), event("r", [ID], {"id": 2}, "true")],
         "millis assumed-unit": [record({"id": 1}, {"op": "c", "after": {"id": 1, "at": 1767323045000}})],
     }
     upsert = {
@@ -274,7 +290,12 @@ def test_changes_that_only_the_form_of_events_shows(world):
         ],
         "events unavailable": [event("u", [ID, text], {"id": 1, "doc": MARK})],
     }
-    declared = {"millis": "at timestamp(6)", "base64": "total decimal(10,2)"}
+    declared = {
+        "millis": "at timestamp(6)",
+        "base64": "total decimal(10,2)",
+        "unit": "at bigint",
+        "text": "price string",
+    }
     for mode, cases in (("debezium", debezium), ("upsert", upsert)):
         for case, records in cases.items():
             name = case.split()[0]
@@ -288,6 +309,14 @@ def test_changes_that_only_the_form_of_events_shows(world):
             lambda t=table, n=last: t.count() and n in [r["kafka_offset"] for r in t.rows("deltalake")], name, SECONDS
         )
         lake.wait_for_kinds(*kinds, name=name)
+
+
+def test_many_forms_of_one_moment_are_not_all_compared(world):
+    lake = Lake(world)
+    lake.create()
+    rows = [{"id": n, "__op": "c"} | {f"f{field}": 1 for field in range(300) if field != n} for n in range(120)]
+    lake.cluster.append("t", [record({"id": row["id"]}, row) for row in rows], timestamp=1000)
+    lake.wait_for_kinds("assumed-type", "migrated", "unchecked")
 
 
 def test_only_files_with_the_narrow_column_are_widened(world):

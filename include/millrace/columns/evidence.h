@@ -22,9 +22,12 @@ inline constexpr size_t kEvidenceDetailBytesMax = size_t{128} << 10;
 /// The comments name the detail.
 enum class Sign : uint8_t {
     // Of records:
-    Fields,      // the form of a source's row: a JSON object of names and types
-    Undeclared,  // the same of its fields that neither a schema nor table.schema has
-    KeyForm,     // the same of a key, or a few words
+    Fields,           // the form of a source's row: a JSON object of names and types
+    Undeclared,       // the same of its fields that neither a schema nor table.schema has
+    KeyForm,          // the same of a key, or a few words
+    SnapshotKeyForm,  // the same in a snapshot
+    Streamed,         // an event that is no row of a snapshot, or its last
+    BeforeSnapshot,   // such an event that a snapshot follows in its partition
     SnapshotBegan,
     SnapshotRow,
     SnapshotEnded,
@@ -75,8 +78,11 @@ class Evidence {
 /// The fields of the form `newer` whose values a row of the form `older` may lack: they are new, or
 /// have a type that does not keep the older values.
 std::vector<std::string> changed_fields(std::string_view older, std::string_view newer);
+/// The fields that both forms have, with different types.
+std::vector<std::string> retyped_fields(std::string_view older, std::string_view newer);
 /// The fields of `newer` that may be a field of `older` which has taken their name: add, fill, drop
-/// the original, and rename. They have the type of a field that is gone, and its place.
+/// the original, and rename. They have the type of a field that is gone, and its place. Or they
+/// have changed their order, as after a column is dropped and added again.
 std::vector<std::string> replaced_fields(std::string_view older, std::string_view newer);
 
 }  // namespace millrace::columns

@@ -86,6 +86,9 @@ struct Type {
     Form form = Form::Unknown;
     /// Struct: its members. Array: "element". Map: "key" and "value". All have ids in a Schema.
     std::vector<Field> children;
+    /// What a record's schema calls the type, where several share this column type. No table stores
+    /// it, and == ignores it.
+    std::string source_name{};
 
     static Type of(Kind kind);
     static Type decimal(int precision, int scale);

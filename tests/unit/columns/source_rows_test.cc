@@ -70,12 +70,31 @@ TEST(SourceForms, OnlyAWiderTypeKeepsTheValuesOfOlderRows) {
     EXPECT_TRUE(changed_fields("no JSON", newer).empty());
 }
 
+TEST(SourceForms, TypesThatShareAColumnMayStillChangeValues) {
+    const auto keeps = [](const std::string& older, const std::string& newer) {
+        return changed_fields(R"({"a":")" + older + "\"}", R"({"a":")" + newer + "\"}").empty();
+    };
+    EXPECT_TRUE(keeps("timestamp@Timestamp", "timestamp@MicroTimestamp"));
+    EXPECT_TRUE(keeps("date@Date", "timestamp@Timestamp"));
+    EXPECT_TRUE(keeps("double@float", "double"));
+    EXPECT_TRUE(keeps("[string@Json", "[string"));
+    EXPECT_FALSE(keeps("timestamp@MicroTimestamp", "timestamp@Timestamp"));
+    EXPECT_FALSE(keeps("timestamp@MicroTimestamp", "timestamp@ZonedTimestamp"));
+    EXPECT_FALSE(keeps("timestamp@ZonedTimestamp", "timestamp@MicroTimestamp"));
+    EXPECT_FALSE(keeps("date@Date", "timestamp@ZonedTimestamp"));
+    EXPECT_FALSE(keeps("double", "double@float"));
+    EXPECT_FALSE(keeps("[string", "[string@Json"));
+    EXPECT_FALSE(keeps("time/3", "time/6"));
+}
+
 TEST(SourceForms, AFieldMayHaveTakenThePlaceOfOneThatIsGone) {
     const std::string older = R"({"a":"long","b":"string","c":"string","a_new":"long"})";
     EXPECT_EQ(replaced_fields(older, R"({"b":"string","c":"string","a":"long"})"),
-              std::vector<std::string>{"a"});
+              (std::vector<std::string>{"a", "b"}));
     EXPECT_TRUE(replaced_fields(older, R"({"a":"long","b":"string","c":"string"})").empty());
     EXPECT_TRUE(replaced_fields(older, older).empty());
+    EXPECT_EQ(replaced_fields(older, R"({"a":"long","c":"string","a_new":"long","b":"string"})"),
+              (std::vector<std::string>{"b", "c"}));
 }
 
 TEST(Widening, ALongOfAnOlderReleaseGetsNoUnit) {
