@@ -2,22 +2,22 @@
 # tests/interop/0230_source_databases.py: a keyed table equals its PostgreSQL or MariaDB table, or names the difference.
 """Debezium copies seeded random histories in four forms. No table may differ in silence, and a table whose
 records show every change must be equal. Then the test does what `table status` says, and nine in ten of all must be
-equal. MILLRACE_HISTORIES is their number for each form and database."""
+equal. MILLRACE_HISTORIES is their number for each form and database. MILLRACE_RECORD=1 renews the events of 0231."""
 
 import collections
 import os
-import re
 
-import object_stores
-from cluster import LATEST, Cluster
+from cluster import LATEST
 from debezium import Connect, MariaDb, PostgreSql
 from harness import check, main, wait_for
-from source_histories import History
-from table_readers import Table
+from recorded_histories import Recorder
+from schema_registries import Rest
+from source_histories import History, difference
+from source_tables import SECONDS, SourceTables
 
 HISTORIES = int(os.environ.get("MILLRACE_HISTORIES", "25"))
 FIRST_SEED = int(os.environ.get("MILLRACE_FIRST_HISTORY", "0"))
-SECONDS = 900
+IS_RECORDING = bool(os.environ.get("MILLRACE_RECORD"))
 FENCE = "zz_fence"  # the last table of a snapshot
 PARTS = ("key", "value")
 # The settings of docs/dashboards.md.
@@ -44,16 +44,17 @@ FORMS = {
 }
 
 
-class Pipeline:
+class Pipeline(SourceTables):
     def __init__(self, world, server):
-        world.only_millrace()
-        self.database, self.store = server(world), object_stores.directory(world)
-        self.cluster = Cluster(world, 1, table_url=self.store.url("kafka"), schema_registry_enable="true")
+        super().__init__(world)
+        self.database = server(world)
+        self.recorder = Recorder(self.cluster, Rest(self.cluster.admin_ports[1])) if IS_RECORDING else None
         seeds = iter(range(FIRST_SEED, FIRST_SEED + len(FORMS) * HISTORIES))
         self.histories = [History(next(seeds), self.database, form) for _ in range(HISTORIES) for form in FORMS]
         self.fences = 0
-        for history in self.histories:
-            self.create_topic(history)
+        self.settings = {history: self.configs(history) for history in self.histories}
+        for history, configs in self.settings.items():
+            self.cluster.create(self.topic(history.form, history.name), history.partitions, **configs)
         for form in FORMS:
             self.cluster.create(self.topic(form, FENCE))
         self.run(statement for history in self.histories for statement in history.beginning())
@@ -64,17 +65,16 @@ class Pipeline:
     def topic(self, form, table):
         return f"{form}.{self.database.schema}.{table}"
 
-    def create_topic(self, history):
-        self.cluster.create(
-            self.topic(history.form, history.name),
-            history.partitions,
-            table_enable="true",
-            table_name=history.name,
-            table_format="registry" if history.form == "avro" else "json",
-            table_mode="upsert" if history.form == "flat" else "debezium",
-            table_schema=history.declared() if history.form == "bare" else None,
-            table_commit_interval_ms=2000,
-        )
+    @staticmethod
+    def configs(history):
+        return {
+            "table_enable": "true",
+            "table_name": history.name,
+            "table_format": "registry" if history.form == "avro" else "json",
+            "table_mode": "upsert" if history.form == "flat" else "debezium",
+            "table_schema": history.declared() if history.form == "bare" else None,
+            "table_commit_interval_ms": 2000,
+        } | ({"retention_ms": -1} if history.truncates else {"cleanup_policy": "compact"})
 
     def run(self, statements):
         self.database.run("".join(f"{statement};\n" for statement in statements))
@@ -99,28 +99,6 @@ class Pipeline:
             self.connect.start(form, self.database.connector(form, number, self.cluster) | USUAL | settings | own)
         self.wait_for_fences(ends)
 
-    def is_folded(self, history):
-        changes, topic = Table(self.store, f"kafka/{history.name}__changes"), self.topic(history.form, history.name)
-        captured = {txn["appId"]: txn["version"] for txn in changes.actions("txn")}
-        offsets = sum(version for name, version in captured.items() if re.fullmatch(r"millrace:\S{22}:\d+", name))
-        ends = sum(self.cluster.offset(topic, LATEST, partition) for partition in range(history.partitions))
-        folds = [txn["version"] for txn in self.table(history).actions("txn") if ":fold:" in txn["appId"]]
-        return offsets == ends and folds[-1:] == [changes.version()]
-
-    def table(self, history):
-        return Table(self.store, f"kafka/{history.name}")
-
-    def status(self, history):
-        """Once it is that of the table's last version."""
-
-        def latest():
-            (status,) = self.cluster.items("table", "status", self.topic(history.form, history.name))
-            check(not status["pause"], f"{history.name} is paused: {status['pause']}")
-            is_current = self.is_folded(history) and status["current"]["version"] == self.table(history).version()
-            return is_current and all(one["kind"] != "rewriting" for one in status["differences"]) and status
-
-        return wait_for(latest, f"the rows of {history.name}", SECONDS)
-
     def catch_up(self):
         ends = [end + 1 for end in self.fence_ends()]
         self.fences += 1
@@ -132,13 +110,16 @@ class Pipeline:
         self.catch_up()
         statuses, silent, unequal, needless, kinds = {}, [], [], [], collections.Counter()
         for history in self.histories:
-            status = statuses[history] = self.status(history)
-            widest = {one["column"]: one["widest"] for one in status["widened"]}
-            difference = history.difference(self.table(history).rows("deltalake"), widest)
+            topic = self.topic(history.form, history.name)
+            status = statuses[history] = self.current_status(topic, history.name, history.partitions)
+            source = {"kinds": history.kinds(), "rows": history.select_all()}
+            found = difference(*source.values(), self.table(history.name).rows("deltalake"), status)
+            if self.recorder:
+                self.recorder.add(history, topic, configs=self.settings[history], is_equal=not found, **source)
             named = [one["kind"] for one in status["differences"]]
             kinds.update(named)
-            if difference:
-                line = f"{history.name} {history.migrations} {named}: {difference}"
+            if found:
+                line = f"{history.name} {history.migrations} {named}: {found}"
                 (unequal if named else silent).append(line)
                 needless += [line] if history.is_shown_by_records() else []
         equal = len(self.histories) - len(silent) - len(unequal)
@@ -153,12 +134,11 @@ class Pipeline:
         """The fixes that `table status` names: the source's types in table.schema, a snapshot, and a DELETE."""
         for history, status in statuses.items():
             if history.form == "bare" and status["differences"]:
+                self.settings[history] = self.configs(history)
                 self.cluster.run("topic", "alter", status["topic"], "-c", f"table.schema={history.declared()}")
         self.take_snapshot("always")
         for history, status in self.judge("after a snapshot")[0].items():
-            fixes = " ".join(one["fix"] for one in status["differences"])
-            for predicate in re.findall(r"WHERE (kafka_timestamp <= '.*?')", fixes):
-                self.table(history).ask("change", operation="delete", predicate=predicate)
+            self.delete_as_advised(history.name, status)
 
 
 def check_histories(world, server):
@@ -171,6 +151,8 @@ def check_histories(world, server):
     _, unequal = pipeline.judge("after the fixes")
     print(*unequal, sep="\n")
     check(len(unequal) * 10 <= len(pipeline.histories), "fewer than nine in ten are equal")
+    if pipeline.recorder:
+        pipeline.recorder.save(server.__name__.lower())
 
 
 def test_postgresql(world):

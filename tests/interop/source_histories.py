@@ -122,23 +122,35 @@ class History:
         self.rows.clear()
         return f"truncate table {self.name}"
 
-    def difference(self, found, widest):
-        """Empty if these rows of the table equal SELECT *. `widest` maps a column to the one with all its values."""
-        kinds = dict.fromkeys([self.key[0], "region"], "number") | {n: c.kind for n, c in self.columns.items()}
-        selected = {name: self.columns[name].select.format(name) if name in self.columns else name for name in kinds}
+    def traits(self):
+        types = {name.split("_")[1] for name in self.columns}
+        return {f"{self.form} {self.partitions}", *types, *self.migrations, *["truncate"] * self.truncates}
 
-        def cells(row, is_of_table):
-            for name, kind in kinds.items():
-                value = row.get(widest.get(name, name) if is_of_table else name)
-                try:
-                    yield name, comparable(kind, value, is_of_table)
-                except (ValueError, ArithmeticError, TypeError, AttributeError):
-                    yield name, f"not a {kind}: {value}"
+    def kinds(self):
+        """How each column is compared."""
+        return dict.fromkeys([self.key[0], "region"], "number") | {n: c.kind for n, c in self.columns.items()}
 
-        wanted = {tuple(cells(row, False)) for row in self.database.select(self.name, selected)}
-        got = [tuple(cells(row, True)) for row in found]
-        if len(got) == len(wanted) and set(got) == wanted:
-            return ""
-        by_key = {row[0]: row for row in got}
-        wrong = [(a, b) for row in wanted for a, b in zip(row, by_key.get(row[0], ()), strict=False) if a != b]
-        return f"{len(got)} rows for {len(wanted)}; {str(wrong[:1])[:300]}"
+    def select_all(self):
+        selected = {n: self.columns[n].select.format(n) if n in self.columns else n for n in self.kinds()}
+        return self.database.select(self.name, selected)
+
+
+def difference(kinds, source_rows, table_rows, status):
+    """Empty if the rows are equal. The table's status names the column that has all values of a widened field."""
+    widest = {one["column"]: one["widest"] for one in status["widened"]}
+
+    def cells(row, is_of_table):
+        for name, kind in kinds.items():
+            value = row.get(widest.get(name, name) if is_of_table else name)
+            try:
+                yield name, comparable(kind, value, is_of_table)
+            except (ValueError, ArithmeticError, TypeError, AttributeError):
+                yield name, f"not a {kind}: {value}"
+
+    wanted = {tuple(cells(row, False)) for row in source_rows}
+    got = [tuple(cells(row, True)) for row in table_rows]
+    if len(got) == len(wanted) and set(got) == wanted:
+        return ""
+    by_key = {row[0]: row for row in got}
+    wrong = [(a, b) for row in wanted for a, b in zip(row, by_key.get(row[0], ()), strict=False) if a != b]
+    return f"{len(got)} rows for {len(wanted)}; {str(wrong[:1])[:300]}"
