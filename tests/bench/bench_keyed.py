@@ -141,10 +141,14 @@ class Keyed:
     def size(self, keys):
         """A fold of changes to 1% of the keys rewrites every file."""
         self.begin(f"keys-{keys}", keys, rewrite_bytes_per_second=1)
+        enabled = time.time()
         wait_for(lambda: time.sleep(0.5) or self.status()["rows"] == keys, "the capture", SECONDS)
         self.alter(rewrite_bytes_per_second=1 << 40)
         self.wait_until_folded(keys)
         worker = self.rows.worker(self.broker)
+        print(
+            f"{keys:,} keys: built in {time.time() - enabled:.0f} s, {cpu_seconds(worker):.0f} CPU-seconds", flush=True
+        )
         load = {"partitions": 1, "rate": 1000, "seconds": 3}
         calm = self.bench.load("latency", self.broker, topic=self.bench.topic(self.broker, 1), **load)["p99_us"]
         before, cpu, began = len(list(self.folds())), cpu_seconds(worker), time.time()
