@@ -7,14 +7,20 @@
 namespace millrace::columns {
 namespace {
 
-constexpr std::string_view kSignNames[] = {
-    "fields",        "undeclared",       "key",           "snapshotKey",
-    "streamed",      "beforeSnapshot",   "snapshotBegan", "snapshotRow",
-    "snapshotEnded", "truncated",        "guessedUnit",   "base64Decimal",
-    "textDecimal",   "ambiguousDecimal", "beganLate",     "skipped",
-    "lost",          "earlierRelease",   "doubled",       "expired",
-    "unavailable",   "misfit",           "empty",         "split",
-    "tooMany"};
+constexpr std::string_view kSignNames[] = {"fields",        "undeclared",
+                                           "key",           "snapshotKey",
+                                           "streamed",      "beforeSnapshot",
+                                           "snapshotBegan", "snapshotRow",
+                                           "snapshotEnded", "snapshotUncertain",
+                                           "truncated",     "displaced",
+                                           "guessedUnit",   "base64Decimal",
+                                           "textDecimal",   "ambiguousDecimal",
+                                           "beganLate",     "skipped",
+                                           "lost",          "earlierRelease",
+                                           "doubled",       "expired",
+                                           "unavailable",   "misfit",
+                                           "empty",         "split",
+                                           "tooMany"};
 static_assert(std::size(kSignNames) == static_cast<size_t>(Sign::TooMany) + 1);
 
 std::string evidence_key(Sign sign, std::string_view detail) {

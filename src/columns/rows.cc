@@ -252,7 +252,7 @@ class RowBuilder::Impl {
 
     void note_snapshot(std::string_view part, const Record& record) {
         forms_.note_snapshot(part, options_.has_one_partition ? &options_.evidence : nullptr,
-                             record.partition, record.timestamp.value);
+                             record);
     }
 
     Stop add_upsert(std::span<const Record> records) {
@@ -336,6 +336,8 @@ class RowBuilder::Impl {
             after = with_encodings(after, record, is_of_source ? connect_encodings_ : encodings_);
         op_ = event.op;
         value_columns_->put(after, key);
+        if (is_of_source)
+            forms_.note_displaced(value_columns_->displaced(), record.timestamp.value);
         return is_json && infers_columns(records) ? Stop::NeedsColumns : keep_row(record, row);
     }
 

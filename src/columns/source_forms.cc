@@ -18,6 +18,7 @@ namespace millrace::columns {
 namespace {
 
 constexpr std::string_view kDigitsForm = "digits";
+constexpr std::string_view kDeclaredTime = "time/";
 constexpr std::string_view kTextKey = "text";
 
 constexpr char kSourceNameMark = '@';
@@ -33,9 +34,8 @@ std::string form_of_type(const Type& type, bool is_declared) {
                form_of_type(type.children.back().type, is_declared);
     }
     const int unit = unit_digits(type.form);
-    std::string form = type.form == Form::Digits ? std::string(kDigitsForm)
-                       : unit > 0 && is_declared ? "time"
-                                                 : type_name(type);
+    if (unit > 0 && is_declared) return std::string(kDeclaredTime) + std::to_string(unit);
+    std::string form = type.form == Form::Digits ? std::string(kDigitsForm) : type_name(type);
     if (unit > 0) return form + "/" + std::to_string(unit);
     if (type.source_name.empty() || type.kind == Kind::Decimal) return form;
     return form + kSourceNameMark + type.source_name.substr(type.source_name.rfind('.') + 1);
@@ -61,6 +61,10 @@ bool keeps_values(std::string_view older, std::string_view newer) {
     if (older.empty() || newer.empty() || older == newer) return true;
     if (older.starts_with(kTextKey) && newer.starts_with(kTextKey))
         return older == kTextKey || newer == kTextKey;
+    // Only table.schema has changed.
+    if ((older.starts_with(kDeclaredTime) || newer.starts_with(kDeclaredTime)) &&
+        older.find('/') != std::string_view::npos && newer.ends_with(older.substr(older.find('/'))))
+        return true;
     const std::string_view old_name = take_source_name(older);
     const std::string_view name = take_source_name(newer);
     if (older == newer) {
@@ -200,32 +204,55 @@ void SourceForms::note_key(std::string_view form, int64_t time) {
         note(Sign::SnapshotKeyForm, snapshot_key_, form, time);
 }
 
-void SourceForms::note_snapshot(std::string_view part, const Evidence* known, int32_t partition,
-                                int64_t time) {
+void SourceForms::note_displaced(const std::vector<std::string_view>& fields, int64_t time) {
+    if (typed_.empty()) return;
+    for (const std::string_view field : fields)
+        evidence_.note(Sign::Displaced, field, time);
+}
+
+void SourceForms::note_snapshot(std::string_view part, const Evidence* known,
+                                const Record& record) {
+    const int64_t time = record.timestamp.value;
     is_in_snapshot_ = !part.empty() && part != "false" && part != "incremental";
-    const bool is_last = part.starts_with("last");
-    // Compaction may have removed the row that is marked as the first.
-    if (is_in_snapshot_) {
-        const std::optional<int64_t> before = previous_ && previous_->first == partition
-                                                  ? previous_->second
-                                              : known != nullptr ? known->time_of(Sign::Streamed)
-                                                                 : std::nullopt;
-        if (before && *before < time) evidence_.note(Sign::BeforeSnapshot, {}, *before);
-        previous_.reset();
-    }
-    if (!is_in_snapshot_ || is_last) {
-        previous_ = {partition, time};
+    if (is_in_snapshot_) note_snapshot_row(part, known, record);
+    if (!is_in_snapshot_ || part.starts_with("last")) {
+        previous_ = {record.partition, time};
         note(Sign::Streamed, streamed_, {}, time);
     }
-    if (!is_in_snapshot_) return;
-    if (part.starts_with("first")) evidence_.note(Sign::SnapshotBegan, {}, time);
-    if (!is_last) return note(Sign::SnapshotRow, snapshot_row_, {}, time);
+}
+
+/// A record can come twice: from the producer, after Stop::NeedsColumns, and in a new capture.
+void SourceForms::note_snapshot_row(std::string_view part, const Evidence* known,
+                                    const Record& record) {
+    const int64_t time = record.timestamp.value;
     const auto latest = [&](Sign sign) {
-        return std::max(known->time_of(sign), evidence_.time_of(sign));
+        return known != nullptr ? std::max(known->time_of(sign), evidence_.time_of(sign))
+                                : std::nullopt;
     };
+    // Compaction may have removed the row that is marked as the first.
+    const std::optional<int64_t> before = previous_ && previous_->first == record.partition
+                                              ? previous_->second
+                                          : known != nullptr ? known->time_of(Sign::Streamed)
+                                                             : std::nullopt;
+    if (before && *before < time) evidence_.note(Sign::BeforeSnapshot, {}, *before);
+    previous_.reset();
+
+    // A broker gives a repeated record a new time, and does not keep the order across partitions.
+    if (record.has_append_time) note(Sign::SnapshotUncertain, uncertain_, {}, time);
+    if (part.starts_with("first")) evidence_.note(Sign::SnapshotBegan, {}, time);
+    // The producer's clock was set back.
+    if (const std::optional<int64_t> began = latest(Sign::SnapshotBegan); began > time)
+        note(Sign::SnapshotUncertain, uncertain_, {}, *began);
+    if (!part.starts_with("last")) return note(Sign::SnapshotRow, snapshot_row_, {}, time);
+
     // The only row of a snapshot is marked as its last.
-    if (known != nullptr && latest(Sign::SnapshotRow) <= latest(Sign::SnapshotEnded))
+    const std::optional<int64_t> ended = latest(Sign::SnapshotEnded);
+    if (known != nullptr && !record.has_append_time && latest(Sign::SnapshotRow) <= ended &&
+        ended < time) {
         evidence_.note(Sign::SnapshotBegan, {}, time);
+        // Release 1.0.0 may have captured its other rows.
+        if (!before) note(Sign::SnapshotUncertain, uncertain_, {}, time);
+    }
     evidence_.note(Sign::SnapshotEnded, {}, time);
 }
 

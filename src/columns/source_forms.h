@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "millrace/columns/evidence.h"
+#include "millrace/columns/rows.h"
 #include "millrace/columns/schema.h"
 #include "millrace/columns/value.h"
 
@@ -32,8 +33,9 @@ class SourceForms {
     void note_key(std::string_view form, int64_t time);
     /// Before the event's key. `part` is a snapshot_part(). `known` is the table's evidence if that
     /// has all earlier records, and otherwise null.
-    void note_snapshot(std::string_view part, const Evidence* known, int32_t partition,
-                       int64_t time);
+    void note_snapshot(std::string_view part, const Evidence* known, const Record& record);
+    /// ValueColumns::displaced() of a row.
+    void note_displaced(const std::vector<std::string_view>& fields, int64_t time);
 
   private:
     struct Last {
@@ -41,6 +43,7 @@ class SourceForms {
         int64_t* time = nullptr;  // in evidence_
     };
     void note(Sign sign, Last& last, std::string_view form, int64_t time);
+    void note_snapshot_row(std::string_view part, const Evidence* known, const Record& record);
 
     Evidence& evidence_;
     const std::vector<Field>& declared_;
@@ -51,6 +54,7 @@ class SourceForms {
     Last key_;
     Last snapshot_key_;
     Last snapshot_row_;
+    Last uncertain_;
     Last streamed_;
     /// The partition and the time of the last event, if Sign::Streamed has it.
     std::optional<std::pair<int32_t, int64_t>> previous_;

@@ -135,6 +135,7 @@ void ValueColumns::put(const Node* object, const Node* key) {
     misfit_paths_.clear();
     lacks_logical_column_ = false;
     split_ = nullptr;
+    displaced_.clear();
     put_members(top_, object != nullptr ? *object : kNoMembers, {}, key);
     if (object == nullptr || !extra_.empty()) return;
     for (const Node* name = object + 1; name != object->next(); name = name[1].next())
@@ -257,10 +258,19 @@ void ValueColumns::put_any(Place& place, const Node& value, Step step) {
     const Node& written = as_written(inner);
     bool is_held = false;
     meanings_placed_ = 0;
-    for (const Slot& leaf : place.leaves)
+    bool is_in_first = false;
+    for (const Slot& leaf : place.leaves) {
         is_held |= put_leaf(leaf, inner);
+        // Base64 in a string is not the value of a decimal.
+        if (&leaf == place.leaves.data())
+            is_in_first = inner.tag == Tag::Converted ? meanings_placed_ > 0 : is_held;
+    }
     for (const auto& [narrow, wide, pair] : place.widened)
         if (narrow->valid(narrow->length - 1) && !wide->valid(wide->length - 1)) split_ = pair;
+    if (is_held && !is_in_first && frames_.size() == 1 &&
+        place.leaves.size() > place.widened.size() + 1) {
+        displaced_.push_back(place.source);
+    }
     lacks_logical_column_ |=
         inner.tag == Tag::Converted && meanings_placed_ == 0 && inner.converted().tag != Tag::Null;
 

@@ -36,6 +36,9 @@ class ValueColumns {
     bool wants_columns() const { return lacks_logical_column_ || !misfit_paths_.empty(); }
     /// A column that has got a value which its field's widest column cannot hold, or null.
     const Widening* split() const { return split_; }
+    /// The top-level fields whose first column lacks a value that a further one has. Widening alone
+    /// does not count.
+    const std::vector<std::string_view>& displaced() const { return displaced_; }
     /// An estimate of what the buffers grew by.
     size_t bytes() const { return cells_ * sizeof(int64_t) + text_bytes_; }
 
@@ -107,6 +110,7 @@ class ValueColumns {
     bool finds_marks_;
     Widenings widenings_;
     const Widening* split_ = nullptr;
+    std::vector<std::string_view> displaced_;
 
     size_t cells_ = 0;
     size_t text_bytes_ = 0;

@@ -231,16 +231,35 @@ class DifferenceSearch {
         return fields;
     }
 
+    /// A declared column may take every value of the events' type, which has a column too.
+    void drop_fields_with_a_whole_column(const std::vector<columns::Field>& fields, Names& split) {
+        if (seen_.all_of(Sign::Fields).empty() || has_untyped_rows() ||
+            stored_evidence(facts_.rows).time_of(Sign::EarlierRelease)) {
+            return;
+        }
+        std::set<std::string_view> nested;
+        for (const columns::Field& field : fields)
+            if (field.type.nested()) nested.insert(field.source);
+        for (const columns::Field& field : fields) {
+            const std::optional<int64_t> time = seen_.time_of(Sign::Displaced, field.source);
+            if (!nested.contains(field.source) && !(time && has_rows_until(*time)))
+                split.erase(field.name);
+        }
+    }
+
     void columns_of_a_field() {
         const columns::Widenings widenings = columns::find_widenings(facts_.schema);
-        Names split = details_of(flaws_, Sign::Split);
-        split.insert(widenings.split.begin(), widenings.split.end());
-        add_fields_with_several_types(fields_of_one_type(), {}, widenings.ids, split);
+        const std::vector<columns::Field> fields = fields_of_one_type();
+        Names split(widenings.split.begin(), widenings.split.end());
+        add_fields_with_several_types(fields, {}, widenings.ids, split);
+        drop_fields_with_a_whole_column(fields, split);
+        split.merge(details_of(flaws_, Sign::Split));
         if (!split.empty()) {
             add("split", names_text(split),
-                fmt::format("no single column has every value of {}", names_text(split)),
-                "Query all columns of the field. Or declare one type in table.schema, and set a "
-                "new table.name.");
+                fmt::format("neither the first column nor a widened one has every value of {}",
+                            names_text(split)),
+                "Query all columns of the field. Or declare a type that holds its values in "
+                "table.schema, and set a new table.name.");
         }
         bool is_unwidened = false;
         bool is_unchecked = false;
@@ -349,6 +368,16 @@ class DifferenceSearch {
     void rows_before_a_snapshot() {
         const std::optional<int64_t> before = before_the_snapshot();
         if (!before || !has_rows_until(*before)) return;
+        if (seen_.time_of(Sign::SnapshotUncertain) > before) {
+            return add(
+                "stale-rows", std::to_string(*before),
+                fmt::format("some rows of {} or earlier may be older than the last snapshot, "
+                            "but the records' timestamps do not show when it began",
+                            moment(*before)),
+                fmt::format("Note the time. {}. When it has ended, delete the rows whose "
+                            "kafka_timestamp is before that time. Accept this if it remains.",
+                            kNewSnapshot));
+        }
         add("stale-rows", std::to_string(*before),
             fmt::format("some rows of {} or earlier were not in the snapshot that followed, so the "
                         "source may have deleted them",

@@ -62,6 +62,7 @@ Status CommittedRecords::open_next(RecordChunk& chunk) {
 Status CommittedRecords::read_open(RecordChunk& chunk) {
     const record::BatchView batch = *open_;
     const int32_t epoch = batch.leader_epoch().value;
+    const bool has_append_time = batch.timestamp_type() == record::TimestampType::LogAppendTime;
     if (!converted_.empty()) kept_.push_back(converted_);
     record::RecordView view;
     while (reader_.next(view)) {
@@ -73,7 +74,7 @@ Status CommittedRecords::read_open(RecordChunk& chunk) {
         if (offset < position_.offset || offset >= to_) continue;
         reader_.keep(view, kept_);
         chunk.records.push_back({fetched_.partition, offset, record::record_timestamp(batch, view),
-                                 view.key, view.value, view.headers()});
+                                 view.key, view.value, view.headers(), has_append_time});
         chunk.last_record_bytes = view.size_bytes;
         position_ = {offset + 1, epoch};
         if (chunk.full()) return {};

@@ -190,6 +190,67 @@ def test_migrations_are_named_until_their_fix(world):
     check("millrace.differences" not in lake.table().iceberg()["properties"], "the property is left")
 
 
+def snapshot_of(*parts):
+    return [event("r", [ID], {"id": number}, part) for number, part in enumerate(parts, 1)]
+
+
+def test_a_repeated_record_begins_no_snapshot(world):
+    lake = Lake(world)
+    cluster, rows = lake.cluster, snapshot_of("first", "true", "true", "last")
+    # The capture reads the last of these twice, because it needs a new column.
+    bare = [
+        record({"id": n}, {"op": "r", "source": {"snapshot": part}, "after": {"id": n, "note": note}})
+        for n, part, note in ((1, "first", None), (2, "true", None), (3, "last", "x"))
+    ]
+    cases = {"last": (rows, [0, 1, 2, 3, 3]), "batch": (rows, [0, 1, 2, 3, 2, 3]), "column": (bare, [0, 1, 2])}
+    for name in cases:
+        lake.create(name, table_mode="debezium")
+    for name, (records, order) in cases.items():
+        for count, index in enumerate(order, 1):
+            cluster.append(name, [records[index]], timestamp=1000 * (index + 1))
+            lake.table(f"{name}__changes").wait_for_rows(count)
+        cluster.append(name, [record({"id": 9}, {"op": "c", "after": {"id": 9}})], timestamp=9000)
+    for name, (records, _) in cases.items():
+        lake.wait_for_column("id", [*range(1, len(records) + 1), 9], name, "id")
+        lake.wait_for_kinds(name=name)
+
+
+def test_no_delete_is_advised_on_uncertain_timestamps(world):
+    lake = Lake(world)
+    cluster, rows = lake.cluster, snapshot_of("first", "true", "true", "last")
+    lake.create("appended", table_mode="debezium", message_timestamp_type="LogAppendTime")
+    for count, batch in enumerate((rows[:2], rows[2:], rows[2:]), 1):
+        cluster.append("appended", batch)
+        lake.table("appended__changes").wait_for_rows(2 * count)
+    lake.create("clock", table_mode="debezium")
+    for row, time in zip(rows, (5000, 1000, 2000, 6000), strict=True):
+        cluster.append("clock", [row], timestamp=time)
+    for name in ("appended", "clock"):
+        lake.wait_for_column("id", [1, 2, 3, 4], name, "id")
+        fix = lake.wait_for_kinds("stale-rows", name=name)["stale-rows"]["fix"]
+        check("Note the time" in fix and "DELETE" not in fix, fix)
+    for row, time in zip(rows[::3], (7000, 8000), strict=True):
+        cluster.append("clock", [row], timestamp=time)
+    wait_for(lambda: "DELETE" in lake.differences("clock")["stale-rows"]["fix"], "the DELETE", SECONDS)
+
+
+def test_declaring_a_time_of_day_is_no_migration(world):
+    lake = Lake(world)
+    lake.create(table_mode="debezium")
+    first, second = times("MicroTime", "MicroTime")
+    lake.cluster.append("t", [first], timestamp=1000)
+    lake.wait_for_column("at", [1])
+    lake.cluster.run("topic", "alter", "t", "-c", "table.schema=at bigint, seen int")
+
+    def has_declared_columns():
+        lake.cluster.append("t", [second], timestamp=2000)
+        return "seen" in lake.table().rows("deltalake")[0]
+
+    wait_for(has_declared_columns, "the declared columns", SECONDS)
+    lake.wait_for_column("at", [1, 1])
+    lake.wait_for_kinds()
+
+
 def test_a_table_that_began_late_says_so_everywhere(world):
     lake = Lake(world, 3)
     cluster = lake.cluster
@@ -270,6 +331,9 @@ def test_changes_that_only_the_form_of_events_shows(world):
         "rounded migrated": times("MicroTimestamp", "Timestamp"),
         "unit migrated": times("Time", "MicroTime"),
         "text split": [event("c", [ID, money("price", 6, 2)], {"id": 1, "price": unscaled(1999)})],
+        "digits": [event("c", [ID, column("price", "string")], {"id": 1, "price": "19.99"})],
+        "double": [event("c", [ID, column("price", "double")], {"id": 1, "price": 19.99})],
+        "flag split": [event("c", [ID, column("on", "int16")], {"id": 1, "on": 1})],
         "real key-changed": [event("c", [ID], {"id": 1}), event("u", [column("id", "double")], {"id": 1.0})],
         "codes": [event("r", [code], {"code": key}, part) for key, part in (("1.5", "first"), ("3.14", "last"))],
         # Compaction has removed the snapshot's first row.
@@ -295,6 +359,9 @@ def test_changes_that_only_the_form_of_events_shows(world):
         "base64": "total decimal(10,2)",
         "unit": "at bigint",
         "text": "price string",
+        "digits": "price decimal(10,2)",
+        "double": "price decimal(10,2)",
+        "flag": "on boolean",
     }
     for mode, cases in (("debezium", debezium), ("upsert", upsert)):
         for case, records in cases.items():

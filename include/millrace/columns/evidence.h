@@ -31,7 +31,9 @@ enum class Sign : uint8_t {
     SnapshotBegan,
     SnapshotRow,
     SnapshotEnded,
+    SnapshotUncertain,  // a snapshot that may have rows from before the time when it seems to begin
     Truncated,
+    Displaced,    // a field with a value that its first column lacks and a further one has
     GuessedUnit,  // the field; likewise the next three
     Base64Decimal,
     TextDecimal,

@@ -53,6 +53,7 @@ struct Record {
     std::optional<ByteView> key;
     std::optional<ByteView> value;
     record::HeaderIterator headers;
+    bool has_append_time = false;  // a broker has set the timestamp
 };
 
 /// Decodes the values of format registry.
