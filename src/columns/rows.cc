@@ -336,7 +336,8 @@ class RowBuilder::Impl {
             after = with_encodings(after, record, is_of_source ? connect_encodings_ : encodings_);
         op_ = event.op;
         value_columns_->put(after, key);
-        if (is_of_source)
+        // The source's rows may have lost their schema.
+        if (is_of_source || has_source_)
             forms_.note_displaced(value_columns_->displaced(), record.timestamp.value);
         return is_json && infers_columns(records) ? Stop::NeedsColumns : keep_row(record, row);
     }

@@ -205,7 +205,6 @@ void SourceForms::note_key(std::string_view form, int64_t time) {
 }
 
 void SourceForms::note_displaced(const std::vector<std::string_view>& fields, int64_t time) {
-    if (typed_.empty()) return;
     for (const std::string_view field : fields)
         evidence_.note(Sign::Displaced, field, time);
 }
@@ -214,11 +213,26 @@ void SourceForms::note_snapshot(std::string_view part, const Evidence* known,
                                 const Record& record) {
     const int64_t time = record.timestamp.value;
     is_in_snapshot_ = !part.empty() && part != "false" && part != "incremental";
+    note_clock(known, record);
     if (is_in_snapshot_) note_snapshot_row(part, known, record);
     if (!is_in_snapshot_ || part.starts_with("last")) {
         previous_ = {record.partition, time};
         note(Sign::Streamed, streamed_, {}, time);
     }
+}
+
+/// An event after a step back of the producer's clock looks older than those before it.
+void SourceForms::note_clock(const Evidence* known, const Record& record) {
+    const int64_t time = record.timestamp.value;
+    if (!newest_ || newest_->first != record.partition) {
+        const std::optional<int64_t> stored =
+            known != nullptr
+                ? std::max(known->time_of(Sign::Streamed), known->time_of(Sign::SnapshotRow))
+                : std::nullopt;
+        newest_ = {record.partition, stored.value_or(time)};
+    }
+    if (time < newest_->second) note(Sign::SnapshotUncertain, uncertain_, {}, newest_->second);
+    newest_->second = std::max(newest_->second, time);
 }
 
 /// A record can come twice: from the producer, after Stop::NeedsColumns, and in a new capture.
@@ -240,10 +254,10 @@ void SourceForms::note_snapshot_row(std::string_view part, const Evidence* known
     // A broker gives a repeated record a new time, and does not keep the order across partitions.
     if (record.has_append_time) note(Sign::SnapshotUncertain, uncertain_, {}, time);
     if (part.starts_with("first")) evidence_.note(Sign::SnapshotBegan, {}, time);
-    // The producer's clock was set back.
-    if (const std::optional<int64_t> began = latest(Sign::SnapshotBegan); began > time)
-        note(Sign::SnapshotUncertain, uncertain_, {}, *began);
-    if (!part.starts_with("last")) return note(Sign::SnapshotRow, snapshot_row_, {}, time);
+    if (!part.starts_with("last")) {
+        if (before == time) note(Sign::SnapshotUncertain, uncertain_, {}, time);
+        return note(Sign::SnapshotRow, snapshot_row_, {}, time);
+    }
 
     // The only row of a snapshot is marked as its last.
     const std::optional<int64_t> ended = latest(Sign::SnapshotEnded);

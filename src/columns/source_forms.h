@@ -43,6 +43,7 @@ class SourceForms {
         int64_t* time = nullptr;  // in evidence_
     };
     void note(Sign sign, Last& last, std::string_view form, int64_t time);
+    void note_clock(const Evidence* known, const Record& record);
     void note_snapshot_row(std::string_view part, const Evidence* known, const Record& record);
 
     Evidence& evidence_;
@@ -58,6 +59,8 @@ class SourceForms {
     Last streamed_;
     /// The partition and the time of the last event, if Sign::Streamed has it.
     std::optional<std::pair<int32_t, int64_t>> previous_;
+    /// The partition of the last event, and the latest time of its events.
+    std::optional<std::pair<int32_t, int64_t>> newest_;
     bool is_in_snapshot_ = false;
 };
 

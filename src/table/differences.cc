@@ -32,6 +32,8 @@ constexpr int64_t kEndOfYear9999Ms = 253'402'300'799'999;
 constexpr size_t kLatestFormsMax = 4;
 constexpr std::string_view kNewSnapshot = "Take a new snapshot with the connector";
 constexpr std::string_view kNewTable = "Set a new table.name, to build the table again";
+/// Timestamps alone are no proof: a clock can be set back, and a snapshot can have a filter.
+constexpr std::string_view kIfCountsAgree = "If the source has as many rows as would remain";
 
 std::string names_text(const Names& names) {
     std::string text;
@@ -359,30 +361,30 @@ class DifferenceSearch {
                         "deleted in the source; the forms are {}",
                         moment(until), names_text(forms)),
             fmt::format(
-                "{}, or produce every key again. Then delete the rows whose kafka_timestamp "
-                "is before that began. If the keys have several forms on purpose, accept "
-                "this.",
-                kNewSnapshot));
+                "{}, or produce every key again. {}, delete the rows whose kafka_timestamp "
+                "is before that began. If the keys have several forms on purpose, accept this.",
+                kNewSnapshot, kIfCountsAgree));
     }
 
     void rows_before_a_snapshot() {
         const std::optional<int64_t> before = before_the_snapshot();
         if (!before || !has_rows_until(*before)) return;
-        if (seen_.time_of(Sign::SnapshotUncertain) > before) {
+        if (seen_.time_of(Sign::SnapshotUncertain) >= before) {
             return add(
                 "stale-rows", std::to_string(*before),
                 fmt::format("some rows of {} or earlier may be older than the last snapshot, "
                             "but the records' timestamps do not show when it began",
                             moment(*before)),
-                fmt::format("Note the time. {}. When it has ended, delete the rows whose "
-                            "kafka_timestamp is before that time. Accept this if it remains.",
-                            kNewSnapshot));
+                fmt::format("Note the time on the clock that sets the records' timestamps. {}, "
+                            "and wait for its end. {}, delete the rows whose kafka_timestamp is "
+                            "before that time. Accept this if it remains.",
+                            kNewSnapshot, kIfCountsAgree));
         }
         add("stale-rows", std::to_string(*before),
             fmt::format("some rows of {} or earlier were not in the snapshot that followed, so the "
                         "source may have deleted them",
                         moment(*before)),
-            fmt::format("Wait for the end of the snapshot. If it covered the whole table, {}.",
+            fmt::format("Wait for the end of the snapshot. {}, {}.", kIfCountsAgree,
                         deletion_until(*before)));
     }
 

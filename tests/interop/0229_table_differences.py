@@ -222,10 +222,24 @@ def test_no_delete_is_advised_on_uncertain_timestamps(world):
     for count, batch in enumerate((rows[:2], rows[2:], rows[2:]), 1):
         cluster.append("appended", batch)
         lake.table("appended__changes").wait_for_rows(2 * count)
-    lake.create("clock", table_mode="debezium")
-    for row, time in zip(rows, (5000, 1000, 2000, 6000), strict=True):
-        cluster.append("clock", [row], timestamp=time)
-    for name in ("appended", "clock"):
+    update = event("u", [ID], {"id": 1})
+    cases = {
+        "clock": (rows, (5000, 1000, 2000, 6000)),
+        "before": ([update, *rows], (5000, 1000, 2000, 6000, 7000)),
+        "equal": ([update, *rows[1:]], (5000, 5000, 6000, 7000)),
+        "after": ([*rows, update], (5000, 5000, 6000, 7000, 1000)),
+    }
+    for name, (records, timestamps) in cases.items():
+        lake.create(name, table_mode="debezium")
+        for count, (row, time) in enumerate(zip(records, timestamps, strict=True), 1):
+            cluster.append(name, [row], timestamp=time)
+            lake.table(f"{name}__changes").wait_for_rows(count)
+    # With several partitions, only the records of one capture are compared.
+    lake.create("several", 2, table_mode="debezium", table_enable="false")
+    for row, time in zip(*cases["clock"], strict=True):
+        cluster.append("several", [row], timestamp=time)
+    cluster.run("topic", "alter", "several", "-c", "table.enable=true")
+    for name in ("appended", "several", *cases):
         lake.wait_for_column("id", [1, 2, 3, 4], name, "id")
         fix = lake.wait_for_kinds("stale-rows", name=name)["stale-rows"]["fix"]
         check("Note the time" in fix and "DELETE" not in fix, fix)
@@ -351,6 +365,10 @@ def test_changes_that_only_the_form_of_events_shows(world):
         "strings key-changed": [
             record(key, wrapped([ID, region], {"id": 1, "region": 5}))
             for key in (b"Struct{id=1}", b"Struct{id=1,region=5}")
+        ],
+        "unwrapped split": [
+            record({"id": 1}, wrapped([ID, money("price", 6, 2)], {"id": 1, "price": unscaled(1999)})),
+            record({"id": 2}, {"id": 2, "price": unscaled(1999)}),
         ],
         "events unavailable": [event("u", [ID, text], {"id": 1, "doc": MARK})],
     }
