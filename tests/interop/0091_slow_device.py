@@ -149,10 +149,18 @@ def test_a_follower_syncs_before_it_acknowledges_with_flush_messages(world: Worl
     cluster.wait_for_isr("synced", 3)
     with wire.Connection(cluster.node(1).port) as writer, wire.Connection(cluster.node(1).port) as reader:
         wait_for(lambda: writer.led("synced"), "a leader")
-        check_equal(writer.produce("synced", wire.batch([b"first"]), acks=-1)[0], 0, "error of a Produce")
-        for end, follower in ((1, cluster.node(2)), (2, cluster.node(3))):
-            with standing_still(follower, "synced") as a_sync_waits:
-                writer.request(wire.PRODUCE, 8, produce_body(wire.batch([b"waits"]), -1, "synced"))
+
+        def has_journals() -> bool:
+            """Small appends make a node create its journal."""
+            check_equal(writer.produce("synced", wire.batch([b"first"]), acks=-1)[0], 0, "error of a Produce")
+            return all(any(cluster.node(node).data.glob("journal-*.wal")) for node in (2, 3))
+
+        wait_for(has_journals, "the journals")
+        first = reader.fetch("synced")[1]
+        # A large append syncs its segment, and a small one is synced in the journal.
+        for end, (node, size) in enumerate(((2, 30_000), (3, 30_000), (2, 5), (3, 5)), first):
+            with standing_still(cluster.node(node), "synced") as a_sync_waits:
+                writer.request(wire.PRODUCE, 8, produce_body(wire.batch([b"x" * size]), -1, "synced"))
                 wait_for(a_sync_waits, "the follower's sync")
                 check_equal(reader.fetch("synced", end)[:2], (0, end), "the high watermark, after a long poll")
                 check(not has_answer(writer), "no answer to acks=all")
